@@ -1,5 +1,4 @@
-# golangci-lint v2. The linters are those that CONTRIBUTING.md names; run "golangci-lint run" in the root folder and, with
-# "--build-tags interop", in interop/.
+# golangci-lint v2. "CI_STAGES=lint bash .ci/run" runs it on every module.
 version: "2"
 
 run:
@@ -28,69 +27,9 @@ linters:
     - unconvert
     - usestdlibvars
   settings:
-    # Who may use which module from outside. The storage layers keep to the standard library and the five modules of the
-    # design: mmap-go and x/sys (file layer only), btree, xxhash, and testify in tests.
+    # The table of allowed imports is in internal/layers.
     depguard:
       rules:
-        file-layer:
-          list-mode: strict
-          files: ["${config-path}/mappedfile/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/rocketstore/rocketstore
-            - github.com/edsrzf/mmap-go
-            - golang.org/x/sys
-        storage:
-          list-mode: strict
-          files:
-            - "${config-path}/*.go"
-            - "${config-path}/commitlog/**"
-            - "${config-path}/config/**"
-            - "${config-path}/consumequeue/**"
-            - "${config-path}/dialect/**"
-            - "${config-path}/index/**"
-            - "${config-path}/message/**"
-            - "${config-path}/recovery/**"
-            - "${config-path}/redolog/**"
-            - "${config-path}/txstate/**"
-            - "!$test"
-          allow:
-            - $gostd
-            - github.com/rocketstore/rocketstore
-            - github.com/google/btree
-            - github.com/cespare/xxhash/v2
-        above:
-          list-mode: strict
-          files:
-            - "${config-path}/bench/**"
-            - "${config-path}/broker/**"
-            - "${config-path}/consumer/**"
-            - "${config-path}/inspect/**"
-            - "${config-path}/internal/**"
-            - "${config-path}/namesrv/**"
-            - "${config-path}/producer/**"
-            - "${config-path}/trace/**"
-            - "!$test"
-            - "!${config-path}/internal/golden/**"
-          allow:
-            - $gostd
-            - github.com/rocketstore/rocketstore
-            - github.com/google/btree
-            - github.com/cespare/xxhash/v2
-            - github.com/klauspost/compress
-            - github.com/pierrec/lz4/v4
-            - golang.org/x/sync
-            - golang.org/x/time/rate
-        program:
-          list-mode: strict
-          files: ["${config-path}/storectl/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/rocketstore/rocketstore
-            - github.com/spf13/cobra
-            - github.com/spf13/pflag
-            - github.com/prometheus/client_golang
-            - github.com/schollz/progressbar/v3
         tests:
           list-mode: lax
           files: [$test]
