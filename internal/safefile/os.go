@@ -1,0 +1,105 @@
+package safefile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+)
+
+// WriteFile is like [os.WriteFile], but atomic and durable. An existing file keeps its permissions. If path is a symbolic
+// link, WriteFile replaces the link's target.
+func WriteFile(path string, content []byte, perm fs.FileMode) error {
+	d, name, err := locate(path)
+	if err != nil {
+		return err
+	}
+	return d.replace(name, content, perm)
+}
+
+// WriteFileWithBackup is like [WriteFile], but keeps the previous content in PATH.bak, as RocketMQ does. An empty file
+// does not replace the backup. Missing directories are created.
+func WriteFileWithBackup(path string, content []byte, perm fs.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+		return err
+	}
+	d, name, err := locate(path)
+	if err != nil {
+		return err
+	}
+	if old, err := os.ReadFile(path); err == nil && len(old) > 0 {
+		if err := d.replace(name+".bak", old, perm); err != nil {
+			return err
+		}
+	}
+	return d.replace(name, content, perm)
+}
+
+// osDir implements [FS] for the directory of one file.
+type osDir struct {
+	dir      string      // empty, or ends with a separator
+	existing fs.FileInfo // the file being replaced; nil if there is none
+}
+
+// locate follows symbolic links and splits path into a directory and a file name.
+func locate(path string) (d osDir, name string, err error) {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	if info, err := os.Stat(path); err == nil {
+		if !info.Mode().IsRegular() {
+			return d, "", fmt.Errorf("%s is not a regular file", path)
+		}
+		d.existing = info
+	}
+	d.dir, name = filepath.Split(path)
+	return d, name, nil
+}
+
+func (d osDir) replace(name string, content []byte, perm fs.FileMode) error {
+	err := Replace(d, name, content, perm)
+	if err != nil {
+		d.removeFile(name + tempSuffix)
+	}
+	return err
+}
+
+// removeFile removes a leftover temporary file. If that fails, the next exclusive create reports the problem.
+func (d osDir) removeFile(name string) {
+	if info, err := os.Lstat(d.dir + name); err == nil && !info.IsDir() {
+		_ = os.Remove(d.dir + name)
+	}
+}
+
+// OpenFile always creates a new file, because a leftover one may have wider permissions or be a link.
+func (d osDir) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
+	d.removeFile(name)
+	if d.existing != nil {
+		perm = d.existing.Mode().Perm()
+	}
+	f, err := os.OpenFile(d.dir+name, flag|os.O_EXCL, perm)
+	if err == nil && d.existing != nil {
+		_ = f.Chmod(perm) // undoes the umask; some file systems have no permissions
+	}
+	return f, err
+}
+
+func (d osDir) Rename(oldname, newname string) error { return os.Rename(d.dir+oldname, d.dir+newname) }
+
+// SyncDir does nothing where directories cannot be synced: on Windows and on some network file systems.
+func (d osDir) SyncDir(name string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	f, err := os.Open(d.dir + name)
+	if err != nil {
+		return err
+	}
+	if err = f.Sync(); errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		err = nil
+	}
+	return errors.Join(err, f.Close())
+}

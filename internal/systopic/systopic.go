@@ -1,0 +1,46 @@
+// Package systopic names the topics and groups that RocketMQ reserves for itself.
+package systopic
+
+import "strings"
+
+// The system topics.
+const (
+	Schedule    = "SCHEDULE_TOPIC_XXXX"         // delayed messages, one queue per delay level
+	Half        = "RMQ_SYS_TRANS_HALF_TOPIC"    // prepared transactional messages (4.x, 5.x)
+	Op          = "RMQ_SYS_TRANS_OP_HALF_TOPIC" // marks the half messages that were committed or rolled back
+	GiveUp      = "TRANS_CHECK_MAX_TIME_TOPIC"  // half messages that were checked too often
+	Timer       = "rmq_sys_wheel_timer"         // messages with a delivery time (5.x)
+	Trace       = "RMQ_SYS_TRACE_TOPIC"         // the default topic for message traces
+	AutoCreate  = "TBW102"                      // the template for automatically created topics
+	SelfTest    = "SELF_TEST_TOPIC"             // exists on every broker
+	OffsetMoved = "OFFSET_MOVED_EVENT"          // events about corrected consumer offsets
+	Benchmark   = "BenchmarkTest"               // the default topic of RocketMQ's benchmark tools
+)
+
+// The reserved prefixes of topic names.
+const (
+	SystemPrefix     = "rmq_sys_"
+	RetryPrefix      = "%RETRY%" // followed by a group name
+	DeadLetterPrefix = "%DLQ%"   // followed by a group name
+	LightQueuePrefix = "%LMQ%"
+)
+
+// The reserved group names.
+const (
+	GroupPrefix      = "CID_RMQ_SYS_"
+	TransactionGroup = "CID_RMQ_SYS_TRANS" // holds the progress of transaction checks in Half and Op
+)
+
+// ReadByStore reports whether the store itself, not a consumer, reads the topic.
+func ReadByStore(topic string) bool { return topic == Schedule || topic == Half || topic == Op }
+
+// BrokerOnly reports whether clients are forbidden to send to the topic.
+func BrokerOnly(topic string) bool {
+	return ReadByStore(topic) || topic == GiveUp || topic == SelfTest || topic == OffsetMoved
+}
+
+// Is reports whether the topic is a system topic on every broker. Retry and dead-letter topics are not, and neither are
+// the topics named after a broker or its cluster.
+func Is(topic string) bool {
+	return BrokerOnly(topic) || topic == AutoCreate || topic == Benchmark || topic == Trace || strings.HasPrefix(topic, SystemPrefix)
+}
