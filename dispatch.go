@@ -18,11 +18,13 @@ const retryEvery = 100 * time.Millisecond
 func (s *Store) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stop = cancel
+	s.tails = &queueWatch{queues: s.queues, stopped: s.retainer.done, signals: make(map[queueKey]*growthSignal)}
 	s.log.Start()
 	s.live.TrustOwn()
 	s.live.OnProgress(func(offset int64) {
 		s.dispatched.Store(offset)
 		s.wake()
+		s.tails.notify()
 		s.serveJobs()
 	})
 	if s.opts.Queued != nil {
@@ -69,6 +71,7 @@ func (s *Store) dispatch(ctx context.Context) {
 			s.opts.Logger.Info("dispatch goes on")
 		}
 		s.wake()
+		s.tails.notify()
 		select {
 		case <-ctx.Done():
 			return

@@ -121,3 +121,16 @@ func (s *Store) SaveTable(t config.Table) error {
 	}
 	return config.Save[mappedfile.File](s.fsys, t)
 }
+
+// raiseOffset moves a group's offset forward.
+func (s *Store) raiseOffset(k queueKey, group string, offset int64) error {
+	s.configMu.Lock()
+	defer s.configMu.Unlock()
+	if s.closed.Load() {
+		return ErrClosed
+	}
+	if at, _ := s.offsets.At(k.topic, group, k.id); offset > at {
+		s.offsets.Set(k.topic, group, k.id, offset)
+	}
+	return nil
+}

@@ -47,6 +47,7 @@ type Store struct {
 
 	retainer   retainer
 	feed       feed
+	tails      *queueWatch
 	live       *recovery.Dispatcher  // used by the dispatch goroutine alone, until Close has stopped it
 	trouble    atomic.Pointer[error] // why the dispatch stands still; puts are refused meanwhile
 	waitMu     sync.Mutex            // guards waiters' sleep on caughtUp

@@ -1,0 +1,84 @@
+package rocketstore
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Cursor is the position of a consumer group in one queue. The store keeps it in config/consumerOffset.json, so a broker
+// that opens the directory continues at the same message.
+//
+// Commit each record after handling it, and every message is handled at least once. A cursor does not share out
+// messages: give each queue one reader per group. Its methods may be called from many goroutines.
+type Cursor struct {
+	store *Store
+	group string
+	queue queueKey
+}
+
+// Cursor returns the position of a group in a queue. Neither has to exist yet, and nothing is stored before a commit.
+func (s *Store) Cursor(topic, group string, queueID int32) Cursor {
+	return Cursor{s, group, queueKey{topic, queueID}}
+}
+
+// Offset returns the queue offset that the group reads next, or [FromOldest] if the group has never committed.
+func (c Cursor) Offset() int64 {
+	if at, ok := c.store.ConsumerOffset(c.queue.topic, c.group, c.queue.id); ok && at >= 0 {
+		return at
+	}
+	return FromOldest
+}
+
+// Messages is [Store.Messages] from where the group stopped. Reading does not move the cursor.
+func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
+	return func(yield func(commitlog.Record, error) bool) {
+		for e, err := range c.store.entries(c.queue, c.Offset()) {
+			e.record.QueueOffset = e.offset // a light queue has offsets of its own
+			if !yield(e.record, err) {
+				return
+			}
+		}
+	}
+}
+
+// Tail is [Store.Tail] from where the group stopped. Reading does not move the cursor.
+func (c Cursor) Tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
+	return func(yield func(commitlog.Record, error) bool) {
+		c.store.Tail(ctx, c.queue.topic, c.queue.id, c.Offset())(yield)
+	}
+}
+
+// Commit marks r and all earlier records of the queue as handled. It never moves the cursor back;
+// [Store.SetConsumerOffset] does.
+//
+// Commit does not wait for the disk. The position is saved every 10 seconds, by [Store.Close] and by
+// [Store.SaveConsumerOffsets]. After a crash the group reads again from the last saved position.
+func (c Cursor) Commit(r commitlog.Record) error {
+	light := strings.HasPrefix(c.queue.topic, recovery.LightQueuePrefix) // holds records of other topics
+	switch {
+	case c.store.opts.ReadOnly:
+		return mappedfile.ErrReadOnly
+	case !message.ValidTopic(c.group):
+		return fmt.Errorf("commit: invalid group %q: want letters, digits and %%, |, - or _", c.group)
+	case c.group == TransactionGroup:
+		return fmt.Errorf("commit: group %s is reserved for the store's transactions", c.group)
+	case len(r.Topic) == 0 || !light && (string(r.Topic) != c.queue.topic || r.QueueID != c.queue.id):
+		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
+			r.Topic, r.QueueID, c.queue.topic, c.queue.id)
+	}
+	return c.store.raiseOffset(c.queue, c.group, r.QueueOffset+1)
+}
+
+// Lag returns how many queue offsets the group has yet to commit. Deleted messages do not count, and the result is
+// never negative.
+func (c Cursor) Lag(ctx context.Context) (int64, error) {
+	info, err := c.store.queueInfo(ctx, c.queue)
+	return max(0, info.Max-max(info.Min, c.Offset())), err
+}

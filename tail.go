@@ -1,0 +1,227 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"sync"
+	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Starting points that [Store.Tail] accepts instead of a queue offset.
+const (
+	// FromOldest starts at the oldest message that the queue still holds.
+	FromOldest int64 = -1
+	// FromEnd starts with the first message that is put after the loop begins.
+	FromEnd int64 = -2
+)
+
+// OffsetError reports a queue offset outside its queue.
+type OffsetError struct {
+	QueueInfo       // the queue and its bounds at that time
+	Offset    int64 // below Min: retention deleted the message; above Max: the queue has not reached it
+}
+
+func (e *OffsetError) Error() string {
+	if e.Offset < e.Min {
+		return fmt.Sprintf("topic %q, queue %d: offset %d is before the start of the queue at %d", e.Topic, e.QueueID, e.Offset, e.Min)
+	}
+	return fmt.Sprintf("topic %q, queue %d: offset %d is past the end of the queue at %d", e.Topic, e.QueueID, e.Offset, e.Max)
+}
+
+// Tail yields the records of a queue like [Store.Messages], and then waits for new ones. It starts at the queue offset
+// from, at [FromOldest] or at [FromEnd]. The records are copies that stay valid. To resume after a record, pass its
+// QueueOffset plus one. A slow reader never holds up a put.
+//
+// A topic or queue that does not exist yet counts as empty, so a reader may start before the first message.
+//
+// After these errors Tail continues with the next readable message, unless the loop breaks:
+//   - an [*OffsetError] with Offset below Min: retention deleted messages before this reader reached them;
+//   - an error that matches [ErrCorrupt]: one record is damaged.
+//
+// Every other error is the last value, and Tail never ends without one:
+//   - an [*OffsetError] with Offset above Max: from is past the end of the queue;
+//   - consumequeue.ErrName: no message can have this topic or queue id;
+//   - the error of ctx, or [ErrClosed];
+//   - mappedfile.ErrReadOnly after the last message of a read-only store, which never sees new ones.
+func (s *Store) Tail(ctx context.Context, topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
+	return func(yield func(commitlog.Record, error) bool) {
+		t := tailer{store: s, queue: queueKey{topic, queueID}, yield: yield}
+		if err := t.run(ctx, from); err != nil {
+			yield(commitlog.Record{}, err)
+		}
+	}
+}
+
+// queueKey names a queue that may not exist yet.
+type queueKey struct {
+	topic string
+	id    int32
+}
+
+// tailer is the state of one loop over [Store.Tail].
+type tailer struct {
+	store *Store
+	queue queueKey
+	yield func(commitlog.Record, error) bool
+}
+
+// run yields records until the loop breaks, and then returns nil. Otherwise it returns the final error.
+func (t *tailer) run(ctx context.Context, from int64) error {
+	s := t.store
+	at, err := t.startOffset(ctx, from)
+	reportGap := from != FromOldest
+	for ; err == nil; err = ctx.Err() {
+		if s.closed.Load() {
+			return ErrClosed
+		}
+		q := s.queues.Lookup(t.queue.topic, t.queue.id)
+		first, end := bounds(q)
+		if at >= end {
+			if s.opts.ReadOnly {
+				return fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
+			}
+			s.tails.wait(ctx, t.queue, at)
+			continue
+		}
+		if at >= first {
+			r, found, err := s.copyRecord(q, at)
+			if !errors.Is(err, mappedfile.ErrOutOfRange) {
+				if err != nil && !errors.Is(err, ErrCorrupt) {
+					return err
+				}
+				r.QueueOffset = at // a light queue has offsets of its own
+				if (found || err != nil) && !t.yield(r, err) {
+					return nil
+				}
+				at, reportGap = at+1, true
+				continue
+			}
+			first = t.afterDeleted(q, at)
+		}
+		if reportGap && !t.yield(commitlog.Record{}, &OffsetError{QueueInfo{t.queue.topic, t.queue.id, first, end}, at}) {
+			return nil
+		}
+		at = first
+	}
+	return err
+}
+
+// afterDeleted returns the queue offset to try after a deleted record. Retention deletes the log before it raises the
+// minimum of the queue.
+func (t *tailer) afterDeleted(q *consumequeue.Queue, at int64) int64 {
+	start, _ := t.store.log.Bounds()
+	if first, err := q.MinFor(start); err == nil && first > at {
+		return first
+	}
+	return at + 1
+}
+
+// startOffset checks the arguments of Tail and returns the first queue offset to read.
+func (t *tailer) startOffset(ctx context.Context, from int64) (int64, error) {
+	info, err := t.store.queueInfo(ctx, t.queue)
+	switch {
+	case err != nil:
+		return 0, err
+	case from == FromOldest:
+		return info.Min, ctx.Err()
+	case from == FromEnd:
+		return info.Max, ctx.Err()
+	case from > info.Max && from > t.store.nextOffset(t.queue):
+		return 0, &OffsetError{info, from}
+	}
+	return from, ctx.Err()
+}
+
+// queueInfo returns the bounds of a queue, including every earlier put. A queue that may still be created is empty.
+func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
+	// A full disk stalls dispatch only for a while, and what is in the queues stays readable.
+	if err := s.readable(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
+		return QueueInfo{}, err
+	}
+	q := s.queues.Lookup(k.topic, k.id)
+	if q == nil {
+		if err := consumequeue.CheckName(k.topic, k.id); err != nil {
+			return QueueInfo{}, err
+		}
+		if !message.ValidTopic(k.topic) {
+			return QueueInfo{}, fmt.Errorf("%w: topic %q: want letters, digits and %%, |, - or _", consumequeue.ErrName, k.topic)
+		}
+	}
+	first, end := bounds(q)
+	return QueueInfo{k.topic, k.id, first, end}, nil
+}
+
+// nextOffset returns the queue offset of the next put. It is past the end of a queue that lost messages in a crash.
+func (s *Store) nextOffset(k queueKey) (next int64) {
+	if q := s.queues.Lookup(k.topic, k.id); q != nil {
+		s.log.Hold(func() { next = q.NextOffset() })
+	}
+	return next
+}
+
+// queueWatch lets readers sleep until their own queue grows.
+type queueWatch struct {
+	queues  *consumequeue.Table
+	stopped <-chan struct{} // closed when dispatch has ended
+	waiting atomic.Int32    // readers inside wait; while it is 0, dispatch does not take mu
+
+	mu      sync.Mutex
+	signals map[queueKey]*growthSignal
+}
+
+// growthSignal is shared by all readers that wait for one queue.
+type growthSignal struct {
+	end     int64 // end of the queue when the first reader began to wait
+	readers int
+	grown   chan struct{}
+}
+
+// wait blocks until the queue may hold the offset, ctx ends or the store closes. The caller checks which.
+func (w *queueWatch) wait(ctx context.Context, k queueKey, offset int64) {
+	w.waiting.Add(1) // before the bounds are read, so that notify cannot miss this reader
+	defer w.waiting.Add(-1)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, end := bounds(w.queues.Lookup(k.topic, k.id))
+	if end > offset {
+		return
+	}
+	signal := w.signals[k]
+	if signal == nil {
+		signal = &growthSignal{end: end, grown: make(chan struct{})}
+		w.signals[k] = signal
+	}
+	signal.readers++
+	w.mu.Unlock()
+	select {
+	case <-signal.grown:
+	case <-w.stopped:
+	case <-ctx.Done():
+	}
+	w.mu.Lock()
+	if signal.readers--; signal.readers == 0 && w.signals[k] == signal {
+		delete(w.signals, k)
+	}
+}
+
+// notify wakes the readers of queues that have grown. Dispatch calls it after each batch of records.
+func (w *queueWatch) notify() {
+	if w.waiting.Load() == 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for k, signal := range w.signals {
+		if _, end := bounds(w.queues.Lookup(k.topic, k.id)); end > signal.end {
+			close(signal.grown)
+			delete(w.signals, k)
+		}
+	}
+}
