@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -43,28 +44,36 @@ func (c *Consumer) giveUpOn(p *process, number int64, m *message.Received, err e
 
 // bury sends a message that nobody can read to the dead letter queue. When that fails, it is tried again beside the pulls, and the stored
 // offset stays before the message. It reports false when the queue was reset or lost.
-func (c *Consumer) bury(p *process, epoch int64, m *message.Received) bool {
-	if c.opts.Broadcast || c.active || c.sendBack(p.ctx, m, -1) == nil {
+func (c *Consumer) bury(p *process, epoch int64, bad badMessage) bool {
+	send := func() error { return c.sendBack(p.ctx, bad.m, -1) }
+	if errors.Is(bad.err, client.ErrRecord) {
+		send = func() error { return c.sendBackDamaged(p.ctx, bad.m) }
+	}
+	if c.opts.Broadcast || c.active || send() == nil {
 		return true
 	}
-	number, ok := p.keepAside(epoch, m)
-	if !ok {
-		return false
+	number, ok := p.keepAside(epoch, bad.m)
+	if ok {
+		c.retryDeadLetter(p, number, bad.m, send)
 	}
+	return ok
+}
+
+// retryDeadLetter repeats send in the background for a message that was set aside, and then marks the message done.
+func (c *Consumer) retryDeadLetter(p *process, number int64, m *message.Received, send func() error) {
 	p.work.Go(func() {
-		for times := 1; sleep(p.ctx, retryPause(times)); times++ {
-			err := c.sendBack(p.ctx, m, -1)
+		for times := 1; sleep(p.ctx, retryPause(times)) && !p.isSettled(number); times++ {
+			err := send()
 			switch {
 			case err == nil:
 				p.settle(number, 1)
 				return
-			case errors.Is(err, errNeverTaken) && times >= int(c.opts.MaxReconsume):
+			case errors.Is(err, errNeverTaken) && times >= int(min(c.opts.MaxReconsume, defaultReconsume)):
 				c.giveUpOn(p, number, m, err)
 				return
 			}
 		}
 	})
-	return true
 }
 
 // setAside takes a message that could not be sent back out of the row, so that it bounds neither the pulls nor the memory of those after it. It

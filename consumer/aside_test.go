@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,5 +93,81 @@ func TestAnUnreadableMessageHoldsUpNoOtherWhenItCannotBeSentBack(t *testing.T) {
 		b.tell(nil)
 		settle(6 * time.Minute)
 		require.Equal(t, int64(2), b.committed()[0])
+	})
+}
+
+func TestADamagedBodyHoldsUpNoOtherMessage(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		damaged int64 // number of responses that arrive damaged
+		refuse  bool  // the broker refuses the send-back
+		want    []string
+	}{
+		{"in one response", 1, false, []string{"before", "victim", "after"}},
+		{"on the broker's disk", 1000, false, []string{"before", "after"}},
+		{"and the broker cannot move it", 1000, true, []string{"before", "after"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inFake(t, 1, func(t *testing.T, w *world, b *fake) {
+				b.retryable()
+				b.put(0, "before")
+				b.put(0, "victim")
+				b.put(0, "after")
+				var pulls atomic.Int64
+				b.tell(func(req *remoting.Command) *remoting.Command {
+					f := req.Fields.Reader()
+					if offset := f.OptInt64("queueOffset", 3); offset < 3 && f.Text("topic") == "T" && pulls.Add(1) <= tt.damaged {
+						resp, _ := b.tryPull(req, 0, offset, 32)
+						resp.Body = bytes.ReplaceAll(resp.Body, []byte("victim"), []byte("viXtim"))
+						return resp
+					}
+					if req.Code == remoting.ConsumerSendMessageBack && !tt.refuse {
+						return nil
+					}
+					return noWayBack(remoting.SystemError, remoting.SystemError)(req)
+				})
+				s := &seen{}
+				w.consume(w.options("one", s, "T"))
+				settle(time.Minute)
+				require.ElementsMatch(t, tt.want, s.bodies())
+				settle(2 * time.Hour)
+				require.Equal(t, int64(3), b.committed()[0])
+				require.Empty(t, b.requests(remoting.SendMessage), "a damaged body must not become a new message")
+			})
+		})
+	}
+}
+
+func TestARefusedDeadLetterDoesNotBlockAnOrderedQueue(t *testing.T) {
+	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
+		b.retryable()
+		b.tell(noWayBack(remoting.NoPermission, remoting.NoPermission))
+		s := &seen{fail: failing("bad")}
+		o := w.options("one", s, "T")
+		o.MaxReconsume, o.Orderly = 1, true
+		w.consume(o)
+		b.put(0, "bad")
+		b.put(0, "good")
+		settle(time.Minute)
+		require.Equal(t, []string{"bad", "bad", "good"}, s.bodies())
+		require.Zero(t, b.committed()[0], "the message is not lost")
+		b.tell(nil)
+		settle(6 * time.Minute)
+		require.Equal(t, int64(2), b.committed()[0])
+	})
+}
+
+func TestAnOrderedBatchContinuesAfterItsSecondMessageBecameADeadLetter(t *testing.T) {
+	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
+		b.put(0, "bad")
+		b.put(0, "bad", func(m *message.Message) { m.ReconsumeTimes = 2 })
+		b.put(0, "good")
+		s := &seen{fail: failing("bad")}
+		o := w.options("one", s, "T")
+		o.MaxReconsume, o.Orderly, o.BatchSize = 2, true, 2
+		w.consume(o)
+		settle(time.Minute)
+		require.Contains(t, s.bodies(), "good")
+		require.Equal(t, int64(3), b.committed()[0])
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // Consumer is a push consumer, one member of a group. Its methods may be called from many goroutines.
@@ -91,7 +92,7 @@ func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
 		offers: make(chan *offer), errs: make(chan error, 16),
 	}
 	c.group = network.Namespace().Wrap(opts.Group)
-	c.retry = client.RetryPrefix + c.group
+	c.retry = systopic.RetryPrefix + c.group
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	c.listen, c.quit = context.WithCancel(context.WithoutCancel(ctx))
 	return c, nil

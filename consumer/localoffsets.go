@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
-	"github.com/rocketstore/rocketstore/internal/properties"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // The files of a broadcast consumer below <directory>/<client id>/<group>, as Java names them. The second is the first as it was
@@ -174,10 +174,10 @@ func (l *localOffsets) save(offsets map[Queue]int64) error {
 	}
 	if len(old) > 0 {
 		if _, err := ParseOffsets(old); err == nil { // a damaged file must not replace a backup that is sound
-			if err := properties.ReplaceFile(filepath.Join(l.dir, localOffsetsBackup), old, localOffsetsPerm); err != nil {
+			if err := safefile.WriteFile(filepath.Join(l.dir, localOffsetsBackup), old, localOffsetsPerm); err != nil {
 				return err
 			}
 		}
 	}
-	return properties.ReplaceFile(name, b, localOffsetsPerm)
+	return safefile.WriteFile(name, b, localOffsetsPerm)
 }

@@ -76,8 +76,9 @@ func (c *Consumer) giveUp(p *process, number int64, m *message.Received) bool {
 	}
 	if err != nil {
 		c.failed("message not sent to the dead letter queue", err, "queue", p.queue.String(), "offset", m.QueueOffset)
-		m.ReconsumeTimes++
-		return false
+		p.setAside(number, time.Now())
+		c.retryDeadLetter(p, number, m, func() error { return c.sendBack(p.ctx, m, -1) })
+		return true
 	}
 	c.figures.sentBack.Add(1)
 	c.figures.dead.Add(1)

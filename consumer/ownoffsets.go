@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/properties"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -100,7 +100,7 @@ func keepShared(dir string) error {
 			return err
 		}
 		if _, damaged := ParseOffsets(b); err == nil && damaged == nil {
-			return properties.ReplaceFile(filepath.Join(dir, sharedFile), b, localOffsetsPerm)
+			return safefile.WriteFile(filepath.Join(dir, sharedFile), b, localOffsetsPerm)
 		}
 	}
 	return nil

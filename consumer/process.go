@@ -35,6 +35,8 @@ type process struct {
 	from atomic.Int64
 	// lockedAt is when the broker last confirmed the lock of an orderly listener, Unix nanoseconds; 0: not locked.
 	lockedAt atomic.Int64
+	// badPulls counts the consecutive responses that ended at a damaged record. Only the pull loop uses it.
+	badPulls int
 
 	mu      sync.Mutex
 	next    int64              // the offset of the next pull
@@ -301,7 +303,7 @@ func (p *process) cached() (count int, bytes int64) {
 func (p *process) peek(n int) (number int64, list []*message.Received, come <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i := p.head; i < len(p.entries) && len(list) < n; i++ {
+	for i := p.head; i < len(p.entries) && len(list) < n && !p.entries[i].settled; i++ {
 		list = append(list, p.entries[i].m)
 	}
 	if len(list) == 0 {

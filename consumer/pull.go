@@ -29,6 +29,9 @@ const (
 	pullMoved     = 10 * time.Second      // what is cached may take so long when the offset is to change
 )
 
+// maxBadPulls is how often a body with a wrong CRC is pulled again before the stored message counts as damaged.
+const maxBadPulls = 2
+
 // pulled is a decoded answer to a pull.
 type pulled struct {
 	code     int32
@@ -172,7 +175,8 @@ func (c *Consumer) decode(p *process, body []byte, a *pulled) {
 	a.messages = make([]*message.Received, 0, c.opts.PullBatch)
 	last := int64(-1)
 	for m, err := range client.DecodeRecords(body, c.net.Options().MaxBody) {
-		if errors.Is(err, client.ErrRecord) {
+		if m == nil || errors.Is(err, client.ErrRecord) && p.badPulls < maxBadPulls {
+			p.badPulls++
 			a.err = err
 			if last >= 0 {
 				a.next = last + 1
@@ -192,6 +196,7 @@ func (c *Consumer) decode(p *process, body []byte, a *pulled) {
 		}
 		a.messages = append(a.messages, m)
 	}
+	p.badPulls = 0
 }
 
 // rename gives a message the topic that the user knows: that before the retry, without the namespace.
@@ -215,7 +220,7 @@ func (c *Consumer) found(p *process, epoch, offset int64, a *pulled) time.Durati
 	}
 	for _, b := range a.bad { // before the offset can pass them
 		c.failed("message given up", b.err, "queue", p.queue.String(), "offset", b.m.QueueOffset)
-		if !c.bury(p, epoch, b.m) {
+		if !c.bury(p, epoch, b) {
 			return 0
 		}
 	}

@@ -50,7 +50,9 @@ func (c *Consumer) subscriptions() (list []*Subscription) {
 // pull with a version that it was not told.
 func (c *Consumer) beat(ctx context.Context) {
 	now := c.subscriptions()
-	c.net.Heartbeat(ctx)
+	if err := client.Announce(ctx, c.net); err != nil {
+		c.failed("heartbeat refused", err)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range now {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -20,7 +21,11 @@ const retryDelay = 3
 
 // sendBack is trySendBack that logs and counts.
 func (c *Consumer) sendBack(ctx context.Context, m *message.Received, level int32) error {
-	err := c.trySendBack(ctx, m, level)
+	return c.countSendBack(m, level, c.trySendBack(ctx, m, level))
+}
+
+// countSendBack counts a successful send-back or reports a failed one. It returns err.
+func (c *Consumer) countSendBack(m *message.Received, level int32, err error) error {
 	if err != nil {
 		c.failed("message not sent back", err, "broker", m.BrokerName, "offset", m.PhysicalOffset)
 		return err
@@ -35,14 +40,7 @@ func (c *Consumer) sendBack(ctx context.Context, m *message.Received, level int3
 // trySendBack asks the message's broker to deliver it again (36). Where that fails, the message is sent to the retry topic as a new
 // one, to any broker that has the topic.
 func (c *Consumer) trySendBack(ctx context.Context, m *message.Received, level int32) error {
-	addr, err := c.net.Master(m.BrokerName)
-	if err == nil {
-		req := remoting.NewRequest(remoting.ConsumerSendMessageBack,
-			remoting.Int("offset", m.PhysicalOffset), remoting.String("group", c.group), remoting.Int("delayLevel", int64(level)),
-			remoting.String("originMsgId", m.ID()), remoting.String("originTopic", c.net.Namespace().Wrap(m.Topic)), remoting.Bool("unitMode", false),
-			remoting.Int("maxReconsumeTimes", int64(c.opts.MaxReconsume)), remoting.String("bname", m.BrokerName))
-		_, err = c.ask(ctx, addr, req)
-	}
+	err := c.requestSendBack(ctx, m, level)
 	if err == nil {
 		return nil
 	}
@@ -52,10 +50,29 @@ func (c *Consumer) trySendBack(ctx context.Context, m *message.Received, level i
 	return nil
 }
 
-func (c *Consumer) ask(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
+// requestSendBack asks the message's broker to copy the stored message to the retry or dead letter topic.
+func (c *Consumer) requestSendBack(ctx context.Context, m *message.Received, level int32) error {
+	addr, err := c.net.Master(m.BrokerName)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, sendBackTimeout)
 	defer cancel()
-	return c.net.Do(ctx, addr, req)
+	req := remoting.NewRequest(remoting.ConsumerSendMessageBack,
+		remoting.Int("offset", m.PhysicalOffset), remoting.String("group", c.group), remoting.Int("delayLevel", int64(level)),
+		remoting.String("originMsgId", m.ID()), remoting.String("originTopic", c.net.Namespace().Wrap(m.Topic)), remoting.Bool("unitMode", false),
+		remoting.Int("maxReconsumeTimes", int64(c.opts.MaxReconsume)), remoting.String("bname", m.BrokerName))
+	_, err = c.net.Do(ctx, addr, req)
+	return err
+}
+
+// sendBackDamaged moves a message with a wrong body CRC to the dead letter queue. It never sends the damaged body itself.
+func (c *Consumer) sendBackDamaged(ctx context.Context, m *message.Received) error {
+	err := c.requestSendBack(ctx, m, -1)
+	if _, refused := errors.AsType[*client.BrokerError](err); refused {
+		err = fmt.Errorf("%w: %w", errNeverTaken, err)
+	}
+	return c.countSendBack(m, -1, err)
 }
 
 // resend sends a message to the retry topic as a new one that is to come for the given time. With the count at the limit, the broker
@@ -82,7 +99,7 @@ func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level
 			continue
 		}
 		req := remoting.NewRequest(remoting.SendMessage,
-			remoting.String("producerGroup", "CLIENT_INNER_PRODUCER"), remoting.String("topic", c.retry), remoting.String("defaultTopic", "TBW102"),
+			remoting.String("producerGroup", "CLIENT_INNER_PRODUCER"), remoting.String("topic", c.retry), remoting.String("defaultTopic", systopic.AutoCreate),
 			remoting.Int("defaultTopicQueueNums", 4), remoting.Int("queueId", int64(q.QueueID)), remoting.Int("sysFlag", 0),
 			remoting.Int("bornTimestamp", time.Now().UnixMilli()), remoting.Int("flag", int64(m.Flag)),
 			remoting.String("properties", string(properties)), remoting.Int("reconsumeTimes", int64(times)), remoting.Bool("unitMode", false),

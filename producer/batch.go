@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -109,7 +109,7 @@ func (p *Producer) checkOfBatch(messages []*message.Message, i int) error {
 		reason = "it and the first one do not agree on waiting"
 	case m.Property(message.PropertyDelay) != "" && m.Property(message.PropertyDelay) != "0":
 		reason = "it has a delay"
-	case strings.HasPrefix(m.Topic, client.RetryPrefix):
+	case strings.HasPrefix(m.Topic, systopic.RetryPrefix):
 		reason = "its topic is one of retries"
 	case m.Property(message.PropertyTransactionPrepared) == "true":
 		reason = "it is part of a transaction"

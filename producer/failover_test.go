@@ -182,3 +182,17 @@ func TestSendsToAChosenQueueWorkAsSoonAsItsBrokerIsBack(t *testing.T) {
 		require.NoError(t, send())
 	})
 }
+
+func TestAHungBrokerIsAvoidedWithAShortTryTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a, b := w.broker("a"), w.broker("b")
+		w.topic("T", 4, a, b)
+		b.hang()
+		p := w.start(producer.Options{SendTimeout: 10 * time.Second, TryTimeout: time.Second})
+		for range 40 {
+			require.NoError(t, ways(t, p)["send"]())
+		}
+		require.Len(t, b.got(), 1)
+	})
+}

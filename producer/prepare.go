@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -34,7 +34,7 @@ func (p *Producer) checkTopic(topic string) error {
 		return fmt.Errorf("%w: topic %q has other characters than letters, digits and %% | - _", ErrInvalidMessage, topic)
 	case topic == p.opts.DefaultTopic:
 		return fmt.Errorf("%w: topic %s only says who creates topics", ErrInvalidMessage, topic)
-	case client.BrokersOwn(topic):
+	case systopic.BrokerOnly(topic):
 		return fmt.Errorf("%w: topic %s is the system's own", ErrInvalidMessage, topic)
 	}
 	return nil
@@ -109,7 +109,7 @@ func typeOf(m *message.Message, add []string) trace.MessageType {
 func (p *Producer) properties(m *message.Message, r *prepared, add []string) (string, error) {
 	b := make([]byte, 0, len(m.Properties)+128)
 	wait := false
-	toRetry := strings.HasPrefix(r.topic, client.RetryPrefix)
+	toRetry := strings.HasPrefix(r.topic, systopic.RetryPrefix)
 	prepares := len(add) > 0
 	for name, value := range m.Properties.All() {
 		switch name {

@@ -42,7 +42,7 @@ func (p *Producer) noteFailure(broker string, err error, took time.Duration) {
 		p.latencies.note(broker, errorLatency)
 	}
 	switch {
-	case took >= p.opts.SendTimeout/hungShare:
+	case took >= p.opts.SendTimeout/hungShare, p.opts.TryTimeout > 0 && took >= p.opts.TryTimeout/2:
 		p.hung.note(broker, hungPause)
 	case errors.Is(err, ErrConnect):
 		p.hung.note(broker, refusedPause)

@@ -595,3 +595,17 @@ func TestAQueryAsksEveryBrokerAndLeavesOutOtherKeys(t *testing.T) {
 		require.ErrorIs(t, err, client.ErrNoRoute)
 	})
 }
+
+func TestAHungNameServerLeavesTimeForTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := mqtest.New(t)
+		n.ServeNames("ns1:9876")
+		n.Silence("ns2:9876", true)
+		n.ServeNames("ns3:9876").Set("T", 1, "a", brokerA)
+		for range 30 { // the first server is chosen at random
+			c := newClient(t, n, client.Options{NameServers: []string{"ns1:9876", "ns2:9876", "ns3:9876"}})
+			_, err := c.Route(t.Context(), "T", nil)
+			require.NoError(t, err)
+		}
+	})
+}

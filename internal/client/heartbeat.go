@@ -68,14 +68,20 @@ func (c *Client) heartbeatLoop() {
 }
 
 // Heartbeat tells all brokers of the client's groups now, and returns when they have answered or failed to within the call timeout.
-func (c *Client) Heartbeat(ctx context.Context) {
+func (c *Client) Heartbeat(ctx context.Context) { _ = Announce(ctx, c) }
+
+// Announce is like [Client.Heartbeat], but also returns the brokers' refusals. Network errors are only logged.
+// It is a function because the methods of Client are public API.
+func Announce(ctx context.Context, c *Client) error {
 	m := c.groups()
 	if len(m.producers) == 0 && len(m.consumers) == 0 {
-		return
+		return nil
 	}
 	body := appendHeartbeat(nil, c.id, m)
+	addrs := c.heartbeatAddrs(len(m.consumers) > 0)
+	refusals := make([]error, len(addrs))
 	var all sync.WaitGroup
-	for _, addr := range c.heartbeatAddrs(len(m.consumers) > 0) {
+	for i, addr := range addrs {
 		all.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
 			defer cancel()
@@ -83,6 +89,9 @@ func (c *Client) Heartbeat(ctx context.Context) {
 			req.Body = body
 			resp, err := c.Do(ctx, addr, req)
 			if err != nil {
+				if resp != nil {
+					refusals[i] = err
+				}
 				if c.ctx.Err() == nil {
 					c.opts.Logger.Warn("heartbeat", "broker", addr, "err", err)
 				}
@@ -94,6 +103,7 @@ func (c *Client) Heartbeat(ctx context.Context) {
 		})
 	}
 	all.Wait()
+	return errors.Join(refusals...)
 }
 
 // HeartbeatBody is what a heartbeat of now says.

@@ -75,14 +75,14 @@ func (n *names) route(ctx context.Context, topic string) (*remoting.Command, err
 	}
 	var unknown *remoting.Command
 	var until time.Time // since unknown is set
-	for _, addr := range servers {
+	for i, addr := range servers {
 		if ctx.Err() != nil {
 			errs = append(errs, ctx.Err())
 			break
 		}
 		limit := n.client.opts.CallTimeout
 		if unknown != nil {
-			limit = min(limit, time.Until(until))
+			limit = min(limit, time.Until(until)/time.Duration(len(servers)-i))
 		}
 		resp, err := n.ask(ctx, addr, topic, limit)
 		switch {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // Queue is one queue of a topic.
@@ -292,7 +293,7 @@ func (c *Client) refreshSoon() {
 }
 
 // commonTopic is one that every broker makes and registers, also where topics are not made by themselves. Its route has all brokers.
-const commonTopic = "SELF_TEST_TOPIC"
+const commonTopic = systopic.SelfTest
 
 // FindAllBrokers has all brokers told of the client's groups from now on, not only those of topics in use.
 func (c *Client) FindAllBrokers() {
