@@ -6,7 +6,7 @@ import (
 
 // Rewrite reads a text as any file under config/ is read, and writes it again.
 func Rewrite(text []byte) ([]byte, error) {
-	v, err := parse(string(text))
+	v, err := parse(text)
 	if err != nil {
 		return nil, err
 	}
@@ -14,14 +14,7 @@ func Rewrite(text []byte) ([]byte, error) {
 }
 
 // Decode fills a table from a text.
-func Decode(text []byte, t Table) error {
-	v, err := parse(string(text))
-	if err != nil {
-		return err
-	}
-	t.reset()
-	return t.decode(&v)
-}
+func Decode(text []byte, t Table) error { return decodeTable(text, t) }
 
 // Encode gives a table's text.
 func Encode(t Table) []byte {
@@ -35,8 +28,11 @@ func ManyValues() Table {
 	return frozen{new(ConsumerOffsets), value{kind: array, items: slices.Repeat([]value{part}, 1024)}}
 }
 
-// ReadAgain reports whether a file of that many bytes can be read again.
-func ReadAgain(size int) error { return readAgain("config/a.json", &value{}, size) }
+// CheckSize returns an error if Load would refuse a file of that size.
+func CheckSize(size int) error { return checkLimits("config/a.json", &value{}, size) }
 
 // MaxFile is how many bytes a file may have.
 const MaxFile = maxFile
+
+// NewLMQOffsets returns an empty table for LMQOffsetsFile.
+func NewLMQOffsets() Table { return &ConsumerOffsets{lmq: true} }

@@ -1,10 +1,10 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Lines of RocketMQ, as package dialect names them. A later one is greater.
@@ -24,8 +24,8 @@ type field struct {
 // decodeFields reads the members that are there and leaves the other variables alone.
 func decodeFields(o *value, fields []field) error {
 	for _, f := range fields {
-		v := o.get(f.name)
-		if v == nil || v.kind == literal && v.text == "null" {
+		v := o.field(f.name)
+		if v.absent() {
 			continue
 		}
 		if err := decodeField(v, f.at); err != nil {
@@ -35,55 +35,43 @@ func decodeFields(o *value, fields []field) error {
 	return nil
 }
 
-var (
-	errNoObject  = errors.New("not an object")
-	errNoText    = errors.New("not a string")
-	errNoBool    = errors.New("not true or false")
-	errNoInteger = errors.New("not an integer that fits")
-)
-
-func decodeField(v *value, at any) error {
+func decodeField(v *value, at any) (err error) {
+	if _, isString := at.(*string); !isString && v.kind == text && (v.text == "" || strings.EqualFold(v.text, "null")) {
+		return nil // fastjson keeps the default
+	}
 	switch at := at.(type) {
 	case *bool:
-		if v.kind != literal || v.text != "true" && v.text != "false" {
-			return errNoBool
-		}
-		*at = v.text == "true"
+		*at, err = v.boolean()
 	case *int32:
-		n, err := v.integer(32)
+		var n int64
+		n, err = v.integer(32)
 		*at = int32(n)
-		return err
 	case *int64:
-		n, err := v.integer(64)
-		*at = n
-		return err
+		*at, err = v.integer(64)
 	case *string:
-		if v.kind != text {
-			return errNoText
-		}
-		*at = v.text
+		*at, err = v.asText()
 	case *Map[string, string]:
-		if v.kind != object {
-			return errNoObject
+		err = decodeStrings(v, at)
+	}
+	return err
+}
+
+func decodeStrings(v *value, into *Map[string, string]) error {
+	if v.kind != object {
+		return v.invalid(errNoObject)
+	}
+	v.expand()
+	for i := range v.members {
+		m := &v.members[i]
+		s, err := m.value.asText()
+		if err != nil {
+			return fmt.Errorf("%s: %w", m.name, err)
 		}
-		v.expand()
-		for i := range v.members {
-			m := &v.members[i]
-			if m.value.kind != text {
-				return fmt.Errorf("%s: %w", m.name, errNoText)
-			}
-			at.Set(m.name, m.value.text)
+		if !m.value.absent() {
+			into.Set(m.name, s)
 		}
 	}
 	return nil
-}
-
-func (v *value) integer(bits int) (int64, error) {
-	n, err := strconv.ParseInt(v.text, 10, bits)
-	if err != nil || v.kind != literal {
-		return 0, errNoInteger
-	}
-	return n, nil
 }
 
 // encodeFields makes an object of fields: with the members of the object that was read, known or not, and of the others

@@ -140,13 +140,13 @@ func TestLoadFallsBackToTheBackup(t *testing.T) {
 		{"blanks", " \n", oldOffsets, 3, "is empty", nil},
 		{"zeros", "\x00\x00\x00", oldOffsets, 3, "zero bytes", nil},
 		{"cut", goodOffsets[:19], oldOffsets, 3, "offset 19: the text ends", nil},
-		{"old text behind the end", goodOffsets + "\n\t}", oldOffsets, 3, "offset 28: more text", nil},
-		{"zeros behind the end", goodOffsets + "\x00", oldOffsets, 3, "more text", nil},
-		{"another type", "{\"offsetTable\":{1:\"4\"}}", oldOffsets, 3, "not an integer", nil},
-		{"an offset too large", "{\"offsetTable\":{1:9223372036854775808}}", oldOffsets, 3, "not an integer", nil},
-		{"a level that is none", "{\"offsetTable\":{\"one\":4}}", oldOffsets, 3, "not a queue id or level", nil},
+		{"old text after the end", goodOffsets + "\n\t}", oldOffsets, 3, "offset 28: more text", nil},
+		{"zeros after the end", goodOffsets + "\x00", oldOffsets, 4, "", nil},
+		{"a number in quotes", "{\"offsetTable\":{1:\"4\"}}", oldOffsets, 4, "", nil},
+		{"an offset too large", "{\"offsetTable\":{1:9223372036854775808}}", oldOffsets, 0, "", []string{"offset 18: 1: not an integer"}},
+		{"a level that is none", "{\"offsetTable\":{\"one\":4}}", oldOffsets, 0, "", []string{"not a queue id or level"}},
 		{"a list", "[1]", oldOffsets, 3, "not an object", nil},
-		{"a list for the table", "{\"offsetTable\":[1]}", oldOffsets, 3, "not an object", nil},
+		{"a list for the table", "{\"offsetTable\":[1]}", oldOffsets, 0, "", []string{"not an object"}},
 		{"empty, no backup", "", "-", 0, "", []string{"config/delayOffset.json: offset 0: the file is empty"}},
 		{"zeros, no backup", "\x00", "-", 0, "", []string{"config/delayOffset.json: offset 0: the file holds zero bytes only"}},
 		{"both damaged", "{", "\x00", 0, "", []string{"config/delayOffset.json: offset 1", "config/delayOffset.json.bak: offset 0"}},
@@ -217,7 +217,8 @@ func TestSaveDoesNotReplaceAGoodBackupByADamagedFile(t *testing.T) {
 		write(t, fsys, "config/delayOffset.json", damaged)
 		write(t, fsys, "config/delayOffset.json.bak", oldOffsets)
 		var table config.DelayOffsets
-		require.NotNil(t, load(t, fsys, &table))
+		notice, err := config.Load[mappedfile.File](fsys, &table)
+		require.True(t, notice != nil || err != nil)
 		table.Table.Set(1, 4)
 		save(t, fsys, &table)
 		requireText(t, goodOffsets, read(t, fsys, "config/delayOffset.json"))

@@ -1,8 +1,14 @@
 package config
 
 import (
+	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"os"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // FS is what this package needs of a file layer; mappedfile.FS has it. F is its kind of file.
@@ -21,4 +27,63 @@ type File interface {
 	Size() (int64, error)
 	Truncate(size int64) error
 	Sync() error
+}
+
+const (
+	configDir = "config"
+	fileMode  = 0o640
+	maxFile   = 256 << 20 // bytes
+)
+
+// readFile returns the content of a file, or a [*DamageError] if it is longer than limit.
+func readFile[F File](fsys FS[F], name string, limit int64) (b []byte, err error) {
+	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	if size > limit {
+		return nil, damage(name, fmt.Errorf("%d bytes, more than %d", size, limit))
+	}
+	b = make([]byte, size)
+	n, err := f.ReadAt(b, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return b[:n], nil
+}
+
+// readJSON decodes one of rocketstore's own files, which are standard JSON unless somebody edited them. It returns a
+// fault in the content as damaged, and an I/O error as err.
+func readJSON[F File](fsys FS[F], name string, limit int64, into any) (damaged, err error) {
+	b, err := readFile(fsys, name, limit)
+	if tooLarge, ok := errors.AsType[*DamageError](err); ok {
+		return tooLarge.Err, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !json.Valid(b) {
+		var v value
+		if v, damaged = parse(b); damaged != nil {
+			return damaged, nil
+		}
+		b = format(&v)
+	}
+	return json.Unmarshal(b, into), nil
+}
+
+// replaceFile writes a file atomically and durably, creating config/ if needed.
+func replaceFile[F File](fsys FS[F], name string, content []byte) error {
+	if err := fsys.MkdirAll(configDir, 0o750); err != nil {
+		return err
+	}
+	if err := safefile.Replace(fsys, name, content, fileMode); err != nil {
+		return err
+	}
+	return fsys.SyncDir(".")
 }

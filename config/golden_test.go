@@ -21,6 +21,8 @@ func tableOf(file string) config.Table {
 		return new(config.SubscriptionGroups)
 	case "consumerOffset.json":
 		return new(config.ConsumerOffsets)
+	case "lmqConsumerOffset.json":
+		return config.NewLMQOffsets()
 	case "delayOffset.json":
 		return new(config.DelayOffsets)
 	}
@@ -52,6 +54,7 @@ func TestEveryGoldenFileIsWrittenAsItWasRead(t *testing.T) {
 		"rocketmq-3.1.4 delayOffset.json", "rocketmq-4.9.7 topics.json", "rocketmq-4.9.7 subscriptionGroup.json",
 		"rocketmq-4.9.7 consumerOffset.json", "rocketmq-5.3.3 topics.json", "rocketmq-5.3.3 subscriptionGroup.json",
 		"rocketmq-5.3.3 consumerOffset.json", "rocketmq-5.3.3 delayOffset.json",
+		"rocketmq-4.9.7 lmqConsumerOffset.json", "rocketmq-5.3.3 lmqConsumerOffset.json",
 	} {
 		require.Positive(t, seen[want], want)
 	}

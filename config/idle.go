@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"strconv"
 	"strings"
 )
@@ -50,28 +48,15 @@ func (q IdleQueues) ByTopic() map[string]map[int32]int64 {
 // LoadIdleQueues reads the note. A missing one has no queues; for one that cannot be read damaged says why, and has none
 // either: its queues begin at offset 0 again, as those of RocketMQ do.
 func LoadIdleQueues[F File](fsys FS[F]) (q IdleQueues, damaged, err error) {
-	f, err := fsys.OpenFile(IdleQueuesFile, os.O_RDONLY, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return IdleQueues{}, nil, nil
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := f.Size()
-	if err != nil {
-		return nil, nil, err
-	}
-	b := make([]byte, min(size, maxFile))
-	n, err := f.ReadAt(b, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, nil, err
-	}
 	var note struct {
 		Queues IdleQueues `json:"queues"`
 	}
-	if err := json.Unmarshal(b[:n], &note); err != nil {
-		return IdleQueues{}, fmt.Errorf("%s: %w", IdleQueuesFile, err), nil
+	damaged, err = readJSON(fsys, IdleQueuesFile, maxFile, &note)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	if damaged != nil {
+		return IdleQueues{}, fmt.Errorf("%s: %w", IdleQueuesFile, damaged), nil
 	}
 	for key, at := range note.Queues {
 		if at < 0 {
@@ -92,7 +77,7 @@ func SaveIdleQueues[F File](fsys FS[F], q IdleQueues) error {
 		return err
 	}
 	if len(b) > maxFile {
-		return fmt.Errorf("%s was not changed: %w: %d bytes, at most %d can be", IdleQueuesFile, ErrTooLarge, len(b), maxFile)
+		return fmt.Errorf("%s was not changed: %w: %d bytes, the limit is %d", IdleQueuesFile, ErrTooLarge, len(b), maxFile)
 	}
-	return saveAside(fsys, IdleQueuesFile, b)
+	return replaceFile(fsys, IdleQueuesFile, b)
 }

@@ -39,6 +39,6 @@ func TestATableThatCannotBeReadAgainIsNotSaved(t *testing.T) {
 	requireText(t, goodOffsets, read(t, fsys, table.File()))
 	requireText(t, "", read(t, fsys, table.File()+".bak"))
 
-	require.NoError(t, config.ReadAgain(config.MaxFile))
-	require.ErrorIs(t, config.ReadAgain(config.MaxFile+1), config.ErrTooLarge)
+	require.NoError(t, config.CheckSize(config.MaxFile))
+	require.ErrorIs(t, config.CheckSize(config.MaxFile+1), config.ErrTooLarge)
 }

@@ -9,6 +9,7 @@ import (
 // QueueLocks is config/rocketstoreLocks.json, our own note of which client consumes which queue in order. RocketMQ ignores it.
 type QueueLocks struct {
 	Table Map[string, string] // client id by "topic@group@queueId", see [LockKey]
+	saved checksum
 }
 
 // LockKey is how [QueueLocks] names a queue of a group. Topics and groups hold no @.
@@ -31,11 +32,13 @@ func (l *QueueLocks) File() string { return "config/rocketstoreLocks.json" }
 
 func (l *QueueLocks) reset() { *l = QueueLocks{} }
 
+func (l *QueueLocks) savedSum() *checksum { return &l.saved }
+
 func (l *QueueLocks) fresh() Table { return new(QueueLocks) }
 
 func (l *QueueLocks) decode(v *value) error {
 	if v.kind != object {
-		return errNoObject
+		return v.invalid(errNoObject)
 	}
 	return decodeFields(v, []field{{"locks", line31, &l.Table}})
 }

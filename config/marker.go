@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 )
@@ -59,33 +58,23 @@ type IndexMark struct {
 // LoadMarker reads the note of a store directory. It matches fs.ErrNotExist when there is none, or none that can be read: it
 // holds nothing that the directory does not show as well.
 func LoadMarker[F File](fsys FS[F]) (m *Marker, err error) {
-	f, err := fsys.OpenFile(MarkerFile, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	const most = 1 << 20
-	b := make([]byte, min(size, most))
-	n, err := f.ReadAt(b, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
+	const maxMarker = 1 << 20
 	m = new(Marker)
-	if err := json.Unmarshal(b[:n], m); err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", MarkerFile, fs.ErrNotExist, err)
+	damaged, err := readJSON(fsys, MarkerFile, maxMarker, m)
+	if err != nil {
+		return nil, err
 	}
-	if !m.sound() {
-		return nil, fmt.Errorf("%s: %w: it has sizes that no store has", MarkerFile, fs.ErrNotExist)
+	if damaged != nil {
+		return nil, fmt.Errorf("%s: %w: %w", MarkerFile, fs.ErrNotExist, damaged)
+	}
+	if !m.validSizes() {
+		return nil, fmt.Errorf("%s: %w: invalid file sizes", MarkerFile, fs.ErrNotExist)
 	}
 	return m, nil
 }
 
-// sound says whether the sizes are those of files that can be.
-func (m *Marker) sound() bool {
+// validSizes says whether the sizes are those of files that can be.
+func (m *Marker) validSizes() bool {
 	return m.SegmentSize >= 0 && m.IndexSlots >= 0 && m.IndexEntries >= 0 && m.QueueSegmentSize >= 0 && m.QueueSegmentSize%20 == 0 &&
 		m.StateSegmentSize >= 0 && m.StateSegmentSize%24 == 0 && m.RedoSegmentSize >= 0 && m.RedoSegmentSize%20 == 0
 }
@@ -96,7 +85,7 @@ func SaveMarker[F File](fsys FS[F], m *Marker) error {
 	if err != nil {
 		return err
 	}
-	return saveAside(fsys, MarkerFile, b)
+	return replaceFile(fsys, MarkerFile, b)
 }
 
 // OverwriteMarker writes the note over the old one, for a disk without room for a second file. Without an old one the error
@@ -122,36 +111,6 @@ func overwrite[F File](fsys FS[F], name string, b []byte) (err error) {
 	}
 	if rest := min(size, maxFile) - int64(len(b)); rest > 0 {
 		b = append(b, bytes.Repeat([]byte{' '}, int(rest))...)
-	}
-	if _, err := f.WriteAt(b, 0); err != nil {
-		return err
-	}
-	return f.Sync()
-}
-
-// saveAside writes a file of config/ under another name first, and makes it durable.
-func saveAside[F File](fsys FS[F], name string, b []byte) error {
-	if err := fsys.MkdirAll("config", 0o750); err != nil {
-		return err
-	}
-	aside := name + ".tmp"
-	if err := writeWhole(fsys, aside, b); err != nil {
-		return err
-	}
-	if err := fsys.Rename(aside, name); err != nil {
-		return err
-	}
-	return errors.Join(fsys.SyncDir("config"), fsys.SyncDir("."))
-}
-
-func writeWhole[F File](fsys FS[F], name string, b []byte) (err error) {
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := f.Truncate(int64(len(b))); err != nil {
-		return err
 	}
 	if _, err := f.WriteAt(b, 0); err != nil {
 		return err

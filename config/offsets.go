@@ -10,6 +10,14 @@ import (
 type ConsumerOffsets struct {
 	Header
 	Table Map[string, *Offsets] // by "topic@group"
+	// Prefer tells [Load] which file to use: [ConsumerOffsetsFile], [LMQOffsetsFile] or "".
+	//
+	// If a store has one of the files, Load reads that one. If it has both, Load reads the preferred file (by default
+	// LMQOffsetsFile), unless only the other one holds offsets. [Save] writes the file that was read. An explicit
+	// LMQOffsetsFile acts like enableLmq=true: that file is read whenever it exists, and is always the one written.
+	Prefer  string
+	lmq     bool // the table belongs to LMQOffsetsFile
+	ignored string
 }
 
 // At is the next offset that a group reads of a queue; false when none is stored.
@@ -38,17 +46,22 @@ func SplitKey(key string) (topic, group string) {
 	return topic, group
 }
 
-// File is "config/consumerOffset.json".
-func (c *ConsumerOffsets) File() string { return "config/consumerOffset.json" }
+// File returns the file that [Load] chose, or [ConsumerOffsetsFile] before a load.
+func (c *ConsumerOffsets) File() string { return offsetsFile(c.lmq) }
 
-func (c *ConsumerOffsets) reset() { *c = ConsumerOffsets{Header: Header{Line: c.Line}} }
+func (c *ConsumerOffsets) reset() {
+	*c = ConsumerOffsets{Header: Header{Line: c.Line}, Prefer: c.Prefer, lmq: c.lmq}
+}
 
-func (c *ConsumerOffsets) fresh() Table { return new(ConsumerOffsets) }
+func (c *ConsumerOffsets) fresh() Table { return &ConsumerOffsets{lmq: c.lmq} }
 
 func (c *ConsumerOffsets) decode(v *value) error {
 	table, err := c.Header.decode(v, "offsetTable")
-	if err != nil || table == nil {
+	if err != nil {
 		return err
+	}
+	if table == nil {
+		return c.decodeLMQ()
 	}
 	for i := range table.members {
 		m := &table.members[i]
@@ -58,13 +71,22 @@ func (c *ConsumerOffsets) decode(v *value) error {
 		}
 		c.Table.Set(m.name, offsets)
 	}
-	return nil
+	return c.decodeLMQ()
 }
 
 func (c *ConsumerOffsets) encode() value {
-	table := value{kind: object}
+	table, light := value{kind: object}, value{kind: object}
 	for key, offsets := range c.Table.All() {
-		table.members = append(table.members, member{name: key, value: encodeOffsets(offsets)})
+		if at, ok := lmqOffset(key, offsets); ok && c.lmq {
+			light.members = append(light.members, member{name: key, value: integer(at)})
+		} else {
+			table.members = append(table.members, member{name: key, value: encodeOffsets(offsets)})
+		}
 	}
-	return c.Header.encode("offsetTable", table)
+	v := c.Header.encode("offsetTable", table)
+	if c.lmq {
+		v.set(lmqTable, light)
+		v.sort()
+	}
+	return v
 }

@@ -2,9 +2,7 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"strconv"
 )
 
 // Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets] or [*QueueLocks].
@@ -19,6 +17,8 @@ type Table interface {
 	reset()
 	// fresh makes another one of its kind.
 	fresh() Table
+	// savedSum points to the checksum of the content that was last loaded or saved.
+	savedSum() *checksum
 }
 
 // Header is what the four tables share.
@@ -29,32 +29,41 @@ type Header struct {
 	// Version is nil when the file has none: offsets have one since 5.x only.
 	Version *DataVersion
 	read    value
+	saved   checksum
+	foreign bool
 }
+
+// LacksTable reports whether the loaded file had members, but not the table itself. RocketMQ always writes the table, so
+// its name is probably mistyped, or the file was swapped with another.
+func (h *Header) LacksTable() bool { return h.foreign }
+
+func (h *Header) savedSum() *checksum { return &h.saved }
 
 func (h *Header) line() string { return cmp.Or(h.Line, line49) }
 
 // decode reads the version and gives the table, nil when there is none.
 func (h *Header) decode(v *value, table string) (*value, error) {
 	if v.kind != object {
-		return nil, errNoObject
+		return nil, v.invalid(errNoObject)
 	}
+	t, d := v.field(table), v.field("dataVersion")
 	h.read = v.clone()
-	if d := v.get("dataVersion"); d != nil {
+	if !d.absent() {
 		h.Version = new(DataVersion)
 		if err := h.Version.decode(d); err != nil {
 			return nil, fmt.Errorf("dataVersion: %w", err)
 		}
 	}
-	t := v.get(table)
 	if t == nil {
+		h.foreign = len(v.members)+len(v.offsets) > 0
 		return nil, nil
 	}
 	if t.kind != object {
-		return nil, fmt.Errorf("%s: %w", table, errNoObject)
+		return nil, fmt.Errorf("%s: %w", table, t.invalid(errNoObject))
 	}
 	h.read.set(table, value{}) // encode replaces it, and it may be large
 	t.expand()
-	return t, nil
+	return t, t.resolveReferences(table)
 }
 
 func (h *Header) encode(table string, entries value) value {
@@ -128,11 +137,12 @@ func (t *Topics) decode(v *value) error {
 		m := &table.members[i]
 		topic := NewTopic(m.name)
 		if topic.read = m.value; topic.read.kind != object {
-			return fmt.Errorf("topic %s: %w", m.name, errNoObject)
+			return fmt.Errorf("topic %s: %w", m.name, m.value.invalid(errNoObject))
 		}
 		if err := decodeFields(&m.value, topic.fields()); err != nil {
 			return fmt.Errorf("topic %s: %w", m.name, err)
 		}
+		topic.FilterType = filterType(topic.FilterType)
 		t.Table.Set(m.name, topic)
 	}
 	return nil
@@ -216,7 +226,7 @@ func (g *SubscriptionGroups) decode(v *value) error {
 		m := &table.members[i]
 		group := NewGroup(m.name)
 		if group.read = m.value; group.read.kind != object {
-			return fmt.Errorf("group %s: %w", m.name, errNoObject)
+			return fmt.Errorf("group %s: %w", m.name, m.value.invalid(errNoObject))
 		}
 		if err := decodeFields(&m.value, group.fields()); err != nil {
 			return fmt.Errorf("group %s: %w", m.name, err)
@@ -271,17 +281,15 @@ func (d *DelayOffsets) encode() value {
 	return v
 }
 
-var errNoKey = errors.New("not a queue id or level")
-
 func decodeOffsets(v *value, into *Offsets) error {
 	if v.kind != object {
-		return errNoObject
+		return v.invalid(errNoObject)
 	}
 	for i := range v.members {
 		m := &v.members[i]
-		key, err := strconv.ParseInt(m.name, 10, 32)
-		if err != nil {
-			return fmt.Errorf("%q: %w", m.name, errNoKey)
+		key, ok := parseInteger(m.name, 32)
+		if !ok {
+			return fmt.Errorf("%q: %w", m.name, m.value.invalid(errNoKey))
 		}
 		offset, err := m.value.integer(64)
 		if err != nil {

@@ -19,6 +19,7 @@ const (
 // value is one JSON value with all that is needed to write it as it was.
 type value struct {
 	kind    kind
+	pos     int    // position in the file, for error messages
 	text    string // of a literal or a text
 	items   []value
 	spread  bool // an array with each item on a line of its own
@@ -37,7 +38,9 @@ type offset struct {
 // expand makes ordinary members of the offsets.
 func (v *value) expand() {
 	for _, o := range v.offsets {
-		v.members = append(v.members, member{name: strconv.Itoa(int(o.key)), bare: true, value: integer(o.at)})
+		m := member{name: strconv.Itoa(int(o.key)), bare: true, value: integer(o.at)}
+		m.value.pos = v.pos
+		v.members = append(v.members, m)
 	}
 	v.offsets = nil
 }

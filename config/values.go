@@ -15,7 +15,7 @@ func Values(name string, b []byte) (map[string]string, error) {
 	if len(b) > maxFile {
 		return nil, damage(name, fmt.Errorf("%d bytes, more than %d", len(b), maxFile))
 	}
-	v, err := parse(string(b))
+	v, err := parse(b)
 	if err != nil {
 		return nil, damage(name, err)
 	}

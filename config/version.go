@@ -29,7 +29,7 @@ func (d *DataVersion) fields(timestamp string) []field {
 
 func (d *DataVersion) decode(v *value) error {
 	if v.kind != object {
-		return errNoObject
+		return v.invalid(errNoObject)
 	}
 	d.read = *v
 	if err := decodeFields(v, d.fields(misspelt)); err != nil {

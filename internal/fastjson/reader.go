@@ -18,10 +18,12 @@ var ErrSyntax = errors.New("not JSON")
 // decoder may check [Reader.Err] once at the end. Each method reads one value. Strings without escapes are parts of the
 // text; clone those that must outlive it.
 type Reader struct {
-	s     string
-	pos   int
-	depth int
-	err   error
+	s       string
+	pos     int
+	depth   int
+	err     error
+	bareKey bool    // the last key had no quotes
+	file    *source // nil unless NewFileReader made the reader
 }
 
 // NewReader returns a reader at the start of s. Bytes that are not UTF-8 are read as U+FFFD.
@@ -40,23 +42,35 @@ func (r *Reader) Err() error { return r.err }
 // End returns [Reader.Err]. If anything but white space follows, that is an error.
 func (r *Reader) End() error {
 	if r.peek(); r.err == nil && r.pos < len(r.s) {
-		r.fail("text after the end")
+		r.Fail(ErrTrailingText)
 	}
 	return r.err
 }
 
 // Fail sets the reader's error if it has none yet. The error then matches [ErrSyntax] and err.
-func (r *Reader) Fail(err error) {
+func (r *Reader) Fail(err error) { r.FailAt(r.pos, err) }
+
+// FailAt is [Reader.Fail] for an earlier position that [Reader.Peek] returned.
+func (r *Reader) FailAt(pos int, err error) {
 	if r.err == nil {
-		r.err = fmt.Errorf("%w: offset %d: %w", ErrSyntax, r.pos, err)
+		r.err = r.ErrorAt(pos, err)
 	}
 }
 
-func (r *Reader) fail(text string) {
+func (r *Reader) fail(problem string) {
 	if r.err == nil {
-		r.err = fmt.Errorf("%w: offset %d: %s", ErrSyntax, r.pos, text)
+		r.Fail(r.describe(problem))
 	}
 }
+
+// Peek skips white space and returns the unread text and its position.
+func (r *Reader) Peek() (rest string, pos int) {
+	r.peek()
+	return r.s[r.pos:], r.pos
+}
+
+// BareKey reports whether the last key that [Reader.Object] read had no quotes.
+func (r *Reader) BareKey() bool { return r.bareKey }
 
 // peek skips white space and returns the byte there, 0 at the end or after an error.
 func (r *Reader) peek() byte {
@@ -74,8 +88,8 @@ func (r *Reader) peek() byte {
 	return 0
 }
 
-// take consumes c if it is the next byte.
-func (r *Reader) take(c byte) bool {
+// accept consumes c if it is the next byte.
+func (r *Reader) accept(c byte) bool {
 	if r.peek() != c || r.err != nil {
 		return false
 	}
@@ -85,7 +99,7 @@ func (r *Reader) take(c byte) bool {
 
 func (r *Reader) enter() bool {
 	if r.depth >= MaxDepth {
-		r.fail("nested too deep")
+		r.Fail(fmt.Errorf("nested too deep: more than %d levels", MaxDepth))
 		return false
 	}
 	r.depth++
@@ -99,23 +113,24 @@ func (r *Reader) Object(member func(key string)) {
 	if r.Null() {
 		return
 	}
-	if !r.take('{') {
+	if !r.accept('{') {
 		r.fail("an object is expected")
 		return
 	}
 	if !r.enter() {
 		return
 	}
+	var key string
 	for first := true; r.err == nil; first = false {
-		if r.take('}') {
+		if r.accept('}') {
 			break
 		}
-		if !first && !r.take(',') {
+		if !first && !r.accept(',') && !r.commaOptional(key) {
 			r.fail("a comma is expected")
 			return
 		}
-		key := r.key()
-		if !r.take(':') {
+		key, r.bareKey = r.key()
+		if !r.accept(':') {
 			r.fail("a colon is expected")
 			return
 		}
@@ -134,7 +149,7 @@ func (r *Reader) Array(element func()) {
 	if r.Null() {
 		return
 	}
-	if !r.take('[') {
+	if !r.accept('[') {
 		r.fail("an array is expected")
 		return
 	}
@@ -142,10 +157,10 @@ func (r *Reader) Array(element func()) {
 		return
 	}
 	for first := true; r.err == nil; first = false {
-		if r.take(']') {
+		if r.accept(']') {
 			break
 		}
-		if !first && !r.take(',') {
+		if !first && !r.accept(',') && r.file == nil { // in a file, as for fastjson, the comma is optional
 			r.fail("a comma is expected")
 			return
 		}
@@ -160,17 +175,16 @@ func (r *Reader) Array(element func()) {
 }
 
 // key reads a member's key in any of the forms that fastjson writes.
-func (r *Reader) key() string {
-	switch r.peek() {
-	case '"', '\'':
-		return r.quoted()
-	case '{':
-		at := r.pos
-		r.Skip()
-		return r.s[at:r.pos]
-	default:
-		return r.literal()
+func (r *Reader) key() (key string, bare bool) {
+	switch c := r.peek(); {
+	case c == '"' || c == '\'':
+		return r.quoted(), false
+	case c == '{':
+		return r.Raw(), true
+	case !isWord(c):
+		r.fail("a name is expected")
 	}
+	return r.Word(), true
 }
 
 // Null consumes the next value if it is null, and reports whether it was.
@@ -178,7 +192,7 @@ func (r *Reader) Null() bool {
 	if r.peek() != 'n' || r.err != nil {
 		return false
 	}
-	if at := r.pos; r.literal() != "null" {
+	if at := r.pos; r.Word() != "null" {
 		r.pos = at
 		r.fail("unknown word")
 		return false
@@ -198,7 +212,7 @@ func (r *Reader) Text() string {
 	if r.Null() {
 		return ""
 	}
-	return r.literal()
+	return r.Word()
 }
 
 // Clone is [Reader.Text] with a copy of the string, for strings that outlive the text.
@@ -266,8 +280,8 @@ func (r *Reader) Raw() string {
 	return r.s[at:r.pos]
 }
 
-// literal reads a word or a number without quotes.
-func (r *Reader) literal() string {
+// Word reads a word or a number without quotes.
+func (r *Reader) Word() string {
 	if r.peek(); r.err != nil {
 		return ""
 	}

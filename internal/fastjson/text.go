@@ -1,6 +1,7 @@
 package fastjson
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -20,7 +21,8 @@ func (r *Reader) quoted() string {
 			return r.escaped(at, i, quote)
 		}
 	}
-	r.fail("a string without an end")
+	r.pos = len(r.s)
+	r.fail("a closing quote is expected")
 	return ""
 }
 
@@ -46,14 +48,17 @@ func (r *Reader) escaped(at, i int, quote byte) string {
 		}
 		ch, n := unescape(r.s[i:])
 		if n == 0 {
-			r.pos = i
-			r.fail("an unknown escape")
+			if strings.IndexByte(r.s[i:], quote) < 0 {
+				break // the text ends inside the escape
+			}
+			r.FailAt(i, errors.New(`invalid escape: write a backslash as \\`))
 			return ""
 		}
 		b.WriteRune(ch)
 		i += n
 	}
-	r.fail("a string without an end")
+	r.pos = len(r.s)
+	r.fail("a closing quote is expected")
 	return ""
 }
 

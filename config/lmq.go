@@ -1,0 +1,101 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// The two files that can hold [ConsumerOffsets]. A RocketMQ broker keeps the offsets of all groups in one of them.
+const (
+	ConsumerOffsetsFile = "config/consumerOffset.json"
+	LMQOffsetsFile      = "config/lmqConsumerOffset.json" // with enableLmq=true
+)
+
+// lmqTable is the member of LMQOffsetsFile for groups named %LMQ%…. It maps "topic@group" to a single offset.
+const lmqTable = "lmqOffsetTable"
+
+// Ignored returns the name of the offsets file that [Load] did not choose, or "" unless the store has both.
+func (c *ConsumerOffsets) Ignored() string { return c.ignored }
+
+// loadConsumerOffsets chooses one of the two files, as described at ConsumerOffsets.Prefer, and loads it.
+func loadConsumerOffsets[F File](fsys FS[F], c *ConsumerOffsets) (*Notice, error) {
+	hasLMQ := existsOrBackup(fsys, LMQOffsetsFile)
+	hasBoth := hasLMQ && existsOrBackup(fsys, ConsumerOffsetsFile)
+	c.lmq = hasLMQ && (!hasBoth || c.Prefer != ConsumerOffsetsFile)
+	notice, err := loadWithBackup(fsys, c)
+	if err != nil {
+		return nil, err
+	}
+	if c.Prefer == LMQOffsetsFile {
+		c.lmq = true
+	} else if hasBoth && c.Table.Len() == 0 {
+		other := ConsumerOffsets{Header: Header{Line: c.Line}, Prefer: c.Prefer, lmq: !c.lmq}
+		otherNotice, err := loadWithBackup(fsys, &other)
+		if err != nil {
+			return nil, err
+		}
+		if other.Table.Len() > 0 {
+			*c, notice = other, otherNotice
+		}
+	}
+	if hasBoth {
+		c.ignored = offsetsFile(!c.lmq)
+	}
+	return notice, nil
+}
+
+func offsetsFile(lmq bool) string {
+	if lmq {
+		return LMQOffsetsFile
+	}
+	return ConsumerOffsetsFile
+}
+
+// existsOrBackup reports whether a file or its .bak exists. A file that cannot be opened counts, so that loading reports the error.
+func existsOrBackup[F File](fsys FS[F], name string) bool {
+	for _, name := range []string{name, backup(name)} {
+		f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+		if err == nil {
+			err = f.Close()
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return true
+		}
+	}
+	return false
+}
+
+// decodeLMQ adds the entries of lmqTable as offsets of queue 0, the only id that a light queue has.
+func (c *ConsumerOffsets) decodeLMQ() error {
+	table := c.read.field(lmqTable)
+	if !c.lmq || table.absent() {
+		return nil
+	}
+	if table.kind != object {
+		return fmt.Errorf("%s: %w", lmqTable, table.invalid(errNoObject))
+	}
+	for i := range table.members {
+		m := &table.members[i]
+		at, err := m.value.integer(64)
+		if err != nil {
+			return fmt.Errorf("%s: %w", m.name, err)
+		}
+		topic, group := SplitKey(m.name)
+		c.Set(topic, group, 0, at)
+	}
+	*table = value{kind: object} // encode rebuilds it
+	return nil
+}
+
+// lmqOffset returns the single offset of an entry that belongs in lmqTable.
+func lmqOffset(key string, offsets *Offsets) (int64, bool) {
+	if _, group := SplitKey(key); !strings.HasPrefix(group, systopic.LightQueuePrefix) || offsets.Len() != 1 {
+		return 0, false
+	}
+	return offsets.Get(0)
+}

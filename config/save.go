@@ -1,0 +1,95 @@
+package config
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
+)
+
+// ErrTooLarge means that a table was not saved because its file would exceed the limits of [Load].
+var ErrTooLarge = errors.New("too large to be read again")
+
+// checksum identifies the content of a file.
+type checksum = [sha256.Size]byte
+
+// Save writes a table atomically and durably. It does not touch a file that already holds the same data.
+//
+// Readable previous content moves to NAME.bak. Unreadable content never replaces the .bak; it moves to
+// NAME.unreadable-CHECKSUM, so that no edit is lost. If [Load] could not read the new file, Save changes nothing and
+// returns [ErrTooLarge].
+func Save[F File](fsys FS[F], t Table) error { return save(fsys, t, false) }
+
+// SaveChanges is like [Save] for a table that was loaded from fsys. If the table has not changed since it was loaded or
+// saved, SaveChanges keeps a file that somebody has edited in the meantime.
+func SaveChanges[F File](fsys FS[F], t Table) error { return save(fsys, t, true) }
+
+func save[F File](fsys FS[F], t Table, keepEdit bool) error {
+	v := t.encode()
+	content := format(&v)
+	if err := checkLimits(t.File(), &v, len(content)); err != nil {
+		return err
+	}
+	sum := sha256.Sum256(content)
+	unchanged := sum == *t.savedSum()
+	*t.savedSum() = checksum{} // after a failed save, the file's content is unknown
+	if err := update(fsys, t, content, keepEdit && unchanged); err != nil {
+		return err
+	}
+	*t.savedSum() = sum
+	return nil
+}
+
+// update preserves the previous content of a table's file and then replaces the file, if necessary.
+func update[F File](fsys FS[F], t Table, content []byte, keepEdit bool) error {
+	name := t.File()
+	old, err := readFile(fsys, name, maxFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if bytes.Equal(old, content) {
+		return nil
+	}
+	if checkNotBlank(old) != nil {
+		return replaceFile(fsys, name, content)
+	}
+	previous, copyName := t.fresh(), backup(name)
+	err = decodeTable(old, previous)
+	if keepEdit && (err == nil || !looksTorn(old, err)) {
+		return nil
+	}
+	if err != nil {
+		copyName = fmt.Sprintf("%s.unreadable-%.4x", name, sha256.Sum256(old))
+	} else if v := previous.encode(); bytes.Equal(format(&v), content) {
+		return nil // only layout and comments differ
+	}
+	if err := safefile.Replace(fsys, copyName, old, fileMode); err != nil {
+		return err
+	}
+	return replaceFile(fsys, name, content)
+}
+
+// checkLimits returns [ErrTooLarge] if Load would refuse a file with this content and size.
+func checkLimits(name string, v *value, size int) error {
+	const text = "%s was not changed: %w: %d %s, the limit is %d; delete topics and groups that are no longer used"
+	switch n := v.count(); {
+	case size > maxFile:
+		return fmt.Errorf(text, name, ErrTooLarge, size, "bytes", maxFile)
+	case n > maxNodes:
+		return fmt.Errorf(text, name, ErrTooLarge, n, "values", maxNodes)
+	}
+	return nil
+}
+
+// Freeze returns a snapshot of a table. One goroutine can save the snapshot while another changes the table.
+func Freeze(t Table) Table { return frozen{t, t.encode()} }
+
+type frozen struct {
+	Table
+	v value
+}
+
+func (f frozen) encode() value { return f.v }
