@@ -10,13 +10,19 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Names of the files in the root of a store.
 const (
-	CheckpointFile = "checkpoint"
+	CheckpointFile = derive.CheckpointFile
 	AbortFile      = "abort"
 	LockFile       = "lock"
 )
@@ -24,16 +30,17 @@ const (
 // CheckpointSize is the length of the checkpoint file in bytes.
 const CheckpointSize = 4096
 
-// checkpointFields is how many of its bytes have a meaning in any version.
+// checkpointFields is the number of checkpoint bytes that any RocketMQ version uses.
 const checkpointFields = 40
 
-// Checkpoint is what the file of that name holds; times are store times in ms. The layout is in the package comment.
+// Checkpoint is the content of the checkpoint file. Times are store times in milliseconds. The package comment has
+// the layout.
 type Checkpoint struct {
 	Physic, Logics, Index        int64
 	MasterFlushed, ConfirmOffset int64
 }
 
-// DecodeCheckpoint reads a checkpoint's bytes.
+// DecodeCheckpoint decodes the content of a checkpoint file.
 func DecodeCheckpoint(b []byte) (Checkpoint, error) {
 	if len(b) < checkpointFields {
 		return Checkpoint{}, fmt.Errorf("checkpoint has %d bytes, want %d", len(b), CheckpointSize)
@@ -42,7 +49,7 @@ func DecodeCheckpoint(b []byte) (Checkpoint, error) {
 	return Checkpoint{at(0), at(8), at(16), at(24), at(32)}, nil
 }
 
-// AppendTo appends the checkpoint's 40 bytes that have a meaning to b.
+// AppendTo appends the 40 bytes of the checkpoint's fields to b.
 func (c Checkpoint) AppendTo(b []byte) []byte {
 	for _, v := range []int64{c.Physic, c.Logics, c.Index, c.MasterFlushed, c.ConfirmOffset} {
 		b = binary.BigEndian.AppendUint64(b, uint64(v))
@@ -50,12 +57,13 @@ func (c Checkpoint) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Min is the store time up to which log and queues are known to be durable, less the dialect's margin.
+// Min returns the store time up to which log and queues are known to be durable, minus the dialect's margin.
 func (c Checkpoint) Min(d *dialect.Dialect) int64 {
 	return max(0, min(c.Physic, c.Logics)-d.CheckpointMargin)
 }
 
-// ReadCheckpoint reads the checkpoint of a store. A missing one is all zero; one that is too short is too, and damaged says so.
+// ReadCheckpoint reads the checkpoint of a store. A missing or short file yields the zero value; a short file also
+// sets damaged.
 func ReadCheckpoint(fsys mappedfile.FS) (c Checkpoint, damaged error, err error) {
 	f, err := fsys.OpenFile(CheckpointFile, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -77,7 +85,7 @@ func ReadCheckpoint(fsys mappedfile.FS) (c Checkpoint, damaged error, err error)
 	return c, damaged, nil
 }
 
-// WriteCheckpoint writes the checkpoint in place and syncs it; bytes behind the known fields stay as they are.
+// WriteCheckpoint writes the checkpoint in place and syncs it. Bytes after the known fields are preserved.
 func WriteCheckpoint(fsys mappedfile.FS, c Checkpoint, perm fs.FileMode) (err error) {
 	f, err := fsys.OpenFile(CheckpointFile, os.O_RDWR|os.O_CREATE, perm)
 	if err != nil {
@@ -105,7 +113,7 @@ func WriteCheckpoint(fsys mappedfile.FS, c Checkpoint, perm fs.FileMode) (err er
 	return nil
 }
 
-// Aborted says whether the abort file is there.
+// Aborted reports whether the abort file exists.
 func Aborted(fsys mappedfile.FS) (bool, error) {
 	f, err := fsys.OpenFile(AbortFile, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -117,7 +125,7 @@ func Aborted(fsys mappedfile.FS) (bool, error) {
 	return true, f.Close()
 }
 
-// MarkOpen makes the abort file, durably. It is the first thing that opening for writing does to a directory.
+// MarkOpen durably creates the abort file. It must precede every other change to the store.
 func MarkOpen(fsys mappedfile.FS, d *dialect.Dialect, perm fs.FileMode) (err error) {
 	f, err := fsys.OpenFile(AbortFile, os.O_RDWR|os.O_CREATE, perm)
 	if err != nil {
@@ -129,7 +137,7 @@ func MarkOpen(fsys mappedfile.FS, d *dialect.Dialect, perm fs.FileMode) (err err
 		if err := f.Truncate(int64(len(pid))); err != nil {
 			return err
 		}
-		if _, err := f.WriteAt([]byte(pid), 0); err != nil && !errors.Is(err, syscall.ENOSPC) { // the file counts, not the number
+		if _, err := f.WriteAt([]byte(pid), 0); err != nil && !errors.Is(err, syscall.ENOSPC) { // only the existence of the file matters
 			return err
 		}
 	}
@@ -139,10 +147,88 @@ func MarkOpen(fsys mappedfile.FS, d *dialect.Dialect, perm fs.FileMode) (err err
 	return fsys.SyncDir(".")
 }
 
-// MarkClosed removes the abort file, durably. It is the last thing that a clean stop does.
+// MarkClosed durably removes the abort file. It is the last step of a clean stop.
 func MarkClosed(fsys mappedfile.FS) error {
 	if err := fsys.Remove(AbortFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return fsys.SyncDir(".")
+}
+
+// Hint is what the store wrote into its note at the last clean stop or checkpoint.
+type Hint struct {
+	LogEnd      int64       // where the log ended
+	LastRecord  int64       // physical offset of the last record, -1 none
+	Fingerprint uint64      // [GapsFingerprint], xored with [Fingerprint] after a clean stop
+	Dispatched  int64       // log and all derived structures were durable up to here
+	RedoEnd     int64       // index after the last durable redo unit, or 0 if unknown
+	SameBoot    bool        // the system has not restarted since, so there was no power cut
+	Index       *index.Mark // the durable part of the last index file, or nil
+}
+
+// Fingerprint hashes the first units of the queue files and the ends of queues, index and transactions. Equal
+// fingerprints mean that nothing was added or removed. It is stored in the note and is not part of RocketMQ's
+// format.
+func Fingerprint(queues *consumequeue.Table, x *index.Index, tx *Transactions) uint64 {
+	h := xxhash.New()
+	var b []byte
+	for q := range queues.All() {
+		files := q.Segments()
+		if len(files) == 0 {
+			continue // never written, or removed by retention
+		}
+		_, end := q.Bounds()
+		b = b[:0]
+		for _, f := range files {
+			if f.Start < end { // not preallocated
+				b = binary.BigEndian.AppendUint64(b, uint64(f.Start))
+			}
+		}
+		b = append(b, q.Topic()...)
+		b = append(b, 0)
+		b = binary.BigEndian.AppendUint32(b, uint32(q.ID()))
+		b = binary.BigEndian.AppendUint64(b, uint64(end))
+		if u, err := q.Get(end - 1); err == nil { // even if its record is gone: the minimum is not known yet
+			b = u.AppendTo(b)
+		}
+		for _, f := range files { // detects swapped files
+			if u, err := q.Get(f.Start / consumequeue.UnitSize); err == nil {
+				b = u.AppendTo(b)
+			}
+		}
+		_, _ = h.Write(b)
+	}
+	if x != nil {
+		for _, f := range x.Files() {
+			b = append(b[:0], f.Name...)
+			_, _ = h.Write(f.Header.AppendTo(b))
+		}
+	}
+	if tx != nil {
+		first, next := tx.States.Bounds()
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b[:0], uint64(first)), uint64(next))
+		if last, err := tx.States.Get(next - 1); err == nil {
+			b = last.AppendTo(b)
+		}
+		first, next = tx.Redo.Bounds()
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(first)), uint64(next))
+		if last, ok := tx.Redo.Last(); ok {
+			b = last.AppendTo(b)
+		}
+		_, _ = h.Write(b)
+	}
+	return h.Sum64()
+}
+
+// GapsFingerprint returns a hash of the gaps between the segments of a log, or 0 without gaps. It is stored in the
+// note.
+func GapsFingerprint(log *commitlog.Log) uint64 {
+	var b []byte
+	for _, g := range gapsOf(log) {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(g.From)), uint64(g.To))
+	}
+	if b == nil {
+		return 0
+	}
+	return xxhash.Sum64(b)
 }

@@ -4,39 +4,68 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
 )
 
-// batchSize is how many records the sinks get at a time, when so many are there: few enough for the processor's nearest memory.
+// Sink receives the log's records in order, during the replay and afterwards.
+type Sink interface {
+	// Name identifies the sink in errors and logs.
+	Name() string
+	// Durable returns the physical offset from which the sink may lack records.
+	Durable() int64
+	// Apply processes one record, whose slices are valid only during the call. A record may be repeated after a crash.
+	Apply(r *commitlog.Record) error
+	// Sync makes all that was applied durable.
+	Sync(ctx context.Context) error
+}
+
+// batch holds consecutive records with their units and keys.
+type batch struct {
+	records []commitlog.Record
+	derived []Derived
+}
+
+// batchSink is a sink that applies a batch faster than single records.
+type batchSink interface {
+	Sink
+	// applyBatch is Apply for each record. After an error all records are repeated, even those already applied.
+	applyBatch(b *batch) error
+}
+
+// batchSize is the most records that the sinks receive at once. A batch fits the processor's first-level cache.
 const batchSize = 64
 
-// Dispatcher feeds the records of a log to sinks, in order. It is for one goroutine.
+// Dispatcher feeds the records of a log to sinks, in order. It is not safe for concurrent use.
 type Dispatcher struct {
 	reader  *commitlog.Reader
 	derive  *Deriver
 	sinks   []Sink
-	stages  []stage // of the sinks
+	stages  []stage // the sinks, grouped
 	records [batchSize]commitlog.Record
 	derived [batchSize]Derived
-	batch   batch // of the records at hand
-	singly  int64 // up to this physical offset records are taken one at a time, since a batch failed
+	batch   batch // the current batch
+	singly  int64 // after a failed batch, records before this physical offset go one at a time
 	count   int64
 	last    int64        // physical offset of the last record, -1 before the first
 	time    atomic.Int64 // store time of the last record; stored by CatchUp
-	// progress is called now and then with the physical offset reached.
+	// progress is called periodically with the physical offset reached.
 	progress func(offset int64)
 	applied  func(r *commitlog.Record, x *Derived)
 }
 
-// stage is a sink that takes batches, or sinks that follow each other and do not: these take each record before the next one.
+// stage is either one batch sink, or consecutive plain sinks that all receive a record before the next record.
 type stage struct {
 	batch batchSink
 	each  []Sink
 }
 
-// NewDispatcher makes a dispatcher that starts at the record at from. Derive says what records mean for the sinks.
+// NewDispatcher returns a dispatcher that starts at physical offset from.
 func NewDispatcher(log *commitlog.Log, derive *Deriver, from int64, sinks ...Sink) *Dispatcher {
 	d := &Dispatcher{reader: log.NewReader(from), derive: derive, sinks: sinks, last: -1}
 	for _, s := range sinks {
@@ -53,18 +82,18 @@ func NewDispatcher(log *commitlog.Log, derive *Deriver, from int64, sinks ...Sin
 	return d
 }
 
-// trust says whether the bodies' CRCs are taken as checked.
-func (d *Dispatcher) trust(checked bool) {
+// skipCRC sets whether the reader skips the check of body CRCs.
+func (d *Dispatcher) skipCRC(checked bool) {
 	d.reader.TrustCRC = checked
 	d.reader.SeekTo(d.reader.Offset())
 }
 
-// TrustOwn has the dispatcher, which has all that was in the log when it was opened, believe the bodies that are appended from now on
-// by this process: they were in memory a moment ago, and reads check them.
+// TrustOwn skips the CRC check for records that this process appends from now on; reads still check them. Call it
+// only after the dispatcher has caught up with the log.
 func (d *Dispatcher) TrustOwn() { d.reader.TrustOwn = true }
 
-// CatchUp dispatches what is in the log and not yet dispatched, as many records at a time as are there. After an error it can be called
-// again: the record that failed is then given to all sinks once more, and so may be some that come after it.
+// CatchUp dispatches all records that are not dispatched yet. It can be called again after an error. All sinks then
+// receive the failed record again, and possibly some later ones.
 func (d *Dispatcher) CatchUp(ctx context.Context) error {
 	for {
 		at, room := d.reader.Offset(), batchSize
@@ -82,15 +111,15 @@ func (d *Dispatcher) CatchUp(ctx context.Context) error {
 			if n == 1 {
 				return err
 			}
-			continue // one by one they show which of them it is, and those before it are done
+			continue // retry one by one to find the failing record
 		}
-		if err := d.finish(ctx); err != nil {
+		if err := d.announceBatch(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// apply gives the batch to all sinks.
+// apply passes the current batch to all sinks.
 func (d *Dispatcher) apply() error {
 	b := &d.batch
 	for i := range b.records {
@@ -100,14 +129,14 @@ func (d *Dispatcher) apply() error {
 		st := &d.stages[i]
 		if st.batch != nil {
 			if err := st.batch.applyBatch(b); err != nil {
-				return failed(st.batch, &b.records[0], err)
+				return sinkError(st.batch, &b.records[0], err)
 			}
 			continue
 		}
 		for k := range b.records {
 			for _, s := range st.each {
 				if err := s.Apply(&b.records[k]); err != nil {
-					return failed(s, &b.records[k], err)
+					return sinkError(s, &b.records[k], err)
 				}
 			}
 		}
@@ -115,12 +144,12 @@ func (d *Dispatcher) apply() error {
 	return nil
 }
 
-func failed(s Sink, r *commitlog.Record, err error) error {
+func sinkError(s Sink, r *commitlog.Record, err error) error {
 	return fmt.Errorf("%s: record at %d: %w", s.Name(), r.PhysicalOffset, err)
 }
 
-// finish tells of the batch, which all sinks have.
-func (d *Dispatcher) finish(ctx context.Context) error {
+// announceBatch runs the callbacks for a batch that all sinks have applied.
+func (d *Dispatcher) announceBatch(ctx context.Context) error {
 	b := &d.batch
 	n := len(b.records)
 	var fault error
@@ -140,14 +169,14 @@ func (d *Dispatcher) finish(ctx context.Context) error {
 		return fault
 	}
 	last := &b.records[n-1]
-	if err := d.step(ctx, n, last.PhysicalOffset, last.StoreTimestamp); fault == nil {
+	if err := d.advance(ctx, n, last.PhysicalOffset, last.StoreTimestamp); fault == nil {
 		return err
 	}
 	return fault
 }
 
-// step notes n more records that all sinks have, and says now and then where the last one is.
-func (d *Dispatcher) step(ctx context.Context, n int, physicalOffset, storeTime int64) error {
+// advance counts n more dispatched records and periodically reports progress.
+func (d *Dispatcher) advance(ctx context.Context, n int, physicalOffset, storeTime int64) error {
 	const often = 1024
 	d.last = physicalOffset
 	d.time.Store(storeTime)
@@ -161,22 +190,23 @@ func (d *Dispatcher) step(ctx context.Context, n int, physicalOffset, storeTime 
 	return ctx.Err()
 }
 
-// Offset is the physical offset up to which all sinks have everything.
+// Offset returns the physical offset up to which all sinks are complete.
 func (d *Dispatcher) Offset() int64 { return d.reader.Offset() }
 
-// Last is the physical offset of the last record that was dispatched, -1 before the first.
+// Last returns the physical offset of the last dispatched record, or -1.
 func (d *Dispatcher) Last() int64 { return d.last }
 
-// StoreTime is the store time of the last record that all sinks have, ms, 0 before the first. Any goroutine may ask.
+// StoreTime returns the store time of the last dispatched record in milliseconds, or 0. Any goroutine may call it.
 func (d *Dispatcher) StoreTime() int64 { return d.time.Load() }
 
-// OnProgress has f called now and then, from CatchUp, with the physical offset reached.
+// OnProgress sets a function that CatchUp calls periodically with the physical offset reached.
 func (d *Dispatcher) OnProgress(f func(offset int64)) { d.progress = f }
 
-// OnApplied has f called, from CatchUp, for each record that all sinks have taken, with what it means. The slices are not valid afterwards.
+// OnApplied sets a function that CatchUp calls for each record that all sinks have applied. The arguments are valid
+// only during the call.
 func (d *Dispatcher) OnApplied(f func(r *commitlog.Record, x *Derived)) { d.applied = f }
 
-// Count is how many records were dispatched.
+// Count returns the number of dispatched records.
 func (d *Dispatcher) Count() int64 { return d.count }
 
 // Sync makes what was dispatched durable in all sinks.
@@ -188,5 +218,247 @@ func (d *Dispatcher) Sync(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Close lets go of the log.
+// Close releases the log.
 func (d *Dispatcher) Close() { d.reader.Close() }
+
+// recentQueues is the size of the sink's cache in front of the queue table.
+const recentQueues = 64
+
+// queueSink puts units into consume queues.
+type queueSink struct {
+	table   *consumequeue.Table
+	derive  *Deriver
+	durable int64
+	warn    func(Warning)
+	belongs func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool // whether a unit fits the record that it points to
+	ext     *derive.Extensions                                              // nil accepts every extension address
+	place   func(Placement) error                                           // put; bound once, so that Apply allocates nothing
+	light   func(Placement) error                                           // hold; bound once for applyBatch
+
+	recent [recentQueues]unitRun
+	held   uint64 // one bit per entry of recent with buffered units; 0 between batches
+}
+
+// NewQueueSink returns the sink for consume queues. warn receives its repairs. When a record finds another unit at
+// its queue offset, that unit stays if belongs reports that it matches a record. belongs may be nil.
+func NewQueueSink(t *consumequeue.Table, d *Deriver, durable int64, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) Sink {
+	return newQueueSink(t, d, durable, warn, belongs)
+}
+
+func newQueueSink(t *consumequeue.Table, d *Deriver, durable int64, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) *queueSink {
+	s := &queueSink{table: t, derive: d, durable: durable, warn: warn, belongs: belongs}
+	s.place, s.light = s.put, s.hold
+	return s
+}
+
+func (s *queueSink) Name() string   { return "consume queues" }
+func (s *queueSink) Durable() int64 { return s.durable }
+
+func (s *queueSink) Apply(r *commitlog.Record) error { return s.derive.Units(r, s.place) }
+
+func (s *queueSink) Sync(context.Context) error { return s.table.Sync(0) }
+
+// applyBatch writes consecutive units of a queue together. Queues and warnings end up as with single records,
+// because a queue is flushed before any unit that does not simply continue it.
+func (s *queueSink) applyBatch(b *batch) error {
+	for ; s.held != 0; s.held &= s.held - 1 { // left by a failed batch, which is now repeated
+		s.recent[bits.TrailingZeros64(s.held)].reset()
+	}
+	for i := range b.records {
+		x := &b.derived[i]
+		if !x.Queued {
+			continue
+		}
+		if err := s.hold(x.Own(&b.records[i])); err != nil {
+			return err
+		}
+		if err := x.Light(&b.records[i], s.light); err != nil {
+			return err
+		}
+	}
+	for ; s.held != 0; s.held &= s.held - 1 {
+		if err := s.recent[bits.TrailingZeros64(s.held)].flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hold writes a unit, or buffers it until the batch ends.
+func (s *queueSink) hold(p Placement) error {
+	slot := consumequeue.Slot(p.Topic, p.QueueID, recentQueues)
+	u := &s.recent[slot]
+	if u.queue == nil || u.queue.ID() != p.QueueID || u.queue.Topic() != string(p.Topic) || u.queue.Removed() {
+		if err := u.flush(); err != nil {
+			return err
+		}
+		q, err := s.find(p)
+		if q == nil {
+			return err
+		}
+		u.queue = q
+	}
+	if err := u.put(s, p, longestRun); err != nil {
+		return err
+	}
+	if len(u.units) > 0 {
+		s.held |= 1 << slot
+	}
+	return nil
+}
+
+func (s *queueSink) put(p Placement) error {
+	q, err := s.find(p)
+	if q == nil {
+		return err
+	}
+	return s.putIn(q, p)
+}
+
+// find returns the queue of a placement, creating it if necessary. For an unsafe topic name it warns and returns
+// nil.
+func (s *queueSink) find(p Placement) (*consumequeue.Queue, error) {
+	if q := s.table.LookupBytes(p.Topic, p.QueueID); q != nil {
+		return q, nil
+	}
+	q, err := s.table.Ensure(string(p.Topic), p.QueueID)
+	if errors.Is(err, consumequeue.ErrName) {
+		s.warn(Warning{Kind: KindUnsafeTopic, File: CommitLogDir, Offset: p.Unit.PhysicalOffset, Text: err.Error()})
+		return nil, nil
+	}
+	return q, err
+}
+
+func (s *queueSink) putIn(q *consumequeue.Queue, p Placement) error {
+	first, end := q.Bounds()
+	if !derive.InRange(p.QueueOffset) || end > first && p.QueueOffset > end && !s.derive.Believes(p, end, q.MaxPhysical()) {
+		return s.putAtEnd(q, p)
+	}
+	switch {
+	case p.QueueOffset < first && end > first:
+		return nil // its file was deleted
+	case p.QueueOffset >= end:
+		if end > first && p.QueueOffset > end {
+			s.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: end * consumequeue.UnitSize, Text: rangeWithVerb(
+				"queue offset", end, p.QueueOffset-1, "has", "have") + " no record in the log"})
+		}
+		return q.Append(p.QueueOffset, p.Unit)
+	}
+	have, err := q.Get(p.QueueOffset)
+	if err != nil {
+		return err
+	}
+	if s.derive.SameUnit(have, p.Unit, q, s.ext) {
+		return nil
+	}
+	w := Warning{Kind: KindWrongUnit, File: q.Dir(), Offset: p.QueueOffset * consumequeue.UnitSize}
+	if have.PhysicalOffset < p.Unit.PhysicalOffset && have.Valid() && !have.IsFiller() && s.belongs != nil && s.belongs(q, p.QueueOffset, have) {
+		w.Kind = KindOffsetTwice
+		w.Text = fmt.Sprintf("records at %d and %d both claim queue offset %d; the first keeps it", have.PhysicalOffset, p.Unit.PhysicalOffset, p.QueueOffset)
+		s.warn(w)
+		return nil
+	}
+	if !have.IsFiller() && have != (consumequeue.Unit{}) {
+		w.Text = fmt.Sprintf("unit %d pointed to %d, its record is at %d; rewritten", p.QueueOffset, have.PhysicalOffset, p.Unit.PhysicalOffset)
+		s.warn(w)
+	}
+	return q.Set(p.QueueOffset, p.Unit)
+}
+
+// putAtEnd appends a unit with an implausible queue offset, so that its message can be read. RocketMQ does the same.
+func (s *queueSink) putAtEnd(q *consumequeue.Queue, p Placement) error {
+	_, end := q.Bounds()
+	if p.Unit.PhysicalOffset < q.MaxPhysical() {
+		return nil // already dispatched
+	}
+	s.warn(Warning{Kind: KindHole, File: CommitLogDir, Offset: p.Unit.PhysicalOffset, Text: fmt.Sprintf(
+		"the record at %d claims queue offset %d of %s, which ends at %d; it is put there", p.Unit.PhysicalOffset, p.QueueOffset, q.Dir(), end)})
+	return q.Append(end, p.Unit)
+}
+
+// unitRun buffers consecutive units for the end of a queue, to write them together.
+type unitRun struct {
+	queue *consumequeue.Queue
+	from  int64 // queue offset of the first unit
+	units []byte
+	runs  int // number of runs written
+}
+
+// put buffers a unit that continues the queue, up to long units. It flushes the buffer before writing any other
+// unit.
+func (u *unitRun) put(s *queueSink, p Placement, long int) error {
+	if n := len(u.units) / consumequeue.UnitSize; n > 0 {
+		if p.QueueOffset == u.from+int64(n) && n < long {
+			u.units = p.Unit.AppendTo(u.units)
+			return nil
+		}
+		if err := u.flush(); err != nil {
+			return err
+		}
+	}
+	if first, end := u.queue.Bounds(); long > 0 && end > first && p.QueueOffset == end && derive.InRange(end) {
+		u.from, u.units = end, p.Unit.AppendTo(u.units)
+		return nil
+	}
+	return s.putIn(u.queue, p)
+}
+
+// flush writes the buffered units. The buffer is empty afterwards, even after an error.
+func (u *unitRun) flush() error {
+	if len(u.units) == 0 {
+		return nil
+	}
+	err := u.queue.AppendRun(u.from, u.units)
+	u.runs++
+	u.reset()
+	return err
+}
+
+func (u *unitRun) reset() { u.units = u.units[:0] }
+
+// indexSink puts keys into the index.
+type indexSink struct {
+	index  *index.Index
+	derive *Deriver
+	from   int64
+	hashes []int32        // of the current batch
+	hashed []index.Hashed // its records
+}
+
+// maxHashes limits the hash buffer kept between batches. One record may have 16,000 keys.
+const maxHashes = 1 << 14
+
+// NewIndexSink returns the sink for the key index. It skips records before from.
+func NewIndexSink(x *index.Index, d *Deriver, from int64) Sink {
+	return &indexSink{index: x, derive: d, from: from}
+}
+
+func (s *indexSink) Name() string   { return "index" }
+func (s *indexSink) Durable() int64 { return s.from }
+
+func (s *indexSink) Apply(r *commitlog.Record) error {
+	if r.PhysicalOffset < s.from {
+		return nil
+	}
+	unique, keys := s.derive.Keys(r)
+	return s.index.Put(index.Keys{Topic: r.Topic, UniqueKey: unique, Keys: keys, PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp})
+}
+
+func (s *indexSink) applyBatch(b *batch) error {
+	if cap(s.hashes) > maxHashes {
+		s.hashes = nil
+	}
+	s.hashes, s.hashed = s.hashes[:0], s.hashed[:0]
+	for i := range b.records {
+		r, x := &b.records[i], &b.derived[i]
+		if r.PhysicalOffset < s.from {
+			continue
+		}
+		n := len(s.hashes)
+		s.hashes = s.index.AppendHashes(s.hashes, index.Keys{Topic: r.Topic, UniqueKey: x.Unique, Keys: x.Keys})
+		s.hashed = append(s.hashed, index.Hashed{Hashes: s.hashes[n:], PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp})
+	}
+	return s.index.PutRun(s.hashed)
+}
+
+func (s *indexSink) Sync(context.Context) error { return s.index.Sync() }

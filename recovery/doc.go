@@ -1,19 +1,40 @@
-// Package recovery brings the parts of a store into agreement after a stop of any kind: it finds out where the commit
-// log ends, cuts what lies behind, and replays the log into whatever is derived from it: consume queues and the index.
+// Package recovery makes a store consistent after a stop of any kind. It finds the end of the commit log, cuts what follows,
+// and replays the log into the consume queues, the index and the transaction files.
 //
-// It owns two files in the root of the store.
+// rocketstore.Open runs it. Most programs only set its [Options] and read its [Report]:
 //
-// checkpoint, 4096 bytes, all fields big-endian:
+//	s, err := rocketstore.Open(dir, &rocketstore.Options{Recovery: recovery.Options{OnDamage: recovery.Skip}})
+//	if err != nil {
+//		return err // after a *recovery.RefusedError nothing has changed
+//	}
+//	for _, w := range s.Report().Warnings {
+//		log.Println(w.Kind, w.File, w.Text)
+//	}
+//
+// docs/recovery.md explains each refusal and warning.
+//
+// # Steps of an opening
+//
+// The source files are named after the steps:
+//
+//  1. identify: find the RocketMQ line and the file sizes, and refuse formats that are only read.
+//  2. checkpoint: read how the store was stopped and what is known to be durable.
+//  3. plan: choose a start, walk the log, find its end and any missing messages, then decide about queues, index and
+//     transactions. [Plan] changes nothing.
+//  4. run: cut, replay, rebuild the transactions, sync. See [Run].
+//  5. dispatch: the [Dispatcher] of the replay continues with new records.
+//  6. report: describe what was found and changed.
+//
+// # Files
+//
+// The file abort exists while a store is open for writing. If it exists at opening, the last stop was unclean.
+//
+// The file checkpoint has 4096 bytes. Its fields are big-endian, and times are in milliseconds:
 //
 //	offset  size  field
-//	0       8     Physic: store time, ms, of the last record known to be durable in the log
+//	0       8     Physic: store time of the last record known to be durable in the log
 //	8       8     Logics: store time of the last record whose queue units are durable
-//	16      8     Index: end time of the last index file that was filled and is durable
+//	16      8     Index: end time of the last full and durable index file
 //	24      8     master flushed offset (5.x)
 //	32      8     confirm offset (5.x)
-//
-// abort, there while a store is open for writing; its content has no meaning. What is there at opening tells of an unclean stop.
-//
-// [Plan] only looks and decides; [Run] does what Plan decided. Replay and live dispatch are the same loop, [Dispatcher].
-// docs/recovery.md has the decision tables.
 package recovery

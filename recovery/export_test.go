@@ -2,7 +2,7 @@ package recovery
 
 // RangeSays and VoidUnits are the texts of plans and warnings.
 func RangeSays(thing string, from, to int64, one, many string) string {
-	return rangeSays(thing, from, to, one, many)
+	return rangeWithVerb(thing, from, to, one, many)
 }
 
 // VoidUnits names units.

@@ -4,39 +4,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/redolog"
 )
 
-// OnDamage says what to do when the log is damaged in the middle: good records lie behind bytes that cannot be believed.
+// OnDamage selects what happens when good records follow damage in the log. CutAndKeep and Skip also accept a log
+// that has lost its end or several segments.
 type OnDamage int
 
-// The choices.
+// Values of [OnDamage].
 const (
-	// Refuse opens nothing for writing and changes nothing; the error says what is there.
+	// Refuse changes nothing and returns an error that describes the damage.
 	Refuse OnDamage = iota
-	// CutAndKeep ends the log before the damage; what lay behind is kept in lost+found.
+	// CutAndKeep ends the log before the damage and saves the rest in lost+found.
 	CutAndKeep
-	// Skip keeps the good records behind the damage. The damaged bytes are kept in lost+found, and in their place come
-	// records of no queue (rolled back, topic LOST_AND_FOUND) or a blank, so that every reader passes over them.
+	// Skip keeps the good records after the damage. It saves the damaged bytes in lost+found and replaces them with a
+	// blank or with rolled-back records of the topic LOST_AND_FOUND, which every reader skips.
 	Skip
 )
-
-// Hint is what we noted at our own last clean stop, and at the last checkpoint.
-type Hint struct {
-	LogEnd      int64       // where the log ended
-	LastRecord  int64       // physical offset of the last record, -1 none
-	Fingerprint uint64      // after a clean stop [Fingerprint] and [GapsFingerprint], xored; else the latter alone
-	Dispatched  int64       // log and all derived structures were durable up to here
-	RedoEnd     int64       // index behind the last unit of the redo log that was durable then, 0: not known
-	SameBoot    bool        // the system has run without a break since, so a power cut has taken nothing
-	Index       *index.Mark // what was durable of the last index file, nil: not known
-}
 
 // Parts are the pieces of one store, opened but not recovered.
 type Parts struct {
@@ -50,31 +43,30 @@ type Parts struct {
 	Damaged    error // what was wrong with the checkpoint, or nil
 	Unclean    bool  // the abort file was there
 	Hint       *Hint // nil: none
-	// SizeUnsure: only the length of the single log file shows how long log files are, and it may have been cut short.
+	// SizeUnsure is true if the segment size comes from a single file, which may have been cut short.
 	SizeUnsure bool
 }
 
-// Options steer recovery. The zero value works.
+// Options configure recovery. The zero value works.
 type Options struct {
 	// OnDamage is the choice when the log is damaged in the middle. Default Refuse.
 	OnDamage OnDamage
-	// StartAnew lets a store whose log is empty drop queues and index that are not. Default: refused.
+	// StartAnew drops the queues and the index of a store whose log is empty. By default such a store is refused.
 	StartAnew bool
-	// VerifyBytes is how much of the log's end is compared with queues and index, at the least, after every stop but a clean
-	// one of our own. Default 1 GiB, never less than the last segment.
+	// VerifyBytes is the least amount at the end of the log that is compared with queues and index, unless this library
+	// stopped the store cleanly. Default 1 GiB, and never less than the last segment.
 	VerifyBytes int64
-	// IndexSafe lets the checkpoint's index time count for the start. Java: messageIndexSafe.
+	// IndexSafe also considers the checkpoint's index time when choosing where to start. Java: messageIndexSafe.
 	IndexSafe bool
-	// ReplayMemory bounds, in bytes, what the check keeps of records so that the replay need not decode them again. Default 128 MiB,
-	// enough for some 2 million records; those behind them are decoded twice. Negative: nothing is kept.
+	// ReplayMemory limits, in bytes, the cache that saves the replay from decoding records again. Default 128 MiB,
+	// enough for about 2 million records. A negative value disables the cache.
 	ReplayMemory int64
-	// DelayLevels is the messageDelayLevel that the stored messages were put with. Opening is refused when a waiting message shows
-	// another delay. Default: as the store's note says, else as the waiting messages show, else the dialect's.
+	// DelayLevels is the messageDelayLevel of the stored messages. Opening is refused if a waiting message contradicts
+	// it. Default: the levels in the store's note, then those that waiting messages show, then the dialect's.
 	DelayLevels string
-	// Foresee lets a plan say also what the replay would warn of, as far as that can be told without doing it. It is for plans that nobody
-	// carries out.
+	// Foresee makes [Plan] include the warnings of the replay, as far as they can be predicted.
 	Foresee bool
-	// Progress is called now and then with the bytes walked or replayed and the bytes in all.
+	// Progress is called periodically with the bytes done and the total of the phase "check" or "replay".
 	Progress func(phase string, done, total int64)
 	// Logger receives the decisions. Default: discard.
 	Logger *slog.Logger
@@ -97,83 +89,88 @@ func (o *Options) withDefaults() Options {
 	return c
 }
 
-// queuePlan is what is to become of one queue before the replay.
+// queuePlan describes how one queue is changed before the replay.
 type queuePlan struct {
-	queue *consumequeue.Queue
-	end   int64 // units from here on are cut, or missing
-	cut   bool  // there are units behind it
-	anew  bool  // all its files are removed, and it is made again
-	// readable is end for who reads only: files that are missing keep none of the others from being read.
+	queue   *consumequeue.Queue
+	end     int64 // units from here on are cut, or missing
+	cut     bool  // the queue is truncated at end
+	rebuild bool  // the queue is removed and rebuilt
+	// readable replaces end in a read-only store, where a missing file must not hide later ones.
 	readable int64
-	keepEnd  int64   // where a queue that is made again ends at the least, 0: anywhere
-	voids    []int64 // units that become fillers, as the log has no record for their places
+	keepEnd  int64   // a rebuilt queue must not end before this offset
+	voids    []int64 // units that become fillers because the log has no record for them
 }
 
-// Decision is what recovery is going to do. Making it changes nothing.
+// Decision describes what recovery will do.
 type Decision struct {
 	Report
 	Refused *RefusedError // not nil: opening for writing is refused
 
-	replayFrom   int64
-	lastTime     int64
-	queues       []queuePlan
-	indexFrom    int64        // records from here on go into the index
-	indexKeep    int          // of the oldest index files; later ones are dropped
-	indexProof   *index.Proof // of the last of them, which ends there; nil: as it is
-	redoCut      int64        // units of the redo log from this index on are cut
-	redoLacks    bool         // the replay adds units to it
-	remakeStates bool         // the state table is made again
-	early        bool         // the replay begins before what the checkpoint vouches for
-	anew         bool
-	missing      []Change                     // queues that the replay adds to
-	lacking      map[*consumequeue.Queue]Lost // messages of which only the units are left, see findMissing
-	readable     int64                        // behind the last record that can be read, damage or not
-	keep         Beyond                       // what a cut by choice takes away
-	holes        []hole                       // what is passed over by choice
-	kept         []*kept                      // what the walk kept for the replay
+	replayFrom    int64
+	lastTime      int64
+	queues        []queuePlan
+	indexFrom     int64        // records from here on go into the index
+	indexKeep     int          // number of oldest index files that stay
+	indexProof    *index.Proof // where the last kept file is cut; nil leaves it whole
+	redoCut       int64        // units of the redo log from this index on are cut
+	redoLacks     bool         // the replay adds units to it
+	rebuildStates bool         // the state table is rebuilt
+	early         bool         // the replay covers records that the checkpoint calls durable
+	dropDerived   bool
+	addedUnits    []Change                     // queues that the replay adds to
+	lacking       map[*consumequeue.Queue]Lost // messages of which only the units are left, see findMissing
+	readable      int64                        // offset after the last readable record, even past damage
+	keep          Beyond                       // the cut bytes that go to lost+found
+	holes         []hole                       // skipped damage
+	caches        []*segmentCache              // digests for the replay
 }
 
-// Plan looks at the parts of a store and decides what opening it for writing has to do. It changes nothing on disk. An error means that it could not look; what speaks against opening is in the decision.
+// Plan decides what opening a store for writing has to do, and changes nothing on disk. An error means that the
+// store could not be read; a refusal is part of the decision.
 func Plan(ctx context.Context, p *Parts, o *Options) (*Decision, error) {
 	return plan(ctx, p, o, false)
 }
 
-// plan is Plan; with replay to follow its walk keeps what that wants.
+// plan implements Plan. If replay is true, the walk caches digests for the replay.
 func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, error) {
 	began := time.Now()
 	if p.Derive.Next == nil {
-		p.Derive.Next = make(NextOffsets)
+		p.Derive.Next = make(derive.NextOffsets)
 	}
-	pl := &planner{Parts: p, opts: o.withDefaults(), d: &Decision{}, badBlanks: make(map[int64]bool), ends: make(map[*consumequeue.Queue]int64), fits: make(map[index.Header]bool), unindexed: -1, replay: replay}
+	pl := &planner{
+		Parts: p, opts: o.withDefaults(), d: &Decision{}, unindexed: -1, replay: replay,
+		badBlanks: make(map[int64]bool), ends: make(map[*consumequeue.Queue]int64), fits: make(map[index.Header]bool),
+	}
 	pl.d.Unclean, pl.d.TruncatedAt, pl.d.LastRecord = p.Unclean, -1, -1
-	pl.notices()
+	pl.warnOfNotices()
 	err := pl.decide(ctx)
 	if err == nil && pl.opts.Foresee && !replay {
-		err = pl.foresee(ctx)
+		err = pl.predictWarnings(ctx)
 	}
 	pl.d.Planning = time.Since(began)
 	return pl.d, err
 }
 
+// planner builds a Decision.
 type planner struct {
 	*Parts
 	opts Options
 	d    *Decision
 	w    *walk
-	// replay: the walk keeps records for it.
+	// replay is true if a replay follows the plan.
 	replay bool
 
 	badBlanks map[int64]bool                // see walk
 	ends      map[*consumequeue.Queue]int64 // see foundEnd
 	fits      map[index.Header]bool         // see indexFits
-	unindexed int64                         // of lookBetweenIndexFiles, -1 none
-	proof     *index.Proof                  // of the index file that is taken up where our last checkpoint left it, nil none
-	changed   bool                          // since our own clean stop, though the log is as it was
+	unindexed int64                         // first unindexed record before the walk, or -1
+	proof     *index.Proof                  // of the index file that resumes at the last checkpoint, or nil
+	changed   bool                          // derived files changed since the clean stop, but the log did not
 
-	gapsWithUnits int // holes between log files to which queues point
+	gapsWithUnits int // number of log gaps that queues point into
 }
 
-func (p *planner) notices() {
+func (p *planner) warnOfNotices() {
 	lists := [][]mappedfile.Notice{p.Log.Queue().Notices(), p.Queues.Notices()}
 	if p.Index != nil {
 		lists = append(lists, p.Index.Notices())
@@ -191,6 +188,7 @@ func (p *planner) notices() {
 	}
 }
 
+// decide walks the log, from an earlier start each time a structure needs older records, and completes the decision.
 func (p *planner) decide(ctx context.Context) error {
 	p.d.LogStart, _ = p.Log.Bounds()
 	if p.trusted() {
@@ -201,7 +199,7 @@ func (p *planner) decide(ctx context.Context) error {
 			_, end := q.Bounds()
 			p.d.queues = append(p.d.queues, queuePlan{queue: q, end: end, readable: end})
 		}
-		return p.lost()
+		return p.findLost()
 	}
 	start, reason, err := p.chooseStart()
 	if err != nil {
@@ -210,18 +208,18 @@ func (p *planner) decide(ctx context.Context) error {
 	if err := p.proveIndex(); err != nil {
 		return err
 	}
-	p.lookBetweenIndexFiles(start)
+	p.findUnindexed(start)
 	for {
 		p.w = newWalk(p.Log, p.Derive)
-		p.w.taken, p.w.skip, p.w.unclean = p.taken, p.opts.OnDamage == Skip, p.Unclean
+		p.w.offsetTaken, p.w.skip, p.w.unclean = p.offsetTaken, p.opts.OnDamage == Skip, p.Unclean
 		p.w.badBlanks = p.badBlanks
 		if p.Index != nil {
 			p.w.index = p.indexFiles()
 		}
-		if p.replay && p.Tx == nil { // the state table wants more of a record than is kept
-			p.w.keep = newKeeper(p.Index, p.opts.ReplayMemory)
+		if p.replay && p.Tx == nil { // the state table needs more than digests
+			p.w.budget = newCacheBudget(p.Index, p.opts.ReplayMemory)
 		}
-		if total := p.size(start); p.opts.Progress != nil {
+		if total := p.bytesFrom(start); p.opts.Progress != nil {
 			p.w.progress = func(done int64) { p.opts.Progress("check", done, total) }
 		}
 		if p.Tx != nil {
@@ -230,7 +228,7 @@ func (p *planner) decide(ctx context.Context) error {
 		}
 		err := p.w.run(ctx, start)
 		if p.w.redo != nil {
-			p.w.redo.passGaps(p.w.end)
+			p.w.redo.acceptGaps(p.w.end)
 			p.w.redo.stop()
 		}
 		if err != nil {
@@ -239,126 +237,28 @@ func (p *planner) decide(ctx context.Context) error {
 		if p.markBlanks() {
 			continue
 		}
-		need, why := p.needs(start)
+		need, why := p.requiredStart(start)
 		if need >= start {
 			break
 		}
 		start, reason, p.d.early = need, why, true
 	}
 	p.d.Start, p.d.Reason = start, reason
-	p.d.holes, p.d.kept = p.w.holes, p.w.kept
+	p.d.holes, p.d.caches = p.w.holes, p.w.caches
 	p.d.Records, p.d.Bytes, p.d.Gaps = p.w.records, p.w.bytes, p.w.gaps
 	p.d.readable = max(p.w.end, p.w.beyond.End)
 	p.d.LogEnd, p.d.lastTime, p.d.LastRecord, p.d.replayFrom = p.w.end, p.w.lastTime, p.w.last, start
-	return p.conclude()
+	return p.completeDecision()
 }
 
-// size is how many bytes the segments hold from start on.
-func (p *planner) size(start int64) int64 {
+// bytesFrom returns the length of the log from start on.
+func (p *planner) bytesFrom(start int64) int64 {
 	_, end := p.Log.Bounds()
 	return end - start
 }
 
-// trusted says whether the store is as we left it at our own last clean stop: no abort file, the same ends, and the last
-// record of the log checks out.
-func (p *planner) trusted() bool {
-	h := p.Hint
-	if p.Unclean || h == nil || h.LastRecord < 0 || h.LogEnd < p.d.LogStart {
-		return false
-	}
-	r, v, err := p.Log.Read(h.LastRecord)
-	if err != nil {
-		return false
-	}
-	end := h.LastRecord + int64(r.Size)
-	v.Release()
-	if end != h.LogEnd && h.LogEnd%p.Log.SegmentSize() != 0 {
-		return false
-	}
-	if next, v, err := p.Log.Read(h.LogEnd); err == nil { // somebody wrote on
-		_ = next
-		v.Release()
-		return false
-	}
-	p.changed = Fingerprint(p.Queues, p.Index, p.Tx)^GapsFingerprint(p.Log) != h.Fingerprint
-	return !p.changed
-}
-
-// chooseStart gives the place where the walk begins, and why there.
-func (p *planner) chooseStart() (int64, string, error) {
-	segments := p.Log.Queue().Segments()
-	if len(segments) == 0 {
-		return p.d.LogStart, "no segments", nil
-	}
-	if p.Tx != nil && (p.Hint == nil || !p.Unclean) {
-		// 3.1 gives transactions new numbers and leaves stale units, so all of it is compared.
-		return segments[0].Start, "state table and redo log are compared with the whole log", nil
-	}
-	if p.changed {
-		return segments[0].Start, "queues, index or transactions are not as our own clean stop left them", nil
-	}
-	start, reason := p.verifyStart(segments)
-	if !p.Unclean {
-		return start, reason, nil
-	}
-	if by, why := p.checkpointStart(segments); by <= start {
-		start, reason = by, why
-	}
-	return start, reason, nil
-}
-
-// checkpointStart is the segment that the checkpoint and our own note of it point to.
-func (p *planner) checkpointStart(segments []mappedfile.SegmentInfo) (int64, string) {
-	limit := p.Checkpoint.Min(p.Derive.Dialect)
-	if p.opts.IndexSafe {
-		limit = min(limit, p.Checkpoint.Index)
-	}
-	start, reason := segments[0].Start, "first segment: none is older than the checkpoint"
-	last := int64(0)
-	for _, s := range segments {
-		h, err := p.Log.Peek(s.Start)
-		if err != nil || h.StoreTimestamp == 0 || h.StoreTimestamp > limit {
-			break
-		}
-		if h.StoreTimestamp < last {
-			// The clock was set back within the segment before: its time says nothing of what is durable.
-			reason = "last segment before the clock went back"
-			break
-		}
-		last = h.StoreTimestamp
-		start, reason = s.Start, fmt.Sprintf("last segment whose first record (%d) is not younger than the checkpoint (%d)", last, limit)
-	}
-	if p.Hint != nil && p.Hint.Dispatched < start && p.Hint.Dispatched >= segments[0].Start {
-		start = p.Hint.Dispatched - p.Hint.Dispatched%p.Log.SegmentSize()
-		reason = "segment up to which our last checkpoint was complete"
-	}
-	return max(start, segments[0].Start), reason
-}
-
-// verifyStart goes back from the last segment as far as VerifyBytes reaches.
-func (p *planner) verifyStart(segments []mappedfile.SegmentInfo) (int64, string) {
-	i := len(segments) - 1
-	for sum := p.Log.SegmentSize(); i > 0 && sum+p.Log.SegmentSize() <= p.opts.VerifyBytes; i-- {
-		sum += p.Log.SegmentSize()
-	}
-	if i == 0 {
-		return segments[0].Start, "the whole log is compared with queues and index"
-	}
-	return segments[i].Start, fmt.Sprintf("the last %d segments are compared with queues and index", len(segments)-i)
-}
-
-// taken says whether a queue offset belongs to a record that lies before end.
-func (p *planner) taken(pl Placement, end int64) bool {
-	q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
-	if q == nil {
-		return false
-	}
-	u, err := q.Get(pl.QueueOffset)
-	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < end
-}
-
-// conclude turns what the walk found into a decision.
-func (p *planner) conclude() error {
+// completeDecision turns what the walk found into a decision.
+func (p *planner) completeDecision() error {
 	w := p.w
 	if w.beyond.NotZero {
 		p.d.TruncatedAt, p.d.CutBytes = w.end, w.beyond.End-w.end
@@ -367,7 +267,7 @@ func (p *planner) conclude() error {
 	if c, ok := errors.AsType[*mappedfile.CorruptError](w.stop); ok {
 		file = c.File
 		if w.beyond.Records > 0 {
-			if err := p.damaged(c); err != nil {
+			if err := p.handleDamage(c); err != nil {
 				return err
 			}
 		} else {
@@ -380,20 +280,20 @@ func (p *planner) conclude() error {
 	for _, h := range w.holes {
 		p.d.warn(Warning{
 			Kind: KindSkipped, File: h.why.File, Offset: h.why.Offset, From: h.from, To: h.to,
-			Text: fmt.Sprintf("%v; %d bytes are passed over by OnDamage and kept in lost+found", h.why.Err, h.to-h.from),
+			Text: fmt.Sprintf("%v; %d bytes are skipped as requested and kept in lost+found", h.why.Err, h.to-h.from),
 		})
 	}
 	if w.beyond.Stale > 0 && p.d.Refused == nil {
 		p.d.warn(Warning{
 			Kind: KindStaleRecords, File: file, From: w.end, To: w.beyond.End,
-			Text: fmt.Sprintf("%d records behind the end at %d are left over from an earlier cut", w.beyond.Stale, w.end),
+			Text: fmt.Sprintf("%d records past the end at %d are left over from an earlier cut", w.beyond.Stale, w.end),
 		})
 	}
 	p.warnOfHidden()
 	if w.last < 0 && w.end == p.d.LogStart && p.d.Refused == nil {
-		p.emptyLog()
+		p.checkEmptyLog()
 	}
-	p.placesTaken()
+	p.checkQueueFolders()
 	if p.d.Refused != nil {
 		return nil
 	}
@@ -403,58 +303,53 @@ func (p *planner) conclude() error {
 	if err := p.planQueues(); err != nil {
 		return err
 	}
-	p.notePlanned()
-	p.noteGuesses()
+	p.noteAddedUnits()
+	p.warnOfGuessedLevels()
 	p.planIndex()
 	if err := p.planTransactions(); err != nil {
 		return err
 	}
-	p.noteMissing()
-	err := p.lost()
-	p.severalGaps()
+	p.reportMissing()
+	err := p.findLost()
+	p.refuseSeveralGaps()
 	return err
 }
 
-// damaged decides about damage with good records behind it.
-func (p *planner) damaged(c *mappedfile.CorruptError) error {
-	if tail, err := p.leftByPowerCut(); err != nil || tail {
-		p.cutAsTail(c)
-		return err
-	}
-	b := p.w.beyond
-	what := fmt.Sprintf("%v; behind it lie %d good records of %d bytes, at %d to %d", c.Err, b.Records, b.Bytes, b.First, b.Last)
-	if p.opts.OnDamage == CutAndKeep {
-		p.d.keep = b
-		p.d.warn(Warning{
-			Kind: KindCut, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
-			Text: what + "; cut by OnDamage, kept in lost+found",
-		})
+// predictWarnings adds the replay's predictable warnings: unsafe topic names and those of a state table rebuild. Wrong
+// units, duplicate offsets and holes show only in the replay itself.
+func (p *planner) predictWarnings(ctx context.Context) error {
+	if p.d.Refused != nil || p.d.Trusted || p.d.dropDerived || p.w == nil {
 		return nil
 	}
-	p.d.Refused = &RefusedError{
-		Kind: KindDamage, File: c.File, Offset: c.Offset, Err: c,
-		Text: what + "; nothing was changed: look with the inspection tools, restore the bytes, or open with OnDamage to end the log here and keep the rest aside",
+	for _, k := range p.w.sortedQueues() {
+		if err := consumequeue.CheckName(k.topic, k.id); err != nil {
+			p.d.warn(Warning{Kind: KindUnsafeTopic, File: CommitLogDir, Offset: p.w.queues[k].firstPhysical, Text: err.Error()})
+		}
 	}
-	return nil
+	if p.Tx == nil || !p.d.rebuildStates {
+		return nil
+	}
+	first, end := p.Tx.Redo.Bounds()
+	rows, err := foldRedo(ctx, p.Log, p.plannedEvents(first), int(end-first), p.d.warn)
+	assignNumbers(rows, p.Tx.States.SegmentSize(), p.d.warn)
+	return err
 }
 
-// emptyLog decides about queues without a log.
-func (p *planner) emptyLog() {
-	if p.unsure() {
-		return // a power cut came before anything was durable; the units are cut
-	}
-	for q := range p.Queues.All() {
-		if q.MaxPhysical() <= 0 {
-			continue
+// plannedEvents yields the units that the redo log will hold after the replay.
+func (p *planner) plannedEvents(first int64) iter.Seq2[redolog.Entry, error] {
+	return func(yield func(redolog.Entry, error) bool) {
+		for e, err := range p.Tx.Redo.Replay(first) {
+			if e.Index >= p.d.redoCut || errors.Is(err, mappedfile.ErrCorrupt) {
+				break
+			}
+			if !yield(e, err) {
+				return
+			}
 		}
-		if p.opts.StartAnew {
-			p.d.anew = true
-			p.d.warn(Warning{Kind: KindEmptyLog, File: q.Dir(), Text: "the log is empty: all queues and the index are dropped, as asked"})
-			return
+		for i, u := range p.w.redo.lacking {
+			if !yield(redolog.Entry{Index: p.d.redoCut + int64(i), Unit: u}, nil) {
+				return
+			}
 		}
-		_, units := q.Bounds()
-		p.d.Refused = &RefusedError{Kind: KindEmptyLog, File: "commitlog", Text: fmt.Sprintf(
-			"no record in the log, but %s has %d units; nothing was changed: bring the log back; if it lies in another directory, name that with LogDirs; or open with StartAnew to drop queues and index", q.Dir(), units)}
-		return
 	}
 }

@@ -1,65 +1,75 @@
 package recovery
 
 import (
+	"context"
 	"fmt"
+	"path"
+	"slices"
 	"time"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/redolog"
+	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// The kinds of a [Warning], besides those of mappedfile.Notice.
+// Kinds of a [Warning] or a [RefusedError]. The kinds of [mappedfile.Notice] also occur.
 const (
-	KindStaleRecords  = "stale records"             // left over from an earlier cut by the original, and cut
-	KindHidden        = "records behind a blank"    // whole ones, in no queue, which an earlier cut of the original may have left over
-	KindTornTail      = "torn tail"                 // an unfinished record at the end, cut
-	KindLostPages     = "pages lost in a power cut" // unwritten ones with whole records behind them, cut; those are kept in lost+found
-	KindStaleUnits    = "stale queue units"         // units behind the end of a queue that fit no record, cut
-	KindQueueBehind   = "queue behind"              // units that were missing, made again from the log
-	KindQueueGone     = "queue gone"                // a whole queue that was missing
-	KindOffsetTwice   = "queue offset twice"        // two records of the log claim one place in a queue; the first keeps it
-	KindWrongUnit     = "wrong queue unit"          // a unit that did not fit its record, written again
-	KindHole          = "hole in a queue"           // queue offsets without a record, filled
-	KindQueueFileGone = "queue file gone"           // the first files of a queue of which the log still has messages
-	KindIndexRebuilt  = "index rebuilt"             // index files dropped or missing, made again
-	KindCheckpoint    = "checkpoint damaged"        // not believed; recovery started as if there were none
+	KindStaleRecords  = "stale records"             // leftovers of an earlier cut by RocketMQ were cut
+	KindHidden        = "records behind a blank"    // whole records follow a blank and enter no queue
+	KindTornTail      = "torn tail"                 // an unfinished last record was cut
+	KindLostPages     = "pages lost in a power cut" // the log was cut at unwritten pages; the rest is in lost+found
+	KindStaleUnits    = "stale queue units"         // trailing units without a record were cut
+	KindQueueBehind   = "queue behind"              // missing units were rebuilt
+	KindQueueGone     = "queue gone"                // a missing queue was rebuilt
+	KindOffsetTwice   = "queue offset twice"        // two records claim one queue offset; the first keeps it
+	KindWrongUnit     = "wrong queue unit"          // a unit did not match its record and was rewritten
+	KindHole          = "hole in a queue"           // queue offsets without a record became fillers
+	KindQueueFileGone = "queue file gone"           // missing queue files were rebuilt
+	KindIndexRebuilt  = "index rebuilt"             // missing or invalid index files were rebuilt
+	KindCheckpoint    = "checkpoint damaged"        // the checkpoint was ignored
 	KindUnsafeTopic   = "unsafe topic name"         // a record whose topic cannot be a folder; it is in no queue
 	KindLost          = "lost messages"             // units whose records lie in a gap of the log
 	KindCut           = "cut by choice"             // OnDamage: what was cut, and where it is kept
-	KindSkipped       = "skipped by choice"         // OnDamage: what was passed over, and where it is kept
-	KindBatchQueue    = "batch queue"               // recognised, not written
-	KindRocksDB       = "RocksDB queues"            // recognised, not supported
-	KindDamage        = "damage in the log"         // refused: bytes that cannot be believed, with good records behind them
+	KindSkipped       = "skipped by choice"         // OnDamage: what was skipped, and where it is kept
+	KindBatchQueue    = "batch queue"               // refused: batch queues are read-only
+	KindRocksDB       = "RocksDB queues"            // refused: the queues are in RocksDB
+	KindDamage        = "damage in the log"         // refused: good records follow damaged bytes
 	KindEmptyLog      = "empty log"                 // refused: no record in the log, but units in queues
 	KindMissing       = "messages missing"          // units past the end of the log; refused after a clean stop
 	KindPartOfLog     = "part of the log"           // refused: other directories hold the rest
-	KindDLedger       = "DLedger log"               // refused: recognised, not written
+	KindDLedger       = "DLedger log"               // refused: the log is in DLedger format
+	KindRocksDBConfig = "RocksDB settings"          // refused: topics, groups or offsets are in RocksDB
 	KindDamagedTable  = "damaged table"             // refused: a JSON file that the store needs, without a good .bak
 	KindNumberTwice   = "transaction number twice"  // two messages carry one number of the state table
 	KindWildNumber    = "wild transaction number"   // a number of the state table that cannot be right
 	KindNoTransaction = "end without a transaction" // a commit or rollback whose prepared message is not in the table
-	KindStaleRedo     = "redo log not as the log"   // units that no record stands behind, or records without a unit: made again
-	KindStateTable    = "state table made again"    // it was not what redo log and messages say
+	KindStaleRedo     = "redo log not as the log"   // the redo log did not match the log and was rebuilt
+	KindStateTable    = "state table made again"    // the state table did not match the redo log and was rebuilt
 	KindPlaceTaken    = "place taken"               // refused: a file where the folder of a queue must be
-	KindIdleQueues    = "note of queues damaged"    // where queues without files go on is not known
-	KindNoPrepared    = "prepared not readable"     // its message is damaged
+	KindIdleQueues    = "note of queues damaged"    // the next offsets of queues without files are unknown
+	KindNoPrepared    = "prepared not readable"     // a prepared message is damaged
 	KindDelayLevels   = "delay levels guessed"      // delivery times that were computed with the default levels
-	KindNoGroup       = "prepared without a group"  // open, but nobody can be asked
+	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
 )
 
-// Warning is something that recovery came upon and went on from.
+// Warning describes a problem that did not stop recovery.
 type Warning struct {
 	Kind   string
-	File   string // path in the store, "" if it is about none
+	File   string // path in the store, or ""
 	Offset int64  // in that file
 	From   int64  // physical range, where the kind has one
 	To     int64
 	Text   string
 }
 
-// RefusedError says why a store was not opened for writing. Nothing was changed.
+// RefusedError reports why a store was not opened for writing. Nothing was changed.
 type RefusedError struct {
 	Kind   string
 	File   string // path in the store
 	Offset int64  // in that file
-	Text   string // what is there, and what the choices are
+	Text   string // the problem and the ways out
 	Err    error  // the damage itself, or nil
 }
 
@@ -67,13 +77,13 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("not opened for writing: %s: %s: offset %d: %s", e.Kind, e.File, e.Offset, e.Text)
 }
 
-// Unwrap gives the damage.
+// Unwrap returns the underlying damage.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
 // Gap is a hole between two segments of the log: physical offsets from From up to To are gone.
 type Gap struct{ From, To int64 }
 
-// Lost are queue offsets whose records lie in a gap, or past the end of the log.
+// Lost is a range of queue offsets whose records were in a gap or past the end of the log.
 type Lost struct {
 	Topic        string
 	QueueID      int32
@@ -81,20 +91,20 @@ type Lost struct {
 	NextReadable int64 // the next one that can be read, or the end of the queue
 }
 
-// Report says what opening a store found and did.
+// Report describes what opening a store found and did.
 type Report struct {
 	Unclean     bool   // the abort file was there
-	Trusted     bool   // a clean stop of our own, believed without a walk
+	Trusted     bool   // this library stopped the store cleanly, so no walk was needed
 	Start       int64  // physical offset where the walk began
-	Reason      string // why there
+	Reason      string // why the walk began there
 	Records     int64  // walked
 	Bytes       int64  // of the records walked
 	Dispatched  int64  // records replayed into the derived structures
 	LogStart    int64  // first byte of the log
-	LogEnd      int64  // behind the last record
+	LogEnd      int64  // offset after the last record
 	LastRecord  int64  // physical offset of the last record, -1: unknown or none
-	TruncatedAt int64  // where something other than zeros was cut off the log, -1: nowhere
-	CutBytes    int64  // from there to the last byte that was not zero
+	TruncatedAt int64  // where nonzero bytes were cut off the log, or -1
+	CutBytes    int64  // from TruncatedAt to the last nonzero byte
 	Gaps        []Gap
 	Lost        []Lost
 	Warnings    []Warning
@@ -103,3 +113,223 @@ type Report struct {
 }
 
 func (r *Report) warn(w Warning) { r.Warnings = append(r.Warnings, w) }
+
+// Change is one thing that recovery would do to a file or folder of the store.
+type Change struct {
+	File string // path in the store
+	What string
+}
+
+// Changes lists the files that [Run] would change, except those that every opening writes: abort, lock, checkpoint
+// and config/rocketstore.json. It reads the log again to find the queue units that would be rewritten.
+func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
+	if d.Refused != nil || d.Trusted {
+		return nil, nil
+	}
+	var changes []Change
+	add := func(file, format string, args ...any) {
+		changes = append(changes, Change{file, fmt.Sprintf(format, args...)})
+	}
+	if err := d.logChanges(p, add); err != nil {
+		return nil, err
+	}
+	for _, n := range p.Queues.Notices() {
+		switch {
+		case d.dropDerived:
+		case n.Kind == mappedfile.ShortSegment:
+			add(n.File, "padded with zeros, or removed if it holds no unit")
+		case n.Kind == mappedfile.EmptySegment:
+			add(n.File, "removed: it is empty")
+		}
+	}
+	for _, q := range d.queues {
+		if len(q.voids) > 0 {
+			add(q.queue.Dir(), "%s", voidUnits(q.voids, "becomes a filler", "become fillers"))
+		}
+		switch _, found := q.queue.Bounds(); {
+		case d.dropDerived:
+			add(q.queue.Dir(), "removed")
+		case q.rebuild:
+			add(q.queue.Dir(), "its files are removed and rebuilt from the log")
+		case q.end < found:
+			add(q.queue.Dir(), "cut at unit %d (byte %d); it has %d", q.end, q.end*consumequeue.UnitSize, found)
+		case q.queue.Untidy():
+			add(q.queue.Dir(), "zeroed after unit %d (byte %d)", q.end, q.end*consumequeue.UnitSize)
+		default:
+			for i, s := range q.queue.Segments() {
+				if i > 0 && q.cut && s.Start >= q.end*consumequeue.UnitSize {
+					add(s.Name, "removed: it lies past the end of the queue")
+				}
+			}
+		}
+	}
+	for _, c := range d.addedUnits {
+		add(c.File, "%s", c.What)
+	}
+	err := d.unitChanges(ctx, p, add)
+	switch {
+	case d.dropDerived && p.Index != nil && len(p.Index.Files()) > 0:
+		add(IndexDir, "its files are removed")
+	case d.indexFrom < d.LogEnd:
+		add(IndexDir, "made again from physical offset %d on", d.indexFrom)
+	case d.indexProof != nil && d.indexProof.Changed:
+		add(IndexDir, "ends again where our last checkpoint left it, at physical offset %d", d.indexProof.Header.EndOffset)
+	}
+	if p.Tx == nil {
+		return changes, err
+	}
+	_, end := p.Tx.Redo.Bounds()
+	switch {
+	case d.dropDerived:
+		add(path.Dir(txstate.Dir), "its files are removed")
+		return changes, err
+	case d.redoCut < end:
+		add(redolog.Dir, "cut at unit %d (byte %d); it has %d", d.redoCut, d.redoCut*redolog.UnitSize, end)
+	case d.redoLacks:
+		add(redolog.Dir, "units from %d on added", d.redoCut)
+	}
+	if d.rebuildStates {
+		add(txstate.Dir, "rebuilt from the redo log and the messages")
+	}
+	return changes, err
+}
+
+// logChanges lists the changes to the segments of the log.
+func (d *Decision) logChanges(p *Parts, add func(file, format string, args ...any)) error {
+	segments := p.Log.Queue().Segments()
+	for i, s := range segments {
+		kept := s.Start == d.LogEnd && i > 0 && segments[i-1].Start+p.Log.SegmentSize() != d.LogEnd // first segment after a gap
+		switch end := s.Start + p.Log.SegmentSize(); {
+		case s.Start >= d.LogEnd && !kept:
+			add(s.Name, "removed: it lies past the end of the log")
+		case s.Length < p.Log.SegmentSize():
+			add(s.Name, "extended from %d to %d bytes", s.Length, p.Log.SegmentSize())
+		case d.TruncatedAt >= s.Start && d.TruncatedAt < end:
+			dirty, err := dirtyAfter(p, s.Start, d.TruncatedAt)
+			if err != nil {
+				return err
+			}
+			if dirty { // otherwise only later segments are cut
+				add(s.Name, "zeroed from byte %d on", d.TruncatedAt-s.Start)
+			}
+		}
+	}
+	aside := path.Join(LostAndFound, CommitLogDir)
+	switch {
+	case d.keep.Records > 0:
+		add(aside, "created to keep %d records of %d bytes that are cut", d.keep.Records, d.keep.Bytes)
+	case d.keep.End > d.LogEnd:
+		add(aside, "created to keep the beginning of a record that is cut")
+	}
+	for _, h := range d.holes {
+		add(h.why.File, "%d bytes from byte %d on are overwritten with filler records", h.to-h.from, h.from%p.Log.SegmentSize())
+		add(aside, "created to keep these bytes")
+	}
+	return nil
+}
+
+// dirtyAfter reports whether the segment at start has nonzero bytes at or after offset.
+func dirtyAfter(p *Parts, start, offset int64) (dirty bool, err error) {
+	end, err := p.Log.Queue().NonZeroEnd(start, offset)
+	return end > offset, err
+}
+
+// unitChanges lists the queues whose units the replay rewrites or turns into fillers.
+func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, format string, args ...any)) error {
+	if d.dropDerived {
+		return nil
+	}
+	ends := make(map[*consumequeue.Queue]int64, len(d.queues))
+	for _, q := range d.queues {
+		ends[q.queue] = q.end
+	}
+	told := make(map[*consumequeue.Queue]bool)
+	ext := &derive.Extensions{FS: p.FS}
+	compare := func(pl Placement) error {
+		q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
+		if q == nil || told[q] || pl.QueueOffset >= ends[q] {
+			return nil
+		}
+		if u, err := q.Get(pl.QueueOffset); err == nil && !p.Derive.SameUnit(u, pl.Unit, q, ext) {
+			told[q] = true
+			add(q.Dir(), "unit %d (byte %d), and maybe more, compared with its record and rewritten if it is wrong", pl.QueueOffset, pl.QueueOffset*consumequeue.UnitSize)
+		}
+		return nil
+	}
+	from := d.replayFrom
+	for _, h := range append(slices.Clone(d.holes), hole{from: d.LogEnd, to: d.LogEnd}) {
+		reader := p.Log.NewReader(from)
+		for reader.Offset() < h.from {
+			r, err := reader.Next()
+			if err != nil || r == nil {
+				break // the walk has reported the damage
+			}
+			_ = p.Derive.Units(r, compare)
+			if ctx.Err() != nil {
+				reader.Close()
+				return ctx.Err()
+			}
+		}
+		reader.Close()
+		from = h.to
+	}
+	if len(d.holes) > 0 {
+		for _, l := range d.Lost {
+			add(path.Join(QueueDir, queueKey{l.Topic, l.QueueID}.String()), "%s skipped",
+				rangeWithVerb("unit", l.From, l.To, "becomes a filler if its record is", "become fillers if their records are"))
+		}
+	}
+	return nil
+}
+
+// Cut returns the number of whole records and of bytes that are cut off the log.
+func (d *Decision) Cut() (records, bytes int64) {
+	if d.TruncatedAt < 0 {
+		return 0, 0
+	}
+	return d.keep.Records, d.CutBytes
+}
+
+// noteAddedUnits remembers which queues the replay will add units to.
+func (p *planner) noteAddedUnits() {
+	for _, k := range p.w.sortedQueues() {
+		sp := p.w.queues[k]
+		dir := path.Join(QueueDir, k.String())
+		q := p.Queues.Lookup(k.topic, k.id)
+		if consumequeue.CheckName(k.topic, k.id) != nil {
+			continue // in no queue
+		}
+		if q == nil {
+			p.d.addedUnits = append(p.d.addedUnits, Change{dir, fmt.Sprintf("created with units up to %d", sp.last)})
+			continue
+		}
+		if _, end := q.Bounds(); end <= sp.last {
+			p.d.addedUnits = append(p.d.addedUnits, Change{dir, rangeText("unit", end, sp.last) + " added"})
+		}
+	}
+}
+
+// rangeText formats an inclusive range: "unit 3" or "units 3 to 5".
+func rangeText(thing string, from, to int64) string {
+	if from == to {
+		return fmt.Sprintf("%s %d", thing, from)
+	}
+	return fmt.Sprintf("%ss %d to %d", thing, from, to)
+}
+
+// rangeWithVerb is rangeText followed by the singular or plural verb.
+func rangeWithVerb(thing string, from, to int64, one, many string) string {
+	if from == to {
+		return rangeText(thing, from, to) + " " + one
+	}
+	return rangeText(thing, from, to) + " " + many
+}
+
+// voidUnits formats a nonempty ascending list of units, followed by the singular or plural verb.
+func voidUnits(units []int64, one, many string) string {
+	first, last := units[0], units[len(units)-1]
+	if n := int64(len(units)); n <= last-first { // not consecutive
+		return fmt.Sprintf("%d units from %d to %d %s", n, first, last, many)
+	}
+	return rangeWithVerb("unit", first, last, one, many)
+}

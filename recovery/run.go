@@ -3,16 +3,20 @@ package recovery
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
-	"slices"
-	"syscall"
+	"os"
+	"path"
 	"time"
 
-	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 )
 
-// LostAndFound is the directory, in the root of a store, that keeps what a cut by choice takes away.
+// LostAndFound is the directory in the store's root that keeps cut and skipped bytes.
 const LostAndFound = "lost+found"
 
 // Permissions of files and directories that recovery makes.
@@ -21,11 +25,10 @@ const (
 	dirPerm  fs.FileMode = 0o750
 )
 
-// Run plans and then does it: it marks the store as open, cuts, replays, syncs and writes a new checkpoint. The dispatcher
-// that did the replay is given back at the end of the log, for the live records to come. A [*RefusedError] means that
-// nothing was changed.
+// Run plans a recovery and carries it out: it marks the store as open, cuts, replays, syncs and writes a checkpoint.
+// It returns the dispatcher, positioned for new records. After a [*RefusedError] nothing has changed.
 //
-// It may be interrupted anywhere, by ctx or by a crash: run again, it comes to the same end.
+// Run may be interrupted at any point, by ctx or by a crash. The next run reaches the same result.
 func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error) {
 	d, err := plan(ctx, p, o, true)
 	if err != nil {
@@ -41,8 +44,8 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	return &d.Report, live, err
 }
 
-// Adopt makes the parts of a store that is opened for reading stand where a decision says they end. It changes nothing on
-// disk. Of a store that would not be opened for writing all is left as it lies: what is damaged in it is not served.
+// Adopt applies a decision to a read-only store by setting the ends of log and queues in memory. If the store would
+// be refused for writing, all records stay visible and reading a damaged one fails.
 func Adopt(p *Parts, d *Decision) error {
 	if d.Refused != nil {
 		for q, l := range d.lacking {
@@ -66,14 +69,15 @@ func Adopt(p *Parts, d *Decision) error {
 	return nil
 }
 
+// runner carries out a Decision.
 type runner struct {
 	*Parts
 	d    *Decision
 	opts Options
-	over bool // the report is given away; set before the dispatcher is
+	over bool // Run has returned the report
 }
 
-// warn reports what the sinks come upon, in the live dispatch to the logger.
+// warn adds a sink's warning to the report, or logs it once recovery is over.
 func (r *runner) warn(w Warning) {
 	if r.over {
 		r.opts.Logger.Warn("dispatch", "kind", w.Kind, "file", w.File, "offset", w.Offset, "text", w.Text)
@@ -105,12 +109,12 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	return live, nil
 }
 
-// cut takes off what lies behind the end of the log, everywhere.
+// cut truncates the log and everything that points past its end.
 func (r *runner) cut() error {
 	if r.d.Trusted {
 		return Adopt(r.Parts, r.d)
 	}
-	if err := errors.Join(r.keepAside(), r.forgetCheckpoint()); err != nil {
+	if err := errors.Join(r.saveCutBytes(), r.resetCheckpoint()); err != nil {
 		return err
 	}
 	if _, err := r.Log.Queue().Repair(); err != nil {
@@ -122,11 +126,11 @@ func (r *runner) cut() error {
 	if err := r.fillHoles(); err != nil {
 		return err
 	}
-	if r.d.anew {
+	if r.d.dropDerived {
 		return r.dropAll()
 	}
 	for _, q := range r.d.queues {
-		if q.anew {
+		if q.rebuild {
 			if err := r.Queues.Remove(q.queue); err != nil {
 				return err
 			}
@@ -167,7 +171,7 @@ func (r *runner) cutTransactions() error {
 	if err := r.Tx.Redo.TruncateAfter(r.d.redoCut); err != nil {
 		return err
 	}
-	if r.d.remakeStates {
+	if r.d.rebuildStates {
 		return r.Tx.States.RemoveAll()
 	}
 	if _, err := r.Tx.States.Repair(); err != nil {
@@ -195,96 +199,164 @@ func (r *runner) dropAll() error {
 	return err
 }
 
-// replay gives the sinks what they lack.
-func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
-	p := &planner{Parts: r.Parts, d: r.d}
-	queues := newQueueSink(r.Queues, r.Derive, r.d.replayFrom, r.warn, func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
-		return p.judge(q, at, u) == unitRight
-	})
-	queues.ext = &extensions{fsys: r.FS}
-	sinks := []Sink{queues}
-	if r.Tx != nil { // the order of R-B-23
-		sinks = append(sinks, NewStateSink(r.Log, r.Tx.States, r.d.LogEnd, r.warn), NewRedoSink(r.Tx.Redo, r.d.replayFrom))
+// resetCheckpoint zeroes the checkpoint before a replay of records that it covers. Otherwise an interrupted
+// recovery could leave short queues that the next opening would trust.
+func (r *runner) resetCheckpoint() error {
+	c := r.Checkpoint
+	if !r.d.early || c.Physic == 0 && c.Logics == 0 {
+		return nil
 	}
-	if r.Index != nil {
-		sinks = append(sinks, NewIndexSink(r.Index, r.Derive, r.d.indexFrom))
-	}
-	live := NewDispatcher(r.Log, r.Derive, r.d.replayFrom, sinks...)
-	if r.opts.Progress != nil {
-		total := r.d.LogEnd - r.d.replayFrom
-		live.OnProgress(func(at int64) { r.opts.Progress("replay", at-r.d.replayFrom, total) })
-	}
-	live.trust(true) // the walk has checked them
-	err := r.replayKept(ctx, live, queues)
-	if err == nil {
-		err = live.CatchUp(ctx)
-	}
-	live.trust(false)
-	if errors.Is(err, syscall.ENOSPC) && r.onlyReplays() {
-		return live, r.postpone(ctx, live)
-	}
-	if err == nil {
-		err = errors.Join(r.keepEnds(), r.fillVoids())
-	}
-	if err == nil && len(r.d.holes) > 0 {
-		err = r.blankUnits()
-	}
-	r.d.Dispatched = live.Count()
-	live.count = 0
-	if err == nil && r.d.remakeStates {
-		err = RebuildStates(ctx, r.Log, r.Tx, r.warn)
-	}
-	if err == nil && !r.d.Trusted {
-		err = r.settle(ctx, live)
-	}
-	if err != nil {
-		live.Close()
-		return nil, err
-	}
-	return live, nil
+	c.Physic, c.Logics = 0, 0
+	return WriteCheckpoint(r.FS, c, filePerm)
 }
 
-// onlyReplays reports whether the replay is all that queues and index need.
-func (r *runner) onlyReplays() bool {
-	needsMore := func(pl queuePlan) bool { return pl.keepEnd > 0 || len(pl.voids) > 0 }
-	return len(r.d.holes) == 0 && !slices.ContainsFunc(r.d.queues, needsMore)
-}
-
-// postpone leaves a replay that found the disk full to the live dispatch. The store opens, so that its oldest messages can be
-// deleted. The checkpoint stays as it is, because not everything that it would vouch for is in the queues.
-func (r *runner) postpone(ctx context.Context, live *Dispatcher) error {
-	if r.d.remakeStates { // from the part of the redo log that is there; the live dispatch adds the rest
-		if err := RebuildStates(ctx, r.Log, r.Tx, r.warn); err != nil {
-			return err
-		}
-		for _, s := range live.sinks {
-			if s, ok := s.(*stateSink); ok {
-				s.from = live.Offset()
+// saveCutBytes copies the bytes that will be cut or skipped to lost+found, one file per range and segment.
+func (r *runner) saveCutBytes() error {
+	var runs []Gap
+	if r.d.keep.End > r.d.LogEnd {
+		runs = append(runs, Gap{r.d.LogEnd, r.d.keep.End})
+	}
+	for _, h := range r.d.holes {
+		runs = append(runs, Gap{h.from, h.to})
+	}
+	if len(runs) == 0 {
+		return nil
+	}
+	dir := path.Join(LostAndFound, CommitLogDir)
+	if err := r.FS.MkdirAll(dir, dirPerm); err != nil {
+		return err
+	}
+	for _, run := range runs {
+		for _, s := range r.Log.Queue().Segments() {
+			from, to := max(s.Start, run.From), min(s.Start+s.Length, run.To)
+			if from >= to {
+				continue
+			}
+			name := path.Join(dir, fmt.Sprintf("%s.%d", mappedfile.SegmentName(s.Start), from-s.Start))
+			if err := r.copyOut(s.Start, from, to, name); err != nil {
+				return fmt.Errorf("keep %s: %w", name, err)
 			}
 		}
 	}
-	live.reader.SeekTo(r.d.replayFrom)
-	live.last, live.count = -1, 0
-	live.time.Store(0)
-	return errors.Join(mappedfile.SyncAll(r.FS), live.Sync(ctx))
+	return errors.Join(r.FS.SyncDir(dir), r.FS.SyncDir(LostAndFound), r.FS.SyncDir("."))
 }
 
-// settle makes the outcome durable, and then says so in the checkpoint.
-func (r *runner) settle(ctx context.Context, live *Dispatcher) error {
-	// What a killed process wrote and never synced was read here as if it were durable.
-	if err := mappedfile.SyncAll(r.FS); err != nil {
+// copyOut copies part of a segment to lost+found without losing an earlier copy. A partial copy of the same bytes is
+// merged; any other file keeps its name, and the new copy gets a numbered one.
+func (r *runner) copyOut(segment, from, to int64, name string) error {
+	v, err := r.Log.Queue().ViewSegment(segment)
+	if err != nil {
 		return err
 	}
-	if err := live.Sync(ctx); err != nil {
-		return err
+	defer v.Release()
+	return mappedfile.Guard(v.File(), func() error {
+		b := v.Bytes()[from-segment : to-segment]
+		for n, free := 1, name; ; n++ {
+			if done, err := r.merge(b, free); done || err != nil {
+				return err
+			}
+			free = fmt.Sprintf("%s.%d", name, n)
+		}
+	})
+}
+
+// merge writes b into a file. It returns false and writes nothing if their nonzero bytes differ.
+func (r *runner) merge(b []byte, name string) (done bool, err error) {
+	f, err := r.FS.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
+	if err != nil {
+		return false, err
 	}
-	c := r.Checkpoint
-	if t := live.StoreTime(); t > 0 {
-		c.Physic, c.Logics = t, t
+	defer func() { err = errors.Join(err, f.Close()) }()
+	for _, write := range []bool{false, true} {
+		for at := 0; at < len(b); at += keepChunk {
+			both, same, err := union(f, b[at:min(at+keepChunk, len(b))], int64(at))
+			if err != nil || !same {
+				return false, err
+			}
+			if write {
+				if _, err := f.WriteAt(both, int64(at)); err != nil {
+					return false, err
+				}
+			}
+		}
 	}
-	if r.Index != nil {
-		c.Index = r.Index.FullThrough()
+	return true, f.Sync()
+}
+
+// keepChunk is how many bytes are compared at a time.
+const keepChunk = 1 << 20
+
+// union returns b with its zeros replaced by the bytes of f from offset at. same is false if nonzero bytes differ.
+func union(f mappedfile.File, b []byte, at int64) (both []byte, same bool, err error) {
+	both = make([]byte, len(b))
+	if _, err := f.ReadAt(both, at); err != nil && !errors.Is(err, io.EOF) {
+		return nil, false, err
 	}
-	r.Checkpoint = c
-	return WriteCheckpoint(r.FS, c, filePerm)
+	for i, c := range b {
+		switch {
+		case c == 0 || both[i] == c:
+		case both[i] == 0:
+			both[i] = c
+		default:
+			return nil, false, nil
+		}
+	}
+	return both, true, nil
+}
+
+// fillerBody is the longest body of a filler record in bytes. Every RocketMQ version accepts records of this size.
+const fillerBody = 64 << 10
+
+// fillHoles overwrites skipped damage with filler records, or with a blank if the damage reaches the end of its
+// segment.
+func (r *runner) fillHoles() error {
+	for _, h := range r.d.holes {
+		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
+		b := Fillers(h.from, h.to, r.d.lastTime)
+		if h.to == segmentEnd {
+			b = commitlog.AppendBlank(nil, int(h.to-h.from))
+		}
+		if err := r.Log.Queue().WriteAt(b, h.from); err != nil {
+			return err
+		}
+	}
+	if len(r.d.holes) == 0 {
+		return nil
+	}
+	return r.Log.Queue().Sync(0)
+}
+
+// Fillers returns encoded records that fill the log between two physical offsets at least [commitlog.MinRecordSize]
+// apart. storeTime is the previous record's, in milliseconds. Each record ends with a CRC property if it fits,
+// because 5.x may require one.
+func Fillers(from, to, storeTime int64) []byte {
+	b := make([]byte, 0, to-from)
+	named := int64((&commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte(derive.LostTopic)}).EncodedSize())
+	shortest := named + int64(commitlog.PropertyCRCSize)
+	for at := from; at < to; {
+		size := to - at
+		if most := shortest + fillerBody; size > most {
+			// Leave room for one more record.
+			size = min(most, size-shortest)
+		}
+		rec := commitlog.Record{
+			Magic: commitlog.MagicV1, PhysicalOffset: at, SysFlag: message.FlagRollback, StoreTimestamp: storeTime, PreparedTransactionOffset: at,
+			Topic: []byte(derive.LostTopic),
+		}
+		switch {
+		case size >= shortest:
+			rec.Body, rec.Properties = make([]byte, size-shortest), make([]byte, commitlog.PropertyCRCSize)
+		case size >= named:
+			rec.Body = make([]byte, size-named)
+		default:
+			rec.Topic = rec.Topic[:size-commitlog.MinRecordSize]
+		}
+		rec.BodyCRC = message.CRC(rec.Body)
+		if b = rec.AppendTo(b); len(rec.Properties) > 0 {
+			whole := b[at-from:]
+			commitlog.AppendPropertyCRC(whole[:len(whole)-commitlog.PropertyCRCSize])
+		}
+		at += size
+	}
+	return b
 }

@@ -6,7 +6,28 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 )
 
-// indexNeeds gives the place from which records must go into the index again, -1 for none. The walk began at start.
+// planIndex decides which index files stay and where indexing resumes.
+func (p *planner) planIndex() {
+	p.d.indexFrom = p.d.LogEnd
+	if p.Index != nil {
+		files := p.indexFiles()
+		p.d.indexKeep = p.indexKeeps(files)
+		if p.proof != nil && p.d.indexKeep == len(files) {
+			p.d.indexProof = p.proof
+		}
+	}
+	from, why := p.indexNeeds(p.d.Start)
+	if from < 0 {
+		return
+	}
+	p.d.indexFrom = max(from, p.d.LogStart)
+	if !p.Unclean && p.w.lastKeyed >= 0 {
+		p.d.warn(Warning{Kind: KindIndexRebuilt, File: IndexDir, From: p.d.indexFrom, To: p.d.LogEnd, Text: "index rebuilt from the log: " + why})
+	}
+}
+
+// indexNeeds returns the offset from which records must be indexed again, or -1, and the reason. The walk began at
+// start.
 func (p *planner) indexNeeds(start int64) (int64, string) {
 	if p.Index == nil {
 		return -1, ""
@@ -15,13 +36,13 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 	keep := p.indexKeeps(files)
 	switch {
 	case keep < len(files):
-		from := p.d.LogStart // not where the first file begins: the record before, without keys, has given it its name
+		from := p.d.LogStart // not the first file's begin: an earlier record without keys may have named that file
 		if keep > 0 {
 			from = files[keep-1].Header.EndOffset
 		}
 		for _, f := range files[keep:] {
 			if f.Damaged != nil || !p.indexFits(f.Header) {
-				from = p.d.LogStart // what its header says may be anything
+				from = p.d.LogStart // the header is unreliable
 				break
 			}
 			from = min(from, f.Header.BeginOffset)
@@ -29,8 +50,8 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 		return max(from, p.d.LogStart), "begin of the index files that are made again"
 	case keep > 0:
 		last := files[keep-1].Header
-		// Behind a full file there was another one, if there were more keys; some before the walk it has not seen. And between
-		// the keys of one record a file may have become full.
+		// A full file may have lost its successor, with keys from before the walk. It may also have filled up between two
+		// keys of one record.
 		full := last.IndexCount >= files[keep-1].Entries
 		if last.EndOffset < p.w.lastKeyed || full && (last.EndOffset < start || p.Unclean && last.EndOffset == p.w.lastKeyed) {
 			return last.EndOffset, "last record that the index holds"
@@ -41,8 +62,8 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 	return -1, ""
 }
 
-// indexKeeps is how many index files stay, the oldest ones: after an unclean stop those that the checkpoint proves to be
-// whole, and never one that knows records behind the end of the log.
+// indexKeeps returns how many of the oldest index files stay. A file must not point past the end of the log, and
+// after an unclean stop the checkpoint must prove it whole.
 func (p *planner) indexKeeps(files []index.FileInfo) int {
 	keep := len(files)
 	if p.Unclean && p.proof == nil {
@@ -56,8 +77,8 @@ func (p *planner) indexKeeps(files []index.FileInfo) int {
 	return keep
 }
 
-// proveIndex looks, after an unclean stop, whether there is the file of which our note says how much was durable, and whether it
-// is as the note says: then only what came later is put into it again. Those before it were full, and durable as well.
+// proveIndex verifies, after an unclean stop, the part of an index file that the note calls durable. If it matches,
+// only later keys are indexed again. Earlier files must be full.
 func (p *planner) proveIndex() (err error) {
 	if p.Index == nil || !p.Unclean || p.Hint == nil || p.Hint.Index == nil {
 		return nil
@@ -74,7 +95,7 @@ func (p *planner) proveIndex() (err error) {
 	return nil
 }
 
-// indexFiles are the index files, up to the one that is taken up where our note says, which ends there.
+// indexFiles returns the index files, cut back to the proven state if there is one.
 func (p *planner) indexFiles() []index.FileInfo {
 	files := p.Index.Files()
 	if p.proof == nil {
@@ -85,8 +106,8 @@ func (p *planner) indexFiles() []index.FileInfo {
 	return files[:i+1]
 }
 
-// indexFits says whether the first and the last record that an index file holds are where its header says, as far as the log
-// goes: else it is another store's, or its header is damaged.
+// indexFits reports whether the log has the first and last record that a header names. Records outside the log are
+// not checked. A mismatch means a damaged header or a file of another store.
 func (p *planner) indexFits(h index.Header) bool {
 	if fits, ok := p.fits[h]; ok {
 		return fits
@@ -102,22 +123,22 @@ func (p *planner) indexFits(h index.Header) bool {
 	return p.fits[h]
 }
 
-// inGap says whether a physical offset lies between two segments.
+// inGap reports whether a physical offset lies between two segments.
 func (p *planner) inGap(offset int64) bool {
 	return slices.ContainsFunc(p.gaps(), func(g Gap) bool { return g.From <= offset && offset < g.To })
 }
 
-// leastLook is how many bytes of the log are read for missing index files whatever VerifyBytes says.
-const leastLook = 64 << 20
+// minIndexSearch is the smallest budget, in bytes of the log, of the search for missing index files.
+const minIndexSearch = 64 << 20
 
-// lookBetweenIndexFiles finds the first record with keys before start, where the walk begins, that lies between two index
-// files, or before the first one: files are missing there. As a rule no record lies between two files, and but few without keys
-// before the first; it looks at VerifyBytes of the log at the most, or at leastLook if that is more.
-func (p *planner) lookBetweenIndexFiles(start int64) {
+// findUnindexed finds the first record with keys before start that no index file covers; it proves a missing
+// file. Normally few records lie between index files. The search reads at most max(VerifyBytes, minIndexSearch)
+// bytes.
+func (p *planner) findUnindexed(start int64) {
 	if p.Index == nil || p.unindexed >= 0 {
 		return
 	}
-	from, budget := p.d.LogStart, max(p.opts.VerifyBytes, leastLook)
+	from, budget := p.d.LogStart, max(p.opts.VerifyBytes, minIndexSearch)
 	for _, f := range p.indexFiles() {
 		if f.Damaged != nil || f.Header.Keys() == 0 {
 			return // it will be dropped
@@ -136,7 +157,7 @@ func (p *planner) lookBetweenIndexFiles(start int64) {
 	}
 }
 
-// firstKeyed gives the first record with keys that begins in a range of the log, which begins with a record; -1 for none.
+// firstKeyed returns the offset of the first record with keys in a range, or -1. A record must start at from.
 func (p *planner) firstKeyed(from, to int64) int64 {
 	r := p.Log.NewReader(from)
 	r.TrustCRC = true
@@ -153,8 +174,8 @@ func (p *planner) firstKeyed(from, to int64) int64 {
 	return -1
 }
 
-// indexCut is the physical offset from which on the index is not to be kept: the end of the log, damage that is passed over,
-// or the first record with keys between two files, where an earlier loss of the original left it, or a file is missing.
+// indexCut returns the offset from which the index is invalid: the end of the log, skipped damage, or the first
+// record with keys that no file covers.
 func (p *planner) indexCut() int64 {
 	end := p.w.end
 	for _, h := range p.w.holes {
@@ -166,24 +187,4 @@ func (p *planner) indexCut() int64 {
 		}
 	}
 	return end
-}
-
-// planIndex notes from where on the index is made again.
-func (p *planner) planIndex() {
-	p.d.indexFrom = p.d.LogEnd
-	if p.Index != nil {
-		files := p.indexFiles()
-		p.d.indexKeep = p.indexKeeps(files)
-		if p.proof != nil && p.d.indexKeep == len(files) {
-			p.d.indexProof = p.proof
-		}
-	}
-	from, why := p.indexNeeds(p.d.Start)
-	if from < 0 {
-		return
-	}
-	p.d.indexFrom = max(from, p.d.LogStart)
-	if !p.Unclean && p.w.lastKeyed >= 0 {
-		p.d.warn(Warning{Kind: KindIndexRebuilt, File: IndexDir, From: p.d.indexFrom, To: p.d.LogEnd, Text: "index made again from the log: " + why})
-	}
 }

@@ -1,4 +1,4 @@
-package recovery
+package derive
 
 import (
 	"errors"
@@ -9,34 +9,35 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// ExtensionDir is where a store keeps the extensions of its queues.
+// ExtensionDir is the directory of the queues' extension files.
 const ExtensionDir = "consumequeue_ext"
 
-// extensions reads the units of the queues' extensions that tags codes are the addresses of. It is for one goroutine.
-type extensions struct {
-	fsys   mappedfile.FS
-	dir    string  // whose files starts lists
+// Extensions resolves tags codes that are addresses in a queue's extension files. It is not safe for concurrent use.
+type Extensions struct {
+	FS     mappedfile.FS
+	dir    string  // the directory that starts describes
 	starts []int64 // ascending
 }
 
-// TagsCode returns the tags code of a unit of a queue. For the address of a unit in the queue's extension it is the code that lies
-// there; ok is false where there is none.
+// TagsCode returns the tags code of a unit, following an extension address if necessary. ok is false if the address
+// leads to no extension unit.
 func TagsCode(fsys mappedfile.FS, q *consumequeue.Queue, u consumequeue.Unit) (code int64, ok bool) {
 	if !consumequeue.IsExtAddress(u.TagsCode) {
 		return u.TagsCode, true
 	}
-	ext := extensions{fsys: fsys}
+	ext := Extensions{FS: fsys}
 	return ext.tagsCode(q.Topic(), q.ID(), u.TagsCode)
 }
 
-// tagsCode gives the tags code that an address stands for, and false where there is no unit.
-func (e *extensions) tagsCode(topic string, id int32, address int64) (int64, bool) {
+// tagsCode returns the tags code at an extension address, or false if no unit is there.
+func (e *Extensions) tagsCode(topic string, id int32, address int64) (int64, bool) {
 	if dir := path.Join(ExtensionDir, topic, strconv.FormatInt(int64(id), 10)); e.dir != dir {
 		e.dir, e.starts = dir, e.starts[:0]
-		entries, err := e.fsys.ReadDir(dir)
+		entries, err := e.FS.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return 0, false
 		}
@@ -55,9 +56,9 @@ func (e *extensions) tagsCode(topic string, id int32, address int64) (int64, boo
 	return 0, false
 }
 
-// read gives the tags code of the unit at a byte of a file.
-func (e *extensions) read(start, at int64) (int64, bool) {
-	f, err := e.fsys.OpenFile(path.Join(e.dir, mappedfile.SegmentName(start)), os.O_RDONLY, 0)
+// read returns the tags code of the unit at byte at of the segment that begins at start.
+func (e *Extensions) read(start, at int64) (int64, bool) {
+	f, err := e.FS.OpenFile(path.Join(e.dir, mappedfile.SegmentName(start)), os.O_RDONLY, 0)
 	if err != nil {
 		return 0, false
 	}
@@ -69,10 +70,10 @@ func (e *extensions) read(start, at int64) (int64, bool) {
 	return consumequeue.ExtTagsCode(b)
 }
 
-// sameUnit reports whether two units mean the same record with the same use. An address stands for the tags code of the unit in the
-// queue's extension; without extensions it is believed. A waiting message keeps the delivery time that it has, whatever the levels
-// are by now.
-func (d *Deriver) sameUnit(have, want consumequeue.Unit, q *consumequeue.Queue, ext *extensions) bool {
+// SameUnit reports whether the existing unit have is as good as the derived unit want. Extension addresses are
+// resolved through ext, or accepted if ext is nil. A delayed message keeps its delivery time even if the levels have
+// changed.
+func (d *Deriver) SameUnit(have, want consumequeue.Unit, q *consumequeue.Queue, ext *Extensions) bool {
 	if have.PhysicalOffset != want.PhysicalOffset || have.Size != want.Size {
 		return false
 	}
@@ -86,5 +87,5 @@ func (d *Deriver) sameUnit(have, want consumequeue.Unit, q *consumequeue.Queue, 
 			return false
 		}
 	}
-	return code == want.TagsCode || q.Topic() == ScheduleTopic && d.canBeDue(q.ID(), code, want.TagsCode)
+	return code == want.TagsCode || q.Topic() == systopic.Schedule && d.canBeDue(q.ID(), code, want.TagsCode)
 }

@@ -1,0 +1,346 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// handleDamage decides about damage that good records follow.
+func (p *planner) handleDamage(c *mappedfile.CorruptError) error {
+	if tail, err := p.leftByPowerCut(); err != nil || tail {
+		p.cutAsTail(c)
+		return err
+	}
+	b := p.w.beyond
+	what := fmt.Sprintf("%v; behind it lie %d good records of %d bytes, at %d to %d", c.Err, b.Records, b.Bytes, b.First, b.Last)
+	if p.opts.OnDamage == CutAndKeep {
+		p.d.keep = b
+		p.d.warn(Warning{
+			Kind: KindCut, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
+			Text: what + "; cut as requested and kept in lost+found",
+		})
+		return nil
+	}
+	choices := "open with OnDamage cut-and-keep to end the log here and keep the rest aside"
+	if p.w.canSkip() {
+		choices = "open with OnDamage skip to keep the good records, " + choices
+	}
+	p.d.Refused = &RefusedError{
+		Kind: KindDamage, File: c.File, Offset: c.Offset, Err: c,
+		Text: what + "; nothing was changed: " + choices + ", or restore the bytes",
+	}
+	return nil
+}
+
+// checkEmptyLog decides about a store that has queues but no records.
+func (p *planner) checkEmptyLog() {
+	if p.powerCutPossible() {
+		return // a power cut came before anything was durable; the units are cut
+	}
+	for q := range p.Queues.All() {
+		if q.MaxPhysical() <= 0 {
+			continue
+		}
+		if p.opts.StartAnew {
+			p.d.dropDerived = true
+			p.d.warn(Warning{Kind: KindEmptyLog, File: q.Dir(), Text: "the log is empty: all queues and the index are dropped, as asked"})
+			return
+		}
+		_, units := q.Bounds()
+		p.d.Refused = &RefusedError{Kind: KindEmptyLog, File: CommitLogDir, Text: fmt.Sprintf(
+			"no record in the log, but %s has %d units; nothing was changed: bring the log back; if it lies in another directory, name that with LogDirs; "+
+				"or open with StartAnew to drop queues and index", q.Dir(), units)}
+		return
+	}
+}
+
+// Beyond describes what follows the last readable record of the log.
+type Beyond struct {
+	Records, Bytes int64 // whole records that are not left over from an earlier cut
+	First, Last    int64 // their physical offsets
+	Stale          int64 // records left over from an earlier cut
+	NotZero        bool  // some bytes are not zero
+	End            int64 // offset after the last nonzero byte or the last record
+}
+
+// scanPastEnd searches the rest of the log for whole records. RocketMQ does not zero what it cuts, so a record is stale if
+// it is older than the last good record or an earlier record has its queue offset.
+func (w *walk) scanPastEnd(ctx context.Context, rest []mappedfile.SegmentInfo) error {
+	w.beyond = Beyond{First: -1, Last: -1, End: w.end}
+	for _, s := range rest {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := w.scanRest(s.Start, max(w.end, s.Start)); err != nil {
+			return err
+		}
+	}
+	if w.stop == nil && w.beyond.Records > 0 {
+		first := rest[0]
+		w.stop = &mappedfile.CorruptError{
+			File: first.Name, Offset: w.end - first.Start,
+			Err: fmt.Errorf("%w: zeros, followed by records", commitlog.ErrMagic),
+		}
+	}
+	return nil
+}
+
+func (w *walk) scanRest(start, offset int64) error {
+	end, err := w.log.Queue().NonZeroEnd(start, offset)
+	if err != nil || end == offset {
+		return err
+	}
+	v, err := w.log.Queue().ViewSegment(start)
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	return mappedfile.Guard(v.File(), func() error {
+		b := v.Bytes()
+		w.beyond.NotZero = true
+		w.beyond.End = max(w.beyond.End, end)
+		s := commitlog.NewBytesScanner(v.File(), start, b)
+		s.CheckTorn = w.unclean
+		s.SeekTo(offset)
+		for {
+			for s.Next() {
+				w.countPastEnd(s.Record())
+			}
+			validBlank := s.Ending() == commitlog.EndBlank && w.validBlank(b, start, s.Offset())
+			if validBlank || s.Ending() == commitlog.EndOfSegment || !s.Resume() {
+				return nil
+			}
+		}
+	})
+}
+
+// countPastEnd counts a record past the end as good or stale.
+func (w *walk) countPastEnd(r *commitlog.Record) {
+	stale := r.StoreTimestamp < w.lastTime
+	_ = w.derive.Units(r, func(p Placement) error {
+		sp := w.queues[queueKey{string(p.Topic), p.QueueID}]
+		if sp != nil && p.QueueOffset <= sp.last || sp == nil && w.offsetTaken != nil && w.offsetTaken(p, w.end) {
+			stale = true
+		}
+		return nil
+	})
+	if stale {
+		w.beyond.Stale++
+		return
+	}
+	w.beyond.Records++
+	w.beyond.Bytes += int64(r.Size)
+	if w.beyond.First < 0 {
+		w.beyond.First = r.PhysicalOffset
+	}
+	w.beyond.Last = r.PhysicalOffset
+	w.beyond.End = max(w.beyond.End, r.PhysicalOffset+int64(r.Size))
+}
+
+// trimmedLen returns the length of b without its trailing zeros.
+func trimmedLen(b []byte) int {
+	const block = 4096
+	var zeros [block]byte
+	for len(b) >= block && bytes.Equal(b[len(b)-block:], zeros[:]) {
+		b = b[:len(b)-block]
+	}
+	for len(b) > 0 && b[len(b)-1] == 0 {
+		b = b[:len(b)-1]
+	}
+	return len(b)
+}
+
+// offsetTaken reports whether a record before end already has the queue offset of pl.
+func (p *planner) offsetTaken(pl Placement, end int64) bool {
+	q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
+	if q == nil {
+		return false
+	}
+	u, err := q.Get(pl.QueueOffset)
+	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < end
+}
+
+// hiddenRecords describes whole records after a blank, where no reader finds them.
+type hiddenRecords struct {
+	file    string
+	blank   int64 // physical offset of the blank
+	records int64
+	queues  map[queueKey]*span
+	after   map[queueKey]int64 // the queue offset of the first record of a later segment
+}
+
+// validBlank reports whether the blank at offset states the remaining length of its segment and hides no live records. b
+// holds the segment that begins at start.
+func (w *walk) validBlank(b []byte, start, offset int64) bool {
+	at := offset - start
+	return int64(binary.BigEndian.Uint32(b[at:])) == w.log.SegmentSize()-at && !w.badBlanks[offset]
+}
+
+// scanAfterBlank searches for whole records after the blank that ends a segment. After an invalid blank they mean
+// damage. After a valid one they may be left over from a cut by RocketMQ.
+func (w *walk) scanAfterBlank(p *segmentScan, file string, b []byte, start, offset int64) {
+	if rest := b[offset-start+commitlog.BlankSize:]; trimmedLen(rest) == 0 {
+		return
+	}
+	found := &hiddenRecords{file: file, blank: offset, queues: make(map[queueKey]*span), after: make(map[queueKey]int64)}
+	after := commitlog.NewBytesScanner(file, start, b)
+	after.CheckTorn = w.unclean
+	after.SeekTo(offset)
+	after.Next()
+	for after.Resume() {
+		for after.Next() {
+			found.add(w.derive, after.Record(), p.lastTime)
+		}
+	}
+	if found.records == 0 {
+		return
+	}
+	if !w.validBlank(b, start, offset) {
+		p.end, p.continues = offset, false
+		p.stop = &mappedfile.CorruptError{File: file, Offset: offset - start, Err: fmt.Errorf(
+			"%w: a blank of %d bytes where %d remain in the file, followed by records",
+			commitlog.ErrSize, binary.BigEndian.Uint32(b[offset-start:]), start+w.log.SegmentSize()-offset)}
+		return
+	}
+	p.hidden = found
+}
+
+// add counts a record unless it is older than the last record before the blank.
+func (h *hiddenRecords) add(d *Deriver, r *commitlog.Record, lastTime int64) {
+	if r.StoreTimestamp < lastTime {
+		return
+	}
+	h.records++
+	_ = d.Units(r, func(at Placement) error {
+		k := queueKey{string(at.Topic), at.QueueID}
+		if sp := h.queues[k]; sp == nil {
+			h.queues[k] = &span{first: at.QueueOffset, last: at.QueueOffset}
+		} else {
+			sp.first, sp.last = min(sp.first, at.QueueOffset), max(sp.last, at.QueueOffset)
+		}
+		return nil
+	})
+}
+
+// noteContinuation notes where the queues continue in a later segment.
+func (h *hiddenRecords) noteContinuation(queues map[queueKey]*span) {
+	for k := range h.queues {
+		if sp := queues[k]; sp != nil {
+			if _, met := h.after[k]; !met {
+				h.after[k] = sp.first
+			}
+		}
+	}
+}
+
+// stale reports whether later records reuse all queue offsets of the hidden records.
+func (h *hiddenRecords) stale() bool {
+	for k, sp := range h.queues {
+		if next, met := h.after[k]; !met || next > sp.first {
+			return false
+		}
+	}
+	return true
+}
+
+// wereLive reports whether a queue continues right after the offsets of the hidden records. If so, the records were
+// part of the log, and the blank is damage.
+func (h *hiddenRecords) wereLive() bool {
+	for k, sp := range h.queues {
+		if next, met := h.after[k]; met && next == sp.last+1 {
+			return true
+		}
+	}
+	return false
+}
+
+// markBlanks marks the blanks that turned out to be damage, and reports whether the walk must be repeated.
+func (p *planner) markBlanks() bool {
+	found := false
+	for _, h := range p.w.hidden {
+		if h.wereLive() {
+			p.badBlanks[h.blank] = true
+			found = true
+		}
+	}
+	return found
+}
+
+// warnOfHidden warns about hidden records that are not known to be stale.
+func (p *planner) warnOfHidden() {
+	for _, h := range p.w.hidden {
+		if h.blank >= p.w.end || h.stale() {
+			continue
+		}
+		at := h.blank % p.Log.SegmentSize()
+		p.d.warn(Warning{
+			Kind: KindHidden, File: h.file, Offset: at, From: h.blank, To: h.blank - at + p.Log.SegmentSize(),
+			Text: fmt.Sprintf("%d whole records follow the blank at %d, which ends this file; they stay there and enter no queue", h.records, h.blank),
+		})
+	}
+}
+
+const (
+	// sectorSize is the smallest unit that a disk writes atomically.
+	sectorSize = 512
+	// minUnwritten is the number of trailing zeros that marks a sector as unwritten. Only a body can have that many in
+	// a row.
+	minUnwritten = 16
+)
+
+// powerCutPossible reports whether a power cut can explain damage at the end of the walk: the stop was unclean, the system has
+// restarted, and the last checkpoint did not cover that place.
+func (p *planner) powerCutPossible() bool {
+	return p.Unclean && p.Hint != nil && !p.Hint.SameBoot && p.w.end >= p.Hint.Dispatched
+}
+
+// leftByPowerCut reports whether the damage is an unwritten sector after a possible power cut. Pages reach the disk
+// in any order, so good records may follow such a sector. The log then ends there, as at a torn tail.
+func (p *planner) leftByPowerCut() (bool, error) {
+	if !p.powerCutPossible() {
+		return false, nil
+	}
+	size := p.Log.SegmentSize()
+	start := p.w.end - p.w.end%size
+	v, err := p.Log.Queue().ViewSegment(start)
+	if err != nil {
+		return false, err
+	}
+	defer v.Release()
+	found := false
+	err = mappedfile.Guard(v.File(), func() error {
+		b := v.Bytes()
+		from := p.w.end - start
+		to := min(p.w.beyond.First-start, int64(len(b)))
+		found = hasUnwrittenSector(b[from:to], from)
+		return nil
+	})
+	return found, err
+}
+
+// hasUnwrittenSector reports whether a sector in b ends with zeros. b starts at file offset at.
+func hasUnwrittenSector(b []byte, at int64) bool {
+	for end := sectorSize - at%sectorSize; end <= int64(len(b)); end += sectorSize {
+		piece := b[max(0, end-sectorSize):end]
+		if len(piece)-trimmedLen(piece) >= minUnwritten {
+			return true
+		}
+	}
+	return false
+}
+
+// cutAsTail ends the log before the pages that a power cut lost, and saves the rest in lost+found.
+func (p *planner) cutAsTail(c *mappedfile.CorruptError) {
+	b := p.w.beyond
+	p.d.keep = b
+	p.d.warn(Warning{
+		Kind: KindLostPages, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
+		Text: fmt.Sprintf("the log ends here: %v; the power cut came before it was on the disk. %d records of %d bytes after it, at %d to %d, "+
+			"were not known to be durable either; they are cut and kept in lost+found", c.Err, b.Records, b.Bytes, b.First, b.Last),
+	})
+}

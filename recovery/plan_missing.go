@@ -1,0 +1,317 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sort"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// findMissing finds messages that the end of the log has lost. After a crash they are only reported. After a clean
+// stop nothing should be missing, so opening is refused unless OnDamage allows it.
+func (p *planner) findMissing() error {
+	if p.w.last < 0 && p.w.end == p.d.LogStart {
+		return nil // checkEmptyLog has decided
+	}
+	if err := p.findUnitsPastEnd(); err != nil {
+		return err
+	}
+	if p.refusePartialLog() {
+		return nil
+	}
+	if p.Unclean {
+		p.ignoreTornRecord()
+		return nil
+	}
+	why := p.longerLogEvidence()
+	if why == "" {
+		p.d.lacking = nil // left over from an earlier cut by RocketMQ
+		return nil
+	}
+	unsure := p.SizeUnsure && p.w.last >= 0 && p.endsWithFile()
+	if p.opts.OnDamage != Refuse && !unsure {
+		if p.w.beyond.NotZero {
+			p.d.keep = p.w.beyond // the beginning of a record
+		}
+		return nil
+	}
+	segments := p.Log.Queue().Segments()
+	last := segments[len(segments)-1]
+	text := fmt.Sprintf("the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
+		"name these directories with LogDirs; or open with OnDamage cut-and-keep to continue without these messages", p.w.end, why, p.missingText())
+	if unsure {
+		text += fmt.Sprintf(", and with SegmentSize, since this one file of %d bytes does not show how long a whole one is (RocketMQ's default: %d)", last.Length, 1<<30)
+	}
+	p.d.Refused = &RefusedError{Kind: KindMissing, File: last.Name, Offset: p.w.end - last.Start, Text: text}
+	return nil
+}
+
+// endsWithFile reports whether data reaches the end of the last segment. A whole segment ends with a blank or with
+// zeros.
+func (p *planner) endsWithFile() bool {
+	r, v, err := p.Log.Read(p.w.last)
+	if err != nil {
+		return false
+	}
+	v.Release()
+	return p.w.beyond.NotZero || (p.w.last+int64(r.Size))%p.Log.SegmentSize() == 0
+}
+
+// findUnitsPastEnd collects each queue's trailing units that point, in ascending order, past the end of the log.
+func (p *planner) findUnitsPastEnd() error {
+	p.d.lacking = make(map[*consumequeue.Queue]Lost)
+	for q := range p.Queues.All() {
+		found, err := p.foundEnd(q)
+		if err != nil {
+			return err
+		}
+		if err := q.SetMax(found); err != nil {
+			return err
+		}
+		first, _ := q.Bounds()
+		from, next := found, int64(math.MaxInt64)
+		for ; from > first; from-- {
+			u, err := q.Get(from - 1)
+			if err != nil || u.IsFiller() || !u.Valid() || u.PhysicalOffset < p.w.end || u.End() > next {
+				break
+			}
+			next = u.PhysicalOffset
+		}
+		if from < found {
+			p.d.lacking[q] = Lost{Topic: q.Topic(), QueueID: q.ID(), From: from, To: found - 1, NextReadable: found}
+		}
+	}
+	return nil
+}
+
+// ignoreTornRecord does not count a torn last record as missing if its queue lacks nothing else: the message was never
+// stored.
+func (p *planner) ignoreTornRecord() {
+	for q, l := range p.d.lacking {
+		if u, err := q.Get(l.From); err == nil && l.From == l.To && u.PhysicalOffset == p.w.end && p.w.beyond.NotZero {
+			delete(p.d.lacking, q)
+		}
+	}
+}
+
+// longerLogEvidence returns the evidence that the log was longer at the clean stop, or "".
+func (p *planner) longerLogEvidence() string {
+	if p.Hint != nil && p.Hint.LogEnd >= 0 && p.Hint.LastRecord >= 0 {
+		switch last := p.Hint.LastRecord; {
+		case last >= p.w.end:
+			return fmt.Sprintf("it had a record at %d when the store was last closed", last)
+		case last == p.w.last:
+			return "" // a replica may have been receiving a further record
+		}
+	}
+	later := max(p.Checkpoint.Physic, p.Checkpoint.Logics) > p.w.lastTime
+	if len(p.d.lacking) > 0 && (later || p.endsInside()) {
+		return "queues point past that"
+	}
+	if !p.queuesBehind() {
+		return "" // the queues end where the log does
+	}
+	if p.Index != nil {
+		for _, f := range p.Index.Files() {
+			if f.Damaged == nil && f.Header.Keys() > 0 && f.Header.EndOffset >= p.w.end && f.Header.EndTimestamp >= p.w.lastTime {
+				return fmt.Sprintf("the index knows a record at %d", f.Header.EndOffset)
+			}
+		}
+	}
+	if later {
+		return fmt.Sprintf("the checkpoint covers a record stored at %d, and the last one was stored at %d", max(p.Checkpoint.Physic, p.Checkpoint.Logics), p.w.lastTime)
+	}
+	return ""
+}
+
+// endsInside reports whether the log ends in a short segment, or exactly where a queue expects a record.
+func (p *planner) endsInside() bool {
+	for _, n := range p.Log.Queue().Notices() {
+		if n.Kind == mappedfile.ShortSegment {
+			return true
+		}
+	}
+	for q, l := range p.d.lacking {
+		if u, err := q.Get(l.From); err == nil && u.PhysicalOffset == p.w.end {
+			return true
+		}
+	}
+	return false
+}
+
+// queuesBehind reports whether a queue lacks units for records in the log. The queues then do not prove how long the
+// log was.
+func (p *planner) queuesBehind() bool {
+	for k, sp := range p.w.queues {
+		q := p.Queues.Lookup(k.topic, k.id)
+		if q == nil {
+			return true
+		}
+		if _, end := q.Bounds(); end <= sp.last {
+			return true
+		}
+	}
+	return false
+}
+
+// missingText lists what the queues lack.
+func (p *planner) missingText() string {
+	total, list := int64(0), []string{}
+	for q := range p.Queues.All() {
+		l, ok := p.d.lacking[q]
+		if !ok {
+			continue
+		}
+		total += l.To - l.From + 1
+		const most = 10
+		if len(list) < most {
+			list = append(list, fmt.Sprintf("%d of %s/%d from queue offset %d on", l.To-l.From+1, l.Topic, l.QueueID, l.From))
+		} else if len(list) == most {
+			list = append(list, "…")
+		}
+	}
+	if total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %s: %s", countOf(total, "message is missing", "messages are missing"), strings.Join(list, ", "))
+}
+
+func countOf(n int64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+// reportMissing reports the missing messages and reserves their queue offsets.
+func (p *planner) reportMissing() {
+	for q := range p.Queues.All() {
+		l, ok := p.d.lacking[q]
+		if !ok {
+			continue
+		}
+		p.d.Lost = append(p.d.Lost, l)
+		if !systopic.ReadByStore(l.Topic) {
+			p.Derive.Next.Raise(l.Topic, l.QueueID, l.NextReadable)
+		}
+		p.d.warn(Warning{Kind: KindMissing, File: q.Dir(), From: p.w.end, Text: fmt.Sprintf(
+			"%s: %s; the log ends at %d, before them. The next message gets queue offset %d or a higher one",
+			countOf(l.To-l.From+1, "message is missing", "messages are missing"), rangeText("queue offset", l.From, l.To), p.w.end, l.To+1)})
+	}
+}
+
+// partialLogAdvice is the advice for a store that has only part of its log.
+const partialLogAdvice = "nothing was changed: name the other directories of the log with LogDirs, restore the files, " +
+	"or open with OnDamage cut-and-keep to continue without them; reading still works"
+
+// refusePartialLog refuses a killed store whose queues point past the last segment, unless a power cut explains that.
+// Another directory probably holds the rest. It reports whether the store was refused.
+func (p *planner) refusePartialLog() bool {
+	segments := p.Log.Queue().Segments()
+	if !p.Unclean || p.opts.OnDamage != Refuse || len(segments) == 0 || p.Hint != nil && !p.Hint.SameBoot {
+		return false
+	}
+	last := segments[len(segments)-1]
+	end := last.Start + p.Log.SegmentSize()
+	for q := range p.d.lacking {
+		if q.MaxPhysical() <= end {
+			continue
+		}
+		p.d.Refused = &RefusedError{Kind: KindPartOfLog, File: CommitLogDir, Text: fmt.Sprintf(
+			"the last log file here, %s, ends at %d, but %s has messages up to %d%s; %s", last.Name, end, q.Dir(), q.MaxPhysical(), p.missingText(), partialLogAdvice)}
+		return true
+	}
+	return false
+}
+
+// refuseSeveralGaps refuses a log that looks like one of several log directories: queues point into several gaps, or into
+// a gap that no record follows. A single gap in the middle is just a lost file. The note remembers accepted gaps.
+func (p *planner) refuseSeveralGaps() {
+	gaps := p.gaps()
+	if p.gapsWithUnits == 0 || p.gapsWithUnits == 1 && p.w.last >= gaps[len(gaps)-1].From || p.opts.OnDamage != Refuse || p.d.Refused != nil {
+		return
+	}
+	if p.Hint != nil && p.Hint.LogEnd < 0 && p.Hint.Fingerprint == GapsFingerprint(p.Log) {
+		return
+	}
+	places := "a place"
+	if len(gaps) > 1 {
+		places = fmt.Sprintf("%d places, the first", len(gaps))
+	}
+	p.d.Refused = &RefusedError{Kind: KindPartOfLog, File: CommitLogDir, Text: fmt.Sprintf(
+		"log files are missing in %s from %d to %d, and queues have messages there; %s", places, gaps[0].From, gaps[0].To, partialLogAdvice)}
+}
+
+// findLost finds the queue offsets whose records lie in gaps of the log.
+func (p *planner) findLost() error {
+	gaps := p.gaps()
+	p.d.Gaps = gaps
+	for _, g := range gaps {
+		before := len(p.d.Lost)
+		for _, q := range p.d.queues {
+			if err := p.findLostIn(q, g); err != nil {
+				return err
+			}
+		}
+		if len(p.d.Lost) > before {
+			p.gapsWithUnits++
+		}
+	}
+	for _, h := range p.d.holes {
+		for _, q := range p.d.queues {
+			if err := p.findLostIn(q, Gap{h.from, h.to}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// gaps returns the gaps between the log's segments.
+func (p *planner) gaps() []Gap { return gapsOf(p.Log) }
+
+func gapsOf(log *commitlog.Log) []Gap {
+	var gaps []Gap
+	segments := log.Queue().Segments()
+	for i := 1; i < len(segments); i++ {
+		if end := segments[i-1].Start + log.SegmentSize(); segments[i].Start != end {
+			gaps = append(gaps, Gap{From: end, To: segments[i].Start})
+		}
+	}
+	return gaps
+}
+
+func (p *planner) findLostIn(pl queuePlan, g Gap) error {
+	q := pl.queue
+	first, _ := q.Bounds()
+	end := max(first, pl.end)
+	var failed error
+	search := func(bound int64) int64 {
+		return first + int64(sort.Search(int(end-first), func(i int) bool {
+			u, err := q.Get(first + int64(i))
+			if errors.Is(err, mappedfile.ErrOutOfRange) { // between two files: use the next file
+				u, err = q.Get(fileStartAfter(q, first+int64(i)))
+			}
+			if err != nil {
+				failed = err
+				return true
+			}
+			return !u.IsFiller() && u.PhysicalOffset >= bound
+		}))
+	}
+	from, next := search(g.From), search(g.To)
+	if failed != nil || from == next {
+		return failed
+	}
+	p.d.Lost = append(p.d.Lost, Lost{Topic: q.Topic(), QueueID: q.ID(), From: from, To: next - 1, NextReadable: next})
+	p.d.warn(Warning{Kind: KindLost, File: q.Dir(), From: g.From, To: g.To, Text: fmt.Sprintf(
+		"%s between %d and %d; the next one that can be read is %d",
+		rangeWithVerb("queue offset", from, next-1, "is lost: its record was", "are lost: their records were"), g.From, g.To, next)})
+	return nil
+}

@@ -1,0 +1,318 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// planQueues decides where each queue is cut before the replay fills in what is missing.
+func (p *planner) planQueues() error {
+	short := p.shortQueues()
+	for q := range p.Queues.All() {
+		found, err := p.foundEnd(q)
+		if err != nil {
+			return err
+		}
+		if err := q.SetMax(found); err != nil {
+			return err
+		}
+		pl := queuePlan{queue: q}
+		if pl.end, err = p.queueEnd(q, found); err != nil {
+			return err
+		}
+		pl.readable = pl.end
+		stale := found
+		if l, ok := p.d.lacking[q]; ok {
+			stale = l.From // reportMissing covers the rest
+		}
+		if pl.end < stale {
+			p.d.warn(Warning{Kind: KindStaleUnits, File: q.Dir(), From: pl.end, To: stale, Text: rangeWithVerb(
+				"unit", pl.end, stale-1, "fits", "fit") + " no record of the log; cut"})
+		}
+		if err := p.planMissingFiles(&pl, found); err != nil {
+			return err
+		}
+		if err := p.planVoids(&pl); err != nil {
+			return err
+		}
+		pl.cut = pl.end < found || p.Unclean || q.Untidy() || short[q.Dir()]
+		p.d.queues = append(p.d.queues, pl)
+	}
+	for _, k := range p.w.sortedQueues() {
+		if p.Queues.Lookup(k.topic, k.id) == nil && !p.Unclean && consumequeue.CheckName(k.topic, k.id) == nil {
+			p.d.warn(Warning{Kind: KindQueueGone, File: path.Join(QueueDir, k.String()), Text: "the queue is missing; rebuilt from the log"})
+		}
+	}
+	return nil
+}
+
+// shortQueues returns the folders of the queues whose last file is short or empty.
+func (p *planner) shortQueues() map[string]bool {
+	short := make(map[string]bool)
+	for _, n := range p.Queues.Notices() {
+		if n.Kind == mappedfile.ShortSegment || n.Kind == mappedfile.EmptySegment {
+			short[path.Dir(n.File)] = true
+		}
+	}
+	return short
+}
+
+// checkQueueFolders refuses a store that has a file where the folder of a queue with messages belongs.
+func (p *planner) checkQueueFolders() {
+	taken := make(map[string]bool)
+	for _, n := range p.Queues.Notices() {
+		if n.Kind == mappedfile.ForeignFile {
+			taken[n.File] = true
+		}
+	}
+	if len(taken) == 0 || p.d.Refused != nil {
+		return
+	}
+	for _, k := range p.w.sortedQueues() {
+		for _, name := range []string{path.Join(QueueDir, k.topic), path.Join(QueueDir, k.String())} {
+			if taken[name] && p.Queues.Lookup(k.topic, k.id) == nil {
+				p.d.Refused = &RefusedError{Kind: KindPlaceTaken, File: name, Text: fmt.Sprintf(
+					"not a folder, but queue %v needs this name for its messages; nothing was changed: move it away", k)}
+				return
+			}
+		}
+	}
+}
+
+// queueEnd returns where a queue is cut before the replay: after its last walked record, or else after its last good
+// unit.
+func (p *planner) queueEnd(q *consumequeue.Queue, found int64) (int64, error) {
+	sp := p.w.queues[queueKey{q.Topic(), q.ID()}]
+	if sp == nil {
+		return p.goodEnd(q, found)
+	}
+	if found <= sp.last && !p.Unclean {
+		p.d.warn(Warning{Kind: KindQueueBehind, File: q.Dir(), Text: fmt.Sprintf(
+			"the queue ends at %d, the log has records up to %d; the missing units are rebuilt", found, sp.last)})
+	}
+	first, _ := q.Bounds()
+	return p.skipLostUnits(q, max(first, min(found, sp.last+1)), found), nil
+}
+
+// planMissingFiles plans to rebuild a queue from its first missing file whose records are still in the log.
+func (p *planner) planMissingFiles(pl *queuePlan, found int64) error {
+	q := pl.queue
+	sp := p.w.queues[queueKey{q.Topic(), q.ID()}]
+	first, _ := q.Bounds()
+	gone, right, err := p.headGone(q, sp, found)
+	if err != nil {
+		return err
+	}
+	from, to := p.holeBetweenFiles(q)
+	switch {
+	case gone:
+		if pl.rebuild = true; right {
+			pl.keepEnd = pl.end
+		}
+		pl.end = first
+		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(
+			"the first file of the queue begins at %d, the log has records from %d on; the queue is rebuilt", first, sp.first)})
+	case sp != nil && sp.first < first && found > first:
+		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(
+			"the first file of the queue begins at %d, the first record of the log says %d, which is impossible; the queue is unchanged", first, sp.first)})
+	case sp != nil && from >= 0 && from < pl.end:
+		pl.keepEnd, pl.end = pl.end, from
+		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(
+			"%s in no file; the queue is rebuilt from %d on", rangeWithVerb("unit", from, to-1, "is", "are"), from)})
+	}
+	return nil
+}
+
+// skipLostUnits moves end past fillers and past the units of records in gaps or skipped damage, so that their offsets are
+// not reused.
+func (p *planner) skipLostUnits(q *consumequeue.Queue, end, found int64) int64 {
+	gaps, last := p.gaps(), int64(0)
+	for _, h := range p.d.holes {
+		gaps = append(gaps, Gap{h.from, h.to})
+	}
+	if u, err := q.Get(end - 1); err == nil && u.Valid() && !u.IsFiller() {
+		last = u.End()
+	}
+	for ; end < found; end++ {
+		u, err := q.Get(end)
+		inGap := func(g Gap) bool { return g.From <= u.PhysicalOffset && u.End() <= g.To }
+		if err == nil && u.IsFiller() {
+			continue
+		}
+		if err != nil || !u.Valid() || u.PhysicalOffset < last || !slices.ContainsFunc(gaps, inGap) {
+			break
+		}
+		last = u.End()
+	}
+	return end
+}
+
+// headGone reports whether the walk saw records of missing first files, and whether the remaining files have a good
+// unit. If they have, the log must have room for the missing records, because no checksum covers a queue offset.
+func (p *planner) headGone(q *consumequeue.Queue, sp *span, found int64) (gone, right bool, err error) {
+	first, _ := q.Bounds()
+	if sp == nil || sp.first >= first || found <= first {
+		return false, false, nil
+	}
+	end, err := p.goodEnd(q, found)
+	if err != nil || end == first {
+		return err == nil, false, err
+	}
+	u, err := q.Get(first)
+	return err == nil && u.Valid() && !u.IsFiller() && derive.HoleFits(first-sp.first, sp.firstPhysical, u.PhysicalOffset), true, err
+}
+
+// holeBetweenFiles returns the queue offsets of the first gap between queue files whose records may still exist, or
+// -1, -1.
+func (p *planner) holeBetweenFiles(q *consumequeue.Queue) (from, to int64) {
+	files := q.Segments()
+	for i := 1; i < len(files); i++ {
+		from, to = (files[i-1].Start+p.Queues.SegmentSize())/consumequeue.UnitSize, files[i].Start/consumequeue.UnitSize
+		if from >= to {
+			continue
+		}
+		if u, err := q.Get(to); err != nil || u.IsFiller() || u.PhysicalOffset > p.d.LogStart {
+			return from, to
+		}
+	}
+	return -1, -1
+}
+
+// planVoids finds the units in the middle of a queue whose records were overwritten.
+func (p *planner) planVoids(pl *queuePlan) error {
+	q := pl.queue
+	sp := p.w.queues[queueKey{q.Topic(), q.ID()}]
+	if sp == nil || pl.rebuild {
+		return nil
+	}
+	first, _ := q.Bounds()
+	for _, run := range sp.missing {
+		for at := max(run[0], first); at < min(run[1], pl.end); at++ {
+			u, err := q.Get(at)
+			if err != nil {
+				return err
+			}
+			if p.isVoid(u) {
+				pl.voids = append(pl.voids, at)
+			}
+		}
+	}
+	if len(pl.voids) > 0 {
+		p.d.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: pl.voids[0] * consumequeue.UnitSize, Text: voidUnits(pl.voids,
+			"points to no record and the log has none with its queue offset; it becomes a filler",
+			"point to no record and the log has none with their queue offsets; they become fillers")})
+	}
+	return nil
+}
+
+// isVoid reports whether a unit points into the log but not at a record. A unit whose record claims another queue or
+// offset stays, because no checksum covers those fields.
+func (p *Parts) isVoid(u consumequeue.Unit) bool {
+	if !u.Valid() {
+		return true
+	}
+	_, v, err := p.Log.Read(u.PhysicalOffset)
+	if err == nil {
+		v.Release()
+	}
+	return errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace)
+}
+
+// warnOfGuessedLevels warns about each level whose missing units get guessed delivery times.
+func (p *planner) warnOfGuessedLevels() {
+	for _, k := range p.w.sortedQueues() {
+		if k.topic != ScheduleTopic || !p.Derive.GuessesLevel(k.id) {
+			continue
+		}
+		q := p.Queues.Lookup(k.topic, k.id)
+		if q != nil {
+			if _, end := q.Bounds(); end > p.w.queues[k].last {
+				continue
+			}
+		}
+		p.d.warn(Warning{Kind: KindDelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.id)})
+	}
+}
+
+// verdict is the result of comparing a unit with the log.
+type verdict int
+
+const (
+	unitRight verdict = iota // the record exists and claims this queue offset
+	unitGone                 // its record is no longer in the log: deleted, or in a gap
+	unitWrong
+)
+
+// compareUnit compares the unit at a queue offset with the record that it points to.
+func (p *planner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit) verdict {
+	if u.IsFiller() {
+		return unitGone
+	}
+	if !u.Valid() || p.w != nil && u.PhysicalOffset >= p.w.end {
+		return unitWrong
+	}
+	if slices.ContainsFunc(p.d.holes, func(h hole) bool { return h.from <= u.PhysicalOffset && u.End() <= h.to }) {
+		return unitGone
+	}
+	r, v, err := p.Log.Read(u.PhysicalOffset)
+	if errors.Is(err, mappedfile.ErrOutOfRange) {
+		if _, end := p.Log.Bounds(); u.PhysicalOffset < end {
+			return unitGone
+		}
+		return unitWrong
+	}
+	if err != nil {
+		return unitWrong
+	}
+	defer v.Release()
+	if p.Derive.HasUnit(&r, q.Topic(), q.ID(), at, u) {
+		return unitRight
+	}
+	return unitWrong
+}
+
+// goodEnd returns the offset after the last unit before from that agrees with the log.
+func (p *planner) goodEnd(q *consumequeue.Queue, from int64) (int64, error) {
+	first, end := q.Bounds()
+	for at := min(from, end); at > first; at-- {
+		u, err := q.Get(at - 1)
+		if errors.Is(err, mappedfile.ErrOutOfRange) { // between two files
+			at = max(first, min(at-1, fileEndBefore(q, at))) + 1
+			continue
+		}
+		if err != nil {
+			return 0, err
+		}
+		if p.compareUnit(q, at-1, u) != unitWrong {
+			return at, nil
+		}
+	}
+	return first, nil
+}
+
+// fileEndBefore returns the queue offset where the last file before at ends, or 0.
+func fileEndBefore(q *consumequeue.Queue, at int64) int64 {
+	for _, f := range slices.Backward(q.Segments()) {
+		if f.Start < (at-1)*consumequeue.UnitSize {
+			return (f.Start + f.Length) / consumequeue.UnitSize
+		}
+	}
+	return 0
+}
+
+// fileStartAfter returns the queue offset where the first file after at begins.
+func fileStartAfter(q *consumequeue.Queue, at int64) int64 {
+	for _, f := range q.Segments() {
+		if start := f.Start / consumequeue.UnitSize; start > at {
+			return start
+		}
+	}
+	return at
+}

@@ -1,0 +1,232 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/redolog"
+	"github.com/rocketstore/rocketstore/txstate"
+)
+
+// Transactions holds the transaction files of 3.1: the state table and the redo log from which it is rebuilt.
+type Transactions struct {
+	States *txstate.Table
+	Redo   *redolog.Log
+}
+
+// planTransactions decides where the redo log is cut and whether the state table is rebuilt.
+func (p *planner) planTransactions() error {
+	if p.Tx == nil {
+		return nil
+	}
+	_, end := p.Tx.Redo.Bounds()
+	c := p.w.redo
+	p.d.redoCut, p.d.redoLacks = c.good, c.missing >= 0
+	stale := c.good < end || c.missing >= 0
+	if stale && (!p.Unclean || c.good < end) {
+		text := fmt.Sprintf("the unit of the record at %d is missing; what follows is rebuilt from the log", c.missing)
+		if c.good < end {
+			text = rangeWithVerb("unit", c.good, end-1, "is", "are") + " cut and rebuilt from the log"
+		}
+		p.d.warn(Warning{Kind: KindStaleRedo, File: redolog.Dir, Offset: c.good * redolog.UnitSize, Text: text})
+	}
+	if p.Unclean || stale {
+		p.d.rebuildStates = true
+		return nil
+	}
+	why, err := p.stateTableMismatch()
+	if why != "" {
+		p.d.rebuildStates = true
+		p.d.warn(Warning{Kind: KindStateTable, File: txstate.Dir, Text: why})
+	}
+	return err
+}
+
+// stateTableMismatch returns the first difference between the state table and the redo log or the messages, or "". It reads
+// the whole redo log and every walked prepared message.
+func (p *planner) stateTableMismatch() (string, error) {
+	set, err := p.Tx.Redo.OpenSet()
+	if err != nil {
+		return "", err
+	}
+	open := 0
+	first, next := p.Tx.States.Bounds()
+	for e, err := range p.Tx.States.Records(first) {
+		if err != nil {
+			// RocketMQ stops here and reuses the later numbers.
+			return fmt.Sprintf("record %d cannot be right: %v", e.Number, err), nil
+		}
+		if e.State == txstate.Prepared {
+			continue // checked below
+		}
+		if why := p.endedMismatch(e); why != "" {
+			return why, nil
+		}
+	}
+	for e, err := range p.Tx.States.All(first) {
+		if err != nil {
+			return fmt.Sprintf("record %d cannot be read: %v", e.Number, err), nil
+		}
+		if _, err := p.Log.Peek(e.CommitOffset); errors.Is(err, mappedfile.ErrOutOfRange) && e.CommitOffset < p.w.end {
+			continue // its segment was deleted, and maybe its unit of the redo log too
+		}
+		if !set.Has(e.CommitOffset) {
+			return fmt.Sprintf("record %d is open, but the redo log knows no open transaction at %d", e.Number, e.CommitOffset), nil
+		}
+		if why := p.openMismatch(e); why != "" {
+			return why, nil
+		}
+		open++
+	}
+	for offset := range set.All() {
+		if _, err := p.Log.Peek(offset); err == nil {
+			open--
+		}
+	}
+	if open != 0 {
+		return fmt.Sprintf("it lacks %d open transactions", -open), nil
+	}
+	if p.w.redo.highest >= 0 && p.w.redo.highest+1 != next {
+		return fmt.Sprintf("it ends at %d, the last prepared message has number %d", next, p.w.redo.highest), nil
+	}
+	return "", nil
+}
+
+// endedMismatch compares an ended transaction with its message, if that was walked. The number may differ, because
+// ended transactions are found by offset. A filler has no group.
+func (p *planner) endedMismatch(e txstate.Entry) string {
+	if e.CommitOffset < p.d.Start {
+		return "" // not walked, or deleted with its segment
+	}
+	r, v, err := p.Log.Read(e.CommitOffset)
+	if err != nil {
+		return fmt.Sprintf("record %d: %v", e.Number, err)
+	}
+	defer v.Release()
+	want := derive.StateRecord(&r)
+	want.State = e.State
+	if e.GroupHash == 0 && e.State == txstate.RolledBack {
+		want.GroupHash = 0
+	}
+	if r.SysFlag.Transaction() != message.FlagPrepared || want != e.Record {
+		return fmt.Sprintf("record %d, of an ended transaction, does not fit its message at %d", e.Number, e.CommitOffset)
+	}
+	return ""
+}
+
+// openMismatch compares an open record with its message.
+func (p *planner) openMismatch(e txstate.Entry) string {
+	r, v, err := p.Log.Read(e.CommitOffset)
+	if err != nil {
+		return fmt.Sprintf("record %d: %v", e.Number, err)
+	}
+	defer v.Release()
+	switch want := derive.StateRecord(&r); {
+	case r.SysFlag.Transaction() != message.FlagPrepared:
+		return fmt.Sprintf("record %d points to a message at %d that is not a prepared one", e.Number, e.CommitOffset)
+	case r.QueueOffset != e.Number:
+		return fmt.Sprintf("record %d holds the message at %d, which has number %d: the table was renumbered", e.Number, e.CommitOffset, r.QueueOffset)
+	case want != e.Record:
+		return fmt.Sprintf("record %d does not fit its message at %d", e.Number, e.CommitOffset)
+	}
+	return ""
+}
+
+// redoCheck compares the transaction events of a walk with the units of the redo log.
+type redoCheck struct {
+	next    func() (redolog.Entry, error, bool)
+	stop    func()
+	unit    redolog.Entry
+	have    bool  // unit holds the next one to compare
+	end     bool  // the redo log is at its end
+	good    int64 // index after the last unit that matches or precedes the walk
+	missing int64 // physical offset of the first record that the redo log lacks, -1 none
+	collect bool  // fill lacking
+	lacking []redolog.Unit
+	highest int64 // highest number of a prepared message, or -1
+	gaps    []Gap // units that point into these gaps stay valid
+	wrong   int64 // index of the first wrong or misplaced unit before the walk, or -1
+}
+
+// newRedoCheck starts a comparison at physical offset from. Earlier units are compared with the headers of their
+// records.
+func newRedoCheck(l *redolog.Log, log Records, from int64, gaps []Gap) *redoCheck {
+	first, _ := l.Bounds()
+	c := &redoCheck{good: first, missing: -1, highest: -1, gaps: gaps, wrong: -1}
+	c.next, c.stop = iter.Pull2(l.Replay(first))
+	for last := int64(-1); c.peek() && c.unit.PhysicalOffset < from; c.accept() {
+		if c.wrong < 0 && (c.unit.Index != c.good || c.unit.PhysicalOffset <= last || !matchesRecord(log, c.unit.Unit)) {
+			c.wrong = c.unit.Index
+		}
+		last = c.unit.PhysicalOffset
+	}
+	return c
+}
+
+// matchesRecord reports whether a unit matches the header of its record, or the record is gone.
+func matchesRecord(log Records, u redolog.Unit) bool {
+	h, err := log.Peek(u.PhysicalOffset)
+	if errors.Is(err, mappedfile.ErrOutOfRange) {
+		return u.PhysicalOffset >= 0 // its segment was deleted, or lies in a gap
+	}
+	want, ok := derive.Event(&commitlog.Record{
+		PhysicalOffset: u.PhysicalOffset, Size: h.Size, SysFlag: h.SysFlag, PreparedTransactionOffset: h.PreparedTransactionOffset,
+	})
+	return err == nil && ok && want == u
+}
+
+// peek loads the next unit into c.unit. An invalid unit ends the redo log.
+func (c *redoCheck) peek() bool {
+	if !c.have && !c.end {
+		var err error
+		var ok bool
+		if c.unit, err, ok = c.next(); !ok || err != nil {
+			c.end = true
+			return false
+		}
+		c.have = true
+	}
+	return c.have
+}
+
+func (c *redoCheck) accept() {
+	c.good, c.have = c.unit.Index+1, false
+}
+
+// acceptGaps accepts units that point into log gaps before an offset. A transaction stays ended even if its end record
+// is gone.
+func (c *redoCheck) acceptGaps(before int64) {
+	inGap := func(g Gap) bool { return g.From <= c.unit.PhysicalOffset && c.unit.PhysicalOffset < g.To }
+	for c.missing < 0 && c.peek() && c.unit.PhysicalOffset < before && slices.ContainsFunc(c.gaps, inGap) {
+		c.accept()
+	}
+}
+
+// compare compares a record's event with the next unit.
+func (c *redoCheck) compare(u redolog.Unit) {
+	if c.missing >= 0 {
+		c.noteLacking(u)
+		return
+	}
+	c.acceptGaps(u.PhysicalOffset)
+	if c.peek() && c.unit.Unit == u {
+		c.accept()
+		return
+	}
+	c.missing = u.PhysicalOffset
+	c.end, c.have = true, false
+	c.noteLacking(u)
+}
+
+// noteLacking notes a unit that the replay will add.
+func (c *redoCheck) noteLacking(u redolog.Unit) {
+	if c.collect {
+		c.lacking = append(c.lacking, u)
+	}
+}

@@ -1,0 +1,374 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/redolog"
+)
+
+// queueKey names a consume queue.
+type queueKey struct {
+	topic string
+	id    int32
+}
+
+func (k queueKey) String() string { return fmt.Sprintf("%s/%d", k.topic, k.id) }
+
+// span is what a walk saw of one queue.
+type span struct {
+	topic         []byte
+	id            int32
+	number        int32 // index among the spans of its segment
+	first, last   int64 // queue offsets: of the first record, and the greatest
+	firstPhysical int64 // of the record at first
+	lastPhysical  int64 // of the last record
+	// missing holds the half-open ranges of queue offsets skipped between consecutive records.
+	missing [][2]int64
+}
+
+// maxMissing limits the missing ranges noted per queue.
+const maxMissing = 1 << 16
+
+// extend adds the records with queue offsets from to last. The first of them is at firstPhysical.
+func (sp *span) extend(from, last, firstPhysical int64) {
+	if from > sp.last+1 && len(sp.missing) < maxMissing && derive.HoleFits(from-sp.last-1, sp.lastPhysical, firstPhysical) {
+		sp.missing = append(sp.missing, [2]int64{sp.last + 1, from})
+	}
+	sp.last = max(sp.last, last)
+}
+
+// hole is a range of damage that [Skip] skips.
+type hole struct {
+	from, to int64 // physical offsets, within one segment
+	why      *mappedfile.CorruptError
+}
+
+// walk is a pass over the log's records from a start on.
+type walk struct {
+	log    *commitlog.Log
+	derive *Deriver
+	index  []index.FileInfo // all files, oldest first
+	budget *cacheBudget     // nil: nothing is cached for the replay
+	skip   bool             // skip damage that good records follow
+	// unclean is true if a power cut may have left records with a missing sector.
+	unclean     bool
+	badBlanks   map[int64]bool // physical offsets of blanks that an earlier walk found to be damage
+	offsetTaken func(p Placement, end int64) bool
+	// progress is called with the number of bytes walked so far.
+	progress func(done int64)
+
+	queues    map[queueKey]*span
+	records   int64
+	bytes     int64
+	lastTime  int64 // store time of the last record
+	last      int64 // physical offset of the last record, -1 none
+	lastKeyed int64 // physical offset of the last record with keys, -1 none
+	unindexed int64 // physical offset of the first record with keys that lies between two index files, -1 none
+	end       int64 // where the log ends
+	gaps      []Gap
+	holes     []hole
+	hidden    []*hiddenRecords // records after blanks
+	redo      *redoCheck       // nil: no redo log
+	caches    []*segmentCache  // one per segment, in order
+	stop      error            // why the log ends there, when that is damage
+	beyond    Beyond
+}
+
+func newWalk(log *commitlog.Log, d *Deriver) *walk {
+	return &walk{log: log, derive: d, queues: make(map[queueKey]*span), last: -1, lastKeyed: -1, unindexed: -1}
+}
+
+// run walks from start to the last readable record and scans what follows.
+func (w *walk) run(ctx context.Context, start int64) error {
+	for {
+		segments, err := w.walkUntilStop(ctx, start)
+		if err != nil || segments == nil {
+			return err
+		}
+		if err := w.scanPastEnd(ctx, segments); err != nil {
+			return err
+		}
+		next, ok := w.skipHole(segments[0])
+		if !ok {
+			return nil
+		}
+		start = next
+	}
+}
+
+// walkUntilStop walks from start until the log stops inside a segment, and returns that segment and all later ones. It
+// returns nil if the log fills its last segment.
+func (w *walk) walkUntilStop(ctx context.Context, start int64) ([]mappedfile.SegmentInfo, error) {
+	size := w.log.SegmentSize()
+	segments := w.log.Queue().Segments()
+	segments = segments[slices.IndexFunc(append(segments, mappedfile.SegmentInfo{Start: start}), func(s mappedfile.SegmentInfo) bool { return s.Start+size > start }):]
+	w.end = start
+	ctx, cancel := context.WithCancel(ctx)
+	var walkers sync.WaitGroup
+	defer walkers.Wait()
+	defer cancel()
+	parts := w.startScans(ctx, &walkers, segments, start)
+	for i, s := range segments {
+		if i > 0 && s.Start != segments[i-1].Start+size {
+			w.gaps = append(w.gaps, Gap{From: segments[i-1].Start + size, To: s.Start})
+		}
+		p := <-parts[i]
+		if p.err != nil {
+			return nil, p.err
+		}
+		w.merge(p)
+		if w.progress != nil {
+			w.progress(s.Start + size - start)
+		}
+		if !p.continues {
+			return segments[i:], nil
+		}
+	}
+	return nil, nil
+}
+
+// startScans scans the segments in parallel, one per processor. Each result arrives on its own channel.
+func (w *walk) startScans(ctx context.Context, walkers *sync.WaitGroup, segments []mappedfile.SegmentInfo, start int64) []chan *segmentScan {
+	parts := make([]chan *segmentScan, len(segments))
+	for i := range parts {
+		parts[i] = make(chan *segmentScan, 1)
+	}
+	todo := make(chan int, len(segments))
+	for i := range segments {
+		todo <- i
+	}
+	close(todo)
+	for range min(runtime.GOMAXPROCS(0), len(segments)) {
+		walkers.Go(func() {
+			for i := range todo {
+				if ctx.Err() != nil {
+					parts[i] <- &segmentScan{err: ctx.Err()}
+					continue
+				}
+				parts[i] <- w.walkSegment(ctx, segments[i].Start, max(start, segments[i].Start))
+			}
+		})
+	}
+	return parts
+}
+
+// merge adds the scan of the next segment to the walk.
+func (w *walk) merge(p *segmentScan) {
+	w.records += p.records
+	w.bytes += p.bytes
+	w.end, w.stop = p.end, p.stop
+	w.caches = append(w.caches, p.cache)
+	if p.last >= 0 {
+		w.last, w.lastTime = p.last, p.lastTime
+	}
+	if p.lastKeyed >= 0 {
+		w.lastKeyed = p.lastKeyed
+	}
+	if w.unindexed < 0 {
+		w.unindexed = p.unindexed
+	}
+	for _, h := range w.hidden {
+		h.noteContinuation(p.queues)
+	}
+	if p.hidden != nil {
+		w.hidden = append(w.hidden, p.hidden)
+	}
+	for k, sp := range p.queues {
+		if have := w.queues[k]; have != nil {
+			have.extend(sp.first, sp.last, sp.firstPhysical)
+			have.missing = append(have.missing, sp.missing...)
+			have.lastPhysical = sp.lastPhysical
+		} else {
+			w.queues[k] = sp
+		}
+	}
+	if w.redo != nil {
+		w.redo.highest = max(w.redo.highest, p.number)
+		for _, u := range p.events {
+			w.redo.compare(u)
+		}
+	}
+}
+
+// skipHole records the damage up to the next good record or the end of the segment, and returns where the walk
+// continues. It returns false if the damage is not to be skipped.
+func (w *walk) skipHole(s mappedfile.SegmentInfo) (int64, bool) {
+	if !w.skip || w.beyond.Records == 0 || !w.canSkip() {
+		return 0, false
+	}
+	to := min(w.beyond.First, s.Start+w.log.SegmentSize())
+	why := w.stop.(*mappedfile.CorruptError) //nolint:errorlint // the walk creates it unwrapped
+	w.holes = append(w.holes, hole{w.end, to, why})
+	next := w.beyond.First
+	w.beyond, w.stop = Beyond{}, nil
+	return next, true
+}
+
+// canSkip reports whether a blank or a filler record fits the damage at the end of the walk.
+func (w *walk) canSkip() bool {
+	size := w.log.SegmentSize()
+	return w.beyond.First > w.end-w.end%size+size || w.beyond.First-w.end >= commitlog.MinRecordSize
+}
+
+// sortedQueues returns the walked queues, sorted by topic and id.
+func (w *walk) sortedQueues() []queueKey {
+	keys := make([]queueKey, 0, len(w.queues))
+	for k := range w.queues {
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, func(a, b queueKey) int {
+		if c := strings.Compare(a.topic, b.topic); c != 0 {
+			return c
+		}
+		return int(a.id) - int(b.id)
+	})
+	return keys
+}
+
+// segmentScan is the result of scanning one segment. Records never span segments, so scans run in parallel and are merged
+// in order.
+type segmentScan struct {
+	queues    map[queueKey]*span
+	recent    [32]*span // cache in front of the queues map
+	records   int64
+	bytes     int64
+	lastTime  int64
+	last      int64            // physical offset of the last record, -1 none
+	lastKeyed int64            // physical offset of the last record with keys, -1 none
+	index     []index.FileInfo // files that do not end before the current record
+	unindexed int64            // physical offset of the first record with keys that lies between two index files, -1 none
+	events    []redolog.Unit   // transaction events
+	number    int64            // highest number of a prepared message, or -1
+	end       int64            // where the scan stopped
+	continues bool             // the log continues in the next segment
+	stop      error            // the damage that ended the scan, or nil
+	hidden    *hiddenRecords   // records after the final blank, or nil
+	err       error            // the segment could not be read
+	cache     *segmentCache    // for the replay
+	derive    *Deriver
+	derived   Derived // of the current record
+}
+
+// walkSegment scans the segment that starts at start, from offset on.
+func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentScan {
+	p := &segmentScan{queues: make(map[queueKey]*span), last: -1, lastKeyed: -1, unindexed: -1, number: -1, index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive}
+	v, err := w.log.Queue().ViewSegment(start)
+	if err != nil {
+		p.err = err
+		return p
+	}
+	defer v.Release()
+	s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
+	s.CheckTorn = w.unclean
+	s.SeekTo(offset)
+	p.err = mappedfile.Guard(v.File(), func() error {
+		for s.Next() {
+			p.addRecord(s.Record(), w.redo != nil)
+			if p.records%4096 == 0 && ctx.Err() != nil {
+				return ctx.Err()
+			}
+		}
+		return nil
+	})
+	if p.err != nil {
+		return p
+	}
+	whole := int64(len(v.Bytes())) == w.log.SegmentSize()
+	switch end := s.Ending(); {
+	case end == commitlog.EndBlank, end == commitlog.EndOfSegment && whole:
+		p.end, p.continues = start+w.log.SegmentSize(), true
+		if end == commitlog.EndBlank {
+			p.err = mappedfile.Guard(v.File(), func() error {
+				w.scanAfterBlank(p, v.File(), v.Bytes(), start, s.Offset())
+				return nil
+			})
+		}
+		return p
+	case end == commitlog.EndDamage && !errors.Is(s.Err(), mappedfile.ErrCorrupt):
+		p.err = s.Err()
+	case end == commitlog.EndDamage:
+		p.stop = s.Err()
+	}
+	p.end = s.Offset()
+	return p
+}
+
+// addRecord notes one good record.
+func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
+	p.records++
+	p.bytes += int64(r.Size)
+	p.lastTime, p.last = r.StoreTimestamp, r.PhysicalOffset
+	p.cache.startRecord(r)
+	p.derive.Derive(r, &p.derived)
+	unique, keys := p.derived.Unique, p.derived.Keys
+	_ = p.derived.Units(r, p.addUnit)
+	p.cache.endRecord(r, unique, keys)
+	if transactions {
+		if u, ok := derive.Event(r); ok {
+			p.events = append(p.events, u)
+			if u.TagsCode == redolog.Prepared {
+				p.number = max(p.number, r.QueueOffset)
+			}
+		}
+	}
+	if len(unique)+len(keys) > 0 {
+		p.lastKeyed = r.PhysicalOffset
+		p.noteUnindexed(r.PhysicalOffset)
+	}
+}
+
+// addUnit notes a unit of a good record.
+func (p *segmentScan) addUnit(at Placement) error {
+	if !derive.InRange(at.QueueOffset) {
+		p.cache.stop()
+		return nil // the replay rejects this offset too
+	}
+	sp := p.span(at)
+	if at.QueueOffset > sp.last && p.derive.Believes(at, sp.last+1, sp.lastPhysical) {
+		sp.extend(at.QueueOffset, at.QueueOffset, at.Unit.PhysicalOffset)
+	}
+	sp.lastPhysical = at.Unit.PhysicalOffset
+	p.cache.addUnit(sp, at)
+	return nil
+}
+
+// span returns the span of a unit's queue, creating it if necessary.
+func (p *segmentScan) span(at Placement) *span {
+	recent := &p.recent[consumequeue.Slot(at.Topic, at.QueueID, len(p.recent))]
+	if sp := *recent; sp != nil && sp.id == at.QueueID && bytes.Equal(sp.topic, at.Topic) {
+		return sp
+	}
+	sp := p.queues[queueKey{string(at.Topic), at.QueueID}]
+	if sp == nil {
+		sp = &span{
+			topic: bytes.Clone(at.Topic), id: at.QueueID, number: int32(len(p.queues)),
+			first: at.QueueOffset, last: at.QueueOffset, firstPhysical: at.Unit.PhysicalOffset, lastPhysical: at.Unit.PhysicalOffset,
+		}
+		p.queues[queueKey{string(at.Topic), at.QueueID}] = sp
+		p.cache.addQueue(sp)
+	}
+	*recent = sp
+	return sp
+}
+
+// noteUnindexed notes the first record with keys that falls between two index files.
+func (p *segmentScan) noteUnindexed(offset int64) {
+	for len(p.index) > 0 && p.index[0].Header.EndOffset < offset {
+		p.index = p.index[1:]
+	}
+	if p.unindexed < 0 && len(p.index) > 0 && offset < p.index[0].Header.BeginOffset {
+		p.unindexed = offset
+	}
+}
