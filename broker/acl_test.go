@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,13 +52,13 @@ func TestAccessRulesAreRead(t *testing.T) { // R-G-13, protocol.md 16
 		"other: 1":                      "line 1: allowed: globalWhiteRemoteAddresses, accounts, dataVersion",
 		"accounts:\n  - accessKey: a\n": "line 2: an account needs accessKey and secretKey",
 		"accounts:\n  accessKey: a\n":   "line 2: an account is expected",
-		"accounts:\n\t- accessKey: a":   "line 2: indented by a tab",
+		"accounts:\n\t- accessKey: a":   "line 2: found character that cannot start any token (indent with spaces",
 		"accounts:\n- accessKey: a\n  secretKey: b\n  admin: perhaps":               `line 4: admin: `,
 		"accounts:\n- accessKey: a\n  secretKey: b\n  defaultTopicPerm: ALL":        `line 4: defaultTopicPerm: "ALL": want DENY, PUB, SUB or PUB|SUB`,
 		"accounts:\n- accessKey: a\n  secretKey: b\n  topicPerms:\n  - T":           `"T": want NAME=DENY`,
-		"accounts:\n- accessKey: a\n  secretKey: b\n  color: red":                   "line 4: color: no member of an account",
+		"accounts:\n- accessKey: a\n  secretKey: b\n  color: red":                   "line 4: color: unknown account field",
 		"accounts:\n- accessKey: a\n  secretKey: b\n- accessKey: a\n  secretKey: c": `line 4: access key "a" has two accounts`,
-		"accounts:\n- accessKey: 'a":                                                "line 2: a quote is not closed",
+		"accounts:\n- accessKey: 'a":                                                "line 2: found unexpected end of stream",
 		"globalWhiteRemoteAddresses:\n- 1.2.3":                                      `line 1: globalWhiteRemoteAddresses: "1.2.3" is no address`,
 	} {
 		_, err := broker.ParseRules(text)
@@ -89,6 +90,27 @@ dataVersion:
 	require.Equal(t, "PUB|SUB DENY", r.Of("RocketMQ", "T", "G"))
 	require.Equal(t, "DENY DENY", r.Of("it''s", "T", "G"))
 	require.Equal(t, "ab#c: d'12", r.Secret("it''s"))
+}
+
+func TestAccessRulesMayBeAnyYAML(t *testing.T) {
+	const clean = "globalWhiteRemoteAddresses:\n- '*'\naccounts:\n- accessKey: a\n  secretKey: '0012'\n  admin: true\n  topicPerms:\n  - T=PUB\n"
+	want, err := broker.ParseRules(clean)
+	require.NoError(t, err)
+	for name, text := range map[string]string{
+		"brackets":    "globalWhiteRemoteAddresses: ['*']\naccounts: [{accessKey: a, secretKey: 0012, admin: Yes, topicPerms: [T=PUB]}]",
+		"Notepad":     "\ufeff# rules\r\n---\r\n" + strings.ReplaceAll(clean, "\n", " \r\n\t\r\n") + "---\r\n",
+		"UTF-16":      "\xff\xfe" + strings.Join(strings.Split(clean, ""), "\x00") + "\x00",
+		"GBK comment": "# \xd5\xcb\xba\xc5\n" + clean,
+		"bare star":   strings.ReplaceAll(clean, "'", ""),
+		"anchors":     "base: &b {admin: on, secretKey: x, <<: *b}\n" + strings.Replace(clean, "admin: true", "<<: *b", 1),
+		"folded":      strings.Replace(clean, "'0012'", ">-\n    0012", 1),
+	} {
+		got, err := broker.ParseRules(text)
+		require.NoError(t, err, name)
+		require.Equal(t, want, got, name)
+	}
+	_, err = broker.ParseRules(clean + "---\n" + clean)
+	require.ErrorContains(t, err, "line 9: a second YAML document")
 }
 
 func TestWhiteAddresses(t *testing.T) { // protocol.md 16

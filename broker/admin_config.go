@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,11 +61,11 @@ func (b *Broker) saveConfig(changes string) error {
 	if err != nil || len(live) == 0 {
 		return err
 	}
-	text, err := os.ReadFile(file)
+	text, err := properties.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	edited, err := properties.Edit(string(text), live)
+	edited, err := properties.Edit(text, live)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}

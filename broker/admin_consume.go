@@ -69,7 +69,7 @@ func (b *Broker) consumeStates(ctx context.Context, group, topic string, n int32
 			return nil, nil, err
 		}
 		offset, _ := b.store.ConsumerOffset(topic, group, id)
-		offset = max(offset, 0)
+		offset = min(max(offset, 0), end) // tools subtract it from the end, and a lag is never negative
 		q := queueName{topic, id}
 		queues, states = append(queues, q), append(states, consumeState{end, offset, b.storeTime(ctx, q, offset-1)})
 	}
@@ -135,8 +135,8 @@ func (b *Broker) consumeTimeSpan(ctx context.Context, _ *remoting.Conn, req *rem
 		}
 		offset, _ := b.store.ConsumerOffset(topic, group, id)
 		behind := int64(0)
-		if offset < end {
-			behind = time.Now().UnixMilli() - b.storeTime(ctx, q, max(offset, first))
+		if stored := b.storeTime(ctx, q, max(offset, first)); stored > 0 {
+			behind = max(time.Now().UnixMilli()-stored, 0)
 		}
 		consumed := b.storeTime(ctx, q, max(offset-1, first))
 		o := fastjson.OpenObject(nil)

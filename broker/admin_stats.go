@@ -91,7 +91,7 @@ func (b *Broker) brokerConsumeStats(ctx context.Context, _ *remoting.Conn, req *
 		topics[p.Group][p.Topic] = true
 	}
 	o := fastjson.OpenObject(nil)
-	o.Text("brokerAddr", b.host.Load().String())
+	o.Text("brokerAddr", b.advertisedAddr())
 	list := append(o.Key("consumeStatsList"), '[')
 	behind := int64(0)
 	for i, group := range b.groups.names() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -144,5 +145,19 @@ func TestConsumersAreAskedWhereTheyAre(t *testing.T) { // R-G-34, protocol.md 2.
 		req.Version, req.Body = 27, heartbeat("old", "CG", "CLUSTERING", 1, "T", "*")
 		require.Equal(t, remoting.Success, old.send(req).Code)
 		require.Contains(t, status(remoting.SystemError, "").Remark, "does not support this feature")
+	})
+}
+
+func TestLagIsNeverNegative(t *testing.T) {
+	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a", "b")
+		p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "*"))
+		w.broker.Store().SetConsumerOffset("T", "CG", 0, 50)
+		require.Contains(t, p.body(remoting.GetConsumeStats, remoting.String("consumerGroup", "CG")), `"brokerOffset":2,"consumerOffset":2,`)
+		require.Contains(t, p.body(remoting.GetBrokerConsumeStats), `"totalDiff":0`)
+		lags, err := w.broker.Lags(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, []broker.Lag{{Group: "CG", Topic: "T"}}, lags)
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -95,8 +94,12 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	} else if opts.ACLFile != "" {
 		opts.Logger.Warn("access rules are not in force, everybody may do everything: aclEnable is not true", "aclFile", opts.ACLFile)
 	}
+	ip, err := resolve(ctx, opts.AdvertisedIP)
+	if err != nil {
+		return nil, err
+	}
+	b.host.Store(&message.Host{Addr: ip, Port: int32(max(opts.Port, 0))})
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.setHost(max(opts.Port, 0))
 	store := opts.Store
 	store.Queued = b.held.queued
 	if told := opts.Hooks.Queued; told != nil {
@@ -111,6 +114,8 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	if b.store, err = rocketstore.OpenContext(ctx, opts.Dir, &store); err != nil {
 		return nil, err
 	}
+	b.rules = b.store.Dialect()
+	b.logOpening(ctx)
 	if err := b.prepare(); err != nil {
 		return nil, errors.Join(err, b.store.Close(ctx))
 	}
@@ -119,7 +124,6 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 
 // prepare makes everything on the opened store that can fail.
 func (b *Broker) prepare() error {
-	b.rules = b.store.Dialect()
 	b.topics.keptBy(b.store)
 	b.groups.keptBy(b.store)
 	if err := errors.Join(b.topics.begin(&b.opts, b.rules), b.groups.begin(b.rules)); err != nil {
@@ -149,9 +153,13 @@ func (b *Broker) prepare() error {
 // live are the options as they are now.
 func (b *Broker) live() *Options { return b.current.Load() }
 
-func (b *Broker) setHost(port int) {
-	ip := netip.MustParseAddr(b.opts.AdvertisedIP) // checked with the options
-	b.host.Store(&message.Host{Addr: ip, Port: int32(port)})
+// advertisedAddr returns the host:port that clients connect to. A host name stays a name.
+func (b *Broker) advertisedAddr() string {
+	host := b.host.Load()
+	if hostName.MatchString(b.opts.AdvertisedIP) {
+		return joinHostPort(b.opts.AdvertisedIP, int(host.Port))
+	}
+	return host.String()
 }
 
 // Start listens where the options say, opens the store and serves, until [Broker.Shutdown]. When it returns, clients find the broker at
@@ -233,7 +241,7 @@ func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
 		return errors.Join(ErrClosed, l.Close())
 	}
 	if tcp, ok := l.Addr().(*net.TCPAddr); ok && b.opts.Port < 0 {
-		b.setHost(tcp.Port)
+		b.host.Store(&message.Host{Addr: b.host.Load().Addr, Port: int32(tcp.Port)})
 	}
 	b.start.Do(b.startTimers)
 	err := b.serve(ctx, l)
@@ -245,7 +253,7 @@ func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
 }
 
 func (b *Broker) serve(ctx context.Context, l net.Listener) error {
-	b.opts.Logger.Info("broker listens", "addr", l.Addr().String(), "advertised", b.host.Load().String())
+	b.opts.Logger.Info("broker listens", "addr", l.Addr().String(), "advertised", b.advertisedAddr())
 	return b.net.Serve(ctx, l)
 }
 

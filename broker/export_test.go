@@ -82,3 +82,6 @@ func (b *Broker) Stored(p message.Properties, drop string) (quick, slow message.
 	slow, err = b.storedSlowly(p.Delete(drop))
 	return quick, slow, err
 }
+
+// RegisteredAddr returns the address that the broker sends to name servers.
+func (b *Broker) RegisteredAddr() string { return b.identity().Get("brokerAddr") }

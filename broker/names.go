@@ -187,7 +187,7 @@ func (n *names) register(ctx context.Context, s *nameServer, needed *config.Data
 	s.told = &version
 	s.mu.Unlock()
 	if first {
-		b.opts.Logger.Info("registered", "namesrv", s.addr, "as", b.host.Load().String())
+		b.opts.Logger.Info("registered", "namesrv", s.addr, "as", b.advertisedAddr())
 	}
 	return n.follow(resp.Body)
 }
@@ -238,7 +238,7 @@ func (n *names) registered() (count int) {
 // identity are the fields that name the broker.
 func (b *Broker) identity() remoting.Fields {
 	return remoting.Fields{
-		remoting.String("brokerName", b.opts.Name), remoting.String("brokerAddr", b.host.Load().String()),
+		remoting.String("brokerName", b.opts.Name), remoting.String("brokerAddr", b.advertisedAddr()),
 		remoting.String("clusterName", b.opts.Cluster), remoting.Int("brokerId", b.opts.ID),
 	}
 }

@@ -2,12 +2,15 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"os"
+	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -168,10 +171,10 @@ func (o *Options) filled() (d Options, errs []error) {
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	d.Store.Logger = cmp.Or(d.Store.Logger, d.Logger)
 	errs = d.check()
-	if ip, err := d.advertised(); err != nil {
+	if host, err := d.advertised(); err != nil {
 		errs = append(errs, err)
 	} else {
-		d.AdvertisedIP = ip.String()
+		d.AdvertisedIP = host
 		d.AdvertisedHA = cmp.Or(d.AdvertisedHA, d.AdvertisedIP)
 	}
 	return d, errs
@@ -271,17 +274,35 @@ func (o *Options) check() (errs []error) {
 	return errs
 }
 
-// advertised is the address that others are told.
-func (o *Options) advertised() (netip.Addr, error) {
+// hostName matches a DNS name. Its last label is not a number, so a mistyped IP address does not match.
+var hostName = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
+
+// advertised returns the IP address or host name that clients connect to.
+func (o *Options) advertised() (string, error) {
 	text := cmp.Or(o.AdvertisedIP, o.BindAddress)
 	ip, err := netip.ParseAddr(text)
 	switch {
+	case hostName.MatchString(text):
+		return text, nil
 	case err != nil:
-		return ip, fmt.Errorf("advertised address %q is no IP address", text)
+		return "", fmt.Errorf("advertised address %q (brokerIP1) is not an IP address or a host name", text)
 	case ip.IsUnspecified():
-		return ip, fmt.Errorf("bound to %s, so the address to advertise must be named (brokerIP1)", text)
+		return "", fmt.Errorf("clients cannot connect to %s: set the address to advertise (brokerIP1)", text)
 	}
-	return ip, nil
+	return ip.String(), nil
+}
+
+// resolve returns the address of the advertised host, for records and message ids. It prefers IPv4, which 3.1 requires.
+func resolve(ctx context.Context, host string) (netip.Addr, error) {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip, nil
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("%w: brokerIP1: %w: give an IP address, or a name that this machine can resolve", ErrOptions, err)
+	}
+	i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() })
+	return ips[max(i, 0)].Unmap(), nil
 }
 
 // Address is where to listen, host:port.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,12 +40,7 @@ func identitySettings() []setting {
 		properties.Bool("vipChannelEnable", false, func(o *Options) *bool { return &o.VIP }),
 		properties.Number("haListenPort", 1, 65535, func(o *Options) *int { return &o.HAPort }),
 		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
-			o.NameServers = nil
-			for addr := range strings.SplitSeq(v, ";") {
-				if addr = strings.TrimSpace(addr); addr != "" {
-					o.NameServers = append(o.NameServers, addr)
-				}
-			}
+			o.NameServers = splitList(v)
 			return nil
 		}},
 		properties.Live(properties.Number("brokerPermission", 2, 6, func(o *Options) *int32 { return &o.Permission })),
@@ -69,7 +65,7 @@ func roleSetting() setting {
 		}
 		return async
 	}, Set: func(o *Options, v string) error {
-		if v != async && v != sync {
+		if v = strings.ToUpper(v); v != async && v != sync {
 			return fmt.Errorf("allowed: %s, %s", async, sync)
 		}
 		o.SyncMaster = v == sync
@@ -132,7 +128,7 @@ func storeSettings() []setting {
 		properties.Number("maxIndexNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexEntries }),
 		properties.Bool("messageIndexEnable", true, func(o *Options) *bool { return &o.Store.NoIndex }),
 		{Name: "flushDiskType", Get: func(o *Options) string { return flushName(o.Store.Sync) }, Set: func(o *Options, v string) error {
-			switch v {
+			switch strings.ToUpper(v) {
 			case flushName(rocketstore.SyncInterval):
 				o.Store.Sync = rocketstore.SyncInterval
 			case flushName(rocketstore.SyncGroup):
@@ -212,7 +208,7 @@ func percent(name string, field func(*Options) *float64) setting {
 
 // setForce reads whether messages that are not old go too when the disk is nearly full.
 func setForce(o *Options, v string) error {
-	force, err := strconv.ParseBool(v)
+	force, err := strconv.ParseBool(strings.ToLower(v))
 	if err != nil {
 		return errors.New("allowed: true, false")
 	}
@@ -226,8 +222,8 @@ func setForce(o *Options, v string) error {
 // setHours reads hours of the day, parted by semicolons.
 func setHours(o *Options, v string) error {
 	var hours []int
-	for word := range strings.SplitSeq(v, ";") {
-		n, err := strconv.Atoi(strings.TrimSpace(word))
+	for _, word := range splitList(v) {
+		n, err := strconv.Atoi(word)
 		if err != nil || n < 0 || n > 23 {
 			return errors.New("allowed: hours from 00 to 23, parted by ;")
 		}
@@ -235,6 +231,11 @@ func setHours(o *Options, v string) error {
 	}
 	o.Store.Retention.Hours = hours
 	return nil
+}
+
+// splitList returns the items of a list that is separated by semicolons, commas or spaces.
+func splitList(v string) []string {
+	return slices.Collect(strings.FieldsFuncSeq(v, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }))
 }
 
 func hoursText(hours []int) string {

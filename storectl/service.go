@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
@@ -17,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/internal/properties"
 )
 
 func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
@@ -60,11 +61,11 @@ func readSettings(set func(text string) ([]string, error), files, pairs []string
 		if file == "" {
 			continue
 		}
-		text, err := os.ReadFile(file)
+		text, err := properties.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}
-		more, err := set(string(text))
+		more, err := set(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}

@@ -8,10 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // ErrSyntax is the class of every parse error.
 var ErrSyntax = errors.New("bad properties")
+
+const backslashAdvice = `in a path, write / or \\ instead of \`
 
 // Pair is one property.
 type Pair struct {
@@ -23,31 +26,42 @@ type Pair struct {
 // Parse returns the properties in the order of the text. A line that begins with # or ! is a comment. A backslash at the
 // end of a line joins the next line. The first =, : or white space separates name and value. \t, \n, \r, \f and \uXXXX are
 // escapes; before any other character the backslash is dropped. If two properties have the same name, Java keeps the last
-// one; Parse returns both. Errors match [ErrSyntax] and name the line.
+// one; Parse returns both.
+//
+// Unlike Java, Parse accepts byte-order marks and UTF-16, drops blanks after a value, and keeps the single backslashes of
+// a Windows path. Errors match [ErrSyntax] and name the line.
 func Parse(text string) ([]Pair, error) {
+	if len(text) > MaxSize {
+		return nil, errTooLarge
+	}
+	text = ToUTF8(text)
+	if before, _, found := strings.Cut(text, "\x00"); found {
+		return nil, fmt.Errorf("%w: line %d: found a zero byte: save the file as UTF-8 text", ErrSyntax, 1+strings.Count(before, "\n"))
+	}
 	var pairs []Pair
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n")
 	for i := 0; i < len(lines); i++ {
 		p := Pair{Line: i + 1}
-		line := strings.TrimLeft(lines[i], " \t\f")
+		line := strings.TrimLeft(lines[i], blanks)
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}
-		for continues(line) {
-			line = line[:len(line)-1]
-			if i++; i == len(lines) {
-				break
+		var joined strings.Builder
+		for more := continues(line) && !endsTypedPath(line); more; more = continues(line) && !endsTypedPath("="+line) {
+			joined.WriteString(line[:len(line)-1])
+			line = ""
+			if i++; i < len(lines) {
+				line = strings.TrimLeft(lines[i], blanks)
 			}
-			line += strings.TrimLeft(lines[i], " \t\f")
 		}
-		name, value := split(line)
+		name, value := split(joined.String() + line)
 		p.End = min(i+1, len(lines))
 		var err error
-		if p.Name, err = unescape(name); err == nil {
-			p.Value, err = unescape(value)
+		if p.Name, err = unescape(trimBlanks(name)); err == nil {
+			p.Value, err = readValue(value)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: line %d: %w", ErrSyntax, p.Line, err)
+			return nil, fmt.Errorf("%w: line %d: %w; %s", ErrSyntax, p.Line, err, backslashAdvice)
 		}
 		pairs = append(pairs, p)
 	}
@@ -70,7 +84,7 @@ func split(line string) (name, value string) {
 			break
 		}
 	}
-	value = strings.TrimLeft(line[end:], " \t\f")
+	value = strings.TrimLeft(line[end:], blanks)
 	if value != "" && (value[0] == '=' || value[0] == ':') {
 		value = strings.TrimLeft(value[1:], " \t\f")
 	}
@@ -90,7 +104,7 @@ func unescape(s string) (string, error) {
 			}
 			n, err := strconv.ParseUint(s[i+2:i+6], 16, 16)
 			if err != nil {
-				return "", fmt.Errorf("escape %q", s[i:i+6])
+				return "", fmt.Errorf("invalid escape %q", s[i:i+6])
 			}
 			units = append(units, uint16(n))
 			i += 5
@@ -134,7 +148,7 @@ func Edit(text string, changes []Pair) (string, error) {
 	for _, c := range changes {
 		values[c.Name] = c.Value
 	}
-	lines, next := splitLines(text), 0
+	lines, next := splitLines(ToUTF8(text)), 0
 	var b []byte
 	there := make(map[string]bool, len(changes))
 	for _, p := range pairs {
@@ -184,13 +198,21 @@ func splitLines(text string) (lines []string) {
 func Append(b []byte, name, value string) []byte {
 	b = appendEscaped(b, name, "=: #!")
 	b = append(b, '=')
-	b = appendEscaped(b, value, "")
+	escaped := appendEscaped(nil, value, "")
+	if isTypedPath(string(escaped)) {
+		escaped = appendEscaped(nil, value, ":.")
+	}
+	b = append(b, escaped...)
 	return append(b, '\n')
 }
 
 func appendEscaped(b []byte, s, special string) []byte {
 	for i := 0; i < len(s); i++ {
+		r, size := utf8.DecodeRuneInString(s[i:])
 		switch c := s[i]; {
+		case c == 0, strings.ContainsRune(wideBlanks, r), c == ' ' && i == len(s)-1:
+			b = fmt.Appendf(b, `\u%04x`, r)
+			i += size - 1
 		case c == '\\':
 			b = append(b, '\\', '\\')
 		case c == '\n':
@@ -201,7 +223,7 @@ func appendEscaped(b []byte, s, special string) []byte {
 			b = append(b, '\\', 't')
 		case c == '\f':
 			b = append(b, '\\', 'f')
-		case strings.IndexByte(special, c) >= 0, i == 0 && c == ' ':
+		case strings.IndexByte(special, c) >= 0, i == 0 && (c == ' ' || c >= 0xfe): // 0xfe and 0xff would start UTF-16
 			b = append(b, '\\', c)
 		default:
 			b = append(b, c)

@@ -48,14 +48,22 @@ func Apply[O any](o *O, settings []Setting[O], text string) (unknown []string, e
 		return nil, err
 	}
 	byName := index(settings)
-	for _, pair := range pairs {
-		s := byName[pair.Name]
-		if s == nil {
+	last := make(map[string]int, len(pairs))
+	for i, pair := range pairs {
+		last[pair.Name] = i
+	}
+	for i, pair := range pairs {
+		switch s := byName[pair.Name]; {
+		case last[pair.Name] != i: // a later line overrides this one
+		case s == nil:
 			unknown = append(unknown, pair.Name)
-			continue
-		}
-		if err := s.Set(o, pair.Value); err != nil {
-			return unknown, refuse(pair, err)
+		case strings.ContainsAny(pair.Value, "\t\n\r\f"):
+			return unknown, refuse(pair, errors.New("the value has a tab or a line break; "+backslashAdvice))
+		default:
+			// As in Java, a number or switch without a value keeps its default.
+			if err := s.Set(o, pair.Value); err != nil && pair.Value != "" {
+				return unknown, refuse(pair, err)
+			}
 		}
 	}
 	return unknown, nil
@@ -127,7 +135,7 @@ func Text[O any](name string, field func(*O) *string) Setting[O] {
 // Bool returns a setting that is true or false. If not is true, the field has the opposite meaning.
 func Bool[O any](name string, not bool, field func(*O) *bool) Setting[O] {
 	return Setting[O]{Name: name, Get: func(o *O) string { return strconv.FormatBool(*field(o) != not) }, Set: func(o *O, v string) error {
-		if v != "true" && v != "false" {
+		if v = strings.ToLower(v); v != "true" && v != "false" {
 			return errors.New("allowed: true, false")
 		}
 		*field(o) = (v == "true") != not
@@ -178,7 +186,7 @@ func Port[O any](name string, field func(*O) *int) Setting[O] {
 // Ignored returns a setting that accepts the allowed values and changes nothing. Other values are refused.
 func Ignored[O any](name string, allowed ...string) Setting[O] {
 	return Setting[O]{Name: name, Get: func(*O) string { return allowed[0] }, Set: func(_ *O, v string) error {
-		if slices.Contains(allowed, v) {
+		if slices.ContainsFunc(allowed, func(a string) bool { return strings.EqualFold(a, v) }) {
 			return nil
 		}
 		return fmt.Errorf("allowed: %s", cmp.Or(strings.Join(allowed, ", "), "nothing"))

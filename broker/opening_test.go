@@ -1,0 +1,56 @@
+package broker_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// openingLog opens and closes a broker, and returns its log.
+func openingLog(t *testing.T, o broker.Options) string {
+	t.Helper()
+	var log bytes.Buffer
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	b, err := broker.New(t.Context(), &o)
+	require.NoError(t, err)
+	require.NoError(t, b.Shutdown(t.Context()))
+	return log.String()
+}
+
+func TestTheLogSaysWhatOpeningCutAndWhichBackupItUsed(t *testing.T) {
+	o := small("4.9")
+	o.Store.FS, o.Dir, o.Store.SegmentSize = nil, t.TempDir(), 1<<16
+	require.NotContains(t, openingLog(t, o), "WARN")
+	b, err := broker.New(t.Context(), &o)
+	require.NoError(t, err)
+	put, err := b.Store().Put(t.Context(), &message.Message{Topic: "T", Body: []byte("whole")})
+	require.NoError(t, err)
+	require.NoError(t, b.Shutdown(t.Context()))
+
+	segment, topics := filepath.Join(o.Dir, "commitlog", "00000000000000000000"), filepath.Join(o.Dir, "config", "topics.json")
+	content, err := os.ReadFile(segment)
+	require.NoError(t, err)
+	copy(content[put.Size:], content[:20])
+	require.NoError(t, os.WriteFile(segment, content, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(o.Dir, "abort"), nil, 0o600))
+	require.NoError(t, os.Rename(topics, topics+".bak"))
+	require.NoError(t, os.WriteFile(topics, nil, 0o600))
+	log := openingLog(t, o)
+	require.Contains(t, log, fmt.Sprintf(`"recovery cut the commit log" offset=%d`, put.Size))
+	require.Regexp(t, `WARN.*topics\.json.*\.bak`, log)
+}
+
+func TestTheLogNamesUnreadFilesAndCountsTimedMessages(t *testing.T) {
+	log := openingLog(t, broker.Options{Name: "broker-a", Dir: golden.Unpack(t, "rocketmq-5.3.3/timer")})
+	require.Regexp(t, `does not read.*timerwheel.*config/consumerFilter.json`, log)
+	require.Regexp(t, `will not deliver.* messages=4\n`, log)
+}
