@@ -100,7 +100,7 @@ func TestADamagedTableEndsTheStartBeforeAnythingIsChanged(t *testing.T) { // R-F
 func TestOptionsAreChecked(t *testing.T) { // R-F-23, R-F-27, R-G-02
 	for want, change := range map[string]func(o *broker.Options){
 		"brokerIP1":                   func(o *broker.Options) { o.BindAddress = "0.0.0.0" },
-		"no IP address":               func(o *broker.Options) { o.AdvertisedIP = "broker.example" },
+		"not an IP address":           func(o *broker.Options) { o.AdvertisedIP = "10.0.0.256" },
 		"no store directory is named": func(o *broker.Options) { o.Store.FS = nil },
 		"cluster or broker name":      func(o *broker.Options) { o.Name = "a b" },
 		"MaxConns -1 is negative":     func(o *broker.Options) { o.MaxConns = -1 },
