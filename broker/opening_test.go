@@ -46,7 +46,7 @@ func TestTheLogSaysWhatOpeningCutAndWhichBackupItUsed(t *testing.T) {
 	require.NoError(t, os.WriteFile(topics, nil, 0o600))
 	log := openingLog(t, o)
 	require.Contains(t, log, fmt.Sprintf(`"recovery cut the commit log" offset=%d`, put.Size))
-	require.Regexp(t, `WARN.*topics\.json.*\.bak`, log)
+	require.Regexp(t, `WARN.*"backup used" file=config/topics.json`, log)
 }
 
 func TestTheLogNamesUnreadFilesAndCountsTimedMessages(t *testing.T) {
