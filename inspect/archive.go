@@ -14,23 +14,22 @@ import (
 	"time"
 )
 
-// ErrNoArchive says that a file is neither a zip archive nor a tar archive.
+// ErrNoArchive means that a file is neither a zip archive nor a tar archive.
 var ErrNoArchive = errors.New("neither a zip archive nor a tar archive")
 
-// OpenArchive is the files of a zip or tar archive of size bytes, for [Open]. A tar archive that is not compressed is read once
-// from its start to its end, headers only, to know where its files lie; its files and those of a zip archive that are
-// stored are then read at any place. Compressed files of a zip archive are read from their start. When an archive holds
-// one folder only, and no store, the folder is given.
+// OpenArchive returns a zip or uncompressed tar archive of size bytes as a file system for [Open]. It reads only the
+// headers. Uncompressed members allow random access; compressed zip members are read from their start. If the
+// archive's root is not a store and holds a single folder, that folder becomes the root.
 //
-// Memory: some hundred bytes for each file of the archive.
+// It needs a few hundred bytes of memory per member.
 func OpenArchive(r io.ReaderAt, size int64) (fs.FS, error) {
 	a := &archive{entries: map[string]*archived{".": {name: ".", dir: true}}}
 	var magic [4]byte
 	if _, err := r.ReadAt(magic[:], 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	if packer := packed(magic[:]); packer != "" {
-		return nil, fmt.Errorf("%w, but a file that %s compressed: decompress it first, a member cannot be read in its place there", ErrNoArchive, packer)
+	if packer := compressorOf(magic[:]); packer != "" {
+		return nil, fmt.Errorf("%w, but a file compressed with %s: decompress it first, because reading needs random access", ErrNoArchive, packer)
 	}
 	var err error
 	if bytes.HasPrefix(magic[:], []byte("PK")) {
@@ -49,8 +48,8 @@ func OpenArchive(r io.ReaderAt, size int64) (fs.FS, error) {
 	return a, nil
 }
 
-// packed names the program that made a compressed file, by its first bytes, "" when it is none.
-func packed(magic []byte) string {
+// compressorOf names the compression format that starts with the given bytes, or returns "".
+func compressorOf(magic []byte) string {
 	for _, p := range []struct{ name, begins string }{
 		{"gzip", "\x1f\x8b"}, {"bzip2", "BZh"}, {"xz", "\xfd7zX"}, {"zstd", "\x28\xb5\x2f\xfd"}, {"lz4", "\x04\x22\x4d\x18"},
 	} {
@@ -61,10 +60,10 @@ func packed(magic []byte) string {
 	return ""
 }
 
-// archive is the files of an archive as a file system.
+// archive implements fs.FS for an archive.
 type archive struct{ entries map[string]*archived }
 
-// archived is one file or folder of an archive, and what fs.FileInfo and fs.DirEntry say of it.
+// archived is a member of an archive. It implements fs.FileInfo and fs.DirEntry.
 type archived struct {
 	name     string // whole path
 	dir      bool
@@ -74,7 +73,7 @@ type archived struct {
 	children []*archived
 }
 
-// add puts a file or folder into the tree, with the folders above it. The last one of a name counts.
+// add inserts a member and its parent folders. A later member replaces an earlier one of the same name.
 func (a *archive) add(e *archived) {
 	e.name = path.Clean(strings.TrimPrefix(e.name, "/"))
 	if !fs.ValidPath(e.name) || e.name == "." {
@@ -111,7 +110,7 @@ func (a *archive) zip(r io.ReaderAt, size int64) error {
 		case f.Method == zip.Store && f.CompressedSize64 == f.UncompressedSize64:
 			at, err := f.DataOffset()
 			if err != nil || at < 0 || e.size < 0 || at > size-e.size {
-				return fmt.Errorf("%s: it does not lie in the archive", f.Name)
+				return fmt.Errorf("%s: the member extends outside the archive", f.Name)
 			}
 			e.open = e.section(r, at)
 		default:
@@ -148,14 +147,14 @@ func (a *archive) tar(r io.ReaderAt, size int64) error {
 		}
 		at, err := s.Seek(0, io.SeekCurrent)
 		if err != nil || e.size < 0 || at > size-e.size {
-			return fmt.Errorf("%s: the archive ends in it", h.Name)
+			return fmt.Errorf("%s: the archive is truncated inside this member", h.Name)
 		}
 		e.open = e.section(r, at)
 		a.add(e)
 	}
 }
 
-// section opens a file that lies in the archive as it is.
+// section returns the open function of an uncompressed member.
 func (e *archived) section(r io.ReaderAt, at int64) func() (fs.File, error) {
 	return func() (fs.File, error) { return archivedFile{io.NewSectionReader(r, at, e.size), e}, nil }
 }
@@ -199,7 +198,7 @@ func (e *archived) Mode() fs.FileMode {
 func (e *archived) Type() fs.FileMode          { return e.Mode().Type() }
 func (e *archived) Info() (fs.FileInfo, error) { return e, nil }
 
-// archivedFile is an open file that can be read at any place.
+// archivedFile is an open member with random access.
 type archivedFile struct {
 	*io.SectionReader
 	e *archived
@@ -208,7 +207,7 @@ type archivedFile struct {
 func (f archivedFile) Stat() (fs.FileInfo, error) { return f.e, nil }
 func (f archivedFile) Close() error               { return nil }
 
-// archivedStream is an open file that is read from its start.
+// archivedStream is an open member that can only be read sequentially.
 type archivedStream struct {
 	io.ReadCloser
 	e *archived

@@ -15,16 +15,16 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// MaxPlainBody is the greatest body that [PlainBody] unpacks, in bytes: four times what brokers take at most by default, in
-// case one was set up for more.
+// MaxPlainBody is the largest body that [PlainBody] decompresses, in bytes. It is four times a broker's default
+// limit.
 const MaxPlainBody = 16 << 20
 
-// ErrBody says that a compressed body could not be unpacked.
+// ErrBody means that a compressed body could not be decompressed.
 var ErrBody = errors.New("the compressed body cannot be unpacked")
 
-// PlainBody is a record's body as its producer gave it: unpacked when the record says that it is compressed (zlib, lz4 or
-// zstd), else the record's own bytes. What unpacks to more than [MaxPlainBody] is an error; errors match [ErrBody]. Memory is
-// bounded by that and the 8 MiB that a zstd frame may refer back to.
+// PlainBody returns a record's body as the producer supplied it. It decompresses zlib, lz4 and zstd, and returns an
+// uncompressed body without copying. A result above [MaxPlainBody] is an error. All errors match [ErrBody]. Zstd
+// needs up to 8 MiB of extra memory.
 func PlainBody(r *commitlog.Record) ([]byte, error) {
 	kind := r.SysFlag.Compression()
 	if kind == "" {
@@ -49,7 +49,7 @@ func PlainBody(r *commitlog.Record) ([]byte, error) {
 		defer z.Close()
 		plain = z
 	default:
-		return nil, fmt.Errorf("%w: no version writes the compression bits of flag %d", ErrBody, r.SysFlag)
+		return nil, fmt.Errorf("%w: unknown compression type in flag %d", ErrBody, r.SysFlag)
 	}
 	b, err := io.ReadAll(io.LimitReader(plain, MaxPlainBody+1))
 	if err == nil && len(b) > MaxPlainBody {
@@ -61,12 +61,13 @@ func PlainBody(r *commitlog.Record) ([]byte, error) {
 	return b, nil
 }
 
-// RedactedBody stands for a body that is to stay private: its size and its xxhash, by which equal ones are still known.
+// RedactedBody returns a replacement for a private body. It holds the size and xxhash, so equal bodies stay
+// recognizable.
 func RedactedBody(body []byte) []byte {
 	return fmt.Appendf(nil, "redacted: %d bytes, xxh64 %016x", len(body), xxhash.Sum64(body))
 }
 
-// WithPlainBody is a record's bytes with another body, which is not compressed. Its lengths and CRCs fit; all else stays.
+// WithPlainBody encodes a record with a different, uncompressed body. It updates the lengths and CRCs.
 func WithPlainBody(r *commitlog.Record, body []byte) []byte {
 	const packing = message.FlagCompressed | message.FlagZLIB | 0x400
 	_, _, signed := commitlog.PropertyCRC(r.AppendTo(nil))

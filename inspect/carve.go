@@ -13,46 +13,45 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Carved is a message that was found in a file of any kind.
+// Carved is a record that [Carve] found.
 type Carved struct {
 	File   string
 	Offset int64 // of the record's first byte in File
 	// Record's slices are valid until the next step of the iteration.
 	commitlog.Record
-	// Damaged is as in [LogRecord]; such ones are given only when they are asked for.
+	// Damaged is as in [LogRecord]. It is set only with [CarveOptions.Damaged].
 	Damaged string
 }
 
-// CarveOptions steer [Carve].
+// CarveOptions configure [Carve].
 type CarveOptions struct {
-	// Damaged gives records whose body does not match its CRC as well.
+	// Damaged includes records whose body does not match its CRC.
 	Damaged bool
-	// MaxRecord bounds the size of a record, in bytes. Default 16 MiB, four times what brokers take at most by default.
+	// MaxRecord limits the size of a record in bytes. Default 16 MiB, four times a broker's default limit.
 	MaxRecord int64
-	// Progress, if not nil, is called now and then with the bytes of the file that are done.
+	// Progress, if not nil, is called periodically with the number of bytes searched.
 	Progress func(done int64)
-	// Stats, if not nil, is filled in while the search goes on.
+	// Stats, if not nil, is updated during the search.
 	Stats *CarveStats
 }
 
-// CarveStats says what a search for records came upon.
+// CarveStats counts what [Carve] found.
 type CarveStats struct {
-	Bytes   int64 `json:"bytes"`   // looked at
-	Records int64 `json:"records"` // given
+	Bytes   int64 `json:"bytes"`   // searched
+	Records int64 `json:"records"` // yielded
 	Damaged int64 `json:"damaged"` // whole records whose body does not match its CRC
-	Nearly  int64 `json:"nearly"`  // places with the magic of a record whose lengths do not add up
+	Nearly  int64 `json:"nearly"`  // candidates with a valid magic number but inconsistent lengths
 }
 
-// carveWindow is what Carve reads at a time.
+// carveWindow is the size of one read in bytes.
 const carveWindow = 1 << 20
 
-// Carve looks for records in size bytes of any file: a damaged segment, an image of a disk, what is left of a deleted file.
-// It takes what has a record's magic, whose lengths add up and whose body matches its CRC, wherever it lies; where a record
-// says that it lay is in its PhysicalOffset. It goes on right behind a record that it took, and at the next byte behind
-// another place. The lengths are looked at before the body is read, and bodies that fail are read up to four times the
-// file's size at most in all: so it ends, whatever the bytes are.
+// Carve searches size bytes of any file for records, such as a damaged segment or a disk image. It accepts a record
+// at any position if its magic number, lengths and CRC are valid. PhysicalOffset holds the record's original
+// position. Carve reads at most about four times the file's size for candidates that fail, so its time is linear for
+// any input.
 //
-// Memory: a window of 1 MiB, and one record.
+// It needs memory for a 1 MiB window and one record.
 func Carve(ctx context.Context, name string, r io.ReaderAt, size int64, o CarveOptions) iter.Seq2[Carved, error] {
 	return func(yield func(Carved, error) bool) {
 		if o.MaxRecord <= 0 {
@@ -76,7 +75,7 @@ type carver struct {
 	o      CarveOptions
 	s      *CarveStats
 	yield  func(Carved, error) bool
-	budget int64 // bytes of records that may still be read in vain
+	budget int64 // bytes that may still be read for failing candidates
 	win    []byte
 	body   []byte
 }
@@ -92,11 +91,11 @@ func (c *carver) run(ctx context.Context) error {
 			return err
 		}
 		b := c.win[:n]
-		next, err := c.window(pos, b)
+		next, err := c.searchWindow(pos, b)
 		if err != nil {
 			return err
 		}
-		// The last bytes may be the begin of a magic.
+		// Overlap the windows, because a magic number may span two.
 		pos = max(next, pos+max(int64(n)-7, 1))
 		c.s.Bytes = min(pos, c.size)
 		if c.o.Progress != nil {
@@ -110,7 +109,7 @@ func (c *carver) run(ctx context.Context) error {
 	return nil
 }
 
-// read fills b from a position on, as far as the file goes.
+// read fills b from pos on, or up to the end of the file.
 func (c *carver) read(b []byte, pos int64) (int, error) {
 	n, err := c.r.ReadAt(b[:min(int64(len(b)), c.size-pos)], pos)
 	if errors.Is(err, io.EOF) {
@@ -122,8 +121,8 @@ func (c *carver) read(b []byte, pos int64) (int, error) {
 	return n, err
 }
 
-// window takes the records that start in a window, and gives the position behind the last one.
-func (c *carver) window(pos int64, b []byte) (next int64, err error) {
+// searchWindow yields the records that start in a window and returns the end of the last one.
+func (c *carver) searchWindow(pos int64, b []byte) (next int64, err error) {
 	const posMagic = 4
 	for at := 0; at < len(b); at++ {
 		k := bytes.Index(b[at:], []byte{0xDA, 0xA3, 0x20})
@@ -131,7 +130,7 @@ func (c *carver) window(pos int64, b []byte) (next int64, err error) {
 			return next, nil
 		}
 		if at += k; at+3 >= len(b) || at < posMagic && pos > 0 {
-			continue // the next window has it, or the one before had
+			continue // a neighbouring window covers this position
 		}
 		if last := b[at+3]; at < posMagic || last != byte(commitlog.MagicV1&0xFF) && last != byte(commitlog.MagicV2&0xFF) {
 			continue
@@ -140,7 +139,7 @@ func (c *carver) window(pos int64, b []byte) (next int64, err error) {
 		if start < next {
 			continue // inside the last record
 		}
-		end, err := c.record(start)
+		end, err := c.tryRecord(start)
 		if err != nil {
 			return next, err
 		}
@@ -154,9 +153,9 @@ func (c *carver) window(pos int64, b []byte) (next int64, err error) {
 	return next, nil
 }
 
-// record takes the record at a position, and gives where it ends; 0 when there is none.
-func (c *carver) record(start int64) (end int64, err error) {
-	size, err := c.believe(start)
+// tryRecord yields the record at a position, if any. It returns the end of an intact record, or 0.
+func (c *carver) tryRecord(start int64) (end int64, err error) {
+	size, err := c.recordSize(start)
 	if err != nil || size == 0 {
 		return 0, err
 	}
@@ -176,7 +175,7 @@ func (c *carver) record(start int64) (end int64, err error) {
 	if err != nil {
 		c.budget -= size
 		c.s.Nearly++
-		return 0, nil //nolint:nilerr // it is none
+		return 0, nil //nolint:nilerr // not a record
 	}
 	found := Carved{File: c.name, Offset: start, Record: r}
 	stored, computed, ok := commitlog.PropertyCRC(b)
@@ -187,7 +186,7 @@ func (c *carver) record(start int64) (end int64, err error) {
 			return 0, nil
 		}
 	} else {
-		end = start + size // inside a damaged one a whole one may lie
+		end = start + size // a damaged record is not skipped, because it may contain an intact one
 	}
 	c.s.Records++
 	if !c.yield(found, nil) {
@@ -196,8 +195,9 @@ func (c *carver) record(start int64) (end int64, err error) {
 	return end, nil
 }
 
-// believe says how large the record at a position is, 0 when its lengths do not add up. It reads what holds the lengths only.
-func (c *carver) believe(start int64) (int64, error) {
+// recordSize returns the size of the record at a position, or 0 if its lengths are inconsistent. It does not read
+// the body.
+func (c *carver) recordSize(start int64) (int64, error) {
 	var head [commitlog.MinRecordSize + 2*12]byte
 	n, err := c.read(head[:], start)
 	if err != nil || n < commitlog.MinRecordSize {
@@ -205,7 +205,7 @@ func (c *carver) believe(start int64) (int64, error) {
 	}
 	size := int64(int32(binary.BigEndian.Uint32(head[:])))
 	flags := message.SysFlag(binary.BigEndian.Uint32(head[36:]))
-	at := int64(84) // of the body's length
+	at := int64(84) // position of the body length
 	for _, f := range []message.SysFlag{message.FlagBornHostIPv6, message.FlagStoreHostIPv6} {
 		if flags.Has(f) {
 			at += 12

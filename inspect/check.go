@@ -4,45 +4,45 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
+	"fmt"
 	"iter"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// CheckOptions steer [Dir.Check].
+// CheckOptions configure [Dir.Check].
 type CheckOptions struct {
-	// DelayLevels is messageDelayLevel, by which delivery times are computed. Default "": that of the line; a delivery time
-	// by other levels is then taken as right if it can be one.
+	// DelayLevels is the broker's messageDelayLevel, used to verify delivery times. If it is empty, the line's default
+	// levels apply, and any other plausible and consistent delay is accepted too.
 	DelayLevels string
-	// Max is how many findings of one kind in one file are given; of the rest only the number is, as a finding of kind
-	// [More]. Default 1000; negative: all.
+	// Max limits the findings of one kind in one file. A finding of kind [More] counts the rest. Default 1000; negative
+	// means no limit.
 	Max int
-	// Progress, if not nil, is called now and then with the bytes of the commit log that are done, and all.
+	// Progress, if not nil, is called periodically with the checked and total bytes of the commit log.
 	Progress func(done, total int64)
-	// Resume goes on where an earlier check of the same store ended; what that found is not given again. A state that is not
-	// of this store is left out of account. The check of a store with the transactions of 3.1 or batch queues starts over.
+	// Resume continues an earlier check without repeating its findings. The check starts over if the state belongs to
+	// another store, or if the store has 3.1 transactions or batch queues.
 	Resume *CheckState
-	// Save, if not nil, is called with the state at the end of each file of the commit log, and when ctx ends.
+	// Save, if not nil, receives the state after each commit log segment and when ctx ends.
 	Save func(*CheckState)
-	// Stats, if not nil, is filled in while the check goes on.
+	// Stats, if not nil, is updated during the check.
 	Stats *CheckStats
 }
 
-// CheckStats says what a check looked at.
+// CheckStats counts what a check examined.
 type CheckStats struct {
 	Line         string `json:"line"`  // "3.1", "4.x" or "5.x"
-	Clean        bool   `json:"clean"` // there is no file abort
+	Clean        bool   `json:"clean"` // there is no abort file
 	LogStart     int64  `json:"logStart"`
-	LogEnd       int64  `json:"logEnd"` // behind the last record, as the log was when it was read
+	LogEnd       int64  `json:"logEnd"` // end of the last record at the time of reading
 	Records      int64  `json:"records"`
-	Damaged      int64  `json:"damaged"`    // of them, records with a wrong CRC
-	PassedOver   int64  `json:"passedOver"` // stretches of the log where no record can be believed
-	Leftover     int64  `json:"leftover"`   // records behind the end, from before a cut
+	Damaged      int64  `json:"damaged"`    // records with a wrong CRC, included in Records
+	PassedOver   int64  `json:"passedOver"` // damaged ranges of the log that were skipped
+	Leftover     int64  `json:"leftover"`   // stale records past the end, left by an earlier truncation
 	Queues       int    `json:"queues"`
 	Units        int64  `json:"units"`
 	ExtUnits     int64  `json:"extUnits"`
@@ -50,25 +50,31 @@ type CheckStats struct {
 	Entries      int64  `json:"indexEntries"`
 	StateRecords int64  `json:"stateRecords"`
 	RedoUnits    int64  `json:"redoUnits"`
-	// Findings counts what was found, by severity, what was not given included.
+	// Findings counts the findings by severity, including those suppressed by Max.
 	Findings map[Severity]int64 `json:"findings"`
-	// LastStoreTime is the greatest store time in the log, ms; 0 without a record.
+	// LastStoreTime is the latest store time in the log in ms, or 0 if the log is empty.
 	LastStoreTime int64 `json:"lastStoreTime"`
 }
 
-// Check compares everything in the directory with the commit log, in one pass over the log: consume queues, batch queues
-// and extensions, the index, the checkpoint, the files under config, and state table and redo log of 3.1. Damage does not
-// end it. What a killed or running broker may leave (queues behind the log, files made ahead) is of severity [Info] when the
-// file abort is there.
+// lagSeverity is the severity of a structure that lags the log. Lag is normal unless the store stopped cleanly.
+func (s *CheckStats) lagSeverity() Severity {
+	if s.Clean {
+		return Warning
+	}
+	return Info
+}
+
+// Check compares the whole directory with the commit log, in one pass over the log. It covers consume queues, batch
+// queues, extensions, the index, the checkpoint, the files under config, and the 3.1 state table and redo log. It
+// continues past damage. If the abort file exists, the normal traces of a killed or running broker have severity
+// [Info].
 //
-// A store that is written to meanwhile can be checked: what lies behind the end of the log as it was read is looked at again
-// before anything is said about it.
+// A broker may write to the store meanwhile: Check reads the log again before it reports a pointer past its end.
 //
-// An error means that something could not be read; the check goes on, unless it is that of ctx.
+// An error means that something could not be read. The check continues unless ctx has ended.
 //
-// Memory: some hundred bytes for each queue and 16 for each stretch of its units that is whole, a few MiB for what is being
-// read, 4 bytes for each slot of one index file (20 MiB at RocketMQ's size), and a quarter byte for each record of the state
-// table. It does not grow with the log.
+// Memory does not grow with the log. Check needs about 1 KiB per queue, up to 64 MiB of read buffers, 4 bytes per
+// slot of one index file (20 MiB by default), and one byte per state table record.
 func (d *Dir) Check(ctx context.Context, o CheckOptions) iter.Seq2[Finding, error] {
 	return func(yield func(Finding, error) bool) {
 		if o.Stats == nil {
@@ -90,114 +96,121 @@ func (d *Dir) Check(ctx context.Context, o CheckOptions) iter.Seq2[Finding, erro
 	}
 }
 
-// checkOnce is one run of Check; the error is the one that ended it, nil when the caller wanted no more.
+// checkOnce runs one check and returns the error that ended it. It returns nil if the caller stopped the iteration.
 func (d *Dir) checkOnce(ctx context.Context, o CheckOptions, yield func(Finding, error) bool) error {
-	c := &checker{o: o, s: o.Stats, yield: yield, given: make(map[kindIn]int64), linked: make(map[string]bool), told: make(map[string]bool)}
-	own := *d
-	own.followed = c.followed
-	c.dir = &own
+	out := newReporter(yield, o.Max, o.Stats.Findings)
+	dir := d.reportingLinks(out.report)
+	c := &checker{dir: dir, o: o, stats: o.Stats, out: out, log: &checkedLog{records: recordReader{dir: dir}, stats: o.Stats}}
 	defer c.close()
-	if err := c.run(ctx); !errors.Is(err, errStop) && !c.stopped {
+	if err := c.run(ctx); !errors.Is(err, errStop) && !out.stopped {
 		return err
 	}
 	return nil
 }
 
-// kindIn is what CheckOptions.Max counts by.
-type kindIn struct {
-	kind Kind
-	file string
-}
-
-// checker is one run of Check.
+// checker drives one check. It scans the log and hands each record to the parts, which do not know the checker.
 type checker struct {
-	dir      *Dir
-	o        CheckOptions
-	s        *CheckStats
-	yield    func(Finding, error) bool
-	stopped  bool // the caller wants no more
-	given    map[kindIn]int64
-	held     *Finding // waits for others of its sort
-	heldMore int64    // so many came
-	rules    *dialect.Dialect
-	derive   *recovery.Deriver
-	late     Severity // of what is behind the log
+	dir   *Dir
+	o     CheckOptions
+	stats *CheckStats
+	rules *dialect.Dialect
+	out   *reporter
+	log   *checkedLog
 
-	segs      []Segment
-	logs      []*logFile // open for recordAt, the one used last at the end
-	damaged   []Finding  // stretches of the log that cannot be believed, at most maxFindings
-	pending   []func() error
-	misplaced map[string]bool // names in the root that are no folder, or no file, where they should be one
-	linked    map[string]bool // links that were reported
-	unreadLog bool            // some of the log could not be read
-	told      map[string]bool // errors of reading that were given, at most maxFindings
-	read      bool            // the whole log was read
-	mute      bool            // findings were given by the run that is gone on with
-	from      int64
+	queues *checkQueues
+	index  *checkIndex
+	states *checkStates
 
-	// goodEnd is behind the last record that can be believed, queuedEnd behind the last one of those that has a queue unit.
-	goodEnd, queuedEnd int64
-	// vouched is the greatest offset that index and redo log know of.
-	vouched  int64
-	leftover bool // what comes now in the log lies behind its end
-	queues   *checkQueues
-	index    *checkIndex
-	states   *checkStates
+	from      int64 // physical offset at which the scan starts; above 0 in a resumed check
+	goodEnd   int64 // end of the last intact record
+	queuedEnd int64 // end of the last intact record that belongs in a queue
+	leftover  bool  // the scan has passed the end of the log and sees only stale bytes
 }
 
-// run makes all comparisons. The error ends the check.
+// run performs all comparisons. An error ends the check.
 func (c *checker) run(ctx context.Context) error {
-	c.mute = c.o.Resume != nil
-	if err := c.prepare(ctx); err != nil {
+	c.out.mute = c.o.Resume != nil
+	if err := checkRoot(c.dir, c.out); err != nil {
 		return err
 	}
-	for _, part := range []func(context.Context) error{c.root, c.listQueues, c.resume} {
-		if err := part(ctx); err != nil {
+	if err := c.createParts(ctx); err != nil {
+		return err
+	}
+	if err := runSteps(ctx, c.queues.scan, c.resume); err != nil {
+		return err
+	}
+	c.out.mute = false
+	if err := c.scanLog(ctx); err != nil {
+		return err
+	}
+	c.queues.reportAbsent(c.indexedUpTo() > 0)
+	if err := runSteps(ctx, c.queues.finish, c.index.finish, c.states.finish); err != nil {
+		return err
+	}
+	c.checkEmptyLog()
+	if err := c.out.handleError(ctx, checkCheckpoint(c.dir, c.out, c.log, c.rules)); err != nil {
+		return err
+	}
+	if err := newCheckConfig(c.dir, c.out).run(ctx, c.queues.spans(), c.queues.samples); err != nil {
+		return err
+	}
+	if c.queues.byTopic[systopic.Timer] != nil {
+		if err := c.out.handleError(ctx, checkTimers(ctx, c.dir, c.log, c.out.report)); err != nil {
 			return err
 		}
 	}
-	c.mute = false
-	for _, part := range []func(context.Context) error{
-		c.log, c.queues.finish, c.index.finish, c.states.finish, c.emptyLog, c.checkpoint, c.config, c.more,
-	} {
-		if err := part(ctx); err != nil {
+	c.out.finish()
+	return nil
+}
+
+// runSteps calls the steps in order and stops at the first error.
+func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// prepare finds which line wrote the store.
-func (c *checker) prepare(ctx context.Context) error {
-	c.places()
+// createParts detects which line wrote the store and sets up the parts with its rules.
+func (c *checker) createParts(ctx context.Context) error {
 	id, err := c.dir.lineAnyway()
 	if err != nil {
-		if err := cmp.Or(ctx.Err(), c.tell(err)); err != nil {
+		if err := cmp.Or(ctx.Err(), c.out.deliverError(err)); err != nil {
 			return err
 		}
 	}
 	if c.rules, err = dialect.Parse(id.Line); err != nil {
 		return err
 	}
-	if c.derive, err = recovery.NewDeriver(c.rules, c.o.DelayLevels); err != nil {
+	deriver, err := recovery.NewDeriver(c.rules, c.o.DelayLevels)
+	if err != nil {
 		return err
 	}
 	if noted, _, err := config.LoadIdleQueues[mappedfile.File](c.dir.mapped()); err == nil {
-		c.derive.Next = noted.ByTopic()
+		deriver.Next = noted.ByTopic()
 	}
-	c.s.Line, c.s.Clean = lineName(id.Line), c.dir.Clean()
-	c.late = Info
-	if c.s.Clean {
-		c.late = Warning
-	}
-	c.queues, c.index, c.states = newCheckQueues(c), newCheckIndex(c), newCheckStates(c)
+	c.stats.Line, c.stats.Clean = lineName(id.Line), c.dir.Clean()
+	c.queues = newCheckQueues(c.dir, c.out, c.log, deriver, delayTolerance{timeSlack(c.rules), c.o.DelayLevels == ""})
+	c.index = newCheckIndex(c.dir, c.out, c.log, timeSlack(c.rules))
+	c.states = newCheckStates(c.dir, c.out, c.log, c.queues.loggedEnd)
 	return nil
 }
 
-func (c *checker) close() {
-	for _, l := range c.logs {
-		l.f.close()
+// timeSlack returns how many ms a derived time may differ from its record's store time. 3.1 reads the clock twice.
+func timeSlack(rules *dialect.Dialect) int64 {
+	if rules.HasStateTable {
+		return 1000
 	}
+	return 0
+}
+
+// indexedUpTo returns the highest physical offset that the index or the redo log refers to.
+func (c *checker) indexedUpTo() int64 { return max(c.index.lastOffset, c.states.lastOffset) }
+
+func (c *checker) close() {
+	c.log.records.close()
 	if c.queues != nil {
 		c.queues.close()
 		c.index.close()
@@ -205,160 +218,50 @@ func (c *checker) close() {
 	}
 }
 
-// merges says whether neighbours of a kind in one file are one finding: what points to where the log is not any more.
-func merges(k Kind) bool {
-	return k == UnitBeyond || k == UnitOfDamage || k == EntryBeyond || k == RedoBeyond
-}
-
-// report gives a finding to the caller, unless there were too many of its sort. Those that go together wait for the next.
-func (c *checker) report(f Finding) {
-	if c.held != nil && c.held.Kind == f.Kind && c.held.File == f.File && c.held.Severity == f.Severity {
-		c.heldMore++
-		return
-	}
-	c.release()
-	if merges(f.Kind) {
-		c.held = &f
-		return
-	}
-	c.give(f)
-}
-
-// release gives the finding that waits.
-func (c *checker) release() {
-	if f := c.held; f != nil {
-		if c.heldMore > 0 {
-			f.Text += "; " + countText(c.heldMore, "more of that sort follows", "more of that sort follow")
-		}
-		c.held, c.heldMore = nil, 0
-		c.give(*f)
-	}
-}
-
-func (c *checker) give(f Finding) {
-	if c.stopped || c.mute {
-		return
-	}
-	c.s.Findings[f.Severity]++
-	at := kindIn{f.Kind, f.File}
-	if _, known := c.given[at]; !known && len(c.given) >= maxFindings {
-		at.file = "" // so many files that they count together
-	}
-	c.given[at]++
-	if c.o.Max < 0 || c.given[at] <= int64(c.o.Max) {
-		c.stopped = !c.yield(f, nil)
-	}
-}
-
-// more says of what there was more.
-func (c *checker) more(context.Context) error {
-	c.release()
-	if c.o.Max < 0 {
-		return nil
-	}
-	for at, n := range c.given {
-		if n > int64(c.o.Max) && !c.stopped {
-			c.stopped = !c.yield(Finding{
-				Kind: More, Severity: Info, File: at.file, Text: countText(n-int64(c.o.Max), "more finding", "more findings") + " of kind " + string(at.kind),
-			}, nil)
-		}
-	}
-	return nil
-}
-
-// trouble passes an error of reading on and says whether to end.
-func (c *checker) trouble(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if c.stopped || errors.Is(err, errStop) {
-		return errStop
-	}
-	if at, ok := errors.AsType[*fs.PathError](err); ok && c.misplaced[at.Path] {
-		return nil // there is a finding about it
-	}
-	if err != nil {
-		return c.tell(err)
-	}
-	return nil
-}
-
-// tell gives an error to the caller, once: each record whose unit lies in a file that cannot be read comes upon it.
-func (c *checker) tell(err error) error {
-	for _, err := range apart(err) {
-		if c.stopped || c.told[err.Error()] {
-			continue
-		}
-		if len(c.told) < maxFindings {
-			c.told[err.Error()] = true
-		}
-		c.stopped = !c.yield(Finding{}, err)
-	}
-	if c.stopped {
-		return errStop
-	}
-	return nil
-}
-
-// root looks at the names in the directory.
-func (c *checker) root(context.Context) error {
-	entries, err := c.dir.list(".")
-	if err != nil {
-		return err
-	}
-	known := rootNames()
-	for _, e := range entries {
-		if _, ok := known[e.name]; !ok && !strings.HasPrefix(e.name, "dledger-") {
-			c.report(Finding{Kind: ForeignFile, Severity: Info, File: e.name, Text: "no line of RocketMQ has that name in a store"})
-		}
-	}
-	return nil
-}
-
-// log reads the commit log and compares each record.
-func (c *checker) log(ctx context.Context) error {
+// scanLog reads the commit log and compares each record.
+func (c *checker) scanLog(ctx context.Context) error {
 	segs, _, err := c.dir.Segments(func(Finding) {})
 	if err != nil {
-		c.unreadLog = true
-		return c.trouble(ctx, err)
+		c.log.unread = true
+		return c.out.handleError(ctx, err)
 	}
 	var total, done int64
 	starts := make(map[string]int64, len(segs))
 	for i, s := range segs {
 		starts[s.File] = total
 		total += s.Length
-		if i > 0 && segs[i-1].End() < s.Start && i < maxFindings && c.from == 0 { // what is missing counts as damaged
-			c.damaged = append(c.damaged, Finding{From: segs[i-1].End(), To: s.Start})
+		if i > 0 && segs[i-1].End() < s.Start && i < maxFindings && c.from == 0 { // a gap counts as damage
+			c.log.damaged = append(c.log.damaged, Finding{From: segs[i-1].End(), To: s.Start})
 		}
 	}
 	if len(segs) > 0 && c.from == 0 {
-		c.s.LogStart, c.s.LogEnd = segs[0].Start, segs[0].Start
+		c.stats.LogStart, c.stats.LogEnd = segs[0].Start, segs[0].Start
 	}
 	file := ""
 	var ended error
-	c.dir.walkLog(ctx, LogRange{From: c.from}, c.inLog, func(r *LogRecord, err error) bool {
+	c.dir.walkLog(ctx, LogRange{From: c.from}, c.reportLogFinding, func(r *LogRecord, err error) bool {
 		if err == nil && r.File != file && file != "" {
 			c.save(r.PhysicalOffset)
 		}
-		c.unreadLog = c.unreadLog || err != nil
+		c.log.unread = c.log.unread || err != nil
 		if err == nil {
 			err = c.record(r)
 		}
-		if err != nil || c.stopped {
-			ended = c.trouble(ctx, err)
+		if err != nil || c.out.stopped {
+			ended = c.out.handleError(ctx, err)
 			return ended == nil
 		}
 		if r.File != file {
 			file, done = r.File, starts[r.File]
 		}
 		done += int64(r.Size)
-		if c.o.Progress != nil && c.s.Records%4096 == 0 {
+		if c.o.Progress != nil && c.stats.Records%4096 == 0 {
 			c.o.Progress(min(done, total), total)
 		}
 		return true
 	})
 	if ctx.Err() != nil {
-		c.save(c.s.LogEnd)
+		c.save(c.stats.LogEnd)
 	}
 	if ended != nil {
 		return ended
@@ -369,10 +272,10 @@ func (c *checker) log(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	c.read = true
-	for _, f := range c.pending {
+	c.log.complete = true
+	for _, f := range c.log.pending {
 		if err := f(); err != nil {
-			if err := c.trouble(ctx, err); err != nil {
+			if err := c.out.handleError(ctx, err); err != nil {
 				return err
 			}
 		}
@@ -380,78 +283,54 @@ func (c *checker) log(ctx context.Context) error {
 	return nil
 }
 
-// postpone keeps f for the time when the whole log has been read, and says whether that is so. It is for what points behind
-// the place up to which the log has been read. Too many do not wait.
-func (c *checker) postpone(pointer int64, f func() error) bool {
-	if c.read || pointer < c.s.LogEnd || len(c.pending) >= maxFindings {
-		return false
-	}
-	c.pending = append(c.pending, f)
-	return true
-}
-
-// inLog takes a finding about the log.
-func (c *checker) inLog(f Finding) {
+// reportLogFinding classifies and reports a finding from the log scan.
+func (c *checker) reportLogFinding(f Finding) {
 	switch f.Kind {
-	case ForeignFile, EmptySegment, ShortSegment, WrongSize, Gap, Overlap: // of the files, not of their bytes
+	case ForeignFile, EmptySegment, ShortSegment, WrongSize, Gap, Overlap: // from the file listing
 		if c.from > 0 {
-			return // the run before said so
+			return // reported before the check was resumed
 		}
 	}
 	if !c.leftover && c.isLeftover(f) {
 		c.leftover = true
-		c.s.LogEnd = f.From
+		c.stats.LogEnd = f.From
 		f.Severity = Info
-		f.Text += "; the broker stopped cleanly and nothing points here or behind, so it is left over from before a cut"
+		f.Text += "; the broker stopped cleanly and nothing points here or later, so this is left over from an earlier cut"
 	}
 	switch f.Kind {
 	case BadMagic, BadSize, BadPlace, Zeros:
 		if f.Severity == Error {
-			c.s.PassedOver++
+			c.stats.PassedOver++
 		}
 	}
-	if f.To > f.From && len(c.damaged) < maxFindings {
-		c.damaged = append(c.damaged, f)
+	if f.To > f.From && len(c.log.damaged) < maxFindings {
+		c.log.damaged = append(c.log.damaged, f)
 	}
-	c.report(f)
+	c.out.report(f)
 }
 
-// inDamage says whether a physical offset lies where the log is damaged.
-func (c *checker) inDamage(off int64) bool {
-	for _, f := range c.damaged {
-		if f.From <= off && off < f.To {
-			return true
-		}
-	}
-	return false
-}
-
-// record compares what is made from a record.
+// record compares one record with everything that is derived from it.
 func (c *checker) record(r *LogRecord) error {
 	if c.leftover {
-		c.s.Leftover++
+		c.stats.Leftover++
 		return nil
 	}
-	c.s.Records++
-	c.s.LogEnd = r.PhysicalOffset + int64(r.Size)
+	c.stats.Records++
+	c.stats.LogEnd = r.PhysicalOffset + int64(r.Size)
 	if r.Damaged != "" {
-		c.s.Damaged++
+		c.stats.Damaged++
 		return nil
 	}
-	c.goodEnd = c.s.LogEnd
-	if recovery.StandsForLoss(&r.Record) { // what pointed there counts as of damage
-		if n := len(c.damaged); n > 0 && c.damaged[n-1].To == r.PhysicalOffset {
-			c.damaged[n-1].To = c.s.LogEnd
-		} else if n < maxFindings {
-			c.damaged = append(c.damaged, Finding{From: r.PhysicalOffset, To: c.s.LogEnd})
-		}
+	c.goodEnd = c.stats.LogEnd
+	if recovery.StandsForLoss(&r.Record) {
+		c.log.addLoss(r.PhysicalOffset, c.stats.LogEnd)
 		return nil
 	}
-	c.fields(r)
+	checkFields(r, c.out)
 	if r.SysFlag.Queued() {
-		c.queuedEnd = c.s.LogEnd
+		c.queuedEnd = c.stats.LogEnd
 	}
-	c.s.LastStoreTime = max(c.s.LastStoreTime, r.StoreTimestamp)
+	c.stats.LastStoreTime = max(c.stats.LastStoreTime, r.StoreTimestamp)
 	unique, keys, err := c.queues.record(r)
 	if err != nil {
 		return err
@@ -460,4 +339,24 @@ func (c *checker) record(r *LogRecord) error {
 		return err
 	}
 	return c.states.record(r)
+}
+
+// isLeftover reports whether a finding marks stale bytes past the end of the log. RocketMQ's recovery truncates the
+// log without clearing them. They are stale if the store stopped cleanly and its queues end exactly before them.
+func (c *checker) isLeftover(f Finding) bool {
+	switch f.Kind {
+	case BadMagic, BadSize, BadPlace, BadCRC, Zeros:
+		return c.stats.Clean && c.queuedEnd > 0 && c.queuedEnd == c.queues.unitEnd && f.From >= c.goodEnd && c.indexedUpTo() <= f.From
+	}
+	return false
+}
+
+// checkEmptyLog reports an empty log that other structures point into.
+func (c *checker) checkEmptyLog() {
+	if end := max(c.queues.unitEnd, c.indexedUpTo()); c.stats.Records == 0 && !c.log.unread && len(c.log.damaged) == 0 && end > c.stats.LogEnd {
+		c.out.report(Finding{
+			Kind: EmptyLog, Severity: Error, File: commitLogDir, From: c.stats.LogEnd, To: end, Expected: fmt.Sprintf("records up to %d", end),
+			Found: "no record", Text: fmt.Sprintf("the log is empty, but queues, index or redo log refer to records up to %d", end),
+		})
+	}
 }

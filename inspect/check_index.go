@@ -12,24 +12,29 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// checkIndex compares the key index with the log. Entries lie in log order, so both are read once.
+// checkIndex compares the key index with the log. Entries are in log order, so both are read once.
 type checkIndex struct {
-	*checker
-	entries *follower[indexItem]
-	files   int
-	started bool // an entry was found
-	unread  bool // a file could not be read, so that nothing is known of keys without an entry
-	// missing, before and behind are stretches of records without entries: between others, before all, behind all.
-	missing, before, behind *keysMissing
-	want                    []int32 // key hashes of the present record that have no entry yet
-	wanted                  []int32 // all of them
-	present                 *LogRecord
-	warmed                  int32 // keeps the reads of warm
-	bases                   [256]topicBase
-	each                    func(*indexItem) // compares an entry with the present record
+	dir   *Dir
+	out   *reporter
+	log   *checkedLog
+	slack int64 // see timeSlack
+
+	lastOffset int64 // highest physical offset in any header
+	entries    *follower[indexItem]
+	files      int
+	started    bool // an entry has matched a record
+	unread     bool // a file was unreadable, so missing keys are not reported
+	// Runs of records without entries: between two entries, before the first, and after the last.
+	missing, before, after *keysMissing
+	want                   []int32 // key hashes of the current record that are not matched yet
+	wanted                 []int32 // backing array of want
+	current                *LogRecord
+	warmed                 int32 // keeps the compiler from removing the reads in warm
+	bases                  [256]topicBase
+	each                   func(*indexItem) // compares an entry with the current record
 }
 
-// keysMissing is a stretch of records whose keys have no entries.
+// keysMissing is a run of records whose keys have no entries.
 type keysMissing struct {
 	from, to      int64 // physical offsets
 	records, keys int64
@@ -37,50 +42,50 @@ type keysMissing struct {
 	offset        int64
 }
 
-// indexItem is an entry, or, with number 0, the end of its file.
+// indexItem is an index entry. Number 0 marks the end of its file.
 type indexItem struct {
 	file   *indexFileCheck
 	number int32
-	slot   int32 // of the entry's key hash, when the chains are followed
+	slot   int32 // set only if the file's chains are checked
 	index.Entry
 }
 
-// indexFileCheck is what is kept of a file while its entries are compared.
+// indexFileCheck holds the state of one index file during the comparison.
 type indexFileCheck struct {
 	name    string
-	rolled  bool // it is not the first
+	rolled  bool // another index file precedes this one
 	header  index.Header
 	shape   index.Shape
-	newest  []int32 // by slot; nil when there are too many
-	used    int32   // slots
+	newest  []int32 // newest entry by slot; nil above maxSlots
+	used    int32   // slots in use
 	entries int32
-	zeros   int32 // the first of the entries of zeros at the end that the header counts, 0: none
+	zeros   int32 // first of the trailing zero entries that the header counts, or 0
 	begin   int64 // store time that the entries' times count from
-	// firstOff and lastOff are of the entries that their records took, -1: the first or last was not.
+	// The records of the first and last entry. An offset is -1 if that entry matched no record.
 	firstOff, lastOff   int64
 	firstTime, lastTime int64
 }
 
-// maxSlots bounds the slots of a file whose chains are followed: 4 bytes each.
+// maxSlots is the largest slot count for which chains are checked. Each slot takes 4 bytes of memory.
 const maxSlots = 1 << 24
 
-func newCheckIndex(c *checker) *checkIndex {
-	x := &checkIndex{checker: c}
-	x.each = func(i *indexItem) { x.compare(x.present, i) }
-	x.headers()
+func newCheckIndex(d *Dir, out *reporter, log *checkedLog, slack int64) *checkIndex {
+	x := &checkIndex{dir: d, out: out, log: log, slack: slack}
+	x.each = func(i *indexItem) { x.compare(x.current, i) }
+	x.readHeaders()
 	x.entries = followBatches(x.items, func(i *indexItem) int64 {
 		if i.number == 0 {
 			return math.MaxInt64
 		}
 		return i.PhysicalOffset
-	}, x.odd)
+	}, x.unmatched)
 	x.entries.mark = func(i *indexItem) bool { return i.number == 0 }
 	x.entries.ahead = x.warm
 	return x
 }
 
-// warm reads the slots of entries that are compared soon. The slots of a file are more than a processor's cache holds; read
-// in a row, not one for each record, the waits for memory overlap: BenchmarkCheck gains a tenth.
+// warm loads the slots of upcoming entries into the CPU cache. Loading them together overlaps the memory waits,
+// which makes BenchmarkCheck 10% faster.
 func (c *checkIndex) warm(items []indexItem) {
 	for i := range items {
 		if it := &items[i]; it.number > 0 && it.file.newest != nil {
@@ -90,11 +95,11 @@ func (c *checkIndex) warm(items []indexItem) {
 	}
 }
 
-// headers notes how far the index knows the log.
-func (c *checkIndex) headers() {
+// readHeaders sets lastOffset and checks that the files are in log order.
+func (c *checkIndex) readHeaders() {
 	names, err := c.dir.indexNames(func(Finding) {})
 	if err != nil {
-		return // the walk over the files says so
+		return // items reports the error
 	}
 	var last index.Header
 	lastName, begin := "", int64(0)
@@ -107,27 +112,27 @@ func (c *checkIndex) headers() {
 		_, err = f.ReadAt(b[:], 0)
 		f.close()
 		if h, bad := index.DecodeHeader(b[:]); err == nil && bad == nil {
-			c.vouched = max(c.vouched, h.EndOffset)
+			c.lastOffset = max(c.lastOffset, h.EndOffset)
 			f := Finding{Kind: WrongHeader, Severity: Warning, File: path.Join(indexDir, n.name), Offset: 16, Found: decimal(h.BeginOffset)}
 			switch {
 			case lastName != "" && h.BeginOffset < begin:
 				f.Expected = fmt.Sprintf("at least %d", begin)
-				f.Text = fmt.Sprintf("it begins at %d in the log, before %s, which has an older name: were they exchanged?", h.BeginOffset, lastName)
-				c.report(f)
+				f.Text = fmt.Sprintf("the file starts at log offset %d, before the older file %s: were they swapped?", h.BeginOffset, lastName)
+				c.out.report(f)
 			case lastName != "" && h.Keys() > 0 && h.BeginOffset < last.EndOffset && h.EndOffset <= last.EndOffset:
 				f.Expected = fmt.Sprintf("at least %d", last.EndOffset)
-				f.Text = fmt.Sprintf("it begins and ends in the log before %s, which has an older name, ends: is it a copy?", lastName)
-				c.report(f)
+				f.Text = fmt.Sprintf("the file covers nothing after the older file %s: is it a copy?", lastName)
+				c.out.report(f)
 			}
 			last, lastName, begin = h, n.name, max(begin, h.BeginOffset)
 		}
 	}
 }
 
-// items yields the entries of all files, each file with its end.
+// items yields the entries of all files, with an end mark after each file.
 func (c *checkIndex) items(yield func([]indexItem, error) bool) {
 	items := make([]indexItem, followWindow)
-	for x, err := range c.dir.IndexFiles(context.Background(), c.report) {
+	for x, err := range c.dir.IndexFiles(context.Background(), c.out.report) {
 		if err != nil {
 			c.unread = true
 			if !yield(nil, err) {
@@ -140,16 +145,16 @@ func (c *checkIndex) items(yield func([]indexItem, error) bool) {
 			f.newest = make([]int32, x.Shape.Slots)
 		}
 		c.files++
-		c.s.IndexFiles++
+		c.log.stats.IndexFiles++
 		if f.newest != nil {
-			x.report = func(Finding) {} // the chains are followed here
+			x.report = func(Finding) {} // checkChain reports broken chains more precisely
 		}
 		for batch, err := range x.entryBatches(followWindow) {
 			for i := range batch {
 				items[i] = indexItem{file: f, number: batch[i].Number, Entry: batch[i].Entry}
 			}
 			if n := len(batch); n > 0 {
-				c.s.Entries += int64(n)
+				c.log.stats.Entries += int64(n)
 				f.entries = batch[n-1].Number
 			}
 			if !yield(items[:len(batch)], err) {
@@ -164,16 +169,16 @@ func (c *checkIndex) items(yield func([]indexItem, error) bool) {
 
 // record compares the keys of a record.
 func (c *checkIndex) record(r *LogRecord, unique, keys []byte) error {
-	c.hashes(r.Topic, unique, keys)
+	c.hashKeys(r.Topic, unique, keys)
 	keyless := len(c.want) == 0
-	c.present = r
-	found, err := c.entries.take(r.PhysicalOffset, c.each)
+	c.current = r
+	found, err := c.entries.match(r.PhysicalOffset, c.each)
 	c.started = c.started || found
 	switch {
 	case err != nil, keyless:
 		return err
 	case len(c.want) > 0:
-		return c.without(r)
+		return c.addMissing(r)
 	}
 	if c.missing != nil {
 		c.closeMissing()
@@ -181,13 +186,13 @@ func (c *checkIndex) record(r *LogRecord, unique, keys []byte) error {
 	return nil
 }
 
-// topicBase is the hash that those of a topic's keys go on from.
+// topicBase caches the hash prefix that all keys of a topic share.
 type topicBase struct {
 	topic []byte
 	base  int32
 }
 
-// base is the hash of a topic and "#". It is kept, since most records are of few topics: BenchmarkCheck.
+// base returns the hash of topic + "#". The cache pays off in BenchmarkCheck.
 func (c *checkIndex) base(topic []byte) int32 {
 	if len(topic) == 0 {
 		return message.HashString("#")
@@ -199,8 +204,8 @@ func (c *checkIndex) base(topic []byte) int32 {
 	return known.base
 }
 
-// hashes puts the hashes of a record's keys into c.want.
-func (c *checkIndex) hashes(topic, unique, keys []byte) {
+// hashKeys puts the hashes of a record's keys into c.want.
+func (c *checkIndex) hashKeys(topic, unique, keys []byte) {
 	c.want = c.wanted[:0]
 	if len(unique)+len(keys) == 0 {
 		return
@@ -223,13 +228,13 @@ func (c *checkIndex) hashes(topic, unique, keys []byte) {
 	c.wanted = c.want
 }
 
-// sameHash says whether a stored hash stands for a key's: 3.1 stores it as it is, 4.x without its sign.
+// sameHash reports whether a stored hash matches a key's hash. 3.1 stores it signed, 4.x as an absolute value.
 func sameHash(stored, hash int32) bool { return stored == hash || stored == message.AbsHash(hash) }
 
-// compare compares an entry with its record. What it finds of c.want it takes out.
+// compare compares an entry with its record and removes the matched hash from c.want.
 func (c *checkIndex) compare(r *LogRecord, i *indexItem) {
 	hash := i.KeyHash
-	if len(c.want) > 0 && sameHash(i.KeyHash, c.want[0]) { // as nearly always
+	if len(c.want) > 0 && sameHash(i.KeyHash, c.want[0]) { // the common case
 		c.want = c.want[1:]
 	} else if k := slices.IndexFunc(c.want, func(h int32) bool { return sameHash(i.KeyHash, h) }); k >= 0 {
 		c.want = slices.Delete(c.want, k, k+1)
@@ -238,18 +243,18 @@ func (c *checkIndex) compare(r *LogRecord, i *indexItem) {
 			Kind: WrongEntry, Severity: Error, File: i.file.name, Offset: i.file.pos(i.number), Expected: "no entry", Found: hashText(i.KeyHash),
 			Text: fmt.Sprintf("entry %d points to the record at %d, which has no such key", i.number, r.PhysicalOffset),
 		}
-		// Its place among the wanted is that of the key that has none yet.
+		// Assume that the entry was meant for the next unmatched key.
 		if len(c.want) > 0 {
 			f.Expected, hash = hashText(c.want[0]), c.want[0]
 			c.want = slices.Delete(c.want, 0, 1)
 		}
-		c.report(f)
+		c.out.report(f)
 	}
-	c.chain(i, hash)
+	c.checkChain(i, hash)
 	c.compareTime(r, i)
 }
 
-// hasKeyHash says whether a record has a key with that hash, be it indexed or not.
+// hasKeyHash reports whether any key of the record, indexed or not, has the stored hash.
 func (c *checkIndex) hasKeyHash(r *LogRecord, stored int32) bool {
 	base := message.HashMore(message.HashMore(0, r.Topic), "#")
 	if sameHash(stored, message.HashMore(base, message.Lookup(r.Properties, message.PropertyUniqueKey))) {
@@ -263,7 +268,7 @@ func (c *checkIndex) hasKeyHash(r *LogRecord, stored int32) bool {
 	return false
 }
 
-// compareTime compares the time of an entry, in seconds since the file's begin, with that of its record.
+// compareTime compares an entry's time, in seconds since the start of its file, with the record's store time.
 func (c *checkIndex) compareTime(r *LogRecord, i *indexItem) {
 	f := i.file
 	if i.number == 1 {
@@ -271,28 +276,25 @@ func (c *checkIndex) compareTime(r *LogRecord, i *indexItem) {
 	}
 	f.lastOff, f.lastTime = r.PhysicalOffset, r.StoreTimestamp
 	if i.number == 1 && f.rolled {
-		return // it counts from the end of the file before
+		return // this time counts from the end of the previous file
 	}
 	millis := max(0, r.StoreTimestamp-f.begin)
 	first := min(millis, math.MaxInt32) / 1000 // 3.1 to 4.x
 	last := min(millis/1000, math.MaxInt32)    // 5.x
 	have := int64(i.TimeDiff)
-	near := int64(0)
-	if c.rules.HasStateTable {
-		near = 1
-	}
+	near := c.slack / 1000
 	if have >= first-near && have <= first+near || have == last {
 		return
 	}
-	c.report(Finding{
+	c.out.report(Finding{
 		Kind: WrongEntry, Severity: Error, File: f.name, Offset: f.pos(i.number) + 12,
 		Expected: fmt.Sprintf("%d s", last), Found: fmt.Sprintf("%d s", have),
-		Text: fmt.Sprintf("entry %d has another time than its record at %d", i.number, r.PhysicalOffset),
+		Text: fmt.Sprintf("the time of entry %d does not match its record at %d", i.number, r.PhysicalOffset),
 	})
 }
 
-// without notes that a record's keys have no entries.
-func (c *checkIndex) without(r *LogRecord) error {
+// addMissing notes that a record's keys have no entries.
+func (c *checkIndex) addMissing(r *LogRecord) error {
 	next, err := c.entries.front()
 	if err != nil {
 		return err
@@ -300,7 +302,7 @@ func (c *checkIndex) without(r *LogRecord) error {
 	into := &c.missing
 	switch {
 	case next == nil:
-		into = &c.behind
+		into = &c.after
 	case !c.started:
 		into = &c.before
 	}
@@ -317,22 +319,22 @@ func (c *checkIndex) without(r *LogRecord) error {
 	return nil
 }
 
-// closeMissing reports a stretch of missing keys whose end is known.
+// closeMissing reports the current run of missing keys.
 func (c *checkIndex) closeMissing() {
 	m := c.missing
 	c.missing = nil
 	if m == nil || c.unread {
 		return
 	}
-	c.report(Finding{
+	c.out.report(Finding{
 		Kind: MissingKeys, Severity: Warning, File: m.file, Offset: m.offset, From: m.from, To: m.to,
 		Text: fmt.Sprintf("%s of %s from %d on are not in the index", countText(m.keys, "key", "keys"), countText(m.records, "record", "records"), m.from),
 	})
 }
 
 func (c *checkIndex) finish(ctx context.Context) error {
-	if err := c.entries.rest(); err != nil {
-		if err := c.trouble(ctx, err); err != nil {
+	if err := c.entries.drain(); err != nil {
+		if err := c.out.handleError(ctx, err); err != nil {
 			return err
 		}
 	}
@@ -341,17 +343,17 @@ func (c *checkIndex) finish(ctx context.Context) error {
 		return nil
 	}
 	if m := c.before; m != nil {
-		c.report(Finding{
+		c.out.report(Finding{
 			Kind: MissingKeys, Severity: Warning, File: m.file, From: m.from, To: m.to,
-			Text: fmt.Sprintf("the index begins behind %s of the log that have keys; %s", countText(m.records, "record", "records"), countText(m.keys, "key is not found", "keys are not found")),
+			Text: fmt.Sprintf("the index starts after %s with keys; %s", countText(m.records, "record", "records"), countText(m.keys, "key is not found", "keys are not found")),
 		})
 	}
-	if m := c.behind; m != nil {
-		severity := c.late
+	if m := c.after; m != nil {
+		severity := c.log.stats.lagSeverity()
 		if c.files == 0 {
 			severity = Info
 		}
-		c.report(Finding{
+		c.out.report(Finding{
 			Kind: IndexBehind, Severity: severity, File: indexDir, From: m.from, To: m.to,
 			Text: fmt.Sprintf("%s of %s at the end of the log are not in the index", countText(m.keys, "key", "keys"), countText(m.records, "record", "records")),
 		})
@@ -363,7 +365,7 @@ func (c *checkIndex) close() { c.entries.stop() }
 
 func hashText(h int32) string { return fmt.Sprintf("key hash %d", h) }
 
-// pos is where an entry starts in the file.
+// pos returns the file offset of an entry.
 func (f *indexFileCheck) pos(number int32) int64 {
 	return index.HeaderSize + int64(f.shape.Slots)*index.SlotSize + int64(number)*index.EntrySize
 }

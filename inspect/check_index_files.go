@@ -10,8 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// chain compares an entry's link with the entry that was the newest of its chain before. Hash is what the entry's should be.
-func (c *checkIndex) chain(i *indexItem, hash int32) {
+// checkChain verifies that an entry links to the previous entry of its slot. Hash is the entry's expected key hash.
+func (c *checkIndex) checkChain(i *indexItem, hash int32) {
 	f := i.file
 	if f.newest == nil {
 		return
@@ -21,10 +21,10 @@ func (c *checkIndex) chain(i *indexItem, hash int32) {
 		slot = index.Slot(hash, f.shape.Slots)
 	}
 	if i.Previous != f.newest[slot] {
-		c.report(Finding{
+		c.out.report(Finding{
 			Kind: BadIndex, Severity: Error, File: f.name, Offset: f.pos(i.number) + 16,
 			Expected: fmt.Sprintf("entry %d", f.newest[slot]), Found: fmt.Sprintf("entry %d", i.Previous),
-			Text: fmt.Sprintf("entry %d does not go on with the one before it in the chain of slot %d", i.number, slot),
+			Text: fmt.Sprintf("entry %d does not link to the previous entry of slot %d", i.number, slot),
 		})
 	}
 	if f.newest[slot] == 0 {
@@ -33,23 +33,23 @@ func (c *checkIndex) chain(i *indexItem, hash int32) {
 	f.newest[slot] = i.number
 }
 
-// odd looks at an entry that no record took, and at the end of a file.
-func (c *checkIndex) odd(i indexItem) error {
+// unmatched handles an entry that matched no record, or the end mark of a file.
+func (c *checkIndex) unmatched(i indexItem) error {
 	if i.number == 0 {
-		return c.fileEnd(i.file)
+		return c.finishFile(i.file)
 	}
 	if i.Entry == (index.Entry{}) {
 		if more, err := c.countsZeros(&i); more || err != nil {
 			return err
 		}
 	}
-	c.chain(&i, i.KeyHash)
+	c.checkChain(&i, i.KeyHash)
 	i.file.lastOff = -1
-	return c.stray(i)
+	return c.checkStray(i)
 }
 
-// countsZeros says whether an entry of zeros is one of those at the end that the header counts though nothing was put there.
-// The first of them is reported for all.
+// countsZeros reports whether a zero entry belongs to an unwritten tail that the header counts. The tail gets one
+// finding.
 func (c *checkIndex) countsZeros(i *indexItem) (bool, error) {
 	x := i.file
 	if x.zeros > 0 {
@@ -66,46 +66,46 @@ func (c *checkIndex) countsZeros(i *indexItem) (bool, error) {
 		return false, err
 	}
 	x.zeros = i.number
-	c.report(Finding{
+	c.out.report(Finding{
 		Kind: WrongHeader, Severity: Error, File: x.name, Offset: 36, Expected: fmt.Sprintf("index count %d", i.number),
-		Found: fmt.Sprintf("index count %d", x.header.IndexCount), Text: fmt.Sprintf("from entry %d on there are zeros, the header counts %d entries", i.number, x.header.Keys()),
+		Found: fmt.Sprintf("index count %d", x.header.IndexCount), Text: fmt.Sprintf("the entries from %d on are zero, but the header counts %d", i.number, x.header.Keys()),
 	})
 	return true, nil
 }
 
-// stray says what is wrong with an entry that no record took.
-func (c *checkIndex) stray(i indexItem) error {
+// checkStray reports what is wrong with an entry that matched no record.
+func (c *checkIndex) checkStray(i indexItem) error {
 	at := i.PhysicalOffset
-	if c.postpone(at, func() error { return c.stray(i) }) {
+	if c.log.postpone(at, func() error { return c.checkStray(i) }) {
 		return nil
 	}
 	f := Finding{
 		Kind: WrongEntry, Severity: Error, File: i.file.name, Offset: i.file.pos(i.number),
 		Found: fmt.Sprintf("record at %d, %s", at, hashText(i.KeyHash)),
 	}
-	rec, err := c.recordAt(at)
+	rec, err := c.log.recordAt(at)
 	switch {
-	case err != nil, at >= 0 && at < c.s.LogStart:
+	case err != nil, at >= 0 && at < c.log.stats.LogStart:
 		return err
 	case rec != nil && c.hasKeyHash(&LogRecord{Record: *rec}, i.KeyHash):
 		return nil
 	case rec != nil:
 		f.Text = fmt.Sprintf("entry %d points to the record at %d, which has no such key", i.number, at)
-	case c.inDamage(at):
+	case c.log.inDamage(at):
 		f.Severity, f.Text = Info, fmt.Sprintf("entry %d points to %d, where the log is damaged", i.number, at)
-	case at >= c.s.LogEnd:
-		f.Kind, f.Severity, f.Text = EntryBeyond, Warning, fmt.Sprintf("entry %d points to %d, the log ends at %d", i.number, at, c.s.LogEnd)
+	case at >= c.log.stats.LogEnd:
+		f.Kind, f.Severity, f.Text = EntryBeyond, Warning, fmt.Sprintf("entry %d points to %d, but the log ends at %d", i.number, at, c.log.stats.LogEnd)
 	default:
 		f.Text = fmt.Sprintf("entry %d points to %d, where no record starts", i.number, at)
 	}
-	c.report(f)
+	c.out.report(f)
 	return nil
 }
 
-// fileEnd compares the slots and the header of a file with its entries.
-func (c *checkIndex) fileEnd(x *indexFileCheck) error {
+// finishFile compares the slots and the header of a file with its entries.
+func (c *checkIndex) finishFile(x *indexFileCheck) error {
 	if x.header == (index.Header{}) {
-		return c.zeroHeader(x.name)
+		return c.checkZeroHeader(x.name)
 	}
 	if x.shape.Slots == 0 {
 		return nil
@@ -118,14 +118,14 @@ func (c *checkIndex) fileEnd(x *indexFileCheck) error {
 		return err
 	}
 	defer f.close()
-	if err := c.slots(x, f); err != nil {
+	if err := c.checkSlots(x, f); err != nil {
 		return err
 	}
-	return c.header(x, f)
+	return c.checkHeader(x, f)
 }
 
-// slots compares the slots with the newest entry of each chain.
-func (c *checkIndex) slots(x *indexFileCheck, f *file) error {
+// checkSlots compares the slots with the newest entry of each chain.
+func (c *checkIndex) checkSlots(x *indexFileCheck, f *file) error {
 	if x.newest == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (c *checkIndex) slots(x *indexFileCheck, f *file) error {
 		return err
 	}
 	wrong := func(slot, have int32) {
-		c.report(Finding{
+		c.out.report(Finding{
 			Kind: BadIndex, Severity: Error, File: x.name, Offset: index.HeaderSize + int64(slot)*index.SlotSize,
 			Expected: fmt.Sprintf("entry %d", x.newest[slot]), Found: fmt.Sprintf("entry %d", have),
 			Text: fmt.Sprintf("slot %d does not begin with the newest entry of its chain", slot),
@@ -152,8 +152,8 @@ func (c *checkIndex) slots(x *indexFileCheck, f *file) error {
 		}
 		switch {
 		case v.Newest > x.entries:
-			// Put meanwhile, or the count is wrong: then there is such an entry.
-			there, err := c.entryThere(x, f, v.Newest)
+			// If the entry exists, it was added meanwhile or the count is wrong.
+			there, err := c.entryExists(x, f, v.Newest)
 			if err != nil {
 				return err
 			}
@@ -173,8 +173,8 @@ func (c *checkIndex) slots(x *indexFileCheck, f *file) error {
 	return nil
 }
 
-// entryThere says whether something was put in the place of an entry.
-func (c *checkIndex) entryThere(x *indexFileCheck, f *file, number int32) (bool, error) {
+// entryExists reports whether an entry has been written.
+func (c *checkIndex) entryExists(x *indexFileCheck, f *file, number int32) (bool, error) {
 	if number >= x.shape.Entries {
 		return false, nil
 	}
@@ -185,8 +185,8 @@ func (c *checkIndex) entryThere(x *indexFileCheck, f *file, number int32) (bool,
 	return !mappedfile.AllZero(b[:]), nil
 }
 
-// zeroHeader reports a file whose header is zero though something was put into it.
-func (c *checkIndex) zeroHeader(name string) error {
+// checkZeroHeader reports a file that has data but a zero header.
+func (c *checkIndex) checkZeroHeader(name string) error {
 	f, err := c.dir.open(name)
 	if err != nil {
 		return err
@@ -194,24 +194,24 @@ func (c *checkIndex) zeroHeader(name string) error {
 	defer f.close()
 	at, err := nextByte(f, index.HeaderSize, f.size)
 	if err == nil && at < f.size {
-		c.report(Finding{
-			Kind: WrongHeader, Severity: c.late, File: name, Expected: "a header that counts the entries", Found: "zeros",
-			Text: fmt.Sprintf("the header is zero, and there are bytes at %d", at),
+		c.out.report(Finding{
+			Kind: WrongHeader, Severity: c.log.stats.lagSeverity(), File: name, Expected: "a header that counts the entries", Found: "zeros",
+			Text: fmt.Sprintf("the header is zero, but the file has data at %d", at),
 		})
 	}
 	return err
 }
 
-// header compares the header with the entries and their records.
-func (c *checkIndex) header(x *indexFileCheck, f *file) error {
+// checkHeader compares the header with the entries and their records.
+func (c *checkIndex) checkHeader(x *indexFileCheck, f *file) error {
 	h := x.header
 	wrong := func(offset int64, what string, want, have int64) {
-		c.report(Finding{
+		c.out.report(Finding{
 			Kind: WrongHeader, Severity: Error, File: x.name, Offset: offset, Expected: decimal(want), Found: decimal(have),
 			Text: "the header's " + what + " does not match the entries",
 		})
 	}
-	near := func(a, b int64) bool { return a == b || c.rules.HasStateTable && -slack <= a-b && a-b <= slack }
+	near := func(a, b int64) bool { return -c.slack <= a-b && a-b <= c.slack }
 	if x.firstOff >= 0 {
 		if !near(h.BeginTimestamp, x.firstTime) {
 			wrong(0, "begin time", x.firstTime, h.BeginTimestamp)
@@ -231,11 +231,11 @@ func (c *checkIndex) header(x *indexFileCheck, f *file) error {
 	if x.newest != nil && (h.SlotCount < x.used || h.SlotCount > x.entries+1) {
 		wrong(32, "slot count", int64(x.used), int64(h.SlotCount))
 	}
-	return c.behindCount(x, f)
+	return c.checkUncounted(x, f)
 }
 
-// behindCount looks for an entry behind those that the header counts.
-func (c *checkIndex) behindCount(x *indexFileCheck, f *file) error {
+// checkUncounted looks for an entry after the last one that the header counts.
+func (c *checkIndex) checkUncounted(x *indexFileCheck, f *file) error {
 	next := x.header.Keys() + 1
 	if next <= 0 || next >= x.shape.Entries {
 		return nil
@@ -244,12 +244,12 @@ func (c *checkIndex) behindCount(x *indexFileCheck, f *file) error {
 	if _, err := f.ReadAt(b[:], x.pos(next)); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if e, err := index.DecodeEntry(b[:]); err != nil || e == (index.Entry{}) || !c.s.Clean {
+	if e, err := index.DecodeEntry(b[:]); err != nil || e == (index.Entry{}) || !c.log.stats.Clean {
 		return err
 	}
-	c.report(Finding{
+	c.out.report(Finding{
 		Kind: WrongHeader, Severity: Error, File: x.name, Offset: 36, Found: fmt.Sprintf("index count %d", x.header.IndexCount),
-		Text: fmt.Sprintf("entry %d is there, the header does not count it", next),
+		Text: fmt.Sprintf("entry %d exists, but the header does not count it", next),
 	})
 	return nil
 }

@@ -10,35 +10,43 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// followed reports a symbolic link that opening the store for writing does not follow: any below the folders of the
-// structures, and elsewhere those that lead out of the store, except that of the commit log. RocketMQ follows all links, and so
-// does whoever only looks.
-func (c *checker) followed(name string) {
-	if c.linked[name] || len(c.linked) >= maxFindings {
-		return
+// reportingLinks returns a copy of d that reports each problematic symbolic link once, when it first follows it.
+func (d *Dir) reportingLinks(report func(Finding)) *Dir {
+	seen := make(map[string]bool)
+	watched := *d
+	watched.followed = func(name string) {
+		if seen[name] || len(seen) >= maxFindings {
+			return
+		}
+		if text := d.linkProblem(name); text != "" {
+			seen[name] = true
+			report(Finding{Kind: Linked, Severity: Warning, File: name, Text: text})
+		}
 	}
-	top, _, below := strings.Cut(name, "/")
-	inStructure := slices.Contains([]string{commitLogDir, queueDir, extDir, batchQueueDir, indexDir, transactionDir}, top)
-	f := Finding{Kind: Linked, Severity: Warning, File: name}
-	switch {
-	case inStructure && below:
-		f.Text = "is a symbolic link: opening for writing refuses it, or passes over it"
-	case name == commitLogDir:
-		return
-	case (inStructure || slices.Contains([]string{configDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile}, top)) && c.dir.leaves(name):
-		f.Text = "is a symbolic link that leads out of the store, which opening for writing does not follow"
-	default:
-		return
-	}
-	c.linked[name] = true
-	c.report(f)
+	return &watched
 }
 
-// maxLinks bounds how many links lead from one to the next, as in the kernel.
+// linkProblem explains why a store opened for writing does not follow a symbolic link, or returns "" if it does.
+// RocketMQ and this package follow all links.
+func (d *Dir) linkProblem(name string) string {
+	top, _, below := strings.Cut(name, "/")
+	inStructure := slices.Contains([]string{commitLogDir, queueDir, extDir, batchQueueDir, indexDir, transactionDir}, top)
+	switch {
+	case inStructure && below:
+		return "is a symbolic link, which opening for writing refuses or skips"
+	case name == commitLogDir:
+		return ""
+	case (inStructure || slices.Contains([]string{configDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile}, top)) && d.leavesStore(name):
+		return "is a symbolic link that leads out of the store, which opening for writing does not follow"
+	}
+	return ""
+}
+
+// maxLinks limits a chain of links, as the kernel does.
 const maxLinks = 40
 
-// leaves says whether a symbolic link leads out of the store. One that cannot be read does not.
-func (d *Dir) leaves(name string) bool {
+// leavesStore reports whether a symbolic link leads out of the store. It returns false for an unreadable link.
+func (d *Dir) leavesStore(name string) bool {
 	for range maxLinks {
 		target, err := fs.ReadLink(d.fsys, name)
 		if err != nil {

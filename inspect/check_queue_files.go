@@ -2,47 +2,69 @@ package inspect
 
 import (
 	"context"
+	"errors"
+	"io/fs"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 )
 
-// walk goes over the units of all queues.
-func (c *checkQueues) walk(ctx context.Context) error {
-	for _, tree := range []string{queueDir, batchQueueDir} {
-		queues, _, err := c.dir.queueTree(tree, QueueFilter{}, c.report)
-		if err := c.trouble(ctx, err); err != nil {
+// windowBudget is the memory in bytes that the read windows of all queues share. Each queue keeps its window while its
+// file is closed, so a log that alternates between many queues costs one read per window instead of one per record.
+const windowBudget = 32 << 20
+
+// minWindowUnits is the smallest share of windowBudget, in units.
+const minWindowUnits = 32
+
+// scan lists the queues, finds the bounds of their units, and reports the damage that shows without the log.
+func (c *checkQueues) scan(ctx context.Context) error {
+	for _, root := range []string{queueDir, batchQueueDir} {
+		queues, _, err := c.dir.queueTree(root, QueueFilter{}, func(f Finding) {
+			c.notRead = c.notRead || f.Kind == NotRead && f.Severity != Info
+			c.out.report(f)
+		})
+		if err != nil {
+			c.markUnlisted(err)
+		}
+		if err := c.out.handleError(ctx, err); err != nil {
 			return err
 		}
 		for _, files := range queues {
-			q := c.byTopic[files.Topic][files.QueueID]
-			if q == nil { // new since the folders were listed
-				continue
-			}
-			if err := c.walkUnits(ctx, q, files, tree == batchQueueDir); err != nil {
+			q := c.add(files, root == batchQueueDir)
+			if err := c.walkUnits(ctx, q, files, root == batchQueueDir); err != nil {
 				return err
 			}
+			share := min(windowBudget/len(queues), unitWindow) / consumequeue.UnitSize
+			q.units.window = int(max(min(int64(share), q.end-q.first), minWindowUnits)) * consumequeue.UnitSize
+		}
+	}
+	for _, err := range c.dir.Extensions(ctx, QueueFilter{}, c.out.report) {
+		if err == nil {
+			c.log.stats.ExtUnits++
+		} else if err := c.out.handleError(ctx, err); err != nil {
+			return err
 		}
 	}
 	return ctx.Err()
 }
 
-// walkUnits goes over the units of one queue.
+// walkUnits reads all units of one queue.
 func (c *checkQueues) walkUnits(ctx context.Context, q *queueCheck, files QueueFiles, batch bool) error {
 	var ended error
-	note := func(err error) bool {
-		if err == nil && c.stopped {
+	count := func(err error) bool {
+		if err == nil && c.out.stopped {
 			err = errStop
 		}
 		if err != nil {
-			ended = c.trouble(ctx, err)
+			ended = c.out.handleError(ctx, err)
 			return false
 		}
-		c.s.Units++
+		c.log.stats.Units++
 		return true
 	}
 	if batch {
-		c.dir.walkBatchQueue(ctx, files, c.report, func(u QueueUnit, err error) bool {
-			if note(err) {
+		c.dir.walkBatchQueue(ctx, files, c.out.report, func(u QueueUnit, err error) bool {
+			if count(err) {
 				if !u.IsFiller() && u.Valid() {
 					c.unitEnd = max(c.unitEnd, u.End())
 				}
@@ -53,18 +75,18 @@ func (c *checkQueues) walkUnits(ctx context.Context, q *queueCheck, files QueueF
 		return ended
 	}
 	w := unitWalk[consumequeue.Entry]{
-		dir: c.dir, of: files.name(), size: consumequeue.UnitSize, report: c.report,
+		dir: c.dir, of: files.name(), size: consumequeue.UnitSize, report: c.out.report,
 		yield: func(_ place, _ consumequeue.Entry, err error) bool {
 			if err != nil {
-				note(err)
+				count(err)
 			}
 			return ended == nil
 		},
 		many: consumequeue.ScanMany,
 		yieldMany: func(at place, units []consumequeue.Entry) bool {
-			if note(nil) {
-				c.s.Units += int64(len(units)) - 1
-				c.units(q, at.index, units)
+			if count(nil) {
+				c.log.stats.Units += int64(len(units)) - 1
+				c.extendBounds(q, at.index, units)
 			}
 			return ended == nil
 		},
@@ -73,8 +95,8 @@ func (c *checkQueues) walkUnits(ctx context.Context, q *queueCheck, files QueueF
 	return ended
 }
 
-// units notes units that are on disk, the first of which has an index.
-func (c *checkQueues) units(q *queueCheck, index int64, units []consumequeue.Entry) {
+// extendBounds accounts for consecutive units that start at index.
+func (c *checkQueues) extendBounds(q *queueCheck, index int64, units []consumequeue.Entry) {
 	q.end = max(q.end, index+int64(len(units)))
 	if q.first < 0 {
 		q.first = index
@@ -84,9 +106,49 @@ func (c *checkQueues) units(q *queueCheck, index int64, units []consumequeue.Ent
 		if u.IsFiller() {
 			continue
 		}
-		c.unitEnd = max(c.unitEnd, u.End())
+		c.unitEnd, q.lastRecord = max(c.unitEnd, u.End()), u.PhysicalOffset
 		if q.filled < 0 {
 			q.filled = index + int64(i)
 		}
 	}
+}
+
+// markUnlisted records which topics could not be listed, so that their queues are not reported as missing.
+func (c *checkQueues) markUnlisted(err error) {
+	for _, err := range apart(err) {
+		at, ok := errors.AsType[*fs.PathError](err)
+		if !ok {
+			c.notRead = true
+			continue
+		}
+		parts := strings.Split(at.Path, "/")
+		if len(parts) < 2 {
+			c.notRead = c.notRead || !c.out.misplaced[at.Path]
+			continue
+		}
+		if c.unread == nil {
+			c.unread = make(map[string]bool)
+		}
+		c.unread[parts[1]] = true
+	}
+}
+
+// add registers a queue and returns its state.
+func (c *checkQueues) add(files QueueFiles, batch bool) *queueCheck {
+	ids := c.byTopic[files.Topic]
+	if ids == nil {
+		ids = make(map[int32]*queueCheck)
+		c.byTopic[files.Topic] = ids
+	}
+	q := ids[files.QueueID]
+	if q == nil {
+		q = &queueCheck{QueueFiles: files, first: -1, filled: -1}
+		q.units = unitFile{dir: c.dir, segs: files.Segments, pool: &c.pool}
+		ids[files.QueueID] = q
+		c.log.stats.Queues++
+	}
+	if batch {
+		q.batch, c.anyBatch = c.followBatch(files), true
+	}
+	return q
 }

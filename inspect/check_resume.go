@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// CheckState is how far a check came: what [CheckOptions.Resume] takes to go on there. It is meant to be kept as JSON.
+// CheckState is the progress of a check. Store it as JSON and pass it to [CheckOptions.Resume] to continue.
 type CheckState struct {
 	// Next is the physical offset of the first record that was not compared.
 	Next  int64      `json:"next"`
@@ -21,7 +21,7 @@ type CheckState struct {
 	Index     indexState   `json:"index"`
 }
 
-// queueState is what is kept of a queue, or, without runs, of one that has no files.
+// queueState is the saved state of a queue. A queue without files has only Absent.
 type queueState struct {
 	Topic  string                   `json:"topic"`
 	Queue  int32                    `json:"queue"`
@@ -34,7 +34,7 @@ type queueState struct {
 	Parts  map[string]*absenceState `json:"parts,omitempty"` // late, blank, before
 }
 
-// absenceState is an absence or, of the index, a stretch of records without entries.
+// absenceState is a saved absence or keysMissing.
 type absenceState struct {
 	File    string `json:"file"`
 	Offset  int64  `json:"offset"`
@@ -44,33 +44,32 @@ type absenceState struct {
 	Keys    int64  `json:"keys,omitempty"`
 }
 
-// indexState is what is kept of the comparison of the index.
+// indexState is the saved state of the index comparison.
 type indexState struct {
-	Consumed int64                    `json:"consumed"` // entries and ends of files
+	Consumed int64                    `json:"consumed"` // entries and end marks
 	Started  bool                     `json:"started"`
 	Parts    map[string]*absenceState `json:"parts,omitempty"` // missing, before, behind
-	// File is the one that entries are left of, with what its first and its last compared entry say.
+	// File is the partly compared index file. Marks holds the offsets and times of its first and last compared entry.
 	File  string   `json:"file,omitempty"`
 	Marks [5]int64 `json:"marks"`
 }
 
-// errNotResumed says that a check starts over: the store is one whose check cannot be gone on with, or is another one.
+// errNotResumed means that the saved state cannot be used and the check must start over.
 var errNotResumed = errors.New("not resumed")
 
-// resumable says whether a check of the store can be gone on with: not with the transactions of 3.1 and batch queues, whose
-// comparisons remember too much.
+// resumable reports whether the check can be saved. 3.1 transactions and batch queues need too much state.
 func (c *checker) resumable() bool {
 	return !c.states.hasTable && !c.states.hasRedo && c.states.prepares == 0 && !c.queues.anyBatch
 }
 
-// save gives the state to the caller. Next is the place of the record that is to be compared next.
+// save passes the state to the caller. Next is the physical offset of the next record to compare.
 func (c *checker) save(next int64) {
-	if c.o.Save == nil || !c.resumable() || c.read {
+	if c.o.Save == nil || !c.resumable() || c.log.complete {
 		return
 	}
-	c.release()
-	s := &CheckState{Next: next, Stats: *c.s, GoodEnd: c.goodEnd, QueuedEnd: c.queuedEnd, Leftover: c.leftover, Damaged: slices.Clone(c.damaged)}
-	s.Stats.Findings = maps.Clone(c.s.Findings)
+	c.out.flush()
+	s := &CheckState{Next: next, Stats: *c.stats, GoodEnd: c.goodEnd, QueuedEnd: c.queuedEnd, Leftover: c.leftover, Damaged: slices.Clone(c.log.damaged)}
+	s.Stats.Findings = maps.Clone(c.stats.Findings)
 	for topic, ids := range c.queues.byTopic {
 		for id, q := range ids {
 			s.Queues = append(s.Queues, q.save(topic, id))
@@ -143,7 +142,7 @@ func (s *absenceState) keys() *keysMissing {
 
 func (c *checkIndex) save() indexState {
 	s := indexState{Consumed: c.entries.dropped, Started: c.started, Parts: map[string]*absenceState{}}
-	for name, m := range map[string]*keysMissing{"missing": c.missing, "before": c.before, "behind": c.behind} {
+	for name, m := range map[string]*keysMissing{"missing": c.missing, "before": c.before, "behind": c.after} {
 		if m != nil {
 			s.Parts[name] = m.save()
 		}
@@ -155,8 +154,7 @@ func (c *checkIndex) save() indexState {
 	return s
 }
 
-// load passes over the entries that were compared. Those that point behind the place where the log is gone on with are
-// looked at again.
+// load skips the entries that were already compared. It examines those that point to next or later again.
 func (c *checkIndex) load(ctx context.Context, s *indexState, next int64) error {
 	for c.entries.dropped < s.Consumed {
 		if len(c.entries.window) == 0 {
@@ -169,9 +167,9 @@ func (c *checkIndex) load(ctx context.Context, s *indexState, next int64) error 
 		if item.number == 0 {
 			continue
 		}
-		c.chain(&item, item.KeyHash)
+		c.checkChain(&item, item.KeyHash)
 		if item.PhysicalOffset >= next {
-			if err := c.stray(item); err != nil {
+			if err := c.checkStray(item); err != nil {
 				return err
 			}
 		}
@@ -180,7 +178,7 @@ func (c *checkIndex) load(ctx context.Context, s *indexState, next int64) error 
 		}
 	}
 	c.started = s.Started
-	c.missing, c.before, c.behind = s.Parts["missing"].keys(), s.Parts["before"].keys(), s.Parts["behind"].keys()
+	c.missing, c.before, c.after = s.Parts["missing"].keys(), s.Parts["before"].keys(), s.Parts["behind"].keys()
 	if len(c.entries.window) > 0 && c.entries.window[0].file.name == s.File {
 		f := c.entries.window[0].file
 		f.begin, f.firstOff, f.firstTime, f.lastOff, f.lastTime = s.Marks[0], s.Marks[1], s.Marks[2], s.Marks[3], s.Marks[4]
@@ -188,8 +186,7 @@ func (c *checkIndex) load(ctx context.Context, s *indexState, next int64) error 
 	return nil
 }
 
-// resume takes up a state; what was found before is not given again. It returns errNotResumed when the state is not one
-// of this store.
+// resume restores the saved state. It returns errNotResumed if the state does not fit this store.
 func (c *checker) resume(ctx context.Context) error {
 	s := c.o.Resume
 	if s == nil {
@@ -199,10 +196,10 @@ func (c *checker) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := segmentOf(segs, s.Next); !c.resumable() || !ok || s.Stats.Line != c.s.Line || s.Stats.LogEnd > s.Next {
+	if _, ok := segmentOf(segs, s.Next); !c.resumable() || !ok || s.Stats.Line != c.stats.Line || s.Stats.LogEnd > s.Next {
 		return errNotResumed
 	}
-	c.s.LogStart, c.s.LogEnd = segs[0].Start, s.Stats.LogEnd
+	c.stats.LogStart, c.stats.LogEnd = segs[0].Start, s.Stats.LogEnd
 	c.goodEnd, c.queuedEnd, c.leftover = s.GoodEnd, s.QueuedEnd, s.Leftover
 	for _, q := range s.Queues {
 		switch known := c.queues.byTopic[q.Topic][q.Queue]; {
@@ -215,13 +212,13 @@ func (c *checker) resume(ctx context.Context) error {
 			known.load(q)
 		}
 	}
-	c.damaged = slices.Clone(s.Damaged)
+	c.log.damaged = slices.Clone(s.Damaged)
 	if err := c.index.load(ctx, &s.Index, s.Next); err != nil {
 		return err
 	}
-	c.s.Records, c.s.Damaged, c.s.Leftover, c.s.LastStoreTime = s.Stats.Records, s.Stats.Damaged, s.Stats.Leftover, s.Stats.LastStoreTime
-	c.s.PassedOver = s.Stats.PassedOver
-	maps.Copy(c.s.Findings, s.Stats.Findings)
+	c.stats.Records, c.stats.Damaged, c.stats.Leftover, c.stats.LastStoreTime = s.Stats.Records, s.Stats.Damaged, s.Stats.Leftover, s.Stats.LastStoreTime
+	c.stats.PassedOver = s.Stats.PassedOver
+	maps.Copy(c.stats.Findings, s.Stats.Findings)
 	c.from = s.Next
 	return nil
 }

@@ -1,31 +1,19 @@
 package inspect
 
 import (
-	"context"
-	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// emptyLog reports a log without a record to which others point.
-func (c *checker) emptyLog(context.Context) error {
-	if end := max(c.queues.unitEnd, c.vouched); c.s.Records == 0 && !c.unreadLog && len(c.damaged) == 0 && end > c.s.LogEnd {
-		c.report(Finding{
-			Kind: EmptyLog, Severity: Error, File: commitLogDir, From: c.s.LogEnd, To: end, Expected: fmt.Sprintf("records up to %d", end),
-			Found: "no record", Text: fmt.Sprintf("no record in the log, though queues, index or redo log know of records up to %d", end),
-		})
-	}
-	return nil
-}
-
-// places reports what is no folder, or no file, in the place of one.
-func (c *checker) places() {
-	entries, err := c.dir.list(".")
+// checkRoot reports unknown top-level names, and known names of the wrong file type.
+func checkRoot(d *Dir, out *reporter) error {
+	entries, err := d.list(".")
 	if err != nil {
-		return // root says so
+		return err
 	}
-	c.misplaced = make(map[string]bool)
+	known := rootNames()
 	for _, e := range entries {
 		f := Finding{Kind: BadFile, Severity: Error, File: e.name}
 		switch e.name {
@@ -33,9 +21,9 @@ func (c *checker) places() {
 			if e.info.IsDir() {
 				continue
 			}
-			f.Expected, f.Text = "a folder", "is no folder but a file"
+			f.Expected, f.Text = "a folder", "is a file instead of a folder"
 			if e.info.Mode().Type() == fs.ModeSymlink {
-				f.Text = "is no folder but a link that leads to none"
+				f.Text = "is a broken link instead of a folder"
 			}
 		case recovery.CheckpointFile:
 			if e.info.Mode().IsRegular() {
@@ -43,9 +31,13 @@ func (c *checker) places() {
 			}
 			f.Expected, f.Text = "a file", "is "+notRegular(e.info)
 		default:
+			if _, ok := known[e.name]; !ok && !strings.HasPrefix(e.name, "dledger-") {
+				out.report(Finding{Kind: ForeignFile, Severity: Info, File: e.name, Text: "no RocketMQ version uses this name in a store"})
+			}
 			continue
 		}
-		c.misplaced[e.name] = true
-		c.report(f)
+		out.misplaced[e.name] = true
+		out.report(f)
 	}
+	return nil
 }

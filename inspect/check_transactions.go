@@ -13,85 +13,93 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// checkStates compares the transactions of a store: state table and redo log of 3.1, half and op messages of 4.x.
+// checkStates checks transactions: the 3.1 state table and redo log, and the 4.x half and op messages.
 type checkStates struct {
-	*checker
-	table unitFile
-	first int64 // number of the table's first record
-	next  int64 // number behind the last one that a file has room for
-	ended map[int64]*endedPage
-	// homeless are prepared messages without a record in the table whose end was not met yet, at most maxHomeless.
-	homeless map[int64]homeless
-	// recent are the numbers in the table of the last prepared messages, by place; older are those before, maxHomeless each.
+	dir      *Dir
+	out      *reporter
+	log      *checkedLog
+	queueEnd func(topic string, id int32) (end int64, logged bool)
+
+	lastOffset int64 // highest physical offset in the redo log
+	table      unitFile
+	first      int64 // number of the table's first record
+	next       int64 // first number that does not fit in the table's files
+	ended      map[int64]*endedPage
+	// untracked holds the open prepared messages that have no state record, by physical offset.
+	untracked map[int64]untracked
+	// recent and older are two generations of a cache from a prepared message's physical offset to its number.
 	recent, older map[int64]int64
 	redo          *follower[RedoUnit]
 	hasTable      bool
 	hasRedo       bool
-	// unreadTable and unreadRedo say that what is not found may lie in what could not be read.
+	// If part of the table or redo log is unreadable, missing items are not reported.
 	unreadTable, unreadRedo bool
-	prepares                int64 // prepared messages in the log: they show that there should be both
-	redoLate                *absence
-	noRedo                  *absence // between others
+	prepares                int64    // prepared messages in the log; any implies a table and a redo log
+	redoLate                *absence // records after the last redo unit
+	noRedo                  *absence // records missing between two redo units
 }
 
-type homeless struct {
+type untracked struct {
 	number int64
-	group  bool // it has a producer group
+	group  bool // the message names a producer group
 	file   string
 	offset int64
 }
 
-// maxHomeless bounds what is kept in mind of prepared messages that the table does not have.
-const maxHomeless = 1 << 16
+// maxRemembered limits each of the maps untracked, recent and older.
+const maxRemembered = 1 << 16
 
-// endedPage says of 4096 transactions which ends the log has of them: bit 0 commit, bit 1 rollback.
+// endedPage records how 4096 transactions ended in the log: bit 0 is commit, bit 1 is rollback.
 type endedPage [4096]byte
 
-func newCheckStates(c *checker) *checkStates {
-	s := &checkStates{checker: c, ended: make(map[int64]*endedPage), homeless: make(map[int64]homeless), recent: make(map[int64]int64)}
+func newCheckStates(d *Dir, out *reporter, log *checkedLog, queueEnd func(string, int32) (int64, bool)) *checkStates {
+	c := &checkStates{
+		dir: d, out: out, log: log, queueEnd: queueEnd,
+		ended: make(map[int64]*endedPage), untracked: make(map[int64]untracked), recent: make(map[int64]int64),
+	}
 	segs, err := c.dir.segmentsIn(recovery.StateTableDir, func(Finding) {})
-	s.unreadTable = err != nil
+	c.unreadTable = err != nil
 	if err == nil && len(segs) > 0 {
-		s.hasTable, s.table = true, unitFile{dir: c.dir, segs: segs}
-		s.first, s.next = segs[0].Start/txstate.RecordSize, segs[len(segs)-1].End()/txstate.RecordSize
+		c.hasTable, c.table = true, unitFile{dir: c.dir, segs: segs}
+		c.first, c.next = segs[0].Start/txstate.RecordSize, segs[len(segs)-1].End()/txstate.RecordSize
 	}
 	segs, err = c.dir.segmentsIn(recovery.RedoLogDir, func(Finding) {})
-	s.hasRedo, s.unreadRedo = err == nil && len(segs) > 0, err != nil
+	c.hasRedo, c.unreadRedo = err == nil && len(segs) > 0, err != nil
 	for u, err := range c.dir.RedoLog(context.Background(), func(Finding) {}) {
 		if err != nil {
-			s.unreadRedo = true
+			c.unreadRedo = true
 			continue
 		}
-		c.vouched = max(c.vouched, u.PhysicalOffset)
-		c.s.RedoUnits++
+		c.lastOffset = max(c.lastOffset, u.PhysicalOffset)
+		c.log.stats.RedoUnits++
 	}
-	s.redo = follow(c.dir.RedoLog(context.Background(), func(f Finding) { c.report(f) }), func(u *RedoUnit) int64 { return u.PhysicalOffset }, s.oddRedo)
-	return s
+	c.redo = follow(d.RedoLog(context.Background(), out.report), func(u *RedoUnit) int64 { return u.PhysicalOffset }, c.checkStrayRedo)
+	return c
 }
 
-// record compares what a record says of a transaction.
+// record checks a record's part in a transaction.
 func (c *checkStates) record(r *LogRecord) error {
 	tx := r.SysFlag.Transaction()
 	if tx == 0 {
-		c.half(r)
+		c.checkHalfOrOp(r)
 		return nil
 	}
-	if tx == message.FlagPrepared { // half messages of 4.x do not have that flag, their ends do
+	if tx == message.FlagPrepared { // only 3.1 stores this flag; 4.x flags just the commit
 		c.prepares++
 	}
 	if !c.hasTable && !c.hasRedo && c.prepares == 0 {
 		return nil
 	}
-	if err := c.redoUnit(r, tx); err != nil {
+	if err := c.compareRedo(r, tx); err != nil {
 		return err
 	}
 	if tx == message.FlagPrepared {
-		return c.prepared(r)
+		return c.matchPrepared(r)
 	}
-	return c.end(r, tx)
+	return c.matchEnd(r, tx)
 }
 
-// record of the table with a number; ok is false when no file has it or nothing is there.
+// state reads a record of the table. Ok is false if it is missing or invalid.
 func (c *checkStates) state(number int64) (s txstate.Record, ok bool, err error) {
 	if number < 0 || number >= c.next {
 		return s, false, nil
@@ -104,8 +112,8 @@ func (c *checkStates) state(number int64) (s txstate.Record, ok bool, err error)
 	return s, bad == nil, nil
 }
 
-// find gives the number of the table's record of the prepared message at off: that which the message carries, or the one
-// that a search finds, since records lie in log order.
+// find returns the table number of the prepared message at off. It tries the message's own number first and then a
+// binary search, because the table is in log order.
 func (c *checkStates) find(number, off int64) (int64, bool, error) {
 	s, ok, err := c.state(number)
 	if err != nil || ok && s.CommitOffset == off {
@@ -125,45 +133,45 @@ func (c *checkStates) find(number, off int64) (int64, bool, error) {
 	return c.first + n, ok && s.CommitOffset == off, err
 }
 
-// prepared looks for the record of a prepared message.
-func (c *checkStates) prepared(r *LogRecord) error {
+// matchPrepared looks up the state record of a prepared message.
+func (c *checkStates) matchPrepared(r *LogRecord) error {
 	number, ok, err := c.find(r.QueueOffset, r.PhysicalOffset)
 	if ok {
-		if len(c.recent) >= maxHomeless {
+		if len(c.recent) >= maxRemembered {
 			c.recent, c.older = make(map[int64]int64), c.recent
 		}
 		c.recent[r.PhysicalOffset] = number
 	}
-	if ok || err != nil || len(c.homeless) >= maxHomeless {
+	if ok || err != nil || len(c.untracked) >= maxRemembered {
 		return err
 	}
-	h := homeless{number: r.QueueOffset, group: len(message.Lookup(r.Properties, message.PropertyProducerGroup)) > 0}
+	h := untracked{number: r.QueueOffset, group: len(message.Lookup(r.Properties, message.PropertyProducerGroup)) > 0}
 	h.file, h.offset = r.place()
-	c.homeless[r.PhysicalOffset] = h
+	c.untracked[r.PhysicalOffset] = h
 	return nil
 }
 
-// end notes the end of a transaction.
-func (c *checkStates) end(r *LogRecord, tx message.SysFlag) error {
+// matchEnd links a commit or rollback to its prepared message.
+func (c *checkStates) matchEnd(r *LogRecord, tx message.SysFlag) error {
 	at := r.PreparedTransactionOffset
-	delete(c.homeless, at)
+	delete(c.untracked, at)
 	for _, known := range []map[int64]int64{c.recent, c.older} {
 		if number, ok := known[at]; ok {
 			c.noteEnd(number, tx)
 			return nil
 		}
 	}
-	if at < c.s.LogStart {
+	if at < c.log.stats.LogStart {
 		return nil
 	}
-	rec, err := c.recordAt(at)
+	rec, err := c.log.recordAt(at)
 	if err != nil {
 		return err
 	}
 	if rec == nil || rec.SysFlag.Transaction() != message.FlagPrepared {
-		if !c.inDamage(at) {
+		if !c.log.inDamage(at) {
 			file, off := r.place()
-			c.report(Finding{
+			c.out.report(Finding{
 				Kind: Orphan, Severity: Warning, File: file, Offset: off, Expected: "a prepared message at " + decimal(at),
 				Text: fmt.Sprintf("the record ends a transaction at %d, where no prepared message starts", at),
 			})
@@ -177,7 +185,7 @@ func (c *checkStates) end(r *LogRecord, tx message.SysFlag) error {
 	return err
 }
 
-// noteEnd remembers that the log has an end of a transaction.
+// noteEnd records that the log commits or rolls back a transaction.
 func (c *checkStates) noteEnd(number int64, tx message.SysFlag) {
 	page := c.ended[number/int64(len(endedPage{}))]
 	if page == nil {
@@ -194,20 +202,20 @@ func endBit(tx message.SysFlag) byte {
 	return 2
 }
 
-// redoUnit compares the redo log's unit of a record.
-func (c *checkStates) redoUnit(r *LogRecord, tx message.SysFlag) error {
+// compareRedo compares a record with its redo unit.
+func (c *checkStates) compareRedo(r *LogRecord, tx message.SysFlag) error {
 	want := redolog.Unit{PhysicalOffset: r.PhysicalOffset, Size: r.Size, TagsCode: redolog.Prepared}
 	if tx != message.FlagPrepared {
 		want.TagsCode = r.PreparedTransactionOffset
 	}
-	ok, err := c.redo.take(r.PhysicalOffset, func(u *RedoUnit) {
+	ok, err := c.redo.match(r.PhysicalOffset, func(u *RedoUnit) {
 		c.closeNoRedo()
 		if u.Unit == want {
 			return
 		}
 		f := Finding{
 			Kind: WrongRedo, Severity: Error, File: u.File, Offset: u.Offset, Expected: redoText(want), Found: redoText(u.Unit),
-			Text: fmt.Sprintf("unit %d of the redo log is not that of its record at %d", u.Index, r.PhysicalOffset),
+			Text: fmt.Sprintf("unit %d of the redo log does not match its record at %d", u.Index, r.PhysicalOffset),
 		}
 		switch {
 		case u.Size != want.Size:
@@ -215,7 +223,7 @@ func (c *checkStates) redoUnit(r *LogRecord, tx message.SysFlag) error {
 		default:
 			f.Offset += 12
 		}
-		c.report(f)
+		c.out.report(f)
 	})
 	if ok || err != nil {
 		return err
@@ -235,42 +243,42 @@ func (c *checkStates) redoUnit(r *LogRecord, tx message.SysFlag) error {
 	return err
 }
 
-// closeNoRedo reports a stretch of records without redo unit whose end is known.
+// closeNoRedo reports the current run of records without a redo unit.
 func (c *checkStates) closeNoRedo() {
 	a := c.noRedo
 	c.noRedo = nil
 	if a == nil || c.unreadRedo {
 		return
 	}
-	c.report(Finding{
+	c.out.report(Finding{
 		Kind: MissingRedo, Severity: Error, File: a.file, Offset: a.offset, From: a.from, To: a.to,
-		Text: fmt.Sprintf("%s of transactions from %d on without a unit in the redo log", countText(a.records, "record", "records"), a.from),
+		Text: fmt.Sprintf("the redo log has no unit for %s of transactions, starting at %d", countText(a.records, "record", "records"), a.from),
 	})
 }
 
-// oddRedo looks at a unit of the redo log that no record took.
-func (c *checkStates) oddRedo(u RedoUnit) error {
+// checkStrayRedo examines a redo unit that matched no record.
+func (c *checkStates) checkStrayRedo(u RedoUnit) error {
 	at := u.PhysicalOffset
-	if c.postpone(at, func() error { return c.oddRedo(u) }) {
+	if c.log.postpone(at, func() error { return c.checkStrayRedo(u) }) {
 		return nil
 	}
 	f := Finding{Kind: WrongRedo, Severity: Error, File: u.File, Offset: u.Offset, Found: redoText(u.Unit)}
-	rec, err := c.recordAt(at)
+	rec, err := c.log.recordAt(at)
 	switch {
-	case err != nil, at >= 0 && at < c.s.LogStart:
+	case err != nil, at >= 0 && at < c.log.stats.LogStart:
 		return err
 	case rec != nil && rec.Size == u.Size && rec.SysFlag.Transaction() != 0:
-		return nil // there twice
+		return nil // a harmless duplicate
 	case rec != nil:
-		f.Text = fmt.Sprintf("unit %d of the redo log points to the record at %d, which is another one", u.Index, at)
-	case c.inDamage(at):
+		f.Text = fmt.Sprintf("unit %d of the redo log points to an unrelated record at %d", u.Index, at)
+	case c.log.inDamage(at):
 		f.Severity, f.Text = Info, fmt.Sprintf("unit %d of the redo log points to %d, where the log is damaged", u.Index, at)
-	case at >= c.s.LogEnd:
-		f.Kind, f.Severity, f.Text = RedoBeyond, Warning, fmt.Sprintf("unit %d of the redo log points to %d, the log ends at %d", u.Index, at, c.s.LogEnd)
+	case at >= c.log.stats.LogEnd:
+		f.Kind, f.Severity, f.Text = RedoBeyond, Warning, fmt.Sprintf("unit %d of the redo log points to %d, but the log ends at %d", u.Index, at, c.log.stats.LogEnd)
 	default:
 		f.Text = fmt.Sprintf("unit %d of the redo log points to %d, where no record starts", u.Index, at)
 	}
-	c.report(f)
+	c.out.report(f)
 	return nil
 }
 
@@ -281,10 +289,10 @@ func redoText(u redolog.Unit) string {
 	return fmt.Sprintf("record at %d of %d bytes that ends the transaction at %d", u.PhysicalOffset, u.Size, u.TagsCode)
 }
 
-// finish looks at each record of the table, and at what has none.
+// finish checks every state record, and reports the transactions that lack a state record or a redo unit.
 func (c *checkStates) finish(ctx context.Context) error {
-	if err := c.redo.rest(); err != nil { // without a file it reports what is foreign there
-		if err := c.trouble(ctx, err); err != nil {
+	if err := c.redo.drain(); err != nil { // also reports foreign files in an otherwise empty folder
+		if err := c.out.handleError(ctx, err); err != nil {
 			return err
 		}
 	}
@@ -294,41 +302,41 @@ func (c *checkStates) finish(ctx context.Context) error {
 		if !c.hasRedo {
 			what = "in the log, and there is no redo log"
 		}
-		c.report(Finding{
-			Kind: MissingRedo, Severity: c.late, File: recovery.RedoLogDir, From: a.from, To: a.to,
-			Text: fmt.Sprintf("%s of transactions %s; the first lies in %s at %d", countText(a.records, "record", "records"), what, a.file, a.offset),
+		c.out.report(Finding{
+			Kind: MissingRedo, Severity: c.log.stats.lagSeverity(), File: recovery.RedoLogDir, From: a.from, To: a.to,
+			Text: fmt.Sprintf("%s of transactions %s; the first is in %s at %d", countText(a.records, "record", "records"), what, a.file, a.offset),
 		})
 	}
-	for s, err := range c.dir.StateTable(ctx, c.report) {
-		if err == nil && c.stopped {
+	for s, err := range c.dir.StateTable(ctx, c.out.report) {
+		if err == nil && c.out.stopped {
 			err = errStop
 		}
 		if err == nil {
-			c.s.StateRecords++
-			err = c.tableRecord(&s)
+			c.log.stats.StateRecords++
+			err = c.compareState(&s)
 		}
 		if err != nil {
-			if err := c.trouble(ctx, err); err != nil {
+			if err := c.out.handleError(ctx, err); err != nil {
 				return err
 			}
 		}
 	}
-	c.withoutRecord()
+	c.reportUntracked()
 	return ctx.Err()
 }
 
-// withoutRecord reports open transactions that the table does not have.
-func (c *checkStates) withoutRecord() {
+// reportUntracked reports open transactions that the table does not have.
+func (c *checkStates) reportUntracked() {
 	if c.unreadTable {
 		return
 	}
-	for _, at := range slices.Sorted(maps.Keys(c.homeless)) {
-		h := c.homeless[at]
-		severity := c.late
+	for _, at := range slices.Sorted(maps.Keys(c.untracked)) {
+		h := c.untracked[at]
+		severity := c.log.stats.lagSeverity()
 		if h.number < c.first || !h.group {
-			severity = Info // its file was removed; 3.1 does not put one without group there
+			severity = Info // the table file has expired, or 3.1 skipped a message without a group
 		}
-		c.report(Finding{
+		c.out.report(Finding{
 			Kind: MissingState, Severity: severity, File: h.file, Offset: h.offset, Expected: fmt.Sprintf("record %d of the state table", h.number),
 			Text: fmt.Sprintf("the prepared message at %d is open and not in the state table", at),
 		})

@@ -19,37 +19,37 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// The kinds of what [Diff] finds.
+// The kinds that [Diff] reports.
 const (
-	// OnlyHere: something that the second store does not have. File and Offset are those in the first.
+	// OnlyHere: an item is missing from the second store. File and Offset refer to the first store.
 	OnlyHere Kind = "only in the first"
-	// OnlyThere: something that the first store does not have. File and Offset are those in the second.
+	// OnlyThere: an item is missing from the first store. File and Offset refer to the second store.
 	OnlyThere Kind = "only in the second"
-	// Differs: something that both have, with other content. File and Offset are those in the first.
+	// Differs: an item has different content in the two stores. File and Offset refer to the first store.
 	Differs Kind = "different"
 )
 
-// DiffOptions steer [Diff].
+// DiffOptions configure [Diff].
 type DiffOptions struct {
-	// Max bounds how many differences of one sort are given one by one; of the rest only the number is, as a finding of kind
-	// [More]. Default 1000; negative: 1048576.
+	// Max limits the listed differences of each kind. A finding of kind [More] counts the rest. Default 1000; negative
+	// means 1048576.
 	Max int
 }
 
-// Fingerprint is the content of one queue: two queues with equal ones hold the same.
+// Fingerprint summarizes the content of one queue. Equal fingerprints mean equal content.
 type Fingerprint struct {
-	Queue string `json:"queue"` // "topic/id"; for other structures their name
+	Queue string `json:"queue"` // "topic/id", or the name of another structure
 	Count int64  `json:"count"`
 	Bytes int64  `json:"bytes"`
-	First int64  `json:"first"` // the lowest number, of a queue the queue offset
-	End   int64  `json:"end"`   // behind the highest
+	First int64  `json:"first"` // lowest queue offset or item number
+	End   int64  `json:"end"`   // one past the highest
 	// Sum is the sum of the xxhash of each item's content, so that the order in the log does not matter.
 	Sum uint64 `json:"sum"`
 }
 
-// DiffResult says what two stores have in common.
+// DiffResult summarizes the comparison of two stores.
 type DiffResult struct {
-	At    int64 `json:"at"` // moment of looking, ms
+	At    int64 `json:"at"` // time of the comparison in ms
 	Equal int   `json:"equal"`
 	// Different are the fingerprints that differ, in the first store and in the second.
 	Different [][2]Fingerprint `json:"different"`
@@ -57,18 +57,17 @@ type DiffResult struct {
 	Compared []string `json:"compared"`
 	// Findings counts the differences, without those of severity Info.
 	Findings int64 `json:"findings"`
-	// Files are the files under config, and the checkpoint, that are not the same.
+	// Files lists the differences in config files and the checkpoint.
 	Files []FileDiff `json:"files"`
 }
 
-// diffBuckets is how many buckets the items of all queues are spread over, so that the second pass keeps only those that may
-// differ.
+// diffBuckets is the number of hash buckets. The second pass keeps only the items in buckets that differ.
 const diffBuckets = 1 << 16
 
-// maxDiffItems bounds how many items that may differ are kept of each store.
+// maxDiffItems limits the items that the second pass keeps per store.
 const maxDiffItems = 1 << 20
 
-// item is one message, unit or record as it is compared.
+// item is one message, unit, entry or state record, reduced to a hash.
 type item struct {
 	queue  string
 	number int64 // queue offset, index of the unit, number of the record
@@ -78,21 +77,22 @@ type item struct {
 	offset int64
 }
 
-// structure is one thing that two stores are compared by.
+// structure is a comparable part of a store, such as its messages or its index.
 type structure struct {
 	name  string
 	items func(context.Context, *Dir, func(item) error) error
 	has   func(*Dir) bool
 }
 
-// Diff compares two stores by content, each structure that both have: the messages of the logs by queue and queue offset,
-// whatever their place in the log, store time and host; the units of the queues, the entries of the index, state table and
-// redo log; and the places in the log that those point to, unless both have a log and the same messages lie at other places in
-// it. Of the files under config and the checkpoint, if both have them, the values are compared; what moves all the time (progress of
-// consumers, checkpoint) is of severity Info. First the fingerprints of the queues are compared, then those that differ item by item. Damage in either is reported
-// with the differences.
+// Diff compares the content of two stores. It reports the differences and any damage in either log.
 //
-// Memory: some hundred bytes for each queue, and for each of at most 1048576 items that may differ.
+// Messages are matched by queue and queue offset; their physical offset, store time and hosts are ignored. Queue units,
+// index entries, state records and redo units are compared if both stores have them. Their physical offsets count too,
+// unless the two logs hold the messages at different positions. Config files and the checkpoint are compared by value.
+// Differences in consumer progress and the checkpoint have severity [Info], because they change constantly.
+//
+// Diff compares fingerprints first, and single items only where those differ. It needs a few hundred bytes per queue
+// and per such item, for up to 1048576 items.
 func Diff(ctx context.Context, a, b *Dir, o DiffOptions, report func(Finding)) (*DiffResult, error) {
 	switch {
 	case o.Max == 0:
@@ -100,10 +100,10 @@ func Diff(ctx context.Context, a, b *Dir, o DiffOptions, report func(Finding)) (
 	case o.Max < 0:
 		o.Max = maxDiffItems
 	}
-	d := &differ{a: a, b: b, o: o, report: report, told: make(map[toldIn]bool), out: &DiffResult{At: time.Now().UnixMilli(), Different: [][2]Fingerprint{}, Compared: []string{}, Files: []FileDiff{}}}
+	d := &differ{a: a, b: b, o: o, report: report, seen: make(map[storeFinding]bool), out: &DiffResult{At: time.Now().UnixMilli(), Different: [][2]Fingerprint{}, Compared: []string{}, Files: []FileDiff{}}}
 	places := true
 	if a.exists(commitLogDir) && b.exists(commitLogDir) {
-		if err := d.compare(ctx, messages(d.damage)); err != nil {
+		if err := d.compare(ctx, messages(d.damageReporter)); err != nil {
 			return nil, err
 		}
 		var err error
@@ -111,7 +111,7 @@ func Diff(ctx context.Context, a, b *Dir, o DiffOptions, report func(Finding)) (
 			return nil, err
 		}
 	}
-	// A store with a log has all that is made from it, or lost it: then what the other has is a difference.
+	// A store with a log should have its transaction files, so their absence is a difference.
 	inLog := a.HasStateTable() || b.HasStateTable()
 	for _, s := range []structure{queueUnits(places), indexEntries(places), stateRecords(places, inLog), redoUnits(places, inLog)} {
 		if s.has(a) && s.has(b) {
@@ -129,24 +129,24 @@ type differ struct {
 	o      DiffOptions
 	report func(Finding)
 	out    *DiffResult
-	last   [2]item // of the log of either
-	told   map[toldIn]bool
+	last   [2]item // the last message of each log
+	seen   map[storeFinding]bool
 }
 
-// toldIn is a finding about one of the stores.
-type toldIn struct {
+// storeFinding is a finding about one of the two stores.
+type storeFinding struct {
 	dir     *Dir
 	finding Finding
 }
 
-// damage gives what reading one of the logs comes upon, once, though it is read several times, and says in which it is.
-func (d *differ) damage(dir *Dir) func(Finding) {
+// damageReporter returns a function that reports damage and names the store. It drops repeats from the second pass.
+func (d *differ) damageReporter(dir *Dir) func(Finding) {
 	return func(f Finding) {
-		key := toldIn{dir, f}
-		if d.told[key] || len(d.told) >= maxFindings {
+		key := storeFinding{dir, f}
+		if d.seen[key] || len(d.seen) >= maxFindings {
 			return
 		}
-		d.told[key] = true
+		d.seen[key] = true
 		in := "in the second: "
 		if dir == d.a {
 			in = "in the first: "
@@ -167,7 +167,7 @@ func bucketOf(i *item) uint64 {
 	return (xxhash.Sum64String(i.queue) + uint64(i.number)>>6*0x9E3779B97F4A7C15) >> 48 % diffBuckets
 }
 
-// fingerprints reads a structure.
+// fingerprints computes the fingerprints of a structure.
 func fingerprints(ctx context.Context, d *Dir, s structure) (*prints, error) {
 	p := &prints{queues: make(map[string]*Fingerprint)}
 	return p, s.items(ctx, d, func(i item) error {
@@ -232,7 +232,7 @@ func (d *differ) compare(ctx context.Context, s structure) error {
 	return d.items(ctx, s, suspect)
 }
 
-// items compares what may differ item by item.
+// items compares the suspect items one by one.
 func (d *differ) items(ctx context.Context, s structure, suspect func(*item) bool) error {
 	left, more, err := suspects(ctx, d.a, s, suspect)
 	if err != nil {
@@ -243,7 +243,7 @@ func (d *differ) items(ctx context.Context, s structure, suspect func(*item) boo
 		return err
 	}
 	found := make(map[Kind]int)
-	give := func(k Kind, i *item, text string) {
+	emit := func(k Kind, i *item, text string) {
 		d.out.Findings++
 		if found[k]++; found[k] <= d.o.Max {
 			d.report(Finding{Kind: k, Severity: Warning, File: i.file, Offset: i.offset, Text: fmt.Sprintf("%s: %s", itemName(s.name, i), text)})
@@ -261,14 +261,14 @@ func (d *differ) items(ctx context.Context, s structure, suspect func(*item) boo
 		}
 		switch {
 		case order < 0:
-			give(OnlyHere, &left[0], "the second does not have it")
+			emit(OnlyHere, &left[0], "the second does not have it")
 			left = left[1:]
 		case order > 0:
-			give(OnlyThere, &right[0], "the first does not have it")
+			emit(OnlyThere, &right[0], "the first does not have it")
 			right = right[1:]
 		default:
 			if left[0].hash != right[0].hash {
-				give(Differs, &left[0], fmt.Sprintf("other content in the second, at %s, offset %d", right[0].file, right[0].offset))
+				emit(Differs, &left[0], fmt.Sprintf("different content in the second, at %s, offset %d", right[0].file, right[0].offset))
 			}
 			left, right = left[1:], right[1:]
 		}
@@ -293,7 +293,7 @@ func byPlace(a, b item) int {
 	return cmp.Or(cmp.Compare(a.queue, b.queue), cmp.Compare(a.number, b.number))
 }
 
-// suspects collects the items that may differ, in order; more is how many there was no room for.
+// suspects returns the items that may differ, sorted. More counts those beyond maxDiffItems.
 func suspects(ctx context.Context, d *Dir, s structure, suspect func(*item) bool) (found []item, more int64, err error) {
 	err = s.items(ctx, d, func(i item) error {
 		switch {
@@ -309,14 +309,15 @@ func suspects(ctx context.Context, d *Dir, s structure, suspect func(*item) bool
 	return found, more, err
 }
 
-// samePlaces says whether the messages lie at the same places in both logs, as in a replica: the last one of either does.
+// samePlaces reports whether both logs use the same physical offsets, as replicas do. It tests the last message of
+// each log.
 func (d *differ) samePlaces() (bool, error) {
 	for _, try := range []struct {
 		last item
 		in   *Dir
 	}{{d.last[0], d.b}, {d.last[1], d.a}} {
 		if try.last.file == "" {
-			return true, nil // there is nothing
+			return true, nil // an empty log
 		}
 		start, _ := mappedfile.ParseSegmentName(path.Base(try.last.file))
 		r, ok, err := try.in.RecordAt(start+try.last.offset, func(Finding) {})
@@ -330,11 +331,11 @@ func (d *differ) samePlaces() (bool, error) {
 	return false, nil
 }
 
-// queueOf names the queue of a record as it is compared.
+// queueOf returns the queue name under which a record is compared.
 func queueOf(r *LogRecord) string {
 	queue := string(r.Topic) + "/" + strconv.Itoa(int(r.QueueID))
 	if !r.SysFlag.Queued() {
-		queue += " (transactions)" // their numbers are those of the state table
+		queue += " (transactions)" // numbered by the state table
 	}
 	return queue
 }
@@ -342,7 +343,7 @@ func queueOf(r *LogRecord) string {
 // logMessages is the structure that is compared first.
 const logMessages = "messages"
 
-// messages are the records of the log.
+// messages returns the structure of the log's records.
 func messages(report func(*Dir) func(Finding)) structure {
 	var h xxhash.Digest
 	var head []byte
@@ -372,7 +373,7 @@ func messages(report func(*Dir) func(Finding)) structure {
 	}, func(d *Dir) bool { return d.exists(commitLogDir) }}
 }
 
-// withoutCRC is a property text without the CRC over the whole record at its end, which depends on the record's place.
+// withoutCRC strips the trailing CRC property, which depends on the record's physical offset.
 func withoutCRC(p []byte) []byte {
 	if n := len(p) - commitlog.PropertyCRCSize; n >= 0 && bytes.HasPrefix(p[n:], []byte(message.PropertyCRC32+"\x01")) {
 		return p[:n]
@@ -380,7 +381,6 @@ func withoutCRC(p []byte) []byte {
 	return p
 }
 
-// hashOf is the hash of some numbers.
 func hashOf(numbers ...int64) uint64 {
 	var b [64]byte
 	buf := b[:0]
@@ -390,8 +390,8 @@ func hashOf(numbers ...int64) uint64 {
 	return xxhash.Sum64(buf)
 }
 
-// placed is a place in the log if places are compared.
-func placed(places bool, off int64) int64 {
+// offsetIf returns off if physical offsets are compared, and 0 otherwise.
+func offsetIf(places bool, off int64) int64 {
 	if places {
 		return off
 	}
@@ -407,7 +407,7 @@ func queueUnits(places bool) structure {
 			if u.IsFiller() {
 				continue
 			}
-			hash := hashOf(placed(places, u.PhysicalOffset), int64(u.Size), u.TagsCode)
+			hash := hashOf(offsetIf(places, u.PhysicalOffset), int64(u.Size), u.TagsCode)
 			if u.Batch != nil {
 				hash += hashOf(u.Batch.BaseOffset, int64(u.Batch.BatchSize), u.Batch.StoreTime)
 			}
@@ -419,7 +419,7 @@ func queueUnits(places bool) structure {
 	}, func(d *Dir) bool { return d.exists(queueDir) || d.exists(batchQueueDir) }}
 }
 
-// indexEntries are numbered over all files, since a file begins where its maker began it.
+// indexEntries numbers the entries across all files, because two stores may split their files differently.
 func indexEntries(places bool) structure {
 	return structure{"index entries", func(ctx context.Context, d *Dir, f func(item) error) error {
 		n := int64(0)
@@ -431,7 +431,7 @@ func indexEntries(places bool) structure {
 				if err != nil {
 					return err
 				}
-				i := item{"index", n, hashOf(int64(e.KeyHash), placed(places, e.PhysicalOffset)), 20, x.File, x.entryPos(e.Number)}
+				i := item{"index", n, hashOf(int64(e.KeyHash), offsetIf(places, e.PhysicalOffset)), 20, x.File, x.entryPos(e.Number)}
 				if err := f(i); err != nil {
 					return err
 				}
@@ -442,7 +442,7 @@ func indexEntries(places bool) structure {
 	}, func(d *Dir) bool { return d.exists(indexDir) }}
 }
 
-// hasTransactions says of a store whether its transactions of 3.1 are compared: inLog, also when it has nothing but the log.
+// hasTransactions returns a test for whether to compare a store's 3.1 transactions. With inLog, a log is enough.
 func hasTransactions(inLog bool) func(*Dir) bool {
 	return func(d *Dir) bool { return d.exists(transactionDir) || inLog && d.exists(commitLogDir) }
 }
@@ -453,7 +453,7 @@ func stateRecords(places, inLog bool) structure {
 			if err != nil {
 				return err
 			}
-			hash := hashOf(placed(places, r.CommitOffset), int64(r.Size), int64(r.GroupHash), int64(r.State))
+			hash := hashOf(offsetIf(places, r.CommitOffset), int64(r.Size), int64(r.GroupHash), int64(r.State))
 			if err := f(item{"state table", r.Number, hash, 24, r.File, r.Offset}); err != nil {
 				return err
 			}
@@ -470,9 +470,9 @@ func redoUnits(places, inLog bool) structure {
 			}
 			tags := u.TagsCode
 			if at, ends := u.Resolves(); ends {
-				tags = placed(places, at)
+				tags = offsetIf(places, at)
 			}
-			if err := f(item{"redo log", u.Index, hashOf(placed(places, u.PhysicalOffset), int64(u.Size), tags), 20, u.File, u.Offset}); err != nil {
+			if err := f(item{"redo log", u.Index, hashOf(offsetIf(places, u.PhysicalOffset), int64(u.Size), tags), 20, u.File, u.Offset}); err != nil {
 				return err
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"slices"
@@ -15,39 +14,38 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// The kinds of what [Diff] finds in the files beside the data.
+// The kinds that [Diff] reports for config files and the checkpoint.
 const (
-	// ConfigDiffers: a file under config that both stores have, with other values.
+	// ConfigDiffers: a config file has different values in the two stores.
 	ConfigDiffers Kind = "config differs"
-	// CheckpointDiffers: the checkpoints name other times.
+	// CheckpointDiffers: the checkpoints hold different times.
 	CheckpointDiffers Kind = "checkpoint differs"
 )
 
-// FileDiff is a file beside the data that is not the same in both stores.
+// FileDiff describes a config file or checkpoint that differs between two stores.
 type FileDiff struct {
 	File string `json:"file"`
-	// Only says which store has it, "first" or "second"; "" when both do.
+	// Only is "first" or "second" if just that store has the file, and empty otherwise.
 	Only string `json:"only,omitempty"`
-	// Values are the values that differ, by their paths, at most 100; Count is how many there are, 0 when the files can only be compared
-	// as bytes.
+	// Values lists up to 100 differing values, sorted by path. Count is their total, or 0 if a file could not be parsed.
 	Values []ValueDiff `json:"values,omitempty"`
 	Count  int         `json:"count"`
 }
 
-// ValueDiff is one value that differs; "" where a store does not have it.
+// ValueDiff is one differing value. First or Second is empty if that store lacks the value.
 type ValueDiff struct {
 	Path   string `json:"path"`
 	First  string `json:"first"`
 	Second string `json:"second"`
 }
 
-// How many values that differ are kept of a file, and named in its finding.
+// Limits for the values in a FileDiff and in the text of its finding.
 const (
 	maxValueDiffs   = 100
 	maxValuesInText = 3
 )
 
-// configFiles are the names of the JSON files under config, without the notes that this module's own store leaves there.
+// configFiles lists the JSON files under config, except rocketstore's own notes.
 func (d *Dir) configFiles() ([]string, error) {
 	entries, err := d.list(configDir)
 	if err != nil {
@@ -87,30 +85,30 @@ func (d *differ) files(ctx context.Context) error {
 	return nil
 }
 
-// configFile compares one file under config. Progress moves all the time, and what only one store has may not have been needed in the
-// other: that is of severity Info.
+// configFile compares one config file. Different progress is only Info. So is a file in just one store, because the
+// other store may never have needed it.
 func (d *differ) configFile(name string, here, there bool) {
 	f := Finding{Kind: ConfigDiffers, Severity: Warning, File: name}
 	switch {
 	case !there:
 		f.Kind, f.Severity, f.Text = OnlyHere, Info, "the second does not have the file"
-		d.file(f, FileDiff{File: name, Only: "first"})
+		d.addFile(f, FileDiff{File: name, Only: "first"})
 		return
 	case !here:
 		f.Kind, f.Severity, f.Text = OnlyThere, Info, "the first does not have the file"
-		d.file(f, FileDiff{File: name, Only: "second"})
+		d.addFile(f, FileDiff{File: name, Only: "second"})
 		return
 	}
-	first, err := d.a.small(name)
+	first, err := d.a.readConfig(name)
 	if err != nil {
 		f.Kind, f.Severity, f.Text = Unreadable, Error, "in the first: "+err.Error()
-		d.file(f, FileDiff{File: name})
+		d.addFile(f, FileDiff{File: name})
 		return
 	}
-	second, err := d.b.small(name)
+	second, err := d.b.readConfig(name)
 	if err != nil {
 		f.Kind, f.Severity, f.Text = Unreadable, Error, "in the second: "+err.Error()
-		d.file(f, FileDiff{File: name})
+		d.addFile(f, FileDiff{File: name})
 		return
 	}
 	if bytes.Equal(first, second) {
@@ -122,28 +120,28 @@ func (d *differ) configFile(name string, here, there bool) {
 	switch {
 	case wrong != nil:
 		f.Found = wrong.Error()
-		f.Text = "the first cannot be read, so that only the bytes are known to differ: " + f.Found
+		f.Text = "the bytes differ, and the first cannot be parsed: " + f.Found
 	case err != nil:
 		f.Found = err.Error()
-		f.Text = "the second cannot be read, so that only the bytes are known to differ: " + f.Found
+		f.Text = "the bytes differ, and the second cannot be parsed: " + f.Found
 	default:
 		out.compare(left, right)
 		if out.Count == 0 {
-			return // only order, spaces or the counter of changes
+			return // only order, white space or dataVersion differ
 		}
 		f.Text = out.text()
 	}
 	switch name {
-	case (&config.ConsumerOffsets{}).File(), (&config.DelayOffsets{}).File():
+	case (&config.ConsumerOffsets{}).File(), (&config.DelayOffsets{}).File(), "config/lmqConsumerOffset.json":
 		if out.Count > 0 {
 			f.Severity = Info
 		}
 	}
-	d.file(f, out)
+	d.addFile(f, out)
 }
 
-// file notes that a file differs.
-func (d *differ) file(f Finding, diff FileDiff) {
+// addFile records and reports a differing file.
+func (d *differ) addFile(f Finding, diff FileDiff) {
 	d.out.Files = append(d.out.Files, diff)
 	if f.Severity != Info {
 		d.out.Findings++
@@ -151,27 +149,16 @@ func (d *differ) file(f Finding, diff FileDiff) {
 	d.report(f)
 }
 
-// maxSmall bounds what is read of a file as a whole.
-const maxSmall = 64 << 20
-
-// small is a file's content.
-func (d *Dir) small(name string) ([]byte, error) {
-	f, err := d.open(name)
-	if err != nil {
-		return nil, err
+// readConfig returns the content of a config file of at most maxConfig bytes.
+func (d *Dir) readConfig(name string) ([]byte, error) {
+	b, err := d.readPrefix(name, maxConfig+1)
+	if len(b) > maxConfig {
+		return nil, fmt.Errorf("%s: larger than %d bytes", name, maxConfig)
 	}
-	defer f.close()
-	if f.size > maxSmall {
-		return nil, fmt.Errorf("%s: %d bytes, more than %d", name, f.size, maxSmall)
-	}
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, f.size))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return b, nil
+	return b, err
 }
 
-// compare notes the values that differ. What counts the changes of a file says nothing of its content.
+// compare records the differing values. It ignores dataVersion, which only counts changes.
 func (f *FileDiff) compare(left, right map[string]string) {
 	paths := maps.Clone(left)
 	maps.Copy(paths, right)
@@ -194,7 +181,7 @@ func (f *FileDiff) text() string {
 		if i == 0 {
 			sep = ": "
 		}
-		fmt.Fprintf(&b, "%s%s (%s, in the second %s)", sep, v.Path, cmp.Or(v.First, "not there"), cmp.Or(v.Second, "not there"))
+		fmt.Fprintf(&b, "%s%s (%s, in the second %s)", sep, v.Path, cmp.Or(v.First, "missing"), cmp.Or(v.Second, "missing"))
 	}
 	if more := f.Count - maxValuesInText; more > 0 {
 		fmt.Fprintf(&b, ", and %d more", more)
@@ -202,7 +189,7 @@ func (f *FileDiff) text() string {
 	return b.String()
 }
 
-// checkpoints compares the checkpoints. That they differ is usual.
+// checkpoints compares the checkpoints, which usually differ.
 func (d *differ) checkpoints() error {
 	var points [2]recovery.Checkpoint
 	for i, dir := range []*Dir{d.a, d.b} {
@@ -212,7 +199,7 @@ func (d *differ) checkpoints() error {
 		}
 		if f, ok := corruption(damaged, BadFile); ok {
 			f.Severity, f.Text = Warning, fmt.Sprintf("in the %s store: %s", []string{"first", "second"}[i], f.Text)
-			d.file(f, FileDiff{File: recovery.CheckpointFile})
+			d.addFile(f, FileDiff{File: recovery.CheckpointFile})
 			return nil
 		}
 		points[i] = p
@@ -220,7 +207,7 @@ func (d *differ) checkpoints() error {
 	out := FileDiff{File: recovery.CheckpointFile}
 	out.compare(checkpointValues(points[0]), checkpointValues(points[1]))
 	if out.Count > 0 {
-		d.file(Finding{Kind: CheckpointDiffers, Severity: Info, File: recovery.CheckpointFile, Text: out.text()}, out)
+		d.addFile(Finding{Kind: CheckpointDiffers, Severity: Info, File: recovery.CheckpointFile, Text: out.text()}, out)
 	}
 	return nil
 }

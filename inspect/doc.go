@@ -1,14 +1,23 @@
-// Package inspect looks at a store directory as it lies and changes nothing: which line of RocketMQ wrote it, what its
-// files hold, and which bytes cannot be believed. It is the library behind the reading verbs of storectl.
+// Package inspect reads a store directory without changing it. It identifies the store, lists its content, finds damage
+// and explains why a message did not arrive. It is the library behind the reading commands of storectl.
 //
-// It reads through io/fs ([Open]), so a directory (os.DirFS), a zip archive or any other file system will do. It takes no
-// lock, needs no permission to write and works beside a running broker; what such a broker changes meanwhile may show as
-// damage at the very end of a file. Each format is read by the one parser of its own package; this package only walks the
-// files, goes on behind damage and puts together what several formats say.
+//	dir, err := inspect.Open(os.DirFS("/var/lib/rocketmq/store"))
+//	if err != nil {
+//		return err
+//	}
+//	for finding, err := range dir.Check(ctx, inspect.CheckOptions{}) {
+//		if err != nil {
+//			return err
+//		}
+//		fmt.Println(finding)
+//	}
 //
-// What cannot be believed is a [Finding]: it goes to the function that the caller gives, and the walk goes on. An error
-// that an iterator yields means that something could not be read at all; the caller may go on behind it too.
+// [Open] accepts any fs.FS, including an archive ([OpenArchive]). The package takes no lock and needs no write
+// permission. It works next to a running broker, although a write in progress may look like damage at the end of a file.
 //
-// Memory is bounded by a window of a few MiB per file that is being read, plus a few hundred bytes for each file and each
-// queue of the store, whatever the files say. A Dir may be used from many goroutines.
+// Damage is reported as a [Finding], and reading continues after it. An error from an iterator means that something
+// could not be read at all. The caller may continue after an error too.
+//
+// Reading needs a few MiB per open file and a few hundred bytes per file and queue, even if the files are damaged.
+// Methods that need more say so. A [Dir] is safe for concurrent use.
 package inspect

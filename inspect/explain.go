@@ -15,27 +15,27 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// Explanation says what the bytes around a place in a file are.
+// Explanation decodes the record, unit or entry at an offset of a file.
 type Explanation struct {
 	File string `json:"file"`
-	// Offset is the byte that was asked for, Start the first byte of what it belongs to, and Size that one's bytes.
+	// Offset is the requested byte. Start and Size delimit the item that contains it.
 	Offset int64 `json:"offset"`
 	Start  int64 `json:"start"`
 	Size   int64 `json:"size"`
-	// What it is: "record of the commit log", "unit 3 of queue T/0", and so on.
+	// What names the item, such as "record of the commit log" or "unit 3 of queue T/0".
 	What   string           `json:"what"`
 	Fields []ExplainedField `json:"fields"`
-	// Field is the number of the field with the byte, -1 when it is in none.
+	// Field is the index of the field that contains the byte, or -1.
 	Field int `json:"field"`
-	// Around are the bytes around the one that was asked for when the first ones of its field do not show it, and
-	// AroundOffset says where in the file they begin.
+	// Around holds the bytes near the requested byte if the field's Bytes do not include it. AroundOffset is their
+	// position in the file.
 	Around       []byte `json:"around,omitempty"`
 	AroundOffset int64  `json:"aroundOffset,omitempty"`
-	// Notes are what else there is to say, such as what a unit points to.
+	// Notes add details, such as what a unit points to.
 	Notes []string `json:"notes,omitempty"`
 }
 
-// ExplainedField is one field.
+// ExplainedField is one decoded field.
 type ExplainedField struct {
 	Name   string `json:"name"`
 	Offset int64  `json:"offset"` // in the file
@@ -47,16 +47,15 @@ type ExplainedField struct {
 // maxFieldBytes bounds ExplainedField.Bytes.
 const maxFieldBytes = 64
 
-// ErrNothingThere says that a file has no byte at an offset, or that it is no file that can be explained.
+// ErrNothingThere means that the offset is outside the file or that the file's format is unknown.
 var ErrNothingThere = errors.New("nothing to explain there")
 
-// Explain says which record, unit or entry the byte at an offset of a file belongs to, and which of its fields. File is the
-// path inside the store directory. In the commit log and in extensions it walks from the file's start, or from the start
-// of what follows the last damage. It returns [ErrNothingThere] or an error of reading.
+// Explain decodes the record, unit or entry that contains a byte. File is a path inside the store directory. Commit
+// log segments and extensions are scanned from their start. Explain returns [ErrNothingThere] or a read error.
 func (d *Dir) Explain(file string, offset int64) (*Explanation, error) {
 	file = path.Clean(file)
 	if !fs.ValidPath(file) {
-		return nil, fmt.Errorf("%s: %w: no path inside the directory", file, ErrNothingThere)
+		return nil, fmt.Errorf("%s: %w: the path is not inside the directory", file, ErrNothingThere)
 	}
 	f, err := d.open(file)
 	if err != nil {
@@ -75,11 +74,11 @@ func (d *Dir) Explain(file string, offset int64) (*Explanation, error) {
 			x.Field = i
 		}
 	}
-	return &x.Explanation, x.around()
+	return &x.Explanation, x.readAround()
 }
 
-// around reads the bytes around the one that was asked for, if its field's first bytes do not show it.
-func (x *explainer) around() error {
+// readAround fills Around if the requested byte is deep inside a long field.
+func (x *explainer) readAround() error {
 	if x.Field < 0 || x.Offset < x.Fields[x.Field].Offset+maxFieldBytes {
 		return nil
 	}
@@ -94,7 +93,7 @@ func (x *explainer) around() error {
 	return err
 }
 
-// explainer puts an Explanation together.
+// explainer builds an Explanation.
 type explainer struct {
 	Explanation
 	dir *Dir
@@ -103,7 +102,7 @@ type explainer struct {
 	at  int64  // where in b the next field starts
 }
 
-// explain chooses by the path.
+// explain selects the decoder by the file's path.
 func (x *explainer) explain() error {
 	start, segment := mappedfile.ParseSegmentName(path.Base(x.File))
 	dir := path.Dir(x.File)
@@ -133,10 +132,10 @@ func (x *explainer) explain() error {
 	case dir == configDir:
 		return x.text()
 	}
-	return fmt.Errorf("%s: %w: no file of a kind that is known", x.File, ErrNothingThere)
+	return fmt.Errorf("%s: %w: unknown kind of file", x.File, ErrNothingThere)
 }
 
-// read reads size bytes at start as what is explained.
+// read loads the item to explain.
 func (x *explainer) read(start, size int64) error {
 	x.Start, x.Size, x.at = start, size, 0
 	x.b = make([]byte, min(size, maxTorn))
@@ -148,7 +147,7 @@ func (x *explainer) read(start, size int64) error {
 	return err
 }
 
-// unit explains one of a run of units of equal size.
+// unit explains a unit in a file of fixed-size units.
 func (x *explainer) unit(size, start int64, of string, fields func()) error {
 	if err := x.read(x.Offset-x.Offset%size, size); err != nil {
 		return err
@@ -166,7 +165,7 @@ func (x *explainer) unit(size, start int64, of string, fields func()) error {
 	return nil
 }
 
-// text explains a byte of a file of text.
+// text explains a byte of a text file.
 func (x *explainer) text() error {
 	if err := x.read(0, x.f.size); err != nil {
 		return err
@@ -190,10 +189,10 @@ func (x *explainer) add(name string, n int64, value string) {
 	x.at += n
 }
 
-// number adds a number of n bytes and gives it. Text, if not nil, says it in words.
+// number adds an integer field of n bytes and returns its value. Text, if not nil, formats the value.
 func (x *explainer) number(name string, n int64, text func(int64) string) int64 {
 	if int64(len(x.b))-x.at < n {
-		x.add(name, n, "the bytes end before it")
+		x.add(name, n, "truncated")
 		return 0
 	}
 	v := int64(int8(x.b[x.at]))

@@ -13,8 +13,8 @@ import (
 // log explains a byte of the commit log.
 func (x *explainer) log(seg Segment) error {
 	l := &logFile{seg, x.f, commitlog.NewScanner(seg.File, seg.Start, x.f, seg.Length)}
-	from := int64(0)    // behind the last record before the byte
-	damage := int64(-1) // the last place before the byte where a record should start and none can be believed
+	from := int64(0)    // end of the last record before the byte
+	damage := int64(-1) // start of the last damaged record before the byte
 	for {
 		if l.s.Next() {
 			pos, size := l.pos(), int64(l.s.Record().Size)
@@ -61,7 +61,7 @@ func (x *explainer) log(seg Segment) error {
 	}
 }
 
-// torn explains a record that is all there by its size, but of which a crash left only some of the pages.
+// torn explains a record of which a crash wrote only some pages.
 func (x *explainer) torn(pos, size int64, why string) error {
 	if err := x.read(pos, size); err != nil {
 		return err
@@ -72,13 +72,13 @@ func (x *explainer) torn(pos, size int64, why string) error {
 	return nil
 }
 
-// between explains bytes that are part of no record. Damage is where in them a record should start, or -1.
+// between explains bytes outside any record. Damage is the position where a record should have started, or -1.
 func (x *explainer) between(from, to, damage int64) error {
 	at, err := nextByte(x.f, from, to)
 	if err != nil {
 		return err
 	}
-	x.What = "bytes that are no record"
+	x.What = "bytes outside any record"
 	switch {
 	case at >= to:
 		x.What, damage = "zeros: nothing was written here", -1
@@ -94,7 +94,7 @@ func (x *explainer) between(from, to, damage int64) error {
 	}
 	if guess {
 		x.recordFields()
-		x.Notes = append(x.Notes, "the fields are what they would be if a record started here")
+		x.Notes = append(x.Notes, "the fields are decoded as if a record started here")
 		return nil
 	}
 	x.add("bytes", to-from, "")
@@ -102,7 +102,7 @@ func (x *explainer) between(from, to, damage int64) error {
 	return nil
 }
 
-// blank explains what fills the end of a file.
+// blank explains the padding at the end of a segment.
 func (x *explainer) blank(pos int64) error {
 	if err := x.read(pos, x.f.size-pos); err != nil {
 		return err
@@ -169,7 +169,7 @@ func (x *explainer) host(name string, v6 bool) {
 	if v6 {
 		n = 20
 	}
-	text := "the bytes end before it"
+	text := "truncated"
 	if int64(len(x.b))-x.at >= n {
 		if h, err := message.DecodeHost(x.b[x.at:x.at+n], v6); err == nil {
 			text = h.String()
@@ -193,7 +193,7 @@ func (x *explainer) properties(n int64) {
 	}
 }
 
-// flagText says a system flag in words.
+// flagText describes a system flag in words.
 func flagText(f message.SysFlag) string {
 	words := []string{"no transaction", "prepared", "commit", "rollback"}[f.Transaction()>>2:][:1]
 	for _, one := range []struct {

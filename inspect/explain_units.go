@@ -11,12 +11,12 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// pointsTo notes what lies at a physical offset.
+// pointsTo adds a note about the record at a physical offset.
 func (x *explainer) pointsTo(off int64) {
 	r, ok, err := x.dir.RecordAt(off, func(Finding) {})
 	switch {
 	case err != nil:
-		x.Notes = append(x.Notes, "what it points to could not be read: "+err.Error())
+		x.Notes = append(x.Notes, "the record that it points to could not be read: "+err.Error())
 	case !ok:
 		x.Notes = append(x.Notes, fmt.Sprintf("no record starts at %d", off))
 	default:
@@ -160,7 +160,7 @@ func (x *explainer) extension(start int64) error {
 		x.add("bitmap", n, "")
 		return nil
 	}
-	x.What = "no extension unit: behind the last one that can be believed"
+	x.What = "bytes after the last valid extension unit"
 	if err := x.read(pos, min(x.f.size-pos, maxTorn)); err != nil {
 		return err
 	}

@@ -8,27 +8,27 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Filter chooses records of the commit log. The zero value takes all.
+// Filter selects records of the commit log. A field with its zero value matches every record.
 type Filter struct {
-	Topic string // "": any
-	Queue *int32 // nil: any
-	Key   string // a word of KEYS, or the unique key; "": any
-	Tag   string // "": any
-	// UniqueKey is the value of UNIQ_KEY, the message id that 4.x and later clients make; "": any.
+	Topic string
+	Queue *int32
+	Key   string // one of the KEYS, or the unique key
+	Tag   string
+	// UniqueKey is the value of UNIQ_KEY, the message id that clients of 4.x and later assign.
 	UniqueKey string
-	// ID is an offset message id or a unique key; "": any.
+	// ID is an offset message id or a unique key.
 	ID string
-	// FromQueueOffset and ToQueueOffset bound the queue offset, the second not included; 0: no bound.
+	// FromQueueOffset (inclusive) and ToQueueOffset (exclusive) bound the queue offset.
 	FromQueueOffset, ToQueueOffset int64
-	// Properties are properties that the record must have, with that value, or with any where it is "".
+	// Properties lists required properties. An empty value matches any value.
 	Properties map[string]string
-	// Since and Until bound the store time, milliseconds, both included; 0: no bound.
+	// Since and Until are inclusive bounds of the store time in ms.
 	Since, Until int64
-	// Transaction is what the record is to a transaction, 0 for none; nil: any.
+	// Transaction is the required transaction type. A pointer to 0 selects records outside transactions.
 	Transaction *message.SysFlag
 }
 
-// Match says whether f takes r, a record of d. Of a damaged record it looks at what the fields say.
+// Match reports whether the record r of d matches f. It uses the fields of a damaged record as they are.
 func (d *Dir) Match(f *Filter, r *LogRecord) bool {
 	switch {
 	case f.Topic != "" && f.Topic != string(r.Topic),
@@ -53,7 +53,7 @@ func (d *Dir) Match(f *Filter, r *LogRecord) bool {
 		(f.ID == "" || p[message.PropertyUniqueKey] == f.ID || strings.EqualFold(r.ID(), f.ID))
 }
 
-// hasKey says whether the index would lead from key to a record with these properties.
+// hasKey reports whether key is one of the KEYS or the unique key.
 func hasKey(p map[string]string, key string) bool {
 	if p[message.PropertyUniqueKey] == key {
 		return true
@@ -66,8 +66,8 @@ func hasKey(p map[string]string, key string) bool {
 	return false
 }
 
-// Properties reads a record's property text by the rule of the line that wrote the store: 3.1 drops a pair whose value
-// holds the byte 0x01. Of several values of a name the last counts.
+// Properties parses a record's properties like the line that wrote the store: 3.1 drops a pair whose value contains
+// the byte 0x01. If a name repeats, the last value wins.
 func (d *Dir) Properties(text []byte) map[string]string {
 	p := message.Properties(text)
 	if id, err := d.lineOf(); err == nil && id.Line == dialect.V31().Name {

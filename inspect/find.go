@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,45 +14,46 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Looked says how far a search looked.
+// Looked describes how much of the store a search covered.
 type Looked struct {
-	IndexFiles int `json:"indexFiles"` // that were asked for the key
-	// From and To bound the part of the commit log that was read because no index file led anywhere; both 0 when none was.
+	IndexFiles int `json:"indexFiles"` // index files searched
+	// From and To bound the part of the commit log that was scanned because the index had no hit. Both are 0 without a
+	// scan.
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
-	// LogStart and LogEnd are the bounds of the whole log's files at that moment.
+	// LogStart and LogEnd are the bounds of the log's segments at that time.
 	LogStart int64 `json:"logStart"`
 	LogEnd   int64 `json:"logEnd"`
-	At       int64 `json:"at"` // moment of looking, ms; a broker may have gone on meanwhile
+	At       int64 `json:"at"` // time of the search in ms
 }
 
-// Scanned says whether the log was read.
+// Scanned reports whether the log was scanned.
 func (l *Looked) Scanned() bool { return l.To > l.From }
 
-// String says it in words.
+// String describes the search in words.
 func (l *Looked) String() string {
 	switch {
 	case !l.Scanned():
-		return fmt.Sprintf("%d index files were asked", l.IndexFiles)
+		return fmt.Sprintf("searched %d index files", l.IndexFiles)
 	case l.From > l.LogStart:
-		return fmt.Sprintf("%d index files were asked, and the log read from %d to %d; it begins at %d", l.IndexFiles, l.From, l.To, l.LogStart)
+		return fmt.Sprintf("searched %d index files and the log from %d to %d; the log begins at %d", l.IndexFiles, l.From, l.To, l.LogStart)
 	}
-	return fmt.Sprintf("%d index files were asked, and the whole log read, %d to %d", l.IndexFiles, l.From, l.To)
+	return fmt.Sprintf("searched %d index files and the whole log, %d to %d", l.IndexFiles, l.From, l.To)
 }
 
-// FindOptions steer [Dir.Find].
+// FindOptions configure [Dir.Find].
 type FindOptions struct {
-	// MaxScan bounds how many bytes of the log are read where no index file leads to the record: the last ones. 0: all.
+	// MaxScan limits the fallback scan to this many bytes at the end of the log. 0 means the whole log.
 	MaxScan int64
-	// Looked, if not nil, is filled in while the search goes on.
+	// Looked, if not nil, is updated during the search.
 	Looked *Looked
 }
 
-// Find gives the records that f takes. With an id that holds a physical offset it looks there first; with a key, unique key
-// or id it follows the index files (of f.Topic, or of all topics that have queues) and compares each record that they lead
-// to. Where that leads to none, or f has neither, the last o.MaxScan bytes of the log are read. Records come in log order.
+// Find yields the records that match f, in log order. It first tries the physical offset inside an offset message
+// id. Then it looks up the key, unique key or id in the index, for f.Topic or for every topic with queues. If
+// neither finds a record, it scans the last o.MaxScan bytes of the log.
 //
-// An error means that something could not be read; the caller can go on.
+// An error means that something could not be read. The caller may continue.
 func (d *Dir) Find(ctx context.Context, f Filter, o FindOptions, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return func(yield func(LogRecord, error) bool) {
 		d.newSearch(&f, o, report, yield).run(func(s *search) error {
@@ -86,15 +88,15 @@ func (d *Dir) newSearch(f *Filter, o FindOptions, report func(Finding), yield fu
 	return s
 }
 
-// run searches in a way, and gives the error that ended it.
-func (s *search) run(way func(*search) error) {
-	if err := way(s); err != nil && !errors.Is(err, errStop) {
+// run calls a search strategy and yields the error that ended it.
+func (s *search) run(strategy func(*search) error) {
+	if err := strategy(s); err != nil && !errors.Is(err, errStop) {
 		s.yield(LogRecord{}, err)
 	}
 }
 
-// give hands a record or an error to the caller.
-func (s *search) give(r LogRecord, err error) error {
+// emit yields a record or an error.
+func (s *search) emit(r LogRecord, err error) error {
 	s.found = s.found || err == nil
 	if !s.yield(r, err) {
 		return errStop
@@ -102,25 +104,25 @@ func (s *search) give(r LogRecord, err error) error {
 	return nil
 }
 
-// byOffset looks where an offset message id points to.
+// byOffset reads the record that an offset message id points to.
 func (s *search) byOffset() error {
 	host, off, err := message.ParseOffsetID(s.filter.ID)
 	if err != nil || off < 0 {
-		return nil //nolint:nilerr // then it is a unique key, or a filter by something else
+		return nil //nolint:nilerr // the id is a unique key or empty
 	}
 	r, ok, err := s.dir.RecordAt(off, s.report)
 	if err != nil {
-		return s.give(LogRecord{}, err)
+		return s.emit(LogRecord{}, err)
 	}
 	if ok && r.StoreHost == host && s.dir.Match(s.filter, &r) {
-		return s.give(r, nil)
+		return s.emit(r, nil)
 	}
 	return nil
 }
 
-// byIndex follows the index by the filter's key.
+// byIndex looks up the filter's key in the index.
 func (s *search) byIndex(ctx context.Context) error {
-	key := firstText(s.filter.Key, s.filter.UniqueKey, s.filter.ID)
+	key := cmp.Or(s.filter.Key, s.filter.UniqueKey, s.filter.ID)
 	if key == "" {
 		return nil
 	}
@@ -128,40 +130,33 @@ func (s *search) byIndex(ctx context.Context) error {
 	if s.filter.Topic == "" {
 		var err error
 		if topics, err = s.dir.topics(); err != nil {
-			if err := s.give(LogRecord{}, err); err != nil {
+			if err := s.emit(LogRecord{}, err); err != nil {
 				return err
 			}
 		}
 	}
-	offsets, err := s.dir.indexed(ctx, key, topics, s.looked, s.report)
+	offsets, err := s.dir.lookUpKey(ctx, key, topics, s.looked, s.report)
 	if err != nil {
-		if err := s.give(LogRecord{}, err); err != nil {
+		if err := s.emit(LogRecord{}, err); err != nil {
 			return err
 		}
 	}
+	records := recordReader{dir: s.dir}
+	defer records.close()
 	for _, off := range offsets {
-		r, ok, err := s.dir.RecordAt(off, s.report)
+		r, ok, err := records.read(off, s.report)
 		if err == nil && (!ok || !s.dir.Match(s.filter, &r)) {
 			continue
 		}
-		if err := s.give(r, err); err != nil {
+		if err := s.emit(r.clone(), err); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-func firstText(words ...string) string {
-	for _, w := range words {
-		if w != "" {
-			return w
-		}
-	}
-	return ""
-}
-
 // byScan reads the last bytes of the log.
-func (s *search) byScan(ctx context.Context, most int64) error {
+func (s *search) byScan(ctx context.Context, limit int64) error {
 	segs, _, err := s.dir.Segments(func(Finding) {})
 	if err != nil || len(segs) == 0 {
 		return err
@@ -169,8 +164,8 @@ func (s *search) byScan(ctx context.Context, most int64) error {
 	l := s.looked
 	l.LogStart, l.LogEnd = segs[0].Start, segs[len(segs)-1].End()
 	l.From = l.LogStart
-	if most > 0 && l.LogEnd-most > l.From {
-		l.From = s.dir.dataEnd(segs) - most
+	if limit > 0 && l.LogEnd-limit > l.From {
+		l.From = s.dir.dataEnd(segs) - limit
 		l.From = max(l.From, l.LogStart)
 	}
 	l.To = l.From
@@ -181,15 +176,14 @@ func (s *search) byScan(ctx context.Context, most int64) error {
 				continue
 			}
 		}
-		if err := s.give(r, err); err != nil {
+		if err := s.emit(r, err); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// dataEnd is behind the last file of the log in which something was written, or where zeros without end begin in it when
-// the file system tells.
+// dataEnd returns the physical offset at which the data in the last used segment ends.
 func (d *Dir) dataEnd(segs []Segment) int64 {
 	for _, seg := range slices.Backward(segs) {
 		if d.zeroFile(seg) {
@@ -211,13 +205,13 @@ func (d *Dir) dataEnd(segs []Segment) int64 {
 	return segs[0].Start
 }
 
-// indexed gives the offsets that the index files have for a key in any of the topics, in order, each once. With more than
-// maxHits it gives none.
-func (d *Dir) indexed(ctx context.Context, key string, topics []string, looked *Looked, report func(Finding)) ([]int64, error) {
+// lookUpKey returns the sorted, distinct offsets that the index has for a key in any of the topics. It returns none
+// if there are more than maxHits.
+func (d *Dir) lookUpKey(ctx context.Context, key string, topics []string, looked *Looked, report func(Finding)) ([]int64, error) {
 	var offsets []int64
 	for x, err := range d.IndexFiles(ctx, report) {
 		if err != nil {
-			return nil, fmt.Errorf("look into the index: %w", err)
+			return nil, fmt.Errorf("search the index: %w", err)
 		}
 		looked.IndexFiles++
 		for _, topic := range topics {

@@ -9,63 +9,63 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Severity says how bad a finding is.
+// Severity ranks a finding.
 type Severity string
 
 // The severities.
 const (
-	// Info: what a healthy store may have, such as what a running or killed broker has not come to yet.
+	// Info is normal in a healthy store, such as work that a running or killed broker has not done yet.
 	Info Severity = "info"
-	// Warning: something to know; all bytes that are there can be believed.
+	// Warning needs attention, but the existing bytes are intact.
 	Warning Severity = "warning"
-	// Error: bytes that cannot be believed, or not be read.
+	// Error means damaged or unreadable bytes.
 	Error Severity = "error"
 )
 
-// Kind is the class of a finding, in words.
+// Kind classifies a finding. Its values are stable, so scripts may compare them.
 type Kind string
 
-// The kinds.
+// The kinds that any reading method may report.
 const (
-	// ForeignFile: a name that no file of that folder can have, or no regular file. It is passed over.
+	// ForeignFile: a name or file type that does not belong in its folder. The file is skipped.
 	ForeignFile Kind = mappedfile.ForeignFile
-	// EmptySegment: the last file has no bytes, left by a crash between making and sizing it.
+	// EmptySegment: the last segment is empty, left by a crash between creating and sizing it.
 	EmptySegment Kind = mappedfile.EmptySegment
 	// ShortSegment: the last file is shorter than the others.
 	ShortSegment Kind = mappedfile.ShortSegment
-	// WrongSize: a file whose length or name does not go with the size of the others.
+	// WrongSize: a file's length or name does not fit the size of the other files.
 	WrongSize Kind = "wrong file size"
 	// Gap: files are missing between two others; From and To bound what is missing.
 	Gap Kind = mappedfile.Gap
 	// Overlap: a file starts before the end of the one before it.
 	Overlap Kind = "overlap"
-	// BadMagic: bytes where a record should start are none.
+	// BadMagic: the magic number is missing where a record should start.
 	BadMagic Kind = "wrong magic"
 	// BadSize: the lengths in a record do not add up, or reach beyond the file.
 	BadSize Kind = "lengths do not add up"
-	// BadPlace: a whole record that states another physical offset than where it lies: left over from an earlier life.
+	// BadPlace: a complete record states a physical offset other than its position. It is usually stale data.
 	BadPlace Kind = "record at another place than it says"
-	// BadCRC: a record's body does not match its CRC, or the whole record that in its last property.
+	// BadCRC: a record does not match its body CRC or its CRC property.
 	BadCRC Kind = "wrong CRC"
-	// BadBlank: the blank at the end of a commit log file states another length than what is left of the file.
+	// BadBlank: the blank that ends a segment states a length other than the rest of the file.
 	BadBlank Kind = "blank of another length than what is left"
-	// Zeros: zeros where a record or unit should be, with further ones behind.
+	// Zeros: zeros instead of a record or unit, followed by more data.
 	Zeros Kind = "zeros with data behind them"
-	// BadUnit: a queue unit that cannot be one.
+	// BadUnit: a queue unit with impossible values.
 	BadUnit Kind = "impossible queue unit"
 	// BadIndex: an index file whose header, slots or chains contradict one another.
 	BadIndex Kind = "damaged index file"
-	// BadFile: another file of the store that cannot be read as what its name says.
+	// BadFile: any other store file with invalid content.
 	BadFile Kind = "damaged file"
 	// NotRead: data of a kind that is recognised but not read.
 	NotRead Kind = "not read"
 	// More: there are further findings that were not kept.
 	More Kind = "more findings"
-	// Unreadable: reading failed, or the file went away meanwhile.
+	// Unreadable: reading failed, or the file disappeared.
 	Unreadable Kind = "unreadable"
 )
 
-// Finding is something about the store that is not as it should be.
+// Finding describes one problem in a store.
 type Finding struct {
 	Kind     Kind     `json:"kind"`
 	Severity Severity `json:"severity"`
@@ -73,17 +73,17 @@ type Finding struct {
 	File string `json:"file"`
 	// Offset is in bytes from the start of File.
 	Offset int64 `json:"offset"`
-	// From and To bound what is missing or passed over, in the addresses of the structure (for the commit log, physical
-	// offsets): from From on, up to and without To. Both are 0 when the finding is about no range.
+	// From and To bound the missing or skipped range [From, To). They use the structure's own addresses, such as
+	// physical offsets for the commit log. Both are 0 if the finding has no range.
 	From int64  `json:"fromOffset,omitempty"`
 	To   int64  `json:"toOffset,omitempty"`
 	Text string `json:"text"`
-	// Expected and Found are what should stand at Offset and what does, in words; "" where that says nothing.
+	// Expected and Found describe the correct and the actual content at Offset. They may be empty.
 	Expected string `json:"expected,omitempty"`
 	Found    string `json:"found,omitempty"`
 }
 
-// String is the finding on one line.
+// String formats the finding as one line.
 func (f Finding) String() string {
 	if strings.Contains(f.Text, string(f.Kind)) {
 		return fmt.Sprintf("%s: %s: offset %d: %s", f.Severity, f.File, f.Offset, f.Text)
@@ -91,7 +91,7 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s: %s: offset %d: %s: %s", f.Severity, f.File, f.Offset, f.Kind, f.Text)
 }
 
-// unreadable are the findings about what could not be read, in the named file or folder if the error does not say which.
+// unreadable converts read errors to findings. Where is the path to use if an error names none.
 func unreadable(where string, err error) []Finding {
 	var all []Finding
 	for _, err := range apart(err) {

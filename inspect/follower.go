@@ -9,37 +9,38 @@ import (
 // followWindow is how many items a follower looks ahead.
 const followWindow = 256
 
-// follower goes through a run of items that point into the commit log, in step with a walk over the log: index entries, redo
-// units, units of a batch queue. They lie in log order, save for damage. It holds at most followWindow items.
+// follower iterates over items that point into the commit log, in step with a log scan. The items are index entries,
+// redo units or batch units. They are in log order unless they are damaged.
 type follower[T any] struct {
-	next    func() ([]T, error, bool)
-	stop    func()
-	pointer func(*T) int64 // physical offset
-	odd     func(T) error  // gets each item that no record took, in order
-	// mark says whether an item whose pointer is math.MaxInt64 points to nothing and only stands between others; odd gets it in its turn. Nil: none does.
+	next      func() ([]T, error, bool)
+	stop      func()
+	pointer   func(*T) int64 // physical offset
+	unmatched func(T) error  // receives each item that matched no record, in order
+	// mark, if not nil, reports whether an item with the pointer math.MaxInt64 is only a separator. Separators go to
+	// unmatched.
 	mark func(*T) bool
-	// ahead, if not nil, sees each batch of items when it is read. They are looked at one by one later.
+	// ahead, if not nil, sees each batch as soon as it is read.
 	ahead  func([]T)
 	window []T     // a part of buf
-	buf    []T     // has room for one batch behind a whole window
-	at     []int64 // the pointers of the window's items, a part of atBuf: BenchmarkCheck gains by not asking for them again
+	buf    []T     // holds a full window and one more batch
+	at     []int64 // cached pointers of the window's items, a part of atBuf; see BenchmarkCheck
 	atBuf  []int64
 	used   int   // items of buf that are not zero
-	low    int64 // the least pointer in the window; valid when not stale
+	low    int64 // the lowest pointer in the window, unless stale
 	stale  bool
-	// dropped counts the items that are done with.
+	// dropped counts the items already processed.
 	dropped int64
 	ended   bool
 	err     error
 }
 
-func follow[T any](seq iter.Seq2[T, error], pointer func(*T) int64, odd func(T) error) *follower[T] {
-	return followBatches(batches(seq), pointer, odd)
+func follow[T any](seq iter.Seq2[T, error], pointer func(*T) int64, unmatched func(T) error) *follower[T] {
+	return followBatches(batches(seq), pointer, unmatched)
 }
 
-// followBatches is follow of what comes up to followWindow items at a time, each batch valid until the next.
-func followBatches[T any](seq iter.Seq2[[]T, error], pointer func(*T) int64, odd func(T) error) *follower[T] {
-	f := &follower[T]{pointer: pointer, odd: odd}
+// followBatches is like follow for batches of up to followWindow items. Each batch is valid until the next.
+func followBatches[T any](seq iter.Seq2[[]T, error], pointer func(*T) int64, unmatched func(T) error) *follower[T] {
+	f := &follower[T]{pointer: pointer, unmatched: unmatched}
 	f.next, f.stop = iter.Pull2(seq)
 	return f
 }
@@ -69,7 +70,7 @@ func batches[T any](seq iter.Seq2[T, error]) iter.Seq2[[]T, error] {
 	}
 }
 
-// fill reads on until the window is full.
+// fill reads until the window is full.
 func (f *follower[T]) fill() error {
 	if f.ended || len(f.window) >= followWindow {
 		return nil
@@ -78,7 +79,7 @@ func (f *follower[T]) fill() error {
 		f.buf, f.atBuf = make([]T, 2*followWindow), make([]int64, 2*followWindow)
 	}
 	n := copy(f.buf, f.window)
-	clear(f.buf[n:max(n, f.used)]) // what was dropped is let go
+	clear(f.buf[n:max(n, f.used)]) // free the dropped items
 	f.window, f.at = f.buf[:n], f.atBuf[:copy(f.atBuf, f.at)]
 	for !f.ended && len(f.window) < followWindow {
 		batch, err, ok := f.next()
@@ -101,18 +102,18 @@ func (f *follower[T]) fill() error {
 	return nil
 }
 
-// ready says whether there is an item in the window, and the first points somewhere.
+// ready reports whether the window starts with an item other than a separator.
 func (f *follower[T]) ready() bool {
 	return len(f.window) > 0 && (f.at[0] != math.MaxInt64 || f.mark == nil || !f.mark(&f.window[0]))
 }
 
-// front is the next item that points somewhere, nil when there is none. It is valid until the next call.
+// front returns the next item other than a separator, or nil. The item is valid until the next call.
 func (f *follower[T]) front() (item *T, err error) {
 	for !f.ready() {
 		if len(f.window) == 0 {
 			err = f.fill()
 		} else {
-			err = f.pass() // a mark
+			err = f.skip() // a separator
 		}
 		if err != nil || len(f.window) == 0 && f.ended {
 			return nil, err
@@ -121,23 +122,23 @@ func (f *follower[T]) front() (item *T, err error) {
 	return &f.window[0], nil
 }
 
-// drop takes the first item off.
+// drop removes the first item.
 func (f *follower[T]) drop() {
 	f.window, f.at, f.stale, f.dropped = f.window[1:], f.at[1:], true, f.dropped+1
 }
 
-// take gives the items that point to off, up to the first other one, to each; those before them are odd. It says whether
-// there were any.
-func (f *follower[T]) take(off int64, each func(*T)) (bool, error) {
-	if len(f.at) > 1 && f.at[0] == off && f.at[1] > off && f.at[1] != math.MaxInt64 { // one item, as nearly always
+// match calls each for the consecutive items that point to off, and reports whether there were any. Earlier items go
+// to unmatched.
+func (f *follower[T]) match(off int64, each func(*T)) (bool, error) {
+	if len(f.at) > 1 && f.at[0] == off && f.at[1] > off && f.at[1] != math.MaxInt64 { // the common case: exactly one item
 		each(&f.window[0])
 		f.drop()
 		return true, nil
 	}
 	item, err := f.front()
-	// Items that point before off are of no record that is still to come.
+	// Items that point before off cannot match a later record.
 	for err == nil && item != nil && f.at[0] < off {
-		if err = f.pass(); err == nil {
+		if err = f.skip(); err == nil {
 			item, err = f.front()
 		}
 	}
@@ -158,7 +159,7 @@ func (f *follower[T]) take(off int64, each func(*T)) (bool, error) {
 	return true, err
 }
 
-// skipTo passes over items that point elsewhere if one further on in the window points to off.
+// skipTo skips to the first item in the window that points to off, and reports whether there is one.
 func (f *follower[T]) skipTo(off int64) bool {
 	if f.err = f.fill(); f.err != nil {
 		return false
@@ -169,29 +170,29 @@ func (f *follower[T]) skipTo(off int64) bool {
 	if f.low > off {
 		return false
 	}
-	for range slices.Index(f.at, off) { // -1 is none
-		if f.err = f.pass(); f.err != nil {
+	for range slices.Index(f.at, off) { // no iteration for -1
+		if f.err = f.skip(); f.err != nil {
 			return false
 		}
 	}
 	return len(f.at) > 0 && f.at[0] == off
 }
 
-// pass gives the first item to odd.
-func (f *follower[T]) pass() error {
+// skip passes the first item to unmatched.
+func (f *follower[T]) skip() error {
 	item := f.window[0]
 	f.drop()
-	return f.odd(item)
+	return f.unmatched(item)
 }
 
-// rest gives all that is left to odd.
-func (f *follower[T]) rest() error {
+// drain passes all remaining items to unmatched.
+func (f *follower[T]) drain() error {
 	for {
 		item, err := f.front()
 		if err != nil || item == nil {
 			return err
 		}
-		if err := f.pass(); err != nil {
+		if err := f.skip(); err != nil {
 			return err
 		}
 	}

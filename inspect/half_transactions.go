@@ -3,7 +3,6 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"maps"
 	"path"
@@ -13,23 +12,20 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// transactionGroup is the consumer group whose stored offsets say how far half and op messages are finished.
-const transactionGroup = "CID_RMQ_SYS_TRANS"
-
-// HasHalfTopic says whether the store may keep transactions as 4.3 and later do. A store with a state table does so as well
-// when 4.x went on with it.
+// HasHalfTopic reports whether the store may hold transactions in the form of 4.3 and later. A store with a state
+// table may too, if a 4.x broker took it over.
 func (d *Dir) HasHalfTopic() bool {
-	return !d.HasStateTable() || !d.exists(queueDir) || d.exists(path.Join(queueDir, halfTopic))
+	return !d.HasStateTable() || !d.exists(queueDir) || d.exists(path.Join(queueDir, systopic.Half))
 }
 
-// HalfTransactions folds the half and op messages of 4.x in the log into the open transactions, by queue offset: half
-// messages from the stored progress on that no op message names, nor names as the first one that they are a copy of, and
-// that have no later copy. It reads the whole log and reports what [Dir.Log] does, and a damaged file with the progress.
+// HalfTransactions yields the open 4.x transactions by queue offset. A half message is open if it is not before the
+// stored progress, has no later copy, and no op message names it or its original. HalfTransactions reads the whole
+// log. It reports the same findings as [Dir.Log], and a damaged offsets file.
 func (d *Dir) HalfTransactions(ctx context.Context, report func(Finding)) iter.Seq2[Transaction, error] {
 	return func(yield func(Transaction, error) bool) {
 		f, err := d.newHalfFold(report)
@@ -45,7 +41,7 @@ func (d *Dir) HalfTransactions(ctx context.Context, report func(Finding)) iter.S
 				continue
 			}
 			if r.Damaged == "" {
-				f.take(&r)
+				f.add(&r)
 			}
 		}
 		for _, h := range slices.SortedFunc(maps.Values(f.newest), func(a, b *foldedHalf) int { return cmp.Compare(a.Number, b.Number) }) {
@@ -59,7 +55,7 @@ func (d *Dir) HalfTransactions(ctx context.Context, report func(Finding)) iter.S
 	}
 }
 
-// halfFold is what was met of half and op messages.
+// halfFold accumulates half and op messages.
 type halfFold struct {
 	halves, ops int64 // the stored progress
 	newest      map[string]*foldedHalf
@@ -68,33 +64,25 @@ type halfFold struct {
 
 type foldedHalf struct {
 	Transaction
-	first int64 // queue offset of the first copy, -1 when the message does not say
+	first int64 // queue offset of the original, or -1 if unknown
 }
 
 func (d *Dir) newHalfFold(report func(Finding)) (*halfFold, error) {
 	f := &halfFold{newest: make(map[string]*foldedHalf), named: make(map[int64]int64)}
 	offsets := &config.ConsumerOffsets{}
-	notice, err := config.Load[mappedfile.File](d.mapped(), offsets)
-	if notice != nil {
-		report(Finding{Kind: BackupInUse, Severity: Warning, File: notice.File, Text: notice.Text})
-	}
-	if damage, ok := errors.AsType[*config.DamageError](err); ok { // then all that the log has is looked at
-		report(Finding{Kind: BadFile, Severity: Error, File: damage.File, Offset: damage.Offset, Text: damage.Err.Error()})
-		err = nil
-	}
-	f.halves, _ = offsets.At(halfTopic, transactionGroup, 0)
-	f.ops, _ = offsets.At(opTopic, transactionGroup, 0)
+	err := d.loadTable(offsets, report) // if the file is damaged, all half messages count
+	f.halves, _ = offsets.At(systopic.Half, systopic.TransactionGroup, 0)
+	f.ops, _ = offsets.At(systopic.Op, systopic.TransactionGroup, 0)
 	return f, err
 }
 
-// take takes in a record.
-func (f *halfFold) take(r *LogRecord) {
+func (f *halfFold) add(r *LogRecord) {
 	switch {
-	case string(r.Topic) == halfTopic && r.QueueID == 0 && r.QueueOffset >= f.halves:
+	case string(r.Topic) == systopic.Half && r.QueueID == 0 && r.QueueOffset >= f.halves:
 		h, key := foldHalf(&r.Record)
 		h.File = r.File
 		f.newest[key] = h
-	case string(r.Topic) == opTopic && r.QueueID == 0 && r.QueueOffset >= f.ops && string(message.Lookup(r.Properties, message.PropertyTags)) == "d":
+	case string(r.Topic) == systopic.Op && r.QueueID == 0 && r.QueueOffset >= f.ops && string(message.Lookup(r.Properties, message.PropertyTags)) == "d":
 		for word := range strings.SplitSeq(string(r.Body), ",") {
 			if n, err := strconv.ParseInt(word, 10, 64); err == nil && n >= 0 {
 				f.named[n] = r.PhysicalOffset
@@ -103,7 +91,7 @@ func (f *halfFold) take(r *LogRecord) {
 	}
 }
 
-// foldHalf is the transaction of a half message, and what its copies share.
+// foldHalf returns the transaction of a half message, and a key that all its copies share.
 func foldHalf(r *commitlog.Record) (h *foldedHalf, key string) {
 	h = &foldedHalf{first: -1}
 	h.describe(r)
@@ -115,7 +103,7 @@ func foldHalf(r *commitlog.Record) (h *foldedHalf, key string) {
 	if n, err := strconv.ParseInt(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 32); err == nil {
 		h.QueueID = int32(n)
 	}
-	if n, err := strconv.ParseInt(string(message.Lookup(r.Properties, message.PropertyPreparedQueueOffset)), 10, 64); err == nil && n >= 0 && n < h.Number { // else it lies
+	if n, err := strconv.ParseInt(string(message.Lookup(r.Properties, message.PropertyPreparedQueueOffset)), 10, 64); err == nil && n >= 0 && n < h.Number { // an original precedes its copies
 		h.first = n
 	}
 	if unique := message.Lookup(r.Properties, message.PropertyUniqueKey); len(unique) > 0 {

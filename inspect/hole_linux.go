@@ -9,8 +9,8 @@ import (
 
 const seekData = 3 // SEEK_DATA of lseek(2)
 
-// nextData is the first position from pos on that does not lie in a hole of a sparse file; known is false when the file
-// system does not tell. Bytes in a hole read as zero.
+// nextData returns the first position from pos on that is not in a hole of a sparse file. Known is false if the file
+// system cannot report holes.
 func nextData(f *file, pos int64) (off int64, known bool) {
 	s, ok := f.closer.(*os.File)
 	if !ok {
@@ -19,7 +19,7 @@ func nextData(f *file, pos int64) (off int64, known bool) {
 	off, err := s.Seek(pos, seekData)
 	switch {
 	case errors.Is(err, syscall.ENXIO):
-		return math.MaxInt64, true // no data behind pos
+		return math.MaxInt64, true // no data after pos
 	case err != nil || off < pos:
 		return 0, false
 	}

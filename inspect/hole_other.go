@@ -2,5 +2,5 @@
 
 package inspect
 
-// nextData would be the first position from pos on that does not lie in a hole; this system is not asked.
+// nextData reports that holes are unknown. Only the Linux version looks for them.
 func nextData(*file, int64) (off int64, known bool) { return 0, false }

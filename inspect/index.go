@@ -6,31 +6,35 @@ import (
 	"fmt"
 	"iter"
 	"path"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// IndexFile is one index file. Its methods may be called until the next step of the iteration that gave it.
+// IndexFile is one index file. It is valid until the next step of the iteration that yielded it.
 type IndexFile struct {
 	File string // path inside the store directory
 	Size int64  // bytes
-	// Header is as on disk, believable or not.
+	// Header is the header on disk, even if it is invalid.
 	index.Header
-	// Shape is how the file is laid out. Known says whether the file tells it; else it is that of its neighbours, the
-	// default one, or, when all its entries are zero anyway, none.
+	// Shape is the file's layout. Known is true if it was inferred from the file itself. Otherwise Shape is that of the
+	// neighbouring files, the default, or zero.
 	Shape index.Shape
 	Known bool
 
 	report func(Finding)
 	dump   *index.Dump // nil when there is no shape
 	open   *file
+
+	window      []byte // the entries that entry read last
+	windowStart int32  // number of the first of them
 }
 
-// IndexFiles walks the index files by name, which is by time. What cannot be believed is reported; such a file is given
-// all the same when its header can be read. The number of slots of a file is the one that makes its chains agree.
+// IndexFiles yields the index files in name order, which is time order. It reports damage, and still yields a
+// damaged file if its header is readable. It infers the number of slots from the file's chains.
 //
-// An error means that a file could not be read; the walk can go on with the next one. It ends when ctx does.
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) IndexFiles(ctx context.Context, report func(Finding)) iter.Seq2[*IndexFile, error] {
 	return func(yield func(*IndexFile, error) bool) {
 		names, err := d.indexNames(report)
@@ -60,7 +64,7 @@ func (d *Dir) IndexFiles(ctx context.Context, report func(Finding)) iter.Seq2[*I
 	}
 }
 
-// indexShape is the shape that the index files have in common: what any of them tells, else what the store's note says, else zero.
+// indexShape returns the shape inferred from the index files, or else the one in the store's note, or else zero.
 func (d *Dir) indexShape() index.Shape {
 	s, known, err := index.InferDir(d.mapped(), indexDir)
 	if !known || err != nil {
@@ -70,7 +74,7 @@ func (d *Dir) indexShape() index.Shape {
 	return s
 }
 
-// indexNames lists the index files and reports the other names there, and files of another size than the rest.
+// indexNames lists the index files. It reports foreign names and files of a different size.
 func (d *Dir) indexNames(report func(Finding)) ([]entry, error) {
 	entries, err := d.list(indexDir)
 	if err != nil {
@@ -112,8 +116,7 @@ func isIndexName(name string) bool {
 	return len(name) == 17 && digits == 17
 }
 
-// openIndex opens an index file and finds its shape. It gives nil and no error for a file that is no index file at all,
-// which it has reported then.
+// openIndex opens an index file and infers its shape. If the file is unusable, it reports that and returns nil, nil.
 func (d *Dir) openIndex(name string, neighbour index.Shape, report func(Finding)) (*IndexFile, error) {
 	f, err := d.open(name)
 	if err != nil {
@@ -153,7 +156,7 @@ func newIndexFile(name string, f *file, neighbour index.Shape, report func(Findi
 	return x, nil
 }
 
-// readHeader is for a file whose shape is not known, so that there is no Dump of it.
+// readHeader reads the header of a file of unknown shape.
 func (x *IndexFile) readHeader() error {
 	var b [index.HeaderSize]byte
 	if _, err := x.open.ReadAt(b[:], 0); err != nil {
@@ -166,27 +169,27 @@ func (x *IndexFile) readHeader() error {
 	if x.Keys() > 0 {
 		x.report(Finding{
 			Kind: BadIndex, Severity: Error, File: x.File,
-			Text: fmt.Sprintf("no number of slots makes the chains of its %d entries agree", x.Keys()),
+			Text: fmt.Sprintf("the chains of its %d entries are inconsistent for every slot count", x.Keys()),
 		})
 	}
 	return nil
 }
 
-// Slots yields the slots in use in order. Values that cannot be an entry are reported, and given as they are.
+// Slots yields the used slots in order. It reports invalid values and yields them unchanged.
 func (x *IndexFile) Slots() iter.Seq2[index.SlotValue, error] {
 	return func(yield func(index.SlotValue, error) bool) {
 		if x.dump == nil {
 			return
 		}
 		for v, err := range x.dump.Slots() {
-			if !yield(v, x.sift(err)) {
+			if !yield(v, x.reportDamage(err)) {
 				return
 			}
 		}
 	}
 }
 
-// Entries yields the entries in the order in which they were put. What cannot be believed is reported, and given as it is.
+// Entries yields the entries in insertion order. It reports invalid entries and yields them unchanged.
 func (x *IndexFile) Entries() iter.Seq2[index.Numbered, error] {
 	return func(yield func(index.Numbered, error) bool) {
 		if x.dump == nil {
@@ -197,29 +200,29 @@ func (x *IndexFile) Entries() iter.Seq2[index.Numbered, error] {
 				yield(e, err)
 				return
 			}
-			if !yield(e, x.sift(err)) {
+			if !yield(e, x.reportDamage(err)) {
 				return
 			}
 		}
 	}
 }
 
-// entryBatches is Entries for those who go through millions: up to n at a time, valid until the next. The error is one of reading.
+// entryBatches is like Entries but yields up to n entries at a time. A batch is valid until the next.
 func (x *IndexFile) entryBatches(n int) iter.Seq2[[]index.Numbered, error] {
 	return func(yield func([]index.Numbered, error) bool) {
 		if x.dump == nil {
 			return
 		}
 		for batch, err := range x.dump.EntryBatches(n) {
-			if !yield(batch, x.sift(err)) {
+			if !yield(batch, x.reportDamage(err)) {
 				return
 			}
 		}
 	}
 }
 
-// sift reports damage and passes other errors on.
-func (x *IndexFile) sift(err error) error {
+// reportDamage reports a corruption error as a finding and returns any other error.
+func (x *IndexFile) reportDamage(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -230,8 +233,8 @@ func (x *IndexFile) sift(err error) error {
 	return err
 }
 
-// chain yields the physical offsets of the entries with that key hash, newest first, signed and absolute hash alike. A
-// chain only goes to smaller numbers, so it ends; where it breaks that is reported.
+// chain yields the physical offsets of the entries with a key hash, signed or absolute, newest first. It reports a
+// broken link and stops. Valid links lead to smaller numbers, so it cannot loop.
 func (x *IndexFile) chain(hash int32) iter.Seq2[int64, error] {
 	return func(yield func(int64, error) bool) {
 		if x.dump == nil {
@@ -258,8 +261,7 @@ func (x *IndexFile) chain(hash int32) iter.Seq2[int64, error] {
 	}
 }
 
-// newest is the number of the newest entry of a slot's chain, 0 for none. One that the file has no room for is reported
-// and counts as none.
+// newest returns the number of a slot's newest entry, or 0. It reports a number beyond the file and returns 0.
 func (x *IndexFile) newest(slot int32) (int32, error) {
 	var b [index.SlotSize]byte
 	pos := index.HeaderSize + int64(slot)*index.SlotSize
@@ -270,23 +272,31 @@ func (x *IndexFile) newest(slot int32) (int32, error) {
 	if n < 0 || n >= x.Shape.Entries {
 		x.report(Finding{
 			Kind: BadIndex, Severity: Error, File: x.File, Offset: pos,
-			Text: fmt.Sprintf("slot %d begins with entry %d, the file has room for %d", slot, n, x.Shape.Entries-1),
+			Text: fmt.Sprintf("slot %d begins with entry %d, but the file has room for only %d", slot, n, x.Shape.Entries-1),
 		})
 		return 0, nil
 	}
 	return n, nil
 }
 
-// entry reads an entry that the file has room for.
+// chainWindow is how many entries one read fetches.
+const chainWindow = 200
+
+// entry returns an entry inside the file. It also reads the preceding entries, because chains run backwards.
 func (x *IndexFile) entry(number int32) (index.Entry, error) {
-	var b [index.EntrySize]byte
-	if _, err := x.open.ReadAt(b[:], x.entryPos(number)); err != nil {
-		return index.Entry{}, err
+	if number < x.windowStart || int(number-x.windowStart) >= len(x.window)/index.EntrySize {
+		x.windowStart = max(number+1-chainWindow, 0)
+		size := int(number+1-x.windowStart) * index.EntrySize
+		x.window = slices.Grow(x.window[:0], size)[:size]
+		if _, err := x.open.ReadAt(x.window, x.entryPos(x.windowStart)); err != nil {
+			x.window = nil
+			return index.Entry{}, err
+		}
 	}
-	return index.DecodeEntry(b[:])
+	return index.DecodeEntry(x.window[(number-x.windowStart)*index.EntrySize:])
 }
 
-// entryPos is where an entry starts in the file.
+// entryPos returns the file offset of an entry.
 func (x *IndexFile) entryPos(number int32) int64 {
 	return index.HeaderSize + int64(x.Shape.Slots)*index.SlotSize + int64(number)*index.EntrySize
 }

@@ -16,28 +16,29 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// Derived chooses structures that are made from the commit log. States and Redo are those of 3.1.
+// Derived selects structures that are derived from the commit log. States and Redo exist only in 3.1.
 type Derived struct {
 	Queues, Index, States, Redo, Checkpoint bool
 }
 
-// RebuildOptions steer [Dir.Rebuild].
+// RebuildOptions configure [Dir.Rebuild].
 type RebuildOptions struct {
 	Derived
 	// Dialect is the line whose rules are followed. Default: the line that wrote the directory.
 	Dialect string
-	// Sizes are the sizes of the files made. A field that is 0 is as in the directory, or RocketMQ's default.
+	// Sizes are the sizes of the new files. A zero field means the directory's size, or else RocketMQ's default.
 	Sizes Sizes
-	// DelayLevels is messageDelayLevel, for waiting messages without a queue unit: the others keep the delivery time that theirs has, and
-	// one that contradicts the levels is an error. Default: as the store's note says, else as the units show, else the dialect's.
+	// DelayLevels is the messageDelayLevel for delayed messages that have no queue unit. Existing units keep their
+	// delivery times, and a unit that contradicts the levels is an error. The default comes from the store's note, then
+	// from the units, then from the dialect.
 	DelayLevels string
-	// RebuiltPart bounds what is made again. The zero value is all.
+	// RebuiltPart limits the rebuild. The zero value rebuilds everything.
 	RebuiltPart
 }
 
-// Rebuilt says what a rebuild made.
+// Rebuilt counts what a rebuild wrote.
 type Rebuilt struct {
-	Records    int64 `json:"records"` // of the log, that were taken up
+	Records    int64 `json:"records"` // log records processed
 	Queues     int   `json:"queues"`
 	Units      int64 `json:"units"`
 	IndexFiles int   `json:"indexFiles"`
@@ -48,11 +49,11 @@ type Rebuilt struct {
 	LastStoreTime int64 `json:"-"`
 }
 
-// Rebuild makes structures anew from the commit log, in another, empty directory; this one is only read. Damage in the log
-// is reported and passed over, as by [Dir.Log].
+// Rebuild derives structures from the commit log and writes them to another, empty directory. Like [Dir.Log], it
+// reports and skips damage in the log.
 func (d *Dir) Rebuild(ctx context.Context, to mappedfile.FS, o RebuildOptions, report func(Finding)) (*Rebuilt, error) {
 	if entries, err := to.ReadDir("."); err != nil || len(entries) > 0 {
-		return nil, errors.Join(err, errors.New("the directory to make the files in is not empty"))
+		return nil, errors.Join(err, errors.New("the target directory is not empty"))
 	}
 	if err := o.check(o.Derived); err != nil {
 		return nil, err
@@ -87,14 +88,14 @@ type builder struct {
 	states *txstate.Table
 	redo   *redolog.Log
 	sinks  []recovery.Sink
-	// waiting tells the delivery times of waiting messages.
+	// waiting supplies the delivery times of delayed messages.
 	waiting *waitingUnits
 	part    RebuiltPart
 	made    Rebuilt
 }
 
-// mostMapped is how many files of queues a rebuild keeps open, as a store does.
-const mostMapped = 8192
+// maxMapped limits the queue files that a rebuild keeps mapped. A store uses the same limit.
+const maxMapped = 8192
 
 func (d *Dir) builder(to mappedfile.FS, o RebuildOptions, report func(Finding)) (b *builder, err error) {
 	b = &builder{part: o.RebuiltPart}
@@ -103,13 +104,13 @@ func (d *Dir) builder(to mappedfile.FS, o RebuildOptions, report func(Finding)) 
 		return b, err
 	}
 	o.Dialect = cmp.Or(o.Dialect, id.Line)
-	sizes := d.madeSizes(id, o.Sizes)
+	sizes := d.targetSizes(id, o.Sizes)
 	rules, err := dialect.Parse(o.Dialect)
 	if err != nil {
 		return b, err
 	}
-	derive := &recovery.Deriver{Dialect: rules}
-	if b.waiting, err = d.keepDelays(derive, o.DelayLevels, report); err != nil {
+	deriver := &recovery.Deriver{Dialect: rules}
+	if b.waiting, err = d.keepDelays(deriver, o.DelayLevels, report); err != nil {
 		return b, err
 	}
 	if err := b.openTransactions(to, o, sizes); err != nil {
@@ -117,12 +118,12 @@ func (d *Dir) builder(to mappedfile.FS, o RebuildOptions, report func(Finding)) 
 	}
 	if o.Queues {
 		b.queues, err = consumequeue.OpenTable(to, recovery.QueueDir, &consumequeue.Options{
-			MaxHole: recovery.MaxHole, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(mostMapped, nil),
+			MaxHole: recovery.MaxHole, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(maxMapped, nil),
 		})
 		if err != nil {
 			return b, err
 		}
-		b.sinks = append(b.sinks, recovery.NewQueueSink(b.queues, derive, 0, reporter(report), func(*consumequeue.Queue, int64, consumequeue.Unit) bool { return true }))
+		b.sinks = append(b.sinks, recovery.NewQueueSink(b.queues, deriver, 0, warningSink(report), func(*consumequeue.Queue, int64, consumequeue.Unit) bool { return true }))
 	}
 	if o.Index {
 		b.index, err = index.Open(to, recovery.IndexDir, &index.Options{
@@ -131,20 +132,20 @@ func (d *Dir) builder(to mappedfile.FS, o RebuildOptions, report func(Finding)) 
 		if err != nil {
 			return b, err
 		}
-		b.sinks = append(b.sinks, recovery.NewIndexSink(b.index, derive, 0))
+		b.sinks = append(b.sinks, recovery.NewIndexSink(b.index, deriver, 0))
 	}
 	return b, nil
 }
 
-// reporter makes findings of what the sinks come upon.
-func reporter(report func(Finding)) func(recovery.Warning) {
+// warningSink converts recovery warnings to findings.
+func warningSink(report func(Finding)) func(recovery.Warning) {
 	return func(w recovery.Warning) {
 		report(Finding{Kind: Kind(w.Kind), Severity: Warning, File: w.File, Offset: w.Offset, From: w.From, To: w.To, Text: w.Text})
 	}
 }
 
-// madeSizes are the sizes of the files made: those asked for, else those with which opening the store for writing would go on.
-func (d *Dir) madeSizes(id *recovery.Identity, asked Sizes) Sizes {
+// targetSizes fills the zero fields of asked with the sizes that opening the store for writing would use.
+func (d *Dir) targetSizes(id *recovery.Identity, asked Sizes) Sizes {
 	n := d.note()
 	return Sizes{
 		Queue:        cmp.Or(asked.Queue, id.Queue.Or(n.QueueSegmentSize)),
@@ -155,7 +156,7 @@ func (d *Dir) madeSizes(id *recovery.Identity, asked Sizes) Sizes {
 	}
 }
 
-// run feeds the log to what is made, and makes that durable.
+// run feeds the log to the sinks and syncs them.
 func (b *builder) run(ctx context.Context, d *Dir, report func(Finding)) error {
 	for r, err := range d.Log(ctx, LogRange{From: b.part.From, To: b.part.To}, report) {
 		if err != nil {
@@ -165,7 +166,7 @@ func (b *builder) run(ctx context.Context, d *Dir, report func(Finding)) error {
 			continue
 		}
 		if r.Damaged != "" {
-			report(Finding{Kind: BadCRC, Severity: Error, File: r.File, Text: fmt.Sprintf("record at %d is damaged (%s); it is in nothing that was made", r.PhysicalOffset, r.Damaged)})
+			report(Finding{Kind: BadCRC, Severity: Error, File: r.File, Text: fmt.Sprintf("record at %d is damaged (%s); the rebuild skips it", r.PhysicalOffset, r.Damaged)})
 			continue
 		}
 		if err := b.apply(&r.Record); err != nil {

@@ -9,25 +9,26 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// waitingUnits reads the delivery times that the queue units of a directory hold for its waiting messages. A rebuild keeps them.
+// waitingUnits reads the delivery times of delayed messages from existing queue units, so that a rebuild keeps them.
 type waitingUnits struct {
-	derive *recovery.Deriver
-	queues map[int32]*waitingQueue
-	report func(Finding)
-	warned map[int32]bool // by queue id
+	deriver *recovery.Deriver
+	queues  map[int32]*waitingQueue
+	report  func(Finding)
+	warned  map[int32]bool // by queue id
 }
 
 type waitingQueue struct{ units, ext unitFile }
 
-// keepDelays has derive use the delivery times that the units of the directory hold, and learn the delay levels for messages without
-// a unit. The caller closes the result.
-func (d *Dir) keepDelays(derive *recovery.Deriver, levels string, report func(Finding)) (*waitingUnits, error) {
-	w := &waitingUnits{derive: derive, queues: make(map[int32]*waitingQueue), report: report, warned: make(map[int32]bool)}
-	files, _, err := d.queueTree(queueDir, QueueFilter{Topic: recovery.ScheduleTopic}, func(Finding) {})
+// keepDelays makes the deriver use the delivery times in existing units, and infers the delay levels for messages
+// without a unit. The caller closes the result.
+func (d *Dir) keepDelays(deriver *recovery.Deriver, levels string, report func(Finding)) (*waitingUnits, error) {
+	w := &waitingUnits{deriver: deriver, queues: make(map[int32]*waitingQueue), report: report, warned: make(map[int32]bool)}
+	files, _, err := d.queueTree(queueDir, QueueFilter{Topic: systopic.Schedule}, func(Finding) {})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return w, err
 	}
@@ -49,15 +50,15 @@ func (d *Dir) keepDelays(derive *recovery.Deriver, levels string, report func(Fi
 		if err != nil {
 			return w, err
 		}
-		if s, ok := derive.LastShown(q.QueueID, first, end, units.at, d.headAt); ok {
+		if s, ok := deriver.LastShown(q.QueueID, first, end, units.at, d.headAt); ok {
 			from.Shown = append(from.Shown, s)
 		}
 	}
-	derive.KnownDue = w.due
-	return w, derive.LearnLevels(from)
+	deriver.KnownDue = w.due
+	return w, deriver.LearnLevels(from)
 }
 
-// headAt returns what the record at a physical offset says of its place.
+// headAt returns the header of the record at a physical offset.
 func (d *Dir) headAt(offset int64) (commitlog.Header, bool) {
 	r, ok, err := d.RecordAt(offset, func(Finding) {})
 	return commitlog.Header{Size: r.Size, QueueID: r.QueueID, QueueOffset: r.QueueOffset, StoreTimestamp: r.StoreTimestamp}, ok && err == nil
@@ -74,19 +75,19 @@ func (q *waitingQueue) at(index int64) (consumequeue.Unit, bool) {
 	return u, ok && err == nil
 }
 
-// due is for [recovery.Deriver].KnownDue. It warns once of each queue for which only the defaults tell the missing times.
+// due implements the deriver's KnownDue. It warns once per queue if it must fall back to the default levels.
 func (w *waitingUnits) due(r *commitlog.Record) (int64, bool) {
 	if q := w.queues[r.QueueID]; q != nil {
 		u, ok := q.at(r.QueueOffset)
-		_, believed := w.derive.DelayOf(u.TagsCode, r.StoreTimestamp)
-		if ok && believed && u.PhysicalOffset == r.PhysicalOffset && u.Size == r.Size {
+		_, plausible := w.deriver.DelayOf(u.TagsCode, r.StoreTimestamp)
+		if ok && plausible && u.PhysicalOffset == r.PhysicalOffset && u.Size == r.Size {
 			return u.TagsCode, true
 		}
 	}
-	if w.derive.GuessesLevel(r.QueueID) && !w.warned[r.QueueID] {
+	if w.deriver.GuessesLevel(r.QueueID) && !w.warned[r.QueueID] {
 		w.warned[r.QueueID] = true
-		dir := path.Join(queueDir, recovery.ScheduleTopic, strconv.Itoa(int(r.QueueID)))
-		w.report(Finding{Kind: recovery.KindDelayLevels, Severity: Warning, File: dir, Text: w.derive.GuessText(r.QueueID)})
+		dir := path.Join(queueDir, systopic.Schedule, strconv.Itoa(int(r.QueueID)))
+		w.report(Finding{Kind: recovery.KindDelayLevels, Severity: Warning, File: dir, Text: w.deriver.GuessText(r.QueueID)})
 	}
 	return 0, false
 }

@@ -11,46 +11,46 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// RebuiltFile is where a rebuild notes that it is not finished, and of which part of the store it is.
+// RebuiltFile marks the result of an unfinished or partial rebuild.
 const RebuiltFile = "rebuild.json"
 
-// ErrInterrupted reports that a directory holds what a rebuild had made when it was interrupted, or failed.
-var ErrInterrupted = errors.New("the rebuild that made these files did not finish, so records are missing in them")
+// ErrInterrupted means that a directory holds the result of an interrupted or failed rebuild.
+var ErrInterrupted = errors.New("the rebuild that made these files did not finish, so they are incomplete")
 
-// RebuiltPart is what part of a store a rebuild made again. The zero value is all of it.
+// RebuiltPart is the part of a store that a rebuild covers. The zero value is the whole store.
 type RebuiltPart struct {
-	// From and To bound the records by their physical offsets, To not included. To 0: to the end of the log.
+	// From (inclusive) and To (exclusive) bound the physical offsets. To 0 means the end of the log.
 	From int64 `json:"from,omitempty"`
 	To   int64 `json:"to,omitempty"`
-	// Topic, if not "", leaves only its own queues, light queues not among them; Queue, if not nil, only that one.
+	// Topic, if set, selects that topic's queues, without light queues. Queue, if set, selects one of them.
 	Topic string `json:"topic,omitempty"`
 	Queue *int32 `json:"queue,omitempty"`
 }
 
-// all says whether it is no part.
+// all reports whether p covers the whole store.
 func (p *RebuiltPart) all() bool { return p.From == 0 && p.To == 0 && p.Topic == "" }
 
-// check says why structures cannot be made of a part: only queues can.
+// check validates the part. Only queues can be rebuilt in part.
 func (p *RebuiltPart) check(d Derived) error {
 	switch {
 	case p.From < 0 || p.To < 0 || p.To > 0 && p.To < p.From:
 		return errors.New("the range of offsets ends before it begins")
 	case p.Queue != nil && p.Topic == "":
-		return errors.New("a queue without its topic")
+		return errors.New("a queue id needs a topic")
 	case !p.all() && (d.Index || d.States || d.Redo || d.Checkpoint):
-		return errors.New("only consume queues can be made again in part; everything else needs the whole log")
+		return errors.New("only consume queues can be rebuilt in part; everything else needs the whole log")
 	}
 	return nil
 }
 
-// rebuiltNote is what [RebuiltFile] holds.
+// rebuiltNote is the content of [RebuiltFile].
 type rebuiltNote struct {
 	RebuiltPart
 	// Unfinished is true while the rebuild runs, and stays so when it is interrupted.
 	Unfinished bool `json:"unfinished,omitempty"`
 }
 
-// save writes the note into the directory of the rebuild and makes it durable. A whole store that is finished needs none.
+// save writes and syncs the note. After a complete rebuild of the whole store, it removes the note instead.
 func (n *rebuiltNote) save(to mappedfile.FS) (err error) {
 	if n.all() && !n.Unfinished {
 		return errors.Join(to.Remove(RebuiltFile), to.SyncDir("."))
@@ -73,7 +73,7 @@ func (n *rebuiltNote) save(to mappedfile.FS) (err error) {
 	return errors.Join(f.Sync(), to.SyncDir("."))
 }
 
-// Tree is the folder of the queues that the part is bound to, in the store directory.
+// Tree returns the folder of the part's queues, relative to the store directory.
 func (p *RebuiltPart) Tree() string {
 	if p.Queue == nil {
 		return path.Join(queueDir, p.Topic)
@@ -81,8 +81,8 @@ func (p *RebuiltPart) Tree() string {
 	return path.Join(queueDir, p.Topic, strconv.Itoa(int(*p.Queue)))
 }
 
-// ReadRebuilt says which part a directory is that a rebuild made. The error matches [ErrInterrupted] when the rebuild did not
-// finish, and [mappedfile.ErrCorrupt] when the note cannot be read as one.
+// ReadRebuilt returns the part that a rebuilt directory covers. The error matches [ErrInterrupted] if the rebuild
+// did not finish, and [mappedfile.ErrCorrupt] if the note is invalid.
 func ReadRebuilt(fsys fs.FS) (p RebuiltPart, err error) {
 	f, err := fsys.Open(RebuiltFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -92,14 +92,14 @@ func ReadRebuilt(fsys fs.FS) (p RebuiltPart, err error) {
 		return p, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	var b [4096]byte // more than any note has
+	var b [4096]byte // larger than any note
 	n, _ := f.Read(b[:])
 	var note rebuiltNote
 	err = json.Unmarshal(b[:n], &note)
 	p = note.RebuiltPart
 	switch {
 	case err == nil && (!fs.ValidPath(p.Tree()) || p.From < 0 || p.To < 0):
-		err = errors.New("no part of a store")
+		err = errors.New("invalid topic or offset range")
 	case err == nil && note.Unfinished:
 		return p, ErrInterrupted
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// openTransactions makes ready what of the transactions of 3.1 is asked for.
+// openTransactions creates the requested 3.1 transaction files.
 func (b *builder) openTransactions(to mappedfile.FS, o RebuildOptions, sizes Sizes) (err error) {
 	if o.Redo {
 		if b.redo, err = redolog.Open(to, redolog.Dir, &redolog.Options{SegmentSize: sizes.RedoLog}); err != nil {
@@ -25,18 +25,17 @@ func (b *builder) openTransactions(to mappedfile.FS, o RebuildOptions, sizes Siz
 	return err
 }
 
-// makeStates makes the state table from the events of the log, each record under the number that its message carries. It
-// reads the log once more.
+// makeStates rebuilds the state table in a second pass over the log. Each record gets the number in its message.
 func (b *builder) makeStates(ctx context.Context, d *Dir, report func(Finding)) error {
 	l := &recordReader{dir: d}
 	defer l.close()
-	if err := recovery.MakeStates(ctx, l, d.events(ctx), 0, b.states, reporter(report)); err != nil {
+	if err := recovery.MakeStates(ctx, l, d.events(ctx), 0, b.states, warningSink(report)); err != nil {
 		return err
 	}
 	return b.states.Sync(0)
 }
 
-// events are the redo units of the log's records. What is damaged was reported before.
+// events yields the redo units of the log's records. It ignores damage, which the first pass has reported.
 func (d *Dir) events(ctx context.Context) iter.Seq2[redolog.Entry, error] {
 	return func(yield func(redolog.Entry, error) bool) {
 		n := int64(0)

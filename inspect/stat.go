@@ -3,142 +3,139 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/bits"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// StatOptions steer [Dir.Stat].
+// StatOptions configure [Dir.Stat].
 type StatOptions struct {
-	// Filter chooses the records that are counted; the zero value takes all.
+	// Filter selects the records to count. The zero value selects all.
 	Filter Filter
-	// LogOnly leaves out queue files and index.
+	// LogOnly skips the queue files and the index.
 	LogOnly bool
-	// Progress, if not nil, is called now and then with the bytes of the commit log that are done, and all.
+	// Progress, if not nil, is called periodically with the read and total bytes of the commit log.
 	Progress func(done, total int64)
 }
 
-// Share is what a topic, a queue, an hour, a size class or a tag has of the log.
+// Share is the part of the log that belongs to one topic, queue, hour, size class or tag.
 type Share struct {
 	Name      string `json:"name"`
 	Records   int64  `json:"records"`
-	Bytes     int64  `json:"bytes"`     // of the records in the log
+	Bytes     int64  `json:"bytes"`     // whole records
 	BodyBytes int64  `json:"bodyBytes"` // as stored
 }
 
-// LogUse says what the bytes of the commit log's files are used for. Records, Blanks, Damaged, Zeros and Slack are all bytes
-// of the files.
+// LogUse breaks down the bytes of the commit log. Records, Blanks, Damaged, Zeros and Slack add up to Bytes.
 type LogUse struct {
 	Files   int   `json:"files"`
 	Bytes   int64 `json:"bytes"`
 	Start   int64 `json:"start"`
-	End     int64 `json:"end"`     // behind the last record
-	Records int64 `json:"records"` // bytes of records that can be believed
-	Blanks  int64 `json:"blanks"`  // fill the ends of files
-	Damaged int64 `json:"damaged"` // bytes that cannot be believed
-	Zeros   int64 `json:"zeros"`   // with records behind them
-	Slack   int64 `json:"slack"`   // behind the last record
-	Missing int64 `json:"missing"` // between files, in no file
+	End     int64 `json:"end"`     // end of the last record
+	Records int64 `json:"records"` // bytes in intact records
+	Blanks  int64 `json:"blanks"`  // padding at the ends of segments
+	Damaged int64 `json:"damaged"` // bytes in damaged ranges
+	Zeros   int64 `json:"zeros"`   // zeroed ranges between records
+	Slack   int64 `json:"slack"`   // unused space after the last record
+	Missing int64 `json:"missing"` // gaps between segments
 }
 
-// QueueUse says what the files of the consume queues hold.
+// QueueUse summarizes the consume queue files.
 type QueueUse struct {
 	Queues  int   `json:"queues"`
 	Files   int   `json:"files"`
 	Bytes   int64 `json:"bytes"`
 	Units   int64 `json:"units"`
 	Fillers int64 `json:"fillers"`
-	Slack   int64 `json:"slack"` // bytes that are no unit
-	// Holes are queue offsets between two of a queue's that no record of the log has.
+	Slack   int64 `json:"slack"` // unused bytes
+	// Holes counts the offsets inside a queue's range that no record has.
 	Holes int64 `json:"holes"`
 }
 
-// IndexUse says how full an index file is.
+// IndexUse describes how full an index file is.
 type IndexUse struct {
 	File      string  `json:"file"`
 	Slots     int32   `json:"slots"`
 	UsedSlots int32   `json:"usedSlots"`
 	Room      int32   `json:"room"` // entries that fit
 	Keys      int32   `json:"keys"`
-	Fill      float64 `json:"fill"` // of the room, 0 to 1
-	// LongestChain is the most entries that share a slot: what a query may have to read.
+	Fill      float64 `json:"fill"` // Keys divided by Room
+	// LongestChain is the largest number of entries in one slot. A query may have to read them all.
 	LongestChain int32 `json:"longestChain"`
 }
 
-// GroupLag says how far a consumer group is behind on a queue.
+// GroupLag is a consumer group's backlog in one queue.
 type GroupLag struct {
 	Group   string `json:"group"`
 	Topic   string `json:"topic"`
 	QueueID int32  `json:"queueId"`
-	Offset  int64  `json:"offset"` // the next that it reads, as stored
-	End     int64  `json:"end"`    // of the queue, by the records of the log
-	Lag     int64  `json:"lag"`
+	Offset  int64  `json:"offset"` // the stored offset: the next message to read
+	End     int64  `json:"end"`    // the queue's next offset according to the log
+	Lag     int64  `json:"lag"`    // never negative; 0 if Offset is past End
 }
 
-// Stat is who and what fills a store.
+// Stat describes what uses the space in a store. Topics, ByQueue and Tags are sorted by bytes, largest first.
 type Stat struct {
 	Line    string     `json:"line"`
 	Clean   bool       `json:"clean"`
-	At      int64      `json:"at"`      // moment of looking, ms
-	Records int64      `json:"records"` // that were counted
+	At      int64      `json:"at"`      // time of the inspection in ms
+	Records int64      `json:"records"` // records that matched the filter
 	Log     LogUse     `json:"log"`
 	Queues  QueueUse   `json:"queues"`
 	Topics  []Share    `json:"topics"`
 	ByQueue []Share    `json:"byQueue"`
-	Hours   []Share    `json:"hours"` // of the store time, UTC, in order; the others by bytes, the largest first
-	Sizes   []Share    `json:"sizes"` // by stored body, in order
+	Hours   []Share    `json:"hours"` // by store time in UTC, oldest first
+	Sizes   []Share    `json:"sizes"` // by stored body size, smallest first
 	Tags    []Share    `json:"tags"`
 	Index   []IndexUse `json:"index"`
-	Lags    []GroupLag `json:"lags"` // the greatest first
+	Lags    []GroupLag `json:"lags"` // largest first
 }
 
-// maxShares bounds how many names of one sort are counted apart; the rest is Others.
+// maxShares limits the names counted separately in each category. The rest count as Others.
 const maxShares = 1 << 16
 
-// Others is the name of the share of what is too much to count apart, NoTag that of records without a tag.
+// Others names the share of everything that is not counted separately. NoTag names the share of records without a
+// tag.
 const (
 	Others = "(others)"
 	NoTag  = "(no tag)"
 )
 
-// Stat reads the whole log once, then the queues and the index files, and says who and what fills the store: by topic,
-// queue, hour, size class and tag; slack, blanks and holes; how full the index is; how far groups are behind. Damage is
-// reported, and so is what cannot be read ([Unreadable]); the rest is counted all the same. The error is that of ctx.
+// Stat reads the log, the queues and the index once and summarizes them. It reports damage and read errors
+// ([Unreadable]) as findings and counts the rest. It fails only if ctx ends.
 //
-// Memory: some hundred bytes for each of at most 65536 topics, queues, hours and tags, and 4 bytes for each slot of one index
-// file.
+// Stat needs a few hundred bytes for each of up to 65536 topics, queues, hours and tags, and 4 bytes per slot of one
+// countIndex file.
 func (d *Dir) Stat(ctx context.Context, o StatOptions, report func(Finding)) (*Stat, error) {
 	id, unread := d.lineAnyway()
-	s := &statist{
+	s := &statCounter{
 		dir: d, o: o, report: report,
 		out: &Stat{
 			Line: lineName(id.Line), Clean: !d.exists("abort"), At: time.Now().UnixMilli(),
 			Index: []IndexUse{}, Lags: []GroupLag{},
 		},
-		topics: make(map[string]*topicShare), hours: make(map[int64]*Share), tags: make(map[string]*Share), told: make(map[Finding]bool),
+		topics: make(map[string]*topicShare), hours: make(map[int64]*Share), tags: make(map[string]*Share), seen: make(map[Finding]bool),
 	}
-	if err := s.failed(ctx, ".", unread); err != nil {
+	if err := s.handleError(ctx, ".", unread); err != nil {
 		return nil, err
 	}
-	for _, part := range []func(context.Context) error{s.log, s.units, s.index, s.lags} {
-		if err := part(ctx); err != nil {
-			return nil, err
-		}
+	if err := runSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags); err != nil {
+		return nil, err
 	}
 	s.sort()
 	return s.out, nil
 }
 
-// statist is one run of Stat.
-type statist struct {
+// statCounter is one run of Stat.
+type statCounter struct {
 	dir    *Dir
 	o      StatOptions
 	report func(Finding)
@@ -148,18 +145,18 @@ type statist struct {
 	hours  map[int64]*Share
 	tags   map[string]*Share
 	sizes  [33]Share
-	told   map[Finding]bool // what could not be read, at most maxFindings
+	seen   map[Finding]bool // read errors already reported, at most maxFindings
 }
 
-// failed reports what could not be read, once. The error, that of ctx, ends the run.
-func (s *statist) failed(ctx context.Context, where string, err error) error {
+// handleError reports each distinct read error once. It returns only the error of ctx.
+func (s *statCounter) handleError(ctx context.Context, where string, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
 	for _, f := range unreadable(where, err) {
-		if !s.told[f] {
-			if len(s.told) < maxFindings {
-				s.told[f] = true
+		if !s.seen[f] {
+			if len(s.seen) < maxFindings {
+				s.seen[f] = true
 			}
 			s.report(f)
 		}
@@ -172,7 +169,7 @@ type topicShare struct {
 	queues map[int32]*queueShare
 }
 
-// queueShare is a queue's, with the offsets that its records have.
+// queueShare is a queue's share and the range of its queue offsets.
 type queueShare struct {
 	Share
 	count, first, end int64
@@ -184,11 +181,11 @@ func (s *Share) add(r *LogRecord) {
 	s.BodyBytes += int64(len(r.Body))
 }
 
-// log reads the commit log.
-func (s *statist) log(ctx context.Context) error {
+// countLog reads the commit log.
+func (s *statCounter) countLog(ctx context.Context) error {
 	segs, _, err := s.dir.Segments(func(Finding) {})
 	if err != nil {
-		return s.failed(ctx, commitLogDir, err)
+		return s.handleError(ctx, commitLogDir, err)
 	}
 	use := &s.out.Log
 	use.Files = len(segs)
@@ -201,7 +198,7 @@ func (s *statist) log(ctx context.Context) error {
 	if len(segs) > 0 {
 		use.Start, use.End = segs[0].Start, segs[0].Start
 	}
-	var lost []Finding // stretches without a record, at most maxFindings
+	var lost []Finding // ranges without a record, at most maxFindings
 	inLog := func(f Finding) {
 		if f.From < f.To && f.Kind != Gap && len(lost) < maxFindings {
 			lost = append(lost, f)
@@ -211,7 +208,7 @@ func (s *statist) log(ctx context.Context) error {
 	n, done := 0, int64(0)
 	for r, err := range s.dir.Log(ctx, LogRange{}, inLog) {
 		if err != nil {
-			if err := s.failed(ctx, commitLogDir, err); err != nil {
+			if err := s.handleError(ctx, commitLogDir, err); err != nil {
 				return err
 			}
 			continue
@@ -226,7 +223,7 @@ func (s *statist) log(ctx context.Context) error {
 		}
 		use.Records += int64(r.Size)
 		if s.dir.Match(&s.o.Filter, &r) {
-			s.record(&r)
+			s.countRecord(&r)
 		}
 	}
 	for _, f := range lost {
@@ -245,15 +242,15 @@ func (s *statist) log(ctx context.Context) error {
 			use.Slack += seg.End() - use.End
 		}
 	}
-	// All else in the files is blanks.
+	// The remaining bytes are blanks.
 	use.Blanks = max(0, use.Bytes-use.Records-use.Damaged-use.Zeros-use.Slack)
 	return nil
 }
 
-// record counts a record.
-func (s *statist) record(r *LogRecord) {
+// countRecord counts a record.
+func (s *statCounter) countRecord(r *LogRecord) {
 	s.out.Records++
-	s.topic(r)
+	s.countTopic(r)
 	hour := r.StoreTimestamp / time.Hour.Milliseconds()
 	h := s.hours[hour]
 	if h == nil {
@@ -267,7 +264,7 @@ func (s *statist) record(r *LogRecord) {
 	}
 	h.add(r)
 	s.sizes[bits.Len32(uint32(len(r.Body)))].add(r)
-	s.tag(r)
+	s.countTag(r)
 }
 
 func hourName(hour int64) string {
@@ -277,7 +274,7 @@ func hourName(hour int64) string {
 	return time.Unix(hour*3600, 0).UTC().Format("2006-01-02T15Z")
 }
 
-func (s *statist) tag(r *LogRecord) {
+func (s *statCounter) countTag(r *LogRecord) {
 	name := message.Lookup(r.Properties, message.PropertyTags)
 	if len(name) == 0 {
 		name = []byte(NoTag)
@@ -295,8 +292,8 @@ func (s *statist) tag(r *LogRecord) {
 	t.add(r)
 }
 
-// topic counts a record for its topic and queue.
-func (s *statist) topic(r *LogRecord) {
+// countTopic counts a record for its topic and queue.
+func (s *statCounter) countTopic(r *LogRecord) {
 	t := s.topics[string(r.Topic)]
 	if t == nil {
 		name := string(r.Topic)
@@ -319,18 +316,22 @@ func (s *statist) topic(r *LogRecord) {
 	}
 	q.add(r)
 	if r.SysFlag.Queued() {
-		q.count++
-		q.first, q.end = min(q.first, r.QueueOffset), max(q.end, r.QueueOffset+1)
+		n := int64(1)
+		if r.SysFlag.Has(message.FlagInnerBatch) {
+			n = int64(batchOf(r, 0).BatchSize)
+		}
+		q.count += n
+		q.first, q.end = min(q.first, r.QueueOffset), max(q.end, r.QueueOffset+n)
 	}
 }
 
-// units reads the files of the consume queues.
-func (s *statist) units(ctx context.Context) error {
+// countUnits reads the files of the consume queues.
+func (s *statCounter) countUnits(ctx context.Context) error {
 	if s.o.LogOnly {
 		return nil
 	}
 	queues, _, err := s.dir.queueTree(queueDir, QueueFilter{}, s.report)
-	if err := s.failed(ctx, queueDir, err); err != nil {
+	if err := s.handleError(ctx, queueDir, err); err != nil {
 		return err
 	}
 	use := &s.out.Queues
@@ -345,7 +346,7 @@ func (s *statist) units(ctx context.Context) error {
 	for u, err := range s.dir.Queues(ctx, QueueFilter{}, func(Finding) {}) {
 		switch {
 		case err != nil:
-			if err := s.failed(ctx, queueDir, err); err != nil {
+			if err := s.handleError(ctx, queueDir, err); err != nil {
 				return err
 			}
 		case u.Batch != nil:
@@ -368,14 +369,14 @@ func (s *statist) units(ctx context.Context) error {
 	return nil
 }
 
-// index reads the index files.
-func (s *statist) index(ctx context.Context) error {
+// countIndex reads the index files.
+func (s *statCounter) countIndex(ctx context.Context) error {
 	if s.o.LogOnly {
 		return nil
 	}
 	for x, err := range s.dir.IndexFiles(ctx, s.report) {
 		if err != nil {
-			if err := s.failed(ctx, indexDir, err); err != nil {
+			if err := s.handleError(ctx, indexDir, err); err != nil {
 				return err
 			}
 			continue
@@ -385,10 +386,10 @@ func (s *statist) index(ctx context.Context) error {
 			use.Fill = float64(use.Keys) / float64(use.Room)
 		}
 		if x.Shape.Slots > 0 {
-			chains := make([]int32, x.Shape.Slots) // no more slots than the file has bytes for
+			chains := make([]int32, x.Shape.Slots) // bounded by the file's size
 			for e, err := range x.Entries() {
 				if err != nil {
-					if err := s.failed(ctx, x.File, err); err != nil {
+					if err := s.handleError(ctx, x.File, err); err != nil {
 						return err
 					}
 					break
@@ -405,19 +406,11 @@ func (s *statist) index(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// lags compares the stored offsets of the groups with the queues.
-func (s *statist) lags(ctx context.Context) error {
+// computeLags compares the stored offsets of the groups with the queues.
+func (s *statCounter) computeLags(ctx context.Context) error {
 	offsets := &config.ConsumerOffsets{}
-	notice, err := config.Load[mappedfile.File](s.dir.mapped(), offsets)
-	if damage, ok := errors.AsType[*config.DamageError](err); ok {
-		s.report(Finding{Kind: BadFile, Severity: Error, File: damage.File, Offset: damage.Offset, Text: damage.Err.Error()})
-		err = nil
-	}
-	if err := s.failed(ctx, offsets.File(), err); err != nil {
+	if err := s.handleError(ctx, offsets.File(), s.dir.loadTable(offsets, s.report)); err != nil {
 		return err
-	}
-	if notice != nil {
-		s.report(Finding{Kind: BackupInUse, Severity: Warning, File: notice.File, Text: notice.Text})
 	}
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
@@ -428,8 +421,16 @@ func (s *statist) lags(ctx context.Context) error {
 			l := GroupLag{Group: group, Topic: topic, QueueID: queue, Offset: offset, End: offset}
 			if t := s.topics[topic]; t != nil && t.queues[queue] != nil {
 				l.End = t.queues[queue].end
+			} else if strings.HasPrefix(topic, systopic.LightQueuePrefix) { // its records carry another topic
+				end, err := s.dir.queueEnd(ctx, topic, queue)
+				if err := s.handleError(ctx, queueDir, err); err != nil {
+					return err
+				}
+				l.End = end
 			}
-			l.Lag = l.End - l.Offset
+			if next := max(l.Offset, 0); next < l.End {
+				l.Lag = l.End - next
+			}
 			s.out.Lags = append(s.out.Lags, l)
 		}
 	}
@@ -438,7 +439,7 @@ func (s *statist) lags(ctx context.Context) error {
 }
 
 // sort puts the shares into the result.
-func (s *statist) sort() {
+func (s *statCounter) sort() {
 	s.out.Topics, s.out.ByQueue, s.out.Hours, s.out.Sizes, s.out.Tags = []Share{}, []Share{}, []Share{}, []Share{}, []Share{}
 	for _, t := range s.topics {
 		s.out.Topics = append(s.out.Topics, t.Share)
@@ -465,7 +466,7 @@ func (s *statist) sort() {
 	slices.SortFunc(s.out.Hours, func(a, b Share) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// sizeName is the name of the size class of bodies whose length has n bits.
+// sizeName names the size class of bodies whose length has n bits.
 func sizeName(n int) string {
 	if n == 0 {
 		return "0"

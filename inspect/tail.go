@@ -12,27 +12,25 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// TailOptions steer [Dir.Tail].
+// TailOptions configure [Dir.Tail].
 type TailOptions struct {
-	// From is the physical offset to begin at: one where a record starts, or behind the last one. Negative: behind the last
-	// record that there is at the beginning.
+	// From is the physical offset of a record or of the end of the log. Negative means the current end.
 	From int64
-	// Wait waits, at the end of the log, for the time when to look again. An error ends the tail. Default: 200 ms.
+	// Wait pauses between polls at the end of the log. An error ends the tail. The default waits 200 ms.
 	Wait func(context.Context) error
-	// Patience is how many looks in a row bytes that are no record must be there, with a record behind them, to count as damage;
-	// before that somebody may be writing them. Default 10.
+	// Patience is how many polls in a row must see invalid bytes before they count as damage instead of a write in
+	// progress. Default 10.
 	Patience int
 }
 
-// Tail gives the records of a log that is being written to as they come, without a consumer group, and without end: until ctx
-// ends, Wait gives an error, or the caller wants no more. What is half written is waited for; damage is reported, and passed over
-// once whole records lie behind it. When the log was cut, as after a restart of the broker, it goes on at the new end; when
-// the files that come next were removed it goes on at the next one, and reports the gap.
+// Tail yields records as they are appended to the log, until ctx ends, Wait fails or the caller stops. It waits for
+// partly written records. It reports and skips damage once an intact record follows. If the log is truncated, Tail
+// continues at the new end. If unread segments are removed, it reports the gap and continues after it.
 //
-// An error means that something could not be read; it goes on when the caller does.
+// An error means that something could not be read. The caller may continue.
 func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(Finding)) iter.Seq2[LogRecord, error] {
 	if o.Wait == nil {
-		o.Wait = waitAWhile
+		o.Wait = defaultWait
 	}
 	if o.Patience <= 0 {
 		o.Patience = 10
@@ -50,7 +48,7 @@ func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(Finding)) ite
 			}
 		}
 		for {
-			more, err := t.look(ctx)
+			more, err := t.poll(ctx)
 			if err == nil && !more {
 				err = o.Wait(ctx)
 			}
@@ -70,8 +68,7 @@ func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(Finding)) ite
 	}
 }
 
-// waitAWhile waits for 200 ms.
-func waitAWhile(ctx context.Context) error {
+func defaultWait(ctx context.Context) error {
 	timer := time.NewTimer(200 * time.Millisecond)
 	defer timer.Stop()
 	select {
@@ -87,13 +84,13 @@ type tailer struct {
 	dir    *Dir
 	o      TailOptions
 	next   int64 // physical offset where the next record is expected
-	waited int   // looks in a row that found no record there
+	waited int   // consecutive polls without a record
 	report func(Finding)
 	yield  func(LogRecord, error) bool
 }
 
-// look gives the records that are there. More says whether to look again at once, in the next file.
-func (t *tailer) look(ctx context.Context) (more bool, err error) {
+// poll yields the available records. More reports whether to poll again at once, for the next segment.
+func (t *tailer) poll(ctx context.Context) (more bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
@@ -103,7 +100,7 @@ func (t *tailer) look(ctx context.Context) (more bool, err error) {
 	}
 	n, ok := segmentOf(segs, t.next)
 	switch {
-	case !ok && n < len(segs): // what comes next begins later
+	case !ok && n < len(segs): // a gap
 		t.report(Finding{
 			Kind: Gap, Severity: Warning, File: segs[n].File, From: t.next, To: segs[n].Start,
 			Text: fmt.Sprintf("%d bytes were removed before they were read", segs[n].Start-t.next),
@@ -123,11 +120,11 @@ func (t *tailer) look(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	defer l.f.close()
-	return t.file(ctx, l)
+	return t.readSegment(ctx, l)
 }
 
-// file gives the records of one file from next on.
-func (t *tailer) file(ctx context.Context, l *logFile) (more bool, err error) {
+// readSegment yields the records of one segment from t.next on.
+func (t *tailer) readSegment(ctx context.Context, l *logFile) (more bool, err error) {
 	l.s.SeekTo(t.next)
 	for {
 		for l.s.Next() {
@@ -152,14 +149,14 @@ func (t *tailer) file(ctx context.Context, l *logFile) (more bool, err error) {
 		if err := l.s.Err(); err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 			return false, err
 		}
-		if t.waited++; t.waited < t.o.Patience || !t.passOver(l) {
+		if t.waited++; t.waited < t.o.Patience || !t.skipDamage(l) {
 			return false, nil
 		}
 	}
 }
 
-// passOver goes on behind bytes that are no record, if a record lies behind them, and reports them.
-func (t *tailer) passOver(l *logFile) bool {
+// skipDamage reports and skips invalid bytes if an intact record follows them.
+func (t *tailer) skipDamage(l *logFile) bool {
 	f := Finding{Kind: Zeros, Severity: Error, File: l.seg.File, Offset: l.pos(), From: l.s.Offset(), Text: "zeros"}
 	if l.s.Ending() == commitlog.EndDamage {
 		var err error
@@ -171,12 +168,12 @@ func (t *tailer) passOver(l *logFile) bool {
 	if !l.resume() {
 		return false
 	}
-	if !l.s.Next() { // a record that is only damaged, at the end: it may still be written
+	if !l.s.Next() { // the last record may still be in progress
 		l.s.SeekTo(at)
 		return false
 	}
 	f.To = l.s.Offset()
-	f.Text += fmt.Sprintf("; %d bytes passed over, the log goes on at %d", f.To-f.From, f.To)
+	f.Text += fmt.Sprintf("; %d bytes skipped, %s %d", f.To-f.From, logGoesOn, f.To)
 	t.report(f)
 	l.s.SeekTo(f.To)
 	t.next, t.waited = f.To, 0

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
@@ -18,47 +18,47 @@ type Event struct {
 	Time int64  `json:"time"` // ms since 1970
 	What string `json:"what"` // "born", "stored", "sent", "consumed", …
 	Text string `json:"text"`
-	// File and Offset are the record that shows it.
+	// File and Offset locate the record that shows the event.
 	File   string `json:"file"`
 	Offset int64  `json:"offset"`
 }
 
-// TraceOptions steer [Dir.Trace].
+// TraceOptions configure [Dir.Trace].
 type TraceOptions struct {
-	// Topic is that of the trace messages. Default: RMQ_SYS_TRACE_TOPIC.
+	// Topic is the trace topic. Default RMQ_SYS_TRACE_TOPIC.
 	Topic string
-	// MaxScan is as in [FindOptions]; it holds for the message and for its trace messages apart.
+	// MaxScan is as in [FindOptions]. It applies separately to the message and to its trace messages.
 	MaxScan int64
 }
 
-// Trace gives what the store knows of a message, by its id or unique key, in the order of time: its records in all topics that
-// it passed, the end of its transaction, and what producers and consumers noted in the trace topic if they did. No events
-// mean that the store knows nothing of it. Damage on the way is reported.
+// Trace returns the history of the message with an id or unique key, oldest event first. The events come from the
+// message's records in all topics, from the end of its transaction, and from the trace topic. The result is empty
+// for an unknown message. Trace reports any damage that it meets.
 func (d *Dir) Trace(ctx context.Context, id string, o TraceOptions, report func(Finding)) ([]Event, error) {
 	if o.Topic == "" {
 		o.Topic = trace.Topic
 	}
-	w := &whyer{dir: d, q: WhyRequest{ID: id, MaxScan: o.MaxScan}, why: &Why{Break: -1}, report: report}
+	w := &tracer{dir: d, q: WhyRequest{ID: id, MaxScan: o.MaxScan}, why: &Why{Break: -1}, report: report}
 	if err := w.locate(ctx); err != nil && !errors.Is(err, errStop) {
 		return nil, err
 	}
-	// The records that end the transaction are no copies of the message.
-	if err := w.prepared(ctx); err != nil && !errors.Is(err, errStop) {
+	// The record that ends a 3.1 transaction does not share the message's id.
+	if err := w.followPrepared(ctx); err != nil && !errors.Is(err, errStop) {
 		return nil, err
 	}
 	t := &timeline{dir: d}
 	ids := []string{id}
 	for i := range w.copies {
 		r := &w.copies[i]
-		t.record(r)
+		t.addRecord(r)
 		if unique := string(message.Lookup(r.Properties, message.PropertyUniqueKey)); unique != "" && !slices.Contains(ids, unique) {
 			ids = append(ids, unique)
 		}
-		if string(r.Topic) != halfTopic {
+		if string(r.Topic) != systopic.Half {
 			continue
 		}
 		h, _ := foldHalf(&r.Record)
-		op, err := w.opOf(ctx, r, h)
+		op, err := w.findOp(ctx, r, h)
 		if err != nil {
 			return nil, err
 		}
@@ -67,18 +67,18 @@ func (d *Dir) Trace(ctx context.Context, id string, o TraceOptions, report func(
 		}
 	}
 	for _, id := range ids {
-		if err := t.noted(ctx, id, o, report); err != nil {
+		if err := t.addTraces(ctx, id, o, report); err != nil {
 			return nil, err
 		}
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, err // what was not looked at is not known to be not there
+		return nil, err // an interrupted search proves nothing
 	}
 	slices.SortStableFunc(t.events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
 	return slices.Compact(t.events), nil
 }
 
-// timeline puts events together.
+// timeline collects events.
 type timeline struct {
 	dir    *Dir
 	events []Event
@@ -90,8 +90,8 @@ func (t *timeline) add(ms int64, what string, r *LogRecord, format string, args 
 	t.events = append(t.events, Event{ms, what, fmt.Sprintf(format, args...), file, offset})
 }
 
-// record adds the events of one record of the message.
-func (t *timeline) record(r *LogRecord) {
+// addRecord adds the events of one record of the message.
+func (t *timeline) addRecord(r *LogRecord) {
 	if !t.born && r.BornTimestamp > 0 {
 		t.born = true
 		t.add(r.BornTimestamp, "born", r, "at %s", r.BornHost)
@@ -99,16 +99,16 @@ func (t *timeline) record(r *LogRecord) {
 	what, more := "stored", ""
 	topic := string(r.Topic)
 	switch {
-	case topic == halfTopic:
+	case topic == systopic.Half:
 		what = "half message stored"
-	case topic == recovery.ScheduleTopic:
+	case topic == systopic.Schedule:
 		what, more = "delayed", ", level "+string(message.Lookup(r.Properties, message.PropertyDelay))+" for "+string(message.Lookup(r.Properties, message.PropertyRealTopic))
-	case topic == timerTopic:
+	case topic == systopic.Timer:
 		what = "given to the timer"
-	case strings.HasPrefix(topic, retryPrefix):
-		what, more = "sent back", fmt.Sprintf(", time %d", r.ReconsumeTimes)
-	case strings.HasPrefix(topic, deadPrefix):
-		what, more = "given up", fmt.Sprintf(", after %d times", r.ReconsumeTimes)
+	case strings.HasPrefix(topic, systopic.RetryPrefix):
+		what, more = ", attempt %d", fmt.Sprintf(", time %d", r.ReconsumeTimes)
+	case strings.HasPrefix(topic, systopic.DeadLetterPrefix):
+		what, more = "given up", fmt.Sprintf(", after %d attempts", r.ReconsumeTimes)
 	case r.SysFlag.Transaction() == message.FlagPrepared:
 		what = "prepared"
 	case r.SysFlag.Transaction() == message.FlagCommit:
@@ -122,8 +122,8 @@ func (t *timeline) record(r *LogRecord) {
 	t.add(r.StoreTimestamp, what, r, "%s%s, on %s", describeRecord(&r.Record), more, r.StoreHost)
 }
 
-// noted adds what the trace topic says.
-func (t *timeline) noted(ctx context.Context, id string, o TraceOptions, report func(Finding)) error {
+// addTraces adds the events from the trace topic.
+func (t *timeline) addTraces(ctx context.Context, id string, o TraceOptions, report func(Finding)) error {
 	for r, err := range t.dir.Find(ctx, Filter{Topic: o.Topic, Key: id}, FindOptions{MaxScan: o.MaxScan}, report) {
 		if err != nil {
 			return err
@@ -141,34 +141,34 @@ func (t *timeline) noted(ctx context.Context, id string, o TraceOptions, report 
 				continue
 			}
 			if len(c.Beans) > 0 && slices.Contains(strings.Split(c.Beans[0].MessageID, ","), id) {
-				t.note(&r, &c)
+				t.addTrace(&r, &c)
 			}
 		}
 	}
 	return nil
 }
 
-// note adds one note of the trace topic.
-func (t *timeline) note(r *LogRecord, c *trace.Context) {
+// addTrace adds the event of one trace entry.
+func (t *timeline) addTrace(r *LogRecord, c *trace.Context) {
 	b := &c.Beans[0]
-	how := "failure"
+	outcome := "failure"
 	if c.Success {
-		how = "success"
+		outcome = "success"
 	}
 	switch c.Kind {
 	case trace.Pub:
-		t.add(c.Time, "sent", r, "by group %s to %s on %s, %d bytes, %d ms, %s", c.Group, b.Topic, b.StoreHost, b.BodyLength, c.Cost, how)
+		t.add(c.Time, "sent", r, "by group %s to %s on %s, %d bytes, %d ms, %s", c.Group, b.Topic, b.StoreHost, b.BodyLength, c.Cost, outcome)
 	case trace.SubBefore:
 		t.add(c.Time, "consuming", r, "group %s, attempt %d, request %s", c.Group, b.RetryTimes+1, c.RequestID)
 	case trace.SubAfter:
 		ms := c.Time
 		if ms == 0 {
-			ms = r.BornTimestamp // older clients do not say when
+			ms = r.BornTimestamp // older clients omit the time
 		}
-		t.add(ms, "consumed", r, "%s, %d ms, request %s", how, c.Cost, c.RequestID)
+		t.add(ms, "consumed", r, "%s, %d ms, request %s", outcome, c.Cost, c.RequestID)
 	case trace.EndTransaction:
 		t.add(c.Time, "transaction", r, "group %s says %s, asked: %v", c.Group, b.State, b.FromCheck)
 	case trace.Recall:
-		t.add(c.Time, "recalled", r, "by group %s, %s", c.Group, how)
+		t.add(c.Time, "recalled", r, "by group %s, %s", c.Group, outcome)
 	}
 }

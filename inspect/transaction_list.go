@@ -13,35 +13,34 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/redolog"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// Transaction is a record of the state table of 3.1 together with what its prepared message says, or the same of a half
-// message of 4.x.
+// Transaction is a 3.1 state record combined with its prepared message, or the equivalent for a 4.x half message.
 type Transaction struct {
-	// StateRecord is raw as on disk. Of a half message the number is its queue offset and File is that of the log.
+	// StateRecord is the record on disk. For a half message, Number is its queue offset and File is its log segment.
 	StateRecord
-	// Carried is the number that the message itself carries, -1 when there is no message. It differs from the record's when
-	// 3.1 gave new numbers after a crash.
+	// Carried is the number stored in the message, or -1 if the message is missing. It differs from Number if 3.1
+	// renumbered the table after a crash.
 	Carried int64
-	// Of the message, empty when it is not there.
+	// These fields come from the message and are empty if it is missing.
 	Group, Topic, MsgID string
 	QueueID             int32
-	// StoreTimestamp is the message's, ms; of a record without one its seconds.
+	// StoreTimestamp is the store time in ms. Without a message, it is accurate only to the second.
 	StoreTimestamp int64
-	// Filler: the record only fills the place of a message that is not known.
+	// Filler is true if the record is a placeholder for an unknown transaction.
 	Filler bool
 }
 
-// Open says whether the record counts as open.
+// Open reports whether the transaction is neither committed nor rolled back.
 func (t *Transaction) Open() bool { return t.State == txstate.Prepared }
 
-// HasStateTable says whether the store keeps its transactions as 3.1 does, be the files there or not: by the folder, by our own
-// note, by the line that wrote the store, or by a prepared message among the first records of the log's first and last file.
+// HasStateTable reports whether the store keeps transactions the 3.1 way, even if the files are missing. The
+// evidence is the folder, the store's note, the line, or a prepared message near the start of the first or last
+// segment.
 func (d *Dir) HasStateTable() bool { return d.exists(transactionDir) || d.keepsStates() }
 
-// findKeepsStates looks for what shows a state table when its folder is not there. What cannot be read shows nothing.
+// findKeepsStates looks for evidence of a state table whose folder is missing. It ignores read errors.
 func (d *Dir) findKeepsStates() bool {
 	if note, err := config.LoadMarker[mappedfile.File](d.mapped()); err == nil && note.TransactionEngine == stateTableEngine {
 		return true
@@ -53,18 +52,17 @@ func (d *Dir) findKeepsStates() bool {
 	if err != nil || len(segs) == 0 {
 		return false
 	}
-	return d.prepares(segs[0]) || len(segs) > 1 && d.prepares(segs[len(segs)-1])
+	return d.hasPrepared(segs[0]) || len(segs) > 1 && d.hasPrepared(segs[len(segs)-1])
 }
 
-// stateTableEngine is what our note calls the engine with a state table.
+// stateTableEngine is the name of the state table engine in the store's note.
 const stateTableEngine = "stateTable"
 
-// sampleRecords is how many records at the start of a file of the log are looked at.
+// sampleRecords is how many records hasPrepared reads.
 const sampleRecords = 1000
 
-// prepares says whether a prepared message is among the first records of a file of the log. Half messages of 4.x do not have
-// that flag.
-func (d *Dir) prepares(seg Segment) bool {
+// hasPrepared reports whether the first records of a segment include a 3.1 prepared message.
+func (d *Dir) hasPrepared(seg Segment) bool {
 	l, err := d.openLog(seg)
 	if err != nil {
 		return false
@@ -81,16 +79,15 @@ func (d *Dir) prepares(seg Segment) bool {
 	return false
 }
 
-// Transactions walks the records of the state table and looks for their messages. Besides what [Dir.StateTable] reports, it
-// reports open records without a message, those of another number than their message carries, and those that do not fit
-// theirs.
+// Transactions yields the state records with their messages. It reports the same findings as [Dir.StateTable], and
+// also records that are open without a message, renumbered, or inconsistent with their message.
 func (d *Dir) Transactions(ctx context.Context, report func(Finding)) iter.Seq2[Transaction, error] {
 	return func(yield func(Transaction, error) bool) {
 		l := recordReader{dir: d}
 		defer l.close()
-		there := false
+		hasRecords := false
 		for s, err := range d.StateTable(ctx, report) {
-			there = true
+			hasRecords = true
 			var t Transaction
 			if err == nil {
 				t, err = l.transaction(s, report)
@@ -99,7 +96,7 @@ func (d *Dir) Transactions(ctx context.Context, report func(Finding)) iter.Seq2[
 				return
 			}
 		}
-		if there || !d.HasStateTable() {
+		if hasRecords || !d.HasStateTable() {
 			return
 		}
 		if err := d.openWithoutTable(ctx, report); err != nil {
@@ -108,8 +105,8 @@ func (d *Dir) Transactions(ctx context.Context, report func(Finding)) iter.Seq2[
 	}
 }
 
-// openWithoutTable reports what the redo log, or without that the commit log, has as open in a store whose state table holds
-// nothing: 3.1 leaves none when nothing is open, and takes a lost one for that.
+// openWithoutTable reports the open transactions of a store with an empty state table. It uses the redo log, or the
+// commit log if that is empty too. 3.1 mistakes a lost table for "no open transactions".
 func (d *Dir) openWithoutTable(ctx context.Context, report func(Finding)) error {
 	o := openEvents{open: make(map[int64]RedoUnit)}
 	for u, err := range d.RedoLog(ctx, func(Finding) {}) {
@@ -118,11 +115,11 @@ func (d *Dir) openWithoutTable(ctx context.Context, report func(Finding)) error 
 		}
 		o.add(u)
 	}
-	by, severity := "by the redo log, and there is no state table", Warning
+	by, severity := "according to the redo log, but there is no state table", Warning
 	if !o.any {
-		by = "by the log, and there is neither a state table nor a redo log"
+		by = "according to the log, but there is neither a state table nor a redo log"
 		if !d.Clean() {
-			severity = Info // a broker that was killed had not come to it
+			severity = Info // the broker may have been killed before it wrote them
 		}
 		for r, err := range d.Log(ctx, LogRange{}, report) {
 			if err != nil {
@@ -144,9 +141,9 @@ func (d *Dir) openWithoutTable(ctx context.Context, report func(Finding)) error 
 	return nil
 }
 
-// openEvents folds what happened to transactions into those that are open, at most maxHomeless.
+// openEvents tracks up to maxRemembered open transactions through a sequence of redo units.
 type openEvents struct {
-	open map[int64]RedoUnit // by the place of the prepared message
+	open map[int64]RedoUnit // by physical offset of the prepared message
 	any  bool
 }
 
@@ -154,12 +151,12 @@ func (o *openEvents) add(u RedoUnit) {
 	o.any = true
 	if at, ends := u.Resolves(); ends {
 		delete(o.open, at)
-	} else if len(o.open) < maxHomeless {
+	} else if len(o.open) < maxRemembered {
 		o.open[u.PhysicalOffset] = u
 	}
 }
 
-// transaction adds what the message of a record says.
+// transaction combines a state record with its message.
 func (l *recordReader) transaction(s StateRecord, report func(Finding)) (Transaction, error) {
 	t := Transaction{StateRecord: s, Carried: -1, StoreTimestamp: s.Seconds() * 1000}
 	r, err := l.at(s.CommitOffset)
@@ -174,46 +171,46 @@ func (l *recordReader) transaction(s StateRecord, report func(Finding)) (Transac
 	switch {
 	case r == nil && t.Open():
 		f.Kind, f.Severity = Orphan, Warning
-		f.Text = fmt.Sprintf("record %d is open, and no message starts at %d in the log", s.Number, s.CommitOffset)
+		f.Text = fmt.Sprintf("record %d is open, but no message starts at %d in the log", s.Number, s.CommitOffset)
 		report(f)
 		return t, nil
 	case r == nil:
 		return t, nil
 	case r.SysFlag.Transaction() != message.FlagPrepared:
-		f.Text = fmt.Sprintf("record %d points to the record at %d, which is no prepared message", s.Number, s.CommitOffset)
+		f.Text = fmt.Sprintf("record %d points to the record at %d, which is not a prepared message", s.Number, s.CommitOffset)
 		report(f)
 		return t, nil
 	}
 	t.describe(r)
 	if want := message.HashString(t.Group); s.Size != r.Size || s.GroupHash != want {
 		f.Expected = fmt.Sprintf("%d bytes, group hash %d", r.Size, want)
-		f.Text = fmt.Sprintf("record %d does not fit its message at %d", s.Number, s.CommitOffset)
+		f.Text = fmt.Sprintf("record %d does not match its message at %d", s.Number, s.CommitOffset)
 		report(f)
 	}
 	if t.Carried != s.Number {
 		f.Kind, f.Severity, f.Expected, f.Found = Renumbered, Warning, decimal(t.Carried), decimal(s.Number)
-		f.Text = fmt.Sprintf("record %d is that of the message at %d, which carries number %d", s.Number, s.CommitOffset, t.Carried)
+		f.Text = fmt.Sprintf("record %d belongs to the message at %d, which carries number %d", s.Number, s.CommitOffset, t.Carried)
 		report(f)
 	}
 	return t, nil
 }
 
-// describe takes over what a message says of its transaction.
+// describe copies the message's fields into t.
 func (t *Transaction) describe(r *commitlog.Record) {
 	t.Carried, t.StoreTimestamp, t.MsgID = r.QueueOffset, r.StoreTimestamp, r.ID()
 	t.Group = string(message.Lookup(r.Properties, message.PropertyProducerGroup))
 	t.Topic, t.QueueID = string(r.Topic), r.QueueID
 }
 
-// RedoUnits is [Dir.RedoLog], and compares each unit with its record: units behind the end of the log and those that are not
-// of their record are reported. Where the log begins later than the unit's record lay, nothing is said of it.
+// RedoUnits is like [Dir.RedoLog], but also reports units that match no record. It accepts units whose records have
+// expired.
 func (d *Dir) RedoUnits(ctx context.Context, report func(Finding)) iter.Seq2[RedoUnit, error] {
 	return func(yield func(RedoUnit, error) bool) {
 		l := recordReader{dir: d}
 		defer l.close()
 		for u, err := range d.RedoLog(ctx, report) {
 			if err == nil {
-				err = l.redoUnit(&u, report)
+				err = l.checkRedoUnit(&u, report)
 			}
 			if !yield(u, err) {
 				return
@@ -222,8 +219,8 @@ func (d *Dir) RedoUnits(ctx context.Context, report func(Finding)) iter.Seq2[Red
 	}
 }
 
-// redoUnit compares a unit with its record.
-func (l *recordReader) redoUnit(u *RedoUnit, report func(Finding)) error {
+// checkRedoUnit compares a unit with its record.
+func (l *recordReader) checkRedoUnit(u *RedoUnit, report func(Finding)) error {
 	r, err := l.at(u.PhysicalOffset)
 	if err != nil || r == nil && u.PhysicalOffset < l.start() {
 		return err
@@ -235,69 +232,12 @@ func (l *recordReader) redoUnit(u *RedoUnit, report func(Finding)) error {
 		report(f)
 		return nil
 	}
-	want := redolog.Unit{PhysicalOffset: u.PhysicalOffset, Size: r.Size, TagsCode: redolog.Prepared}
-	switch r.SysFlag.Transaction() {
-	case message.FlagPrepared:
-	case 0:
-		f.Text = fmt.Sprintf("unit %d points to the record at %d, which is of no transaction", u.Index, u.PhysicalOffset)
+	if want, ok := recovery.Event(r); !ok {
+		f.Text = fmt.Sprintf("unit %d points to the record at %d, which is not part of a transaction", u.Index, u.PhysicalOffset)
 		report(f)
-		return nil
-	default:
-		want.TagsCode = r.PreparedTransactionOffset
-	}
-	if want != u.Unit {
-		f.Expected, f.Text = redoText(want), fmt.Sprintf("unit %d does not fit the record at %d", u.Index, u.PhysicalOffset)
+	} else if want != u.Unit {
+		f.Expected, f.Text = redoText(want), fmt.Sprintf("unit %d does not match the record at %d", u.Index, u.PhysicalOffset)
 		report(f)
 	}
 	return nil
-}
-
-// recordReader reads records of the log by place, most of them in order: it keeps one file open.
-type recordReader struct {
-	dir  *Dir
-	segs []Segment
-	open *logFile
-}
-
-// at is the record at a physical offset, whole and undamaged, until the next call; nil when there is none.
-func (l *recordReader) at(off int64) (*commitlog.Record, error) {
-	if l.segs == nil {
-		segs, err := l.dir.segmentsIn(commitLogDir, func(Finding) {})
-		if err != nil {
-			return nil, err
-		}
-		l.segs = append([]Segment{}, segs...)
-	}
-	if l.open == nil || off < l.open.seg.Start || off >= l.open.seg.End() {
-		l.close()
-		n, ok := segmentOf(l.segs, off)
-		if !ok {
-			return nil, nil
-		}
-		f, err := l.dir.openLog(l.segs[n])
-		if err != nil {
-			return nil, err
-		}
-		l.open = f
-	}
-	r, ok, err := l.open.recordAt(off, func(Finding) {})
-	if err != nil || !ok || r.Damaged != "" || r.PhysicalOffset != off {
-		return nil, err
-	}
-	return &r.Record, nil
-}
-
-// start is where the log begins.
-func (l *recordReader) start() int64 {
-	if len(l.segs) == 0 {
-		return 0
-	}
-	return l.segs[0].Start
-}
-
-func (l *recordReader) close() {
-	if l.open != nil {
-		l.open.f.close()
-		l.open = nil
-	}
 }

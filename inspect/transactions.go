@@ -10,9 +10,9 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// StateRecord is one record of the transaction state table of 3.1, raw as on disk.
+// StateRecord is one record of the 3.1 transaction state table, as stored.
 type StateRecord struct {
-	// Number is the record's place in the table. What the prepared message says is its number may be another one.
+	// Number is the record's position in the table. The prepared message may carry a different number.
 	Number int64
 	txstate.Record
 
@@ -20,8 +20,7 @@ type StateRecord struct {
 	Offset int64  // of the record in File, bytes
 }
 
-// StateTable walks the records of the transaction state table of 3.1 by number. Findings and errors are as with
-// [Dir.Queues].
+// StateTable yields the records of the 3.1 state table in order. It handles damage and errors like [Dir.Queues].
 func (d *Dir) StateTable(ctx context.Context, report func(Finding)) iter.Seq2[StateRecord, error] {
 	return func(yield func(StateRecord, error) bool) {
 		w := unitWalk[txstate.Entry]{
@@ -39,16 +38,16 @@ func (d *Dir) StateTable(ctx context.Context, report func(Finding)) iter.Seq2[St
 	}
 }
 
-// RedoUnit is one unit of the transaction redo log of 3.1, raw as on disk.
+// RedoUnit is one unit of the 3.1 transaction redo log, as stored.
 type RedoUnit struct {
-	Index int64 // by its place
+	Index int64 // position in the redo log
 	redolog.Unit
 
 	File   string // path inside the store directory
 	Offset int64  // of the unit in File, bytes
 }
 
-// RedoLog walks the units of the transaction redo log of 3.1 in order. Findings and errors are as with [Dir.Queues].
+// RedoLog yields the units of the 3.1 redo log in order. It handles damage and errors like [Dir.Queues].
 func (d *Dir) RedoLog(ctx context.Context, report func(Finding)) iter.Seq2[RedoUnit, error] {
 	return func(yield func(RedoUnit, error) bool) {
 		w := unitWalk[redolog.Entry]{
@@ -58,7 +57,7 @@ func (d *Dir) RedoLog(ctx context.Context, report func(Finding)) iter.Seq2[RedoU
 			},
 		}
 		for _, dir := range []string{path.Dir(path.Dir(recovery.RedoLogDir)), path.Dir(recovery.RedoLogDir)} {
-			d.onlyFolder(dir, recovery.RedoLogDir, report)
+			d.reportSiblings(dir, recovery.RedoLogDir, report)
 		}
 		segs, err := d.transactionFiles(recovery.RedoLogDir, report)
 		if err != nil {
@@ -69,15 +68,15 @@ func (d *Dir) RedoLog(ctx context.Context, report func(Finding)) iter.Seq2[RedoU
 	}
 }
 
-// onlyFolder reports what lies in dir besides the folder on the way to below.
-func (d *Dir) onlyFolder(dir, below string, report func(Finding)) {
+// reportSiblings reports every entry of dir that is not on the path to below.
+func (d *Dir) reportSiblings(dir, below string, report func(Finding)) {
 	entries, err := d.list(dir)
 	if err != nil {
-		return // reading below fails as well
+		return // the caller hits the same error
 	}
 	for _, e := range entries {
 		if name := path.Join(dir, e.name); name != below && name != path.Dir(below) {
-			report(foreign(name, "the redo log is one queue only"))
+			report(foreign(name, "the redo log has only one queue"))
 		}
 	}
 }

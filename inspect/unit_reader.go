@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"math"
@@ -8,29 +9,28 @@ import (
 	"sort"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// runs are stretches of numbers, in order and apart.
+// runs is a set of numbers, stored as sorted disjoint ranges.
 type runs struct {
 	list []run
-	full bool // there were more than are kept; what was not kept is not there
+	full bool // maxRuns was reached, so some numbers were dropped
 }
 
-// run is a stretch from from up to and without to.
+// run is the range [from, to).
 type run struct{ from, to int64 }
 
-// maxRuns bounds the stretches that are kept of one queue. A healthy one has one.
+// maxRuns limits the ranges kept per queue. A healthy queue has one.
 const maxRuns = 1 << 14
 
-// find is the place of the first run that ends behind i.
+// find returns the index of the first run that ends after i.
 func (r *runs) find(i int64) int {
 	return sort.Search(len(r.list), func(k int) bool { return r.list[k].to > i })
 }
 
 func (r *runs) has(i int64) bool {
 	if n := len(r.list); n == 0 || r.list[n-1].to <= i {
-		return false // as nearly always
+		return false // the common case
 	}
 	k := r.find(i)
 	return k < len(r.list) && r.list[k].from <= i
@@ -60,27 +60,47 @@ func (r *runs) add(i int64) {
 	}
 }
 
-// unitFile reads units of one queue, most of them one behind the other.
-type unitFile struct {
-	dir  *Dir
-	segs []Segment
-	seg  int // of f
-	f    *file
-	at   int64 // where in the queue buf is from
-	end  int64 // of the file that buf is of, in the queue
-	buf  []byte
+// maxOpenQueues limits the open files of a filePool.
+const maxOpenQueues = 64
+
+// filePool limits how many unitFiles hold an open file. The file that was opened first is closed first.
+type filePool struct {
+	open [maxOpenQueues]*unitFile
+	next int
 }
 
-// unitWindow is how many bytes a unitFile reads at a time, a multiple of the unit's size.
+// admit makes room for the file that u is about to open.
+func (p *filePool) admit(u *unitFile) {
+	if oldest := p.open[p.next]; oldest != nil {
+		oldest.closeFile()
+	}
+	p.open[p.next], p.next = u, (p.next+1)%len(p.open)
+}
+
+// unitFile reads the units of one queue through a window. It is fastest when they are read in order.
+type unitFile struct {
+	dir    *Dir
+	segs   []Segment
+	pool   *filePool // optional
+	window int       // bytes per read; 0 means unitWindow
+
+	seg int // index of the open segment
+	f   *file
+	at  int64 // queue position of buf
+	end int64 // queue position at which the segment of buf ends
+	buf []byte
+}
+
+// unitWindow is the default size of a read in bytes.
 const unitWindow = 512 * consumequeue.UnitSize
 
-// segment gives the number of the file with the byte at pos of the queue.
+// segmentOf returns the index of the segment that contains position pos.
 func segmentOf(segs []Segment, pos int64) (int, bool) {
 	i := sort.Search(len(segs), func(k int) bool { return segs[k].End() > pos })
 	return i, i < len(segs) && segs[i].Start <= pos
 }
 
-// unit reads the unit with an index. Ok is false when no file has it.
+// unit reads the unit at index. Ok is false if no segment contains it.
 func (u *unitFile) unit(index int64) (unit consumequeue.Unit, ok bool, err error) {
 	pos := index * consumequeue.UnitSize
 	if index < 0 || pos/consumequeue.UnitSize != index {
@@ -94,25 +114,36 @@ func (u *unitFile) unit(index int64) (unit consumequeue.Unit, ok bool, err error
 	return unit, err == nil, err
 }
 
-// bytes gives at least n bytes from the byte at pos of the queue on, or what is left of the file there; none when no file
-// has it. They are valid until the next call.
+// buffered returns the window from queue position pos on, or nil if it does not hold n bytes there.
+func (u *unitFile) buffered(pos int64, n int) []byte {
+	if i := pos - u.at; i >= 0 && i <= int64(len(u.buf)-n) && pos < u.end {
+		return u.buf[i:]
+	}
+	return nil
+}
+
+// bytes returns at least n bytes from queue position pos on, or the rest of the segment. It returns nil if no segment
+// contains pos. The bytes are valid until the next call.
 func (u *unitFile) bytes(pos int64, n int) ([]byte, error) {
-	if i := pos - u.at; i >= 0 && i+int64(n) <= int64(len(u.buf)) && pos < u.end { // as nearly always
-		return u.buf[i:], nil
+	if b := u.buffered(pos, n); b != nil {
+		return b, nil
 	}
 	seg, ok := segmentOf(u.segs, pos)
 	if !ok {
 		return nil, nil
 	}
 	if u.f == nil || u.seg != seg {
-		u.close()
+		if u.f == nil && u.pool != nil {
+			u.pool.admit(u)
+		}
+		u.closeFile()
 		var err error
 		if u.f, err = u.dir.open(u.segs[seg].File); err != nil {
 			return nil, err
 		}
 		u.seg = seg
 	}
-	u.buf = slices.Grow(u.buf[:0], max(n, unitWindow))
+	u.buf = slices.Grow(u.buf[:0], max(n, cmp.Or(u.window, unitWindow)))
 	got, err := u.f.ReadAt(u.buf[:cap(u.buf)], pos-u.segs[seg].Start)
 	if err != nil && !errors.Is(err, io.EOF) {
 		u.buf = u.buf[:0]
@@ -141,32 +172,18 @@ func (u *unitFile) extUnit(pos int64) (consumequeue.ExtUnit, error) {
 	return e, nil
 }
 
-// again has the next unit read from the file, since a running broker may have written it.
-func (u *unitFile) again() { u.buf = u.buf[:0] }
+// invalidate empties the window, because a running broker may have written to the file.
+func (u *unitFile) invalidate() { u.buf = u.buf[:0] }
 
-func (u *unitFile) close() {
+// closeFile closes the file and keeps the window.
+func (u *unitFile) closeFile() {
 	if u.f != nil {
 		u.f.close()
 		u.f = nil
 	}
-	u.at, u.end, u.buf = 0, 0, nil
 }
 
-// next takes the unit that follows the last one taken when it lies in the bytes that were read, and is that of the record. So it is
-// with nearly all; what is not so simple is for place.
-func (c *checkQueues) next(q *queueCheck, r *LogRecord, x *recovery.Derived) bool {
-	n := len(q.found.list)
-	at := unitPos(r.QueueOffset) - q.units.at
-	if n == 0 || q.found.list[n-1].to != r.QueueOffset || at < 0 || at > int64(len(q.units.buf))-consumequeue.UnitSize {
-		return false
-	}
-	u, err := consumequeue.Decode(q.units.buf[at:])
-	if err != nil || u != x.Unit || q.used == 0 || q.units.at+at >= q.units.end {
-		return false
-	}
-	c.tick++
-	q.used = c.tick
-	q.found.list[n-1].to++
-	q.logged, q.logEnd, q.recordEnd = true, max(q.logEnd, r.QueueOffset+1), r.PhysicalOffset+int64(r.Size)
-	return true
+func (u *unitFile) close() {
+	u.closeFile()
+	u.at, u.end, u.buf = 0, 0, nil
 }

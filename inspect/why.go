@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,65 +11,64 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// StepState says how a message fared at one step of its way.
+// StepState is the outcome of one step on a message's way to its consumers.
 type StepState string
 
 // The states.
 const (
-	StepOK      StepState = "ok"      // it is past that step
-	StepWaiting StepState = "waiting" // it has not come further yet, and may
-	StepBroken  StepState = "broken"  // it comes no further
-	StepNote    StepState = "note"    // something to know
+	StepOK      StepState = "ok"      // the message passed the step
+	StepWaiting StepState = "waiting" // the message may still pass the step
+	StepBroken  StepState = "broken"  // the message cannot pass the step
+	StepNote    StepState = "note"    // additional information
 )
 
 // WhyStep is one step on the way of a message to its consumers.
 type WhyStep struct {
 	What  string    `json:"what"` // "record", "queue unit", "delay", …
 	State StepState `json:"state"`
-	// File and Offset are the place that shows it; "" when none does.
+	// File and Offset locate the evidence. File is empty if there is none.
 	File   string `json:"file,omitempty"`
 	Offset int64  `json:"offset,omitempty"`
 	Text   string `json:"text"`
 }
 
-// Why is the way of a message to its consumers, as far as the store knows it.
+// Why traces a message to its consumers, as far as the store shows it.
 type Why struct {
 	Steps []WhyStep `json:"steps"`
-	// Break is the number of the first step that the message did not come past, -1 when it was delivered.
+	// Break is the index of the first step that the message did not pass, or -1 if it was delivered.
 	Break int `json:"break"`
-	// At is the moment of looking, ms; a broker may have gone on meanwhile.
+	// At is the time of the inspection in ms. A running broker may have progressed since.
 	At int64 `json:"at"`
 }
 
-// WhyRequest names a message: by an id, or by the place in a queue.
+// WhyRequest selects a message by id or by queue position.
 type WhyRequest struct {
-	ID          string // offset message id or unique key; "": by place
+	ID          string // offset message id or unique key; empty selects by position
 	Topic       string
 	QueueID     int32
 	QueueOffset int64
-	// Group is the consumer group that waits for it; "": all that have a stored offset for its queue.
+	// Group is the consumer group to trace. Empty means every group with a stored offset for the queue.
 	Group string
 	// MaxScan is as in [FindOptions].
 	MaxScan int64
-	// DelayLevels is messageDelayLevel. Default "": that of the line.
+	// DelayLevels is the broker's messageDelayLevel. Empty means the line's default.
 	DelayLevels string
-	// Now is the time in ms by which delays are judged. 0: that of the machine.
+	// Now is the time in ms that delivery times are compared with. 0 means the current time.
 	Now int64
 }
 
-// maxCopies bounds how many records of one message are kept.
+// maxCopies limits the records kept for one message.
 const maxCopies = 256
 
-// Why follows a message from its record to its consumers: prepared or half message and its end, delay, record, queue unit,
-// tags code, the queue and group settings, group offset, retries. The first step that it did not come past is the Break. Damage
-// on the way is reported. An error means that something could not be read, and nothing can be said.
+// Why traces a message from its record to its consumers. The steps are transaction, delay, record, queue unit, tags
+// code, topic and group settings, group offset and retries. Why reports any damage that it meets. It returns an
+// error and no result if something could not be read.
 func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why, error) {
 	if q.Now == 0 {
 		q.Now = time.Now().UnixMilli()
@@ -81,57 +81,38 @@ func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why
 	if err != nil {
 		return nil, err
 	}
-	w := &whyer{dir: d, q: q, why: &Why{Break: -1, At: q.Now}, report: report}
+	w := &tracer{dir: d, q: q, why: &Why{Break: -1, At: q.Now}, report: report}
 	if w.derive, err = recovery.NewDeriver(rules, q.DelayLevels); err != nil {
 		return nil, err
 	}
-	if err := w.load(); err != nil {
-		return nil, err
+	for _, t := range w.tables() {
+		if err := d.loadTable(t, report); err != nil {
+			return nil, err
+		}
 	}
 	if err := w.follow(ctx); err != nil && !errors.Is(err, errStop) {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, err // what was not looked at is not known to be not there
+		return nil, err // an interrupted search proves nothing
 	}
 	return w.why, nil
 }
 
-// whyer is one run of Why.
-type whyer struct {
+// tracer is one run of Why.
+type tracer struct {
 	dir    *Dir
 	q      WhyRequest
 	why    *Why
 	report func(Finding)
 	derive *recovery.Deriver
-	copies []LogRecord // of the message, in log order
+	copies []LogRecord // the records of the message, in log order
 
-	offsets config.ConsumerOffsets
-	delays  config.DelayOffsets
-	topics  config.Topics
-	groups  config.SubscriptionGroups
+	settings
 }
 
-// load reads the files under config. One that is damaged is a finding, and as if it were not there.
-func (w *whyer) load() error {
-	for _, t := range []config.Table{&w.offsets, &w.delays, &w.topics, &w.groups} {
-		notice, err := config.Load[mappedfile.File](w.dir.mapped(), t)
-		if damage, ok := errors.AsType[*config.DamageError](err); ok {
-			w.report(Finding{Kind: BadFile, Severity: Error, File: damage.File, Offset: damage.Offset, Text: damage.Err.Error()})
-			err = nil
-		}
-		if err != nil {
-			return err
-		}
-		if notice != nil {
-			w.report(Finding{Kind: BackupInUse, Severity: Warning, File: notice.File, Text: notice.Text})
-		}
-	}
-	return nil
-}
-
-// step notes a step; one that the message did not come past ends the way.
-func (w *whyer) step(what string, state StepState, file string, offset int64, format string, args ...any) error {
+// step appends a step. It returns errStop if the message did not pass it.
+func (w *tracer) step(what string, state StepState, file string, offset int64, format string, args ...any) error {
 	w.why.Steps = append(w.why.Steps, WhyStep{what, state, file, offset, fmt.Sprintf(format, args...)})
 	if state != StepBroken && state != StepWaiting {
 		return nil
@@ -142,47 +123,40 @@ func (w *whyer) step(what string, state StepState, file string, offset int64, fo
 	return errStop
 }
 
-// at notes a step that a record shows.
-func (w *whyer) at(r *LogRecord, what string, state StepState, format string, args ...any) error {
+// stepAt appends a step whose evidence is a record.
+func (w *tracer) stepAt(r *LogRecord, what string, state StepState, format string, args ...any) error {
 	file, offset := r.place()
 	return w.step(what, state, file, offset, format, args...)
 }
 
-// follow goes the way.
-func (w *whyer) follow(ctx context.Context) error {
-	if err := w.locate(ctx); err != nil {
+// follow runs all steps in order.
+func (w *tracer) follow(ctx context.Context) error {
+	if err := runSteps(ctx, w.locate, w.followPrepared, w.followHalf, w.followDelay); err != nil {
 		return err
-	}
-	for _, part := range []func(context.Context) error{w.prepared, w.half, w.delayed} {
-		if err := part(ctx); err != nil {
-			return err
-		}
 	}
 	r := w.target()
 	if r == nil {
-		return w.step("record", StepBroken, "", 0, "the message never came to its topic: there is no record of it there")
+		return w.step("record", StepBroken, "", 0, "the message never reached its topic: the topic has no record of it")
 	}
-	for _, part := range []func(*LogRecord) error{w.record, w.unit, w.settings, w.consumers} {
+	for _, part := range []func(*LogRecord) error{w.checkRecord, w.checkUnit, w.checkSettings} {
 		if err := part(r); err != nil {
 			return err
 		}
 	}
-	return nil
+	return w.checkGroups(ctx, r)
 }
 
-// keep keeps a record for longer than a step of an iteration.
-func (w *whyer) keep(r *LogRecord) {
+// keep adds a copy of a record to w.copies.
+func (w *tracer) keep(r *LogRecord) {
 	if len(w.copies) == maxCopies || slices.ContainsFunc(w.copies, func(c LogRecord) bool { return c.PhysicalOffset == r.PhysicalOffset }) {
 		return
 	}
-	k := *r
-	k.Body, k.Topic, k.Properties = bytes.Clone(r.Body), bytes.Clone(r.Topic), bytes.Clone(r.Properties)
-	w.copies = append(w.copies, k)
-	slices.SortFunc(w.copies, func(a, b LogRecord) int { return int(min(max(a.PhysicalOffset-b.PhysicalOffset, -1), 1)) })
+	w.copies = append(w.copies, r.clone())
+	slices.SortFunc(w.copies, func(a, b LogRecord) int { return cmp.Compare(a.PhysicalOffset, b.PhysicalOffset) })
 }
 
 // locate finds the records of the message.
-func (w *whyer) locate(ctx context.Context) error {
+func (w *tracer) locate(ctx context.Context) error {
 	looked := &Looked{}
 	o := FindOptions{MaxScan: w.q.MaxScan, Looked: looked}
 	found := w.dir.ByPlace(ctx, w.q.Topic, w.q.QueueID, w.q.QueueOffset, o, w.report)
@@ -198,7 +172,7 @@ func (w *whyer) locate(ctx context.Context) error {
 		unique = string(message.Lookup(r.Properties, message.PropertyUniqueKey))
 	}
 	if len(w.copies) == 0 {
-		return w.absent(looked)
+		return w.explainAbsence(looked)
 	}
 	if unique == "" || unique == w.q.ID {
 		return nil
@@ -213,8 +187,8 @@ func (w *whyer) locate(ctx context.Context) error {
 	return nil
 }
 
-// absent says why there is no record.
-func (w *whyer) absent(looked *Looked) error {
+// explainAbsence explains why no record was found.
+func (w *tracer) explainAbsence(looked *Looked) error {
 	segs, err := w.dir.segmentsIn(commitLogDir, func(Finding) {})
 	if err != nil {
 		return err
@@ -224,7 +198,7 @@ func (w *whyer) absent(looked *Looked) error {
 		start = segs[0].Start
 	}
 	if _, off, err := message.ParseOffsetID(w.q.ID); err == nil && off >= 0 && off < start {
-		return w.step("record", StepBroken, "", 0, "the log begins at %d: the record at %d was removed, or never was here", start, off)
+		return w.step("record", StepBroken, "", 0, "the log begins at %d: the record at %d was removed or never stored here", start, off)
 	}
 	if w.q.ID != "" {
 		return w.step("record", StepBroken, "", 0, "no record has that id (%s): it was never stored here, or was removed", looked)
@@ -240,7 +214,7 @@ func (w *whyer) absent(looked *Looked) error {
 	case ok && u.IsFiller():
 		return w.step("queue unit", StepBroken, u.File, u.Offset, "a filler: the queue has no message at this offset")
 	case ok && u.Valid() && u.PhysicalOffset < start:
-		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, the log begins at %d: the record was removed", u.PhysicalOffset, start)
+		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, but the log begins at %d: the record was removed", u.PhysicalOffset, start)
 	case ok && u.Valid():
 		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, and no record of this queue can be read there", u.PhysicalOffset)
 	case first == end:
@@ -250,61 +224,55 @@ func (w *whyer) absent(looked *Looked) error {
 	case w.q.QueueOffset >= end:
 		return w.step("record", StepBroken, "", 0, "the queue ends at %d, and the log has no later record of it (%s)", end, looked)
 	}
-	return w.step("record", StepBroken, u.File, u.Offset, "the queue has nothing at this offset, nor has the log (%s)", looked)
+	return w.step("record", StepBroken, u.File, u.Offset, "neither the queue nor the log has a message at this offset (%s)", looked)
 }
 
-// roles of a record's topic.
-const (
-	retryPrefix = "%RETRY%"
-	deadPrefix  = "%DLQ%"
-	timerTopic  = "rmq_sys_wheel_timer"
-)
-
-// inner says whether a topic is one that messages only pass through.
-func inner(topic string) bool {
-	return topic == halfTopic || topic == recovery.ScheduleTopic || topic == timerTopic ||
-		strings.HasPrefix(topic, retryPrefix) || strings.HasPrefix(topic, deadPrefix)
+// isTransit reports whether a topic holds only the broker's copies of messages that were sent to another topic.
+func isTransit(topic string) bool {
+	return topic == systopic.Half || topic == systopic.Schedule || topic == systopic.Timer ||
+		strings.HasPrefix(topic, systopic.RetryPrefix) || strings.HasPrefix(topic, systopic.DeadLetterPrefix)
 }
 
-// target is the record that consumers of the topic get: the one that was asked for if it is one, else the last one.
-func (w *whyer) target() *LogRecord {
+// target returns the record that consumers receive: the requested record if it is deliverable, otherwise the last
+// deliverable copy.
+func (w *tracer) target() *LogRecord {
 	var last *LogRecord
 	for i := range w.copies {
 		r := &w.copies[i]
-		if w.asked(r) && r.SysFlag.Transaction() != message.FlagPrepared && string(r.Topic) != halfTopic && string(r.Topic) != recovery.ScheduleTopic && string(r.Topic) != timerTopic {
+		if w.isRequested(r) && r.SysFlag.Transaction() != message.FlagPrepared && string(r.Topic) != systopic.Half && string(r.Topic) != systopic.Schedule && string(r.Topic) != systopic.Timer {
 			return r
 		}
-		if !inner(string(r.Topic)) && r.SysFlag.Transaction() != message.FlagPrepared && r.SysFlag.Transaction() != message.FlagRollback {
+		if !isTransit(string(r.Topic)) && r.SysFlag.Transaction() != message.FlagPrepared && r.SysFlag.Transaction() != message.FlagRollback {
 			last = r
 		}
 	}
 	return last
 }
 
-// asked says whether a record is the very one that was asked for.
-func (w *whyer) asked(r *LogRecord) bool {
+// isRequested reports whether the request names exactly this record.
+func (w *tracer) isRequested(r *LogRecord) bool {
 	if w.q.ID != "" {
 		return strings.EqualFold(r.ID(), w.q.ID)
 	}
 	return string(r.Topic) == w.q.Topic && r.QueueID == w.q.QueueID && r.QueueOffset == w.q.QueueOffset
 }
 
-// record looks at the record itself.
-func (w *whyer) record(r *LogRecord) error {
+// checkRecord checks that the record is intact and deliverable.
+func (w *tracer) checkRecord(r *LogRecord) error {
 	name := fmt.Sprintf("%s/%d/%d at %d, %d bytes, stored %s", r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset, r.Size, timeText(r.StoreTimestamp))
 	if r.Damaged != "" {
-		return w.at(r, "record", StepBroken, "%s: its bytes do not match its CRC, consumers cannot read it", name)
+		return w.stepAt(r, "record", StepBroken, "%s: its bytes do not match its CRC, so consumers cannot read it", name)
 	}
 	if r.SysFlag.Transaction() == message.FlagRollback {
-		return w.at(r, "record", StepBroken, "%s: it rolls a transaction back, and is never delivered", name)
+		return w.stepAt(r, "record", StepBroken, "%s: it rolls a transaction back, and is never delivered", name)
 	}
-	return w.at(r, "record", StepOK, "%s", name)
+	return w.stepAt(r, "record", StepOK, "%s", name)
 }
 
-// unit looks at the unit of the record's queue, and its tags code.
-func (w *whyer) unit(r *LogRecord) error {
+// checkUnit checks the record's queue unit.
+func (w *tracer) checkUnit(r *LogRecord) error {
 	if r.SysFlag.Has(message.FlagInnerBatch) {
-		return w.at(r, "queue unit", StepNote, "a batch: its unit is in the batch queue")
+		return w.stepAt(r, "queue unit", StepNote, "a batch: its unit is in the batch queue")
 	}
 	u, ok, err := w.dir.UnitAt(string(r.Topic), r.QueueID, r.QueueOffset)
 	if err != nil {
@@ -322,20 +290,20 @@ func (w *whyer) unit(r *LogRecord) error {
 	case r.QueueOffset >= end:
 		return w.step("queue unit", StepWaiting, "", 0, "the queue ends at %d: the record is not dispatched to it yet", end)
 	case !ok || u.IsFiller() || !u.Valid():
-		return w.step("queue unit", StepBroken, u.File, u.Offset, "there is none for the record: consumers pass over it")
+		return w.step("queue unit", StepBroken, u.File, u.Offset, "the record has no unit: consumers skip it")
 	case u.PhysicalOffset != r.PhysicalOffset:
-		return w.step("queue unit", StepBroken, u.File, u.Offset, "it points to %d, the record lies at %d", u.PhysicalOffset, r.PhysicalOffset)
+		return w.step("queue unit", StepBroken, u.File, u.Offset, "the unit points to %d, but the record is at %d", u.PhysicalOffset, r.PhysicalOffset)
 	case u.Size != r.Size:
-		return w.step("queue unit", StepBroken, u.File, u.Offset+8, "it says %d bytes, the record has %d", u.Size, r.Size)
+		return w.step("queue unit", StepBroken, u.File, u.Offset+8, "the unit states %d bytes, but the record has %d", u.Size, r.Size)
 	}
 	if err := w.step("queue unit", StepOK, u.File, u.Offset, "points to the record"); err != nil {
 		return err
 	}
-	return w.tags(r, u)
+	return w.checkTags(r, u)
 }
 
-// tags compares the tags code of a unit.
-func (w *whyer) tags(r *LogRecord, u QueueUnit) error {
+// checkTags compares the tags code of a unit.
+func (w *tracer) checkTags(r *LogRecord, u QueueUnit) error {
 	tag := w.dir.Properties(r.Properties)[message.PropertyTags]
 	code, where, err := w.dir.tagsCode(u)
 	if err != nil {
@@ -350,16 +318,16 @@ func (w *whyer) tags(r *LogRecord, u QueueUnit) error {
 	})
 	switch {
 	case where == "":
-		return w.step("tags code", StepBroken, u.File, u.Offset+12, "the unit leads to an extension that is not there: filters by tag go wrong")
+		return w.step("tags code", StepBroken, u.File, u.Offset+12, "the unit points to a missing extension: tag filters give wrong results")
 	case code != want:
-		return w.step("tags code", StepBroken, u.File, u.Offset+12, "it is %d, tag %q has %d: consumers that subscribe to the tag do not get it", code, tag, want)
+		return w.step("tags code", StepBroken, u.File, u.Offset+12, "the code is %d, but tag %q has %d: subscribers of the tag do not get the message", code, tag, want)
 	case tag == "":
 		return w.step("tags code", StepOK, u.File, u.Offset+12, "%d: no tag; only a subscription to * gets it", code)
 	}
-	return w.step("tags code", StepOK, u.File, u.Offset+12, "%d, of tag %q: subscriptions to it or to * get it", code, tag)
+	return w.step("tags code", StepOK, u.File, u.Offset+12, "%d, for tag %q: subscribers of this tag or of * get the message", code, tag)
 }
 
-// describeRecord names a record in a text.
+// describeRecord formats a record's queue position and physical offset.
 func describeRecord(r *commitlog.Record) string {
 	return fmt.Sprintf("%s/%d/%d at %d", r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset)
 }

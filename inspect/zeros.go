@@ -5,8 +5,7 @@ import (
 	"io"
 )
 
-// nextByte is the position of the first byte from pos on that is not zero, size when there is none before size. It does
-// not read holes of sparse files.
+// nextByte returns the position of the first non-zero byte in [pos, size), or size. It skips holes of sparse files.
 func nextByte(f *file, pos, size int64) (int64, error) {
 	var buf [16 << 10]byte
 	for pos < size {

@@ -1,0 +1,179 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// finish reports the records and units that remain unmatched after the log scan.
+func (c *checkQueues) finish(ctx context.Context) error {
+	for _, topic := range slices.Sorted(maps.Keys(c.byTopic)) {
+		ids := c.byTopic[topic]
+		for _, id := range slices.Sorted(maps.Keys(ids)) {
+			err := c.finishQueue(ctx, ids[id])
+			ids[id].units.close()
+			ids[id].ext.close()
+			if err := c.out.handleError(ctx, err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// spans returns the offset range of every queue, or nil if the queues could not be read.
+func (c *checkQueues) spans() map[queueKey]queueSpan {
+	if c.notRead {
+		return nil
+	}
+	spans := make(map[queueKey]queueSpan)
+	for topic, ids := range c.absent {
+		for id, a := range ids {
+			spans[queueKey{topic, id}] = queueSpan{end: a.to}
+		}
+	}
+	for topic, ids := range c.byTopic {
+		for id, q := range ids {
+			key := queueKey{topic, id}
+			spans[key] = queueSpan{first: q.filled, end: max(q.end, q.logEnd, spans[key].end), hasFiles: true, logged: q.logged}
+		}
+	}
+	return spans
+}
+
+// samples yields the last record of each queue whose topic needs an entry in topics.json, in log order. It skips
+// records that cannot be read, because the scan has reported them.
+func (c *checkQueues) samples(yield func(*commitlog.Record) bool) {
+	var offsets []int64
+	for topic, ids := range c.byTopic {
+		for _, q := range ids {
+			if q.logged && needsTopicEntry(topic) {
+				offsets = append(offsets, q.lastRecord)
+			}
+		}
+	}
+	slices.Sort(offsets)
+	for _, off := range offsets {
+		if r, _ := c.log.recordAt(off); r != nil && !yield(r) {
+			return
+		}
+	}
+}
+
+// reportAbsent reports the queues that have no files. Indexed is true if the index or the redo log has entries.
+func (c *checkQueues) reportAbsent(indexed bool) {
+	severity := c.log.stats.lagSeverity()
+	// A broker that was killed early has no queues yet. If dispatch had started, they were lost.
+	if !c.dir.exists(queueDir) && (indexed || c.checkpointCoversQueues()) {
+		severity = Warning
+	}
+	for _, topic := range slices.Sorted(maps.Keys(c.absent)) {
+		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
+			a := c.absent[topic][id]
+			c.out.report(Finding{
+				Kind: MissingQueue, Severity: severity, File: path.Join(queueDir, topic, strconv.Itoa(int(id))), From: a.from, To: a.to,
+				Text: fmt.Sprintf("the log has %s of %s/%d, but the queue has no files; the first is in %s at %d", countText(a.records, "record", "records"), topic, id, a.file, a.offset),
+			})
+		}
+	}
+}
+
+// checkpointCoversQueues reports whether the checkpoint may have recorded a sync of the queues.
+func (c *checkQueues) checkpointCoversQueues() bool {
+	if !c.dir.exists(recovery.CheckpointFile) {
+		return false
+	}
+	p, damaged, err := recovery.ReadCheckpoint(c.dir.mapped())
+	return err != nil || damaged != nil || p.Logics > 0
+}
+
+// finishQueue reports the unmatched records and units of one queue.
+func (c *checkQueues) finishQueue(ctx context.Context, q *queueCheck) error {
+	if a := q.before; a != nil {
+		c.out.report(c.atUnit(q, a.from, Finding{
+			Kind: MissingUnits, Severity: Error, From: a.from, To: a.to,
+			Text: fmt.Sprintf("the log has %s of %s before the queue's first file; the first is in %s at %d", countText(a.records, "record", "records"), q.name(), a.file, a.offset),
+		}))
+	}
+	if a := q.blank; a != nil {
+		c.out.report(c.atUnit(q, a.from, Finding{
+			Kind: MissingUnits, Severity: Error, From: a.from, To: a.to, Found: "a filler",
+			Text: fmt.Sprintf("the log has %s of %s with a filler instead of a unit; the first is in %s at %d", countText(a.records, "record", "records"), q.name(), a.file, a.offset),
+		}))
+	}
+	if a := q.late; a != nil {
+		c.out.report(c.atUnit(q, a.from, Finding{
+			Kind: QueueBehind, Severity: c.log.stats.lagSeverity(), From: a.from, To: a.to,
+			Text: fmt.Sprintf("the log has %s of %s after the last unit; the first is in %s at %d", countText(a.records, "record", "records"), q.name(), a.file, a.offset),
+		}))
+	}
+	if q.batch != nil {
+		return q.batch.drain()
+	}
+	next := max(q.first, 0)
+	for _, r := range append(slices.Clone(q.found.list), run{q.end, q.end}) {
+		for ; next < min(r.from, q.end); next++ {
+			if ctx.Err() != nil || c.out.stopped {
+				return errStop
+			}
+			if err := c.checkUnmatched(q, next); err != nil {
+				return err
+			}
+		}
+		next = max(next, r.to)
+	}
+	return nil
+}
+
+// checkUnmatched examines a unit that matched no record.
+func (c *checkQueues) checkUnmatched(q *queueCheck, index int64) error {
+	u, ok, err := q.units.unit(index)
+	if err != nil || !ok || u == (consumequeue.Unit{}) || !u.Valid() {
+		return err
+	}
+	at := func(kind Kind, severity Severity, text string) {
+		c.out.report(c.atUnit(q, index, Finding{Kind: kind, Severity: severity, Found: unitText(u), Text: fmt.Sprintf("unit %d of %s %s", index, q.name(), text)}))
+	}
+	switch {
+	case u.IsFiller():
+		if q.filled >= 0 && index > q.filled {
+			at(Hole, Info, "is a filler: no record has that queue offset")
+		}
+		return nil
+	case u.PhysicalOffset < c.log.stats.LogStart:
+		return nil // its record was removed
+	}
+	owned, err := c.belongs(q, index, u)
+	switch {
+	case err != nil || owned: // written meanwhile, or dropped from found at maxRuns
+	case c.log.inDamage(u.PhysicalOffset):
+		at(UnitOfDamage, Info, fmt.Sprintf("points to %d, where the log is damaged", u.PhysicalOffset))
+	case u.PhysicalOffset >= c.log.stats.LogEnd:
+		at(UnitBeyond, Warning, fmt.Sprintf("points to %d, but the log ends at %d", u.PhysicalOffset, c.log.stats.LogEnd))
+	default:
+		return c.reportStray(u, at)
+	}
+	return err
+}
+
+// reportStray reports what a wrong unit points to.
+func (c *checkQueues) reportStray(u consumequeue.Unit, at func(Kind, Severity, string)) error {
+	rec, err := c.log.recordAt(u.PhysicalOffset)
+	switch {
+	case err != nil:
+	case rec == nil:
+		at(WrongUnit, Error, fmt.Sprintf("points to %d, where no record starts", u.PhysicalOffset))
+	default:
+		at(WrongUnit, Error, fmt.Sprintf("points to the record at %d, which is queue offset %d of %s/%d and has %d bytes",
+			u.PhysicalOffset, rec.QueueOffset, rec.Topic, rec.QueueID, rec.Size))
+	}
+	return err
+}

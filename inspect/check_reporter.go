@@ -1,0 +1,128 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+)
+
+// reporter delivers the findings and read errors of one check to the caller. It counts findings, merges runs of
+// similar ones, applies [CheckOptions.Max] and drops repeated errors.
+type reporter struct {
+	yield      func(Finding, error) bool
+	limit      int64 // findings per kind and file; negative means no limit
+	bySeverity map[Severity]int64
+	byPlace    map[kindIn]int64
+	errorsSeen map[string]bool // at most maxFindings
+	// misplaced holds the top-level names of the wrong file type. Each has a finding, so its read errors are dropped.
+	misplaced map[string]bool
+
+	held     *Finding // the first finding of a run that is being merged
+	heldMore int64    // how many followed it
+	mute     bool     // a resumed check is repeating work whose findings were already delivered
+	stopped  bool     // the caller ended the iteration
+}
+
+func newReporter(yield func(Finding, error) bool, limit int, bySeverity map[Severity]int64) *reporter {
+	return &reporter{
+		yield: yield, limit: int64(limit), bySeverity: bySeverity,
+		byPlace: make(map[kindIn]int64), errorsSeen: make(map[string]bool), misplaced: make(map[string]bool),
+	}
+}
+
+// kindIn is the key by which findings count toward the limit.
+type kindIn struct {
+	kind Kind
+	file string
+}
+
+// merges reports whether consecutive findings of a kind in one file become one. These kinds point into lost log data.
+func merges(k Kind) bool {
+	return k == UnitBeyond || k == UnitOfDamage || k == EntryBeyond || k == RedoBeyond
+}
+
+// report accepts a finding. It holds back a finding that may be merged with the next.
+func (r *reporter) report(f Finding) {
+	if r.held != nil && r.held.Kind == f.Kind && r.held.File == f.File && r.held.Severity == f.Severity {
+		r.heldMore++
+		return
+	}
+	r.flush()
+	if merges(f.Kind) {
+		r.held = &f
+		return
+	}
+	r.deliver(f)
+}
+
+// flush delivers the finding that was held back.
+func (r *reporter) flush() {
+	if f := r.held; f != nil {
+		if r.heldMore > 0 {
+			f.Text += "; " + countText(r.heldMore, "similar finding follows", "similar findings follow")
+		}
+		r.held, r.heldMore = nil, 0
+		r.deliver(*f)
+	}
+}
+
+func (r *reporter) deliver(f Finding) {
+	if r.stopped || r.mute {
+		return
+	}
+	r.bySeverity[f.Severity]++
+	at := kindIn{f.Kind, f.File}
+	if _, known := r.byPlace[at]; !known && len(r.byPlace) >= maxFindings {
+		at.file = "" // too many files to count separately
+	}
+	r.byPlace[at]++
+	if r.limit < 0 || r.byPlace[at] <= r.limit {
+		r.stopped = !r.yield(f, nil)
+	}
+}
+
+// finish reports how many findings the limit suppressed.
+func (r *reporter) finish() {
+	r.flush()
+	for at, n := range r.byPlace {
+		if r.limit >= 0 && n > r.limit && !r.stopped {
+			r.stopped = !r.yield(Finding{
+				Kind: More, Severity: Info, File: at.file, Text: countText(n-r.limit, "more finding", "more findings") + " of kind " + string(at.kind),
+			}, nil)
+		}
+	}
+}
+
+// handleError delivers a read error, if there is one. It returns an error only if the check must end.
+func (r *reporter) handleError(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if r.stopped || errors.Is(err, errStop) {
+		return errStop
+	}
+	if at, ok := errors.AsType[*fs.PathError](err); ok && r.misplaced[at.Path] {
+		return nil
+	}
+	if err != nil {
+		return r.deliverError(err)
+	}
+	return nil
+}
+
+// deliverError delivers each distinct error once, because every record of an unreadable queue hits the same one.
+func (r *reporter) deliverError(err error) error {
+	for _, err := range apart(err) {
+		if r.stopped || r.errorsSeen[err.Error()] {
+			continue
+		}
+		if len(r.errorsSeen) < maxFindings {
+			r.errorsSeen[err.Error()] = true
+		}
+		r.stopped = !r.yield(Finding{}, err)
+	}
+	if r.stopped {
+		return errStop
+	}
+	return nil
+}
