@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -11,10 +10,11 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// right is what an account may do with a topic or group.
+// right is a set of permissions on a topic or group.
 type right byte
 
 const (
@@ -26,7 +26,7 @@ func (r right) String() string {
 	return [...]string{"DENY", "PUB", "SUB", "PUB|SUB"}[r]
 }
 
-// account is one of plain_acl.yml.
+// account is an entry of plain_acl.yml.
 type account struct {
 	accessKey, secretKey       string
 	white                      addresses
@@ -35,25 +35,25 @@ type account struct {
 	topics, groups             map[string]right
 }
 
-// rules are a whole plain_acl.yml. They never change, but are replaced.
+// rules holds the content of plain_acl.yml. It is immutable; a reload replaces it.
 type rules struct {
 	white    addresses
 	accounts map[string]*account
 }
 
-// acl guards a broker by a file, which it reads anew when it has changed.
+// acl holds the access rules and reloads them when their file changes.
 type acl struct {
 	file string
 
 	mu      sync.Mutex
 	current *rules
-	looked  time.Time // when the file was last looked at
-	changed time.Time // its time of change then
+	checked time.Time // when the file was last checked
+	changed time.Time // the modification time of the loaded file
 	size    int64
 }
 
-// aclLook is the time between two looks at the file.
-const aclLook = time.Second
+// aclCheckInterval is the interval between checks of the file.
+const aclCheckInterval = time.Second
 
 // openACL reads the rules. An error names the file and the line.
 func openACL(file string) (*acl, error) {
@@ -78,14 +78,14 @@ func (a *acl) read() error {
 	return nil
 }
 
-// rules gives those of the file as it is now; if that cannot be read, those of before, and why.
+// rules returns the current rules. If the file cannot be read, it returns the previous rules and the error.
 func (a *acl) rules(now time.Time) (*rules, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if now.Sub(a.looked) < aclLook {
+	if now.Sub(a.checked) < aclCheckInterval {
 		return a.current, nil
 	}
-	a.looked = now
+	a.checked = now
 	info, err := os.Stat(a.file)
 	if err != nil || info.ModTime().Equal(a.changed) && info.Size() == a.size {
 		return a.current, err
@@ -94,11 +94,11 @@ func (a *acl) rules(now time.Time) (*rules, error) {
 	return a.current, err
 }
 
-// errDenied says that an account must not do what it asked.
+// errDenied means that an account lacks a right.
 var errDenied = errors.New("not permitted")
 
-// permit checks a request against the rules: who signed it, and whether that one may. Errors match remoting.ErrSignature or
-// errDenied, and never hold a key.
+// permit checks a request's signature and the signer's rights. Errors match remoting.ErrSignature or errDenied, and
+// never contain a secret key.
 func (b *Broker) permit(c *remoting.Conn, req *remoting.Command) error {
 	a, free := b.accountOf(c, req.Fields.Get(remoting.FieldAccessKey))
 	if free {
@@ -124,21 +124,21 @@ func peerAddr(c *remoting.Conn) netip.Addr {
 	return netip.Addr{}
 }
 
-// need is one right that a request takes.
+// need is one right that a request requires.
 type need struct {
 	name  string
 	group bool
 	right right
 }
 
-// needs are all of them.
+// needs holds all rights that a request requires.
 type needs struct {
 	admin bool
 	list  []need
 }
 
 func (n *needs) topic(name string, r right) {
-	if group, ok := strings.CutPrefix(name, retryPrefix); ok {
+	if group, ok := strings.CutPrefix(name, systopic.RetryPrefix); ok {
 		n.group(group) // a retry topic belongs to its group
 		return
 	}
@@ -147,7 +147,8 @@ func (n *needs) topic(name string, r right) {
 
 func (n *needs) group(name string) { n.list = append(n.list, need{name, true, rightSub}) }
 
-// needs says what a request takes (protocol.md 16). Those that 4.9.7 forgets are among them: 320, 324, 325, 37, 222.
+// needs returns the rights that a request requires. It also covers 37, 222, 320, 324 and 325, which 4.9.7 does not
+// check.
 func (b *Broker) needs(req *remoting.Command) (n needs) {
 	f := req.Fields
 	switch req.Code {
@@ -155,7 +156,7 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 		remoting.DeleteSubscriptionGroup, remoting.CloneGroupOffset, remoting.CleanExpiredQueues, remoting.CleanUnusedTopic, remoting.DeleteExpiredLog:
 		n.admin = true
 	case remoting.SendMessage, remoting.SendReplyMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessageV2:
-		if topic := f.Get(sendTopic.nameIn(req.Code)); topic != b.opts.TraceTopicName { // which is free for all that signed
+		if topic := f.Get(sendTopic.nameIn(req.Code)); topic != b.opts.TraceTopicName { // every account may send traces
 			n.topic(topic, rightPub)
 		}
 	case remoting.EndTransaction:
@@ -185,7 +186,7 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 			n.group(group)
 		}
 	case remoting.LockBatchQueues, remoting.UnlockBatchQueues:
-		if l, err := readLocks(req.Body); err == nil { // the others are refused for what they are
+		if l, err := readLocks(req.Body); err == nil { // the handler refuses an invalid body
 			n.group(l.group)
 		}
 	case remoting.Heartbeat:
@@ -203,24 +204,24 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 	return n
 }
 
-// topicOfTransaction is the topic of the prepared message that an end names.
+// topicOfTransaction returns the topic of the prepared message that request 37 refers to.
 func (b *Broker) topicOfTransaction(f remoting.Fields) string {
 	r := f.Reader()
 	m, err := b.store.MessageAt(r.Int64("commitLogOffset"))
 	if err != nil || r.Err() != nil {
-		return "" // there is none, and nobody has a right to that
+		return "" // no such message: the account's default right applies
 	}
 	return sentTo(m.Topic, m.Properties)
 }
 
-// allows returns an error if the account lacks a right. An administrator has all rights, unless the account lists rights for topics
-// or groups: as in the original, they and the defaults then bind the administrator too.
+// allows returns an error if the account lacks a right. An administrator has all rights, unless the account lists
+// rights for topics or groups. As in RocketMQ, those lists and the defaults then apply.
 func (a *account) allows(n *needs) error {
 	if a.admin && len(a.topics)+len(a.groups) == 0 {
 		return nil
 	}
 	if n.admin && !a.admin {
-		return fmt.Errorf("%w: access key %q is not that of an administrator", errDenied, a.accessKey)
+		return fmt.Errorf("%w: access key %q does not belong to an administrator", errDenied, a.accessKey)
 	}
 	for _, x := range n.list {
 		has, kind := a.of(x.name, x.group), "topic"
@@ -245,16 +246,13 @@ func (a *account) of(name string, group bool) right {
 	return has
 }
 
-// guarded lets op serve a request that the rules permit.
-func (b *Broker) guarded(ctx context.Context, c *remoting.Conn, req *remoting.Command, op operation) (*remoting.Command, error) {
-	if b.acl != nil {
-		if err := b.permit(c, req); err != nil {
-			b.figures.denied.Add(1)
-			return nil, err
-		}
+// accountOf returns the account of an access key, nil if there is none. Free reports that the peer's address needs no rights.
+func (b *Broker) accountOf(c *remoting.Conn, accessKey string) (a *account, free bool) {
+	r, err := b.acl.rules(time.Now())
+	if err != nil {
+		b.opts.Logger.Error("cannot reload the access rules, keeping the previous ones", "file", b.acl.file, "err", err)
 	}
-	if b.opts.Hooks.Before != nil || b.opts.Hooks.After != nil {
-		return b.serveHooked(ctx, c, req, op)
-	}
-	return op(b, ctx, c, req)
+	peer := peerAddr(c)
+	a = r.accounts[accessKey]
+	return a, r.white.has(peer) || a != nil && a.white.has(peer)
 }

@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// addresses are patterns of addresses: each part a range, both ends included.
+// addresses is a list of address patterns.
 type addresses []addressPattern
 
 type addressPattern struct {
 	any   bool
 	exact netip.Addr
-	parts [4][][2]int // of an IPv4 address
+	parts [4][][2]int // the inclusive ranges for each byte of an IPv4 address
 }
 
-// maxAddresses bounds what one list of addresses may hold.
+// maxAddresses limits the patterns in one list.
 const maxAddresses = 1 << 12
 
 // parseAddresses reads "a,b", in which parts of an IPv4 address may be *, a range 4-9 or a choice {1,2}.
@@ -55,7 +55,7 @@ func parseAddress(word string) (p addressPattern, err error) {
 	}
 	parts := strings.Split(word, ".")
 	if len(parts) != 4 {
-		return p, fmt.Errorf("%q is no address, nor four parts of a number, *, 1-9 or {1,2}", word)
+		return p, fmt.Errorf("%q is not an address: want an IP address, or four parts such as 10, *, 1-9 or {1,2}", word)
 	}
 	for i, part := range parts {
 		part = strings.TrimSuffix(strings.TrimPrefix(part, "{"), "}")
@@ -70,7 +70,7 @@ func parseAddress(word string) (p addressPattern, err error) {
 			a, err1 := strconv.Atoi(low)
 			b, err2 := strconv.Atoi(high)
 			if err1 != nil || err2 != nil || a < 0 || b > 255 || a > b {
-				return p, fmt.Errorf("%q is no part of an address: %q", choice, word)
+				return p, fmt.Errorf("%q is not a valid part of the address %q", choice, word)
 			}
 			p.parts[i] = append(p.parts[i], [2]int{a, b})
 		}
@@ -78,7 +78,7 @@ func parseAddress(word string) (p addressPattern, err error) {
 	return p, nil
 }
 
-// has says whether an address is among them. One that is not known is not.
+// has reports whether a pattern matches ip. Only * matches an invalid address.
 func (a addresses) has(ip netip.Addr) bool {
 	for i := range a {
 		if a[i].has(ip) {

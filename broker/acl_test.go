@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// accessRules are such as the manual of the original shows them.
+// accessRules follows the example in RocketMQ's manual.
 const accessRules = `# who may do what
 globalWhiteRemoteAddresses:
   - 10.10.103.*
@@ -42,7 +42,7 @@ accounts:
     topicPerms: []
 `
 
-func TestAccessRulesAreRead(t *testing.T) { // R-G-13, protocol.md 16
+func TestAccessRulesAreRead(t *testing.T) {
 	r, err := broker.ParseRules(accessRules)
 	require.NoError(t, err)
 	require.Equal(t, "PUB|SUB SUB", r.Of("RocketMQ", "T", "G"))
@@ -59,15 +59,15 @@ func TestAccessRulesAreRead(t *testing.T) { // R-G-13, protocol.md 16
 		"accounts:\n- accessKey: a\n  secretKey: b\n  color: red":                   "line 4: color: unknown account field",
 		"accounts:\n- accessKey: a\n  secretKey: b\n- accessKey: a\n  secretKey: c": `line 4: access key "a" has two accounts`,
 		"accounts:\n- accessKey: 'a":                                                "line 2: found unexpected end of stream",
-		"globalWhiteRemoteAddresses:\n- 1.2.3":                                      `line 1: globalWhiteRemoteAddresses: "1.2.3" is no address`,
+		"globalWhiteRemoteAddresses:\n- 1.2.3":                                      `line 1: globalWhiteRemoteAddresses: "1.2.3" is not an address`,
 	} {
 		_, err := broker.ParseRules(text)
 		require.ErrorContains(t, err, want, text)
 	}
 }
 
-// The real broker writes the file anew when its tool changes it (mqadmin updateAclConfig of 4.9.7).
-func TestAccessRulesThatTheRealBrokerWroteAreRead(t *testing.T) { // R-G-13
+// The real broker rewrites the file after mqadmin updateAclConfig (4.9.7).
+func TestAccessRulesThatTheRealBrokerWroteAreRead(t *testing.T) {
 	r, err := broker.ParseRules(`globalWhiteRemoteAddresses:
 - '*'
 - 1.2.3.4-9
@@ -113,7 +113,7 @@ func TestAccessRulesMayBeAnyYAML(t *testing.T) {
 	require.ErrorContains(t, err, "line 9: a second YAML document")
 }
 
-func TestWhiteAddresses(t *testing.T) { // protocol.md 16
+func TestWhiteAddresses(t *testing.T) {
 	for list, want := range map[string]map[string]bool{
 		"1.2.3.4":              {"1.2.3.4": true, "1.2.3.5": false, "::1": false},
 		"1.2.3.4,5.6.7.8":      {"5.6.7.8": true, "1.2.3.5": false},
@@ -146,7 +146,7 @@ func FuzzParseRules(f *testing.F) {
 	})
 }
 
-// guarded are options of a broker with these access rules.
+// guarded returns the options of a broker with accessRules.
 func guarded(t *testing.T) (o broker.Options, file string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "plain_acl.yml")
@@ -156,7 +156,7 @@ func guarded(t *testing.T) (o broker.Options, file string) {
 	return o, file
 }
 
-func TestRequestsNeedTheirRights(t *testing.T) { // R-G-13, protocol.md 12.1 and 16
+func TestRequestsNeedTheirRights(t *testing.T) {
 	o, _ := guarded(t)
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
@@ -233,7 +233,7 @@ func TestRequestsNeedTheirRights(t *testing.T) { // R-G-13, protocol.md 12.1 and
 	})
 }
 
-func TestAccessRulesFollowTheirFile(t *testing.T) { // R-G-13
+func TestAccessRulesFollowTheirFile(t *testing.T) {
 	o, file := guarded(t)
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
@@ -244,7 +244,7 @@ func TestAccessRulesFollowTheirFile(t *testing.T) { // R-G-13
 			time.Sleep(2 * time.Second)
 			synctest.Wait()
 		}
-		rewrite("nonsense\n") // and the rules of before stay
+		rewrite("nonsense\n") // the previous rules stay in force
 		require.Equal(t, remoting.SystemError, unsigned())
 		rewrite("globalWhiteRemoteAddresses:\n- '*'\n")
 		require.Equal(t, remoting.Success, unsigned())

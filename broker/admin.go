@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// adminOperation finds what serves a request code of administration, and those that go on to a client; nil if nothing does.
+// adminOperation returns the handler of an administrative or relayed request, or nil.
 func adminOperation(code int32) operation {
 	switch code {
 	case remoting.CreateTopic:
@@ -70,13 +70,13 @@ func adminOperation(code int32) operation {
 	return nil
 }
 
-// audit logs what an administrator changed. R-G-36.
+// audit logs what an administrator changed.
 func (b *Broker) audit(c *remoting.Conn, req *remoting.Command, what string, args ...any) {
 	args = append([]any{"code", req.Code, "peer", c.RemoteAddr(), "accessKey", req.Fields.Get(remoting.FieldAccessKey)}, args...)
 	b.opts.Logger.Info("admin: "+what, args...)
 }
 
-// appendQueue appends a MessageQueue as the Java tools name it.
+// appendQueue appends the JSON of a Java MessageQueue.
 func (b *Broker) appendQueue(text []byte, q queueName) []byte {
 	o := fastjson.OpenObject(text)
 	o.Text("brokerName", b.opts.Name)
@@ -85,7 +85,7 @@ func (b *Broker) appendQueue(text []byte, q queueName) []byte {
 	return o.Close()
 }
 
-// appendQueueTable appends an object whose keys are queues, which the Java tools want in that form.
+// appendQueueTable appends an object whose keys are MessageQueue objects, as the Java tools expect.
 func appendQueueTable[T any](b *Broker, text []byte, queues []queueName, values []T, value func(text []byte, v T) []byte) []byte {
 	o := fastjson.OpenObject(text)
 	for i, q := range queues {
@@ -95,7 +95,7 @@ func appendQueueTable[T any](b *Broker, text []byte, queues []queueName, values 
 	return o.Close()
 }
 
-// appendIntTable appends an object of numbers by number, in the order of the keys.
+// appendIntTable appends a map as an object, sorted by key.
 func appendIntTable(text []byte, table map[int32]int64) []byte {
 	o := fastjson.OpenObject(text)
 	for _, key := range slices.Sorted(maps.Keys(table)) {
@@ -106,15 +106,14 @@ func appendIntTable(text []byte, table map[int32]int64) []byte {
 
 func appendInt(text []byte, n int64) []byte { return strconv.AppendInt(text, n, 10) }
 
-// withBody is a success with a body.
+// withBody returns a successful response with a body.
 func withBody(req *remoting.Command, body []byte) (*remoting.Command, error) {
 	resp := req.Reply(remoting.Success)
 	resp.Body = body
 	return resp, nil
 }
 
-// clean serves 306, 316 and 329: the rules of retention are applied at once, at any hour, and what hangs on deleted messages follows
-// them.
+// clean serves 306, 316 and 329. It applies the retention rules now, at any hour.
 func (b *Broker) clean(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	gone, err := b.store.Expire(ctx, rocketstore.ExpireOptions{})
 	if err != nil {

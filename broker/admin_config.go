@@ -5,18 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/rocketstore/rocketstore/internal/properties"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
-// updateConfig serves 25: all of the properties are taken, or none; where they cannot be written to the broker's file, none.
+// updateConfig serves 25. It applies all properties or none, and none if it cannot save them.
 func (b *Broker) updateConfig(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	b.configMu.Lock()
 	defer b.configMu.Unlock()
@@ -37,21 +34,21 @@ func (b *Broker) updateConfig(_ context.Context, c *remoting.Conn, req *remoting
 	}
 	b.current.Store(&changed)
 	b.audit(c, req, "configuration changed", "properties", strings.TrimSpace(string(req.Body)))
-	if err := b.topics.begin(&changed, b.rules); err != nil { // TBW102 comes or goes
+	if err := b.topics.addSystemTopics(&changed, b.rules); err != nil { // adds or removes TBW102
 		return nil, err
 	}
 	if changed.Permission != was.Permission {
 		err = b.topics.touch()
 	}
-	b.names.changed()
+	b.registrar.changed()
 	if err != nil {
 		return nil, err
 	}
 	return req.Reply(remoting.Success), nil
 }
 
-// saveConfig writes what was changed into the file that the settings came from, so that it outlives a restart. All else in it
-// stays: the original writes all of its settings there, which would also keep those that flags or defaults gave.
+// saveConfig writes the changed properties into Options.ConfigFile. Unlike RocketMQ, it leaves the rest of the file
+// alone, so that flags and defaults do not end up there.
 func (b *Broker) saveConfig(changes string) error {
 	file := b.opts.ConfigFile
 	if file == "" {
@@ -69,7 +66,7 @@ func (b *Broker) saveConfig(changes string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	return properties.SaveFile(file, []byte(edited))
+	return safefile.WriteFileWithBackup(file, []byte(edited), 0o640)
 }
 
 // getConfig serves 26.
@@ -80,75 +77,4 @@ func (b *Broker) getConfig(_ context.Context, _ *remoting.Conn, req *remoting.Co
 	resp.Fields.Set("version", string(version.AppendJSON(nil, false)))
 	resp.Body = []byte(properties.Print(b.live(), settings()))
 	return resp, nil
-}
-
-// runtimeInfo serves 28. The names are those that the tools of the original look for (protocol.md 16); times that mean a queue of
-// threads there are 0 here, where no request waits for one.
-func (b *Broker) runtimeInfo(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	put, got := b.meter.read()
-	s := b.Stats()
-	o := b.live()
-	table := map[string]string{
-		"bootTimestamp":                         strconv.FormatInt(b.began.UnixMilli(), 10),
-		"startAcceptSendRequestTimeStamp":       "0",
-		"runtime":                               fmt.Sprintf("[ %s ]", time.Since(b.began).Round(time.Second)),
-		"brokerVersion":                         strconv.Itoa(int(remoting.Version)),
-		"brokerVersionDesc":                     "V4_9_7",
-		"putTps":                                put.rates(),
-		"getTransferedTps":                      got.rates(),
-		"getFoundTps":                           got.rates(),
-		"msgPutTotalYesterdayMorning":           strconv.FormatInt(put.yesterday, 10),
-		"msgPutTotalTodayMorning":               strconv.FormatInt(put.today, 10),
-		"msgPutTotalTodayNow":                   strconv.FormatInt(put.now, 10),
-		"msgGetTotalYesterdayMorning":           strconv.FormatInt(got.yesterday, 10),
-		"msgGetTotalTodayMorning":               strconv.FormatInt(got.today, 10),
-		"msgGetTotalTodayNow":                   strconv.FormatInt(got.now, 10),
-		"putMessageTimesTotal":                  strconv.FormatInt(s.Sent, 10),
-		"putMessageSizeTotal":                   strconv.FormatInt(s.SentBytes, 10),
-		"sendThreadPoolQueueSize":               strconv.FormatInt(s.Sends, 10),
-		"sendThreadPoolQueueCapacity":           strconv.FormatInt(o.MaxSends, 10),
-		"pullThreadPoolQueueSize":               "0",
-		"pullThreadPoolQueueCapacity":           strconv.FormatInt(o.MaxHeld, 10),
-		"queryThreadPoolQueueSize":              "0",
-		"sendThreadPoolQueueHeadWaitTimeMills":  "0",
-		"pullThreadPoolQueueHeadWaitTimeMills":  "0",
-		"queryThreadPoolQueueHeadWaitTimeMills": "0",
-		"pageCacheLockTimeMills":                "0",
-		"remainHowManyDataToFlush":              "0 bytes",
-		"earliestMessageTimeStamp":              strconv.FormatInt(b.earliest(s.LogStart), 10),
-		"commitLogMinOffset":                    strconv.FormatInt(s.LogStart, 10),
-		"commitLogMaxOffset":                    strconv.FormatInt(s.LogEnd, 10),
-		"dispatchBehindBytes":                   "0",
-		"connections":                           strconv.Itoa(s.Connections),
-		"heldPulls":                             strconv.FormatInt(s.Held, 10),
-	}
-	if use, err := b.store.DiskUse(); err == nil {
-		text := strconv.FormatFloat(use, 'f', 4, 64)
-		table["commitLogDiskRatio"], table["consumeQueueDiskRatio"] = text, text
-	}
-	offsets := b.store.DelayOffsets()
-	for _, level := range slices.Sorted(maps.Keys(offsets)) {
-		table[fmt.Sprintf("scheduleMessageOffset_%d", level)] = fmt.Sprintf("%d,%d", offsets[level], b.scheduled(level))
-	}
-	return withBody(req, route.AppendTable(nil, table))
-}
-
-// earliest is the store time of the log's first message, ms; -1 when there is none.
-func (b *Broker) earliest(start int64) int64 {
-	for r, err := range b.store.Records(start) {
-		if err != nil {
-			break
-		}
-		return r.StoreTimestamp
-	}
-	return -1
-}
-
-// scheduled is the end of a delay level's queue; 0 when it is not known.
-func (b *Broker) scheduled(level int32) int64 {
-	_, end, err := b.bounds(b.ctx, scheduleTopic, level-1)
-	if err != nil {
-		return 0
-	}
-	return end
 }

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// topicsOf are the topics that a group has stored offsets of, each once.
+// topicsOf returns the topics for which a group has stored offsets.
 func (b *Broker) topicsOf(group string) (topics []string) {
 	for _, p := range b.store.ConsumerOffsets() {
 		if p.Group == group && !slices.Contains(topics, p.Topic) {
@@ -22,7 +21,7 @@ func (b *Broker) topicsOf(group string) (topics []string) {
 	return topics
 }
 
-// subscribes says whether a group that is connected wants a topic; one that is not may have.
+// subscribes reports whether a group subscribes to a topic. It returns true if the subscriptions are unknown.
 func (b *Broker) subscribes(group, topic string) bool {
 	b.clients.mu.RLock()
 	defer b.clients.mu.RUnlock()
@@ -30,7 +29,7 @@ func (b *Broker) subscribes(group, topic string) bool {
 	return g == nil || len(g.subscriptions) == 0 || g.subscriptions[topic] != nil
 }
 
-// consumeState is what 208 says of a queue.
+// consumeState is a group's progress in one queue.
 type consumeState struct{ end, offset, consumed int64 }
 
 // consumeStats serves 208.
@@ -61,7 +60,7 @@ func (b *Broker) consumeStats(ctx context.Context, _ *remoting.Conn, req *remoti
 	return withBody(req, b.appendConsumeStats(nil, perSecond, queues, states))
 }
 
-// consumeStates says where a group is in the first queues of a topic.
+// consumeStates returns a group's progress in the first n queues of a topic.
 func (b *Broker) consumeStates(ctx context.Context, group, topic string, n int32) (queues []queueName, states []consumeState, err error) {
 	for id := range n {
 		_, end, err := b.bounds(ctx, topic, id)
@@ -89,7 +88,7 @@ func (b *Broker) appendConsumeStats(text []byte, perSecond float64, queues []que
 	return o.Close()
 }
 
-// groupsOfTopic serves 300: the groups that are connected and want a topic, and those that have stored offsets of it.
+// groupsOfTopic serves 300. It lists the groups that subscribe to a topic or have stored offsets for it.
 func (b *Broker) groupsOfTopic(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic := f.Text("topic")
@@ -178,88 +177,4 @@ func (b *Broker) allDelayOffsets(_ context.Context, _ *remoting.Conn, req *remot
 	o := fastjson.OpenObject(nil)
 	o.B = appendIntTable(o.Key("offsetTable"), b.store.DelayOffsets())
 	return withBody(req, o.Close())
-}
-
-// resetRequest is the typed header of 222.
-type resetRequest struct {
-	topic, group string
-	time         int64 // ms; -1: the end
-	force        bool  // also forwards
-}
-
-// resetOffsets serves 222: it says where a group's reading of each queue is at that time, and has its clients go there (220).
-func (b *Broker) resetOffsets(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	r := resetRequest{topic: f.Text("topic"), group: f.Text("group"), time: f.Int64("timestamp"), force: f.OptBool("isForce")}
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
-	t, ok := b.topics.get(r.topic)
-	if !ok {
-		return req.Refuse(remoting.SystemError, "[reset-offset] reset offset failed, no topic in this broker. topic=%s", r.topic), nil
-	}
-	queues, offsets := make([]queueName, t.writeQueues), make([]int64, t.writeQueues)
-	for id := range t.writeQueues {
-		committed, ok := b.store.ConsumerOffset(r.topic, r.group, id)
-		if !ok {
-			return req.Refuse(remoting.SystemError, "THe consumer group <%s> not exist", r.group), nil
-		}
-		offset, err := b.offsetAt(ctx, queueName{r.topic, id}, r.time)
-		if err != nil {
-			return nil, err
-		}
-		if !r.force {
-			offset = min(offset, committed)
-		}
-		queues[id], offsets[id] = queueName{r.topic, id}, offset
-	}
-	o := fastjson.OpenObject(nil)
-	o.B = appendQueueTable(b, o.Key("offsetTable"), queues, offsets, appendInt)
-	body := o.Close()
-	conns := b.clients.conns(r.group)
-	if len(conns) == 0 {
-		return req.Refuse(remoting.ConsumerNotOnline, "Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", r.group, r.topic, r.time), nil
-	}
-	b.audit(c, req, "offsets reset", "group", r.group, "topic", r.topic, "time", r.time, "force", r.force)
-	reset := remoting.NewRequest(remoting.ResetConsumerOffset, remoting.String("topic", r.topic), remoting.String("group", r.group),
-		remoting.Int("timestamp", r.time), remoting.Bool("isForce", r.force))
-	reset.Body = body
-	for _, client := range conns {
-		b.tasks.Go(func() { b.tell(client, reset) })
-	}
-	return withBody(req, body)
-}
-
-// offsetAt is the first message stored at that time or later, the end for -1.
-func (b *Broker) offsetAt(ctx context.Context, q queueName, at int64) (int64, error) {
-	if at == -1 {
-		_, end, err := b.bounds(ctx, q.topic, q.id)
-		return end, err
-	}
-	offset, err := b.store.OffsetAt(ctx, q.topic, q.id, at)
-	if errors.Is(err, rocketstore.ErrNotFound) {
-		return 0, nil
-	}
-	return offset, err
-}
-
-// cloneOffsets serves 314: a group goes on where another one is.
-func (b *Broker) cloneOffsets(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	from, to, topic := f.Text("srcGroup"), f.Text("destGroup"), req.Fields.Get("topic")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
-	if !validGroup(to) {
-		return req.Refuse(remoting.SystemError, "destGroup %q is no group's name", to), nil
-	}
-	cloned := 0
-	for _, p := range b.store.ConsumerOffsets() {
-		if _, known := b.topics.get(p.Topic); known && p.Group == from && (topic == "" || topic == p.Topic) {
-			b.store.SetConsumerOffset(p.Topic, to, p.QueueID, p.Offset)
-			cloned++
-		}
-	}
-	b.audit(c, req, "offsets cloned", "from", from, "to", to, "topic", topic, "queues", cloned)
-	return req.Reply(remoting.Success), nil
 }

@@ -5,14 +5,13 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// Bounds of what a group may ask for: each retry queue is a folder.
+// Limits of a group's settings. Each retry queue takes a directory.
 const (
 	maxRetryQueues = 1 << 10
 	maxRetries     = 1 << 20
@@ -49,20 +48,20 @@ func readGroup(body []byte) (*config.Group, error) {
 	return g, r.End()
 }
 
-// createGroup serves 200: it makes a consumer group, or changes one.
+// createGroup serves 200. It creates or updates a consumer group.
 func (b *Broker) createGroup(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	g, err := readGroup(req.Body)
 	if err != nil {
 		return nil, err
 	}
 	if !validGroup(g.Name) || g.RetryQueues < 0 || g.RetryQueues > maxRetryQueues || g.RetryMaxTimes < -1 || g.RetryMaxTimes > maxRetries {
-		return req.Refuse(remoting.SystemError, "group %q: %d retry queues, %d retries: allowed are a name of 1 to %d letters, digits and %%, |, - or _, "+
+		return req.Refuse(remoting.SystemError, "group %q: %d retry queues, %d retries: want a name of 1 to %d letters, digits and %%, |, - or _, "+
 			"0 to %d queues and -1 to %d retries", g.Name, g.RetryQueues, g.RetryMaxTimes, maxGroupLength, maxRetryQueues, maxRetries), nil
 	}
 	if err := b.groups.put(g); err != nil {
 		return nil, err
 	}
-	b.audit(c, req, "group put", "group", g.Name, "enabled", g.ConsumeEnable, "retries", g.RetryMaxTimes)
+	b.audit(c, req, "group saved", "group", g.Name, "enabled", g.ConsumeEnable, "retries", g.RetryMaxTimes)
 	return req.Reply(remoting.Success), nil
 }
 
@@ -73,7 +72,7 @@ func (b *Broker) deleteGroup(_ context.Context, c *remoting.Conn, req *remoting.
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	if err := b.groups.remove(name); err != nil {
+	if _, err := b.groups.remove(name); err != nil {
 		return nil, err
 	}
 	b.flows.forget(func(k flowKey) bool { return k.group == name })
@@ -85,39 +84,14 @@ func (b *Broker) deleteGroup(_ context.Context, c *remoting.Conn, req *remoting.
 	return req.Reply(remoting.Success), nil
 }
 
-func (g *groups) put(c *config.Group) error {
-	g.mu.Lock()
-	if there, ok := g.table.Table.Get(c.Name); ok {
-		there.ConsumeEnable, there.ConsumeFromMinEnable, there.ConsumeBroadcastEnable = c.ConsumeEnable, c.ConsumeFromMinEnable, c.ConsumeBroadcastEnable
-		there.RetryQueues, there.RetryMaxTimes, there.BrokerID = c.RetryQueues, c.RetryMaxTimes, c.BrokerID
-		there.WhichBrokerWhenConsumeSlowly, there.NotifyConsumerIDsChanged = c.WhichBrokerWhenConsumeSlowly, c.NotifyConsumerIDsChanged
-		there.ConsumeMessageOrderly = c.ConsumeMessageOrderly
-	} else {
-		g.table.Table.Set(c.Name, c)
-	}
-	g.table.Version.Advance(time.Now().UnixMilli())
-	g.mu.Unlock()
-	return g.save()
-}
-
-func (g *groups) remove(name string) error {
-	g.mu.Lock()
-	if _, ok := g.table.Table.Get(name); ok {
-		g.table.Table.Delete(name)
-		g.table.Version.Advance(time.Now().UnixMilli())
-	}
-	g.mu.Unlock()
-	return g.save()
-}
-
 // allGroups serves 201.
 func (b *Broker) allGroups(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	b.groups.mu.RLock()
 	defer b.groups.mu.RUnlock()
 	o := fastjson.OpenObject(nil)
-	o.B = appendVersion(o.Key("dataVersion"), b.groups.table.Version)
+	o.B = appendVersion(o.Key("dataVersion"), b.groups.header.Version)
 	table := fastjson.OpenObject(o.Key("subscriptionGroupTable"))
-	for name, g := range b.groups.table.Table.All() {
+	for name, g := range b.groups.entries.All() {
 		v := fastjson.OpenObject(table.Key(name))
 		v.Int("brokerId", g.BrokerID)
 		v.Bool("consumeBroadcastEnable", g.ConsumeBroadcastEnable)

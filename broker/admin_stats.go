@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// figure finds what request 315 asks for by the names of the original; ok is false where nothing was counted.
-func (b *Broker) figure(name, key string) (f *flow, value func(s *flowSample) int64, ok bool) {
+// findFlow returns the counter that RocketMQ knows by this name and key. ok is false if nothing was counted.
+func (b *Broker) findFlow(name, key string) (f *flow, value func(s *flowSample) int64, ok bool) {
 	messages, bytes := func(s *flowSample) int64 { return s.messages }, func(s *flowSample) int64 { return s.bytes }
 	topic, group, grouped := strings.Cut(key, "@")
 	k := flowKey{topic: topic, group: group}
@@ -39,14 +39,14 @@ func (b *Broker) figure(name, key string) (f *flow, value func(s *flowSample) in
 	return f, value, f != nil && grouped
 }
 
-// viewStats serves 315: how many messages, or bytes, of a topic or a group there were in the last minute, hour and day.
+// viewStats serves 315. It reports the traffic of a topic or group in the last minute, hour and day.
 func (b *Broker) viewStats(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	name, key := f.Text("statsName"), f.Text("statsKey")
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	flow, value, ok := b.figure(name, key)
+	flow, value, ok := b.findFlow(name, key)
 	if !ok {
 		return req.Refuse(remoting.SystemError, "The stats <%s> <%s> not exist", name, key), nil
 	}
@@ -80,7 +80,7 @@ func appendDouble(text []byte, v float64) []byte {
 	return text
 }
 
-// brokerConsumeStats serves 317: the progress of all groups, of ordered topics only if that is asked for.
+// brokerConsumeStats serves 317. It reports the progress of all groups, optionally for ordered topics only.
 func (b *Broker) brokerConsumeStats(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	ordered := req.Fields.Reader().OptBool("isOrder")
 	topics := map[string]map[string]bool{} // by group
@@ -123,15 +123,4 @@ func (b *Broker) brokerConsumeStats(ctx context.Context, _ *remoting.Conn, req *
 	o.B = append(list, ']')
 	o.Int("totalDiff", behind)
 	return withBody(req, o.Close())
-}
-
-// names are those of all groups, sorted.
-func (g *groups) names() (names []string) {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	for name := range g.table.Table.All() {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }

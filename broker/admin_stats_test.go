@@ -19,7 +19,7 @@ func (p *peer) statsOf(name, key string) string {
 	return p.body(remoting.ViewBrokerStats, remoting.String("statsName", name), remoting.String("statsKey", key))
 }
 
-func TestFlowsAreCountedByMinuteHourAndDay(t *testing.T) { // R-G-34, protocol.md 2.1: 315
+func TestFlowsAreCountedByMinuteHourAndDay(t *testing.T) {
 	o := small("4.9")
 	o.Idle = 100 * time.Hour
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -69,7 +69,7 @@ func TestFlowsAreCountedByMinuteHourAndDay(t *testing.T) { // R-G-34, protocol.m
 	})
 }
 
-func TestMessagesSentBackAreCounted(t *testing.T) { // protocol.md 2.1: 315
+func TestMessagesSentBackAreCounted(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -81,7 +81,7 @@ func TestMessagesSentBackAreCounted(t *testing.T) { // protocol.md 2.1: 315
 	})
 }
 
-func TestTheProgressOfAllGroupsIsShown(t *testing.T) { // R-G-34, protocol.md 6: 317
+func TestTheProgressOfAllGroupsIsShown(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		ordered := append(topicFields("O", 1, 1, 6), remoting.Bool("order", true))
@@ -109,7 +109,7 @@ func TestTheProgressOfAllGroupsIsShown(t *testing.T) { // R-G-34, protocol.md 6:
 	})
 }
 
-func TestConsumersAreAskedWhereTheyAre(t *testing.T) { // R-G-34, protocol.md 2.1: 223 and 221
+func TestConsumersAreAskedWhereTheyAre(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		status := func(want int32, client string) *remoting.Command {

@@ -15,8 +15,8 @@ import (
 // consumerStatusSince is the version ordinal (3.0.7) from which clients answer 221.
 const consumerStatusSince = 28
 
-// consumerStatus serves 223: it asks the clients of a group, or one of them, where they are in a topic's queues (221). One that
-// does not answer is left out, unless none does.
+// consumerStatus serves 223. It asks one or all clients of a group for their offsets (221), and fails only if no
+// client responds.
 func (b *Broker) consumerStatus(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic, group, wanted := f.Text("topic"), f.Text("group"), req.Fields.Get("clientAddr")
@@ -49,11 +49,11 @@ func (b *Broker) consumerStatus(ctx context.Context, c *remoting.Conn, req *remo
 	return withBody(req, o.Close())
 }
 
-// askStatus asks all of these clients at once, and gives what each said about its queues, by its id.
+// askStatus asks the clients concurrently and returns their offset tables by client id.
 func (b *Broker) askStatus(ctx context.Context, members []connected, topic, group string) (answers map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
-	var mu sync.Mutex // of the results
+	var mu sync.Mutex // guards the results
 	answers = map[string]string{}
 	var asking sync.WaitGroup
 	slots := make(chan struct{}, maxAskedAtOnce)
@@ -72,7 +72,7 @@ func (b *Broker) askStatus(ctx context.Context, members []connected, topic, grou
 			mu.Lock()
 			defer mu.Unlock()
 			if failed != nil {
-				b.opts.Logger.Warn("consumer does not say where it is", "group", group, "client", m.id, "err", failed)
+				b.opts.Logger.Warn("consumer did not report its offsets", "group", group, "client", m.id, "err", failed)
 				err = fmt.Errorf("consumer <%s> <%s>: %w", group, m.id, failed)
 				return
 			}
@@ -83,10 +83,10 @@ func (b *Broker) askStatus(ctx context.Context, members []connected, topic, grou
 	return answers, err
 }
 
-// maxAskedAtOnce is how many clients are asked at once.
+// maxAskedAtOnce limits the concurrent requests of askStatus.
 const maxAskedAtOnce = 64
 
-// readStatus gives the object of queues and offsets of an answer to 221, as it stands there. An error matches fastjson.ErrSyntax.
+// readStatus returns the raw offset table of a response to 221. An error matches fastjson.ErrSyntax.
 func readStatus(body []byte) (queues string, err error) {
 	queues = "{}"
 	r := fastjson.NewReader(string(body))
@@ -95,7 +95,7 @@ func readStatus(body []byte) (queues string, err error) {
 			return
 		}
 		if queues = r.Raw(); !strings.HasPrefix(queues, "{") {
-			r.Fail(fmt.Errorf("%w: messageQueueTable is no object", fastjson.ErrSyntax))
+			r.Fail(fmt.Errorf("%w: messageQueueTable is not an object", fastjson.ErrSyntax))
 		}
 	})
 	return queues, r.End()

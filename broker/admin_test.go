@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// admin asks with a body, and wants a code.
+// admin sends a request with a body and requires a response code.
 func (p *peer) admin(want, code int32, body string, fields ...remoting.Field) *remoting.Command {
 	p.w.t.Helper()
 	req := remoting.NewRequest(code, fields...)
@@ -26,7 +26,7 @@ func (p *peer) admin(want, code int32, body string, fields ...remoting.Field) *r
 	return resp
 }
 
-// body asks and wants success; it gives the answer's body.
+// body requires a successful response and returns its body.
 func (p *peer) body(code int32, fields ...remoting.Field) string {
 	p.w.t.Helper()
 	return string(p.admin(remoting.Success, code, "", fields...).Body)
@@ -45,7 +45,7 @@ func topicFields(name string, read, write, perm int) []remoting.Field {
 	}
 }
 
-func TestTopicsAreMadeChangedAndDeleted(t *testing.T) { // R-G-34, R-G-16, protocol.md 6
+func TestTopicsAreMadeChangedAndDeleted(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.admin(remoting.Success, remoting.CreateTopic, "", topicFields("T", 2, 2, 6)...)
@@ -75,13 +75,13 @@ func TestTopicsAreMadeChangedAndDeleted(t *testing.T) { // R-G-34, R-G-16, proto
 		p.admin(remoting.Success, remoting.DeleteTopicInBroker, "", remoting.String("topic", "T"))
 		require.Equal(t, remoting.TopicNotExist, p.pull(pulling{topic: "T"}).Code)
 		p.admin(remoting.TopicNotExist, remoting.GetTopicStats, "", remoting.String("topic", "T"))
-		p.puts("T", "b") // made anew, it goes on behind what is still there
+		p.puts("T", "b") // the new topic continues after the old messages
 		require.Equal(t, []string{"a", "b"}, bodies(t, p.pull(pulling{topic: "T"})))
 		p.admin(remoting.Success, remoting.CleanUnusedTopic, "")
 	})
 }
 
-func TestGroupsAreMadeChangedAndDeleted(t *testing.T) { // R-G-34, protocol.md 6
+func TestGroupsAreMadeChangedAndDeleted(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -101,7 +101,7 @@ func TestGroupsAreMadeChangedAndDeleted(t *testing.T) { // R-G-34, protocol.md 6
 	})
 }
 
-func TestConfigurationIsShownAndChanged(t *testing.T) { // R-G-02, R-G-34
+func TestConfigurationIsShownAndChanged(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -125,9 +125,9 @@ func TestConfigurationIsShownAndChanged(t *testing.T) { // R-G-02, R-G-34
 	})
 }
 
-// A change at run time is in the file that the broker was started with, so that it outlives a restart, as with the original:
-// the content before is in the .bak. What the file says besides stays.
-func TestChangedConfigurationOutlivesARestart(t *testing.T) { // R-G-02, R-G-34
+// A change at run time is saved to the configuration file, so it survives a restart. Other lines stay, and the .bak
+// has the previous content.
+func TestChangedConfigurationOutlivesARestart(t *testing.T) {
 	const before = "# our broker\nbrokerName=broker-a\nbrokerPermission = 6\nflowerColour=red\n"
 	file := filepath.Join(t.TempDir(), "broker.conf")
 	require.NoError(t, os.WriteFile(file, []byte(before), 0o600))
@@ -157,7 +157,7 @@ func TestChangedConfigurationOutlivesARestart(t *testing.T) { // R-G-02, R-G-34
 	})
 }
 
-// What cannot be written is not taken: it would be gone after a restart.
+// A change that cannot be saved is refused, because a restart would lose it.
 func TestConfigurationThatCannotBeWrittenIsNotChanged(t *testing.T) {
 	o := small("4.9")
 	o.ConfigFile = t.TempDir() // a directory
@@ -168,7 +168,7 @@ func TestConfigurationThatCannotBeWrittenIsNotChanged(t *testing.T) {
 	})
 }
 
-func TestRuntimeInfoHasWhatTheToolsRead(t *testing.T) { // protocol.md 16: mqadmin
+func TestRuntimeInfoHasWhatTheToolsRead(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		stored := time.Now()
@@ -193,7 +193,7 @@ func TestRuntimeInfoHasWhatTheToolsRead(t *testing.T) { // protocol.md 16: mqadm
 	})
 }
 
-func TestProgressAndConnectionsAreShown(t *testing.T) { // R-G-34, protocol.md 16: 208, 203, 204, 300, 303
+func TestProgressAndConnectionsAreShown(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.admin(remoting.Success, remoting.CreateTopic, "", topicFields("T", 1, 1, 6)...)
@@ -222,7 +222,7 @@ func TestProgressAndConnectionsAreShown(t *testing.T) { // R-G-34, protocol.md 1
 	})
 }
 
-func TestOffsetsAreResetAndCloned(t *testing.T) { // R-G-34, protocol.md 6 and 16: 222
+func TestOffsetsAreResetAndCloned(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.admin(remoting.Success, remoting.CreateTopic, "", topicFields("T", 1, 1, 6)...)

@@ -19,43 +19,43 @@ import (
 // ErrClosed is returned by Serve after Shutdown.
 var ErrClosed = errors.New("broker closed")
 
-// fallbackMemory is what a machine has whose memory is not known, bytes.
+// fallbackMemory is the assumed memory size in bytes if the real one is unknown.
 const fallbackMemory = 8 << 30
 
-// Broker is a broker. Its methods may be called from many goroutines.
+// Broker serves a store to RocketMQ clients. Its methods may be called from many goroutines.
 type Broker struct {
-	opts    Options // set by New; what may change since then is read through live
-	rules   *dialect.Dialect
-	store   *rocketstore.Store
-	net     *remoting.Server
-	topics  *topics
-	groups  *groups
-	clients *clients
-	locks   *locks
-	held    *held
-	names   *names
-	unique  *uniqueIDs
-	flows   *flows
-	notices *notices
-	added   [2]message.Properties // what messages get from the broker, without and with trace; set by prepare
+	opts      Options // set by New; use live for the options that change at run time
+	rules     *dialect.Dialect
+	store     *rocketstore.Store
+	net       *remoting.Server
+	topics    *topics
+	groups    *groups
+	clients   *clients
+	locks     *locks
+	held      *held
+	registrar *registrar
+	unique    *uniqueIDs
+	flows     *flows
+	notices   *notices
+	added     [2]message.Properties // the properties added to each message, with trace off and on
 
-	current atomic.Pointer[Options]      // as they are now; set by New and by updateConfig
-	host    atomic.Pointer[message.Host] // where others reach it; set by New, and by Serve for any port
-	workers chan struct{}                // one token for each send that is worked on; nil: no limit
-	// quickSends: nothing that a send has to wait for is configured. Set by New.
+	current atomic.Pointer[Options]      // set by New and updateConfig
+	host    atomic.Pointer[message.Host] // the advertised address; Serve sets the port if the system chose it
+	workers chan struct{}                // one token for each running send; nil: no limit
+	// quickSends is true when no option can make a send block.
 	quickSends bool
-	sends      atomic.Int64 // under way
-	pullBytes  atomic.Int64 // of large answers that are being made
-	stuckBytes atomic.Int64 // of those that are made and wait for room in their connection's buffer
-	bodies     sync.Pool    // *[]byte for the answers to pulls, which are some ten KiB each
-	figures    figures
+	sends      atomic.Int64 // sends in progress
+	pullBytes  atomic.Int64 // bytes of large responses being built
+	stuckBytes atomic.Int64 // bytes of responses that wait for room in a connection's buffer
+	bodies     sync.Pool    // *[]byte for the bodies of pull responses
+	counters   counters
 	ready      atomic.Bool // all of the fields above are set
-	noChecks   atomic.Bool // producers are not asked for their transactions
+	noChecks   atomic.Bool // transaction checks are off
 	meter      meter
 	began      time.Time
 	configMu   sync.Mutex   // held by updateConfig
-	ended      atomic.Int64 // when the last send ended, or the first of those under way began; ns since 1970
-	acl        *acl         // nil: everybody may do everything
+	ended      atomic.Int64 // Unix nanoseconds when a send last finished, or started on an idle broker
+	acl        *acl         // nil: no access control
 
 	start  sync.Once // starts the timers
 	ctx    context.Context
@@ -69,15 +69,15 @@ type Broker struct {
 	closed  error
 }
 
-// New opens the store, with recovery, and returns a broker that listens nowhere yet. Nothing is left behind by an error,
-// which names the options or the file that is wrong.
+// New opens and recovers the store, and returns a broker that is not listening yet. An error names the invalid option
+// or file, and leaves nothing open.
 func New(ctx context.Context, o *Options) (*Broker, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, err // also where there is nothing to recover, which would take no time
+		return nil, err // opening an empty store would not notice
 	}
 	b := &Broker{opts: opts, topics: newTopics(), groups: newGroups(), clients: newClients(), locks: newLocks(opts.LockTimeout), held: newHeld(opts.MaxHeld), flows: newFlows(), notices: newNotices()}
 	if opts.SendWorkers > 0 {
@@ -102,15 +102,15 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	store := opts.Store
 	store.Queued = b.held.queued
-	if told := opts.Hooks.Queued; told != nil {
+	if hook := opts.Hooks.Queued; hook != nil {
 		store.Queued = func(u rocketstore.QueuedUnit) {
 			b.held.queued(u)
-			told(u)
+			hook(u)
 		}
 	}
-	store.Tables = append(store.Tables, &b.topics.table, &b.groups.table, &b.locks.file)
+	store.Tables = append(store.Tables, b.topics.file, b.groups.file, &b.locks.file)
 	store.StoreHost = *b.host.Load()
-	b.checksOf(&store)
+	b.configureChecks(&store)
 	if b.store, err = rocketstore.OpenContext(ctx, opts.Dir, &store); err != nil {
 		return nil, err
 	}
@@ -122,11 +122,11 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	return b, nil
 }
 
-// prepare makes everything on the opened store that can fail.
+// prepare builds the parts that need the open store.
 func (b *Broker) prepare() error {
-	b.topics.keptBy(b.store)
-	b.groups.keptBy(b.store)
-	if err := errors.Join(b.topics.begin(&b.opts, b.rules), b.groups.begin(b.rules)); err != nil {
+	b.topics.attach(b.store)
+	b.groups.attach(b.store)
+	if err := errors.Join(b.topics.addSystemTopics(&b.opts, b.rules), b.groups.create(systemGroups()), b.topics.save(), b.groups.save()); err != nil {
 		return err
 	}
 	b.locks.restore(time.Now())
@@ -136,7 +136,8 @@ func (b *Broker) prepare() error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	// The limit of requests at once is our own: the network layer would answer any of them with an error, which code 14 must not have.
+	// The broker limits concurrent requests itself. The network layer would respond with an error, which request 14 must
+	// never get.
 	b.net, err = remoting.NewServer(&remoting.ServerOptions{
 		Handler: b.handle, Place: b.placeOf, OnClose: b.connectionLost, TLS: encryption, MaxFrame: b.opts.MaxFrame, MaxConns: b.opts.MaxConns,
 		Idle: b.opts.Idle, MaxInFlight: 1 << 30, MaxInFlightPerConn: 256, Logger: b.opts.Logger,
@@ -144,13 +145,13 @@ func (b *Broker) prepare() error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	if b.names, err = newNames(b); err == nil {
+	if b.registrar, err = newRegistrar(b); err == nil {
 		b.ready.Store(true)
 	}
 	return err
 }
 
-// live are the options as they are now.
+// live returns the current options.
 func (b *Broker) live() *Options { return b.current.Load() }
 
 // advertisedAddr returns the host:port that clients connect to. A host name stays a name.
@@ -162,8 +163,8 @@ func (b *Broker) advertisedAddr() string {
 	return host.String()
 }
 
-// Start listens where the options say, opens the store and serves, until [Broker.Shutdown]. When it returns, clients find the broker at
-// the name servers that answered within three seconds; it goes on trying the others.
+// Start listens, opens the store and serves until [Broker.Shutdown]. It waits up to three seconds for registration
+// with the name servers, and keeps trying in the background after that.
 func Start(ctx context.Context, o *Options) (*Broker, error) {
 	listeners, err := listen(ctx, o)
 	if err != nil {
@@ -183,19 +184,19 @@ func Start(ctx context.Context, o *Options) (*Broker, error) {
 		b.own.Go(func() {
 			defer b.serving.Leave()
 			if err := b.serve(context.WithoutCancel(ctx), l); err != nil {
-				b.opts.Logger.Error("broker does not listen any more", "addr", l.Addr().String(), "err", err)
+				b.opts.Logger.Error("listener stopped", "addr", l.Addr().String(), "err", err)
 			}
 		})
 	}
 	b.start.Do(b.startTimers)
-	b.names.await(ctx)
+	b.registrar.await(ctx)
 	return b, nil
 }
 
-// vipDistance is how far below the port the one is that clients of 4.0 to 4.4 send to.
+// vipDistance is the distance from the main port down to the VIP port, which clients 4.0 to 4.4 use.
 const vipDistance = 2
 
-// listen opens the port, and the one below it if that is wanted.
+// listen opens the main port and, if enabled, the VIP port.
 func listen(ctx context.Context, o *Options) (listeners []net.Listener, err error) {
 	d, err := o.withDefaults()
 	if err != nil {
@@ -223,7 +224,7 @@ func closeAll(listeners []net.Listener) error {
 	return errors.Join(errs...)
 }
 
-// Addr is where a broker listens that [Start] made, host:port.
+// Addr returns the host:port that [Start] listens on.
 func (b *Broker) Addr() string {
 	if b.addr == nil {
 		return ""
@@ -231,11 +232,12 @@ func (b *Broker) Addr() string {
 	return b.addr.String()
 }
 
-// Store is the broker's store. It is closed by Shutdown.
+// Store returns the broker's store. Shutdown closes it.
 func (b *Broker) Store() *rocketstore.Store { return b.store }
 
-// Serve answers on l until [Broker.Shutdown], and then returns nil, or until ctx ends, which shuts the broker down in little
-// time. It closes l. The registration and the timers start with the first call. It may be called for several listeners.
+// Serve handles connections on l and returns nil after [Broker.Shutdown]. If ctx ends first, Serve shuts the broker
+// down at once. Serve closes l. It may be called for several listeners; the first call starts registration and the
+// timers.
 func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
 	if !b.serving.Enter() {
 		return errors.Join(ErrClosed, l.Close())
@@ -253,39 +255,39 @@ func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
 }
 
 func (b *Broker) serve(ctx context.Context, l net.Listener) error {
-	b.opts.Logger.Info("broker listens", "addr", l.Addr().String(), "advertised", b.advertisedAddr())
+	b.opts.Logger.Info("broker listening", "addr", l.Addr().String(), "advertised", b.advertisedAddr())
 	return b.net.Serve(ctx, l)
 }
 
 func joinHostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// Ready says whether the broker answers requests now.
+// Ready reports whether the broker is serving requests.
 func (b *Broker) Ready() bool {
 	return b.serving.Ready()
 }
 
-// Shutdown unregisters, answers the requests that were read, ends the timers, saves the consumers' progress and closes the store. When
-// ctx ends first, what is left is cut off and the context's error is returned, but the store has a few seconds more to be
-// closed cleanly. No goroutine is left after it. A second call waits for the same.
+// Shutdown unregisters, finishes pending requests, stops all goroutines, saves the consumer offsets and closes the
+// store. If ctx ends first, Shutdown aborts the remaining requests and returns the context's error; the store still
+// gets ten seconds to close cleanly. Further calls wait for the first one and return its result.
 func (b *Broker) Shutdown(ctx context.Context) error {
 	b.closing.Do(func() { b.closed = b.shutdown(ctx) })
 	return b.closed
 }
 
-// storeGrace is what the store gets to close when the time for the shutdown is over.
+// storeGrace is the time for closing the store after the shutdown deadline.
 const storeGrace = 10 * time.Second
 
 func (b *Broker) shutdown(ctx context.Context) error {
-	b.opts.Logger.Info("broker stops")
+	b.opts.Logger.Info("broker stopping")
 	b.serving.End()
 	b.start.Do(func() {}) // no timer starts after this
-	b.names.unregister(ctx)
-	over := context.AfterFunc(ctx, b.cancel) // sends that wait for a worker are let go
+	b.registrar.unregister(ctx)
+	over := context.AfterFunc(ctx, b.cancel) // releases the sends that wait for a worker
 	err := b.net.Shutdown(ctx)
 	over()
 	b.cancel()
 	b.tasks.Wait()
-	b.names.close()
+	b.registrar.close()
 	b.own.Wait()
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
@@ -295,14 +297,14 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	return errors.Join(err, b.topics.save(), b.groups.save(), b.locks.save(b.store), b.store.SaveConsumerOffsets(), b.store.Close(ctx))
 }
 
-// startTimers begins the registration and what is done now and then.
+// startTimers starts registration and the periodic tasks.
 func (b *Broker) startTimers() {
-	b.names.begin()
-	b.tasks.Go(b.tellGroups)
-	b.every(b.opts.ScanEvery, b.opts.ScanEvery, b.scan)
+	b.registrar.start()
+	b.tasks.Go(b.notifyLoop)
+	b.every(b.opts.ScanEvery, b.opts.ScanEvery, b.closeSilentClients)
 	b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.saveOffsets)
-	b.every(time.Second, time.Second, func() { b.meter.look(time.Now(), b.figures.sent.Load(), b.figures.pulled.Load()) })
-	b.every(flowLook, flowLook, func() { b.flows.look(time.Now()) })
+	b.every(time.Second, time.Second, func() { b.meter.sample(time.Now(), b.counters.sent.Load(), b.counters.pulled.Load()) })
+	b.every(flowInterval, flowInterval, func() { b.flows.sample(time.Now()) })
 }
 
 // every runs f after first and then each period until the broker stops.
@@ -312,14 +314,14 @@ func (b *Broker) every(first, period time.Duration, f func()) {
 
 func (b *Broker) saveOffsets() {
 	if err := errors.Join(b.store.SaveConsumerOffsets(), b.locks.save(b.store)); err != nil {
-		b.opts.Logger.Error("consumers' progress or queue locks not written", "err", err)
+		b.opts.Logger.Error("cannot save consumer offsets or queue locks", "err", err)
 	}
 }
 
-// scan closes the connections of clients that were silent for too long; that takes them out of the tables.
-func (b *Broker) scan() {
+// closeSilentClients disconnects clients whose heartbeats have stopped, which removes them from their groups.
+func (b *Broker) closeSilentClients() {
 	for _, c := range b.clients.silent(time.Now().Add(-b.opts.ClientTimeout)) {
-		b.opts.Logger.Warn("client is silent", "peer", c.RemoteAddr())
+		b.opts.Logger.Warn("closing a client that sends no heartbeats", "peer", c.RemoteAddr())
 		c.Close()
 	}
 }

@@ -25,7 +25,7 @@ type member struct {
 	accessKey string
 }
 
-// subscription is what a consumer group wants of a topic.
+// subscription is a consumer group's filter for one topic.
 type subscription struct {
 	version    int64 // ms in Java, ns in the Go client
 	expression string
@@ -37,18 +37,18 @@ type subscription struct {
 type consumerGroup struct {
 	kind, model, from string
 	members           map[*remoting.Conn]*member
-	subscriptions     map[string]*subscription // by topic; never changed, but replaced
-	size              int64                    // about what the subscriptions hold, bytes
-	list              atomic.Pointer[[]byte]   // what memberList returns; nil after a change of the members
+	subscriptions     map[string]*subscription // by topic; replaced, never modified
+	size              int64                    // estimated bytes of the subscriptions
+	list              atomic.Pointer[[]byte]   // cache of memberList; nil after the members change
 }
 
-// clients are the connected clients, by group.
+// clients holds the connected clients by group.
 type clients struct {
 	mu        sync.RWMutex
 	producers map[string]map[*remoting.Conn]*member
-	counted   map[*remoting.Conn]int // groups of a connection
-	size      int64                  // about what the subscriptions of all groups hold, bytes
-	turns     map[string]int         // whose turn it is to be asked, by producer group
+	counted   map[*remoting.Conn]int // the number of groups of each connection
+	size      int64                  // estimated bytes of all subscriptions
+	turns     map[string]int         // the next producer to check, by group
 	consumers map[string]*consumerGroup
 }
 
@@ -56,8 +56,8 @@ func newClients() *clients {
 	return &clients{producers: map[string]map[*remoting.Conn]*member{}, counted: map[*remoting.Conn]int{}, turns: map[string]int{}, consumers: map[string]*consumerGroup{}}
 }
 
-// beatProducer notes that a client of a producer group lives. A connection may be in as many groups as one heartbeat may name.
-func (k *clients) beatProducer(group string, c *remoting.Conn, m member) {
+// registerProducer records a producer's heartbeat. A connection may join at most maxHeartbeatGroups groups.
+func (k *clients) registerProducer(group string, c *remoting.Conn, m member) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	members := k.producers[group]
@@ -71,10 +71,10 @@ func (k *clients) beatProducer(group string, c *remoting.Conn, m member) {
 	members[c] = &m
 }
 
-// maxProducerGroup is the longest name of a producer group, bytes; clients allow 255 characters.
+// maxProducerGroup limits a producer group's name, in bytes. Clients allow 255 characters.
 const maxProducerGroup = 1 << 10
 
-// count adds a group to those of a connection, unless it has as many as one may have.
+// count counts one more group for a connection. It returns false at the limit.
 func (k *clients) count(c *remoting.Conn) bool {
 	if k.counted[c] >= maxHeartbeatGroups {
 		return false
@@ -83,22 +83,21 @@ func (k *clients) count(c *remoting.Conn) bool {
 	return true
 }
 
-// uncount takes a group from those of a connection.
+// uncount reverses count.
 func (k *clients) uncount(c *remoting.Conn) {
 	if k.counted[c]--; k.counted[c] == 0 {
 		delete(k.counted, c)
 	}
 }
 
-// maxSubscribed bounds what the subscriptions of all groups hold, bytes.
+// maxSubscribed limits the memory of all subscriptions, in bytes.
 const maxSubscribed = 64 << 20
 
 var errTooManySubscriptions = errors.New("too many groups or subscriptions")
 
-// beatConsumer notes that a client of a consumer group lives and what the group wants. It reports whether the group has
-// changed for its members: one has come, or a topic has come or gone (protocol.md E8). An error says that it would be too much;
-// nothing has changed then.
-func (k *clients) beatConsumer(h *consumerData, c *remoting.Conn, m member) (changed bool, err error) {
+// registerConsumer records a consumer's heartbeat and subscriptions. It reports whether a member joined or the set of
+// topics changed. If a limit would be exceeded, it returns an error and changes nothing.
+func (k *clients) registerConsumer(h *consumerData, c *remoting.Conn, m member) (changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	g, size := k.consumers[h.group], h.size()
@@ -142,7 +141,7 @@ func (k *clients) beatConsumer(h *consumerData, c *remoting.Conn, m member) (cha
 	return changed, nil
 }
 
-// subscription is what a group wants of a topic; known says whether the group is connected, broadcast its model.
+// subscription returns a group's subscription to a topic, whether the group broadcasts, and whether it is connected.
 func (k *clients) subscription(group, topic string) (s *subscription, broadcast, known bool) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -153,8 +152,8 @@ func (k *clients) subscription(group, topic string) (s *subscription, broadcast,
 	return g.subscriptions[topic], g.model == "BROADCASTING", true
 }
 
-// memberList returns the answer to 38: the ids of a consumer group's clients, sorted; nil without any. All clients of a large group ask for it
-// at once, so it is kept until the members change.
+// memberList returns the response body for 38: a group's sorted client ids, or nil. The body is cached because all
+// members request it at the same time.
 func (k *clients) memberList(group string) []byte {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -183,7 +182,7 @@ type connected struct {
 	conn *remoting.Conn
 }
 
-// members are the clients of a consumer group, by id.
+// members returns the clients of a consumer group, sorted by id.
 func (k *clients) members(group string) (list []connected) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -196,7 +195,7 @@ func (k *clients) members(group string) (list []connected) {
 	return list
 }
 
-// conns are the connections of a consumer group.
+// conns returns the connections of a consumer group.
 func (k *clients) conns(group string) []*remoting.Conn {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -206,7 +205,6 @@ func (k *clients) conns(group string) []*remoting.Conn {
 	return nil
 }
 
-// leaveProducer takes a client out of a producer group, leaveConsumer out of a consumer group; that reports whether it was in it.
 func (k *clients) leaveProducer(group string, c *remoting.Conn) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -225,8 +223,7 @@ func (k *clients) dropProducer(group string, members map[*remoting.Conn]*member,
 	}
 }
 
-// producersOf returns connections of a producer group, most at the most, each time beginning with another one. It leaves out those
-// that may not be asked.
+// producersOf returns a limited number of a group's connections that pass may. Each call starts at the next producer.
 func (k *clients) producersOf(group string, most int, may func(c *remoting.Conn, accessKey string) bool) []*remoting.Conn {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -264,7 +261,7 @@ func (k *clients) dropConsumer(group string, c *remoting.Conn) bool {
 	return true
 }
 
-// lost takes a connection out of all groups, and names the consumer groups that it was in.
+// lost removes a connection from all groups and returns the consumer groups that it left.
 func (k *clients) lost(c *remoting.Conn) (groups []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -280,7 +277,7 @@ func (k *clients) lost(c *remoting.Conn) (groups []string) {
 	return groups
 }
 
-// silent are the connections that did not send a heartbeat since then.
+// silent returns the connections without a heartbeat since the given time.
 func (k *clients) silent(since time.Time) []*remoting.Conn {
 	last := map[*remoting.Conn]time.Time{}
 	note := func(members map[*remoting.Conn]*member) {
@@ -308,9 +305,47 @@ func (k *clients) silent(since time.Time) []*remoting.Conn {
 	return silent
 }
 
-// counts are how many groups there are.
+// counts returns the numbers of connected groups.
 func (k *clients) counts() (producers, consumers int) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return len(k.producers), len(k.consumers)
+}
+
+// hasProducer reports whether a producer of the group is connected.
+func (k *clients) hasProducer(group string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(k.producers[group]) > 0
+}
+
+// find returns a consumer's connection and version, or nil.
+func (k *clients) find(group, id string) (client *remoting.Conn, version int32) {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	if g := k.consumers[group]; g != nil {
+		return connOf(g.members, id)
+	}
+	return nil, 0
+}
+
+// producer returns the connection of a client in any producer group, or nil.
+func (k *clients) producer(id string) *remoting.Conn {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	for _, members := range k.producers {
+		if c, _ := connOf(members, id); c != nil {
+			return c
+		}
+	}
+	return nil
+}
+
+func connOf(members map[*remoting.Conn]*member, id string) (*remoting.Conn, int32) {
+	for c, m := range members {
+		if m.id == id {
+			return c, m.version
+		}
+	}
+	return nil, 0
 }

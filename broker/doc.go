@@ -1,15 +1,18 @@
-// Package broker is a broker: producers send to it, consumers pull from it, and all that is stored lies in a
-// [github.com/rocketstore/rocketstore.Store]. Real clients of the lines 3.1 to 5.3 and the Go client work with it unchanged, and
-// real name servers and brokers stand beside it.
+// Package broker serves a [github.com/rocketstore/rocketstore.Store] over RocketMQ's wire protocol. Java clients 3.1 to
+// 5.3 and the Go client work with it unchanged, and it can join a cluster of real name servers and brokers.
 //
-// It holds no storage logic. Its own are what lives between the network and the store: which topics and groups there are
-// (config/topics.json and config/subscriptionGroup.json, in the real form), which clients are connected, who reads which
-// queue, the pulls that wait for a message, and the registration with name servers.
+//	b, err := broker.Start(ctx, &broker.Options{Dir: "store", NameServers: []string{"127.0.0.1:9876"}})
+//	if err != nil {
+//		return err
+//	}
+//	defer b.Shutdown(ctx)
 //
-// A broker begins in this order: its tables and the store with recovery, the network, the timers, the registration. It ends in the
-// opposite one: it unregisters, stops reading requests and answers those that were read, ends the timers, writes the
-// consumers' progress and closes the store, which leaves a directory that a real broker opens as cleanly stopped.
+// The package has no storage logic. It manages topics and groups (config/topics.json, config/subscriptionGroup.json),
+// connected clients, queue locks, waiting pulls, access rules and registration with name servers.
 //
-// Where an answer with an error would do harm there is none: the question for a consumer's progress (14) is answered or its
-// connection closed, since old clients take any error for "nothing stored" and skip to the end of the queue.
+// A broker starts the store, the network, the timers and registration, in that order, and stops them in reverse.
+// RocketMQ opens the resulting directory as cleanly stopped.
+//
+// If an offset query (14) fails, the broker closes the connection instead of sending an error. Old clients treat any
+// error as "no offset stored" and skip to the end of the queue.
 package broker

@@ -7,9 +7,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// What tests of this package see of its inside.
+// Internals exported for tests.
 
-// ReadBatch, ReadHeartbeat and ReadLocks are the decoders of bodies; they say how much there was.
+// ReadBatch, ReadHeartbeat and ReadLocks decode a body and return its number of entries.
 func ReadBatch(b []byte) (int, error) {
 	items, err := readBatch(b)
 	return len(items), err
@@ -34,7 +34,7 @@ func ReadLocks(b []byte) (queues int, err error) {
 // LockTime is how long a queue stays locked.
 func (b *Broker) LockTime() time.Duration { return b.opts.LockTimeout }
 
-// Occupy counts so many sends and bytes of pulls as if they were under way.
+// Occupy simulates sends and pull responses in progress.
 func (b *Broker) Occupy(sends, pullBytes int64) {
 	b.sends.Add(sends)
 	b.pullBytes.Add(pullBytes)
@@ -49,13 +49,13 @@ func ParseRules(text string) (Rules, error) {
 	return Rules{r}, err
 }
 
-// White says whether a list of addresses has one.
+// White reports whether an address list matches ip.
 func White(list, ip string) (bool, error) {
 	a, err := parseAddresses(list)
 	return err == nil && a.has(netip.MustParseAddr(ip)), err
 }
 
-// Of are an account's rights on a topic and on a group.
+// Of returns an account's rights on a topic and on a group.
 func (r Rules) Of(key, topic, group string) string {
 	a := r.rules.accounts[key]
 	return a.of(topic, false).String() + " " + a.of(group, true).String()
@@ -73,7 +73,7 @@ func (b *Broker) TakeWorker() (give func()) {
 	return func() { <-b.workers }
 }
 
-// Stored are the properties as the broker stores them without the name drop, in one copy where that is possible, and one by one.
+// Stored returns the stored properties as computed by the fast path and by the slow path.
 func (b *Broker) Stored(p message.Properties, drop string) (quick, slow message.Properties, err error) {
 	quick, err = b.storedWithout(p, drop)
 	if err != nil || !b.rules.NamesCluster {

@@ -118,7 +118,7 @@ func addRequests(f *testing.F) {
 	}
 }
 
-// requestIn is the request that a frame holds, nil if that is none.
+// requestIn returns the request in a frame, or nil.
 func requestIn(frame []byte) *remoting.Command {
 	if len(frame) < 4 {
 		return nil
@@ -133,9 +133,8 @@ func requestIn(frame []byte) *remoting.Command {
 	return req
 }
 
-// FuzzUnsignedRequests throws requests that nobody signed, or not well, at a broker with access rules: it does nothing for them, whatever they
-// ask for, and in whatever name.
-func FuzzUnsignedRequests(f *testing.F) { // R-G-13
+// FuzzUnsignedRequests checks that a broker with access rules refuses every request without a valid signature.
+func FuzzUnsignedRequests(f *testing.F) {
 	addRequests(f)
 	o := small("4.9")
 	o.Port, o.ACL, o.ACLFile = -1, true, filepath.Join(f.TempDir(), "plain_acl.yml")
@@ -149,7 +148,7 @@ func FuzzUnsignedRequests(f *testing.F) { // R-G-13
 		if req == nil {
 			return
 		}
-		if _, signed := req.Fields.Lookup(remoting.FieldSignature); signed { // some of the captured ones, and well
+		if _, signed := req.Fields.Lookup(remoting.FieldSignature); signed { // some captured requests have a valid signature
 			req.Fields.Set(remoting.FieldSignature, "d3Jvbmc=")
 		}
 		c, err := remoting.NewClient(nil)

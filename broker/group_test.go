@@ -14,7 +14,7 @@ func (p *peer) members(group string) *remoting.Command {
 	return p.ask(remoting.GetConsumerListByGroup, remoting.String("consumerGroup", group))
 }
 
-func TestMembersAreToldOfEachOther(t *testing.T) { // R-F-11, protocol.md 5.1 to 5.3, E8, trap 7
+func TestMembersAreToldOfEachOther(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		a, b, asker := w.peer(), w.peer(), w.peer()
 		require.Equal(t, remoting.SystemError, asker.members("CG").Code)
@@ -47,7 +47,7 @@ func TestMembersAreToldOfEachOther(t *testing.T) { // R-F-11, protocol.md 5.1 to
 	})
 }
 
-func TestNoticesCanBeSwitchedOff(t *testing.T) { // protocol.md E8
+func TestNoticesCanBeSwitchedOff(t *testing.T) {
 	o := small("4.9")
 	o.NoNotify = true
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -57,7 +57,7 @@ func TestNoticesCanBeSwitchedOff(t *testing.T) { // protocol.md E8
 	})
 }
 
-func TestAHeartbeatMakesGroupAndRetryTopic(t *testing.T) { // protocol.md 5.1, trap 13
+func TestAHeartbeatMakesGroupAndRetryTopic(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		before := w.broker.Stats()
@@ -70,7 +70,7 @@ func TestAHeartbeatMakesGroupAndRetryTopic(t *testing.T) { // protocol.md 5.1, t
 	})
 }
 
-func TestSilentClientsAreDropped(t *testing.T) { // R-F-16, protocol.md 5.1
+func TestSilentClientsAreDropped(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		a, b := w.peer(), w.peer()
 		body := heartbeat("c", "CG", "CLUSTERING", 1, "T", "*")
@@ -85,7 +85,7 @@ func TestSilentClientsAreDropped(t *testing.T) { // R-F-16, protocol.md 5.1
 	})
 }
 
-func TestCapturedHeartbeatsOfRealClients(t *testing.T) { // R-F-11, R-D-149
+func TestCapturedHeartbeatsOfRealClients(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		for _, code := range []int32{remoting.Heartbeat, remoting.UnregisterClient} {
 			p := w.peer()
@@ -103,7 +103,7 @@ func lockBody(client string) []byte {
 		`{"topic":"T","brokerName":"broker-a","queueId":1},{"topic":"T","brokerName":"broker-a","queueId":77},{"topic":"Absent","brokerName":"broker-a","queueId":0}]}`)
 }
 
-func TestQueuesAreLockedForOneClient(t *testing.T) { // R-D-111, protocol.md 5.4
+func TestQueuesAreLockedForOneClient(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")

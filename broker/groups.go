@@ -1,17 +1,15 @@
 package broker
 
 import (
+	"slices"
 	"strings"
-	"sync"
-	"time"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// group is what a request needs to know of a consumer group's configuration.
+// group holds the consumer group settings that request handlers use.
 type group struct {
 	enabled, broadcast, notify bool
 	retryQueues, retryMax      int32
@@ -19,24 +17,20 @@ type group struct {
 }
 
 // groups is config/subscriptionGroup.json in memory.
-type groups struct {
-	store  *rocketstore.Store
-	saveMu sync.Mutex // held while the file is written; before mu
-	mu     sync.RWMutex
-	table  config.SubscriptionGroups // guarded by mu
+type groups struct{ table[config.Group] }
+
+func newGroups() *groups {
+	file := &config.SubscriptionGroups{}
+	return &groups{table[config.Group]{file: file, header: &file.Header, entries: &file.Table}}
 }
 
-func newGroups() *groups { return &groups{} }
+// maxGroupLength limits a group's name, in bytes, so that the name of its retry topic fits.
+const maxGroupLength = maxTopicLength - len(systopic.RetryPrefix)
 
-func (g *groups) keptBy(s *rocketstore.Store) { g.store = s }
-
-// maxGroupLength is the longest name of a group, bytes, that leaves room for its retry topic.
-const maxGroupLength = maxTopicLength - len(retryPrefix)
-
-// validGroup says whether a name may be a group: it is part of topic names and file keys.
+// validGroup reports whether a group name is valid. The name becomes part of topic names and file keys.
 func validGroup(name string) bool { return message.ValidTopic(name) && len(name) <= maxGroupLength }
 
-// systemGroups are there from the start (protocol.md 8.5).
+// systemGroups returns the groups that every broker has.
 func systemGroups() []string {
 	return []string{
 		"TOOLS_CONSUMER", "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP", "CID_ONS-HTTP-PROXY", "CID_ONSAPI_PULL", "CID_ONSAPI_PERMISSION",
@@ -44,38 +38,10 @@ func systemGroups() []string {
 	}
 }
 
-func (g *groups) begin(rules *dialect.Dialect) error {
-	g.mu.Lock()
-	g.table.Line = rules.Name
-	if g.table.Version == nil {
-		g.table.Version = &config.DataVersion{Timestamp: time.Now().UnixMilli()}
-	}
-	changed := false
-	for _, name := range systemGroups() {
-		if _, there := g.table.Table.Get(name); !there {
-			g.table.Table.Set(name, config.NewGroup(name))
-			changed = true
-		}
-	}
-	if changed {
-		g.table.Version.Advance(time.Now().UnixMilli())
-	}
-	g.mu.Unlock()
-	return g.save()
-}
-
-func (g *groups) save() error {
-	g.saveMu.Lock()
-	defer g.saveMu.Unlock()
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	return g.store.SaveTable(&g.table)
-}
-
 func (g *groups) get(name string) (group, bool) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	c, ok := g.table.Table.Get(name)
+	c, ok := g.entries.Get(name)
 	if !ok {
 		return group{}, false
 	}
@@ -85,38 +51,51 @@ func (g *groups) get(name string) (group, bool) {
 	}, true
 }
 
-// find gives a group; it makes one that is not there, if it may.
+// find returns a group. If create is set, it creates a missing one.
 func (g *groups) find(name string, create bool) (group, bool, error) {
 	if found, ok := g.get(name); ok || !create || !validGroup(name) {
 		return found, ok, nil
 	}
-	err := g.make([]string{name})
+	err := g.create([]string{name})
 	found, ok := g.get(name)
 	return found, ok, err
 }
 
-// make makes those groups that are not there and whose names may be one.
-func (g *groups) make(names []string) error {
-	changed := false
-	g.mu.Lock()
-	for _, name := range names {
-		if _, there := g.table.Table.Get(name); there || !validGroup(name) {
-			continue
+// create creates the missing groups that have valid names.
+func (g *groups) create(names []string) error {
+	_, err := g.update(func() (changed bool) {
+		for _, name := range names {
+			if validGroup(name) {
+				name = strings.Clone(name) // do not retain the request header
+				changed = g.addMissing(name, config.NewGroup(name)) || changed
+			}
 		}
-		name = strings.Clone(name) // of a header that may be large
-		g.table.Table.Set(name, config.NewGroup(name))
-		g.table.Version.Advance(time.Now().UnixMilli())
-		changed = true
-	}
-	g.mu.Unlock()
-	if !changed {
-		return nil
-	}
-	return g.save()
+		return changed
+	})
+	return err
 }
 
-func (g *groups) count() int {
+// put creates or updates a group. An existing entry keeps the fields that this broker does not know.
+func (g *groups) put(c *config.Group) error {
+	_, err := g.update(func() bool {
+		g.addMissing(c.Name, c)
+		e, _ := g.entries.Get(c.Name)
+		e.ConsumeEnable, e.ConsumeFromMinEnable, e.ConsumeBroadcastEnable = c.ConsumeEnable, c.ConsumeFromMinEnable, c.ConsumeBroadcastEnable
+		e.RetryQueues, e.RetryMaxTimes, e.BrokerID = c.RetryQueues, c.RetryMaxTimes, c.BrokerID
+		e.WhichBrokerWhenConsumeSlowly, e.NotifyConsumerIDsChanged = c.WhichBrokerWhenConsumeSlowly, c.NotifyConsumerIDsChanged
+		e.ConsumeMessageOrderly = c.ConsumeMessageOrderly
+		return true
+	})
+	return err
+}
+
+// names returns the sorted names of all groups.
+func (g *groups) names() (names []string) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	return g.table.Table.Len()
+	for name := range g.entries.All() {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
 }

@@ -34,7 +34,7 @@ type world struct {
 	stopped bool
 }
 
-// small are options of a broker in memory.
+// small returns the options of an in-memory broker.
 func small(dialect string) broker.Options {
 	o := broker.Options{Name: "broker-a", Memory: 1 << 30}
 	o.Store.FS, o.Store.Dialect = memfs.New(), dialect
@@ -110,7 +110,7 @@ func (p *peer) notice(_ context.Context, _ *remoting.Conn, req *remoting.Command
 	return nil
 }
 
-// told gives the notices since the last call.
+// told returns the notices since the last call.
 func (p *peer) told() []string {
 	time.Sleep(time.Second) // changes that come together are told together
 	synctest.Wait()
@@ -221,12 +221,12 @@ func (p *peer) pull(q pulling) *remoting.Command {
 	if q.flags == 0 {
 		q.flags = 4
 	}
-	// A pull from the middle takes what is there; the question for the end waits until all that was sent is there.
+	// A pull does not wait for the dispatcher, but a query for the queue's end does.
 	p.ask(remoting.GetMaxOffset, remoting.String("topic", q.topic), remoting.Int("queueId", int64(q.queue)))
 	return p.send(q.request())
 }
 
-// records are the records of an answer's body.
+// records decodes a response body.
 func records(t *testing.T, resp *remoting.Command) (list []*message.Message) {
 	t.Helper()
 	for b := resp.Body; len(b) > 0; {

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -26,7 +27,7 @@ type consumerData struct {
 	unchanged                bool // 5.x: the subscriptions are not repeated
 }
 
-// size is about what is kept of it, bytes.
+// size estimates the bytes that the broker keeps for d.
 func (d *consumerData) size() int64 {
 	const group, each, code = 512, 256, 16
 	n := group + len(d.group) + len(d.kind) + len(d.model) + len(d.from)
@@ -36,14 +37,14 @@ func (d *consumerData) size() int64 {
 	return int64(n)
 }
 
-// Bounds of one heartbeat; real ones have a handful of each.
+// Limits of one heartbeat. Real heartbeats have only a few groups and subscriptions.
 const (
-	maxHeartbeat       = 1 << 20 // bytes, which what is kept of it holds in memory
+	maxHeartbeat       = 1 << 20 // bytes
 	maxHeartbeatGroups = 1 << 12
 	maxSubscriptions   = 1 << 14
 )
 
-// readHeartbeat decodes the body of request 34. An error matches fastjson.ErrSyntax or says what is too much.
+// readHeartbeat decodes the body of request 34. An error matches fastjson.ErrSyntax or names the exceeded limit.
 func readHeartbeat(body []byte) (*heartbeat, error) {
 	if len(body) > maxHeartbeat {
 		return nil, fmt.Errorf("heartbeat of %d bytes, at most %d are allowed", len(body), maxHeartbeat)
@@ -67,7 +68,7 @@ func readHeartbeat(body []byte) (*heartbeat, error) {
 		return nil, err
 	}
 	if len(h.clientID) > maxClientID {
-		return nil, fmt.Errorf("heartbeat of a client id of %d bytes, at most %d are allowed", len(h.clientID), maxClientID)
+		return nil, fmt.Errorf("heartbeat with a client id of %d bytes, at most %d are allowed", len(h.clientID), maxClientID)
 	}
 	if n := len(h.producers) + len(h.consumers); n > maxHeartbeatGroups {
 		return nil, fmt.Errorf("heartbeat of %d groups, at most %d are allowed", n, maxHeartbeatGroups)
@@ -140,7 +141,7 @@ func readSubscription(r *fastjson.Reader) (topic string, s *subscription) {
 	return topic, s
 }
 
-// filter chooses messages by the code of their tag. The zero value takes all.
+// filter selects messages by tag hash. The zero value matches everything.
 type filter struct{ codes map[int32]struct{} }
 
 func (f *filter) add(code int32) {
@@ -150,8 +151,8 @@ func (f *filter) add(code int32) {
 	f.codes[code] = struct{}{}
 }
 
-// takes says whether a queue unit's tags code passes. As in Java only its low half is looked at.
-func (f *filter) takes(tagsCode int64) bool {
+// matches reports whether a unit's tags code passes the filter. As in Java, only the low 32 bits count.
+func (f *filter) matches(tagsCode int64) bool {
 	if f.codes == nil {
 		return true
 	}
@@ -159,7 +160,7 @@ func (f *filter) takes(tagsCode int64) bool {
 	return ok
 }
 
-// parseTags reads "a || b"; one without a tag takes all.
+// parseTags reads "a || b". An expression without tags matches everything.
 func parseTags(expression string) (f filter) {
 	if expression = strings.TrimSpace(expression); expression == "" || expression == "*" {
 		return f
@@ -179,9 +180,9 @@ func (b *Broker) heartbeat(_ context.Context, c *remoting.Conn, req *remoting.Co
 		return nil, err
 	}
 	m := member{id: strings.Clone(h.clientID), language: req.Language, version: req.Version, seen: time.Now(), accessKey: strings.Clone(req.Fields.Get(remoting.FieldAccessKey))}
-	made, err := b.makeGroups(h.consumers)
+	made, err := b.createGroups(h.consumers)
 	if made {
-		b.names.changed()
+		b.registrar.changed()
 	}
 	if err != nil {
 		return nil, err
@@ -189,10 +190,10 @@ func (b *Broker) heartbeat(_ context.Context, c *remoting.Conn, req *remoting.Co
 	for _, d := range h.consumers {
 		g, known := b.groups.get(d.group)
 		if !known {
-			b.opts.Logger.Warn("heartbeat of an unknown group", "group", short(d.group), "peer", c.RemoteAddr())
+			b.opts.Logger.Warn("heartbeat from an unknown group", "group", truncate(d.group), "peer", c.RemoteAddr())
 			continue
 		}
-		changed, err := b.clients.beatConsumer(d, c, m)
+		changed, err := b.clients.registerConsumer(d, c, m)
 		if err != nil {
 			return nil, err
 		}
@@ -202,33 +203,33 @@ func (b *Broker) heartbeat(_ context.Context, c *remoting.Conn, req *remoting.Co
 		}
 	}
 	for _, group := range h.producers {
-		b.clients.beatProducer(group, c, m)
+		b.clients.registerProducer(group, c, m)
 	}
 	return req.Reply(remoting.Success), nil
 }
 
-// short is the beginning of a text of any length, for the log.
-func short(text string) string { return text[:min(len(text), 2*maxGroupLength)] }
+// truncate shortens a client's text for the log.
+func truncate(text string) string { return text[:min(len(text), 2*maxGroupLength)] }
 
-// makeGroups makes the groups that are not there, if they may be made, and the retry topics of all that are. Each file is written once,
-// however many they are. It reports whether a topic is new.
-func (b *Broker) makeGroups(consumers []*consumerData) (made bool, err error) {
+// createGroups creates missing groups, if allowed, and their retry topics. It writes each file once and reports whether
+// it created a topic.
+func (b *Broker) createGroups(consumers []*consumerData) (made bool, err error) {
 	var names []string
 	for _, d := range consumers {
 		names = append(names, d.group)
 	}
 	if !b.live().NoAutoGroups {
-		if err := b.groups.make(names); err != nil {
+		if err := b.groups.create(names); err != nil {
 			return false, err
 		}
 	}
 	var retries []*config.Topic
 	for _, name := range names {
 		if g, known := b.groups.get(name); known && validGroup(name) {
-			retries = append(retries, plainTopic(retryPrefix+name, max(g.retryQueues, 1)))
+			retries = append(retries, plainTopic(systopic.RetryPrefix+name, max(g.retryQueues, 1)))
 		}
 	}
-	return b.topics.makeAll(retries)
+	return b.topics.createAll(retries)
 }
 
 // unregisterClient serves 35.
@@ -243,7 +244,7 @@ func (b *Broker) unregisterClient(_ context.Context, c *remoting.Conn, req *remo
 	return req.Reply(remoting.Success), nil
 }
 
-// connectionLost does for a client that is gone what it would have asked for itself.
+// connectionLost unregisters a disconnected client.
 func (b *Broker) connectionLost(c *remoting.Conn) {
 	for _, group := range b.clients.lost(c) {
 		b.notify(group, true)
@@ -265,3 +266,10 @@ func (b *Broker) consumerList(_ context.Context, _ *remoting.Conn, req *remoting
 	resp.Body = list
 	return resp, nil
 }
+
+// checkClientConfig serves 46, which clients send only for SQL subscriptions.
+func (b *Broker) checkClientConfig(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	return req.Refuse(remoting.SystemError, "%s", noSQL), nil
+}
+
+const noSQL = "The broker does not support consumer to filter message by SQL92"

@@ -10,40 +10,40 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// Hooks let an embedder see what a broker does, and refuse what it must not do (R-F-24). Each may be nil. They may be called from
-// many goroutines; what they do, the client waits for.
+// Hooks let an embedding program observe and refuse requests. Each hook may be nil. Hooks are called from many
+// goroutines, and the client waits for them.
 type Hooks struct {
-	// Before is called with each request that is served, after its rights were checked. An error is answered with its text and
-	// the code for "no permission"; for the question of a consumer's offset (14), to which no error may be answered, the
-	// connection is closed. The next requests of a connection wait for the hooks of the one that stores an offset (15).
+	// Before is called for each request that passed the access rules. An error is sent to the client as "no permission".
+	// For an offset query (14), an error closes the connection instead. The hooks of an offset update (15) delay later
+	// requests on the same connection.
 	Before func(ctx context.Context, r *Request) error
-	// After is called when the request was served. Code is that of the answer, -1 when there is none or it comes later, as that of
-	// a pull that waits.
+	// After is called with the response code of each handled request. The code is -1 if the response comes later or
+	// never, as for a held pull.
 	After func(ctx context.Context, r *Request, code int32, took time.Duration)
 	// Pulled is called for messages that are handed to a consumer.
 	Pulled func(group, topic string, queueID int32, messages int)
-	// Queued is called for each message that came into its queue. It must not block: the dispatch waits for it.
+	// Queued is called for each message added to a queue. It must not block, because the dispatcher waits for it.
 	Queued func(u rocketstore.QueuedUnit)
 }
 
-// Request is what a hook sees of one.
+// Request describes a request to a hook.
 type Request struct {
-	// Code is the request code of the original: 10, 310, 320 send, 11 pulls, 37 ends a transaction.
+	// Code is RocketMQ's request code: 10, 310 and 320 send, 11 pulls, 37 ends a transaction.
 	Code int32
 	// Peer is the client's host:port.
 	Peer string
-	// Topic and Group are those that the header names, "" if it names none.
+	// Topic and Group come from the header, and may be empty.
 	Topic, Group string
-	// Body must not be changed, nor kept.
+	// Body must not be modified or retained.
 	Body []byte
 
 	fields remoting.Fields
 }
 
-// Field is any field of the header, "" if it is not there.
+// Field returns a header field, or "" if it is missing.
 func (r *Request) Field(name string) string { return r.fields.Get(name) }
 
-func hooked(c *remoting.Conn, req *remoting.Command) *Request {
+func newHookRequest(c *remoting.Conn, req *remoting.Command) *Request {
 	r := &Request{Code: req.Code, Peer: c.RemoteAddr(), Body: req.Body, fields: slices.Clone(req.Fields)} // a hook may keep it
 	r.Topic, r.Group = req.Fields.Get("topic"), req.Fields.Get("consumerGroup")
 	switch req.Code {
@@ -57,9 +57,9 @@ func hooked(c *remoting.Conn, req *remoting.Command) *Request {
 	return r
 }
 
-// serveHooked lets op serve a request, with the hooks around it.
+// serveHooked runs op between the hooks.
 func (b *Broker) serveHooked(ctx context.Context, c *remoting.Conn, req *remoting.Command, op operation) (*remoting.Command, error) {
-	r := hooked(c, req)
+	r := newHookRequest(c, req)
 	if before := b.opts.Hooks.Before; before != nil {
 		if err := before(ctx, r); err != nil {
 			if req.Code == remoting.QueryConsumerOffset {

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-func TestHooksSeeAndRefuseRequests(t *testing.T) { // R-F-24
+func TestHooksSeeAndRefuseRequests(t *testing.T) {
 	o := small("4.9")
 	var mu sync.Mutex
 	var seen []string
@@ -66,7 +66,7 @@ func TestHooksSeeAndRefuseRequests(t *testing.T) { // R-F-24
 	})
 }
 
-func TestLagIsWhatAGroupHasNotConsumed(t *testing.T) { // R-G-05
+func TestLagIsWhatAGroupHasNotConsumed(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a", "b")
@@ -100,7 +100,7 @@ func TestLagIsWhatAGroupHasNotConsumed(t *testing.T) { // R-G-05
 	})
 }
 
-func TestSendsAreRefusedWhileNoneEnds(t *testing.T) { // R-D-139
+func TestSendsAreRefusedWhileNoneEnds(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -109,7 +109,7 @@ func TestSendsAreRefusedWhileNoneEnds(t *testing.T) { // R-D-139
 		time.Sleep(2 * time.Second)
 		resp := p.put(outgoing{topic: "T", body: "c"})
 		require.Equal(t, remoting.SystemBusy, resp.Code)
-		require.Equal(t, "[PCBUSY_CLEAN_QUEUE]no send has ended for 1s", resp.Remark)
+		require.Equal(t, "[PCBUSY_CLEAN_QUEUE]no send has finished for 1s", resp.Remark)
 		require.Equal(t, remoting.Success, p.ask(remoting.QueryConsumerOffset, queueFields("T", 0)...).Code)
 		w.broker.Occupy(-1, 0)
 		p.puts("T", "d")
@@ -117,7 +117,7 @@ func TestSendsAreRefusedWhileNoneEnds(t *testing.T) { // R-D-139
 	})
 }
 
-func TestRetentionFollowsTheOriginalsProperties(t *testing.T) { // R-G-17, protocol.md 16
+func TestRetentionFollowsTheOriginalsProperties(t *testing.T) {
 	var o broker.Options
 	unknown, err := o.SetProperties("fileReservedTime=48\ndeleteWhen=04\ndiskMaxUsedSpaceRatio=70\ncleanFileForciblyEnable=false\ndeleteCommitLogFilesInterval=200\n" +
 		"cleanResourceInterval=20000\ndeleteFileBatchMax=3\n")
@@ -136,7 +136,7 @@ func TestRetentionFollowsTheOriginalsProperties(t *testing.T) { // R-G-17, proto
 	}
 }
 
-// With one disk ratio set, the broker adds the original's others: at 92 % it refuses messages.
+// With one disk ratio set, the broker adds RocketMQ's others: at 92 % it refuses messages.
 func TestTheOriginalsDiskRatiosAreAdded(t *testing.T) {
 	for property, code := range map[string]int32{"": remoting.Success, "diskMaxUsedSpaceRatio=75": remoting.ServiceNotAvailable} {
 		o := small("4.9")

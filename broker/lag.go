@@ -6,18 +6,20 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // Lag is how far a consumer group is behind on a topic.
 type Lag struct {
 	Group, Topic string
-	// Messages is how many it has not taken over as consumed.
+	// Messages is the number of messages after the group's committed offsets.
 	Messages int64
-	// Oldest is when the first of them was stored; the zero time when there is none.
+	// Oldest is the store time of the oldest of these messages, or the zero time.
 	Oldest time.Time
 }
 
-// Lags says it of each group and topic of which offsets are stored. The error is the context's or [rocketstore.ErrClosed].
+// Lags returns the lag of each group on each topic for which it has offsets. The error is the context's or
+// [rocketstore.ErrClosed].
 func (b *Broker) Lags(ctx context.Context) ([]Lag, error) {
 	var lags []Lag
 	at, ends := map[[2]string]int{}, map[queueName][2]int64{}
@@ -55,14 +57,14 @@ func (b *Broker) Lags(ctx context.Context) ([]Lag, error) {
 	return lags, nil
 }
 
-// DeadLetters is how many messages each group's dead-letter topic holds.
+// DeadLetters returns the number of dead letters by group.
 func (b *Broker) DeadLetters(ctx context.Context) (map[string]int64, error) {
 	counts := map[string]int64{}
 	for queue, err := range b.store.Queues(ctx) {
 		if err != nil {
 			return nil, err
 		}
-		if group, ok := strings.CutPrefix(queue.Topic, deadPrefix); ok {
+		if group, ok := strings.CutPrefix(queue.Topic, systopic.DeadLetterPrefix); ok {
 			counts[group] += queue.Max - queue.Min
 		}
 	}

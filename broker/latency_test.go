@@ -55,8 +55,8 @@ func (m slowMapping) SyncRange(off, n int) error {
 	return m.Mapping.SyncRange(off, n)
 }
 
-// TestTheTimeOfPutsTellsASlowDisk shows what the broker's histogram is for: of a send that took long it holds the part that the broker
-// took. It runs in real time, since a disk that waits under a lock stands still in a bubble. R-D-121.
+// The put histogram shows the broker's share of a slow send. This test uses real time, because sleeping under a lock
+// stops a synctest bubble.
 func TestTheTimeOfPutsTellsASlowDisk(t *testing.T) {
 	o := small("4.9")
 	disk := &slowDisk{FS: o.Store.FS}

@@ -19,33 +19,32 @@ type queueName struct {
 	id    int32
 }
 
-// lock says who may consume a queue in order.
+// lock reserves a queue for one ordered consumer.
 type lock struct {
 	client string
 	until  time.Time
 }
 
-// locks are the queues that ordered consumers hold, by group. They outlast the broker: a client goes on consuming while the broker is
-// away, and the first client to ask afterwards may be another one. So a lock is in the store's directory before its client hears of it,
-// and belongs to the same client after a start.
+// locks holds the queue locks by group. Locks survive a restart, because a client keeps consuming while the broker is
+// down. Each lock is saved before it is granted.
 type locks struct {
 	timeout time.Duration
-	file    config.QueueLocks // as the store has loaded it
+	file    config.QueueLocks // as loaded at startup
 
 	saveMu  sync.Mutex // held while the file is written; before mu
 	mu      sync.Mutex
 	held    map[string]map[queueName]lock
-	unsaved bool // the file is not what held is
+	unsaved bool // held differs from the file
 }
 
 func newLocks(timeout time.Duration) *locks {
 	return &locks{timeout: timeout, held: map[string]map[queueName]lock{}}
 }
 
-// clientLockTime is for how long real clients and ours consume after the last renewal of their lock that succeeded.
+// clientLockTime is how long clients keep consuming after their last successful lock renewal.
 const clientLockTime = 30 * time.Second
 
-// restore takes over the locks of the broker's last run, for as long as their clients may go on without a renewal.
+// restore reinstates the saved locks for as long as their clients may consume without a renewal.
 func (l *locks) restore(now time.Time) {
 	until := now.Add(min(clientLockTime, l.timeout))
 	for key, client := range l.file.Table.All() {
@@ -55,7 +54,7 @@ func (l *locks) restore(now time.Time) {
 	}
 }
 
-// save writes the locks that hold, if the file has others.
+// save writes the locks if they have changed.
 func (l *locks) save(s *rocketstore.Store) error {
 	l.saveMu.Lock()
 	defer l.saveMu.Unlock()
@@ -72,7 +71,7 @@ func (l *locks) save(s *rocketstore.Store) error {
 	return err
 }
 
-// table forgets the locks whose time is over, and returns the others; nil if the file has just these.
+// table drops expired locks and returns the rest, or nil if the file is up to date.
 func (l *locks) table(now time.Time) *config.QueueLocks {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,8 +104,9 @@ func (l *locks) of(group string) map[queueName]lock {
 	return l.held[group]
 }
 
-// take locks or renews queues for a client, and returns those that it has now. The caller saves the locks before it tells the client.
-func (l *locks) take(group, client string, queues []lockQueue, now time.Time) (got []lockQueue) {
+// acquire locks or renews queues and returns those that the client now holds. The caller saves the locks before it
+// responds.
+func (l *locks) acquire(group, client string, queues []lockQueue, now time.Time) (got []lockQueue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.of(group)
@@ -123,7 +123,7 @@ func (l *locks) take(group, client string, queues []lockQueue, now time.Time) (g
 	return got
 }
 
-// release gives back the queues that a client holds.
+// release unlocks the given queues if the client holds them.
 func (l *locks) release(group, client string, queues []lockQueue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,7 +139,7 @@ func (l *locks) release(group, client string, queues []lockQueue) {
 	}
 }
 
-// inUse says whether somebody of a group consumes in order now.
+// inUse reports whether a group holds any lock.
 func (l *locks) inUse(group string, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,7 +169,7 @@ const (
 	maxClientID   = 1 << 10 // bytes
 )
 
-// readLocks decodes the body of 41 and 42. An error matches fastjson.ErrSyntax, or says what is missing or too much.
+// readLocks decodes the body of 41 and 42. An error matches fastjson.ErrSyntax, or describes the limits.
 func readLocks(body []byte) (*lockRequest, error) {
 	var l lockRequest
 	r := fastjson.NewReader(string(body))
@@ -207,7 +207,7 @@ func readQueue(r *fastjson.Reader) (q lockQueue) {
 	return q
 }
 
-// lockQueues serves 41. Queues that do not exist are not locked: whoever asks cannot fill the memory with names.
+// lockQueues serves 41. It ignores unknown queues, so that clients cannot fill memory with names.
 func (b *Broker) lockQueues(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	l, err := readLocks(req.Body)
 	if err != nil {
@@ -225,7 +225,7 @@ func (b *Broker) lockQueues(_ context.Context, _ *remoting.Conn, req *remoting.C
 	}
 	var got []lockQueue
 	if len(known) > 0 {
-		got = b.locks.take(strings.Clone(l.group), strings.Clone(l.client), known, time.Now())
+		got = b.locks.acquire(strings.Clone(l.group), strings.Clone(l.client), known, time.Now())
 		if err := b.locks.save(b.store); err != nil { // a full disk must not keep the group from consuming
 			b.opts.Logger.Error("queue locks not written: another client may get them after a restart", "group", l.group, "err", err)
 		}

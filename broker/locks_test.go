@@ -26,7 +26,7 @@ func (p *peer) locks(client string) bool {
 	return string(resp.Body) != `{"lockOKMQSet":[]}`
 }
 
-// kill puts a broker in place of this one that finds the files as they are now.
+// kill simulates a crash: it starts a new broker on a copy of the current files.
 func (w *world) kill() {
 	w.t.Helper()
 	image := memfs.New()

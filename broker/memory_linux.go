@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// machineMemory is the memory of the machine in bytes; 8 GiB where it is not known.
+// machineMemory returns the machine's memory size in bytes.
 func machineMemory() int64 {
 	text, err := os.ReadFile("/proc/meminfo")
 	if err != nil {

@@ -2,5 +2,5 @@
 
 package broker
 
-// machineMemory is what is taken for the memory of the machine, bytes.
+// machineMemory returns the assumed memory size in bytes.
 func machineMemory() int64 { return fallbackMemory }

@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// heap is what lives, bytes.
+// heap returns the live heap in bytes.
 func heap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -43,13 +43,13 @@ func deaf(t *testing.T, addr string, times int, req *remoting.Command) {
 	}
 }
 
-func TestThoseWhoNeverReadShareABound(t *testing.T) { // R-G-14: slow reader protection
+func TestThoseWhoNeverReadShareABound(t *testing.T) {
 	o := small("4.9")
 	o.MaxPullBytes = 16 << 20
 	o.Store.SegmentSize = 16 << 20
 	b := onLoopback(t, o)
 	c := newClient(t)
-	for range 3 { // each larger than what a pull gives otherwise
+	for range 3 { // each larger than what a pull returns otherwise
 		resp, err := c.Call(t.Context(), b.Addr(), outgoing{topic: "T", body: strings.Repeat("x", 4<<20-1000)}.request(remoting.SendMessageV2))
 		require.NoError(t, err)
 		require.Equal(t, remoting.Success, resp.Code)
@@ -63,11 +63,11 @@ func TestThoseWhoNeverReadShareABound(t *testing.T) { // R-G-14: slow reader pro
 		}
 	}
 	settled(t, b)
-	// Twelve connections with a frame of 4 MiB being written and one behind it at the most, and the bound; what is just being made
-	// passes. All answers together are a gigabyte.
+	// The limit, plus at most two 4 MiB frames for each of twelve connections. All responses together would take a
+	// gigabyte.
 	require.Eventually(t, func() bool { return heap()-before < int64(12*2*5+16+64)<<20 }, time.Minute, 100*time.Millisecond)
 	require.Positive(t, b.Stats().Busy)
-	for range 10 { // while the answers to the others wait, which is for longer than that: who reads is served, once what is being made has passed
+	for range 10 { // a client that reads is served while the other responses wait
 		require.Eventually(t, func() bool {
 			resp, err := c.Call(t.Context(), b.Addr(), pulling{topic: "T", flags: subscribes}.request())
 			return err == nil && resp.Code == remoting.Success
@@ -75,7 +75,7 @@ func TestThoseWhoNeverReadShareABound(t *testing.T) { // R-G-14: slow reader pro
 	}
 }
 
-// settled waits until no request is handled that could end.
+// settled waits until all remaining requests are blocked.
 func settled(t *testing.T, b *broker.Broker) {
 	t.Helper()
 	last := int64(-1)
@@ -87,7 +87,7 @@ func settled(t *testing.T, b *broker.Broker) {
 	}, time.Minute, 100*time.Millisecond)
 }
 
-func TestHeldPullsKeepNothingOfTheirRequests(t *testing.T) { // R-G-14
+func TestHeldPullsKeepNothingOfTheirRequests(t *testing.T) {
 	o := small("4.9")
 	o.MaxHeld = 1000
 	b := onLoopback(t, o)
@@ -131,7 +131,7 @@ func (f *countingFS) Rename(from, to string) error {
 	return f.FS.Rename(from, to)
 }
 
-func TestAHeartbeatOfManyGroupsWritesEachFileOnce(t *testing.T) { // R-G-14
+func TestAHeartbeatOfManyGroupsWritesEachFileOnce(t *testing.T) {
 	o := small("4.9")
 	files := &countingFS{FS: o.Store.FS}
 	o.Store.FS = files
@@ -149,7 +149,7 @@ func TestAHeartbeatOfManyGroupsWritesEachFileOnce(t *testing.T) { // R-G-14
 	})
 }
 
-func TestWhatConsumersSubscribeToIsBounded(t *testing.T) { // R-G-14
+func TestWhatConsumersSubscribeToIsBounded(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		var topics []string

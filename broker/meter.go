@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// meter knows how fast messages came and went: it looks at the counters once a second and remembers ten minutes.
+// meter measures message rates. It keeps one sample per second for ten minutes.
 type meter struct {
 	mu       sync.Mutex
 	put, got tally
-	day      int // of the year, at the last look
+	day      int // day of the year of the last sample
 }
 
-// tally are the totals of one counter, the newest last.
+// tally holds the samples of one counter, oldest first.
 type tally struct {
-	totals           []int64 // one a second
+	totals           []int64 // one per second
 	yesterday, today int64   // totals at the last two midnights
 	now              int64
 }
 
-// meterSpan is how many looks are remembered: ten minutes.
+// meterSpan is the number of samples in ten minutes.
 const meterSpan = 601
 
-// look notes the totals of now.
-func (m *meter) look(now time.Time, put, got int64) {
+// sample records the current totals.
+func (m *meter) sample(now time.Time, put, got int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if day := now.YearDay(); day != m.day {
@@ -38,7 +38,7 @@ func (m *meter) look(now time.Time, put, got int64) {
 	m.got.add(got)
 }
 
-// read gives copies.
+// read returns copies of the samples.
 func (m *meter) read() (put, got tally) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -60,12 +60,12 @@ func (t *tally) clone() tally {
 	return c
 }
 
-// rates are messages a second over the last ten seconds, minute and ten minutes, as the tools print them.
+// rates formats the rates per second over the last 10, 60 and 600 seconds, as the tools expect.
 func (t *tally) rates() string {
 	return fmt.Sprintf("%.2f %.2f %.2f", t.rate(10), t.rate(60), t.rate(600))
 }
 
-// rate is over so many seconds, or since the start.
+// rate returns the average over the given seconds, or since the start if that is shorter.
 func (t *tally) rate(seconds int) float64 {
 	last := len(t.totals) - 1
 	seconds = min(seconds, last)

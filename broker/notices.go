@@ -9,20 +9,20 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// notices remembers which consumer groups have changed, until their clients know it. One goroutine tells all of them, see
-// [Broker.tellGroups].
+// notices tracks the consumer groups whose clients need a change notice. One goroutine, [Broker.notifyLoop], sends
+// the notices.
 type notices struct {
 	changed chan struct{} // holds one token when a group has changed
 
 	mu     sync.Mutex
 	groups map[string]*groupNotice
-	late   map[lateNotice]struct{} // those that wait for room in their connection's buffer
+	late   map[lateNotice]struct{} // notices that wait for room in a connection's buffer
 }
 
-// groupNotice is what is still to be done for one group.
+// groupNotice is the notification state of one group.
 type groupNotice struct {
-	changed bool      // since its clients were told
-	next    time.Time // its clients are not told again before this time
+	changed bool      // since the last notice
+	next    time.Time // the earliest time for the next notice
 }
 
 type lateNotice struct {
@@ -48,7 +48,7 @@ func (n *notices) add(group string) {
 	}
 }
 
-// due returns the groups whose clients are to be told now.
+// due returns the groups to notify now.
 func (n *notices) due(now time.Time) (groups []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -65,14 +65,14 @@ func (n *notices) due(now time.Time) (groups []string) {
 	return groups
 }
 
-// rest keeps a group from being told again for a while.
-func (n *notices) rest(group string, until time.Time) {
+// pause delays a group's next notice.
+func (n *notices) pause(group string, until time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.groups[group].next = until
 }
 
-// wait returns the time until a group's rest is over, and false if none rests.
+// wait returns the time until the next pause ends, or false if no group is paused.
 func (n *notices) wait(now time.Time) (wait time.Duration, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -84,8 +84,8 @@ func (n *notices) wait(now time.Time) (wait time.Duration, ok bool) {
 	return wait, ok
 }
 
-// begin reports whether a late notice is the first one of its connection and group.
-func (n *notices) begin(l lateNotice) bool {
+// addLate records a waiting notice. It returns false if the same notice is already waiting.
+func (n *notices) addLate(l lateNotice) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	_, there := n.late[l]
@@ -93,29 +93,29 @@ func (n *notices) begin(l lateNotice) bool {
 	return !there
 }
 
-func (n *notices) end(l lateNotice) {
+func (n *notices) removeLate(l lateNotice) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.late, l)
 }
 
 const (
-	// noticePause is how long a group rests for each client that was told. Upon a notice each client asks for the list of all clients, so
-	// the work grows with the square of their number. Changes during the rest are told together.
+	// noticePause is a group's pause per notified client. Every client fetches the member list after a notice, so the
+	// work is quadratic. Changes during the pause share one notice.
 	noticePause = 2 * time.Millisecond
 	// noticeTimeout limits how long one notice may wait for a client that does not read.
 	noticeTimeout = 3 * time.Second
 )
 
-// notify has all clients of a group told that its members or topics changed (40).
+// notify schedules a notice (40) that a group's members or topics have changed.
 func (b *Broker) notify(group string, wanted bool) {
 	if wanted && !b.live().NoNotify {
 		b.notices.add(group)
 	}
 }
 
-// tellGroups tells the clients of groups that have changed, until the broker stops.
-func (b *Broker) tellGroups() {
+// notifyLoop sends the scheduled notices until the broker stops.
+func (b *Broker) notifyLoop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -128,9 +128,9 @@ func (b *Broker) tellGroups() {
 		for _, group := range b.notices.due(time.Now()) {
 			conns := b.clients.conns(group)
 			for _, c := range conns {
-				b.tellChange(c, group)
+				b.sendNotice(c, group)
 			}
-			b.notices.rest(group, time.Now().Add(time.Duration(len(conns))*noticePause))
+			b.notices.pause(group, time.Now().Add(time.Duration(len(conns))*noticePause))
 		}
 		if wait, ok := b.notices.wait(time.Now()); ok {
 			timer.Reset(wait)
@@ -138,23 +138,23 @@ func (b *Broker) tellGroups() {
 	}
 }
 
-// tellChange sends a notice without waiting. If the connection's buffer is full, one goroutine waits for room.
-func (b *Broker) tellChange(c *remoting.Conn, group string) {
+// sendNotice sends a notice without waiting. If the connection's buffer is full, one goroutine waits for room.
+func (b *Broker) sendNotice(c *remoting.Conn, group string) {
 	req := remoting.NewRequest(remoting.NotifyConsumerIDsChanged, remoting.String("consumerGroup", group))
 	now, cancel := context.WithCancel(b.ctx)
-	cancel() // what has room in the buffer goes there all the same
+	cancel() // a canceled context still sends if the buffer has room
 	late := lateNotice{c, group}
-	if err := c.Oneway(now, req); !errors.Is(err, context.Canceled) || !b.notices.begin(late) {
+	if err := c.Oneway(now, req); !errors.Is(err, context.Canceled) || !b.notices.addLate(late) {
 		return
 	}
 	b.tasks.Go(func() {
-		defer b.notices.end(late)
-		b.tell(c, req)
+		defer b.notices.removeLate(late)
+		b.sendOneway(c, req)
 	})
 }
 
-// tell sends a request to which there is no answer. It waits a little for a client that does not read.
-func (b *Broker) tell(c *remoting.Conn, req *remoting.Command) {
+// sendOneway sends a oneway request, waiting up to noticeTimeout for a slow client.
+func (b *Broker) sendOneway(c *remoting.Conn, req *remoting.Command) {
 	ctx, cancel := context.WithTimeout(b.ctx, noticeTimeout)
 	defer cancel()
 	if err := c.Oneway(ctx, req); err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// queryConsumerOffset serves 14. What was never committed is 0 where the whole queue can still be had quickly, else it is not
-// found, upon which the client begins where it was told to. Errors are not answered ([Broker.orSilence]).
+// queryConsumerOffset serves 14. Without a committed offset, it returns 0 if the whole queue is in memory. Otherwise
+// it returns "not found", and the client uses its configured start. For errors, see [Broker.serveOrDisconnect].
 func (b *Broker) queryConsumerOffset(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	group, topic, id := f.Text("consumerGroup"), f.Text("topic"), f.Int32("queueId")
@@ -31,8 +31,7 @@ func (b *Broker) queryConsumerOffset(ctx context.Context, _ *remoting.Conn, req 
 	return req.Reply(remoting.Success, remoting.Int("offset", offset)), nil
 }
 
-// wholeQueueInMemory says whether a queue begins at 0 and its first message is deemed in memory; an empty one is (protocol.md
-// E6).
+// wholeQueueInMemory reports whether a queue is empty, or starts at 0 with a message that counts as in memory.
 func (b *Broker) wholeQueueInMemory(ctx context.Context, topic string, id int32) (bool, error) {
 	res, err := b.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Max: 1})
 	if errors.Is(err, rocketstore.ErrCorrupt) {
@@ -61,7 +60,7 @@ func (b *Broker) updateConsumerOffset(_ context.Context, _ *remoting.Conn, req *
 	}
 	t, ok := b.topics.get(topic)
 	switch {
-	case !ok: // names that nobody made would fill the file
+	case !ok: // unknown topics would fill the offsets file
 		return req.Refuse(remoting.TopicNotExist, "topic[%s] not exist, apply first please!", topic), nil
 	case !validGroup(group), id < 0, id >= max(t.readQueues, t.writeQueues), offset < 0:
 		return req.Refuse(remoting.SystemError, "offset %d of queue %d, group %q: not one of the topic's queues", offset, id, group), nil
@@ -70,13 +69,13 @@ func (b *Broker) updateConsumerOffset(_ context.Context, _ *remoting.Conn, req *
 	return req.Reply(remoting.Success), nil
 }
 
-// bounds gives the ends of a queue; 0 and 0 when there is none. Messages whose put returned before are counted.
+// bounds returns a queue's first and end offsets, or zeros for a missing queue. It includes every completed put.
 func (b *Broker) bounds(ctx context.Context, topic string, id int32) (first, end int64, err error) {
 	res, err := b.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: math.MaxInt64})
 	return res.Min, res.Max, err
 }
 
-// readQueueFields reads what 29 to 32 have in common.
+// readQueueFields reads the fields that requests 29 to 32 share.
 func readQueueFields(f *remoting.FieldReader) (topic string, id int32) {
 	return f.Text("topic"), f.Int32("queueId")
 }
@@ -98,8 +97,8 @@ func (b *Broker) queueBound(ctx context.Context, _ *remoting.Conn, req *remoting
 	return req.Reply(remoting.Success, remoting.Int("offset", offset)), nil
 }
 
-// searchOffset serves 29: the first message stored at that time or later, else the end; with the boundary UPPER of 5.x the last
-// one stored at that time or earlier (protocol.md 16).
+// searchOffset serves 29. It finds the first message stored at or after a time, or the end. With 5.x's boundary
+// UPPER, it finds the last message stored at or before the time.
 func (b *Broker) searchOffset(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic, id := readQueueFields(f)
@@ -145,4 +144,17 @@ func (b *Broker) earliestStoreTime(ctx context.Context, _ *remoting.Conn, req *r
 		at = res.Records[0].StoreTimestamp
 	}
 	return req.Reply(remoting.Success, remoting.Int("timestamp", at)), nil
+}
+
+// storeTime returns a message's store time in Unix milliseconds, or 0 if the message cannot be read.
+func (b *Broker) storeTime(ctx context.Context, q queueName, offset int64) int64 {
+	if offset < 0 {
+		return 0
+	}
+	res, err := b.store.Get(ctx, rocketstore.GetRequest{Topic: q.topic, QueueID: q.id, Offset: offset, Max: 1})
+	defer res.Release()
+	if err != nil || len(res.Records) == 0 {
+		return 0
+	}
+	return res.Records[0].StoreTimestamp
 }

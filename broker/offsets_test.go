@@ -15,7 +15,7 @@ func queueFields(topic string, queue int64, more ...remoting.Field) []remoting.F
 	return append([]remoting.Field{remoting.String("consumerGroup", "CG"), remoting.String("topic", topic), remoting.Int("queueId", queue)}, more...)
 }
 
-func TestConsumerOffsets(t *testing.T) { // R-F-08, protocol.md 6, E6
+func TestConsumerOffsets(t *testing.T) {
 	o := small("4.9")
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
@@ -49,12 +49,12 @@ func TestConsumerOffsets(t *testing.T) { // R-F-08, protocol.md 6, E6
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a", "b")
-		// What lies on disk makes a new group begin where it was told to: a 0 here would give it old messages (trap 5).
+		// If the first message is on disk, a new group uses its configured start. Offset 0 would deliver old messages.
 		require.Equal(t, remoting.QueryNotFound, p.ask(remoting.QueryConsumerOffset, queueFields("T", 0)...).Code)
 	})
 }
 
-func TestQueueBoundsAndTimes(t *testing.T) { // R-F-06, protocol.md 16 "29"
+func TestQueueBoundsAndTimes(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		began := time.Now().UnixMilli()
@@ -81,7 +81,7 @@ func TestQueueBoundsAndTimes(t *testing.T) { // R-F-06, protocol.md 16 "29"
 	})
 }
 
-func TestTheQuestionForAnOffsetIsNeverAnsweredWithAnError(t *testing.T) { // protocol.md 16 "Trap on code 14"
+func TestTheQuestionForAnOffsetIsNeverAnsweredWithAnError(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -101,7 +101,7 @@ func TestTheQuestionForAnOffsetIsNeverAnsweredWithAnError(t *testing.T) { // pro
 	})
 }
 
-func TestCapturedQuestionsOfRealClients(t *testing.T) { // R-F-06, R-D-149
+func TestCapturedQuestionsOfRealClients(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		for _, req := range captured(t, remoting.Heartbeat) {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -85,16 +86,12 @@ func isKnownFile(name string) bool {
 	return strings.HasPrefix(name, "config/rocketstore") || strings.HasSuffix(name, ".bak")
 }
 
-const (
-	// timerTopic holds the messages that a 5.x broker delivers at a given time, in queue 0.
-	timerTopic = "rmq_sys_wheel_timer"
-	// maxTimerScan limits the records of timerTopic that a start reads.
-	maxTimerScan = 1_000_000
-)
+// maxTimerScan limits the records of systopic.Timer that a start reads.
+const maxTimerScan = 1_000_000
 
 func (b *Broker) logTimedMessages(ctx context.Context, fsys mappedfile.FS) error {
 	const text = "timed messages are waiting, and this broker will not deliver them: run RocketMQ 5.x on the store to deliver them"
-	first, end, err := b.bounds(ctx, timerTopic, 0)
+	first, end, err := b.bounds(ctx, systopic.Timer, 0)
 	if err != nil || first == end {
 		return err
 	}
@@ -102,11 +99,11 @@ func (b *Broker) logTimedMessages(ctx context.Context, fsys mappedfile.FS) error
 	n, err := b.countTimedMessages(fsys, from)
 	switch {
 	case err != nil:
-		b.opts.Logger.Warn(text, "topic", timerTopic, "atMost", end-first)
+		b.opts.Logger.Warn(text, "topic", systopic.Timer, "atMost", end-first)
 	case from > first:
-		b.opts.Logger.Warn(text, "topic", timerTopic, "atLeast", n, "atMost", n+from-first)
+		b.opts.Logger.Warn(text, "topic", systopic.Timer, "atLeast", n, "atMost", n+from-first)
 	case n > 0:
-		b.opts.Logger.Warn(text, "topic", timerTopic, "messages", n)
+		b.opts.Logger.Warn(text, "topic", systopic.Timer, "messages", n)
 	}
 	return err
 }
@@ -118,7 +115,7 @@ func (b *Broker) countTimedMessages(fsys mappedfile.FS, from int64) (int64, erro
 		return 0, err
 	}
 	waiting := map[string]bool{} // by unique key, because the timer stores a message again every two days
-	for r, err := range b.store.Messages(timerTopic, 0, from) {
+	for r, err := range b.store.Messages(systopic.Timer, 0, from) {
 		if err != nil {
 			return 0, err
 		}
@@ -135,7 +132,7 @@ func (b *Broker) countTimedMessages(fsys mappedfile.FS, from int64) (int64, erro
 	return int64(len(waiting)), nil
 }
 
-// readTimerCheckpoint returns the timer's progress: a time in Unix milliseconds and a queue offset of timerTopic.
+// readTimerCheckpoint returns the timer's progress: a time in Unix milliseconds and a queue offset of systopic.Timer.
 func readTimerCheckpoint(fsys mappedfile.FS) (deliveredUntil, firstUnseen int64, err error) {
 	f, err := fsys.OpenFile("config/timercheck", os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -16,15 +16,16 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// DefaultPort is where a broker listens.
+// DefaultPort is the default for Options.Port.
 const DefaultPort = 10911
 
-// Options configure a [Broker]. Dir is needed; the zero value of all else, which nil stands for, means the defaults below.
+// Options configure a [Broker]. Dir is required. For all other fields, the zero value means the default.
 type Options struct {
-	// Cluster, Name and ID say which broker it is; ID 0 is a master. Default DefaultCluster, the host's name, 0. Java:
+	// Cluster, Name and ID identify the broker; ID 0 is a master. Default DefaultCluster, the host name, 0. Java:
 	// brokerClusterName, brokerName, brokerId.
 	Cluster, Name string
 	ID            int64
@@ -32,47 +33,49 @@ type Options struct {
 	// listenPort.
 	BindAddress string
 	Port        int
-	// VIP has Start listen on Port-2 too, to which clients of 4.0 to 4.4 send. It is for a Port that is named.
+	// VIP makes Start also listen on Port-2, which clients 4.0 to 4.4 use. It needs a fixed Port.
 	VIP bool
-	// AdvertisedIP is the address that name servers and stored messages name. Default BindAddress, which must then be one that
-	// clients can reach: not 0.0.0.0. Java: brokerIP1. AdvertisedHA and HAPort are where slaves would connect. Default
-	// AdvertisedIP and Port+1. Java: brokerIP2, haListenPort.
+	// AdvertisedIP is the IP address or host name that clients connect to. Default BindAddress, which then must not be
+	// 0.0.0.0. Java: brokerIP1. AdvertisedHA and HAPort are the address registered for slaves. Default AdvertisedIP and
+	// Port+1. Java: brokerIP2, haListenPort.
 	AdvertisedIP, AdvertisedHA string
 	HAPort                     int
 	// NameServers are the host:port of all name servers to register with. Java: namesrvAddr.
 	NameServers []string
 
-	// ConfigFile is the .properties file that the settings came from. A change at run time (request 25) is written into it, the
-	// content before to FILE.bak. Default: none, and such a change holds until the broker ends.
+	// ConfigFile is the .properties file that receives changes made at run time (request 25). Its previous content goes
+	// to FILE.bak. Default: none, and changes last until the broker stops.
 	ConfigFile string
 
 	// Dir is the store directory. Java: storePathRootDir.
 	Dir      string
-	dirNamed bool // by storePathRootDir, not after the place of the log
-	// Store are the store's options. Queued, Tables and StoreHost are set by the broker, and those of Checks that are not set.
+	dirNamed bool // Dir came from storePathRootDir, not from the log's path
+	// Store holds the store's options. The broker sets Queued, Tables, StoreHost and the unset fields of Checks.
 	Store rocketstore.Options
 
-	// SyncMaster has producers told that no slave has their message, SLAVE_NOT_AVAILABLE instead of SEND_OK, unless they do not want to
-	// wait: it is what a master says that is to wait for slaves and has none, and this broker has none ever. Java: brokerRole=SYNC_MASTER.
+	// SyncMaster answers sends that wait for replication with SLAVE_NOT_AVAILABLE instead of SEND_OK, because this broker
+	// has no slaves. Java: brokerRole=SYNC_MASTER.
 	SyncMaster bool
 
-	// Permission is what the broker allows, PermRead and PermWrite or-ed. Default 6, both. Java: brokerPermission.
+	// Permission is 4 (read), 2 (write) or 6 (both, the default). Java: brokerPermission.
 	Permission int32
-	// DefaultTopicQueues is how many queues TBW102 has, and a new topic at most. Default 8. Java: defaultTopicQueueNums.
+	// DefaultTopicQueues limits the queues of an automatically created topic. Default 8. Java: defaultTopicQueueNums.
 	DefaultTopicQueues int32
-	// NoAutoTopics and NoAutoGroups refuse what was not created before. Java: autoCreateTopicEnable,
+	// NoAutoTopics and NoAutoGroups turn off automatic creation. Java: autoCreateTopicEnable,
 	// autoCreateSubscriptionGroup.
 	NoAutoTopics, NoAutoGroups bool
-	// NoClusterTopic and NoBrokerTopic make the topics of these names unusable. Java: clusterTopicEnable, brokerTopicEnable.
+	// NoClusterTopic and NoBrokerTopic disable the topics named after the cluster and the broker. Java:
+	// clusterTopicEnable, brokerTopicEnable.
 	NoClusterTopic, NoBrokerTopic bool
-	// TraceTopic has the topic TraceTopicName made, default RMQ_SYS_TRACE_TOPIC. Java: traceTopicEnable, msgTraceTopicName.
+	// TraceTopic creates the topic TraceTopicName, default RMQ_SYS_TRACE_TOPIC. Java: traceTopicEnable,
+	// msgTraceTopicName.
 	TraceTopic     bool
 	TraceTopicName string
-	// NoTrace and Region are told to producers. Default region DefaultRegion. Java: traceOn, regionId.
+	// NoTrace and Region are reported to producers. Default region DefaultRegion. Java: traceOn, regionId.
 	NoTrace bool
 	Region  string
-	// NoTransactionChecks asks no producer what became of its transactions; [Broker.SetTransactionChecks] changes it at run time. How
-	// they are asked is in Store.Checks. Java: checkTransactionMessageEnable.
+	// NoTransactionChecks turns off transaction checks; [Broker.SetTransactionChecks] changes this at run time.
+	// Store.Checks configures the checks. Java: checkTransactionMessageEnable.
 	NoTransactionChecks bool
 	// RejectTransactions refuses prepared messages. Java: rejectTransactionMessage.
 	RejectTransactions bool
@@ -80,39 +83,39 @@ type Options struct {
 	// RegisterEvery is the time between two registrations, RegisterTimeout how long one may take. Default 30 s and 6 s. Java:
 	// registerNameServerPeriod, registerBrokerTimeoutMills.
 	RegisterEvery, RegisterTimeout time.Duration
-	// CompressRegistration sends it deflated. Java: compressedRegister.
+	// CompressRegistration compresses the topic list sent to name servers. Java: compressedRegister.
 	CompressRegistration bool
 	// SaveOffsetsEvery is how often the consumers' progress is written, first after 10 s. Default 5 s. Java:
 	// flushConsumerOffsetInterval.
 	SaveOffsetsEvery time.Duration
 
-	// NoLongPolling holds a pull that finds nothing for ShortPolling only, default 1 s. Java: longPollingEnable,
+	// NoLongPolling limits the wait of an empty pull to ShortPolling, default 1 s. Java: longPollingEnable,
 	// shortPollingTimeMills.
 	NoLongPolling bool
 	ShortPolling  time.Duration
-	// NoNotify tells consumers nothing of each other. Java: notifyConsumerIdsChangedEnable.
+	// NoNotify turns off the notices that a consumer group has changed. Java: notifyConsumerIdsChangedEnable.
 	NoNotify bool
-	// Limits of one pull: what lies within MemoryRatio percent of Memory behind the log's end counts as in memory. Default 32
-	// messages and 256 KiB from memory, 8 and 64 KiB from disk; 40 percent of the machine's memory. Java:
+	// Limits of one pull. The newest part of the log, up to MemoryRatio percent of Memory, counts as in memory. Default
+	// 32 messages and 256 KiB from memory, 8 and 64 KiB from disk; 40 percent of the machine's memory. Java:
 	// maxTransfer{Count,Bytes}OnMessageIn{Memory,Disk}, accessMessageInMemoryMaxRatio.
 	CountInMemory, CountOnDisk int
 	BytesInMemory, BytesOnDisk int
 	MemoryRatio                int
 	Memory                     int64
 
-	// SendWorkers limits the sends that are worked on at once; others wait for them, MaxSends in all. Default no limit: unlike the
-	// original's, a send here takes no thread while the disk is at work. Java: sendMessageThreadPoolNums, whose default is 32 and four
-	// for each processor in 3.1, and one for each, at most 4, in 4.9 and 5.3.
+	// SendWorkers limits the sends that run at once; further sends wait, up to MaxSends in total. Default: no limit,
+	// because a send that waits for the disk holds no thread. Java: sendMessageThreadPoolNums.
 	SendWorkers int
-	// MaxSends limits the sends under way, MaxHeld the pulls that wait (one with more than 64 tags counts as several), MaxPullBytes
-	// what all answers with messages hold that are made, and those that wait for who does not read. Beyond them the answer is SYSTEM_BUSY. Default 10 000, 100 000, 256 MiB. Java:
-	// sendThreadPoolQueueCapacity.
+	// MaxSends limits the sends in progress. MaxHeld limits the waiting pulls; a pull with more than 64 tags counts as
+	// several. MaxPullBytes limits the memory of unsent responses. Requests above a limit get SYSTEM_BUSY. Default 10
+	// 000, 100 000, 256 MiB. Java: sendThreadPoolQueueCapacity.
 	MaxSends, MaxHeld int64
 	MaxPullBytes      int64
-	// Stalled refuses sends, with SYSTEM_BUSY, while none of those under way has ended for so long. Default 1 s. Java:
+	// Stalled is how long the running sends may make no progress before new sends get SYSTEM_BUSY. Default 1 s. Java:
 	// osPageCacheBusyTimeOutMills.
 	Stalled time.Duration
-	// ClientTimeout is how long a client may be silent, ScanEvery the time between two looks. Default 120 s and 10 s.
+	// ClientTimeout is how long a client may send no heartbeat. ScanEvery is the interval between checks. Default 120 s
+	// and 10 s.
 	ClientTimeout, ScanEvery time.Duration
 	// LockTimeout is how long a queue stays locked without a renewal. Default 60 s.
 	LockTimeout time.Duration
@@ -122,27 +125,26 @@ type Options struct {
 	// MaxConns limits the connections, MaxFrame a frame in bytes. Default 10 000 and 16 MiB. Java:
 	// com.rocketmq.remoting.frameMaxLength.
 	MaxConns, MaxFrame int
-	// TLS says how encrypted connections are treated. The zero value closes them.
+	// TLS configures encrypted connections. The zero value refuses them.
 	TLS TLS
-	// ACL has requests be signed by an account of ACLFile, a plain_acl.yml, and permitted by it. The file is read anew when it
-	// changes. Java: aclEnable.
+	// ACL turns on access control by ACLFile, a plain_acl.yml. The file is reloaded when it changes. Java: aclEnable.
 	ACL     bool
 	ACLFile string
-	// Hooks see, and may refuse, what the broker does.
+	// Hooks observe requests and may refuse them.
 	Hooks Hooks
-	// Client is how name servers are connected to. Default: TCP.
+	// Client configures the connections to name servers. Default: TCP.
 	Client *remoting.ClientOptions
-	// Logger receives what happens to the broker, never a line per message. Default: discard.
+	// Logger receives the broker's events, never a line per message. Default: discard.
 	Logger *slog.Logger
 }
 
-// TLS is the encryption of connections, as in package namesrv.
+// TLS holds the encryption settings, the same as in package namesrv.
 type TLS = remoting.TLSSettings
 
-// ErrOptions is the class of what is wrong with options.
+// ErrOptions matches all errors about invalid options.
 var ErrOptions = errors.New("broker options")
 
-// withDefaults copies, fills and checks.
+// withDefaults returns a validated copy with the defaults filled in.
 func (o *Options) withDefaults() (Options, error) {
 	d, errs := o.filled()
 	if d.Dir == "" && d.Store.FS == nil {
@@ -151,7 +153,7 @@ func (o *Options) withDefaults() (Options, error) {
 	return d, optionsError(errs)
 }
 
-// optionsError is nil when nothing is wrong.
+// optionsError joins errs under ErrOptions. It returns nil for no errors.
 func optionsError(errs []error) error {
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
@@ -159,7 +161,7 @@ func optionsError(errs []error) error {
 	return nil
 }
 
-// filled copies and fills, and says what is wrong, but for a store that is not named.
+// filled is like withDefaults, but does not require a store directory.
 func (o *Options) filled() (d Options, errs []error) {
 	if o != nil {
 		d = *o
@@ -183,7 +185,7 @@ func (o *Options) filled() (d Options, errs []error) {
 func (o *Options) fillIdentity() {
 	o.Cluster = cmp.Or(o.Cluster, "DefaultCluster")
 	if o.Name == "" {
-		o.Name, _ = os.Hostname() // a name that cannot be read is refused below
+		o.Name, _ = os.Hostname() // check refuses an empty name
 	}
 	o.BindAddress = cmp.Or(o.BindAddress, "127.0.0.1")
 	if o.Port = cmp.Or(o.Port, DefaultPort); o.Port > 0 {
@@ -191,7 +193,7 @@ func (o *Options) fillIdentity() {
 	}
 	o.Permission = cmp.Or(o.Permission, permRead|permWrite)
 	o.DefaultTopicQueues = cmp.Or(o.DefaultTopicQueues, 8)
-	o.TraceTopicName = cmp.Or(o.TraceTopicName, "RMQ_SYS_TRACE_TOPIC")
+	o.TraceTopicName = cmp.Or(o.TraceTopicName, systopic.Trace)
 	o.Region = cmp.Or(o.Region, "DefaultRegion")
 }
 
@@ -229,7 +231,7 @@ func (o *Options) fillLimits() {
 
 func (o *Options) check() (errs []error) {
 	for _, name := range []string{o.Cluster, o.Name} {
-		if !message.ValidTopic(name) || len(name) > 127 { // each is the name of a topic too
+		if !message.ValidTopic(name) || len(name) > 127 { // both are also topic names
 			errs = append(errs, fmt.Errorf("cluster or broker name %q: want 1 to 127 letters, digits and %%, |, - or _", name))
 		}
 	}
@@ -305,7 +307,7 @@ func resolve(ctx context.Context, host string) (netip.Addr, error) {
 	return ips[max(i, 0)].Unmap(), nil
 }
 
-// Address is where to listen, host:port.
+// Address returns the host:port to listen on.
 func (o *Options) Address() (string, error) {
 	d, err := o.withDefaults()
 	return net.JoinHostPort(d.BindAddress, strconv.Itoa(max(d.Port, 0))), err

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-func TestTheTraceTopicIsMadeWhenItIsWanted(t *testing.T) { // R-A-63
+func TestTheTraceTopicIsMadeWhenItIsWanted(t *testing.T) {
 	const name = "RMQ_SYS_TRACE_TOPIC"
 	write := func(p *peer, topic string, queue int32) int32 {
 		return p.put(outgoing{topic: topic, defaultTopic: "none", queue: queue, body: "x"}).Code
@@ -47,7 +47,7 @@ func TestTheTraceTopicIsMadeWhenItIsWanted(t *testing.T) { // R-A-63
 	}
 }
 
-func TestAMasterThatIsToWaitForSlavesSaysThatItHasNone(t *testing.T) { // R-D-137
+func TestAMasterThatIsToWaitForSlavesSaysThatItHasNone(t *testing.T) {
 	for _, line := range []string{"3.1", "4.9", "5.3"} {
 		o := small(line)
 		unknown, err := o.SetProperties("brokerRole=SYNC_MASTER\n")
@@ -76,7 +76,7 @@ func TestAMasterThatIsToWaitForSlavesSaysThatItHasNone(t *testing.T) { // R-D-13
 	}
 }
 
-func TestSendsWaitForAWorker(t *testing.T) { // R-D-141
+func TestSendsWaitForAWorker(t *testing.T) {
 	o := small("4.9")
 	unknown, err := o.SetProperties("sendMessageThreadPoolNums=2\n")
 	require.NoError(t, err)
@@ -112,7 +112,7 @@ func TestSendsWaitForAWorker(t *testing.T) { // R-D-141
 	require.ErrorContains(t, err, "SendWorkers")
 }
 
-func TestAShutdownDoesNotWaitForAWorker(t *testing.T) { // R-D-141, R-F-05
+func TestAShutdownDoesNotWaitForAWorker(t *testing.T) {
 	o := small("4.9")
 	o.SendWorkers = 1
 	inWorld(t, o, func(t *testing.T, w *world) {

@@ -21,7 +21,7 @@ const (
 	maxInt64 = math.MaxInt64
 )
 
-// settings are the properties that mean something here, by the names of the original; the last ones are ours.
+// settings returns the supported properties, under RocketMQ's names where it has one.
 func settings() []setting {
 	return append(append(identitySettings(), serviceSettings()...), storeSettings()...)
 }
@@ -56,7 +56,7 @@ func identitySettings() []setting {
 	}
 }
 
-// roleSetting is the role, of which a slave's is not to be had.
+// roleSetting returns brokerRole. SLAVE is not supported.
 func roleSetting() setting {
 	const async, sync = "ASYNC_MASTER", "SYNC_MASTER"
 	return setting{Name: "brokerRole", Get: func(o *Options) string {
@@ -93,7 +93,7 @@ func serviceSettings() []setting {
 		millis("registerNameServerPeriod", func(o *Options) *time.Duration { return &o.RegisterEvery }),
 		millis("registerBrokerTimeoutMills", func(o *Options) *time.Duration { return &o.RegisterTimeout }),
 		yes("compressedRegister", func(o *Options) *bool { return &o.CompressRegistration }),
-		properties.Ignored[Options]("forceRegister", "true", "false"), // the full set always goes out
+		properties.Ignored[Options]("forceRegister", "true", "false"), // the broker always registers all topics
 		millis("flushConsumerOffsetInterval", func(o *Options) *time.Duration { return &o.SaveOffsetsEvery }),
 		properties.Live(unless("longPollingEnable", func(o *Options) *bool { return &o.NoLongPolling })),
 		properties.Live(millis("shortPollingTimeMills", func(o *Options) *time.Duration { return &o.ShortPolling })),
@@ -149,12 +149,12 @@ func storeSettings() []setting {
 		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
 		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
 	}
-	for _, mapped := range []string{"mapped", "maped"} { // 3.1 spells it so
+	for _, mapped := range []string{"mapped", "maped"} { // 3.1's spelling
 		list = append(list,
 			properties.Number(mapped+"FileSizeCommitLog", 4096, 1<<40, func(o *Options) *int64 { return &o.Store.SegmentSize }),
 			properties.Number(mapped+"FileSizeConsumeQueue", 20, 1<<40, func(o *Options) *int64 { return &o.Store.QueueSegmentSize }))
 	}
-	for _, names := range [][2]string{{"transactionCheckInterval", "transactionTimeOut"}, {"checkTransactionMessageTimerInterval", "checkTransactionMessageAtleastInterval"}} { // the last two are of 3.1
+	for _, names := range [][2]string{{"transactionCheckInterval", "transactionTimeOut"}, {"checkTransactionMessageTimerInterval", "checkTransactionMessageAtleastInterval"}} { // the second pair is from 3.1
 		list = append(list,
 			properties.Time(names[0], time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.Every }),
 			properties.Time(names[1], time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.MinAge }))
@@ -165,10 +165,10 @@ func storeSettings() []setting {
 		properties.Number("tranRedoLogMapedFileSize", 20, 1<<40, func(o *Options) *int64 { return &o.Store.RedoSegmentSize }))
 }
 
-// logFolder is where the commit log lies in a store, unless storePathCommitLog says otherwise.
+// logFolder is the commit log's default directory within a store.
 const logFolder = "commitlog"
 
-// directories is a setting of paths with commas between them; unset returns what it is without any.
+// directories returns a setting of comma-separated paths. unset supplies the value to print for an empty list.
 func directories(name string, field func(*Options) *[]string, unset func(*Options) string) setting {
 	return setting{Name: name, Get: func(o *Options) string {
 		if dirs := *field(o); len(dirs) > 0 {
@@ -194,7 +194,7 @@ func flushName(p rocketstore.SyncPolicy) string {
 	return "ASYNC_FLUSH"
 }
 
-// percent is a setting of a part of the whole, as a number from 1 to 100; 0, which is printed for none, means it is not set.
+// percent returns a setting for a ratio, written as 1 to 100. The value 0 means not set.
 func percent(name string, field func(*Options) *float64) setting {
 	return setting{Name: name, Get: func(o *Options) string { return strconv.Itoa(int(math.Round(100 * *field(o)))) }, Set: func(o *Options, v string) error {
 		n, err := strconv.Atoi(v)
@@ -206,7 +206,7 @@ func percent(name string, field func(*Options) *float64) setting {
 	}}
 }
 
-// setForce reads whether messages that are not old go too when the disk is nearly full.
+// setForce reads whether a nearly full disk also deletes messages that have not expired.
 func setForce(o *Options, v string) error {
 	force, err := strconv.ParseBool(strings.ToLower(v))
 	if err != nil {
@@ -219,13 +219,13 @@ func setForce(o *Options, v string) error {
 	return nil
 }
 
-// setHours reads hours of the day, parted by semicolons.
+// setHours reads a list of hours of the day.
 func setHours(o *Options, v string) error {
 	var hours []int
 	for _, word := range splitList(v) {
 		n, err := strconv.Atoi(word)
 		if err != nil || n < 0 || n > 23 {
-			return errors.New("allowed: hours from 00 to 23, parted by ;")
+			return errors.New("allowed: hours from 00 to 23, separated by ;")
 		}
 		hours = append(hours, n)
 	}
@@ -249,23 +249,23 @@ func hoursText(hours []int) string {
 	return strings.Join(words, ";")
 }
 
-// SetProperties reads the text of a .properties file with the names of the original into o; what it does not name stays. Properties
-// that mean nothing here are returned by name. An error names property, value and what is allowed.
+// SetProperties reads the text of a RocketMQ .properties file into o, and returns the names of unknown properties.
+// Settings that the text omits keep their values. An error names the property, its value and what is allowed.
 func (o *Options) SetProperties(text string) (unknown []string, err error) {
 	unknown, err = properties.Apply(o, settings(), text)
 	if dirs := o.Store.LogDirs; len(dirs) == 1 && filepath.Base(dirs[0]) == logFolder {
 		switch home := filepath.Dir(dirs[0]); {
-		case o.Dir == "": // no line names the store itself; a later one or a flag may
+		case o.Dir == "": // a later source may still set the store directory
 			o.Dir = home
-		case o.dirNamed && home == filepath.Clean(o.Dir): // the log goes with the store, also when a flag names another one
+		case o.dirNamed && home == filepath.Clean(o.Dir): // the log follows the store, even if a flag moves the store
 			o.Store.LogDirs = nil
 		}
 	}
 	return unknown, err
 }
 
-// Properties returns the effective settings as the text of a .properties file. A size that is 0 is what the directory has, or
-// the store's default. The error says what is wrong with them; a store directory need not be named.
+// Properties returns the effective settings as the text of a .properties file. A size of 0 means the existing store's
+// size, or the default. The error lists invalid settings; Dir may be empty.
 func (o *Options) Properties() (string, error) {
 	d, errs := o.filled()
 	return properties.Print(&d, settings()), optionsError(errs)

@@ -49,7 +49,7 @@ func (b *Broker) pull(ctx context.Context, c *remoting.Conn, req *remoting.Comma
 	return b.hold(ctx, c, req, p)
 }
 
-// readPull reads and checks a pull in the order of protocol.md 5.5, and stores the offset that comes with it.
+// readPull validates a pull in the same order as RocketMQ, and commits the offset that the pull carries.
 func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 	f := req.Fields.Reader()
 	p := &pullRequest{
@@ -97,7 +97,7 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 	return p, nil
 }
 
-// pullFilter is what the pull itself names, or what its group subscribed to.
+// pullFilter returns the pull's own filter, or else its group's subscription.
 func (b *Broker) pullFilter(p *pullRequest, g *group, req *remoting.Command, flags int32, version int64) (filter, error) {
 	if flags&pullSubscribe != 0 {
 		if kind := req.Fields.Get("expressionType"); kind != "" && kind != "TAG" {
@@ -125,33 +125,33 @@ func (b *Broker) pullFilter(p *pullRequest, g *group, req *remoting.Command, fla
 	return s.filter, nil
 }
 
-// maxSkips bounds how many damaged records one pull passes over.
+// maxSkips limits the damaged records that one pull skips.
 const maxSkips = 800
 
-// answerPull reads the queue and makes the answer to a pull. One with messages is handed to the network here, so that what
-// slow readers keep waiting is bounded, and nil is returned.
+// answerPull reads the queue and builds the response. It sends a response with messages itself and returns nil, so
+// that the memory held for slow readers stays limited.
 func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting.Command, p *pullRequest) (*remoting.Command, error) {
 	o := b.live()
 	reserved := int64(o.BytesInMemory)
 	if !b.reserve(c, reserved, 0) {
-		return req.Refuse(remoting.SystemBusy, "%s", tooMuchWaits), nil
+		return req.Refuse(remoting.SystemBusy, "%s", backlogRemark), nil
 	}
 	defer func() { b.unreserve(c, reserved) }()
 	get := rocketstore.GetRequest{
 		Topic: p.topic, QueueID: p.queueID, Offset: p.offset, Max: min(max(p.count, 1), o.CountInMemory), MaxBytes: o.BytesInMemory,
 	}
 	if p.filter.codes != nil {
-		get.Filter = p.filter.takes
+		get.Filter = p.filter.matches
 	}
 	res, err := b.store.Get(ctx, get)
 	if errors.Is(err, rocketstore.ErrCorrupt) {
-		return b.overDamage(ctx, req, get, res, err)
+		return b.skipDamage(ctx, req, get, res, err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	readable := res
-	if holdsOthers(p.topic) {
+	if holdsForwarded(p.topic) {
 		if a := b.reader(c, req); a != nil {
 			readable = a.readable(p.topic, res)
 		}
@@ -161,7 +161,7 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 		return pullFields(req.Refuse(remoting.PullRetryImmediately, "no right to read these messages"), 0, readable.Next, readable.Min, readable.Max), nil
 	}
 	body := b.bodies.Get().(*[]byte)
-	defer b.keepBody(body) // what is sent is a copy in the connection's buffer by then
+	defer b.keepBody(body) // by then the connection's buffer has a copy
 	resp := b.pullReply(req, p, &readable, (*body)[:0])
 	if resp.Body != nil {
 		*body = resp.Body
@@ -170,21 +170,21 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 	if resp.Code != remoting.Success {
 		return resp, nil
 	}
-	if more := int64(len(resp.Body)) - reserved; more > 0 { // the first message is given however large it is
+	if more := int64(len(resp.Body)) - reserved; more > 0 { // the first message is always sent, whatever its size
 		if !b.reserve(c, more, reserved) {
-			return req.Refuse(remoting.SystemBusy, "%s", tooMuchWaits), nil
+			return req.Refuse(remoting.SystemBusy, "%s", backlogRemark), nil
 		}
 		reserved += more
 	}
 	made := reserved
-	reserved = 0 // the answer takes it along
+	reserved = 0 // respond releases the reservation
 	if err := b.respond(ctx, c, req, resp, made); err != nil && ctx.Err() == nil && !errors.Is(err, remoting.ErrClosed) {
 		b.opts.Logger.Warn("messages not sent", "topic", p.topic, "queue", p.queueID, "peer", c.RemoteAddr(), "err", err)
 	}
 	return nil, nil
 }
 
-// maxKeptBody is the largest buffer for the answer to a pull that is kept for others, bytes.
+// maxKeptBody is the largest response buffer that is reused, in bytes.
 const maxKeptBody = 512 << 10
 
 func (b *Broker) keepBody(body *[]byte) {
@@ -193,8 +193,8 @@ func (b *Broker) keepBody(body *[]byte) {
 	}
 }
 
-// overDamage answers where the records at the wanted offset cannot be read: go on behind them (protocol.md E10).
-func (b *Broker) overDamage(ctx context.Context, req *remoting.Command, get rocketstore.GetRequest, res rocketstore.GetResult, err error) (*remoting.Command, error) {
+// skipDamage builds a response that moves the consumer past unreadable records.
+func (b *Broker) skipDamage(ctx context.Context, req *remoting.Command, get rocketstore.GetRequest, res rocketstore.GetResult, err error) (*remoting.Command, error) {
 	b.opts.Logger.Error("messages cannot be read", "topic", get.Topic, "queue", get.QueueID, "from", get.Offset, "err", err)
 	for range maxSkips {
 		get.Offset = res.Next
@@ -217,13 +217,13 @@ func pullFields(resp *remoting.Command, suggest, next, first, end int64) *remoti
 	return resp
 }
 
-// pullReply makes the answer from what was read, its body in a buffer that is empty.
+// pullReply builds the response for res. It appends the records to body, which must be empty.
 func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketstore.GetResult, body []byte) *remoting.Command {
 	code, suggest, next := pullCode(res.Status, p.offset), int64(0), res.Next
 	resp := req.Reply(code)
 	resp.Remark = res.Status.String()
 	if code == remoting.Success {
-		n, slow := b.fitting(res)
+		n, slow := b.countFitting(res)
 		if n < len(res.Records) {
 			next = res.Offsets[n-1] + 1
 		}
@@ -238,8 +238,8 @@ func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketsto
 		for i := range n {
 			resp.Body = append(resp.Body, res.Raw(i)...)
 		}
-		b.figures.pulled.Add(int64(n))
-		b.figures.pulledBytes.Add(int64(size))
+		b.counters.pulled.Add(int64(n))
+		b.counters.pulledBytes.Add(int64(size))
 		b.flows.of(flowKey{topic: p.topic, group: p.group}).add(int64(n), int64(size))
 		b.flows.pulled.add(int64(n), int64(size))
 		if b.opts.Hooks.Pulled != nil {
@@ -249,12 +249,12 @@ func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketsto
 	return pullFields(resp, suggest, next, res.Min, res.Max)
 }
 
-// answerHeader is more than the header of an answer to a pull takes of its frame, bytes.
+// answerHeader is an upper bound for the header of a pull response, in bytes.
 const answerHeader = 1 << 10
 
-// fitting returns how many of the records go into one answer: fewer when they are deemed to be on disk, and no more than fit into a
-// frame, which the client could not read. Slow says that the reader is so far behind that a slave should serve it, if there were one.
-func (b *Broker) fitting(res *rocketstore.GetResult) (n int, slow bool) {
+// countFitting returns how many records fit into one response, given the frame size and the limits for reads from disk.
+// slow reports that the consumer lags far enough to read from a slave.
+func (b *Broker) countFitting(res *rocketstore.GetResult) (n int, slow bool) {
 	o := b.live()
 	_, end := b.store.Bounds()
 	near := o.Memory / 100 * int64(o.MemoryRatio)
@@ -271,7 +271,7 @@ func (b *Broker) fitting(res *rocketstore.GetResult) (n int, slow bool) {
 	return n, n > 0 && b.opts.ID == 0 && end-res.Records[n-1].PhysicalOffset > near
 }
 
-// pullCode maps the store's outcomes to response codes (protocol.md 5.5).
+// pullCode maps the store's outcomes to response codes.
 func pullCode(s rocketstore.GetStatus, offset int64) int32 {
 	switch s {
 	case rocketstore.Found:

@@ -21,7 +21,7 @@ const (
 	subscribes = 4
 )
 
-func TestPullsAreAnsweredAsTheOriginalDoes(t *testing.T) { // R-F-09, protocol.md 5.5
+func TestPullsAreAnsweredAsTheOriginalDoes(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a", "b", "c")
@@ -55,7 +55,7 @@ func TestPullsAreAnsweredAsTheOriginalDoes(t *testing.T) { // R-F-09, protocol.m
 	})
 }
 
-func TestPullsAreChecked(t *testing.T) { // protocol.md 5.5
+func TestPullsAreChecked(t *testing.T) {
 	o := small("4.9")
 	o.NoAutoGroups = true
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -76,7 +76,7 @@ func TestPullsAreChecked(t *testing.T) { // protocol.md 5.5
 			{"subscription without a tag", pulling{group: known, topic: "T", flags: mayWait | subscribes, tags: "||"}, remoting.SubscriptionParseFailed},
 			{"older subscription here", pulling{group: known, topic: "T", flags: mayWait, version: 11}, remoting.SubscriptionNotLatest},
 			{"the same", pulling{group: known, topic: "T", flags: mayWait, version: 10}, remoting.Success},
-			{"the Go client's 0", pulling{group: known, topic: "T", flags: mayWait}, remoting.Success}, // trap 4
+			{"the Go client's 0", pulling{group: known, topic: "T", flags: mayWait}, remoting.Success},
 		} {
 			require.Equal(t, tt.code, p.pull(tt.q).Code, tt.name)
 		}
@@ -87,7 +87,7 @@ func TestPullsAreChecked(t *testing.T) { // protocol.md 5.5
 	})
 }
 
-func TestFilterByTagsCode(t *testing.T) { // R-F-10
+func TestFilterByTagsCode(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "b || c"))
@@ -100,7 +100,7 @@ func TestFilterByTagsCode(t *testing.T) { // R-F-10
 	})
 }
 
-func TestAPullLooksAtEightHundredMessages(t *testing.T) { // protocol.md E10
+func TestAPullLooksAtEightHundredMessages(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		var batch []string
@@ -117,7 +117,7 @@ func TestAPullLooksAtEightHundredMessages(t *testing.T) { // protocol.md E10
 	})
 }
 
-func TestLimitsOfOnePull(t *testing.T) { // R-F-10
+func TestLimitsOfOnePull(t *testing.T) {
 	o := small("4.9")
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
@@ -144,7 +144,7 @@ func TestLimitsOfOnePull(t *testing.T) { // R-F-10
 	})
 }
 
-// later sends a pull that is held, and gives its answer.
+// later sends a pull that is held, and returns its answer.
 func (p *peer) later(q pulling) <-chan *remoting.Command {
 	answers := make(chan *remoting.Command, 1)
 	if q.flags == 0 {
@@ -161,7 +161,7 @@ func (p *peer) later(q pulling) <-chan *remoting.Command {
 	return answers
 }
 
-func TestHeldPullsAreWokenByTheirQueue(t *testing.T) { // protocol.md 5.5, trap 3
+func TestHeldPullsAreWokenByTheirQueue(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p, q := w.peer(), w.peer()
 		p.puts("T", "a")
@@ -185,7 +185,7 @@ func TestHeldPullsAreWokenByTheirQueue(t *testing.T) { // protocol.md 5.5, trap 
 	})
 }
 
-func TestShortPolling(t *testing.T) { // protocol.md 5.5: longPollingEnable
+func TestShortPolling(t *testing.T) {
 	o := small("4.9")
 	o.NoLongPolling = true
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -197,7 +197,7 @@ func TestShortPolling(t *testing.T) { // protocol.md 5.5: longPollingEnable
 	})
 }
 
-func TestHeldPullsEndWithTheirConnectionAndTheBroker(t *testing.T) { // trap 3, R-F-05
+func TestHeldPullsEndWithTheirConnectionAndTheBroker(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p, q := w.peer(), w.peer()
 		p.puts("T", "a")
@@ -211,7 +211,7 @@ func TestHeldPullsEndWithTheirConnectionAndTheBroker(t *testing.T) { // trap 3, 
 	})
 }
 
-func TestTooManyHeldPullsAreRefused(t *testing.T) { // R-G-14
+func TestTooManyHeldPullsAreRefused(t *testing.T) {
 	o := small("4.9")
 	o.MaxHeld = 2
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -225,7 +225,7 @@ func TestTooManyHeldPullsAreRefused(t *testing.T) { // R-G-14
 	})
 }
 
-func TestDamagedMessagesArePassedOver(t *testing.T) { // protocol.md E10
+func TestDamagedMessagesArePassedOver(t *testing.T) {
 	o := small("4.9")
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
@@ -280,7 +280,7 @@ func harmHead(t *testing.T, o *broker.Options, offset int64) {
 	require.NoError(t, f.Close())
 }
 
-func TestAPullCommitsTheOffsetThatItCarries(t *testing.T) { // protocol.md 5.5
+func TestAPullCommitsTheOffsetThatItCarries(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a", "b")
@@ -294,7 +294,7 @@ func TestAPullCommitsTheOffsetThatItCarries(t *testing.T) { // protocol.md 5.5
 	})
 }
 
-func TestOneConnectionHoldsManyPulls(t *testing.T) { // protocol.md 5.5: they do not block what comes later
+func TestOneConnectionHoldsManyPulls(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")

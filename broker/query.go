@@ -9,15 +9,14 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Bounds of one answer to 12. The first record is always given.
+// Limits of a response to 12. The first record is always included.
 const (
 	maxQueried      = 64
 	maxQueriedBytes = 4 << 20
 	maxUniqueHits   = 32
 )
 
-// queryMessage serves 12: records of a topic that have a key, newest first, or one unique id. There is no answer with nothing in it: that
-// is not found (22).
+// queryMessage serves 12. It returns a topic's records with a key or unique id, newest first, or "not found" (22).
 func (b *Broker) queryMessage(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	q := rocketstore.QueryRequest{
@@ -30,9 +29,9 @@ func (b *Broker) queryMessage(ctx context.Context, c *remoting.Conn, req *remoti
 		q.Max = maxUniqueHits
 	}
 	resp := req.Reply(remoting.Success)
-	if q.Key != "" && q.Max > 0 && q.End > 0 && q.End >= q.Begin { // the store takes an end of 0 for none
+	if q.Key != "" && q.Max > 0 && q.End > 0 && q.End >= q.Begin { // the store treats an end of 0 as unlimited
 		var err error
-		if resp.Body, err = b.found(ctx, q, b.reader(c, req)); err != nil {
+		if resp.Body, err = b.queryRecords(ctx, q, b.reader(c, req)); err != nil {
 			return nil, err
 		}
 	}
@@ -44,8 +43,9 @@ func (b *Broker) queryMessage(ctx context.Context, c *remoting.Conn, req *remoti
 	return resp, nil
 }
 
-// found returns the records that a query finds, one after the other, without those that are damaged or that the account may not read.
-func (b *Broker) found(ctx context.Context, q rocketstore.QueryRequest, a *account) (body []byte, err error) {
+// queryRecords returns the concatenated results of a query. It skips damaged records and those that the account may
+// not read.
+func (b *Broker) queryRecords(ctx context.Context, q rocketstore.QueryRequest, a *account) (body []byte, err error) {
 	for r, err := range b.store.Query(ctx, q) {
 		if errors.Is(err, rocketstore.ErrCorrupt) {
 			b.opts.Logger.Error("message cannot be read", "topic", q.Topic, "key", q.Key, "err", err)
@@ -62,7 +62,7 @@ func (b *Broker) found(ctx context.Context, q rocketstore.QueryRequest, a *accou
 		}
 		raw, err := b.store.RawAt(r.PhysicalOffset)
 		if err != nil {
-			continue // deleted meanwhile
+			continue // expired in the meantime
 		}
 		body = append(body, raw...)
 	}

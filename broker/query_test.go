@@ -18,7 +18,7 @@ func keyFields(topic, key string, most, begin, end int64, more ...remoting.Field
 	}, more...)
 }
 
-func TestMessagesAreFoundByKeyAndById(t *testing.T) { // R-G-34, protocol.md 6, 16
+func TestMessagesAreFoundByKeyAndById(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		inWorld(t, small(dialect), func(t *testing.T, w *world) {
 			p := w.peer()

@@ -25,7 +25,7 @@ func (w *world) answering(answer func(req *remoting.Command) *remoting.Command) 
 	return p
 }
 
-func TestRequestsAreRelayedToAConsumer(t *testing.T) { // protocol.md E7
+func TestRequestsAreRelayedToAConsumer(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
@@ -57,7 +57,7 @@ func TestRequestsAreRelayedToAConsumer(t *testing.T) { // protocol.md E7
 	})
 }
 
-func TestRepliesGoToTheirRequester(t *testing.T) { // R-G-32, protocol.md 4.7
+func TestRepliesGoToTheirRequester(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		const topic = "DefaultCluster_REPLY_TOPIC"
 		p := w.peer()

@@ -15,8 +15,8 @@ const (
 	propertyPushTime = "PUSH_REPLY_TIME"
 )
 
-// reply serves 324 and 325: what a consumer answers to a request goes to the client that waits for it (326), and is stored like
-// any message (protocol.md 4.7). A reply that nobody took is not stored.
+// reply serves 324 and 325. It pushes a consumer's reply to the waiting client (326), and stores the reply only if
+// the client accepts it.
 func (b *Broker) reply(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	s, err := readSend(req)
 	if err != nil {
@@ -26,7 +26,7 @@ func (b *Broker) reply(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 		err = b.pushReply(ctx, c, req, s)
 	}
 	if no := (*refusal)(nil); errors.As(err, &no) {
-		b.figures.sendsRefused.Add(1)
+		b.counters.sendsRefused.Add(1)
 		return req.Refuse(no.code, "%s", no.text), nil
 	}
 	if err != nil {
@@ -35,7 +35,7 @@ func (b *Broker) reply(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 	return b.send(ctx, c, req)
 }
 
-// pushReply hands a reply to its client and waits until that has it.
+// pushReply sends a reply to its client and waits for the acknowledgment.
 func (b *Broker) pushReply(ctx context.Context, c *remoting.Conn, req *remoting.Command, s *sendRequest) error {
 	id, ok := s.properties.Get(propertyReplyTo)
 	if !ok {
@@ -61,7 +61,7 @@ func (b *Broker) pushReply(ctx context.Context, c *remoting.Conn, req *remoting.
 	defer cancel()
 	answer, err := client.Call(ctx, push)
 	if err != nil || answer.Code != remoting.Success {
-		b.opts.Logger.Warn("reply not taken", "client", id, "err", err)
+		b.opts.Logger.Warn("client did not accept the reply", "client", id, "err", err)
 		return refused(remoting.SystemError, "push reply message to %s fail.", id)
 	}
 	return nil

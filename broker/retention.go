@@ -2,14 +2,14 @@ package broker
 
 import "github.com/rocketstore/rocketstore"
 
-// The disk ratios of the original: aged files go, all files go, puts are refused.
+// RocketMQ's disk ratios for deleting expired files, deleting any files, and refusing puts.
 const (
 	diskRatio   = 0.75
 	forceRatio  = 0.85
 	refuseRatio = 0.90
 )
 
-// fillRatios sets the disk ratios of the original that are left open when one is set. None is below the one before it.
+// fillRatios fills in RocketMQ's defaults if any disk ratio is set. No default is lower than the preceding ratio.
 func fillRatios(r *rocketstore.Retention) {
 	if r.DiskRatio == 0 && r.ForceRatio == 0 && r.RefuseRatio == 0 {
 		return

@@ -5,33 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
-
-// refusal is an answer other than success, as an error.
-type refusal struct {
-	code int32
-	text string
-}
-
-func (r *refusal) Error() string { return r.text }
-
-func refused(code int32, format string, args ...any) error {
-	return &refusal{code, fmt.Sprintf(format, args...)}
-}
 
 // send serves 10, 310 and 320.
 func (b *Broker) send(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	began := time.Now()
 	if busy := b.beginSend(began.UnixNano()); busy != "" {
-		b.figures.busy.Add(1)
+		b.counters.busy.Add(1)
 		return req.Refuse(remoting.SystemBusy, "%s", busy), nil
 	}
 	defer b.endSend()
@@ -47,24 +35,24 @@ func (b *Broker) send(ctx context.Context, c *remoting.Conn, req *remoting.Comma
 	if err != nil {
 		return nil, err
 	}
-	// What was read is stored, also when the connection ends meanwhile: a client that sends without an answer may close at once.
+	// Store the message even if the connection closes: a oneway sender may disconnect right away.
 	resp, err := b.sendChecked(context.WithoutCancel(ctx), c, req, s)
 	if err == nil {
-		b.figures.puts.Add(time.Since(began))
+		b.counters.puts.Add(time.Since(began))
 		return resp, nil
 	}
-	b.figures.sendsRefused.Add(1)
+	b.counters.sendsRefused.Add(1)
 	if no := (*refusal)(nil); errors.As(err, &no) {
 		return req.Refuse(no.code, "%s", no.text), nil
 	}
 	return nil, err
 }
 
-// beginSend counts a send, or says why there must not be one more: too many are under way, or none of them ends.
+// beginSend counts a send. It returns a reason to refuse it if there are too many sends or they have stalled.
 func (b *Broker) beginSend(now int64) (busy string) {
 	o := b.live()
 	if b.sends.Load() == 0 {
-		b.ended.Store(now) // before it is counted, so that no other finds it counted and the time an old one
+		b.ended.Store(now) // before counting, so that no concurrent send sees a stale time
 	}
 	switch n := b.sends.Add(1); {
 	case n == 1:
@@ -73,7 +61,7 @@ func (b *Broker) beginSend(now int64) (busy string) {
 		return fmt.Sprintf("[OVERLOAD]more than %d sends at once", o.MaxSends)
 	case time.Duration(now-b.ended.Load()) > o.Stalled:
 		b.sends.Add(-1)
-		return fmt.Sprintf("[PCBUSY_CLEAN_QUEUE]no send has ended for %v", o.Stalled)
+		return fmt.Sprintf("[PCBUSY_CLEAN_QUEUE]no send has finished for %v", o.Stalled)
 	}
 	return ""
 }
@@ -101,7 +89,7 @@ func (b *Broker) sendChecked(ctx context.Context, c *remoting.Conn, req *remotin
 		s.sysFlag |= message.FlagMultiTags
 	}
 	userQueue := s.queueID
-	if strings.HasPrefix(s.topic, retryPrefix) {
+	if strings.HasPrefix(s.topic, systopic.RetryPrefix) {
 		if err := b.resend(req, s); err != nil {
 			return nil, err
 		}
@@ -123,7 +111,7 @@ func (b *Broker) sendChecked(ctx context.Context, c *remoting.Conn, req *remotin
 	return b.sendOne(ctx, req, s, userQueue, &m)
 }
 
-// topicForSend finds the topic, or makes it, and refuses those that clients must not send to (protocol.md 4.2).
+// topicForSend finds or creates the topic, and refuses topics that clients must not send to.
 func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 	t, known := b.topics.get(s.topic)
 	switch {
@@ -135,18 +123,18 @@ func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 		return t, refused(remoting.SystemError, "The specified topic contains illegal characters, allowing only ^[%%|a-zA-Z0-9_-]+$")
 	case len(s.topic) > maxTopicLength:
 		return t, refused(remoting.SystemError, "The specified topic is longer than topic max length.")
-	case !sendable(s.topic):
+	case systopic.BrokerOnly(s.topic):
 		return t, refused(remoting.NoPermission, "Sending message to topic[%s] is forbidden.", s.topic)
 	case known:
 		return t, nil
 	}
 	var made bool
 	var err error
-	if strings.HasPrefix(s.topic, retryPrefix) {
+	if strings.HasPrefix(s.topic, systopic.RetryPrefix) {
 		t, made, err = b.topics.ensure(s.topic, 1, permRead|permWrite)
 	} else if s.defaultQueues <= 0 {
 		return t, refused(remoting.SystemError, "topic[%s] not exist, and would have %d queues", s.topic, s.defaultQueues)
-	} else if !b.live().NoAutoTopics || s.defaultTopic != defaultTopic {
+	} else if !b.live().NoAutoTopics || s.defaultTopic != systopic.AutoCreate {
 		t, made, err = b.topics.inherit(s.topic, s.defaultTopic, s.defaultQueues)
 	}
 	switch {
@@ -155,15 +143,16 @@ func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 	case t == topic{}:
 		return t, refused(remoting.TopicNotExist, "topic[%s] not exist, apply first please!", s.topic)
 	case made:
-		b.opts.Logger.Info("topic made", "topic", s.topic, "queues", t.writeQueues)
-		b.names.changed()
+		b.opts.Logger.Info("topic created", "topic", s.topic, "queues", t.writeQueues)
+		b.registrar.changed()
 	}
 	return t, nil
 }
 
-// resend treats what a consumer sends back by itself to its retry topic: one that was tried too often goes to the dead letters.
+// resend handles a message that a consumer sends to its own retry topic. After too many retries, the message becomes
+// a dead letter.
 func (b *Broker) resend(req *remoting.Command, s *sendRequest) error {
-	name := strings.TrimPrefix(s.topic, retryPrefix)
+	name := strings.TrimPrefix(s.topic, systopic.RetryPrefix)
 	g, known, err := b.groups.find(name, false)
 	if err != nil {
 		return err
@@ -172,118 +161,21 @@ func (b *Broker) resend(req *remoting.Command, s *sendRequest) error {
 		return refused(remoting.SubscriptionGroupNotExist, "subscription group not exist, %s", name)
 	}
 	s.again = true
-	// It may be a committed message, which still carries the marks of its transaction (protocol.md E4).
+	// A committed message still carries its transaction flags.
 	s.sysFlag = s.sysFlag.WithTransaction(0)
 	limit := g.retryMax
 	if req.Version >= remoting.Version349 && s.maxReconsumeTimes >= 0 {
 		limit = s.maxReconsumeTimes
 	}
-	// The count of this try is in it already (protocol.md E9), but for a group that consumes in order: that tries locally, and
-	// sends back only what has had all its tries.
+	// The count already includes this attempt. An ordered group retries locally, and sends a message back only after the
+	// last attempt.
 	if s.reconsumeTimes <= limit && !b.locks.inUse(name, time.Now()) {
 		return nil
 	}
-	s.topic, s.queueID = deadPrefix+name, 0
-	s.properties = withRoom(s.properties.Delete(message.PropertyDelay))
+	s.topic, s.queueID = systopic.DeadLetterPrefix+name, 0
+	s.properties = trimToFit(s.properties.Delete(message.PropertyDelay))
 	_, err = b.ensureTopic(s.topic, 1)
 	return err
-}
-
-// checkProperties refuses what the store would take but the broker must not, and adds what the broker says itself (protocol.md
-// 16): the client's order stays, additions go to the end.
-func (b *Broker) checkProperties(s *sendRequest) error {
-	delay, delayed := s.properties.Get(message.PropertyDelay)
-	if _, err := strconv.ParseInt(delay, 10, 32); delayed && err != nil { // else it would be delivered at once
-		return refused(remoting.SystemError, "property %s: %.80q is no level", message.PropertyDelay, delay)
-	}
-	delayed = delayed && delay != "0" && !strings.HasPrefix(delay, "-")
-	if !delayed && strings.Contains(string(s.properties), "TIMER_") {
-		for _, name := range []string{"TIMER_DELAY_SEC", "TIMER_DELAY_MS", "TIMER_DELIVER_MS"} {
-			if _, ok := s.properties.Get(name); ok {
-				return refused(remoting.MessageIllegal, "property %s: delivery at an arbitrary time is not supported, use DELAY", name)
-			}
-		}
-	}
-	marked, _ := s.properties.Get(message.PropertyTransactionPrepared)
-	prepared := s.sysFlag.Transaction() == message.FlagPrepared || marked == "true"
-	switch {
-	case prepared && b.live().RejectTransactions && !strings.HasPrefix(s.topic, retryPrefix):
-		return refused(remoting.NoPermission, "the broker[%s] sending transaction message is forbidden", b.opts.AdvertisedIP)
-	case s.sysFlag.Transaction() == message.FlagCommit, s.sysFlag.Transaction() == message.FlagRollback:
-		return refused(remoting.MessageIllegal, "a transaction is ended by END_TRANSACTION")
-	}
-	return nil
-}
-
-// stored are the properties as this line of RocketMQ stores them.
-func (b *Broker) stored(p message.Properties) (message.Properties, error) {
-	return b.storedWithout(p, "")
-}
-
-// storedWithout are those without what has the name drop, if that is not "".
-func (b *Broker) storedWithout(p message.Properties, drop string) (message.Properties, error) {
-	switch {
-	case !b.rules.NamesCluster:
-		return p.Rewrite(drop, ""), nil
-	case b.rules.NamesRegion && !p.Mentions(message.PropertyUniqueKey):
-	case p.Mentions(message.PropertyCluster), p.Mentions(propertyRegion), p.Mentions(propertyTrace):
-	default:
-		if more := b.additions(!b.live().NoTrace); more != "" {
-			return p.Rewrite(drop, more), nil // nothing that is added is there: one copy in place of four
-		}
-	}
-	return b.storedSlowly(p.Rewrite(drop, ""))
-}
-
-// storedSlowly adds one after the other, or replaces it where it stands.
-func (b *Broker) storedSlowly(p message.Properties) (message.Properties, error) {
-	p, err := p.Set(message.PropertyCluster, b.opts.Cluster)
-	if err != nil || !b.rules.NamesRegion {
-		return p, err
-	}
-	if _, ok := p.Get(message.PropertyUniqueKey); !ok {
-		if p, err = p.Set(message.PropertyUniqueKey, b.unique.next()); err != nil {
-			return p, err
-		}
-	}
-	if p, err = p.Set(propertyRegion, b.opts.Region); err != nil {
-		return p, err
-	}
-	return p.Set(propertyTrace, boolText(!b.live().NoTrace))
-}
-
-// additions are what a message with a unique key gets from the broker, "" if that cannot be stored.
-func (b *Broker) additions(trace bool) message.Properties {
-	if trace {
-		return b.added[1]
-	}
-	return b.added[0]
-}
-
-// prepareAdditions makes them once.
-func (b *Broker) prepareAdditions() {
-	for i, trace := range []bool{false, true} {
-		pairs := []string{message.PropertyCluster, b.opts.Cluster}
-		if b.rules.NamesRegion {
-			pairs = append(pairs, propertyRegion, b.opts.Region, propertyTrace, boolText(trace))
-		}
-		if p, err := message.NewProperties(pairs...); err == nil {
-			b.added[i] = p
-		}
-	}
-}
-
-// Properties that the broker adds, and fields of the answer.
-const (
-	propertyRegion = "MSG_REGION"
-	propertyTrace  = "TRACE_ON"
-)
-
-func boolText(v bool) string {
-	if v {
-		return "true"
-	}
-	return "false"
 }
 
 func (b *Broker) sendOne(ctx context.Context, req *remoting.Command, s *sendRequest, userQueue int32, m *message.Message) (*remoting.Command, error) {
@@ -316,33 +208,33 @@ func (b *Broker) sendOne(ctx context.Context, req *remoting.Command, s *sendRequ
 	return resp, nil
 }
 
-// countSent counts messages that were stored for a producer: their bodies, and the records that they became.
+// countSent counts stored messages, the bytes of their bodies and the bytes of their records.
 func (b *Broker) countSent(topic string, n int64, bodies int, records int64) {
-	b.figures.sent.Add(n)
-	b.figures.sentBytes.Add(int64(bodies))
+	b.counters.sent.Add(n)
+	b.counters.sentBytes.Add(int64(bodies))
 	b.flows.of(flowKey{topic: topic}).add(n, records)
 	b.flows.whole.add(n, records)
 }
 
-// plain says whether a message is neither delayed nor prepared: the others' property strings are written anew by the store,
-// WAIT included.
+// plain reports whether a message is neither delayed nor prepared. The store rewrites the properties of those
+// messages, including WAIT.
 func plain(m *message.Message) bool {
 	marked, _ := m.Properties.Get(message.PropertyTransactionPrepared)
 	_, delayed := m.Properties.Get(message.PropertyDelay)
 	return !delayed && marked != "true" && m.SysFlag.Transaction() == 0
 }
 
-// lacksSlave says whether a message's producer is to be told that no slave has it: it wants to wait for one.
+// lacksSlave reports whether a message asks for replication, which this broker cannot provide.
 func (b *Broker) lacksSlave(m *message.Message) bool {
 	if !b.opts.SyncMaster {
-		return false // without a look at the properties of each message
+		return false
 	}
 	wait, ok := m.Properties.Get(message.PropertyWait)
 	return !ok || wait == "true"
 }
 
-// putCode is the response code of a put that stored its message; else the error says why it did not. That no slave has it counts for more
-// than that the disk was late, as in the original.
+// putCode returns the response code for a stored message, or the reason why it was not stored. As in RocketMQ, a
+// missing slave takes precedence over a flush timeout.
 func putCode(err error, lacksSlave bool) (int32, error) {
 	switch {
 	case lacksSlave && (err == nil || errors.Is(err, rocketstore.ErrSyncTimeout)):

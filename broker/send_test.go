@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func TestASendIsStoredAndAnswered(t *testing.T) { // R-F-06, R-A-64, R-D-134, protocol.md 4.1
+func TestASendIsStoredAndAnswered(t *testing.T) {
 	for _, code := range []int32{remoting.SendMessage, remoting.SendMessageV2} {
 		inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 			p := w.peer()
@@ -35,8 +35,8 @@ func TestASendIsStoredAndAnswered(t *testing.T) { // R-F-06, R-A-64, R-D-134, pr
 	}
 }
 
-// What is written in one copy is what was written one by one, whatever a client sends.
-func TestStoredPropertiesAreThoseAddedOneByOne(t *testing.T) { // protocol.md 16
+// The fast path and the slow path store the same properties for any input.
+func TestStoredPropertiesAreThoseAddedOneByOne(t *testing.T) {
 	pieces := []string{
 		"UNIQ_KEY\x01u\x02", "WAIT\x01true\x02", "CLUSTER\x01other\x02", "TRACE_ON\x01false\x02", "MSG_REGION\x01r\x02", "XCLUSTER\x01WAIT\x02", "KEYS\x01k",
 		"\x02", "\x01", "WAIT", "",
@@ -60,7 +60,7 @@ func TestStoredPropertiesAreThoseAddedOneByOne(t *testing.T) { // protocol.md 16
 	}
 }
 
-func TestStoredPropertiesFollowTheLine(t *testing.T) { // protocol.md 16
+func TestStoredPropertiesFollowTheLine(t *testing.T) {
 	for dialect, want := range map[string]string{
 		"3.1": "TAGS\x01a\x02WAIT\x01false\x02",
 		"4.9": "TAGS\x01a\x02CLUSTER\x01DefaultCluster\x02",
@@ -84,7 +84,7 @@ func TestStoredPropertiesFollowTheLine(t *testing.T) { // protocol.md 16
 	}
 }
 
-func TestSendsAreCheckedInOrder(t *testing.T) { // R-D-134, R-G-16, R-G-31 (pop, any time), protocol.md 4.2
+func TestSendsAreCheckedInOrder(t *testing.T) {
 	o := small("4.9")
 	o.RejectTransactions = true
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -124,7 +124,7 @@ func TestSendsAreCheckedInOrder(t *testing.T) { // R-D-134, R-G-16, R-G-31 (pop,
 	})
 }
 
-func TestTopicsAreMadeByTheirDefault(t *testing.T) { // R-F-07, protocol.md 8.4
+func TestTopicsAreMadeByTheirDefault(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		for topic, queues := range map[string]int32{"Few": 2, "Many": 100} {
@@ -141,7 +141,7 @@ func TestTopicsAreMadeByTheirDefault(t *testing.T) { // R-F-07, protocol.md 8.4
 	})
 }
 
-func TestWhatWasTriedTooOftenIsADeadLetter(t *testing.T) { // protocol.md 4.2, E4, E9
+func TestWhatWasTriedTooOftenIsADeadLetter(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "*"))
@@ -172,7 +172,7 @@ func batchBody(parts ...string) []byte {
 	return b
 }
 
-func TestABatchIsStoredWhole(t *testing.T) { // protocol.md 4.5
+func TestABatchIsStoredWhole(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "before")
@@ -200,7 +200,7 @@ func TestABatchIsStoredWhole(t *testing.T) { // protocol.md 4.5
 	})
 }
 
-func TestCapturedSendsOfRealClientsAreStored(t *testing.T) { // R-F-06, R-D-149
+func TestCapturedSendsOfRealClientsAreStored(t *testing.T) {
 	for _, code := range []int32{remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage} {
 		inWorld(t, small("5.3"), func(t *testing.T, w *world) {
 			p := w.peer()

@@ -9,23 +9,23 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// firstRetryLevel is the delay level of the first retry; each further one has the next level (protocol.md 8.2).
+// firstRetryLevel is the delay level of the first retry; each further one has the next level.
 const firstRetryLevel = 3
 
 // sentBack is the typed header of 36.
 type sentBack struct {
-	offset int64 // physical, of the record that could not be consumed
+	offset int64 // physical offset of the failed message
 	group  string
 	level  int32 // delay level; 0: by the number of retries, negative: to the dead letters at once
 	most   int32 // retries; -1: not given
 }
 
-// sendBack serves 36: a consumer could not work with a message, and gets it again later, or never if it was tried too often.
-// The answer has no fields; any put but a plain success is an error, upon which the client sends it to its retry topic
-// itself.
+// sendBack serves 36. It schedules a retry of a failed message, or stores a dead letter after too many retries. After
+// an error, the client sends the message to its retry topic itself.
 func (b *Broker) sendBack(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	s := sentBack{offset: f.Int64("offset"), group: f.Text("group"), level: f.Int32("delayLevel"), most: f.OptInt32("maxReconsumeTimes", -1)}
@@ -55,25 +55,25 @@ func (b *Broker) sendBackChecked(ctx context.Context, s *sentBack) error {
 	case b.live().Permission&permWrite == 0:
 		return refused(remoting.NoPermission, "the broker[%s] sending message is forbidden", b.opts.AdvertisedIP)
 	case g.retryQueues <= 0:
-		return nil // such a group has no retries: the message is dropped
+		return nil // the group has no retries: drop the message
 	}
-	t, err := b.ensureTopic(retryPrefix+s.group, g.retryQueues)
+	t, err := b.ensureTopic(systopic.RetryPrefix+s.group, g.retryQueues)
 	if err != nil {
 		return err
 	}
 	if t.perm&permWrite == 0 {
-		return refused(remoting.NoPermission, "the topic[%s] sending message is forbidden", retryPrefix+s.group)
+		return refused(remoting.NoPermission, "the topic[%s] sending message is forbidden", systopic.RetryPrefix+s.group)
 	}
 	m, err := b.consumed(s.offset)
 	if err != nil {
 		return err
 	}
-	from, last := m.Topic, m.ReconsumeTimes >= s.limit(&g) || s.level < 0 // E9: the record's own count
+	from, last := m.Topic, m.ReconsumeTimes >= s.limit(&g) || s.level < 0
 	if !last {
-		// A queue beyond those of the topic is never read.
+		// Consumers read only the topic's read queues.
 		err = b.storeRetry(ctx, s, *m, rand.Int32N(max(min(g.retryQueues, t.readQueues), 1)))
 		if last = errors.Is(err, rocketstore.ErrMessageIllegal); last {
-			b.opts.Logger.Warn("message cannot be stored for another try, it becomes a dead letter", "group", s.group, "offset", s.offset, "err", err)
+			b.opts.Logger.Warn("cannot store the retry, storing a dead letter instead", "group", s.group, "offset", s.offset, "err", err)
 		}
 	}
 	if last {
@@ -89,7 +89,7 @@ func (b *Broker) sendBackChecked(ctx context.Context, s *sentBack) error {
 // storeRetry stores a message for the next try. The error matches [rocketstore.ErrMessageIllegal] if there is no room for the
 // properties that a retry needs.
 func (b *Broker) storeRetry(ctx context.Context, s *sentBack, m message.Message, queue int32) error {
-	if err := b.again(&m, retryPrefix+s.group, queue, s.delay(&m)); err != nil {
+	if err := b.convertToRetry(&m, systopic.RetryPrefix+s.group, queue, s.delay(&m)); err != nil {
 		return err
 	}
 	_, err := b.store.PutAgain(ctx, &m)
@@ -98,21 +98,21 @@ func (b *Broker) storeRetry(ctx context.Context, s *sentBack, m message.Message,
 
 // storeDead stores a message as a dead letter.
 func (b *Broker) storeDead(ctx context.Context, s *sentBack, m message.Message) error {
-	if _, err := b.ensureTopic(deadPrefix+s.group, 1); err != nil {
+	if _, err := b.ensureTopic(systopic.DeadLetterPrefix+s.group, 1); err != nil {
 		return err
 	}
-	b.opts.Logger.Info("message is dead", "group", s.group, "offset", s.offset, "retries", m.ReconsumeTimes)
-	if err := b.again(&m, deadPrefix+s.group, 0, 0); err != nil {
+	b.opts.Logger.Info("message moved to the dead letters", "group", s.group, "offset", s.offset, "retries", m.ReconsumeTimes)
+	if err := b.convertToRetry(&m, systopic.DeadLetterPrefix+s.group, 0, 0); err != nil {
 		return err
 	}
-	m.Properties = withRoom(m.Properties)
+	m.Properties = trimToFit(m.Properties)
 	_, err := b.store.PutAgain(ctx, &m)
 	return err
 }
 
-// withRoom removes properties that a retry has added until the list fits into a record. A dead letter can do without them, and what
-// the message had before has been stored once.
-func withRoom(p message.Properties) message.Properties {
+// trimToFit removes retry properties until the rest fits into a record. A dead letter does not need them, and the
+// original properties are known to fit.
+func trimToFit(p message.Properties) message.Properties {
 	for _, name := range []string{message.PropertyWait, propertyOriginID, message.PropertyRetryTopic} {
 		if len(p) > math.MaxInt16 {
 			p = p.Delete(name)
@@ -121,7 +121,7 @@ func withRoom(p message.Properties) message.Properties {
 	return p
 }
 
-// limit is how many retries a message has.
+// limit returns the maximum number of retries.
 func (s *sentBack) limit(g *group) int32 {
 	if s.most >= 0 {
 		return s.most
@@ -129,7 +129,7 @@ func (s *sentBack) limit(g *group) int32 {
 	return g.retryMax
 }
 
-// delay is the level at which a message waits for its next try; the store lowers it to the highest there is.
+// delay returns the delay level of the next retry. The store caps it at the highest level.
 func (s *sentBack) delay(m *message.Message) int64 {
 	if s.level > 0 {
 		return int64(s.level)
@@ -137,7 +137,7 @@ func (s *sentBack) delay(m *message.Message) int64 {
 	return max(firstRetryLevel+int64(m.ReconsumeTimes), 1)
 }
 
-// consumed is a copy of a message that a consumer can have had.
+// consumed returns a copy of the message at a physical offset, unless consumers cannot see that message.
 func (b *Broker) consumed(offset int64) (*message.Message, error) {
 	m, err := b.store.MessageAt(offset)
 	if errors.Is(err, rocketstore.ErrNotFound) || errors.Is(err, rocketstore.ErrCorrupt) {
@@ -147,8 +147,8 @@ func (b *Broker) consumed(offset int64) (*message.Message, error) {
 		return nil, err
 	}
 	switch kind := m.SysFlag.Transaction(); {
-	case kind == message.FlagPrepared, kind == message.FlagRollback, internalTopic(m.Topic):
-		return nil, refused(remoting.SystemError, "look message by offset failed, %d: nobody can have consumed it", offset)
+	case kind == message.FlagPrepared, kind == message.FlagRollback, systopic.ReadByStore(m.Topic):
+		return nil, refused(remoting.SystemError, "look message by offset failed, %d: the message is not visible to consumers", offset)
 	}
 	if id, ok := m.Properties.Get(propertyOriginID); !ok || id == "" {
 		m.Properties, err = m.Properties.Set(propertyOriginID, message.OffsetID(m.StoreHost, offset))
@@ -156,15 +156,15 @@ func (b *Broker) consumed(offset int64) (*message.Message, error) {
 	return m, err
 }
 
-// Properties of a message that is tried again.
+// Properties of a retried message.
 const (
 	propertyOriginID = "ORIGIN_MESSAGE_ID"
 	waitNot          = "false"
 )
 
-// again makes a consumed message into the one that is stored for the next try. It is no transaction's any more, though its
-// properties still say so (protocol.md E4). Its birth, and its store host but in 5.3, stay.
-func (b *Broker) again(m *message.Message, topic string, queue int32, delay int64) error {
+// convertToRetry turns a consumed message into a retry or a dead letter. It clears the transaction flags, but not the
+// transaction properties. The born time and host stay; so does the store host, except in 5.3.
+func (b *Broker) convertToRetry(m *message.Message, topic string, queue int32, delay int64) error {
 	var err error
 	if _, ok := m.Properties.Get(message.PropertyRetryTopic); !ok {
 		if m.Properties, err = m.Properties.Set(message.PropertyRetryTopic, m.Topic); err != nil {
@@ -185,19 +185,4 @@ func (b *Broker) again(m *message.Message, topic string, queue int32, delay int6
 		m.StoreHost = *b.host.Load()
 	}
 	return err
-}
-
-// ensureTopic makes a topic that the broker itself needs, and tells the name servers of a new one.
-func (b *Broker) ensureTopic(name string, queues int32) (topic, error) {
-	t, made, err := b.topics.ensure(name, queues, permRead|permWrite)
-	if err == nil && made {
-		b.opts.Logger.Info("topic made", "topic", name, "queues", queues)
-		b.names.changed()
-	}
-	return t, err
-}
-
-// internalTopic says whether a topic holds what waits for something, and is read by the broker alone.
-func internalTopic(name string) bool {
-	return name == scheduleTopic || name == rocketstore.HalfTopicName || name == rocketstore.OpTopicName
 }

@@ -37,7 +37,7 @@ func (p *peer) offsetOf(topic string) int64 {
 	return res.Records[0].PhysicalOffset
 }
 
-func TestAMessageSentBackComesAgainLaterAndDiesInTheEnd(t *testing.T) { // R-D-010, R-D-018, R-F-12, R-F-15, protocol.md 8.2, E2, E9
+func TestAMessageSentBackComesAgainLaterAndDiesInTheEnd(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		o := small(dialect)
 		o.Store.DelayLevels = "1s 2s 3s 4s 5s 6s 7s"
@@ -56,7 +56,7 @@ func TestAMessageSentBackComesAgainLaterAndDiesInTheEnd(t *testing.T) { // R-D-0
 				again := p.newest("%RETRY%CG")
 				require.Equal(t, int32(n+1), again.ReconsumeTimes)
 				requireSameMessage(t, first, again)
-				require.Equal(t, string(rune('3'+n)), propertyOf(again, "DELAY")) // it stays (E2)
+				require.Equal(t, string(rune('3'+n)), propertyOf(again, "DELAY")) // it stays
 				require.Equal(t, "%RETRY%CG", propertyOf(again, "REAL_TOPIC"))
 				require.Equal(t, remoting.Success, p.send(back(p.offsetOf("%RETRY%CG"), "CG", 0, remoting.Int("maxReconsumeTimes", 3))).Code)
 			}
@@ -97,7 +97,7 @@ func (p *peer) countOf(topic string) int {
 	return int(f.Int64("offset"))
 }
 
-func TestSendingBackIsChecked(t *testing.T) { // protocol.md 8.2, E9
+func TestSendingBackIsChecked(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "one")
@@ -141,7 +141,7 @@ func TestSendingBackIsChecked(t *testing.T) { // protocol.md 8.2, E9
 	})
 }
 
-func TestACommittedMessageThatIsSentBackStaysAMessage(t *testing.T) { // protocol.md E1, E4
+func TestACommittedMessageThatIsSentBackStaysAMessage(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		inWorld(t, small(dialect), func(t *testing.T, w *world) {
 			p := w.peer()
@@ -151,7 +151,7 @@ func TestACommittedMessageThatIsSentBackStaysAMessage(t *testing.T) { // protoco
 			got := records(t, p.pull(pulling{topic: "T", queue: 1}))
 			require.Len(t, got, 1)
 			require.Equal(t, message.FlagCommit, got[0].SysFlag.Transaction())
-			require.Equal(t, "true", propertyOf(got[0], "TRAN_MSG")) // the marks stay in its bytes (E1)
+			require.Equal(t, "true", propertyOf(got[0], "TRAN_MSG")) // the marks stay in its bytes
 			require.Equal(t, "PG", propertyOf(got[0], "PGROUP"))
 			if dialect != "3.1" {
 				require.Equal(t, "T", propertyOf(got[0], "REAL_TOPIC"))
@@ -182,7 +182,7 @@ func TestACommittedMessageThatIsSentBackStaysAMessage(t *testing.T) { // protoco
 	}
 }
 
-func TestAGroupThatConsumesInOrderHasNoTryLeft(t *testing.T) { // protocol.md E9
+func TestAGroupThatConsumesInOrderHasNoTryLeft(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "first")
@@ -201,7 +201,7 @@ func TestAGroupThatConsumesInOrderHasNoTryLeft(t *testing.T) { // protocol.md E9
 	})
 }
 
-func TestAGroupWithoutRetriesDropsWhatIsSentBack(t *testing.T) { // protocol.md 8.2
+func TestAGroupWithoutRetriesDropsWhatIsSentBack(t *testing.T) {
 	o := small("4.9")
 	write(t, o.Store.FS, "config/subscriptionGroup.json", `{"dataVersion":{"counter":1,"timestamp":1},"subscriptionGroupTable":{"CG":{"groupName":"CG","consumeEnable":true,"retryQueueNums":0,"retryMaxTimes":16}}}`)
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -213,7 +213,7 @@ func TestAGroupWithoutRetriesDropsWhatIsSentBack(t *testing.T) { // protocol.md 
 	})
 }
 
-func TestAChangedPermissionHoldsForWhatIsSentBack(t *testing.T) { // R-G-02, protocol.md 8.2
+func TestAChangedPermissionHoldsForWhatIsSentBack(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func TestTransactionsEndAsTheirProducerSays(t *testing.T) { // R-F-13, protocol.md 7
+func TestTransactionsEndAsTheirProducerSays(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		inWorld(t, small(dialect), func(t *testing.T, w *world) {
 			p := w.peer()
@@ -38,14 +38,14 @@ func TestTransactionsEndAsTheirProducerSays(t *testing.T) { // R-F-13, protocol.
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			_, err := p.c.Call(ctx, "broker", end(n, at, 0))
-			require.ErrorIs(t, err, remoting.ErrTimeout) // no answer at all (trap 8)
+			require.ErrorIs(t, err, remoting.ErrTimeout) // no answer at all
 			require.Equal(t, []string{"kept"}, bodies(t, p.pull(pulling{topic: "T", queue: 1})))
 		})
 	}
 }
 
-// A producer that asked to be left alone for a time ends its transaction within it, or by the answer to a check: 5.3 refuses
-// other ends with a code of their own. protocol.md E13, R-D-118.
+// After its immunity time, a transaction can only be ended in response to a check. 5.3 refuses other ends with a
+// special code.
 func TestLateEndsAreRefusedWhereTheRealBrokerRefusesThem(t *testing.T) {
 	for _, tt := range []struct {
 		dialect, immunity string

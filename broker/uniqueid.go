@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// uniqueIDs makes the values of UNIQ_KEY for messages that came without one (protocol.md 4.4):
+// uniqueIDs makes the values of UNIQ_KEY for messages that came without one:
 //
 //	size    content
 //	4 / 16  address

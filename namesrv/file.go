@@ -2,16 +2,20 @@ package namesrv
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/properties"
 )
 
-// loadFile reads a file with parse. If the file is missing or parse refuses it, the .bak file is used, and damage says why.
+// loadFile reads a file with parse. If the file is missing or a crash damaged it, the .bak file is used, and damage says why.
 // If neither file exists, parse is not called. If both are damaged or cannot be read, that is an error.
 func loadFile(path string, parse func(content []byte) error) (damage, err error) {
 	err = readInto(path, parse)
-	if err == nil {
-		return nil, nil
+	if err == nil || errors.Is(err, errMistyped) {
+		return nil, err
 	}
 	bakErr := readInto(path+".bak", parse)
 	switch {
@@ -25,12 +29,19 @@ func loadFile(path string, parse func(content []byte) error) (damage, err error)
 	return nil, errors.Join(err, bakErr)
 }
 
+// errMistyped marks a file that is complete but invalid. Someone edited it, and the backup would undo that edit.
+var errMistyped = errors.New("correct the file, or remove it to use its .bak")
+
 func readInto(path string, parse func(content []byte) error) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	if err := parse(b); err != nil {
+		if text := properties.ToUTF8(string(b)); strings.HasSuffix(strings.TrimSpace(text), "}") && !strings.Contains(text, "\x00") &&
+			strings.Count(text, "}") >= strings.Count(text, "{") {
+			err = fmt.Errorf("%w: %w", err, errMistyped)
+		}
 		return &fs.PathError{Op: "parse", Path: path, Err: err}
 	}
 	return nil

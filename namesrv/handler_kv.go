@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/properties"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // millis returns a time in milliseconds. A negative time, or one longer than a day, counts as missing.
@@ -99,7 +100,7 @@ func (s *Server) updateConfig(c *remoting.Conn, req *remoting.Command) (*remotin
 		return nil, err
 	}
 	if s.opts.ConfigStorePath != "" {
-		if err := properties.SaveFile(s.opts.ConfigStorePath, []byte(changed.properties())); err != nil {
+		if err := safefile.WriteFileWithBackup(s.opts.ConfigStorePath, []byte(changed.properties()), 0o640); err != nil {
 			return nil, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
-	"github.com/rocketstore/rocketstore/internal/properties"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // orderNamespace has "broker:queues;…" for each topic that is ordered over all brokers.
@@ -43,7 +43,7 @@ func openKV(path string, log *slog.Logger) (*kvStore, error) {
 // parse fills the table from {"configTable":{namespace:{key:value}}}.
 func (kv *kvStore) parse(content []byte) error {
 	table := map[string]map[string]string{}
-	r := fastjson.NewReader(string(content))
+	r := fastjson.NewFileReader(content)
 	r.Object(func(key string) {
 		if key != "configTable" {
 			return
@@ -125,7 +125,7 @@ func (kv *kvStore) change(namespace string, edit func(m map[string]string) bool)
 	next := maps.Clone(kv.table) // only this method changes it, under writing
 	next[strings.Clone(namespace)] = m
 	if kv.path != "" {
-		if err := properties.SaveFile(kv.path, appendKV(nil, next)); err != nil {
+		if err := safefile.WriteFileWithBackup(kv.path, appendKV(nil, next), 0o640); err != nil {
 			return fmt.Errorf("key-value configuration: %w", err)
 		}
 	}

@@ -108,3 +108,15 @@ func TestOrderedTopicsAreInTheRouteIfAsked(t *testing.T) {
 		})
 	}
 }
+
+func TestAnEditedKeyValueFileIsNeverReplacedByItsBackup(t *testing.T) {
+	o := &namesrv.Options{KVConfigPath: filepath.Join(t.TempDir(), "kvConfig.json")}
+	require.NoError(t, os.WriteFile(o.KVConfigPath+".bak", []byte(`{"configTable":{"ns":{"a":"old"}}}`), 0o600))
+	require.NoError(t, os.WriteFile(o.KVConfigPath, []byte("\ufeff{ // edited\r\n configTable:{'ns':{'a':'new',}}}"), 0o600))
+	inWorld(t, o, func(t *testing.T, w *world) {
+		require.Equal(t, "new", get(w.peer(), "ns", "a").Fields.Get("value"))
+	})
+	require.NoError(t, os.WriteFile(o.KVConfigPath, []byte(`{"configTable":{"ns":{"a" "new"}}}`), 0o600))
+	_, err := namesrv.New(o)
+	require.ErrorContains(t, err, "correct the file")
+}

@@ -16,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 )
 
-// brokerFlags are the flags of the verb.
 type brokerFlags struct {
 	config, tlsConfig   string
 	print               bool
@@ -35,39 +34,39 @@ func (a *app) broker() *cobra.Command {
 	var f brokerFlags
 	cmd := &cobra.Command{
 		Use:   "broker",
-		Short: "Run a broker on a store directory, for real and our clients",
-		Long: `Run a broker on a store directory. Settings come from, in this order, so that later ones
-win: the defaults, the .properties file of --config with the names of the original, the one
-of --tls-config, --set, the other flags. It listens on 127.0.0.1:10911 unless told
-otherwise; bound to 0.0.0.0 it must be told its own address (--advertise, brokerIP1).
+		Short: "Run a broker on a store directory",
+		Long: `Run a broker for RocketMQ clients on a store directory.
 
-Old messages are deleted only if fileReservedTime says after how many hours.
+Settings use RocketMQ's property names. Later sources override earlier ones: the defaults,
+--config, --tls-config, --set, the other flags. The default address is 127.0.0.1:10911.
+With --bind 0.0.0.0, also give the address that clients connect to (--advertise, brokerIP1).
+Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
 
-SIGTERM and SIGINT stop it: it unregisters, answers what it has read, closes the store
-cleanly, and ends with status 0. With --http it serves /metrics (Prometheus), /healthz and
-/readyz, which is not ready while the store is recovered.`,
+On SIGTERM or SIGINT the broker unregisters, finishes pending requests, closes the store and
+exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
+until recovery is complete.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.runBroker(cmd, &f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.config, "config", "c", "", "read this .properties file")
-	flags.StringVar(&f.tlsConfig, "tls-config", "", "read this .properties file with tls.server.… too")
-	flags.BoolVarP(&f.print, "print", "p", false, "print all settings and stop")
+	flags.StringVar(&f.tlsConfig, "tls-config", "", "also read this .properties file with tls.server.* settings")
+	flags.BoolVarP(&f.print, "print", "p", false, "print all settings and exit")
 	flags.StringVar(&f.dir, "store", "", "the store directory (storePathRootDir)")
 	logDirsFlag(cmd, &f.logDirs)
-	flags.StringVar(&f.dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: that of the directory; in a new one 4.9)")
-	flags.StringVar(&f.delayLevels, "delay-levels", "", "the delays of new delayed messages (messageDelayLevel; default: as before)")
-	flags.StringVar(&f.name, "name", "", "the broker's name (default: the host's)")
+	flags.StringVar(&f.dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: the store's dialect, or 4.9 for a new store)")
+	flags.StringVar(&f.delayLevels, "delay-levels", "", "the delays of new delayed messages (messageDelayLevel; default: the store's current levels)")
+	flags.StringVar(&f.name, "name", "", "the broker's name (default: the host name)")
 	flags.StringVarP(&f.namesrv, "namesrv", "n", "", "register with these name servers, HOST:PORT;…")
 	flags.StringVar(&f.bind, "bind", "", "listen on this address (default 127.0.0.1)")
 	flags.IntVar(&f.port, "port", 0, "listen on this port, 0: any (default 10911)")
-	flags.StringVar(&f.advertise, "advertise", "", "the IP address that clients are told (default: that of --bind)")
-	flags.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT; without a host on 127.0.0.1")
-	flags.StringArrayVar(&f.set, "set", nil, "set NAME=VALUE, a property of the file; may be repeated")
+	flags.StringVar(&f.advertise, "advertise", "", "the IP address or host name that clients connect to (default: --bind)")
+	flags.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT (default host 127.0.0.1)")
+	flags.StringArrayVar(&f.set, "set", nil, "set a property as NAME=VALUE; may be repeated")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
-	flags.DurationVar(&f.startTime, "start-time", time.Hour, "give up when the store is not recovered by then")
-	flags.DurationVar(&f.grace, "grace", 10*time.Second, "time to answer what was read when told to stop")
+	flags.DurationVar(&f.startTime, "start-time", time.Hour, "time limit for recovering the store")
+	flags.DurationVar(&f.grace, "grace", 10*time.Second, "time limit for finishing requests at shutdown")
 	return cmd
 }
 
@@ -76,7 +75,7 @@ func (a *app) runBroker(cmd *cobra.Command, f *brokerFlags) error {
 	if err != nil {
 		return err
 	}
-	o, err := settle(a, cmd, log, f.print, f.options)
+	o, err := loadServerOptions(a, cmd, log, f.print, f.options)
 	if err != nil || f.print {
 		return err
 	}
@@ -94,9 +93,9 @@ func (a *app) runBroker(cmd *cobra.Command, f *brokerFlags) error {
 	return a.serveBroker(ctx, o, f, log)
 }
 
-// headroom is memory that nobody ever touches, so that the system gives none for it. A broker holds little itself, but makes
-// garbage with each message: beside it the collector runs at twice its size instead of each few megabytes, where it also cuts the
-// stacks of waiting workers, which then grow anew (docs/performance.md). Who set the collector by environment gets nil.
+// headroom returns a ballast that is never touched, and so uses no physical memory. Without it, the broker's small
+// heap is collected every few megabytes, and each collection shrinks the stacks of idle workers. headroom returns nil
+// if the environment tunes the collector.
 func headroom(getenv func(name string) string) []byte {
 	if getenv("GOGC") != "" || getenv("GOMEMLIMIT") != "" {
 		return nil
@@ -131,10 +130,10 @@ func (f *brokerFlags) options(cmd *cobra.Command) (o *broker.Options, unknown []
 	return o, unknown, nil
 }
 
-// serveBroker runs the broker until ctx ends, and then stops it within the time of grace.
+// serveBroker runs the broker until ctx ends, and then stops it within the grace period.
 func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags, log *slog.Logger) error {
 	collector := &brokerCollector{}
-	figures, err := serveFigures(ctx, f.http, collector, collector.ready)
+	metrics, err := serveMetrics(ctx, f.http, collector, collector.ready)
 	if err != nil {
 		return err
 	}
@@ -142,19 +141,19 @@ func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags
 	b, err := broker.Start(starting, o)
 	cancel()
 	if err != nil {
-		return errors.Join(err, figures.stop(ctx))
+		return errors.Join(err, metrics.stop(ctx))
 	}
 	collector.serve(b)
-	if err := a.announce("broker", b.Addr(), figures.addr); err != nil {
-		return errors.Join(err, b.Shutdown(ctx), figures.stop(ctx))
+	if err := a.announce("broker", b.Addr(), metrics.addr); err != nil {
+		return errors.Join(err, b.Shutdown(ctx), metrics.stop(ctx))
 	}
 	<-ctx.Done()
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.grace)
 	defer cancel()
 	err = b.Shutdown(grace)
 	if errors.Is(err, context.DeadlineExceeded) {
-		log.Warn("requests were cut off", "err", err)
+		log.Warn("requests aborted after the grace period", "err", err)
 		err = nil
 	}
-	return errors.Join(err, figures.stop(context.WithoutCancel(ctx)))
+	return errors.Join(err, metrics.stop(context.WithoutCancel(ctx)))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 )
 
-// brokerCollector shows a broker's figures to Prometheus, from the time on when there is one.
+// brokerCollector exports a broker's metrics to Prometheus once the broker has started.
 type brokerCollector struct{ broker atomic.Pointer[broker.Broker] }
 
 func (c *brokerCollector) serve(b *broker.Broker) { c.broker.Store(b) }
@@ -24,56 +24,56 @@ func (c *brokerCollector) ready() bool {
 	return b != nil && b.Ready()
 }
 
-// brokerFigure is one figure that has no label.
-type brokerFigure struct {
+// brokerMetric is a metric without labels.
+type brokerMetric struct {
 	name, help string
 	kind       prometheus.ValueType
 	value      func(s *broker.Stats) int64
 }
 
-func brokerFigures() []brokerFigure {
+func brokerMetrics() []brokerMetric {
 	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
-	return []brokerFigure{
+	return []brokerMetric{
 		{"topics", "Topics that are configured.", gauge, func(s *broker.Stats) int64 { return int64(s.Topics) }},
 		{"groups", "Consumer groups that are configured.", gauge, func(s *broker.Stats) int64 { return int64(s.Groups) }},
 		{"producer_groups", "Producer groups that are connected.", gauge, func(s *broker.Stats) int64 { return int64(s.ProducerGroups) }},
 		{"consumer_groups", "Consumer groups that are connected.", gauge, func(s *broker.Stats) int64 { return int64(s.ConsumerGroups) }},
 		{"connections", "Open connections.", gauge, func(s *broker.Stats) int64 { return int64(s.Connections) }},
-		{"connections_accepted_total", "Connections ever.", counter, func(s *broker.Stats) int64 { return s.Accepted }},
+		{"connections_accepted_total", "Accepted connections.", counter, func(s *broker.Stats) int64 { return s.Accepted }},
 		{"connections_refused_total", "Connections closed because there were too many.", counter, func(s *broker.Stats) int64 { return s.Refused }},
-		{"frame_errors_total", "Connections closed because of what they sent.", counter, func(s *broker.Stats) int64 { return s.FrameErrors }},
-		{"bytes_waiting", "Bytes that clients have not taken yet.", gauge, func(s *broker.Stats) int64 { return s.BytesWaiting }},
+		{"frame_errors_total", "Connections closed because of an invalid frame.", counter, func(s *broker.Stats) int64 { return s.FrameErrors }},
+		{"bytes_waiting", "Bytes that clients have not read yet.", gauge, func(s *broker.Stats) int64 { return s.BytesWaiting }},
 		{"messages_sent_total", "Messages stored for producers.", counter, func(s *broker.Stats) int64 { return s.Sent }},
-		{"messages_sent_bytes_total", "Bytes of their bodies.", counter, func(s *broker.Stats) int64 { return s.SentBytes }},
+		{"messages_sent_bytes_total", "Body bytes of stored messages.", counter, func(s *broker.Stats) int64 { return s.SentBytes }},
 		{"sends_refused_total", "Sends that stored nothing.", counter, func(s *broker.Stats) int64 { return s.SendsRefused }},
-		{"sends", "Sends under way.", gauge, func(s *broker.Stats) int64 { return s.Sends }},
+		{"sends", "Sends in progress.", gauge, func(s *broker.Stats) int64 { return s.Sends }},
 		{"messages_pulled_total", "Messages handed to consumers.", counter, func(s *broker.Stats) int64 { return s.Pulled }},
-		{"messages_pulled_bytes_total", "Bytes of their records.", counter, func(s *broker.Stats) int64 { return s.PulledBytes }},
+		{"messages_pulled_bytes_total", "Record bytes of pulled messages.", counter, func(s *broker.Stats) int64 { return s.PulledBytes }},
 		{"pulls_held", "Pulls that wait for a message.", gauge, func(s *broker.Stats) int64 { return s.Held }},
-		{"busy_total", "Requests refused because there was too much to do.", counter, func(s *broker.Stats) int64 { return s.Busy }},
+		{"busy_total", "Requests refused because of overload.", counter, func(s *broker.Stats) int64 { return s.Busy }},
 		{"denied_total", "Requests that the access rules refused.", counter, func(s *broker.Stats) int64 { return s.Denied }},
 		{"name_servers", "Name servers to register with.", gauge, func(s *broker.Stats) int64 { return int64(s.NameServers) }},
 		{"name_servers_registered", "Name servers that know the broker.", gauge, func(s *broker.Stats) int64 { return int64(s.Registered) }},
 		{"log_start_offset", "Physical offset at which the commit log begins.", gauge, func(s *broker.Stats) int64 { return s.LogStart }},
-		{"log_end_offset", "Physical offset at which it ends.", gauge, func(s *broker.Stats) int64 { return s.LogEnd }},
+		{"log_end_offset", "Physical offset at which the commit log ends.", gauge, func(s *broker.Stats) int64 { return s.LogEnd }},
 	}
 }
 
 const brokerPrefix = "rocketstore_broker_"
 
-func (f *brokerFigure) desc() *prometheus.Desc {
+func (f *brokerMetric) desc() *prometheus.Desc {
 	return prometheus.NewDesc(brokerPrefix+f.name, f.help, nil, nil)
 }
 
 func brokerRequests() *prometheus.Desc {
-	return prometheus.NewDesc(brokerPrefix+"requests_total", "Requests by code; -1 is all that are not served.", []string{"code"}, nil)
+	return prometheus.NewDesc(brokerPrefix+"requests_total", "Requests by code; unsupported codes count as -1.", []string{"code"}, nil)
 }
 
 func brokerPuts() *prometheus.Desc {
-	return prometheus.NewDesc(brokerPrefix+"put_seconds", "How long sends took in the broker that stored something.", nil, nil)
+	return prometheus.NewDesc(brokerPrefix+"put_seconds", "Duration of successful sends inside the broker.", nil, nil)
 }
 
-// putBuckets are the buckets as Prometheus wants them: each with all that is below it. Those above a minute say no more than the last.
+// putBuckets returns cumulative buckets for Prometheus, up to about a minute.
 func putBuckets(s *broker.Stats) map[float64]uint64 {
 	buckets, sum := map[float64]uint64{}, uint64(0)
 	for i, n := range s.Puts {
@@ -90,13 +90,13 @@ func brokerLabelled() (behind, oldest, dead *prometheus.Desc) {
 		return prometheus.NewDesc(brokerPrefix+name, help, labels, nil)
 	}
 	return of("consumer_lag_messages", "Messages that a consumer group has not consumed yet.", "group", "topic"),
-		of("consumer_oldest_seconds", "Age of the oldest of them, 0 when there is none.", "group", "topic"),
+		of("consumer_oldest_seconds", "Age of the oldest unconsumed message, or 0.", "group", "topic"),
 		of("dead_letters", "Messages in the dead-letter topic of a consumer group.", "group")
 }
 
 // Describe implements prometheus.Collector.
 func (c *brokerCollector) Describe(descs chan<- *prometheus.Desc) {
-	for _, f := range brokerFigures() {
+	for _, f := range brokerMetrics() {
 		descs <- f.desc()
 	}
 	descs <- brokerRequests()
@@ -114,7 +114,7 @@ func (c *brokerCollector) Collect(metrics chan<- prometheus.Metric) {
 		return
 	}
 	stats := b.Stats()
-	for _, f := range brokerFigures() {
+	for _, f := range brokerMetrics() {
 		metrics <- prometheus.MustNewConstMetric(f.desc(), f.kind, float64(f.value(&stats)))
 	}
 	for code, n := range stats.Requests {
@@ -124,10 +124,10 @@ func (c *brokerCollector) Collect(metrics chan<- prometheus.Metric) {
 	collectLags(b, metrics)
 }
 
-// lagTime bounds what one look at all consumer groups may take.
+// lagTime limits the time for collecting the lag of all groups.
 const lagTime = 5 * time.Second
 
-// collectLags shows how far consumers are behind. A broker that is being stopped shows nothing of it.
+// collectLags exports consumer lag and dead letters. A stopping broker exports neither.
 func collectLags(b *broker.Broker, metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), lagTime)
 	defer cancel()
@@ -153,8 +153,8 @@ func collectLags(b *broker.Broker, metrics chan<- prometheus.Metric) {
 	}
 }
 
-// label returns a name as a label of Prometheus, which must be UTF-8. Stores of 3.1 may have names in another charset: their other bytes
-// become \xNN, and a backslash becomes two, so that two names never have one label.
+// label converts a name to UTF-8, as Prometheus requires; 3.1 stores may use another charset. Invalid bytes become
+// \xNN and backslashes are doubled, so that different names stay different.
 func label(name string) string {
 	if utf8.ValidString(name) && !strings.Contains(name, `\`) {
 		return name

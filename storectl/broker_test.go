@@ -28,7 +28,7 @@ func TestTheCollectorIsLeftToWhoSetIt(t *testing.T) {
 	}
 }
 
-func TestBrokerServesAndStopsOnSIGTERM(t *testing.T) { // R-F-04, R-F-05, R-F-23, R-G-05, R-G-06, R-G-10
+func TestBrokerServesAndStopsOnSIGTERM(t *testing.T) {
 	names := startNamesrv(t)
 	dir := filepath.Join(golden.TempDir(t), "store")
 	file := filepath.Join(golden.TempDir(t), "broker.conf")

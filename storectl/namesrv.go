@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// namesrvFlags are the flags of the verb.
 type namesrvFlags struct {
 	config, tlsConfig    string
 	print                bool
@@ -31,30 +30,32 @@ func (a *app) namesrv() *cobra.Command {
 	var f namesrvFlags
 	cmd := &cobra.Command{
 		Use:   "namesrv",
-		Short: "Run a name server for real and our brokers and clients",
-		Long: `Run a name server. Settings come from, in this order, so that later ones win: the defaults,
-ROCKETMQ_HOME, the .properties file of --config with the names of the original, the one of
---tls-config, --set, the other flags. It listens on 127.0.0.1:9876 unless told otherwise.
+		Short: "Run a name server",
+		Long: `Run a name server for RocketMQ brokers and clients.
 
-SIGTERM and SIGINT stop it: it answers what it has read, closes its connections, and ends
-with status 0. With --http it serves /metrics (Prometheus), /healthz and /readyz.`,
+Settings use RocketMQ's property names. Later sources override earlier ones: the defaults,
+ROCKETMQ_HOME, --config, --tls-config, --set, the other flags. The default address is
+127.0.0.1:9876.
+
+On SIGTERM or SIGINT the server finishes pending requests and exits with status 0.
+--http serves /metrics (Prometheus), /healthz and /readyz.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.runNamesrv(cmd, &f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.config, "config", "c", "", "read this .properties file")
-	flags.StringVar(&f.tlsConfig, "tls-config", "", "read this .properties file with tls.server.… too")
-	flags.BoolVarP(&f.print, "print", "p", false, "print all settings and stop")
+	flags.StringVar(&f.tlsConfig, "tls-config", "", "also read this .properties file with tls.server.* settings")
+	flags.BoolVarP(&f.print, "print", "p", false, "print all settings and exit")
 	flags.StringVar(&f.bind, "bind", "", "listen on this address (default 127.0.0.1)")
 	flags.IntVar(&f.port, "port", 0, "listen on this port, 0: any (default 9876)")
 	flags.StringVar(&f.home, "home", "", "keep files below this directory (default $ROCKETMQ_HOME; none: no files)")
-	flags.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT; without a host on 127.0.0.1")
-	flags.StringArrayVar(&f.set, "set", nil, "set NAME=VALUE, a property of the file; may be repeated")
+	flags.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT (default host 127.0.0.1)")
+	flags.StringArrayVar(&f.set, "set", nil, "set a property as NAME=VALUE; may be repeated")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
-	flags.DurationVar(&f.grace, "grace", 10*time.Second, "time to answer what was read when told to stop")
-	flags.DurationVar(&f.scanEvery, "scan-every", 0, "time between two looks for silent brokers (default 10s)")
-	flags.DurationVar(&f.brokerOld, "broker-timeout", 0, "drop a broker that was silent for so long (default 2m0s)")
+	flags.DurationVar(&f.grace, "grace", 10*time.Second, "time limit for finishing requests at shutdown")
+	flags.DurationVar(&f.scanEvery, "scan-every", 0, "interval between checks for silent brokers (default 10s)")
+	flags.DurationVar(&f.brokerOld, "broker-timeout", 0, "drop a broker after this time without a registration (default 2m0s)")
 	return cmd
 }
 
@@ -63,7 +64,7 @@ func (a *app) runNamesrv(cmd *cobra.Command, f *namesrvFlags) error {
 	if err != nil {
 		return err
 	}
-	o, err := settle(a, cmd, log, f.print, f.options)
+	o, err := loadServerOptions(a, cmd, log, f.print, f.options)
 	if err != nil || f.print {
 		return err
 	}
@@ -90,7 +91,7 @@ func (f *namesrvFlags) options(cmd *cobra.Command) (o *namesrv.Options, unknown 
 	return o, unknown, nil
 }
 
-// serveNamesrv runs the server until ctx ends, and then stops it within the time of grace.
+// serveNamesrv runs the server until ctx ends, and then stops it within the grace period.
 func (a *app) serveNamesrv(ctx context.Context, o *namesrv.Options, f *namesrvFlags) error {
 	s, err := namesrv.New(o)
 	if err != nil {
@@ -104,14 +105,14 @@ func (a *app) serveNamesrv(ctx context.Context, o *namesrv.Options, f *namesrvFl
 	if err != nil {
 		return err
 	}
-	figures, err := serveFigures(ctx, f.http, namesrvCollector{s}, s.Ready)
+	metrics, err := serveMetrics(ctx, f.http, namesrvCollector{s}, s.Ready)
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(context.WithoutCancel(ctx), l) }()
-	if err := a.announce("name server", l.Addr().String(), figures.addr); err != nil {
-		return errors.Join(err, s.Shutdown(ctx), <-ended, figures.stop(ctx))
+	if err := a.announce("name server", l.Addr().String(), metrics.addr); err != nil {
+		return errors.Join(err, s.Shutdown(ctx), <-ended, metrics.stop(ctx))
 	}
 	select {
 	case err = <-ended:
@@ -121,7 +122,7 @@ func (a *app) serveNamesrv(ctx context.Context, o *namesrv.Options, f *namesrvFl
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.grace)
 	defer cancel()
 	if late := s.Shutdown(grace); late != nil {
-		o.Logger.Warn("requests were cut off", "err", late)
+		o.Logger.Warn("requests aborted after the grace period", "err", late)
 	}
-	return errors.Join(err, <-ended, figures.stop(grace))
+	return errors.Join(err, <-ended, metrics.stop(grace))
 }

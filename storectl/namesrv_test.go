@@ -20,7 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// runningNamesrv is the verb, running in this process.
+// runningNamesrv is the namesrv command, running in this process.
 type runningNamesrv struct {
 	namesrv, http string // where it listens
 	status        chan int
@@ -59,7 +59,7 @@ func startNamesrv(t *testing.T, args ...string) *runningNamesrv {
 	for _, to := range []*string{&n.namesrv, &n.http} {
 		require.True(t, lines.Scan(), n.log.String())
 		_, *to, _ = strings.Cut(lines.Text(), " on ")
-		require.True(t, strings.HasPrefix(*to, "127.0.0.1:"), lines.Text()) // R-F-23
+		require.True(t, strings.HasPrefix(*to, "127.0.0.1:"), lines.Text())
 	}
 	go func() { _, _ = io.Copy(io.Discard, r) }()
 	return n
@@ -79,7 +79,7 @@ func (n *runningNamesrv) get(t *testing.T, path string) string {
 	return string(b)
 }
 
-func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) { // R-C-08, R-C-12, R-C-13, R-G-05, R-G-06, R-G-10
+func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) {
 	home := golden.TempDir(t)
 	file := filepath.Join(home, "namesrv.properties")
 	require.NoError(t, os.WriteFile(file, []byte("rocketmqHome="+home+"\norderMessageEnable=false\nserverWorkerThreads=8\n"), 0o600))
@@ -111,13 +111,13 @@ func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) { // R-C-08, R-C-12, R-C-1
 	require.NoError(t, err)
 	require.NoError(t, self.Signal(syscall.SIGTERM))
 	require.Equal(t, statusFine, <-n.status, n.log.String())
-	require.Contains(t, n.log.String(), "property without a meaning here")
+	require.Contains(t, n.log.String(), "unknown property ignored")
 	require.Contains(t, n.log.String(), "serverWorkerThreads")
 	_, err = c.Call(ctx, n.namesrv, remoting.NewRequest(remoting.GetClusterInfo))
 	require.Error(t, err)
 }
 
-func TestNamesrvHomeComesFromTheEnvironment(t *testing.T) { // R-C-06, R-G-03
+func TestNamesrvHomeComesFromTheEnvironment(t *testing.T) {
 	t.Setenv("ROCKETMQ_HOME", "/opt/from-env")
 	for want, args := range map[string][]string{"/opt/from-env": nil, "/opt/from-flag": {"--home", "/opt/from-flag"}} {
 		var out, errOut bytes.Buffer

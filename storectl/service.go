@@ -35,8 +35,9 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	return nil, fmt.Errorf("--log-format %q is not text or json", format)
 }
 
-// settle gathers a server's options, warns of properties without a meaning, and prints the settings if that is what was asked for.
-func settle[O interface{ Properties() (string, error) }](a *app, cmd *cobra.Command, log *slog.Logger, show bool,
+// loadServerOptions collects a server's options and warns about unknown properties. If show is set, it prints the
+// settings.
+func loadServerOptions[O interface{ Properties() (string, error) }](a *app, cmd *cobra.Command, log *slog.Logger, show bool,
 	options func(*cobra.Command) (O, []string, error),
 ) (O, error) {
 	o, unknown, err := options(cmd)
@@ -44,7 +45,7 @@ func settle[O interface{ Properties() (string, error) }](a *app, cmd *cobra.Comm
 		return o, err
 	}
 	for _, name := range unknown {
-		log.Warn("property without a meaning here", "name", name)
+		log.Warn("unknown property ignored", "name", name)
 	}
 	if show {
 		text, err := o.Properties()
@@ -54,8 +55,7 @@ func settle[O interface{ Properties() (string, error) }](a *app, cmd *cobra.Comm
 	return o, nil
 }
 
-// readSettings gives set the text of the files that are named, and then the pairs NAME=VALUE. It gathers the names that mean
-// nothing.
+// readSettings passes each file's text to set, and then each NAME=VALUE pair. It returns the unknown names.
 func readSettings(set func(text string) ([]string, error), files, pairs []string) (unknown []string, err error) {
 	for _, file := range files {
 		if file == "" {
@@ -85,32 +85,32 @@ func readSettings(set func(text string) ([]string, error), files, pairs []string
 	return unknown, nil
 }
 
-// announce prints where the server listens, for who started it with port 0.
-func (a *app) announce(what, addr, figures string) error {
+// announce prints the listening addresses, which the system may have chosen.
+func (a *app) announce(what, addr, metrics string) error {
 	if a.json {
-		if err := a.line(map[string]string{strings.ReplaceAll(what, "name server", "namesrv"): addr, "http": figures}); err != nil {
+		if err := a.line(map[string]string{strings.ReplaceAll(what, "name server", "namesrv"): addr, "http": metrics}); err != nil {
 			return err
 		}
 	} else {
 		fmt.Fprintln(a.out, what, "on", addr)
-		if figures != "" {
-			fmt.Fprintln(a.out, "metrics and health on", figures)
+		if metrics != "" {
+			fmt.Fprintln(a.out, "metrics and health on", metrics)
 		}
 	}
 	return a.out.Flush()
 }
 
-// figuresServer serves metrics and health. Its zero value serves nothing.
-type figuresServer struct {
+// metricsServer serves metrics and health. Its zero value serves nothing.
+type metricsServer struct {
 	addr  string
 	http  *http.Server
 	ended chan error
 }
 
-// serveFigures listens on addr, if that is not empty, and serves what c collects.
-func serveFigures(ctx context.Context, addr string, c prometheus.Collector, ready func() bool) (*figuresServer, error) {
+// serveMetrics listens on addr, if that is not empty, and serves what c collects.
+func serveMetrics(ctx context.Context, addr string, c prometheus.Collector, ready func() bool) (*metricsServer, error) {
 	if addr == "" {
-		return &figuresServer{}, nil
+		return &metricsServer{}, nil
 	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -132,7 +132,7 @@ func serveFigures(ctx context.Context, addr string, c prometheus.Collector, read
 		}
 		fmt.Fprintln(w, "ok")
 	})
-	f := &figuresServer{
+	f := &metricsServer{
 		addr: l.Addr().String(), ended: make(chan error, 1),
 		http: &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute},
 	}
@@ -140,7 +140,7 @@ func serveFigures(ctx context.Context, addr string, c prometheus.Collector, read
 	return f, nil
 }
 
-func (f *figuresServer) stop(ctx context.Context) error {
+func (f *metricsServer) stop(ctx context.Context) error {
 	if f.http == nil {
 		return nil
 	}

@@ -187,7 +187,7 @@ func TestARequestThatNeverLeftIsNotSent(t *testing.T) {
 	})
 }
 
-func TestBothSidesMayAskWithTheSameNumber(t *testing.T) { // protocol.md 1.3
+func TestBothSidesMayAskWithTheSameNumber(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, p := serve(t, &remoting.ServerOptions{Handler: func(ctx context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command {
 			back, err := c.Call(ctx, remoting.NewRequest(39, remoting.String("from", "server")))

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// hungDevice answers no sync of the commit log from stop on, until go on.
+// hungDevice blocks syncs of the commit log while it is stopped.
 type hungDevice struct {
 	mappedfile.FS
 	mu   sync.Mutex
@@ -49,7 +49,7 @@ func (d *hungDevice) wait() {
 
 func (d *hungDevice) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
 	f, err := d.FS.OpenFile(name, flag, perm)
-	if err != nil || !strings.Contains(name, "commitlog") { // a new file has another name before
+	if err != nil || !strings.Contains(name, "commitlog") { // a new file starts under a temporary name
 		return f, err
 	}
 	return hungFile{f, d}, nil
@@ -65,8 +65,8 @@ func (h hungFile) Sync() error {
 	return h.File.Sync()
 }
 
-// Under SYNC_FLUSH every sender has its answer in time, also the one whose message began the sync, when the device hangs: stored,
-// but not known to be on the disk (R-D-136, protocol.md 4.2). Who does not want to wait does not.
+// With SYNC_FLUSH and a hung device, every sender gets a flush timeout, including the one that started the sync.
+// Senders with WAIT=false do not wait.
 func TestADeviceThatHangsHoldsUpNoSender(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := small("4.9")
@@ -103,7 +103,7 @@ func TestADeviceThatHangsHoldsUpNoSender(t *testing.T) {
 	})
 }
 
-// The default is five seconds, as in the original (R-D-136).
+// The default is five seconds, as in RocketMQ.
 func TestTheTimeForASyncIsFiveSeconds(t *testing.T) {
 	o := broker.Options{Dir: t.TempDir()}
 	text, err := o.Properties()

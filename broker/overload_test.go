@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-func TestAnOverloadedBrokerSaysBusy(t *testing.T) { // R-D-138, R-G-14, protocol.md 1.3 and 16
+func TestAnOverloadedBrokerSaysBusy(t *testing.T) {
 	o := small("4.9")
 	o.MaxSends, o.MaxPullBytes = 10, 1<<20
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -55,7 +55,7 @@ func newClient(t *testing.T) *remoting.Client {
 	return c
 }
 
-func TestWhatIsAcknowledgedWhileStoppingIsStored(t *testing.T) { // R-F-05, protocol.md: never answers a send that it did not store
+func TestWhatIsAcknowledgedWhileStoppingIsStored(t *testing.T) {
 	o := small("4.9")
 	o.Port = -1
 	b, err := broker.Start(t.Context(), &o)
@@ -99,7 +99,7 @@ func TestWhatIsAcknowledgedWhileStoppingIsStored(t *testing.T) { // R-F-05, prot
 	})
 }
 
-func TestAConsumerThatNeverReadsCostsLittle(t *testing.T) { // R-G-14
+func TestAConsumerThatNeverReadsCostsLittle(t *testing.T) {
 	o := small("4.9")
 	o.MaxPullBytes = 8 << 20
 	b := onLoopback(t, o)
@@ -131,7 +131,7 @@ func TestAConsumerThatNeverReadsCostsLittle(t *testing.T) { // R-G-14
 	require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(64<<20))
 }
 
-func TestNonsenseClosesTheConnectionOnly(t *testing.T) { // R-G-14, protocol.md 1
+func TestNonsenseClosesTheConnectionOnly(t *testing.T) {
 	o := small("4.9")
 	o.MaxFrame = 1 << 20
 	b := onLoopback(t, o)
@@ -153,7 +153,7 @@ func TestNonsenseClosesTheConnectionOnly(t *testing.T) { // R-G-14, protocol.md 
 	require.Equal(t, remoting.Success, resp.Code)
 }
 
-func TestWhatClientsNameIsBounded(t *testing.T) { // R-G-14
+func TestWhatClientsNameIsBounded(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		for round := range 3 {
@@ -179,7 +179,7 @@ func TestWhatClientsNameIsBounded(t *testing.T) { // R-G-14
 	})
 }
 
-func TestTheVIPPortIsServedToo(t *testing.T) { // R-F-26
+func TestTheVIPPortIsServedToo(t *testing.T) {
 	o := small("4.9")
 	o.VIP = true
 	for try := range 20 { // the two ports that are tried may be somebody else's

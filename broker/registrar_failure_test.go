@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// withNameServer runs f beside a broker whose one name server is reached by dial; dials says how often that was tried. From the
-// thousandth try on nothing answers, so that a broker without any pause does not stop the clock.
+// withNameServer runs f with a broker that reaches its name server through dial, and counts the dials. After 1000
+// attempts dialing blocks, so that a broker without backoff cannot stop the clock.
 func withNameServer(t *testing.T, dial func() (net.Conn, error), f func(t *testing.T, w *world, dials *atomic.Int64)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -34,7 +34,7 @@ func withNameServer(t *testing.T, dial func() (net.Conn, error), f func(t *testi
 	})
 }
 
-func TestADeadNameServerIsTriedOnceInAPeriod(t *testing.T) { // R-F-17
+func TestADeadNameServerIsTriedOnceInAPeriod(t *testing.T) {
 	refused := func() (net.Conn, error) { return nil, errors.New("connection refused") }
 	withNameServer(t, refused, func(t *testing.T, w *world, dials *atomic.Int64) {
 		time.Sleep(time.Hour)
@@ -44,7 +44,7 @@ func TestADeadNameServerIsTriedOnceInAPeriod(t *testing.T) { // R-F-17
 	})
 }
 
-func TestANameServerThatDropsConnectionsIsNotAskedWithoutAPause(t *testing.T) { // R-F-17
+func TestANameServerThatDropsConnectionsIsNotAskedWithoutAPause(t *testing.T) {
 	drops := func() (net.Conn, error) {
 		near, far := net.Pipe()
 		return near, far.Close()
@@ -56,7 +56,7 @@ func TestANameServerThatDropsConnectionsIsNotAskedWithoutAPause(t *testing.T) { 
 	})
 }
 
-func TestANameServerThatNeverAnswersHoldsUpNobodyForLong(t *testing.T) { // R-F-17, R-G-11
+func TestANameServerThatNeverAnswersHoldsUpNobodyForLong(t *testing.T) {
 	silent := func() (net.Conn, error) {
 		near, far := net.Pipe()
 		go func() { _, _ = io.Copy(io.Discard, far) }()

@@ -11,27 +11,27 @@ import (
 	"github.com/rocketstore/rocketstore/internal/route"
 )
 
-// names registers the broker with all name servers, each on its own: one that does not answer holds up nobody.
-type names struct {
+// registrar registers the broker with each name server independently, so that a slow one delays no other.
+type registrar struct {
 	broker  *Broker
 	client  *remoting.Client
 	servers []*nameServer
 }
 
-// nameServer is one of them.
+// nameServer is the registration state for one name server.
 type nameServer struct {
 	addr  string
-	kick  chan struct{} // one is waiting: register at once
-	tried chan struct{} // closed when the first registration has ended, one way or the other
+	kick  chan struct{} // a token requests an immediate registration
+	tried chan struct{} // closed after the first attempt
 
 	sending chan struct{} // holds a token while a registration is under way
 
-	mu   sync.Mutex
-	told *config.DataVersion // state of the topics that it took last; nil: it has not, or its connection was lost
+	mu    sync.Mutex
+	known *config.DataVersion // the last registered version of the topics; nil while unregistered
 }
 
-func newNames(b *Broker) (*names, error) {
-	n := &names{broker: b}
+func newRegistrar(b *Broker) (*registrar, error) {
+	n := &registrar{broker: b}
 	var o remoting.ClientOptions
 	if b.opts.Client != nil {
 		o = *b.opts.Client
@@ -46,18 +46,18 @@ func newNames(b *Broker) (*names, error) {
 	return n, err
 }
 
-// begin starts to register, now and then again and again.
-func (n *names) begin() {
+// start starts the registration loops.
+func (n *registrar) start() {
 	for _, s := range n.servers {
-		n.broker.tasks.Go(func() { n.keep(s) })
+		n.broker.tasks.Go(func() { n.keepRegistered(s) })
 	}
 }
 
-// startWait bounds what a start waits for the name servers.
+// startWait limits how long Start waits for the name servers.
 const startWait = 3 * time.Second
 
-// await returns when each name server has been told of the broker or cannot be, or after a few seconds.
-func (n *names) await(ctx context.Context) {
+// await waits for the first attempt at each name server, but no longer than startWait.
+func (n *registrar) await(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
 	for _, s := range n.servers {
@@ -69,13 +69,13 @@ func (n *names) await(ctx context.Context) {
 	}
 }
 
-// retryFirst is the pause before a registration that failed is tried again; it doubles up to the usual period. It is also the
-// least time between two of them.
+// retryFirst is the minimum interval between registrations. After failures, the interval doubles up to the regular
+// period.
 const retryFirst = time.Second
 
-// keep registers with one name server: at the start, in each period, when it is told to, and soon again after a failure. A name
-// server that takes connections only to drop them is asked no more often than one that is not there.
-func (n *names) keep(s *nameServer) {
+// keepRegistered registers with one name server at startup, periodically, on request and after failures. The backoff
+// also applies to a server that accepts connections and drops them.
+func (n *registrar) keepRegistered(s *nameServer) {
 	b, pause := n.broker, retryFirst
 	for first := true; ; first = false {
 		wait := b.opts.RegisterEvery
@@ -85,20 +85,20 @@ func (n *names) keep(s *nameServer) {
 			close(s.tried)
 		}
 		if err != nil && b.ctx.Err() == nil {
-			b.opts.Logger.Warn("not registered", "namesrv", s.addr, "err", err)
+			b.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
 			wait = min(pause, wait)
 			least, pause = wait, 2*wait
 		} else {
 			pause = retryFirst
 		}
-		if !rest(b.ctx, least, nil) || !rest(b.ctx, wait-least, s.kick) {
+		if !sleep(b.ctx, least, nil) || !sleep(b.ctx, wait-least, s.kick) {
 			return
 		}
 	}
 }
 
-// rest waits for a time, or until there is a token in kick; false means that ctx has ended.
-func rest(ctx context.Context, wait time.Duration, kick <-chan struct{}) bool {
+// sleep waits for the duration or for a token in kick. It returns false if ctx ends.
+func sleep(ctx context.Context, wait time.Duration, kick <-chan struct{}) bool {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
@@ -110,14 +110,14 @@ func rest(ctx context.Context, wait time.Duration, kick <-chan struct{}) bool {
 	return true
 }
 
-// lost has a name server whose connection ended told again soon: for it the broker is gone.
-func (n *names) lost(addr string, _ *remoting.Conn) {
+// lost schedules a registration, because a name server drops a broker whose connection closes.
+func (n *registrar) lost(addr string, _ *remoting.Conn) {
 	for _, s := range n.servers {
 		if s.addr != addr {
 			continue
 		}
 		s.mu.Lock()
-		s.told = nil
+		s.known = nil
 		s.mu.Unlock()
 		if n.broker.ctx.Err() == nil {
 			select {
@@ -128,14 +128,14 @@ func (n *names) lost(addr string, _ *remoting.Conn) {
 	}
 }
 
-// changedWait bounds what a request waits for the name servers to learn of a topic that it made.
+// changedWait limits how long a request waits for the name servers to learn of a new topic.
 const changedWait = time.Second
 
 // changed registers at once after a change of the topics, and returns when all name servers know, or after a second.
-func (n *names) changed() {
+func (n *registrar) changed() {
 	b := n.broker
 	if !b.Ready() || len(n.servers) == 0 {
-		return // the first registration has it
+		return // the first registration will include the change
 	}
 	version := b.topics.version()
 	ctx, cancel := context.WithTimeout(b.ctx, changedWait)
@@ -144,7 +144,7 @@ func (n *names) changed() {
 	for _, s := range n.servers {
 		all.Go(func() {
 			if err := n.register(ctx, s, &version); err != nil && b.ctx.Err() == nil {
-				b.opts.Logger.Warn("not registered", "namesrv", s.addr, "err", err)
+				b.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
 				select {
 				case s.kick <- struct{}{}:
 				default:
@@ -155,17 +155,17 @@ func (n *names) changed() {
 	all.Wait()
 }
 
-// register sends the full set of topics, unless the name server has that state already; nil means in any case.
-func (n *names) register(ctx context.Context, s *nameServer, needed *config.DataVersion) error {
-	if err := s.begin(ctx); err != nil {
+// register sends all topics, unless the name server already has the needed version. A nil version always sends.
+func (n *registrar) register(ctx context.Context, s *nameServer, needed *config.DataVersion) error {
+	if err := s.lock(ctx); err != nil {
 		return err
 	}
-	defer s.end()
+	defer s.unlock()
 	b := n.broker
 	if b.serving.Ended() {
-		return nil // it may have said goodbye already
+		return nil // the broker may already have unregistered
 	}
-	if told := s.state(); needed != nil && told != nil && told.Counter >= needed.Counter {
+	if known := s.state(); needed != nil && known != nil && known.Counter >= needed.Counter {
 		return nil
 	}
 	version := b.topics.version()
@@ -180,20 +180,20 @@ func (n *names) register(ctx context.Context, s *nameServer, needed *config.Data
 		return err
 	}
 	if resp.Code != remoting.Success {
-		return fmt.Errorf("name server answers %d: %s", resp.Code, resp.Remark)
+		return fmt.Errorf("name server returned code %d: %s", resp.Code, resp.Remark)
 	}
 	s.mu.Lock()
-	first := s.told == nil
-	s.told = &version
+	first := s.known == nil
+	s.known = &version
 	s.mu.Unlock()
 	if first {
 		b.opts.Logger.Info("registered", "namesrv", s.addr, "as", b.advertisedAddr())
 	}
-	return n.follow(resp.Body)
+	return n.applyOrder(resp.Body)
 }
 
-// follow takes over which topics are ordered.
-func (n *names) follow(body []byte) error {
+// applyOrder applies the name server's list of ordered topics.
+func (n *registrar) applyOrder(body []byte) error {
 	if len(body) == 0 {
 		return nil
 	}
@@ -201,14 +201,11 @@ func (n *names) follow(body []byte) error {
 	if err != nil {
 		return err
 	}
-	if n.broker.topics.setOrder(ordered) {
-		return n.broker.topics.save() // the next registration tells all
-	}
-	return nil
+	return n.broker.topics.setOrder(ordered) // the next registration publishes the change
 }
 
-// begin waits until no other registration is under way, as long as ctx allows. Each is ended with end.
-func (s *nameServer) begin(ctx context.Context) error {
+// lock waits until no other registration is in progress, or until ctx ends.
+func (s *nameServer) lock(ctx context.Context) error {
 	select {
 	case s.sending <- struct{}{}:
 		return nil
@@ -217,16 +214,16 @@ func (s *nameServer) begin(ctx context.Context) error {
 	}
 }
 
-func (s *nameServer) end() { <-s.sending }
+func (s *nameServer) unlock() { <-s.sending }
 
 func (s *nameServer) state() *config.DataVersion {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.told
+	return s.known
 }
 
-// registered is how many name servers know the broker.
-func (n *names) registered() (count int) {
+// registered returns the number of name servers that know the broker.
+func (n *registrar) registered() (count int) {
 	for _, s := range n.servers {
 		if s.state() != nil {
 			count++
@@ -235,7 +232,7 @@ func (n *names) registered() (count int) {
 	return count
 }
 
-// identity are the fields that name the broker.
+// identity returns the header fields that identify the broker.
 func (b *Broker) identity() remoting.Fields {
 	return remoting.Fields{
 		remoting.String("brokerName", b.opts.Name), remoting.String("brokerAddr", b.advertisedAddr()),
@@ -243,7 +240,7 @@ func (b *Broker) identity() remoting.Fields {
 	}
 }
 
-// registration makes request 103.
+// registration builds request 103.
 func (b *Broker) registration() (*remoting.Command, error) {
 	form := route.RegistrationForm{Version: remoting.Version, Compressed: b.opts.CompressRegistration}
 	body, err := b.topics.registration(b.live().Permission, b.rules).Append(nil, form)
@@ -262,11 +259,10 @@ func (b *Broker) registration() (*remoting.Command, error) {
 	return req, nil
 }
 
-// unregisterTimeout bounds the goodbye.
 const unregisterTimeout = 3 * time.Second
 
-// unregister says goodbye to all name servers.
-func (n *names) unregister(ctx context.Context) {
+// unregister removes the broker from all name servers.
+func (n *registrar) unregister(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, unregisterTimeout)
 	defer cancel()
 	var all sync.WaitGroup
@@ -275,17 +271,17 @@ func (n *names) unregister(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			err := s.begin(ctx)
+			err := s.lock(ctx)
 			if err == nil {
-				defer s.end()
+				defer s.unlock()
 				_, err = n.client.Call(ctx, s.addr, remoting.NewRequest(remoting.UnregisterBroker, n.broker.identity()...))
 			}
 			if err != nil {
-				n.broker.opts.Logger.Warn("not unregistered", "namesrv", s.addr, "err", err)
+				n.broker.opts.Logger.Warn("cannot unregister", "namesrv", s.addr, "err", err)
 			}
 		})
 	}
 	all.Wait()
 }
 
-func (n *names) close() { n.client.Close() }
+func (n *registrar) close() { n.client.Close() }

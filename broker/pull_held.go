@@ -17,13 +17,13 @@ type heldPull struct {
 	offset int64
 	filter filter
 	weight int64         // how many pulls it counts as
-	wake   chan struct{} // one is waiting: a message has come
+	wake   chan struct{} // holds a token when a message has arrived
 }
 
-// tagsPerPull is how many tags a pull may name that counts as one.
+// A held pull counts once more for every tagsPerPull tags.
 const tagsPerPull = 64
 
-// held are the pulls that wait, by queue. The store's dispatch wakes those of the queue that it has put a message into.
+// held holds the waiting pulls by queue. The store's dispatcher wakes them.
 type held struct {
 	limit int64
 	count atomic.Int64
@@ -35,7 +35,7 @@ func newHeld(limit int64) *held {
 	return &held{limit: limit, pulls: map[string]map[int32]map[*heldPull]struct{}{}}
 }
 
-// add parks a pull; nil when there are too many.
+// add parks a pull. It returns nil if too many are waiting.
 func (h *held) add(p *pullRequest) *heldPull {
 	x := &heldPull{offset: p.offset, filter: p.filter, weight: 1 + int64(len(p.filter.codes)/tagsPerPull), wake: make(chan struct{}, 1)}
 	if h.count.Add(x.weight) > h.limit {
@@ -78,7 +78,7 @@ func (h *held) queued(u rocketstore.QueuedUnit) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for x := range h.pulls[string(u.Topic)][u.QueueID] {
-		if u.QueueOffset < x.offset || !x.filter.takes(u.TagsCode) {
+		if u.QueueOffset < x.offset || !x.filter.matches(u.TagsCode) {
 			continue
 		}
 		select {
@@ -88,22 +88,22 @@ func (h *held) queued(u rocketstore.QueuedUnit) {
 	}
 }
 
-// hold parks a pull that found nothing. It is answered with its own opaque when a message that it wants comes, or when its
-// time is over; not at all when its connection ends or the broker stops.
+// hold parks a pull that found nothing, until a matching message arrives or the pull times out. The pull gets no
+// response if its connection closes or the broker stops.
 func (b *Broker) hold(ctx context.Context, c *remoting.Conn, req *remoting.Command, p *pullRequest) (*remoting.Command, error) {
 	p.group, p.topic = strings.Clone(p.group), strings.Clone(p.topic)
 	x := b.held.add(p)
 	if x == nil {
-		b.figures.busy.Add(1)
-		return req.Refuse(remoting.SystemBusy, "[OVERLOAD]more than %d pulls wait", b.opts.MaxHeld), nil
+		b.counters.busy.Add(1)
+		return req.Refuse(remoting.SystemBusy, "[OVERLOAD]more than %d pulls are waiting", b.opts.MaxHeld), nil
 	}
-	// What came between the read and the parking has woken nobody.
+	// Read again: a message that arrived before the pull was parked did not wake it.
 	resp, err := b.answerPull(ctx, c, req, p)
 	if err != nil || resp == nil || resp.Code != remoting.PullNotFound {
 		b.held.remove(p, x)
 		return resp, err
 	}
-	// Of the request only this is kept: its header may be large.
+	// Drop the header fields, which may be large.
 	req = &remoting.Command{Code: req.Code, Version: req.Version, Opaque: req.Opaque, Flag: req.Flag, Codec: req.Codec}
 	b.tasks.Go(func() {
 		if b.await(c, x, p.wait) {
@@ -116,7 +116,7 @@ func (b *Broker) hold(ctx context.Context, c *remoting.Conn, req *remoting.Comma
 	return nil, nil
 }
 
-// await reports whether the pull is to be answered.
+// await blocks until the pull ends, and reports whether it needs a response.
 func (b *Broker) await(c *remoting.Conn, x *heldPull, wait time.Duration) bool {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()

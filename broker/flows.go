@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// flowKey says whose messages are counted: those sent to a topic, those of a topic that a group pulled, or, with back, sent back.
+// flowKey identifies a flow: the messages sent to a topic, pulled by a group, or sent back by a group.
 type flowKey struct {
-	topic, group string // group "": of producers
+	topic, group string // group is "" for producers
 	back         bool
 }
 
@@ -17,7 +17,7 @@ type flowKey struct {
 type flow struct {
 	messages, bytes, calls atomic.Int64
 
-	// The counts at regular times, oldest first; guarded by the table's lock.
+	// Samples, oldest first; guarded by flows.mu.
 	minute, hour, day []flowSample
 }
 
@@ -42,24 +42,24 @@ func (f *flow) now(at time.Time) flowSample {
 	return flowSample{at, f.messages.Load(), f.bytes.Load(), f.calls.Load()}
 }
 
-// Looks at the counts, as the original takes them: each ten seconds for the minute, each ten minutes for the hour, each hour for
-// the day. A window has one sample more than it has steps.
+// As in RocketMQ, the minute window has a sample every ten seconds, the hour every ten minutes and the day every
+// hour. A window has one more sample than intervals.
 const (
-	flowLook      = 10 * time.Second
+	flowInterval  = 10 * time.Second
 	minuteSamples = 7
-	hourEvery     = 60 // looks
+	hourEvery     = 60 // samples
 	hourSamples   = 7
 	dayEvery      = 360
 	daySamples    = 25
 )
 
-// flows are all flows that had a message since the start.
+// flows holds every flow that has had a message since startup.
 type flows struct {
-	mu     sync.RWMutex
-	byKey  map[flowKey]*flow
-	looks  int
-	whole  *flow // of all producers
-	pulled *flow // of all consumers
+	mu      sync.RWMutex
+	byKey   map[flowKey]*flow
+	samples int
+	whole   *flow // of all producers
+	pulled  *flow // of all consumers
 }
 
 func newFlows() *flows {
@@ -67,7 +67,7 @@ func newFlows() *flows {
 	return &flows{byKey: map[flowKey]*flow{}, whole: newFlow(now), pulled: newFlow(now)}
 }
 
-// of gives a flow, which is made with its first message.
+// of returns a flow, creating it on first use.
 func (s *flows) of(key flowKey) *flow {
 	s.mu.RLock()
 	f := s.byKey[key]
@@ -79,13 +79,13 @@ func (s *flows) of(key flowKey) *flow {
 	defer s.mu.Unlock()
 	if f = s.byKey[key]; f == nil {
 		f = newFlow(time.Now())
-		key.topic, key.group = strings.Clone(key.topic), strings.Clone(key.group) // they may be parts of a request
+		key.topic, key.group = strings.Clone(key.topic), strings.Clone(key.group) // do not retain the request
 		s.byKey[key] = f
 	}
 	return f
 }
 
-// forget drops the flows of a topic or a group that is no more.
+// forget drops the flows of a deleted topic or group.
 func (s *flows) forget(of func(key flowKey) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,18 +96,18 @@ func (s *flows) forget(of func(key flowKey) bool) {
 	}
 }
 
-// look notes the counts of now.
-func (s *flows) look(now time.Time) {
+// sample records the current counts.
+func (s *flows) sample(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.looks++
+	s.samples++
 	note := func(f *flow) {
 		sample := f.now(now)
 		f.minute = slide(f.minute, sample, minuteSamples)
-		if s.looks%hourEvery == 0 {
+		if s.samples%hourEvery == 0 {
 			f.hour = slide(f.hour, sample, hourSamples)
 		}
-		if s.looks%dayEvery == 0 {
+		if s.samples%dayEvery == 0 {
 			f.day = slide(f.day, sample, daySamples)
 		}
 	}
@@ -125,14 +125,14 @@ func slide(list []flowSample, next flowSample, most int) []flowSample {
 	return append(list, next)
 }
 
-// windows are the first samples of the three windows of a flow, and its counts of now.
+// windows returns the oldest sample of each window and the current counts.
 func (s *flows) windows(f *flow, now time.Time) (minute, hour, day, last flowSample) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return f.minute[0], f.hour[0], f.day[0], f.now(now)
 }
 
-// perSecond is how many messages a group pulled of a topic a second in the last minute.
+// perSecond returns a group's pull rate on a topic over the last minute.
 func (s *flows) perSecond(topic, group string) float64 {
 	s.mu.RLock()
 	f := s.byKey[flowKey{topic: topic, group: group}]
@@ -144,7 +144,7 @@ func (s *flows) perSecond(topic, group string) float64 {
 	return rate(last.messages-first.messages, first.at, last.at)
 }
 
-// rate is a count a second; 0 for no time.
+// rate returns n per second, or 0 for an empty interval.
 func rate(n int64, from, to time.Time) float64 {
 	if took := to.Sub(from).Seconds(); took > 0 {
 		return float64(n) / took

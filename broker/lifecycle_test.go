@@ -51,7 +51,7 @@ func write(t *testing.T, fsys mappedfile.FS, name, text string) {
 	require.NoError(t, f.Close())
 }
 
-func TestARestartKeepsEverything(t *testing.T) { // R-F-04, R-F-05, R-F-08
+func TestARestartKeepsEverything(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		inWorld(t, small(dialect), func(t *testing.T, w *world) {
 			p := w.peer()
@@ -80,7 +80,7 @@ func TestARestartKeepsEverything(t *testing.T) { // R-F-04, R-F-05, R-F-08
 	}
 }
 
-func TestADamagedTableEndsTheStartBeforeAnythingIsChanged(t *testing.T) { // R-F-04
+func TestADamagedTableEndsTheStartBeforeAnythingIsChanged(t *testing.T) {
 	for _, name := range []string{"config/topics.json", "config/subscriptionGroup.json", "config/consumerOffset.json"} {
 		o := small("4.9")
 		write(t, o.Store.FS, name, `{"`)
@@ -97,7 +97,7 @@ func TestADamagedTableEndsTheStartBeforeAnythingIsChanged(t *testing.T) { // R-F
 	}
 }
 
-func TestOptionsAreChecked(t *testing.T) { // R-F-23, R-F-27, R-G-02
+func TestOptionsAreChecked(t *testing.T) {
 	for want, change := range map[string]func(o *broker.Options){
 		"brokerIP1":                   func(o *broker.Options) { o.BindAddress = "0.0.0.0" },
 		"not an IP address":           func(o *broker.Options) { o.AdvertisedIP = "10.0.0.256" },
@@ -124,7 +124,7 @@ func TestOptionsAreChecked(t *testing.T) { // R-F-23, R-F-27, R-G-02
 	require.NoError(t, b.Shutdown(t.Context()))
 }
 
-func TestAStoppedBrokerServesNobody(t *testing.T) { // R-F-05, R-G-09
+func TestAStoppedBrokerServesNobody(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		w.stop()
 		require.False(t, w.broker.Ready())
@@ -163,7 +163,7 @@ func TestCommitLogPathIsTakenWhereverItsLineStands(t *testing.T) {
 	require.Equal(t, []string{"/data2/commitlog"}, o.Store.LogDirs)
 }
 
-func TestPropertiesOfTheOriginal(t *testing.T) { // R-G-01, R-F-28 (a slave is refused), protocol.md 16
+func TestPropertiesOfTheOriginal(t *testing.T) {
 	var o broker.Options
 	unknown, err := o.SetProperties("brokerName=b\nbrokerIP1=10.0.0.1\nlistenPort=0\nnamesrvAddr=a:1; b:2\nautoCreateTopicEnable=false\n" +
 		"flushDiskType=SYNC_FLUSH\nmapedFileSizeCommitLog=1048576\nstorePathRootDir=/s\nstorePathCommitLog=/s/commitlog\ndeleteWhen=04;16\n" +

@@ -2,27 +2,27 @@ package broker
 
 import (
 	"strings"
-	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// holdsOthers reports whether a topic holds messages that were sent to other topics: retries, dead letters, delayed messages and
-// those of transactions.
-func holdsOthers(topic string) bool {
-	return internalTopic(topic) || topic == rocketstore.GiveUpTopicName || strings.HasPrefix(topic, retryPrefix) || strings.HasPrefix(topic, deadPrefix)
+// holdsForwarded reports whether a topic holds messages that were sent to other topics: retries, dead letters, delayed
+// messages and half messages.
+func holdsForwarded(topic string) bool {
+	return systopic.ReadByStore(topic) || topic == rocketstore.GiveUpTopicName || strings.HasPrefix(topic, systopic.RetryPrefix) || strings.HasPrefix(topic, systopic.DeadLetterPrefix)
 }
 
-// sentTo returns the topic to which a stored message was sent. Messages in the topics of holdsOthers name it in a property.
+// sentTo returns the topic to which a stored message was sent. Messages in the topics of holdsForwarded name it in a property.
 func sentTo(topic string, p message.Properties) string {
-	if internalTopic(topic) || topic == rocketstore.GiveUpTopicName {
+	if systopic.ReadByStore(topic) || topic == rocketstore.GiveUpTopicName {
 		if sent, ok := p.Get(message.PropertyRealTopic); ok {
-			topic = sent // of a retry that waits, the retry topic
+			topic = sent // for a delayed retry, this is the retry topic
 		}
 	}
-	if strings.HasPrefix(topic, retryPrefix) || strings.HasPrefix(topic, deadPrefix) {
+	if strings.HasPrefix(topic, systopic.RetryPrefix) || strings.HasPrefix(topic, systopic.DeadLetterPrefix) {
 		if sent, ok := p.Get(message.PropertyRetryTopic); ok {
 			topic = sent
 		}
@@ -47,12 +47,12 @@ func (b *Broker) reader(c *remoting.Conn, req *remoting.Command) *account {
 		return nil
 	}
 	if a == nil {
-		return &account{} // it was removed after the request came
+		return &account{} // the account was removed after the request arrived
 	}
 	return a
 }
 
-// mayRead reports whether an account may read a stored message. Nil may read all.
+// mayRead reports whether an account may read a stored message. A nil account may read everything.
 func (a *account) mayRead(topic string, p message.Properties) bool {
 	if a == nil {
 		return true
@@ -62,8 +62,8 @@ func (a *account) mayRead(topic string, p message.Properties) bool {
 	return a.allows(&n) == nil
 }
 
-// readable cuts a result before the first message that the account may not read. If that is the first of all, it passes over the
-// messages that the account may not read, and none is left.
+// readable cuts a result before the first forbidden message. If the result starts with forbidden messages, readable
+// returns no records, and Next skips those messages.
 func (a *account) readable(topic string, res rocketstore.GetResult) rocketstore.GetResult {
 	may := func(i int) bool { return a.mayRead(topic, message.Properties(res.Records[i].Properties)) }
 	all, n := len(res.Records), 0
@@ -81,9 +81,9 @@ func (a *account) readable(topic string, res rocketstore.GetResult) rocketstore.
 	return res
 }
 
-// mayBeAsked reports whether a producer may be asked about a transaction, and so get its message: with the right to send to the
-// message's topic. The key is the one that signed the producer's heartbeat.
-func (b *Broker) mayBeAsked(c *remoting.Conn, accessKey, topic string) bool {
+// mayReceiveCheck reports whether a producer may receive a transaction check. The check contains the message, so the
+// access key of the producer's heartbeat needs the right to send to the topic.
+func (b *Broker) mayReceiveCheck(c *remoting.Conn, accessKey, topic string) bool {
 	if b.acl == nil {
 		return true
 	}
@@ -94,15 +94,4 @@ func (b *Broker) mayBeAsked(c *remoting.Conn, accessKey, topic string) bool {
 	var n needs
 	n.topic(topic, rightPub)
 	return a.allows(&n) == nil
-}
-
-// accountOf returns the account of an access key, nil if there is none. Free reports that the peer's address needs no rights.
-func (b *Broker) accountOf(c *remoting.Conn, accessKey string) (a *account, free bool) {
-	r, err := b.acl.rules(time.Now())
-	if err != nil {
-		b.opts.Logger.Error("access rules not read", "file", b.acl.file, "err", err)
-	}
-	peer := peerAddr(c)
-	a = r.accounts[accessKey]
-	return a, r.white.has(peer) || a != nil && a.white.has(peer)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -79,7 +80,7 @@ func readBatchItem(b []byte) (item batchItem, size int, err error) {
 
 // sendBatch stores a batch, all or none.
 func (b *Broker) sendBatch(ctx context.Context, req *remoting.Command, s *sendRequest, common message.Message) (*remoting.Command, error) {
-	if strings.HasPrefix(s.topic, retryPrefix) || strings.HasPrefix(s.topic, deadPrefix) {
+	if strings.HasPrefix(s.topic, systopic.RetryPrefix) || strings.HasPrefix(s.topic, systopic.DeadLetterPrefix) {
 		return nil, refused(remoting.MessageIllegal, "batch request does not support retry group %s", s.topic)
 	}
 	items, err := readBatch(req.Body)

@@ -25,7 +25,7 @@ func getOf(topic string, offset int64, queue ...int32) rocketstore.GetRequest {
 	return r
 }
 
-// prepare sends a prepared message of group PG to queue 1 of T, and gives what its producer echoes.
+// prepare sends a prepared message of group PG to queue 1 of T, and returns the values needed to end it.
 func (p *peer) prepare(body string, more message.Properties) (number, offset int64) {
 	p.w.t.Helper()
 	resp := p.put(outgoing{
@@ -50,7 +50,7 @@ func producerBeat(client, group string) []byte {
 	return []byte(`{"clientID":"` + client + `","producerDataSet":[{"groupName":"` + group + `"}],"consumerDataSet":[]}`)
 }
 
-// asked gives the questions (39) since the last call.
+// asked returns the checks (39) received since the last call.
 func (p *peer) asked() []*remoting.Command {
 	synctest.Wait()
 	p.mu.Lock()
@@ -60,7 +60,7 @@ func (p *peer) asked() []*remoting.Command {
 	return list
 }
 
-// engines are brokers of each line, and of the state table where the line would have a half topic.
+// engines returns options for each dialect and transaction engine.
 func engines() map[string]broker.Options {
 	all := map[string]broker.Options{"3.1": small("3.1"), "4.9": small("4.9"), "5.3": small("5.3")}
 	o := small("4.9")
@@ -73,7 +73,7 @@ func engines() map[string]broker.Options {
 	return all
 }
 
-func TestProducersAreAskedWhatBecameOfTheirTransactions(t *testing.T) { // R-B-40 to R-B-49, R-F-13, R-F-14, protocol.md 7, E1, E3
+func TestProducersAreAskedWhatBecameOfTheirTransactions(t *testing.T) {
 	for name, o := range engines() {
 		inWorld(t, o, func(t *testing.T, w *world) {
 			p, other := w.peer(), w.peer()
@@ -99,7 +99,7 @@ func TestProducersAreAskedWhatBecameOfTheirTransactions(t *testing.T) { // R-B-4
 			require.Equal(t, "T", string(r.Topic))
 			require.Equal(t, int32(1), r.QueueID)
 			require.Equal(t, "open", string(r.Body))
-			require.True(t, r.SysFlag.Has(message.FlagCompressed)) // the body is as it was sent (E3)
+			require.True(t, r.SysFlag.Has(message.FlagCompressed)) // the body is as it was sent
 			require.Equal(t, "PG", string(message.Lookup(r.Properties, "PGROUP")))
 			require.Zero(t, p.countOf("T"))
 			answer := endOf(number, at, 8)
@@ -110,7 +110,7 @@ func TestProducersAreAskedWhatBecameOfTheirTransactions(t *testing.T) { // R-B-4
 			require.Equal(t, "open", string(got[0].Body))
 			require.True(t, got[0].SysFlag.Has(message.FlagCompressed))
 			require.Equal(t, message.FlagCommit, got[0].SysFlag.Transaction())
-			require.Equal(t, "true", propertyOf(got[0], "TRAN_MSG")) // E1
+			require.Equal(t, "true", propertyOf(got[0], "TRAN_MSG"))
 			time.Sleep(2 * time.Minute)
 			require.Empty(t, p.asked()) // it is ended
 			require.Len(t, bodies(t, p.pull(pulling{topic: "T", queue: 1})), 1)
@@ -118,7 +118,7 @@ func TestProducersAreAskedWhatBecameOfTheirTransactions(t *testing.T) { // R-B-4
 	}
 }
 
-func TestAnotherProducerOfTheGroupAnswers(t *testing.T) { // R-B-41, R-D-119
+func TestAnotherProducerOfTheGroupAnswers(t *testing.T) {
 	for name, o := range engines() {
 		inWorld(t, o, func(t *testing.T, w *world) {
 			gone, there := w.peer(), w.peer()
@@ -141,7 +141,7 @@ func TestAnotherProducerOfTheGroupAnswers(t *testing.T) { // R-B-41, R-D-119
 	}
 }
 
-func TestTheProducersOfAGroupAreAskedInTurn(t *testing.T) { // R-B-41
+func TestTheProducersOfAGroupAreAskedInTurn(t *testing.T) {
 	o := small("3.1")
 	o.Store.Checks.Every, o.Store.Checks.MinAge = 10*time.Second, 6*time.Second
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -160,7 +160,7 @@ func TestTheProducersOfAGroupAreAskedInTurn(t *testing.T) { // R-B-41
 	})
 }
 
-func TestChecksCanBeSwitchedOffAndOn(t *testing.T) { // R-B-29
+func TestChecksCanBeSwitchedOffAndOn(t *testing.T) {
 	for name, o := range engines() {
 		o.NoTransactionChecks = true
 		inWorld(t, o, func(t *testing.T, w *world) {
@@ -179,7 +179,7 @@ func TestChecksCanBeSwitchedOffAndOn(t *testing.T) { // R-B-29
 	}
 }
 
-func TestWhatNobodyAnswersIsGivenUp(t *testing.T) { // R-D-117, R-F-14
+func TestWhatNobodyAnswersIsGivenUp(t *testing.T) {
 	o := small("4.9")
 	o.Store.Checks.Every, o.Store.Checks.MinAge, o.Store.Checks.Max = 10*time.Second, 6*time.Second, 3
 	inWorld(t, o, func(t *testing.T, w *world) {
@@ -192,8 +192,7 @@ func TestWhatNobodyAnswersIsGivenUp(t *testing.T) { // R-D-117, R-F-14
 	})
 }
 
-// A producer that does not read what it is sent holds up nobody: all questions reach the other one, more than a connection
-// holds back at once.
+// A producer that does not read blocks no check: the other producer receives them all.
 func TestAStuckProducerIsPassedOver(t *testing.T) {
 	o := small("3.1")
 	o.Store.Checks.Every, o.Store.Checks.MinAge = 10*time.Second, 6*time.Second

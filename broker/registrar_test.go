@@ -67,7 +67,7 @@ func (n *nameServers) topic(addr, topic string) *route.Topic {
 	return r
 }
 
-func TestTheBrokerKeepsAllNameServersInformed(t *testing.T) { // R-F-17, R-F-27, protocol.md 16 "Our registration"
+func TestTheBrokerKeepsAllNameServersInformed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &nameServers{t: t, pipes: map[string]*remoting.Pipe{}, all: map[string]*namesrv.Server{}, ended: map[string]chan error{}}
 		n.start("one:9876")

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"time"
@@ -11,15 +12,15 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// checker asks producers what became of their transactions (39): those that heartbeats made known. It implements
-// [rocketstore.Checker] for both engines; the producers' answers are requests 37. The store calls it from one goroutine.
+// checker implements [rocketstore.Checker]. It sends transaction checks (39) to connected producers, which respond
+// with request 37. The store calls it from one goroutine.
 type checker struct {
 	broker *Broker
-	stuck  map[*remoting.Conn]time.Time // that did not take a question in time, and until when they are not waited for
+	stuck  map[*remoting.Conn]time.Time // connections that blocked a check; no check waits for them until this time
 }
 
-// checksOf has the store ask producers through this broker, unless the embedder has a way of his own (R-B-40).
-func (b *Broker) checksOf(o *rocketstore.Options) {
+// configureChecks routes the store's transaction checks through this broker, unless the options have their own Checker.
+func (b *Broker) configureChecks(o *rocketstore.Options) {
 	b.noChecks.Store(b.opts.NoTransactionChecks)
 	c := &o.Checks
 	if c.Checker == nil {
@@ -36,36 +37,29 @@ func (b *Broker) checksOf(o *rocketstore.Options) {
 	}
 }
 
-// hasProducer reports whether a producer of the group is connected.
-func (k *clients) hasProducer(group string) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return len(k.producers[group]) > 0
-}
-
-// SetTransactionChecks says whether producers are asked what became of their transactions, from the next round on (R-B-29).
+// SetTransactionChecks turns transaction checks on or off, starting with the next round.
 func (b *Broker) SetTransactionChecks(on bool) { b.noChecks.Store(!on) }
 
-// Bounds of one question: how many producers of a group are tried, how long one is waited for that does not read what it is
-// sent, and for how long such a one is not waited for again, since that holds up all other questions.
+// Limits of one check: the producers to try, the wait for a producer that does not read, and the time before waiting
+// for that producer again. Waiting delays all other checks.
 const (
 	maxAsked  = 8
 	askWait   = 500 * time.Millisecond
 	stuckTime = 10 * time.Second
 )
 
-// Check sends the question to one producer of exactly that group, another one each time.
+// Check sends the check to one producer of the group. The producers take turns.
 func (k *checker) Check(ctx context.Context, r rocketstore.CheckRequest) error {
 	topic := sentTo(string(r.Record.Topic), message.Properties(r.Record.Properties))
 	producers := k.broker.clients.producersOf(r.Group, maxAsked, func(c *remoting.Conn, accessKey string) bool {
-		return k.broker.mayBeAsked(c, accessKey, topic)
+		return k.broker.mayReceiveCheck(c, accessKey, topic)
 	})
 	if len(producers) == 0 {
 		return rocketstore.ErrNoProducer
 	}
-	req := k.broker.question(&r)
+	req := k.broker.checkRequest(&r)
 	now, cancel := context.WithCancel(ctx)
-	cancel() // what has room in a connection's buffer goes there all the same
+	cancel() // a canceled context still sends if the buffer has room
 	for _, c := range producers {
 		if c.Oneway(now, req) == nil {
 			return nil
@@ -89,9 +83,8 @@ func (k *checker) Check(ctx context.Context, r rocketstore.CheckRequest) error {
 	return failed
 }
 
-// question is request 39. The fields of later lines do no harm to clients of earlier ones; the message is what the producer
-// sent, compressed if it was (protocol.md 7, E3).
-func (b *Broker) question(r *rocketstore.CheckRequest) *remoting.Command {
+// checkRequest builds request 39. Older clients ignore the newer fields. A compressed message stays compressed.
+func (b *Broker) checkRequest(r *rocketstore.CheckRequest) *remoting.Command {
 	req := remoting.NewRequest(remoting.CheckTransactionState,
 		remoting.Int("tranStateTableOffset", r.Number), remoting.Int("commitLogOffset", r.PhysicalOffset))
 	if id := message.Lookup(r.Record.Properties, message.PropertyUniqueKey); len(id) > 0 {
@@ -103,4 +96,33 @@ func (b *Broker) question(r *rocketstore.CheckRequest) *remoting.Command {
 	}
 	req.Body = r.Record.AppendTo(make([]byte, 0, r.Record.EncodedSize()))
 	return req
+}
+
+// endTransaction serves 37. An unknown outcome gets no response.
+func (b *Broker) endTransaction(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	f := req.Fields.Reader()
+	end := rocketstore.TransactionEnd{
+		ProducerGroup: f.Text("producerGroup"), PreparedOffset: f.Int64("commitLogOffset"), Number: f.Int64("tranStateTableOffset"),
+		Unasked: !f.OptBool("fromTransactionCheck"),
+	}
+	outcome := f.Int32("commitOrRollback")
+	if err := f.Err(); err != nil {
+		return nil, err
+	}
+	const commit, rollback = 8, 12
+	switch outcome {
+	case commit:
+		end.Commit = true
+	case rollback:
+	default:
+		return nil, nil
+	}
+	switch _, err := b.store.EndTransaction(context.WithoutCancel(ctx), end); { // even if the connection closes
+	case errors.Is(err, rocketstore.ErrTooLate):
+		return req.Refuse(remoting.IllegalOperation, "%v", err), nil
+	case errors.Is(err, rocketstore.ErrAlreadyEnded), errors.Is(err, rocketstore.ErrSyncTimeout): // a repeated commit succeeds
+	case err != nil:
+		return nil, err
+	}
+	return req.Reply(remoting.Success), nil
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// with is a request with fields given as name and value in turn.
+// with builds a request from pairs of field names and values.
 func with(code int32, pairs ...string) *remoting.Command {
 	req := remoting.NewRequest(code)
 	for i := 0; i < len(pairs); i += 2 {
@@ -30,7 +30,7 @@ func with(code int32, pairs ...string) *remoting.Command {
 	return req
 }
 
-// changed is a good request with some fields that are not; without a value they are left out.
+// changed returns a valid request with some fields replaced. A field without a value is removed.
 func changed(req *remoting.Command, pairs ...string) *remoting.Command {
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i+1] == "" {
@@ -47,8 +47,8 @@ func withText(req *remoting.Command, body string) *remoting.Command {
 	return req
 }
 
-// Values that no number of its kind can be are refused with 1, as where the original's parser throws; those that can be get the
-// code of what they mean. The remark says which field it was (protocol.md 4.2, 5.5, R-D-134, R-G-14).
+// Unparsable numbers get code 1, as in RocketMQ. Other invalid values get their specific code. The remark names the
+// field.
 func TestFieldsThatLie(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
@@ -84,7 +84,7 @@ func TestFieldsThatLie(t *testing.T) {
 			"a topic that is its default":  {send("b", "New", "c", "New"), remoting.TopicNotExist, "New"},
 			"delay that is no number":      {send("i", "DELAY\x01soon\x02"), remoting.SystemError, `"soon"`},
 			"delay of 33 bits":             {send("i", "DELAY\x014294967299\x02"), remoting.SystemError, "DELAY"},
-			"delay of nothing":             {send("i", "DELAY\x01\x02"), remoting.Success, ""}, // which is no property, as in the original
+			"delay of nothing":             {send("i", "DELAY\x01\x02"), remoting.Success, ""}, // which is no property, as in RocketMQ
 			"delay below none":             {send("i", "DELAY\x01-3\x02"), remoting.Success, ""},
 			"properties without a value":   {send("i", "TAGS\x02\x01\x02\x01"), remoting.Success, ""},
 			"a count below none":           {send("j", "-1"), remoting.Success, ""},
@@ -138,11 +138,11 @@ func TestFieldsThatLie(t *testing.T) {
 			require.NotContains(t, resp.Remark, "internal error", name)
 			require.Less(t, len(resp.Remark), 4<<10, name)
 		}
-		require.Equal(t, remoting.TopicNotExist, p.pull(pulling{topic: "New"}).Code) // nothing was made by what was refused
+		require.Equal(t, remoting.TopicNotExist, p.pull(pulling{topic: "New"}).Code) // refused requests created nothing
 	})
 }
 
-// Batches whose lengths lie are refused whole (protocol.md 4.5).
+// Batches whose lengths lie are refused whole.
 func TestBatchesThatLie(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
@@ -176,11 +176,11 @@ func TestBatchesThatLie(t *testing.T) {
 		}
 		many := bytes.Repeat(batchBody("", ""), 1<<16+1)
 		require.Equal(t, remoting.MessageIllegal, p.send(outgoing{topic: "T", body: string(many)}.request(remoting.SendBatchMessage)).Code)
-		require.Equal(t, []string{"before"}, bodies(t, p.pull(pulling{topic: "T"}))) // of none is a part there
+		require.Equal(t, []string{"before"}, bodies(t, p.pull(pulling{topic: "T"}))) // no batch was partly stored
 	})
 }
 
-// A body that is marked as compressed and is not goes through as it is: the broker does not look into it (protocol.md 4.3).
+// A body that is marked as compressed and is not goes through as it is: the broker does not look into it.
 func TestBodiesThatAreNotCompressedPassThrough(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
@@ -195,7 +195,7 @@ func TestBodiesThatAreNotCompressedPassThrough(t *testing.T) {
 	})
 }
 
-// A pull stores the offset that it carries, whether or not it would wait (protocol.md 5.5).
+// A pull stores the offset that it carries, whether or not it would wait.
 func TestAPullThatDoesNotWaitCommitsToo(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
@@ -210,7 +210,7 @@ func TestAPullThatDoesNotWaitCommitsToo(t *testing.T) {
 	})
 }
 
-// What a request quotes is neither answered nor logged at its full length (R-G-14).
+// What a request quotes is neither answered nor logged at its full length.
 func TestRefusalsAreShort(t *testing.T) {
 	var log bytes.Buffer
 	o := small("4.9")
@@ -273,8 +273,7 @@ func pair(nameLength int16, name string, valueLength int32, value string) string
 	return string(append(binary.BigEndian.AppendUint32(b, uint32(valueLength)), value...))
 }
 
-// Frames that cannot be end their connection and nothing else; those that only look odd are answered, with their own number. At the
-// end no goroutine is left of any of them (R-G-14, protocol.md 1).
+// An invalid frame closes only its own connection. An unusual but valid frame gets a response. No goroutine leaks.
 func TestFramesThatLie(t *testing.T) {
 	o := small("4.9")
 	b := onLoopback(t, o)
@@ -355,8 +354,8 @@ func TestFramesThatLie(t *testing.T) {
 	require.Eventually(t, func() bool { return b.Stats().Connections <= 1 }, time.Minute, time.Millisecond)
 }
 
-// Requests that come one behind the other, with numbers twice, answers that nobody asked for and oneways between them: each that
-// wants an answer gets one with its number (protocol.md 1.3).
+// Each pipelined request gets a response with its own number, despite duplicate numbers, stray responses and oneway
+// requests.
 func TestPipelinedRequestsAreAnsweredOneByOne(t *testing.T) {
 	b := onLoopback(t, small("4.9"))
 	nc, err := net.Dial("tcp", b.Addr())
@@ -398,7 +397,7 @@ func TestPipelinedRequestsAreAnsweredOneByOne(t *testing.T) {
 	}
 }
 
-// Clients that come and go at once, with heartbeats, farewells and lost connections in any order, leave nothing behind (R-F-11).
+// Clients that come and go at once, with heartbeats, farewells and lost connections in any order, leave nothing behind.
 func TestClientsThatComeAndGoAtOnceLeaveNothing(t *testing.T) {
 	b := onLoopback(t, small("4.9"))
 	before := runtime.NumGoroutine()

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-func TestSeveralServersLiveInOneProcess(t *testing.T) { // R-F-01, R-F-18: on loopback, any port
+func TestSeveralServersLiveInOneProcess(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	names, err := namesrv.New(nil)
@@ -63,7 +63,7 @@ func TestSeveralServersLiveInOneProcess(t *testing.T) { // R-F-01, R-F-18: on lo
 	require.NoError(t, <-served)
 }
 
-func TestADirectoryHasOneBroker(t *testing.T) { // R-F-19
+func TestADirectoryHasOneBroker(t *testing.T) {
 	o := small("4.9")
 	o.Store.FS, o.Dir = nil, t.TempDir()
 	first := onLoopback(t, o)
@@ -73,7 +73,7 @@ func TestADirectoryHasOneBroker(t *testing.T) { // R-F-19
 	require.True(t, first.Ready())
 }
 
-func TestAStartEndsWithItsContext(t *testing.T) { // R-G-11
+func TestAStartEndsWithItsContext(t *testing.T) {
 	o := small("4.9")
 	o.Port = -1
 	ctx, cancel := context.WithCancel(t.Context())
@@ -83,7 +83,7 @@ func TestAStartEndsWithItsContext(t *testing.T) { // R-G-11
 	onLoopback(t, o) // nothing was left behind
 }
 
-func TestWhatAdministratorsChangeIsLogged(t *testing.T) { // R-G-36, R-G-04: and no bodies
+func TestWhatAdministratorsChangeIsLogged(t *testing.T) {
 	var log bytes.Buffer
 	o := small("4.9")
 	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
@@ -98,8 +98,8 @@ func TestWhatAdministratorsChangeIsLogged(t *testing.T) { // R-G-36, R-G-04: and
 		p.admin(remoting.Success, remoting.DeleteTopicInBroker, "", remoting.String("topic", "T"))
 		w.stop()
 		for _, want := range []string{
-			`msg="admin: topic put" code=17 peer=`, `accessKey=someone topic=T read=1 write=1 perm=6`, `msg="admin: configuration changed" code=25`,
-			`properties="traceOn=false"`, `msg="admin: group put"`, `msg="admin: offsets cloned"`, `msg="admin: group deleted"`, `msg="admin: topic deleted"`,
+			`msg="admin: topic saved" code=17 peer=`, `accessKey=someone topic=T read=1 write=1 perm=6`, `msg="admin: configuration changed" code=25`,
+			`properties="traceOn=false"`, `msg="admin: group saved"`, `msg="admin: offsets cloned"`, `msg="admin: group deleted"`, `msg="admin: topic deleted"`,
 		} {
 			require.Contains(t, log.String(), want)
 		}

@@ -19,10 +19,10 @@ type sendRequest struct {
 	reconsumeTimes             int32
 	maxReconsumeTimes          int32 // -1: not given
 	batch                      bool
-	again                      bool // a consumer sends back what was stored before; set by resend
+	again                      bool // the message was stored before; set by resend
 }
 
-// sendField is a field of that header, in the order of the letters that version 2 has for names.
+// sendField identifies a header field. The order follows the one-letter names of version 2.
 type sendField int
 
 const (
@@ -42,7 +42,7 @@ const (
 	sendFieldCount
 )
 
-// longName is what version 1 calls a field.
+// longName returns the field's name in version 1.
 func (f sendField) longName() string {
 	return [...]string{
 		"producerGroup", "topic", "defaultTopic", "defaultTopicQueueNums", "queueId", "sysFlag", "bornTimestamp", "flag", "properties",
@@ -50,12 +50,12 @@ func (f sendField) longName() string {
 	}[f]
 }
 
-// isLong says whether a request code has the names of version 1.
+// isLong reports whether a request code uses the names of version 1.
 func isLong(code int32) bool {
 	return code == remoting.SendMessage || code == remoting.SendReplyMessage
 }
 
-// nameIn is what requests of a code call a field.
+// nameIn returns the field's name for a request code.
 func (f sendField) nameIn(code int32) string {
 	if isLong(code) {
 		return f.longName()
@@ -63,7 +63,7 @@ func (f sendField) nameIn(code int32) string {
 	return "abcdefghijklm"[f : f+1]
 }
 
-// sendHeader has the fields of a request by their kind, so that each of them is looked at once. The first error is kept.
+// sendHeader indexes a request's fields in one pass. It keeps the first error.
 type sendHeader struct {
 	code   int32
 	values [sendFieldCount]string
@@ -74,7 +74,7 @@ type sendHeader struct {
 func (h *sendHeader) pick(req *remoting.Command) {
 	h.code = req.Code
 	long := isLong(req.Code)
-	for i := range req.Fields { // of two with one name the last counts
+	for i := range req.Fields { // the last of duplicate fields wins
 		name := req.Fields[i].Name
 		var f sendField
 		switch {
@@ -91,7 +91,7 @@ func (h *sendHeader) pick(req *remoting.Command) {
 	}
 }
 
-// longField is the field of that name, sendFieldCount if there is none.
+// longField returns the field with a version 1 name, or sendFieldCount.
 func longField(name string) sendField {
 	for f := range sendFieldCount {
 		if f.longName() == name {

@@ -1,0 +1,99 @@
+package broker
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// checkProperties refuses messages that the store would accept but the broker does not support.
+func (b *Broker) checkProperties(s *sendRequest) error {
+	delay, delayed := s.properties.Get(message.PropertyDelay)
+	if _, err := strconv.ParseInt(delay, 10, 32); delayed && err != nil { // it would be delivered without a delay
+		return refused(remoting.SystemError, "property %s: %.80q is not a delay level", message.PropertyDelay, delay)
+	}
+	delayed = delayed && delay != "0" && !strings.HasPrefix(delay, "-")
+	if !delayed && strings.Contains(string(s.properties), "TIMER_") {
+		for _, name := range []string{"TIMER_DELAY_SEC", "TIMER_DELAY_MS", "TIMER_DELIVER_MS"} {
+			if _, ok := s.properties.Get(name); ok {
+				return refused(remoting.MessageIllegal, "property %s: delivery at an arbitrary time is not supported, use DELAY", name)
+			}
+		}
+	}
+	marked, _ := s.properties.Get(message.PropertyTransactionPrepared)
+	prepared := s.sysFlag.Transaction() == message.FlagPrepared || marked == "true"
+	switch {
+	case prepared && b.live().RejectTransactions && !strings.HasPrefix(s.topic, systopic.RetryPrefix):
+		return refused(remoting.NoPermission, "the broker[%s] sending transaction message is forbidden", b.opts.AdvertisedIP)
+	case s.sysFlag.Transaction() == message.FlagCommit, s.sysFlag.Transaction() == message.FlagRollback:
+		return refused(remoting.MessageIllegal, "a transaction is ended by END_TRANSACTION")
+	}
+	return nil
+}
+
+// stored returns the properties as this dialect stores them: the client's in their order, then the broker's.
+func (b *Broker) stored(p message.Properties) (message.Properties, error) {
+	return b.storedWithout(p, "")
+}
+
+// storedWithout is like stored, but removes the property drop.
+func (b *Broker) storedWithout(p message.Properties, drop string) (message.Properties, error) {
+	switch {
+	case !b.rules.NamesCluster:
+		return p.Rewrite(drop, ""), nil
+	case b.rules.NamesRegion && !p.Mentions(message.PropertyUniqueKey):
+	case p.Mentions(message.PropertyCluster), p.Mentions(propertyRegion), p.Mentions(propertyTrace):
+	default:
+		if more := b.additions(!b.live().NoTrace); more != "" {
+			return p.Rewrite(drop, more), nil // no property to replace: one copy instead of four
+		}
+	}
+	return b.storedSlowly(p.Rewrite(drop, ""))
+}
+
+// storedSlowly sets the broker's properties one by one, replacing existing ones in place.
+func (b *Broker) storedSlowly(p message.Properties) (message.Properties, error) {
+	p, err := p.Set(message.PropertyCluster, b.opts.Cluster)
+	if err != nil || !b.rules.NamesRegion {
+		return p, err
+	}
+	if _, ok := p.Get(message.PropertyUniqueKey); !ok {
+		if p, err = p.Set(message.PropertyUniqueKey, b.unique.next()); err != nil {
+			return p, err
+		}
+	}
+	if p, err = p.Set(propertyRegion, b.opts.Region); err != nil {
+		return p, err
+	}
+	return p.Set(propertyTrace, strconv.FormatBool(!b.live().NoTrace))
+}
+
+// additions returns the properties to add to a message that has a unique key, or "" if they cannot be encoded.
+func (b *Broker) additions(trace bool) message.Properties {
+	if trace {
+		return b.added[1]
+	}
+	return b.added[0]
+}
+
+// prepareAdditions encodes the results of additions once.
+func (b *Broker) prepareAdditions() {
+	for i, trace := range []bool{false, true} {
+		pairs := []string{message.PropertyCluster, b.opts.Cluster}
+		if b.rules.NamesRegion {
+			pairs = append(pairs, propertyRegion, b.opts.Region, propertyTrace, strconv.FormatBool(trace))
+		}
+		if p, err := message.NewProperties(pairs...); err == nil {
+			b.added[i] = p
+		}
+	}
+}
+
+// Properties that the broker adds, and fields of the answer.
+const (
+	propertyRegion = "MSG_REGION"
+	propertyTrace  = "TRACE_ON"
+)
