@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// archives are a directory as archives of each kind.
+// archives packs a directory in each supported format.
 func archives(t testing.TB, root fs.FS) map[string][]byte {
 	t.Helper()
 	var tarred, deflated, stored bytes.Buffer
@@ -109,7 +109,7 @@ func ExampleOpenArchive() {
 	// Output: hello true <nil>
 }
 
-func TestAnArchiveThatIsCompressedIsNamedSo(t *testing.T) {
+func TestACompressedTarIsRefusedWithItsFormat(t *testing.T) {
 	for name, magic := range map[string]string{"gzip": "\x1f\x8b\x08\x00", "bzip2": "BZh9", "xz": "\xfd7zXZ\x00", "zstd": "\x28\xb5\x2f\xfd", "lz4": "\x04\x22\x4d\x18"} {
 		b := []byte(magic + strings.Repeat("x", 1000))
 		_, err := inspect.OpenArchive(bytes.NewReader(b), int64(len(b)))

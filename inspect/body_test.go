@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// packed is a body as a client compresses it, and the record's flags for that.
+// packed compresses a body like a client and returns the matching flags.
 func packed(t testing.TB, kind string, body []byte) *commitlog.Record {
 	t.Helper()
 	var b bytes.Buffer
@@ -45,7 +45,6 @@ func packed(t testing.TB, kind string, body []byte) *commitlog.Record {
 	return r
 }
 
-// R-E-093: bodies are decompressed on demand, whatever packed them.
 func TestBodiesOfAllCompressorsAreUnpacked(t *testing.T) {
 	body := bytes.Repeat([]byte("some words "), 1000)
 	for _, kind := range []string{"zlib", "zlib, named", "lz4", "zstd"} {

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// carved are the offsets in an image at which records are found.
+// carved returns the offsets of the records found in an image.
 func carved(t testing.TB, image []byte, o inspect.CarveOptions) (at []int64) {
 	t.Helper()
 	for r, err := range inspect.Carve(t.Context(), "image", bytes.NewReader(image), int64(len(image)), o) {
@@ -28,7 +28,7 @@ func carved(t testing.TB, image []byte, o inspect.CarveOptions) (at []int64) {
 	return at
 }
 
-// R-E-099: all records of a log are found when its files lie somewhere in an image, also across the borders of windows.
+// The segments lie at arbitrary positions, and some records span two read windows.
 func TestCarveFindsEveryRecordOfAnImage(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-4.9.7/ipv6", "rocketmq-5.3.3/crc", "rocketmq-5.3.3/clean"} {
 		dir := golden.Unpack(t, name)
@@ -62,7 +62,7 @@ func TestCarveFindsEveryRecordOfAnImage(t *testing.T) {
 	}
 }
 
-func TestCarveTakesWhatIsWholeBesideDamage(t *testing.T) {
+func TestCarveFindsIntactRecordsNextToDamage(t *testing.T) {
 	image := append(make([]byte, 13), records(0, 4)...)
 	image[13+recordSize+91] ^= 1    // a byte of the second body
 	image[13+2*recordSize+3] ^= 0x7 // the third one's size
@@ -83,9 +83,9 @@ func (c *counting) ReadAt(b []byte, off int64) (int, error) {
 	return c.ReaderAt.ReadAt(b, off)
 }
 
-func TestCarveReadsRubbishNotForEver(t *testing.T) {
+func TestCarveLimitsWastedReads(t *testing.T) {
 	t.Parallel()
-	// Heads of records one behind the other, of which each claims all the rest as its body.
+	// Consecutive headers, each of which claims the rest of the file as its body.
 	const size = 256 << 10
 	image := make([]byte, size)
 	for at := 0; at+recordSize < size; at += recordSize {

@@ -1,11 +1,12 @@
 package inspect
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -17,12 +18,12 @@ type checkConfig struct {
 	dir *Dir
 	out *reporter
 	settings
-	loaded map[config.Table]bool       // the tables that exist and are usable
+	loaded map[settingsTable]bool      // the tables that exist and are usable
 	keys   map[string]map[string]int64 // keyOffsets by file, filled on demand
 }
 
 func newCheckConfig(d *Dir, out *reporter) *checkConfig {
-	return &checkConfig{dir: d, out: out, loaded: make(map[config.Table]bool), keys: make(map[string]map[string]int64)}
+	return &checkConfig{dir: d, out: out, loaded: make(map[settingsTable]bool), keys: make(map[string]map[string]int64)}
 }
 
 // run performs the checks. Queues is nil if the queues could not be read.
@@ -31,6 +32,9 @@ func (c *checkConfig) run(ctx context.Context, queues map[queueKey]queueSpan, sa
 		if err := c.out.handleError(ctx, c.load(t)); err != nil {
 			return err
 		}
+	}
+	if name := c.offsets.Ignored(); name != "" {
+		c.out.report(Finding{Kind: NotRead, Severity: Info, File: name, Text: "the group offsets are read from " + c.offsets.File() + " instead"})
 	}
 	c.checkTopicFields(&c.topics)
 	if err := c.checkOtherFiles(ctx); err != nil || queues == nil {
@@ -45,13 +49,17 @@ func (c *checkConfig) run(ctx context.Context, queues map[queueKey]queueSpan, sa
 	return nil
 }
 
-func (c *checkConfig) load(t config.Table) error {
+func (c *checkConfig) load(t settingsTable) error {
 	intact := true
 	err := c.dir.loadTable(t, func(f Finding) {
 		intact = false
 		c.out.report(f)
 	})
-	c.loaded[t] = err == nil && intact && c.checkHasTable(t.File())
+	if err == nil && intact && t.LacksTable() { // RocketMQ always writes the table
+		intact = false
+		c.out.report(Finding{Kind: BadFile, Severity: Warning, File: t.File(), Text: "the file lacks its table: was it overwritten with another file?"})
+	}
+	c.loaded[t] = err == nil && intact && c.dir.exists(t.File())
 	return err
 }
 
@@ -85,56 +93,26 @@ func (c *checkConfig) checkTopicFields(t *config.Topics) {
 	}
 }
 
-// checkOtherFiles looks for other JSON files that a power cut left empty, truncated or full of NUL bytes.
+// checkOtherFiles checks the syntax of the JSON files that load did not read.
 func (c *checkConfig) checkOtherFiles(ctx context.Context) error {
 	entries, err := c.dir.list(configDir)
 	if err != nil {
 		return c.out.handleError(ctx, err)
 	}
 	for _, e := range entries {
-		if !strings.HasSuffix(e.name, ".json") || !e.info.Mode().IsRegular() || tableIn(e.name) != "" {
+		name := path.Join(configDir, e.name)
+		isTable := slices.ContainsFunc(c.tables(), func(t settingsTable) bool { return t.File() == name })
+		if isTable || !strings.HasSuffix(name, ".json") || !e.info.Mode().IsRegular() || e.info.Size() > maxConfig {
 			continue
 		}
-		name := path.Join(configDir, e.name)
-		b, err := c.dir.readPrefix(name, maxConfig)
-		b = bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\uFEFF")))
-		bad := Finding{Kind: BadFile, Severity: Warning, File: name, Expected: "JSON"}
-		switch {
-		case err != nil:
+		text, err := c.dir.readConfig(name)
+		if err != nil {
 			if err := c.out.handleError(ctx, err); err != nil {
 				return err
 			}
-		case len(b) == 0 || b[0] == 0:
-			bad.Found, bad.Text = "no bytes, or NUL bytes", "the file holds no JSON"
-			c.out.report(bad)
-		case b[0] != '{' && b[0] != '[' || e.info.Size() <= maxConfig && (len(b) == 1 || b[len(b)-1] != b[0]+2): // '{'+2 is '}', '['+2 is ']'
-			bad.Found, bad.Text = "text that does not begin or end as JSON", "the file is not JSON, or is truncated"
-			c.out.report(bad)
+		} else if damage, ok := errors.AsType[*config.DamageError](config.CheckSyntax(name, text)); ok {
+			c.out.report(Finding{Kind: BadFile, Severity: Warning, File: name, Text: "the file is not valid JSON: " + damage.Err.Error()})
 		}
 	}
 	return nil
-}
-
-// tableIn returns the name of the table in a config file, or "" if the check does not load that file.
-func tableIn(name string) string {
-	return map[string]string{
-		"topics.json": "topicConfigTable", "subscriptionGroup.json": "subscriptionGroupTable", "consumerOffset.json": "offsetTable", "delayOffset.json": "offsetTable",
-	}[name]
-}
-
-// checkHasTable reports whether a file contains its table. RocketMQ always writes the table, so other content gets a
-// finding: the file was probably overwritten with a different one.
-func (c *checkConfig) checkHasTable(name string) bool {
-	table := tableIn(path.Base(name))
-	text, _ := c.dir.readPrefix(name, maxConfig)                                                         // a missing file has no table
-	if len(text) == maxConfig || bytes.Contains(bytes.ReplaceAll(text, []byte{0}, nil), []byte(table)) { // UTF-16 has NULs
-		return true
-	}
-	if bytes.ContainsRune(text, ':') {
-		c.out.report(Finding{
-			Kind: BadFile, Severity: Warning, File: name, Expected: "the table " + table, Found: "other JSON",
-			Text: "the file has no table " + table + ": was it overwritten with another file?",
-		})
-	}
-	return false
 }

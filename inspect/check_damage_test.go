@@ -37,7 +37,7 @@ const (
 	storeCRC = planted.StoreCRC
 )
 
-// R-E-095: each planted damage is found at its file and offset, and little else is said about it.
+// Each damage is reported at its file and offset, with few follow-up findings.
 func TestCheckFindsEachPlantedDamage(t *testing.T) {
 	t.Parallel()
 	n := 0
@@ -51,7 +51,7 @@ func TestCheckFindsEachPlantedDamage(t *testing.T) {
 	require.GreaterOrEqual(t, n, 40)
 }
 
-// findsPlanted does one damage to a copy of a store and looks for its finding.
+// findsPlanted damages a copy of a store and requires the expected finding.
 func findsPlanted(t *testing.T, whole string, tt planted.Damage) {
 	t.Helper()
 	h := planted.New(t, golden.Copy(t, whole))
@@ -74,7 +74,6 @@ func findsPlanted(t *testing.T, whole string, tt planted.Damage) {
 	t.Log(c.brief())
 }
 
-// A file as small as a test broker makes it: one damaged entry is a finding with its place, and the others are compared as before.
 func TestOneDamagedEntryDoesNotHideTheOthersOfASmallIndexFile(t *testing.T) {
 	for name, do := range map[string]func(h *harm, at int64){
 		"first entry":  func(h *harm, at int64) { h.Zero(idx1, at+20, 20) },
@@ -84,7 +83,7 @@ func TestOneDamagedEntryDoesNotHideTheOthersOfASmallIndexFile(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := planted.New(t, golden.Unpack(t, store49))
-			h.Remove(idx2) // would tell the shape
+			h.Remove(idx2) // an intact neighbour would reveal the shape
 			var before, after inspect.CheckStats
 			check(t, open(t, h.Dir), inspect.CheckOptions{Stats: &before})
 			do(h, entries)

@@ -16,7 +16,7 @@ import (
 
 var long = flag.Bool("check.long", false, "check a store of 4 GiB of bodies of 200 bytes, which takes minutes and 8 GiB of disk")
 
-// peak is the greatest resident size of this process since it was last reset, in bytes; 0 where the system does not tell.
+// peak returns the peak resident size of this process in bytes, or 0 if the system does not report it.
 func peak(t *testing.T) int64 {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/status")
@@ -30,8 +30,7 @@ func peak(t *testing.T) int64 {
 	return n << 10
 }
 
-// The memory of a check does not grow with the log (R-E-017): some MiB on a small store, below 256 MiB on 4 GiB of small
-// messages with -check.long.
+// With -check.long, a check of 4 GiB of small messages must stay below 256 MiB.
 func TestMemoryOfACheckIsBounded(t *testing.T) {
 	bytes := int64(4 << 20)
 	if *long {

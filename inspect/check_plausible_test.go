@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
-// R-E-095: what could be right by itself is found too, at its file and offset.
+// These values are valid in isolation and wrong only in comparison with the rest of the store.
 func TestCheckFindsWhatIsPlausibleByItself(t *testing.T) {
 	t.Parallel()
 	for store, rows := range planted.Plausible() {
@@ -21,7 +21,7 @@ func TestCheckFindsWhatIsPlausibleByItself(t *testing.T) {
 	}
 }
 
-// A stored offset of a queue that is not there is named, but no damage: a topic that got fewer queues leaves it behind.
+// An offset for a missing queue is not damage: it remains after a topic is shrunk.
 func TestCheckNamesOffsetsOfQueuesThatAreNotThere(t *testing.T) {
 	h := planted.New(t, golden.Unpack(t, store49))
 	h.Write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@g":{77:3}}}`)

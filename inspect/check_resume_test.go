@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
-// savedStates are what a check of a directory saves at the end of each file of the log, as JSON, each with what was found so far.
+// savedStates returns the JSON state saved after each segment, and the findings up to that point.
 func savedStates(t *testing.T, dir string) (saved []string, found [][]string) {
 	t.Helper()
 	sofar := []string{}
@@ -29,8 +29,7 @@ func savedStates(t *testing.T, dir string) (saved []string, found [][]string) {
 	return saved, found
 }
 
-// Wherever a check ends, what it found and what the rest finds is together what a whole one finds.
-func TestACheckThatIsGoneOnWithFindsWhatAWholeOneDoes(t *testing.T) {
+func TestAResumedCheckFindsTheSameAsAnUninterruptedOne(t *testing.T) {
 	t.Parallel()
 	for _, rows := range [][]planted.Damage{{{Name: "nothing", Do: func(*harm) {}}}, planted.All()[store49]} {
 		whole := golden.Unpack(t, store49)
@@ -63,7 +62,7 @@ func TestACheckThatIsGoneOnWithFindsWhatAWholeOneDoes(t *testing.T) {
 	}
 }
 
-func TestAnInterruptedCheckSavesHowFarItCame(t *testing.T) {
+func TestAnInterruptedCheckSavesItsProgress(t *testing.T) {
 	dir := golden.Unpack(t, store49)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -79,7 +78,7 @@ func TestAnInterruptedCheckSavesHowFarItCame(t *testing.T) {
 	require.Empty(t, kinds(check(t, open(t, dir), inspect.CheckOptions{Resume: last})))
 }
 
-func TestAStateOfAnotherStoreIsLeftOutOfAccount(t *testing.T) {
+func TestTheStateOfAnotherStoreIsIgnored(t *testing.T) {
 	saved, _ := savedStates(t, golden.Unpack(t, store49))
 	require.NotEmpty(t, saved)
 	for _, other := range []string{store31, storeBCQ} {

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// check gives all findings of a directory.
+// check returns all findings of a directory.
 func check(t testing.TB, d *inspect.Dir, o inspect.CheckOptions) []inspect.Finding {
 	t.Helper()
 	var all []inspect.Finding
@@ -36,9 +36,8 @@ func kinds(all []inspect.Finding) map[inspect.Kind]int {
 	return n
 }
 
-// known is what is wrong with the golden stores, by kind and number; the others are whole. Those of 3.1.4 that were rebuilt
-// have what its own recovery does wrong: numbers of transactions changed, ends forgotten, keys lost with the index file that
-// it removes after a crash.
+// known counts the expected findings of the golden stores by kind. The other stores are healthy. The rebuilt 3.1.4
+// stores show that version's recovery bugs: renumbered transactions, forgotten outcomes and lost keys.
 func known() map[string]map[inspect.Kind]int {
 	rebuilt := func(renumbered, state, missing int) map[inspect.Kind]int {
 		m := map[inspect.Kind]int{inspect.MissingKeys: 1}
@@ -69,13 +68,13 @@ func known() map[string]map[inspect.Kind]int {
 		"rocketmq-5.3.3/abort-badcrc":                 {inspect.BadCRC: 1},
 		"rocketmq-5.3.3/abort-short":                  {inspect.ShortSegment: 1, inspect.BadSize: 1, inspect.CheckpointBeyond: 1},
 		"rocketmq-5.3.3/abort-torn":                   {inspect.BadSize: 1, inspect.CheckpointBeyond: 1},
+		"rocketmq-5.3.3/timer":                        {inspect.TimersWaiting: 1},
 		"rocketmq-5.3.3/missing-cq":                   {inspect.MissingQueue: 20},
 		"rocketmq-5.3.3/missing-cq-abort":             {inspect.MissingQueue: 20},
 	}
 }
 
-// R-E-094, R-E-095: nothing is found in a store that a real broker stopped cleanly, and only what is wrong in the others.
-// Nothing is written either (R-E-014).
+// Check reports only the known problems and writes nothing.
 func TestCheckFindsNothingWrongInGoldenStoresThatAreWhole(t *testing.T) {
 	t.Parallel()
 	for _, name := range golden.Names() {
@@ -102,11 +101,10 @@ func TestCheckFindsNothingWrongInGoldenStoresThatAreWhole(t *testing.T) {
 	}
 }
 
-// What a real broker's own recovery left is whole as well, but for what it loses: the keys of records before its start.
 func TestCheckOfStoresThatTheRealProgramRecovered(t *testing.T) {
 	t.Parallel()
-	// After a crash it removes the index and makes only a part again; it leaves bad records and their units behind the end; it
-	// takes a queue that is gone for one that begins late, and 4.9 forgets there what a delay level is.
+	// After a crash, RocketMQ rebuilds only part of the index and leaves bad records past the end. It rebuilds only the
+	// tail of a missing queue, and 4.9 loses the delivery times there.
 	left := map[string]map[inspect.Kind]int{
 		"rocketmq-4.9.7/abort":               {inspect.MissingKeys: 1},
 		"rocketmq-4.9.7/abort-badcrc":        {inspect.MissingKeys: 1, inspect.BadCRC: 1, inspect.IndexBehind: 1},
@@ -138,7 +136,7 @@ func TestCheckOfStoresThatTheRealProgramRecovered(t *testing.T) {
 	}
 }
 
-// The findings that the cases ask for, by kind, file and offset, and no other of severity warning or error.
+// Each case yields exactly its expected warnings and errors.
 func TestCheckOfCases(t *testing.T) {
 	const queue, log0 = "consumequeue/TopicA/0/00000000000000000000", "commitlog/00000000000000000000"
 	more := map[string][]string{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -29,14 +30,15 @@ type timerProgress struct {
 	enqueued int64 // queue offset of the first timer message that is not in the wheel yet
 }
 
-// timerProgress reads the timer's checkpoint. Without one, it assumes that the timer ran until the given time.
+// timerProgress reads the timer's checkpoint. If it is missing or the wheel is unused (5.5 can use RocksDB instead),
+// timerProgress assumes that the timer ran until the time fallback.
 func (d *Dir) timerProgress(fallback int64) (timerProgress, error) {
 	const size = 24
 	b, err := d.readPrefix(timerCheckpointFile, size)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	if len(b) < size {
+	if len(b) < size || mappedfile.AllZero(b[16:]) {
 		return timerProgress{fallback, math.MaxInt64}, err
 	}
 	return timerProgress{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[16:]))}, err

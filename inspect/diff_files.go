@@ -132,7 +132,7 @@ func (d *differ) configFile(name string, here, there bool) {
 		f.Text = out.text()
 	}
 	switch name {
-	case (&config.ConsumerOffsets{}).File(), (&config.DelayOffsets{}).File(), "config/lmqConsumerOffset.json":
+	case config.ConsumerOffsetsFile, (&config.DelayOffsets{}).File(), config.LMQOffsetsFile:
 		if out.Count > 0 {
 			f.Severity = Info
 		}

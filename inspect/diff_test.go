@@ -29,7 +29,6 @@ func compared(t *testing.T, a, b string) (*inspect.DiffResult, *collector) {
 	return r, c
 }
 
-// R-E-100, R-E-102: what rebuild makes is what the brokers made, and a store is equal to itself.
 func TestDiffFindsNothingBetweenAStoreAndItsRebuild(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/mid-transaction", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/crc"} {
 		dir, to := golden.Unpack(t, name), golden.TempDir(t)
@@ -74,7 +73,7 @@ func TestDiffNamesEachDifference(t *testing.T) {
 	require.Equal(t, int64(3), r.Findings)
 }
 
-// Files under config and the checkpoint are compared by their values: what was set differs, what moves all the time is only told.
+// Different settings are warnings. Different progress is only information.
 func TestDiffComparesConfigAndCheckpoint(t *testing.T) {
 	a, b := golden.Unpack(t, "rocketmq-4.9.7/clean"), golden.Unpack(t, "rocketmq-4.9.7/clean")
 	edit := func(name string, change func([]byte) []byte) {

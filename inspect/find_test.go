@@ -33,7 +33,7 @@ func TestFindSaysHowFarItLooked(t *testing.T) {
 	require.True(t, looked.Scanned())
 }
 
-// R-E-093: a record by its place in a queue, also where the queue's files are gone.
+// Lookup by queue position also works without the queue's files.
 func TestEveryRecordIsFoundByItsPlace(t *testing.T) {
 	for _, name := range []string{"rocketmq-4.9.7/clean", "rocketmq-5.3.3/missing-cq", "rocketmq-3.1.4/clean"} {
 		d, err := inspect.Open(os.DirFS(golden.Unpack(t, name)))
@@ -63,7 +63,7 @@ func ExampleDir_Find() {
 	fmt.Println(looked)
 	// Output:
 	// 4096 <nil>
-	// 1 index files were asked
+	// searched 1 index files
 }
 
 func ExampleDir_ByPlace() {

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// A zip archive's files can only be read from their start on.
+// The members of a zip archive can only be read sequentially.
 func TestAZipArchiveReadsLikeTheDirectory(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"rocketmq-4.9.7/abort-badcrc", "rocketmq-5.3.3/batchcq", "rocketmq-3.1.4/clean"} {
@@ -41,7 +41,6 @@ func TestAZipArchiveReadsLikeTheDirectory(t *testing.T) {
 	}
 }
 
-// R-E-014: a directory that may not be written to is read all the same, and stays as it is.
 func TestADirectoryWithoutPermissionToWriteIsReadAndLeftAsItIs(t *testing.T) {
 	const name = "rocketmq-5.3.3/ext"
 	dir, want := golden.Unpack(t, name), golden.Load(t, name)
@@ -70,8 +69,7 @@ func chmod(t *testing.T, dir string, folders, files os.FileMode) {
 	}))
 }
 
-// Files of real stores are sparse: 1 GiB, of which little is written. Holes are not read where the system says where
-// they are, so this takes no time; elsewhere it is slow and still right.
+// Real segments are sparse files of 1 GiB. This test is slow on systems that cannot report holes.
 func TestSparseFilesAreReadWithoutTheirHoles(t *testing.T) {
 	dir := golden.TempDir(t)
 	sparse := func(name string, size int64, parts map[int64][]byte) {

@@ -57,7 +57,8 @@ func fuzzedFixtures(f *testing.F) (all fixtures) {
 	return all
 }
 
-// changed is one of the stores with up to 8 changes: bytes, cuts, stretches of zeros, files that are gone or took another's place.
+// changed returns a store with up to 8 changes: altered bytes, truncation, zeroed ranges, and removed or replaced
+// files.
 func (all fixtures) changed(which uint8, changes []byte) fstest.MapFS {
 	s := all[int(which)%len(all)]
 	changed := maps.Clone(s.files)
@@ -82,7 +83,7 @@ func (all fixtures) changed(which uint8, changes []byte) fstest.MapFS {
 			switch {
 			case changes[0]%4 == 3 && changes[6] > 0xF0:
 				delete(changed, name)
-			case changes[0]%4 == 3 && changes[6] > 0xE0: // the file of another name
+			case changes[0]%4 == 3 && changes[6] > 0xE0: // replace it with another file
 				changed[name] = changed[s.names[at%len(s.names)]]
 				if changed[name] == nil {
 					delete(changed, name)
@@ -94,8 +95,8 @@ func (all fixtures) changed(which uint8, changes []byte) fstest.MapFS {
 	return changed
 }
 
-// FuzzCheckOfFixtures checks stores of the three real lines after changes anywhere in their files: bytes, cuts, a file that
-// is gone. Whatever they are, a check ends, without a panic and without an error of reading, and each finding lies in a file.
+// FuzzCheckOfFixtures checks randomly damaged golden stores. The check must end without a panic or read error, and
+// each finding must name a file.
 func FuzzCheckOfFixtures(f *testing.F) {
 	stores := fuzzedFixtures(f)
 	f.Fuzz(func(t *testing.T, which uint8, changes []byte) {
@@ -111,8 +112,7 @@ func FuzzCheckOfFixtures(f *testing.F) {
 	})
 }
 
-// FuzzVerbsOfFixtures does with such stores what else looks at a whole directory: statistics, transactions, the way of a message, its
-// timeline, the comparison with the store as it was, a snapshot. None panics, runs for ever, or fails to read.
+// FuzzVerbsOfFixtures runs the other whole-store operations on such stores. None may panic, hang or fail to read.
 func FuzzVerbsOfFixtures(f *testing.F) {
 	stores := fuzzedFixtures(f)
 	f.Fuzz(func(t *testing.T, which uint8, changes []byte) {

@@ -28,8 +28,8 @@ func small() tree {
 	return s
 }
 
-// FuzzDir changes, cuts and lengthens the files of a small store and looks at all of it. Whatever the bytes are, no walk may
-// panic or run for ever, and what is given as undamaged must be.
+// FuzzDir damages a small store and reads all of it. Nothing may panic or hang, and no damaged record may pass as
+// intact.
 func FuzzDir(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{1, 0, 4, 0})                    // no magic
@@ -53,12 +53,12 @@ func FuzzDir(f *testing.F) {
 			}
 			changes = changes[4:]
 		}
-		look(t, s)
+		readAll(t, s)
 	})
 }
 
-// look walks everything.
-func look(t *testing.T, s tree) {
+// readAll walks everything.
+func readAll(t *testing.T, s tree) {
 	t.Helper()
 	d, err := inspect.Open(s)
 	require.NoError(t, err)

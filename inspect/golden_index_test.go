@@ -45,8 +45,8 @@ func goldenIndex(t *testing.T, x *inspect.IndexFile) golden.IndexFile {
 	return g
 }
 
-// compareKeys asks some of the questions that the real store was asked, those with several answers all. Where its index
-// lost keys, ours may find more; it never finds less.
+// compareKeys repeats a sample of the queries made to the real store, including all with several hits. We may find
+// more where its index lost keys, but never less.
 func compareKeys(t *testing.T, d *inspect.Dir, want *golden.Expected) {
 	for i, q := range want.AfterLoad().KeyQueries {
 		if i%16 != 0 && len(q.PhysicalOffsets) == 1 {

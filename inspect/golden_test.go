@@ -36,8 +36,7 @@ func open(t testing.TB, dir string) *inspect.Dir {
 	return d
 }
 
-// TestGoldenStores compares all that the files of all golden stores hold with what the real programs read in them
-// (R-E-048, R-E-092), and proves that looking changes nothing (R-E-014).
+// Every golden store reads the same as in RocketMQ, and reading changes nothing.
 func TestGoldenStores(t *testing.T) {
 	t.Parallel()
 	for _, name := range golden.Names() {
@@ -70,7 +69,7 @@ func compareLog(t *testing.T, d *inspect.Dir, want *golden.Expected) {
 	require.Equal(t, damaged || short, len(c.all) > 0, c.all)
 }
 
-// listed is what of the real decoder's records is to be listed: not those whose lengths do not add up although their CRC is right.
+// listed returns the real decoder's records, except those with a valid CRC but inconsistent lengths.
 func listed(want *golden.Expected) []golden.Record {
 	var out []golden.Record
 	for _, r := range want.Records() {

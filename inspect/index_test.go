@@ -16,7 +16,7 @@ const (
 	testEntries = 20
 )
 
-// indexFile is an index file of 7 slots that leads from a key of TopicA to each of the offsets.
+// indexFile builds an index file with 7 slots that maps a key of TopicA to the offsets.
 func indexFile(keys []string, offsets []int64) []byte {
 	shape := index.Shape{Slots: testSlots, Entries: testEntries}
 	b := make([]byte, shape.Size())
@@ -37,7 +37,7 @@ func entryAt(number int32) int64 {
 	return index.HeaderSize + testSlots*index.SlotSize + int64(number)*index.EntrySize
 }
 
-// find asks for a key and gives the offsets of the records found.
+// find returns the offsets of the records with a key.
 func find(t *testing.T, s tree, key string) ([]int64, *collector) {
 	t.Helper()
 	d, err := inspect.Open(s)
@@ -51,7 +51,7 @@ func find(t *testing.T, s tree, key string) ([]int64, *collector) {
 	return got, c
 }
 
-// keyed is a tree whose log has a record for each key, and the offsets of these.
+// keyed returns a store with one record per key, and the records' offsets.
 func keyed(keys ...string) (tree, []int64) {
 	s := newTree()
 	var b []byte
@@ -78,7 +78,7 @@ func TestByKeyComparesWithTheRecord(t *testing.T) {
 	require.Empty(t, got)
 }
 
-// A chain that goes in a circle or out of the file must not hang or lose the record that the log has.
+// A chain that loops or leaves the file must neither hang the search nor hide the record.
 func TestBrokenChainsAreReportedAndEnd(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -110,11 +110,11 @@ func TestBrokenChainsAreReportedAndEnd(t *testing.T) {
 	}
 }
 
-func TestIndexFilesThatTellNothingAreGivenAsTheyAre(t *testing.T) {
+func TestIndexFilesOfUnknownShapeAreStillListed(t *testing.T) {
 	s := newTree()
 	full := indexFile([]string{"x", "y"}, []int64{0, 101})
 	s.put("index/20230101000000000", full)
-	s.put("index/20240101000000000", make([]byte, len(full))) // made, never put to
+	s.put("index/20240101000000000", make([]byte, len(full))) // created but never written
 	s.put("index/20250101000000000", make([]byte, 30))
 	s.put("index/20260101000000000", nil)
 	s.put("index/readme", nil)
@@ -134,7 +134,7 @@ func TestIndexFilesThatTellNothingAreGivenAsTheyAre(t *testing.T) {
 	}, c.brief())
 }
 
-func TestAHeaderThatCannotBeBelievedIsReported(t *testing.T) {
+func TestAnInvalidIndexHeaderIsReported(t *testing.T) {
 	s := newTree()
 	b := indexFile([]string{"x", "y"}, []int64{0, 101})
 	binary.BigEndian.PutUint32(b[36:], 0x7FFFFFFF) // index count

@@ -27,7 +27,6 @@ func TestLogMayStartAnywhereAndEndInUnusedFiles(t *testing.T) {
 	require.Empty(t, c.all)
 }
 
-// R-E-009.
 func TestEachGapIsReportedWithBothNeighbours(t *testing.T) {
 	s := newTree()
 	for _, start := range []int64{4096, 12288, 16384, 28672} {
@@ -42,7 +41,7 @@ func TestEachGapIsReportedWithBothNeighbours(t *testing.T) {
 	require.Equal(t, []int64{20480, 28672}, []int64{c.all[1].From, c.all[1].To})
 }
 
-func TestZerosWithRecordsBehindThemAreDamage(t *testing.T) {
+func TestZerosBetweenRecordsAreDamage(t *testing.T) {
 	hole := make([]byte, 1000)
 	s := newTree()
 	s.log(0, 4096, records(0, 2), hole, records(2*recordSize+1000, 1))
@@ -60,7 +59,6 @@ func TestZerosWithRecordsBehindThemAreDamage(t *testing.T) {
 	require.Equal(t, []int64{202, 8192}, []int64{c.all[0].From, c.all[0].To})
 }
 
-// R-E-008.
 func TestFilesOfAnotherLengthAreReportedAndReadAsFarAsTheyGo(t *testing.T) {
 	full := func(start int64) []byte { return file(4096, records(start, 1), blank(4096, recordSize)) }
 	for _, tt := range []struct {
@@ -110,8 +108,7 @@ func TestFilesOfAnotherLengthAreReportedAndReadAsFarAsTheyGo(t *testing.T) {
 	}
 }
 
-// R-E-071.
-func TestTheNextRecordBehindDamageIsFound(t *testing.T) {
+func TestTheNextRecordAfterDamageIsFound(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		harm func(b []byte)
@@ -232,7 +229,6 @@ func (b brokenFS) Open(name string) (fs.File, error) {
 	return b.FS.Open(name)
 }
 
-// R-E-107.
 func TestAnUnreadableFileIsAnErrorAndTheWalkGoesOn(t *testing.T) {
 	s := newTree()
 	for _, start := range []int64{0, 4096, 8192} {
@@ -278,7 +274,7 @@ func TestWalksEndWithTheirContext(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-func TestWhatIsNoStoreIsRefused(t *testing.T) {
+func TestADirectoryWithoutAStoreIsRefused(t *testing.T) {
 	_, err := inspect.Open(os.DirFS(golden.TempDir(t)))
 	require.ErrorIs(t, err, inspect.ErrNoStore)
 	_, err = inspect.Open(os.DirFS(golden.TempDir(t) + "/nowhere"))

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// sums gives the MD5 of each file below a folder of a directory, by path.
+// sums returns the MD5 of each file below a folder of a directory, by path.
 func sums(t *testing.T, dir, folder string) map[string]string {
 	t.Helper()
 	all := make(map[string]string)
@@ -34,8 +34,8 @@ func sums(t *testing.T, dir, folder string) map[string]string {
 	return all
 }
 
-// State table and redo log that are made from the log of a clean store are Java's files byte for byte; after a crash of the
-// original each open transaction has the number that its message carries, and nothing else is open (R-B-50 to R-B-52).
+// For a clean store, the rebuilt state table and redo log equal Java's byte for byte. After a crash, exactly the
+// open transactions are open, each under the number in its message.
 func TestTransactionFilesAreMadeAsJavaWroteThem(t *testing.T) {
 	t.Parallel()
 	equal := 0

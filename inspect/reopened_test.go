@@ -28,8 +28,7 @@ type reopened struct {
 	}
 }
 
-// TestStoresThatTheRealProgramRecoveredAreListed looks at the stores as recovery by the real program left them: rebuilt
-// queues with pre-blank fillers, cut logs whose tail is still there, index files made anew.
+// RocketMQ's recovery leaves queues with leading fillers, stale bytes after the log, and new index files.
 func TestStoresThatTheRealProgramRecoveredAreListed(t *testing.T) {
 	t.Parallel()
 	for _, name := range golden.Names("4.9.7", "5.3.3") {
@@ -69,7 +68,7 @@ func TestStoresThatTheRealProgramRecoveredAreListed(t *testing.T) {
 	}
 }
 
-// overlay makes dir what the real program left: changed files replaced, files that it removed gone.
+// overlay applies the changes of RocketMQ's recovery to dir.
 func overlay(t *testing.T, dir, changed string, want *reopened) {
 	t.Helper()
 	if len(want.AfterShutdown.Files) == 0 {

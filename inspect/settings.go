@@ -19,8 +19,14 @@ type settings struct {
 	delays  config.DelayOffsets
 }
 
-func (s *settings) tables() []config.Table {
-	return []config.Table{&s.topics, &s.groups, &s.offsets, &s.delays}
+// settingsTable is one of the tables in settings.
+type settingsTable interface {
+	config.Table
+	LacksTable() bool
+}
+
+func (s *settings) tables() []settingsTable {
+	return []settingsTable{&s.topics, &s.groups, &s.offsets, &s.delays}
 }
 
 // loadTable reads one table. It reports damage and the use of a backup as findings, and returns read errors.

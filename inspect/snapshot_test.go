@@ -44,8 +44,7 @@ func (m *memTarget) Open(name string) (inspect.SnapshotFile, error) {
 	return nil, errors.New(name)
 }
 
-// What is being written at the moment of a snapshot is left out: half a record, a unit that is not whole, one that points behind
-// the log, an index entry that the header does not count.
+// A snapshot omits writes in progress: a partial record or unit, a unit past the log, and an uncounted index entry.
 func TestASnapshotLeavesOutWhatIsNotWhole(t *testing.T) {
 	s := newTree()
 	s.put("abort", nil)

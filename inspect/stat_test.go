@@ -44,7 +44,7 @@ func TestStatAccountsForEveryByteOfTheLog(t *testing.T) {
 
 func TestStatSaysWhereTheBytesOfADamagedLogAre(t *testing.T) {
 	first := records(0, 4)
-	copy(first[2*recordSize:], make([]byte, recordSize)) // zeros in place of the third
+	copy(first[2*recordSize:], make([]byte, recordSize)) // zeros instead of the third
 	s := newTree()
 	s.log(0, 4096, first, blank(4096, 4*recordSize))
 	s.log(4096, 4096, record(4096, "hello"))

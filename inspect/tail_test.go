@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-// A tail sees records as they come, waits for what is half written, goes over files and damage, and starts anew behind a cut.
+// Tail waits for partial records, crosses segments, skips damage, and continues after a truncation.
 func TestTailFollowsAMovingEnd(t *testing.T) {
 	s := newTree()
 	s.log(0, 4096, records(0, 2))
@@ -25,14 +25,14 @@ func TestTailFollowsAMovingEnd(t *testing.T) {
 		func() { s.log(0, 4096, records(0, 3), blank(4096, 3*recordSize)) }, // the next file is not there yet
 		func() { s.log(4096, 4096) },
 		func() { s.log(4096, 4096, records(4096, 1)) },
-		func() { // damage with a record behind it
+		func() { // damage with a record after it
 			s.log(4096, 4096, records(4096, 1), make([]byte, 30), records(4096+recordSize+30, 1))
 		},
 		func() {},
 		func() { delete(s.MapFS, "commitlog/00000000000000004096") }, // the log was cut
 		func() {},
 		func() { s.log(4096, 4096, records(4096, 1)) },
-		func() { // retention took what would come next
+		func() { // retention removed the next segment
 			delete(s.MapFS, "commitlog/00000000000000000000")
 			delete(s.MapFS, "commitlog/00000000000000004096")
 			s.log(12288, 4096, records(12288, 1))
@@ -61,7 +61,7 @@ func TestTailFollowsAMovingEnd(t *testing.T) {
 	}, c.brief())
 }
 
-func TestTailBeginsBehindTheLastRecord(t *testing.T) {
+func TestTailBeginsAfterTheLastRecord(t *testing.T) {
 	s := newTree()
 	s.log(0, 4096, records(0, 3))
 	ctx, stop := context.WithCancel(t.Context())

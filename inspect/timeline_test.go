@@ -35,7 +35,6 @@ func tracedStore(t testing.TB) tree {
 	return s
 }
 
-// R-A-68: the trace of a message is read from a store directory, without a broker.
 func TestTraceJoinsTheRecordsAndTheTraceTopic(t *testing.T) {
 	events, err := mustOpen(tracedStore(t)).Trace(t.Context(), "ID1", inspect.TraceOptions{}, func(f inspect.Finding) { t.Fatal(f) })
 	require.NoError(t, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
-// openOnes lists what a store has as open, in its table and by what is found without one.
+// openOnes returns the open transactions from the state table and from the findings.
 func openOnes(t *testing.T, dir string) (rows int, c *collector) {
 	t.Helper()
 	c = &collector{}
@@ -23,8 +23,7 @@ func openOnes(t *testing.T, dir string) (rows int, c *collector) {
 	return rows, c
 }
 
-// R-E-094, R-B-64: whatever of the files of the transactions of 3.1 is lost, the prepared messages in the log show it: check and
-// diff find it, and the open ones are still told.
+// Whichever 3.1 transaction file is lost, check and diff notice it, and the open transactions are still reported.
 func TestLostTransactionFilesAreFoundByTheLog(t *testing.T) {
 	t.Parallel()
 	good := golden.Unpack(t, "rocketmq-3.1.4/mid-transaction")
@@ -34,7 +33,7 @@ func TestLostTransactionFilesAreFoundByTheLog(t *testing.T) {
 		name         string
 		do           func(h *harm)
 		state, redo  bool // is found missing
-		told         int  // open ones that are told without a table
+		told         int  // open transactions reported without a table
 		severityOfTx inspect.Severity
 	}{
 		{"all", func(h *harm) { h.Remove("transaction") }, true, true, want, inspect.Warning},

@@ -12,8 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Each record of each 3.1.4 store has what its prepared message says; what 3.1.4 numbered anew, and the redo units that it
-// left behind a cut, are found (R-B-64, R-B-66, R-B-69).
+// Each state record matches its message. Renumbered records and stale redo units are reported.
 func TestTransactionsOfGoldenStores(t *testing.T) {
 	renumbered := map[string]int{ // by reading the READMEs of the stores: those that 3.1.4 has rebuilt or continued
 		"rebuilt": 15, "rebuilt-oneredo": 10, "rebuilt-continued": 10,
@@ -73,7 +72,7 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 	}
 }
 
-// Half and op messages in the log fold to the transactions that the store itself has as open (R-B-71).
+// The half and op messages yield the same open transactions as the store itself.
 func TestHalfTransactionsOfGoldenStores(t *testing.T) {
 	t.Parallel()
 	open49 := 0

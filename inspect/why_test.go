@@ -61,6 +61,7 @@ func TestWhyNamesTheFirstPlaceWhereTheWayBreaks(t *testing.T) {
 		{"fewer queues for reading", write("config/topics.json", `{"topicConfigTable":{"GoldenNormal":{"perm":6,"readQueueNums":0,"topicName":"GoldenNormal"}}}`), "topic", "config/topics.json", 0},
 		{"a group that may not consume", write("config/subscriptionGroup.json", `{"subscriptionGroupTable":{"GoldenNormalGroup":{"groupName":"GoldenNormalGroup","consumeEnable":false}}}`), "group", "config/subscriptionGroup.json", 0},
 		{"a group that is behind", write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@GoldenNormalGroup":{0:5}}}`), "group offset of GoldenNormalGroup", "config/consumerOffset.json", 0},
+		{"a group past the end", write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@GoldenNormalGroup":{0:928803233967072000}}}`), "group offset of GoldenNormalGroup", "config/consumerOffset.json", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
@@ -75,7 +76,7 @@ func TestWhyNamesTheFirstPlaceWhereTheWayBreaks(t *testing.T) {
 	}
 }
 
-// Of every message in every golden store something is said, and nothing in the directory changes.
+// Why finds a sample of the records in each store, and writes nothing.
 func TestWhySaysSomethingOfEveryRecord(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/abort-torn", "rocketmq-4.9.7/ext", "rocketmq-5.3.3/batchcq", "rocketmq-5.3.3/timer"} {
 		dir := golden.Unpack(t, name)

@@ -116,7 +116,7 @@ func (s *Server) record(r *http.Request) (string, *view, error) {
 	add("Born", clock(rec.BornTimestamp)+" at "+fmt.Sprint(rec.BornHost), "")
 	add("Stored", clock(rec.StoreTimestamp)+" at "+fmt.Sprint(rec.StoreHost), "")
 	add("Flags", fmt.Sprintf("flag %d, sys flag %d", rec.Flag, rec.SysFlag), "")
-	add("Consumed again", rec.ReconsumeTimes, "")
+	add("Reconsume count", rec.ReconsumeTimes, "")
 	if rec.PreparedTransactionOffset != 0 {
 		add("Prepared message at", rec.PreparedTransactionOffset, "/record?offset="+strconv.FormatInt(max(rec.PreparedTransactionOffset, 0), 10))
 	}
@@ -226,7 +226,7 @@ func (s *Server) queue(r *http.Request) (string, *view, error) {
 // transactions lists the open transactions.
 func (s *Server) transactions(r *http.Request) (string, *view, error) {
 	data := &Data{Stat: &inspect.Stat{}}
-	data.transactions(r.Context(), s.dir)
+	data.collectTransactions(r.Context(), s.dir)
 	if err := r.Context().Err(); err != nil {
 		return "", nil, err
 	}

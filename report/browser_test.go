@@ -15,7 +15,7 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/network"
-	browserpage "github.com/chromedp/cdproto/page"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
@@ -49,7 +49,8 @@ func browser(t *testing.T) context.Context {
 	return ctx
 }
 
-// profile is a directory for the browser, some processes of which still write to it for a moment after they were told to end.
+// profile returns a directory for the browser. The cleanup retries, because the browser keeps writing while it
+// exits.
 func profile(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "rocketstore-browser-")

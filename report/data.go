@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
@@ -38,7 +39,7 @@ type Data struct {
 	Dir      string // the name that the user gave
 	Stat     *inspect.Stat
 	Check    inspect.CheckStats
-	Findings []inspect.Finding // the first findings of severity warning or error
+	Findings []inspect.Finding // the first errors, then the first warnings
 	Infos    int64
 	Segments []Segment
 	Open     []inspect.Transaction // the first open transactions
@@ -49,44 +50,48 @@ type Data struct {
 // Collect reads a store. Data.Errors lists what could not be read; Collect itself fails only if ctx ends.
 func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
 	data := &Data{Dir: name}
+	var warnings []inspect.Finding
 	for f, err := range d.Check(ctx, inspect.CheckOptions{Max: maxFindings, Stats: &data.Check}) {
 		switch {
 		case err != nil:
-			data.trouble(err)
+			data.addError(err)
 		case f.Severity == inspect.Info:
 			data.Infos++
-		case len(data.Findings) < maxFindings:
+		case f.Severity == inspect.Error && len(data.Findings) < maxFindings:
 			data.Findings = append(data.Findings, f)
+		case f.Severity == inspect.Warning && len(warnings) < maxFindings:
+			warnings = append(warnings, f)
 		}
 	}
+	data.Findings = append(data.Findings, warnings[:min(len(warnings), maxFindings-len(data.Findings))]...)
 	stat, err := d.Stat(ctx, inspect.StatOptions{}, func(f inspect.Finding) {
 		if f.Kind == inspect.Unreadable {
-			data.trouble(errors.New(f.Text))
+			data.addError(errors.New(f.Text))
 		}
 	})
 	if err != nil {
-		data.trouble(err)
+		data.addError(err)
 	}
 	if stat == nil {
 		stat = &inspect.Stat{}
 	}
 	data.Stat = stat
-	data.segments(ctx, d)
-	data.transactions(ctx, d)
+	data.collectSegments(ctx, d)
+	data.collectTransactions(ctx, d)
 	return data, ctx.Err()
 }
 
-func (data *Data) trouble(err error) {
+func (data *Data) addError(err error) {
 	if len(data.Errors) < maxRows && !slices.Contains(data.Errors, err.Error()) { // several parts report the same error
 		data.Errors = append(data.Errors, err.Error())
 	}
 }
 
-// segments records when each file was filled, and by which topics.
-func (data *Data) segments(ctx context.Context, d *inspect.Dir) {
+// collectSegments records when each file was filled, and by which topics.
+func (data *Data) collectSegments(ctx context.Context, d *inspect.Dir) {
 	segs, _, err := d.Segments(func(inspect.Finding) {})
 	if err != nil {
-		data.trouble(err)
+		data.addError(err)
 	}
 	for _, s := range segs {
 		data.Segments = append(data.Segments, Segment{Segment: s, byTopic: make(map[string]int64)})
@@ -94,7 +99,7 @@ func (data *Data) segments(ctx context.Context, d *inspect.Dir) {
 	i := 0
 	for r, err := range d.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
 		if err != nil {
-			data.trouble(err)
+			data.addError(err)
 			continue
 		}
 		for i < len(data.Segments)-1 && data.Segments[i].File != r.File {
@@ -109,7 +114,7 @@ func (data *Data) segments(ctx context.Context, d *inspect.Dir) {
 	}
 }
 
-// maxTopics limits how many topics are counted apart in a segment.
+// maxTopics limits how many topics are counted separately in a segment.
 const maxTopics = 1 << 12
 
 func (s *Segment) add(r *inspect.LogRecord) {
@@ -142,20 +147,14 @@ func (s *Segment) rank() {
 	}
 }
 
-// transactions records the open transactions of either kind.
-func (data *Data) transactions(ctx context.Context, d *inspect.Dir) {
-	for _, list := range []func(context.Context, func(inspect.Finding)) func(func(inspect.Transaction, error) bool){
-		func(ctx context.Context, f func(inspect.Finding)) func(func(inspect.Transaction, error) bool) {
-			return d.Transactions(ctx, f)
-		},
-		func(ctx context.Context, f func(inspect.Finding)) func(func(inspect.Transaction, error) bool) {
-			return d.HalfTransactions(ctx, f)
-		},
-	} {
-		for t, err := range list(ctx, func(inspect.Finding) {}) {
+// collectTransactions records the open transactions of either kind.
+func (data *Data) collectTransactions(ctx context.Context, d *inspect.Dir) {
+	ignore := func(inspect.Finding) {}
+	for _, list := range []iter.Seq2[inspect.Transaction, error]{d.Transactions(ctx, ignore), d.HalfTransactions(ctx, ignore)} {
+		for t, err := range list {
 			switch {
 			case err != nil:
-				data.trouble(err)
+				data.addError(err)
 			case t.Open():
 				if data.OpenAll++; len(data.Open) < maxRows {
 					data.Open = append(data.Open, t)

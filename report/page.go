@@ -2,14 +2,17 @@ package report
 
 import (
 	"crypto/sha256"
-	_ "embed" // the page and its style
+	_ "embed"
 	"encoding/base64"
 	"fmt"
 	"html/template"
 	"io"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/inspect"
 )
@@ -64,7 +67,29 @@ func Write(w io.Writer, data *Data) error {
 	if err != nil {
 		return err
 	}
-	return t.ExecuteTemplate(w, "report", newView(data.Dir, false, newSummary(data, false)))
+	page, err := render(t, "report", newView(data.Dir, false, newSummary(data, false)))
+	if err == nil {
+		_, err = w.Write(page)
+	}
+	return err
+}
+
+// render executes a template and replaces invisible characters with Go escapes. html/template lets them through, and a
+// right-to-left override can disguise a name. Filtering the finished page covers every field.
+func render(t *template.Template, name string, v *view) ([]byte, error) {
+	var text strings.Builder
+	if err := t.ExecuteTemplate(&text, name, v); err != nil {
+		return nil, err
+	}
+	page := make([]byte, 0, text.Len())
+	for _, r := range text.String() {
+		if unicode.IsGraphic(r) || r == '\n' || r == '\r' || r == '\t' {
+			page = utf8.AppendRune(page, r)
+		} else {
+			page = append(page, strings.Trim(strconv.QuoteRune(r), "'")...)
+		}
+	}
+	return page, nil
 }
 
 // summary is the data of the page with values computed for display.
@@ -131,6 +156,9 @@ func (s *summary) Errs() int64 { return s.Check.Findings[inspect.Error] }
 
 // Warnings returns the number of warnings.
 func (s *summary) Warnings() int64 { return s.Check.Findings[inspect.Warning] }
+
+// MoreFindings returns how many errors and warnings are not shown.
+func (s *summary) MoreFindings() int64 { return max(0, s.Errs()+s.Warnings()-int64(len(s.Findings))) }
 
 // OpenMore returns how many open transactions are not shown.
 func (s *summary) OpenMore() int64 { return s.OpenAll - int64(len(s.Open)) }

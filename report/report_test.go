@@ -2,6 +2,7 @@ package report_test
 
 import (
 	"bytes"
+	"fmt"
 	"html"
 	"io"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/report"
 )
@@ -62,6 +64,34 @@ func TestPageNamesFindings(t *testing.T) {
 	require.Contains(t, text, "wrong CRC")
 }
 
+func TestErrorsComeFirstEvenAfterManyWarnings(t *testing.T) {
+	h := planted.New(t, golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc"))
+	for i := range 210 {
+		h.Write(fmt.Sprintf("consumequeue/stray%d", i), "")
+	}
+	text := page(t, h.Dir)
+	rows := regexp.MustCompile(`<td class="(error|warning)">`).FindAllStringSubmatch(text, -1)
+	require.Len(t, rows, 200)
+	require.Equal(t, "error", rows[0][1])
+	require.Contains(t, text, "11 more errors and warnings")
+}
+
+func TestInvisibleCharactersAreShownEscaped(t *testing.T) {
+	h := planted.New(t, golden.Unpack(t, planted.Store49))
+	const name = "订单abc\u202egnp.exe\u009b\x7f\u2066"
+	h.Write("commitlog/"+name, "")
+	h.Write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@`+name+`":{0:1}}}`)
+	texts := []string{page(t, h.Dir)}
+	for _, target := range []string{"/", "/hex", "/hex?file=config/consumerOffset.json"} {
+		_, text, _ := get(t, server(t, h.Dir), target, "localhost")
+		texts = append(texts, text)
+	}
+	for _, text := range texts {
+		require.Contains(t, text, `订单abc\u202egnp.exe\u009b\x7f\u2066`)
+		require.False(t, strings.ContainsAny(text, "\u202e\u009b\x7f\u2066"))
+	}
+}
+
 const evil = `<script>alert("x")</script>`
 
 // evilStore has markup wherever the store lets it in.
@@ -99,7 +129,7 @@ func server(t testing.TB, dir string) *report.Server {
 	return s
 }
 
-// Each page that can be reached by a link is there, and nothing of the store is taken for markup.
+// Every linked page exists, and no text from the store is interpreted as markup.
 func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
 	for name, dir := range map[string]string{"evil": evilStore(t), "damaged": golden.Unpack(t, "rocketmq-3.1.4/rebuilt")} {
 		t.Run(name, func(t *testing.T) {
@@ -118,7 +148,7 @@ func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
 				kind, _, _ := strings.Cut(link, "?")
 				kinds[kind] = true
 				if code == http.StatusNotFound && strings.HasPrefix(link, "/hex") {
-					continue // behind the end of the file
+					continue // past the end of the file
 				}
 				require.Equal(t, http.StatusOK, code, link+"\n"+text)
 				require.NotContains(t, text, "<script")

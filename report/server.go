@@ -1,7 +1,6 @@
 package report
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +67,7 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !loopbackHost(r.Host) {
-		http.Error(w, "this server answers to the names of loopback only", http.StatusForbidden)
+		http.Error(w, "this server accepts only loopback host names", http.StatusForbidden)
 		return
 	}
 	h := w.Header()
@@ -114,14 +113,14 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, f func(*http.Req
 		}
 		name, v = "wrong", newView(s.name, true, err.Error())
 	}
-	var b bytes.Buffer
-	if err := s.pages.ExecuteTemplate(&b, name, v); err != nil {
+	body, err := render(s.pages, name, v)
+	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(b.Bytes()) // the client may have closed the connection
+	_, _ = w.Write(body) // the client may have closed the connection
 }
 
 // fresh is how old the data may be before the next request collects it again.

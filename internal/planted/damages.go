@@ -6,7 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-// Places in the golden stores that the damages are done to.
+// The files in the golden stores that get damaged.
 const (
 	Log0    = "commitlog/00000000000000000000"
 	Log1    = "commitlog/00000000000000262144"
@@ -16,7 +16,7 @@ const (
 	Delayed = "consumequeue/SCHEDULE_TOPIC_XXXX/0/00000000000000000000"
 	Idx1    = "index/20261129203500354"
 	Idx2    = "index/20261129203501297"
-	Entries = 40 + 4*100 // of an index file of 4.9.7
+	Entries = 40 + 4*100 // offset of the entries in a 4.9.7 index file
 	States  = "transaction/statetable/00000000000000000000"
 	Redo    = "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0/00000000000000000000"
 	Batch   = "batchconsumequeue/GoldenBcq/0/00000000000000000000"
@@ -24,6 +24,7 @@ const (
 	ExtUnit = "consumequeue/GoldenExt/0/00000000000000000000"
 )
 
+// The golden stores that get damaged.
 const (
 	Store31  = "rocketmq-3.1.4/clean"
 	Store49  = "rocketmq-4.9.7/clean"
@@ -32,17 +33,17 @@ const (
 	StoreCRC = "rocketmq-5.3.3/crc"
 )
 
-// Damage is one damage and what must be found.
+// Damage is one way to damage a store, with the finding that it must cause.
 type Damage struct {
 	Name string
 	Do   func(h *Harm)
 	Kind inspect.Kind
 	File string
-	// Offset is that of the finding in File, -3 for that of the record that [Harm.Record] gives for unit 3 of Normal.
+	// Offset is the finding's offset in File. -3 means the record of unit 3 of Normal in Log0, and any offset elsewhere.
 	Offset int64
 }
 
-// All returns the damages by the golden store that they are done to.
+// All returns the damages for each golden store.
 func All() map[string][]Damage {
 	return map[string][]Damage{
 		Store49: append(append(append(logDamages(), queueDamages()...), indexDamages()...), otherDamages()...),

@@ -1,4 +1,4 @@
-// Package planted does damage to golden stores, each of a kind that a check must find. It is imported by tests only.
+// Package planted damages golden stores in ways that a check must find. Only tests import it.
 package planted
 
 import (
@@ -10,16 +10,16 @@ import (
 	"testing"
 )
 
-// Harm does damage to a store directory. Names of files are paths in it.
+// Harm damages a store directory. File names are relative to that directory.
 type Harm struct {
 	testing.TB
 	Dir string
 }
 
-// New returns the harm for a directory.
+// New returns a Harm for a directory.
 func New(tb testing.TB, dir string) *Harm { return &Harm{tb, dir} }
 
-// must ends the test with an error.
+// must fails the test on an error.
 func (h *Harm) must(err error) {
 	h.Helper()
 	if err != nil {
@@ -30,7 +30,7 @@ func (h *Harm) must(err error) {
 // Path returns the path of a file for package os.
 func (h *Harm) Path(file string) string { return filepath.Join(h.Dir, file) }
 
-// Change has f change a file's bytes from off on.
+// Change lets f modify a file's bytes from off on.
 func (h *Harm) Change(file string, off int64, f func(b []byte)) {
 	h.Helper()
 	b, err := os.ReadFile(h.Path(file))
@@ -55,20 +55,20 @@ func (h *Harm) Put64(file string, off int64, v uint64) {
 // Zero writes n zeros.
 func (h *Harm) Zero(file string, off, n int64) { h.Change(file, off, func(b []byte) { clear(b[:n]) }) }
 
-// Write makes a file, or writes it anew.
+// Write creates or overwrites a file.
 func (h *Harm) Write(file, text string) {
 	h.must(os.MkdirAll(filepath.Dir(h.Path(file)), 0o755))
 	h.must(os.WriteFile(h.Path(file), []byte(text), 0o644))
 }
 
-// Read returns what a file holds.
+// Read returns a file's content.
 func (h *Harm) Read(file string) string {
 	b, err := os.ReadFile(h.Path(file))
 	h.must(err)
 	return string(b)
 }
 
-// Cut gives a file another length.
+// Cut sets a file's length.
 func (h *Harm) Cut(file string, n int64) { h.must(os.Truncate(h.Path(file), n)) }
 
 // Remove removes a file or folder.
@@ -81,7 +81,7 @@ func (h *Harm) Record(file string, index int64) int64 {
 	return int64(off)
 }
 
-// Swap swaps two stretches of n bytes.
+// Swap swaps two ranges of n bytes.
 func (h *Harm) Swap(file string, a, b, n int64) {
 	h.Change(file, 0, func(x []byte) {
 		t := append([]byte{}, x[a:a+n]...)
@@ -123,7 +123,7 @@ func (h *Harm) Add64(file string, off, d int64) {
 	h.Change(file, off, func(b []byte) { binary.BigEndian.PutUint64(b, uint64(int64(binary.BigEndian.Uint64(b))+d)) })
 }
 
-// Move gives a file another name.
+// Move renames a file.
 func (h *Harm) Move(from, to string) { h.must(os.Rename(h.Path(from), h.Path(to))) }
 
 // Replace replaces a text in a file, which must be there.

@@ -2,7 +2,7 @@ package planted
 
 import "github.com/rocketstore/rocketstore/inspect"
 
-// Plausible returns fields that could be right by themselves, and files that could be right at another place.
+// Plausible returns damages that look valid in isolation and show only in comparison with the rest of the store.
 func Plausible() map[string][]Damage {
 	entry := func(n, at int64) int64 { return Entries + 20*n + at }
 	return map[string][]Damage{

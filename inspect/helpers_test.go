@@ -40,7 +40,7 @@ func file(size int, parts ...[]byte) []byte {
 	return append(b, make([]byte, size-len(b))...)
 }
 
-// record is a record at a physical offset, 100 bytes and more.
+// record encodes a record for a physical offset.
 func record(off int64, body string, properties ...string) []byte {
 	host := message.HostFrom(netip.MustParseAddrPort("10.0.0.1:10911"))
 	p, err := message.NewProperties(properties...)
@@ -55,7 +55,7 @@ func record(off int64, body string, properties ...string) []byte {
 	return r.AppendTo(nil)
 }
 
-// records are n records one behind the other from a physical offset on.
+// records encodes n consecutive records that start at a physical offset.
 func records(off int64, n int) []byte {
 	var b []byte
 	for range n {
@@ -74,7 +74,7 @@ func unit(off int64, size int32) []byte {
 	return consumequeue.Unit{PhysicalOffset: off, Size: size, TagsCode: 7}.AppendTo(nil)
 }
 
-// offsets walks the log and gives the physical offsets of its records.
+// offsets walks the log and returns the physical offsets of its records.
 func offsets(t *testing.T, fsys fs.FS, r inspect.LogRange) ([]int64, *collector) {
 	t.Helper()
 	d, err := inspect.Open(fsys)
@@ -88,7 +88,7 @@ func offsets(t *testing.T, fsys fs.FS, r inspect.LogRange) ([]int64, *collector)
 	return got, c
 }
 
-// indexes walks the queues and gives the indexes of their units.
+// indexes walks the queues and returns the indexes of their units.
 func indexes(t *testing.T, fsys fs.FS) ([]int64, *collector) {
 	t.Helper()
 	d, err := inspect.Open(fsys)

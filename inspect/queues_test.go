@@ -20,7 +20,7 @@ func TestUnitsAreNumberedByTheirPlace(t *testing.T) {
 	require.Empty(t, c.all)
 }
 
-func TestUnitsBehindZerosAreGivenAndTheZerosReported(t *testing.T) {
+func TestZerosBetweenUnitsAreReportedAndSkipped(t *testing.T) {
 	zero := make([]byte, 20)
 	s := newTree()
 	s.queue("TopicA", 0, 0, 10, unit(0, 101), zero, zero, unit(101, 101))
@@ -35,7 +35,7 @@ func TestUnitsBehindZerosAreGivenAndTheZerosReported(t *testing.T) {
 	require.Equal(t, []int64{1, 3, 4, 21}, []int64{c.all[0].From, c.all[0].To, c.all[1].From, c.all[1].To})
 }
 
-func TestImpossibleUnitsArePassedOverTogether(t *testing.T) {
+func TestAdjacentInvalidUnitsAreOneFinding(t *testing.T) {
 	s := newTree()
 	s.queue("TopicA", 0, 0, 10, unit(0, 101), unit(-1, 101), unit(5, 0), unit(5, -3), unit(101, 101), unit(-7, 1))
 	got, c := indexes(t, s)
@@ -74,7 +74,6 @@ func TestQueuesComeByTopicAndNumber(t *testing.T) {
 	require.Equal(t, 1, n)
 }
 
-// R-E-008.
 func TestForeignNamesAmongQueuesAreReported(t *testing.T) {
 	s := newTree()
 	s.queue("TopicA", 0, 0, 10, unit(0, 101))
@@ -105,7 +104,7 @@ func TestQueuesInRocksDBAreRecognised(t *testing.T) {
 	require.Equal(t, []inspect.Recognised{{What: "queues in RocksDB", Path: "consumequeue"}}, id.Recognised)
 }
 
-func TestAnExtensionEndsWhereItCannotBeBelieved(t *testing.T) {
+func TestAnExtensionEndsAtItsFirstInvalidUnit(t *testing.T) {
 	s := newTree()
 	good := consumequeue.ExtUnit{TagsCode: 5, StoreTime: 9, Bitmap: []byte{1, 2}}.AppendTo(nil)
 	bad := append([]byte{}, good...)

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// deniedFS is a directory of which one file, or a folder with all that is in it, may not be read.
+// deniedFS denies access to one file or folder.
 type deniedFS struct {
 	fs.FS
 	denied string
@@ -34,7 +34,7 @@ func (d deniedFS) Stat(name string) (fs.FileInfo, error) {
 	return fs.Stat(d.FS, name)
 }
 
-// refusingFS is a directory of which some folders may not be listed, nor anything in them be opened.
+// refusingFS denies access to several folders.
 type refusingFS struct {
 	fs.FS
 	denied []string
@@ -49,8 +49,8 @@ func (d refusingFS) Open(name string) (fs.File, error) {
 	return d.FS.Open(name)
 }
 
-// Stat, the walk over the queues and that over their extensions say each folder that they may not list, and look at all the rest.
-func TestLookingGoesOnBehindFoldersThatCannotBeListed(t *testing.T) {
+// Stat, Queues and Extensions name each unlistable folder and read the rest.
+func TestReadingContinuesAfterAnUnlistableFolder(t *testing.T) {
 	dir := golden.Unpack(t, store49)
 	denied := []string{"consumequeue/GoldenTiny", "consumequeue/GoldenNormal/1", log1, "index/20261129203500354"}
 	whole, err := open(t, dir).Stat(t.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
@@ -88,7 +88,7 @@ func TestLookingGoesOnBehindFoldersThatCannotBeListed(t *testing.T) {
 }
 
 // A folder that cannot be listed does not end the walk over the extensions.
-func TestExtensionsGoOnBehindFoldersThatCannotBeListed(t *testing.T) {
+func TestExtensionsContinueAfterAnUnlistableFolder(t *testing.T) {
 	dir := golden.Unpack(t, storeExt)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "consumequeue_ext", "A", "0"), 0o755))
 	d, err := inspect.Open(refusingFS{os.DirFS(dir), []string{"consumequeue_ext/A"}})
@@ -105,8 +105,8 @@ func TestExtensionsGoOnBehindFoldersThatCannotBeListed(t *testing.T) {
 	require.Positive(t, units)
 }
 
-// What may not be read is told once, by its name; the rest is looked at, and nothing is said about what only that would show.
-func TestCheckTellsOnceWhatItMayNotRead(t *testing.T) {
+// An unreadable file is reported once and causes no follow-up findings.
+func TestCheckReportsAnUnreadableFileOnce(t *testing.T) {
 	for store, names := range map[string][]string{
 		store49: {
 			log0, log1, log2, "commitlog", normal, normal2, "consumequeue/GoldenTiny/0", "consumequeue/GoldenTiny", "consumequeue", idx1, idx2, "index",
