@@ -7,9 +7,8 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Cursor is the position of a consumer group in one queue. The store keeps it in config/consumerOffset.json, so a broker
@@ -61,10 +60,11 @@ func (c Cursor) Tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 // Commit does not wait for the disk. The position is saved every 10 seconds, by [Store.Close] and by
 // [Store.SaveConsumerOffsets]. After a crash the group reads again from the last saved position.
 func (c Cursor) Commit(r commitlog.Record) error {
-	light := strings.HasPrefix(c.queue.topic, recovery.LightQueuePrefix) // holds records of other topics
+	if err := c.store.checkOpenForWriting(); err != nil {
+		return err
+	}
+	light := strings.HasPrefix(c.queue.topic, systopic.LightQueuePrefix) // holds records of other topics
 	switch {
-	case c.store.opts.ReadOnly:
-		return mappedfile.ErrReadOnly
 	case !message.ValidTopic(c.group):
 		return fmt.Errorf("commit: invalid group %q: want letters, digits and %%, |, - or _", c.group)
 	case c.group == TransactionGroup:
@@ -73,7 +73,8 @@ func (c Cursor) Commit(r commitlog.Record) error {
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
 			r.Topic, r.QueueID, c.queue.topic, c.queue.id)
 	}
-	return c.store.raiseOffset(c.queue, c.group, r.QueueOffset+1)
+	c.store.progress.raiseOffset(c.queue, c.group, r.QueueOffset+1)
+	return c.store.checkOpenForWriting() // a concurrent Close may have saved the offsets already
 }
 
 // Lag returns how many queue offsets the group has yet to commit. Deleted messages do not count, and the result is

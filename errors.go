@@ -8,45 +8,39 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Errors of the layers below that a caller of the store branches on.
+// ErrClosed is returned by a closed store.
+var ErrClosed = mappedfile.ErrClosed
+
+// Errors to test for with errors.Is.
 var (
-	// ErrMessageIllegal is the class of messages that cannot be stored.
+	// ErrMessageIllegal matches the error for a message that cannot be stored.
 	ErrMessageIllegal = commitlog.ErrMessageIllegal
-	// ErrSyncTimeout says that a message is stored, but not known to be durable in time.
+	// ErrSyncTimeout reports that a message is stored, but its sync did not finish in time.
 	ErrSyncTimeout = commitlog.ErrSyncTimeout
-	// ErrCorrupt is the class of bytes on disk that cannot be believed.
+	// ErrCorrupt matches every error about damaged bytes on disk.
 	ErrCorrupt = mappedfile.ErrCorrupt
-	// ErrLocked says that another writer has the directory.
+	// ErrLocked reports that another writer has the directory.
 	ErrLocked = mappedfile.ErrLocked
-	// ErrDiskFull matches every error of a full disk: those of the operating system and a [*DiskFullError].
+	// ErrDiskFull matches the operating system's errors for a full disk, and [*DiskFullError].
 	ErrDiskFull error = syscall.ENOSPC
 )
 
-// SyncPolicy says when a put is acknowledged.
-type SyncPolicy = commitlog.SyncPolicy
-
-// The policies.
-const (
-	SyncInterval = commitlog.SyncInterval
-	SyncGroup    = commitlog.SyncGroup
-)
-
-// ownError is a failure that concerns one stored message alone, so that the background goes on with the others.
-type ownError struct{ error }
+// messageError is a failure that affects only one stored message. Background loops continue with the next message.
+type messageError struct{ error }
 
 // Unwrap returns the cause.
-func (e ownError) Unwrap() error { return e.error }
+func (e messageError) Unwrap() error { return e.error }
 
-// ofOne marks the error of making the queue of one message. On a full disk no other can be made either.
-func ofOne(err error) error {
+// queueCreationError classifies a failure to create a message's queue. Only a full disk affects other messages too.
+func queueCreationError(err error) error {
 	if errors.Is(err, ErrDiskFull) {
 		return err
 	}
-	return ownError{err}
+	return messageError{err}
 }
 
-// concernsOne reports whether an error concerns one message alone.
-func concernsOne(err error) bool {
-	_, own := errors.AsType[ownError](err)
+// affectsOneMessage reports whether err affects only one message.
+func affectsOneMessage(err error) bool {
+	_, own := errors.AsType[messageError](err)
 	return own || errors.Is(err, ErrMessageIllegal)
 }

@@ -2,8 +2,10 @@ package rocketstore_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
+	"os"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -107,4 +109,86 @@ func ExampleStore_EndTransaction() {
 	// Output:
 	// open: 0 <nil>
 	// paid <nil>
+}
+
+// Small files keep a new store at a few megabytes instead of 1 GiB.
+func Example_smallStore() {
+	dir, err := os.MkdirTemp("", "orders")
+	if err != nil {
+		log.Fatal(err)
+	}
+	store, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 1 << 20, QueueSegmentSize: 20_000, IndexSlots: 1_000, IndexEntries: 4_000})
+	if err != nil {
+		log.Fatal(err)
+	}
+	put, err := store.Put(context.Background(), &message.Message{Topic: "Orders", Body: []byte("paid")})
+	if err := errors.Join(err, store.Close(context.Background()), os.RemoveAll(dir)); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("queue offset", put.QueueOffset)
+	// Output: queue offset 0
+}
+
+// A reader may start before the first message is put.
+func ExampleStore_Tail() {
+	ctx := context.Background()
+	store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 1 << 20, NoIndex: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	go func() {
+		for _, event := range []string{"paid", "shipped"} {
+			if _, err := store.Put(ctx, &message.Message{Topic: "Orders", Body: []byte(event)}); err != nil {
+				log.Fatal(err)
+			}
+		}
+	}()
+	for record, err := range store.Tail(ctx, "Orders", 0, rocketstore.FromOldest) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%d %s\n", record.QueueOffset, record.Body)
+		if string(record.Body) == "shipped" {
+			break
+		}
+	}
+	if err := store.Close(ctx); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// 0 paid
+	// 1 shipped
+}
+
+// A group reads each message once, because it commits what it has handled.
+func ExampleCursor() {
+	ctx := context.Background()
+	store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 1 << 20, NoIndex: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	billing := store.Cursor("Orders", "billing", 0)
+	for _, event := range []string{"paid", "shipped"} {
+		if _, err := store.Put(ctx, &message.Message{Topic: "Orders", Body: []byte(event)}); err != nil {
+			log.Fatal(err)
+		}
+		for record, err := range billing.Messages() {
+			if err != nil {
+				log.Fatal(err)
+			}
+			fmt.Printf("%s\n", record.Body)
+			if err := billing.Commit(record); err != nil {
+				log.Fatal(err)
+			}
+		}
+	}
+	lag, err := billing.Lag(ctx)
+	if err := errors.Join(err, store.Close(ctx)); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("lag", lag)
+	// Output:
+	// paid
+	// shipped
+	// lag 0
 }

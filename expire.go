@@ -3,51 +3,48 @@ package rocketstore
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"path"
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// ExpireOptions say what [Store.Expire] deletes.
+// ExpireOptions select what [Store.Expire] deletes.
 type ExpireOptions struct {
-	// OlderThan lets commit log files go that were last changed so long ago. Default: Retention.MaxAge, at any hour.
+	// OlderThan deletes segments whose last record was stored at least this long ago. Default: Retention.MaxAge.
 	OlderThan time.Duration
-	// MaxBytes lets them go while all of them together are longer. Default: Retention.MaxBytes.
+	// MaxBytes deletes segments while the commit log is larger than this. Default: Retention.MaxBytes.
 	MaxBytes int64
-	// Files is how many of them go at most. Default: no limit.
+	// Files limits the number of commit log segments to delete. Default: no limit.
 	Files int
-	// DryRun changes nothing: the result is what would go. It works on a store that is opened read-only, too.
+	// DryRun only reports what would be deleted. It also works on a read-only store.
 	DryRun bool
 }
 
-// Expired is what went, or with DryRun would.
+// Expired lists what was deleted, or what a dry run would delete.
 type Expired struct {
-	LogStart int64         // physical offset at which the log begins then
-	Files    []ExpiredFile // in the order in which they go: commit log, queues, index, redo log, state table
-	Queues   []string      // folders of queues that go wholly, in the store
-	Bytes    int64         // length of all files together; sparse ones take less
-	Messages int64         // queue offsets that cannot be read any more, over all queues
+	LogStart int64         // physical offset at which the log starts afterwards
+	Files    []ExpiredFile // in order of deletion: commit log, queues, index, redo log, state table
+	Queues   []string      // folders of the removed queues, relative to the store
+	Bytes    int64         // total length of Files; sparse files free less
+	Messages int64         // queue offsets that are no longer readable, over all queues
 }
 
-// ExpiredFile is one file that goes.
+// ExpiredFile is one deleted file.
 type ExpiredFile struct {
 	Name  string // path in the store
 	Bytes int64  // its length
 }
 
-// Expire deletes the oldest files of the commit log, up to the first that is not due, and lets everything derived follow:
-// whole files of queues, index, redo log and state table that only know of what is gone, and queues that have no record
-// any more. The minimum offsets rise; a [Store.Get] below gives OffsetTooSmall with the new minimum as Next. What readers
-// hold stays valid until they release it. The zero options only let the rest follow what is gone already.
+// Expire deletes the oldest commit log segments, at any hour, and stops at the first segment that is not due. Then it
+// deletes the queue, index and transaction files that refer only to deleted records, and removes empty queues.
+// Without any limit it does only this second step.
 //
-// The log goes first, and its tail and all that is derived are durable before: a stop at any moment leaves a store that
-// recovery takes as it is. When ctx ends, what was deleted until then is in the result.
+// The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
+// they are released. A crash at any point is safe. If ctx ends, the result lists what was deleted so far.
 func (s *Store) Expire(ctx context.Context, o ExpireOptions) (Expired, error) {
 	switch {
 	case s.closed.Load():
@@ -55,89 +52,74 @@ func (s *Store) Expire(ctx context.Context, o ExpireOptions) (Expired, error) {
 	case s.opts.ReadOnly && !o.DryRun:
 		return Expired{}, mappedfile.ErrReadOnly
 	}
-	err := s.readable(ctx) // while the dispatch stands still, what it has done may go
+	err := s.waitReadable(ctx) // a stalled dispatch must not prevent making room
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	if ctx.Err() != nil || errors.Is(err, ErrClosed) {
 		return Expired{}, err
 	}
+	return s.retention.expireNow(ctx, o)
+}
+
+// expireNow runs one deletion on request.
+func (r *retainer) expireNow(ctx context.Context, o ExpireOptions) (Expired, error) {
 	if o.OlderThan == 0 {
-		o.OlderThan = s.opts.Retention.MaxAge
+		o.OlderThan = r.rules.MaxAge
 	}
 	if o.MaxBytes == 0 {
-		o.MaxBytes = s.opts.Retention.MaxBytes
+		o.MaxBytes = r.rules.MaxBytes
 	}
-	now := time.UnixMilli(s.now())
-	run := &expiry{files: o.Files, sweep: !s.opts.Retention.KeepQueues, always: true}
+	now := time.UnixMilli(r.store.now())
+	run := &expiry{files: o.Files, sweep: !r.rules.KeepQueues, always: true}
 	run.due = func(f mappedfile.SegmentInfo, total int64) bool {
-		return o.OlderThan > 0 && hasAge(f, now, o.OlderThan) || o.MaxBytes > 0 && total > o.MaxBytes
+		return o.MaxBytes > 0 && total > o.MaxBytes || o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)
 	}
-	s.retainer.mu.Lock()
-	defer s.retainer.mu.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if o.DryRun {
-		return run.Expired, s.preview(run, &run.Expired)
+		err := r.preview(run, &run.Expired)
+		return run.Expired, err
 	}
-	err = s.expire(ctx, run)
+	err := r.expire(ctx, run)
 	return run.Expired, err
 }
 
 // expiry is one run of deletion.
 type expiry struct {
-	due    func(f mappedfile.SegmentInfo, total int64) bool // whether a log file goes; total is the length of those from it on
-	files  int                                              // log files at most, 0: no limit
-	sweep  bool                                             // look for queues without records
-	always bool                                             // let the rest follow even when the log's start is where it was
+	due    func(f mappedfile.SegmentInfo, total int64) bool // total is the length of f and all later segments
+	files  int                                              // limit on log segments, or 0
+	sweep  bool                                             // also remove queues without records
+	always bool                                             // trim the derived files even if the log's start has not moved
 	Expired
 }
 
-// expire does a run. The caller holds the retainer's lock.
-func (s *Store) expire(ctx context.Context, run *expiry) error {
-	errs := []error{s.deleteLog(ctx, run)}
-	run.LogStart, _ = s.log.Bounds()
-	if run.always || run.LogStart != s.retainer.cascaded {
-		err := s.cascade(ctx, run)
+// expire performs a run. The caller holds mu.
+func (r *retainer) expire(ctx context.Context, run *expiry) error {
+	errs := []error{r.deleteLog(ctx, run)}
+	run.LogStart, _ = r.store.log.Bounds()
+	if run.always || run.LogStart != r.trimmedTo {
+		err := r.trimDerived(ctx, run)
 		if err == nil {
-			s.retainer.cascaded = run.LogStart
+			r.trimmedTo = run.LogStart
 		}
 		errs = append(errs, err)
 	}
 	if run.sweep && ctx.Err() == nil {
-		errs = append(errs, s.sweep(ctx, run))
+		errs = append(errs, r.sweep(ctx, run))
 	}
 	return errors.Join(errs...)
 }
 
-// logFiles lists the log's segments with their modification times of now, and their length together. What lies behind the
-// log's end holds nothing: the segment that a writer made ahead, when there is a writer or one was killed.
-func (s *Store) logFiles() (files []mappedfile.SegmentInfo, total int64, err error) {
-	entries, err := s.fsys.ReadDir(recovery.CommitLogDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, nil
-	}
-	if err != nil {
-		return nil, 0, err
-	}
-	changed := make(map[string]time.Time, len(entries))
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil {
-			changed[e.Name()] = info.ModTime()
-		}
-	}
-	_, end := s.log.Bounds()
-	files = slices.DeleteFunc(s.log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
-	for i, f := range files {
-		if t, ok := changed[path.Base(f.Name)]; ok {
-			files[i].ModTime = t
-		}
+// dueFiles yields the log segments to delete, oldest first. It never yields the segment that is being written, and
+// ignores a preallocated segment past the end of the log.
+func (r *retainer) dueFiles(run *expiry, yield func(mappedfile.SegmentInfo) error) error {
+	_, end := r.store.log.Bounds()
+	files := slices.DeleteFunc(r.store.log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
+	total := int64(0)
+	for _, f := range files {
 		total += f.Length
 	}
-	return files, total, nil
-}
-
-// dueFiles yields the log's files that are to go, oldest first.
-func (s *Store) dueFiles(run *expiry, yield func(mappedfile.SegmentInfo) error) error {
-	files, total, err := s.logFiles()
 	for n, f := range files[:max(0, len(files)-1)] {
 		if run.files > 0 && n >= run.files || !run.due(f, total) {
 			break
@@ -147,55 +129,55 @@ func (s *Store) dueFiles(run *expiry, yield func(mappedfile.SegmentInfo) error) 
 		}
 		total -= f.Length
 	}
-	return err
+	return nil
 }
 
-// errEnough ends dueFiles early.
-var errEnough = errors.New("no more")
+// errStopDeleting ends dueFiles early.
+var errStopDeleting = errors.New("no more segments can be deleted")
 
-// deleteLog deletes log files, one by one.
-func (s *Store) deleteLog(ctx context.Context, run *expiry) error {
+// deleteLog deletes the due segments one by one.
+func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 	safe, pause := int64(-1), time.Duration(0)
-	err := s.dueFiles(run, func(f mappedfile.SegmentInfo) error {
-		if err := s.pause(ctx, pause); err != nil {
+	err := r.dueFiles(run, func(f mappedfile.SegmentInfo) error {
+		if err := r.pause(ctx, pause); err != nil {
 			return err
 		}
-		pause = s.opts.Retention.Interval
-		end := f.Start + s.log.SegmentSize()
+		pause = r.rules.Interval
+		end := f.Start + r.store.log.SegmentSize()
 		if end > safe {
 			var err error
-			if safe, err = s.syncDerived(ctx); err != nil {
+			if safe, err = r.syncDerived(ctx); err != nil {
 				return err
 			}
 		}
 		if end > safe {
-			return errEnough
+			return errStopDeleting
 		}
-		names, err := s.log.DeleteBefore(end)
-		s.note(run, names, f.Length)
+		names, err := r.store.log.DeleteBefore(end)
+		r.recordDeleted(run, names, f.Length)
 		if err == nil && len(names) == 0 {
-			err = errEnough // the log ends there
+			err = errStopDeleting // the log ends there
 		}
 		return err
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopDeleting) {
 		return nil
 	}
 	return err
 }
 
-// syncDerived makes the log and what is derived from it durable, and gives the physical offset up to which the latter has
-// everything. Queue offsets stand in the log and in the queues: before the one goes the other must be safe.
-func (s *Store) syncDerived(ctx context.Context) (int64, error) {
-	upTo := s.dispatched.Load()
-	if _, _, err := s.log.Sync(); err != nil {
+// syncDerived syncs the log and the derived files, and returns the physical offset that they cover. Only the log and
+// the queues know the queue offsets, so the queues must be durable before a segment is deleted.
+func (r *retainer) syncDerived(ctx context.Context) (int64, error) {
+	upTo := r.store.dispatch.offset.Load()
+	if _, _, err := r.store.log.Sync(); err != nil {
 		return 0, err
 	}
-	return upTo, s.live.Sync(ctx)
+	return upTo, r.store.dispatch.live.Sync(ctx)
 }
 
-// pause waits, unless ctx or the store ends.
-func (s *Store) pause(ctx context.Context, d time.Duration) error {
+// pause sleeps for d, unless ctx ends or the store closes.
+func (r *retainer) pause(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}
@@ -204,15 +186,15 @@ func (s *Store) pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-s.retainer.done:
+	case <-r.store.dispatch.done:
 		return ErrClosed
 	case <-timer.C:
 		return nil
 	}
 }
 
-// note enters deleted files, each of that length, into the result, and tells of them.
-func (s *Store) note(run *expiry, names []string, length int64) {
+// recordDeleted adds deleted files of equal length to the result and announces them.
+func (r *retainer) recordDeleted(run *expiry, names []string, length int64) {
 	if len(names) == 0 {
 		return
 	}
@@ -220,27 +202,27 @@ func (s *Store) note(run *expiry, names []string, length int64) {
 		run.Files = append(run.Files, ExpiredFile{n, length})
 		run.Bytes += length
 	}
-	s.tell(names)
+	r.announce(names)
 }
 
-func (s *Store) tell(names []string) {
-	s.opts.Logger.Info("deleted", "files", names)
-	if s.opts.Retention.OnDelete != nil {
-		s.opts.Retention.OnDelete(names)
+func (r *retainer) announce(names []string) {
+	r.store.opts.Logger.Info("deleted", "files", names)
+	if r.rules.OnDelete != nil {
+		r.rules.OnDelete(names)
 	}
 }
 
-// queueBatch is how many queues the dispatch goroutine looks at before it goes on with what was put.
+// queueBatch is how many queues the dispatch goroutine trims before it returns to new records.
 const queueBatch = 64
 
-// cascade lets all that is derived follow the start of the log: queues first, the state table last.
-func (s *Store) cascade(ctx context.Context, run *expiry) error {
+// trimDerived trims the derived files to the start of the log: queues first, the state table last.
+func (r *retainer) trimDerived(ctx context.Context, run *expiry) error {
 	start := run.LogStart
-	for batch := range slices.Chunk(slices.Collect(s.queues.All()), queueBatch) {
+	for batch := range slices.Chunk(slices.Collect(r.store.queues.All()), queueBatch) {
 		var names []string
-		err := s.onDispatch(ctx, func() error {
+		err := r.store.dispatch.runJob(ctx, func() error {
 			for _, q := range batch {
-				gone, lost, err := followLog(q, start)
+				gone, lost, err := trimQueue(q, start)
 				names, run.Messages = append(names, gone...), run.Messages+lost
 				if err != nil {
 					return err
@@ -248,7 +230,7 @@ func (s *Store) cascade(ctx context.Context, run *expiry) error {
 			}
 			return nil
 		})
-		s.note(run, names, s.queues.SegmentSize())
+		r.recordDeleted(run, names, r.store.queues.SegmentSize())
 		if err != nil {
 			return err
 		}
@@ -258,19 +240,19 @@ func (s *Store) cascade(ctx context.Context, run *expiry) error {
 		delete func(logStart int64) ([]string, error)
 	}
 	var steps []step
-	if s.index != nil {
-		steps = append(steps, step{s.indexLength(), s.index.DeleteBefore})
+	if r.store.index != nil {
+		steps = append(steps, step{r.indexLength(), r.store.index.DeleteBefore})
 	}
-	if s.tx != nil {
-		steps = append(steps, step{s.tx.Redo.SegmentSize(), s.tx.Redo.DeleteBefore}, step{s.tx.States.SegmentSize(), s.tx.States.DeleteBefore})
+	if r.store.tx != nil {
+		steps = append(steps, step{r.store.tx.Redo.SegmentSize(), r.store.tx.Redo.DeleteBefore}, step{r.store.tx.States.SegmentSize(), r.store.tx.States.DeleteBefore})
 	}
 	for _, do := range steps {
 		var names []string
-		err := s.onDispatch(ctx, func() (err error) {
+		err := r.store.dispatch.runJob(ctx, func() (err error) {
 			names, err = do.delete(start)
 			return err
 		})
-		s.note(run, names, do.length)
+		r.recordDeleted(run, names, do.length)
 		if err != nil {
 			return err
 		}
@@ -278,9 +260,9 @@ func (s *Store) cascade(ctx context.Context, run *expiry) error {
 	return nil
 }
 
-// followLog deletes the files of a queue that lie before the start of the log, and corrects its minimum. It gives the names
-// and how many queue offsets are gone.
-func followLog(q *consumequeue.Queue, start int64) (names []string, gone int64, err error) {
+// trimQueue deletes a queue's files before the start of the log and raises its minimum. It returns the file names and
+// the number of queue offsets removed.
+func trimQueue(q *consumequeue.Queue, start int64) (names []string, gone int64, err error) {
 	before, _ := q.Bounds()
 	if names, err = q.DeleteBefore(start); err == nil {
 		err = q.SetMin(start)
@@ -289,98 +271,47 @@ func followLog(q *consumequeue.Queue, start int64) (names []string, gone int64, 
 	return names, max(0, after-before), err
 }
 
-func (s *Store) indexLength() int64 {
-	if files := s.index.Files(); len(files) > 0 {
+func (r *retainer) indexLength() int64 {
+	if files := r.store.index.Files(); len(files) > 0 {
 		return files[0].Size()
 	}
 	return 0
 }
 
-// isIdle says whether all records of a queue lie before the start of the log, and its files may go. Where the store itself
-// reads a queue by offsets that other structures hold, it stays.
-func isIdle(q *consumequeue.Queue, start int64) bool {
-	end := q.MaxPhysical()
-	return !recovery.ReadByStore(q.Topic()) && end >= 0 && end <= start && len(q.Segments()) > 0
-}
-
-// sweep removes the queues without records. Where they go on is noted before.
-func (s *Store) sweep(ctx context.Context, run *expiry) error {
-	var found []*consumequeue.Queue
-	for q := range s.queues.All() {
-		key := config.IdleKey(q.Topic(), q.ID())
-		_, end := q.Bounds()
-		if isIdle(q, run.LogStart) && s.retainer.idle[key] <= end { // else it goes on behind its end
-			found = append(found, q)
-			s.retainer.idle[key] = end
-		}
-	}
-	if len(found) == 0 {
-		return nil
-	}
-	if err := config.SaveIdleQueues[mappedfile.File](s.fsys, s.retainer.idle); err != nil {
-		return err
-	}
-	for _, q := range found {
-		var files []mappedfile.SegmentInfo
-		err := s.onDispatch(ctx, func() error {
-			_, end := q.Bounds()
-			if !isIdle(q, run.LogStart) || s.retainer.idle[config.IdleKey(q.Topic(), q.ID())] != end {
-				return nil // there are messages again
-			}
-			files = q.Segments()
-			return q.Retire()
-		})
-		if err != nil {
-			return err
-		}
-		if len(files) == 0 {
-			continue
-		}
-		run.Queues = append(run.Queues, q.Dir())
-		names := make([]string, 0, len(files)+1)
-		for _, f := range files {
-			run.Files, run.Bytes = append(run.Files, ExpiredFile{f.Name, f.Length}), run.Bytes+f.Length
-			names = append(names, f.Name)
-		}
-		s.tell(append(names, q.Dir()))
-	}
-	return nil
-}
-
-// preview says what a run would delete.
-func (s *Store) preview(run *expiry, out *Expired) error {
+// preview fills out with what a run would delete.
+func (r *retainer) preview(run *expiry, out *Expired) error {
 	add := func(files []mappedfile.SegmentInfo) {
 		for _, f := range files {
 			out.Files, out.Bytes = append(out.Files, ExpiredFile{f.Name, f.Length}), out.Bytes+f.Length
 		}
 	}
-	out.LogStart, _ = s.log.Bounds()
-	err := s.dueFiles(run, func(f mappedfile.SegmentInfo) error {
-		out.LogStart = f.Start + s.log.SegmentSize()
+	out.LogStart, _ = r.store.log.Bounds()
+	err := r.dueFiles(run, func(f mappedfile.SegmentInfo) error {
+		out.LogStart = f.Start + r.store.log.SegmentSize()
 		add([]mappedfile.SegmentInfo{f})
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	for _, f := range s.log.Queue().Segments() { // behind a gap, if there is one
+	for _, f := range r.store.log.Queue().Segments() { // skip a gap in the log
 		if f.Start >= out.LogStart {
 			out.LogStart = f.Start
 			break
 		}
 	}
-	if err := s.previewQueues(run, out, add); err != nil {
+	if err := r.previewQueues(run, out, add); err != nil {
 		return err
 	}
-	if s.index != nil {
-		for _, f := range s.index.DeletableBefore(out.LogStart) {
+	if r.store.index != nil {
+		for _, f := range r.store.index.DeletableBefore(out.LogStart) {
 			add([]mappedfile.SegmentInfo{{Name: path.Join(recovery.IndexDir, f.Name), Length: f.Size()}})
 		}
 	}
-	if s.tx == nil {
+	if r.store.tx == nil {
 		return nil
 	}
-	for _, list := range []func(int64) ([]mappedfile.SegmentInfo, error){s.tx.Redo.DeletableBefore, s.tx.States.DeletableBefore} {
+	for _, list := range []func(int64) ([]mappedfile.SegmentInfo, error){r.store.tx.Redo.DeletableBefore, r.store.tx.States.DeletableBefore} {
 		files, err := list(out.LogStart)
 		if err != nil {
 			return err
@@ -390,8 +321,8 @@ func (s *Store) preview(run *expiry, out *Expired) error {
 	return nil
 }
 
-func (s *Store) previewQueues(run *expiry, out *Expired, add func([]mappedfile.SegmentInfo)) error {
-	for q := range s.queues.All() {
+func (r *retainer) previewQueues(run *expiry, out *Expired, add func([]mappedfile.SegmentInfo)) error {
+	for q := range r.store.queues.All() {
 		before, _ := q.Bounds()
 		after, err := q.MinFor(out.LogStart)
 		if err != nil {

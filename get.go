@@ -4,25 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"path"
 	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// GetStatus is the outcome of a Get, with the names that the Java store has for them.
+// GetStatus is the outcome of a Get. The names are those of the Java store.
 type GetStatus int
 
-// The outcomes.
+// Values of [GetResult].Status.
 const (
 	Found               GetStatus = iota // records were found
-	NoMatchedMessage                     // none of those looked at passed the filter; go on at Next
-	MessageWasRemoving                   // the records at this offset are no longer in the log; go on at Next
+	NoMatchedMessage                     // no scanned record passed the filter; continue at Next
+	MessageWasRemoving                   // the records at this offset were deleted; continue at Next
 	NoMatchedLogicQueue                  // there is no such queue
 	NoMessageInQueue                     // the queue is empty
 	OffsetTooSmall                       // Next is the smallest offset
@@ -30,7 +29,7 @@ const (
 	OffsetOverflowBadly                  // the offset is beyond the end; Next is the end
 )
 
-// String is the name that the Java store uses.
+// String returns the name that the Java store uses.
 func (s GetStatus) String() string {
 	return [...]string{
 		"FOUND", "NO_MATCHED_MESSAGE", "MESSAGE_WAS_REMOVING", "NO_MATCHED_LOGIC_QUEUE", "NO_MESSAGE_IN_QUEUE",
@@ -42,39 +41,38 @@ func (s GetStatus) String() string {
 type GetRequest struct {
 	Topic   string
 	QueueID int32
-	Offset  int64 // queue offset of the first one wanted
-	// Max is how many records to give at most. Default 32.
+	Offset  int64 // queue offset of the first record
+	// Max limits the number of records. Default 32.
 	Max int
-	// MaxBytes ends the answer after the record that reaches it. Default 256 KiB.
+	// MaxBytes ends the result after the record that reaches this total size. Default 256 KiB.
 	MaxBytes int
-	// Filter chooses by tags code; nil: all. A code is a hash, so the caller compares the tag itself.
+	// Filter selects records by tags code; nil selects all. The code is a hash, so also compare the tag itself.
 	Filter func(tagsCode int64) bool
-	// Trust leaves out checks of what is read: the CRC of bodies, or all. Default commitlog.TrustNothing.
+	// Trust skips the CRC check of bodies, or all checks. Default commitlog.TrustNothing.
 	Trust commitlog.Trust
 }
 
 // GetResult is the answer to a [GetRequest].
 type GetResult struct {
 	Status   GetStatus
-	Next     int64 // the queue offset to go on at
-	Min, Max int64 // of the queue
-	// Records lie in the mapped log and are valid until Release. Under commitlog.TrustAll they have only PhysicalOffset and Size.
+	Next     int64 // queue offset for the next request
+	Min, Max int64 // bounds of the queue
+	// Records point into the mapped log until Release. With commitlog.TrustAll only PhysicalOffset and Size are set.
 	Records []commitlog.Record
-	// Offsets are the records' queue offsets in the queue asked; in a light queue they differ from Record.QueueOffset. They
-	// too are valid until Release.
+	// Offsets are the queue offsets of Records, valid until Release. They differ from Record.QueueOffset in a light queue.
 	Offsets []int64
 
-	views []mappedfile.View // a later one may be a part of an earlier one
+	views []mappedfile.View // a later view may be part of an earlier view
 	size  int               // bytes of the records
 	spare *spare            // where the slices go on Release
 }
 
-// Raw is a record's bytes as they lie in the log, valid until Release.
+// Raw returns the stored bytes of record i, valid until Release.
 func (r *GetResult) Raw(i int) []byte { return r.views[i].Bytes()[:r.Records[i].Size] }
 
-// Release gives the records' memory back and empties the result. Call it once for each result of Get. Afterwards slices that
-// were copied out of the result before, such as a Body, are invalid: reading one may end the process. [commitlog.Record.Clone]
-// makes a record that stays.
+// Release returns the borrowed memory and empties the result. Call it once for each result of Get.
+// Slices copied out before, such as a Body, become invalid: reading one may crash the process.
+// Use [commitlog.Record.Clone] to keep a record.
 func (r *GetResult) Release() {
 	for i := range r.views {
 		r.views[i].Release()
@@ -90,19 +88,20 @@ func (r *GetResult) Release() {
 
 // spare holds the slices of a result between two Gets.
 type spare struct {
-	pool    *sync.Pool
-	records []commitlog.Record
-	offsets []int64
-	views   []mappedfile.View
-	choice  choice // empty but while records are collected
+	pool      *sync.Pool
+	records   []commitlog.Record
+	offsets   []int64
+	views     []mappedfile.View
+	selection selection // used only while records are collected
 }
 
-// maxScan bounds how many units one Get looks at when the filter or a gap passes them over. Java counts 16 000 bytes, units of 20.
+// maxScan limits how many units one Get scans while a filter or a gap skips them. Java's limit is 16,000 bytes.
 const maxScan = 800
 
-// Get reads records of a queue from an offset on. What is damaged is never served: when the first record is, the error is a
-// [*mappedfile.CorruptError] and Next the offset behind it. Gets from Next on until there is no more see every message whose
-// put returned before the last call; a single one may find the newest not yet in the queue, and give fewer than Max.
+// Get reads a batch of records from a queue without copying them. Call [GetResult.Release] when you are done.
+//
+// Get never serves a damaged record. If the first record is damaged, Get returns a [*mappedfile.CorruptError], and Next
+// is the offset after it. One call may miss the newest messages, but following Next to the end finds every earlier put.
 func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	if s.closed.Load() {
 		return GetResult{}, ErrClosed
@@ -115,7 +114,7 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	}
 	q := s.queues.Lookup(req.Topic, req.QueueID)
 	if _, end := bounds(q); req.Offset >= end && !s.opts.ReadOnly {
-		if err := s.current(ctx); err != nil {
+		if err := s.waitReadable(ctx); err != nil {
 			return GetResult{}, err
 		}
 		q = s.queues.Lookup(req.Topic, req.QueueID)
@@ -137,7 +136,7 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 		res.spare = s.spares.Get().(*spare)
 		res.Records, res.Offsets, res.views = res.spare.records, res.spare.offsets, res.spare.views
 		err := s.collect(q, &req, &res)
-		if len(res.Records) == 0 { // so nothing but results with records has to be released
+		if len(res.Records) == 0 { // an empty result needs no Release
 			s.spares.Put(res.spare)
 			res.Records, res.Offsets, res.views, res.spare = nil, nil, nil, nil
 		}
@@ -153,40 +152,40 @@ func bounds(q *consumequeue.Queue) (first, end int64) {
 	return q.Bounds()
 }
 
-// manyUnits is how many units are read at a time, and how many records at most.
-const manyUnits = 64
+// unitBatch is how many units are read at a time.
+const unitBatch = 64
 
 // collect fills a result from the units of a queue.
 func (s *Store) collect(q *consumequeue.Queue, req *GetRequest, res *GetResult) error {
 	res.Status = NoMatchedMessage
-	units := &res.spare.choice.room
+	units := &res.spare.selection.room
 	for most := max(maxScan, req.Max); most > 0; {
-		want := min(manyUnits, most)
+		want := min(unitBatch, most)
 		if req.Filter == nil {
 			want = min(want, req.Max-len(res.Records))
 		}
 		n, err := q.Read(res.Next, units[:want])
 		if err != nil {
-			return res.overtaken(q, err)
+			return res.handleDeleted(q, err)
 		}
 		if n == 0 {
 			return nil
 		}
 		most -= n
-		if more, err := s.take(q, req, res, units[:n]); err != nil || !more {
+		if more, err := s.addRecords(q, req, res, units[:n]); err != nil || !more {
 			return err
 		}
 	}
 	return nil
 }
 
-// take adds the records of units, the first of which is at res.Next, and says whether there is room for more. Meanwhile
-// res.Records may be longer than res.Offsets: those behind were read ahead and not yet looked at.
-func (s *Store) take(q *consumequeue.Queue, req *GetRequest, res *GetResult, units []consumequeue.Unit) (bool, error) {
-	c := &res.spare.choice
-	c.begin(units, req.Filter)
+// addRecords adds the records of units, which start at res.Next, and reports whether there is room for more.
+// While it runs, records past len(res.Offsets) have been read ahead but not verified.
+func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResult, units []consumequeue.Unit) (bool, error) {
+	c := &res.spare.selection
+	c.reset(units, req.Filter)
 	defer func() {
-		c.end()
+		c.reset(nil, nil)
 		res.dropAhead()
 	}()
 	for i := range units {
@@ -198,7 +197,7 @@ func (s *Store) take(q *consumequeue.Queue, req *GetRequest, res *GetResult, uni
 		if len(res.Offsets) == len(res.Records) {
 			s.readAhead(c, i, req, res)
 		}
-		err := s.check(q, at, &units[i], req.Trust, res)
+		err := s.verifyNext(q, at, &units[i], req.Trust, res)
 		switch {
 		case errors.Is(err, mappedfile.ErrOutOfRange):
 			if len(res.Offsets) == 0 {
@@ -208,7 +207,7 @@ func (s *Store) take(q *consumequeue.Queue, req *GetRequest, res *GetResult, uni
 			continue
 		case err != nil:
 			if len(res.Offsets) > 0 {
-				return false, nil // the next Get begins here and tells
+				return false, nil // the next Get starts here and returns the error
 			}
 			res.Next++
 			return false, err
@@ -222,13 +221,13 @@ func (s *Store) take(q *consumequeue.Queue, req *GetRequest, res *GetResult, uni
 	return true, nil
 }
 
-// check looks at the record of a unit: the first that was read ahead, or it is read now, for the reason why it was not.
-func (s *Store) check(q *consumequeue.Queue, at int64, u *consumequeue.Unit, trust commitlog.Trust, res *GetResult) error {
+// verifyNext checks the next record against its unit. If readAhead stopped there, it reads the record to learn why.
+func (s *Store) verifyNext(q *consumequeue.Queue, at int64, u *consumequeue.Unit, trust commitlog.Trust, res *GetResult) error {
 	if n := len(res.Offsets); n < len(res.Records) {
 		if trust == commitlog.TrustAll {
 			return nil
 		}
-		return s.ofQueue(q, at, u, &res.Records[n])
+		return s.checkUnit(q, at, u, &res.Records[n])
 	}
 	r, v, err := s.recordOf(q, at, u)
 	if err == nil {
@@ -237,8 +236,8 @@ func (s *Store) check(q *consumequeue.Queue, at int64, u *consumequeue.Unit, tru
 	return err
 }
 
-// readAhead reads the records of the units from number i on that are wanted, as many as there is room for and up to the first that cannot be read.
-func (s *Store) readAhead(c *choice, i int, req *GetRequest, res *GetResult) {
+// readAhead reads the wanted records, starting at unit i, until the result is full or a record is unreadable.
+func (s *Store) readAhead(c *selection, i int, req *GetRequest, res *GetResult) {
 	n, size := 0, res.size
 	for ; i < len(c.units) && len(res.Records)+n < req.Max && size < req.MaxBytes; i++ {
 		u := &c.units[i]
@@ -255,7 +254,7 @@ func (s *Store) readAhead(c *choice, i int, req *GetRequest, res *GetResult) {
 	res.Records, res.views = s.log.ReadMany(c.places[:n], req.Trust, res.Records, res.views)
 }
 
-// dropAhead gives back the records that were read ahead and are not in the answer.
+// dropAhead releases the records that were read ahead but not used.
 func (r *GetResult) dropAhead() {
 	n := len(r.Offsets)
 	if n == len(r.Records) {
@@ -269,22 +268,22 @@ func (r *GetResult) dropAhead() {
 	r.Records, r.views = r.Records[:n], r.views[:n]
 }
 
-// choice says which units of a run are wanted.
-type choice struct {
-	room   [manyUnits]consumequeue.Unit
-	places [manyUnits]commitlog.Place
+// selection tracks which units of a batch pass the filter.
+type selection struct {
+	room   [unitBatch]consumequeue.Unit
+	places [unitBatch]commitlog.Place
 	units  []consumequeue.Unit // in room
 	filter func(tagsCode int64) bool
-	asked  int    // of how many units the filter was asked, of each once
-	wanted uint64 // a bit for each of them, as many as manyUnits
+	asked  int    // units that the filter has seen; it sees each once
+	wanted uint64 // one bit per unit
 }
 
-func (c *choice) begin(units []consumequeue.Unit, filter func(int64) bool) {
+func (c *selection) reset(units []consumequeue.Unit, filter func(int64) bool) {
 	c.units, c.filter, c.asked, c.wanted = units, filter, 0, 0
 }
 
-// wants says whether the unit with a number is wanted.
-func (c *choice) wants(i int) bool {
+// wants reports whether unit i passes the filter.
+func (c *selection) wants(i int) bool {
 	for ; c.asked <= i; c.asked++ {
 		if u := &c.units[c.asked]; !u.IsFiller() && (c.filter == nil || c.filter(u.TagsCode)) {
 			c.wanted |= 1 << c.asked
@@ -293,10 +292,8 @@ func (c *choice) wants(i int) bool {
 	return c.wanted>>i&1 != 0
 }
 
-func (c *choice) end() { c.units, c.filter = nil, nil }
-
-// overtaken turns the error of a unit that was deleted since the minimum was looked at into what a Get at its offset gives.
-func (r *GetResult) overtaken(q *consumequeue.Queue, err error) error {
+// handleDeleted turns the error for a unit that retention has just deleted into OffsetTooSmall.
+func (r *GetResult) handleDeleted(q *consumequeue.Queue, err error) error {
 	first, _ := q.Bounds()
 	if !errors.Is(err, mappedfile.ErrOutOfRange) || r.Next >= first {
 		return err
@@ -307,78 +304,17 @@ func (r *GetResult) overtaken(q *consumequeue.Queue, err error) error {
 	return nil
 }
 
-// Messages yields the records of a queue, from a queue offset to the current end. They are copies that stay valid;
-// [Store.Get] lends records without copying. An unknown queue is empty, and deleted records are skipped. A damaged record
-// yields its error, and the rest follows. [Store.Tail] also waits for new records.
-func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
-	return func(yield func(commitlog.Record, error) bool) {
-		for e, err := range s.entries(queueKey{topic, queueID}, from) {
-			if !yield(e.record, err) {
-				return
-			}
-		}
-	}
-}
-
-// queueEntry is a record with its offset in the queue that it was read from.
-type queueEntry struct {
-	record commitlog.Record
-	offset int64
-}
-
-// entries is Messages with the queue offsets.
-func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
-	return func(yield func(queueEntry, error) bool) {
-		if err := s.readable(context.Background()); err != nil {
-			yield(queueEntry{}, err)
-			return
-		}
-		q := s.queues.Lookup(k.topic, k.id)
-		first, end := bounds(q)
-		for at := max(from, first); at < end; at++ {
-			r, found, err := s.copyRecord(q, at)
-			if !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
-				continue
-			}
-			if !yield(queueEntry{r, at}, err) || errors.Is(err, ErrClosed) {
-				return
-			}
-		}
-	}
-}
-
-// copyRecord returns a copy of the record at a queue offset. A filler unit has no record and is not an error.
-func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record, found bool, err error) {
-	u, err := q.Get(at)
-	if err != nil || u.IsFiller() {
-		return r, false, err
-	}
-	r, v, err := s.recordOf(q, at, &u)
-	if err == nil {
-		r, err = detach(&r, v)
-	}
-	return r, err == nil, err
-}
-
-// detach copies a record out of the mapped log and releases its view.
-func detach(r *commitlog.Record, v mappedfile.View) (clone commitlog.Record, err error) {
-	defer v.Release()
-	err = mappedfile.Guard(v.File(), func() error { clone = r.Clone(); return nil })
-	return clone, err
-}
-
-// recordOf reads the record that a queue's unit points to. A unit that is damaged, or another queue's, may point to the record
-// of a message that is not of this queue: that is an error that names the unit.
+// recordOf reads the record that a unit points to. If the record belongs elsewhere, the error names the unit.
 func (s *Store) recordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	if !u.Valid() {
-		return commitlog.Record{}, mappedfile.View{}, s.wrongUnit(q, at, "it points to %d and is of %d bytes", u.PhysicalOffset, u.Size)
+		return commitlog.Record{}, mappedfile.View{}, s.wrongUnit(q, at, "invalid physical offset %d or size %d", u.PhysicalOffset, u.Size)
 	}
 	r, v, err := s.log.Read(u.PhysicalOffset)
 	if _, end := s.log.Bounds(); err != nil && u.PhysicalOffset >= end {
-		return r, v, s.wrongUnit(q, at, "it points to %d, the log ends at %d", u.PhysicalOffset, end)
+		return r, v, s.wrongUnit(q, at, "points to %d, but the log ends at %d", u.PhysicalOffset, end)
 	}
 	if err == nil {
-		err = s.ofQueue(q, at, u, &r)
+		err = s.checkUnit(q, at, u, &r)
 	}
 	if err != nil {
 		v.Release()
@@ -387,15 +323,15 @@ func (s *Store) recordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) 
 	return r, v, nil
 }
 
-// ofQueue checks that a record which a unit points to is of the queue.
-func (s *Store) ofQueue(q *consumequeue.Queue, at int64, u *consumequeue.Unit, r *commitlog.Record) error {
-	light := strings.HasPrefix(q.Topic(), recovery.LightQueuePrefix) // which holds records of other topics, at places of its own
+// checkUnit checks that a record belongs to the unit that points to it.
+func (s *Store) checkUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit, r *commitlog.Record) error {
+	light := strings.HasPrefix(q.Topic(), systopic.LightQueuePrefix) // holds records of other topics at its own offsets
 	if r.Size != u.Size || string(r.Topic) != q.Topic() && !light {
-		return s.wrongUnit(q, at, "the record at %d that it points to is of topic %q and of %d bytes, not %d", u.PhysicalOffset, r.Topic, r.Size, u.Size)
+		return s.wrongUnit(q, at, "the record at %d has topic %q and %d bytes, want %q and %d", u.PhysicalOffset, r.Topic, r.Size, q.Topic(), u.Size)
 	}
-	if r.QueueOffset != at && !light { // put where there was room, or the record's own place has it too
+	if r.QueueOffset != at && !light { // recovery may have moved the unit; only a duplicate is wrong
 		if own, err := q.Get(r.QueueOffset); err == nil && own.PhysicalOffset == u.PhysicalOffset && r.QueueID == q.ID() {
-			return s.wrongUnit(q, at, "the record at %d that it points to has place %d", u.PhysicalOffset, r.QueueOffset)
+			return s.wrongUnit(q, at, "the record at %d belongs to queue offset %d", u.PhysicalOffset, r.QueueOffset)
 		}
 	}
 	return nil
@@ -408,30 +344,4 @@ func (s *Store) wrongUnit(q *consumequeue.Queue, at int64, format string, args .
 		File: path.Join(q.Dir(), mappedfile.SegmentName(offset-inFile)), Offset: inFile,
 		Err: fmt.Errorf("unit %d: "+format, append([]any{at}, args...)...),
 	}
-}
-
-// yieldRecord yields a copy of a record that was read, unless the record is gone.
-func yieldRecord(r commitlog.Record, v mappedfile.View, err error, yield func(commitlog.Record, error) bool) bool {
-	if errors.Is(err, mappedfile.ErrOutOfRange) {
-		return true
-	}
-	if err == nil {
-		err = mappedfile.Guard(v.File(), func() error { r = r.Clone(); return nil })
-		v.Release()
-	}
-	if err != nil {
-		return yield(commitlog.Record{}, err)
-	}
-	return yield(r, nil)
-}
-
-// readable waits until what was put before the call can be read.
-func (s *Store) readable(ctx context.Context) error {
-	if s.opts.ReadOnly {
-		if s.closed.Load() {
-			return ErrClosed
-		}
-		return nil
-	}
-	return s.current(ctx)
 }

@@ -10,54 +10,55 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// The topics and the group of the half-message engine (protocol.md 7.2).
 const (
-	HalfTopicName    = recovery.HalfTopic
-	OpTopicName      = recovery.OpTopic
-	GiveUpTopicName  = "TRANS_CHECK_MAX_TIME_TOPIC"
-	TransactionGroup = "CID_RMQ_SYS_TRANS"
+	// HalfTopicName is the topic in which half messages wait for their commit or rollback.
+	HalfTopicName = systopic.Half
+	// OpTopicName is the topic whose messages mark half messages as ended.
+	OpTopicName = systopic.Op
+	// GiveUpTopicName is the topic for half messages that reached [Checks].Max or MaxAge.
+	GiveUpTopicName = systopic.GiveUp
+	// TransactionGroup is the consumer group under which the store saves its progress in the half and op topics.
+	TransactionGroup = systopic.TransactionGroup
 )
 
-// halfEngine keeps transactions as 4.3 and later do: a half message waits in a topic of its own, and a message of the op
-// topic that names its queue offset there ends it. A check of the producer stores the half message again, so one
-// transaction may have several copies, of which the newest counts.
+// halfEngine keeps transactions as 4.3 and later do. A half message waits in the half topic until an op message names
+// its queue offset. Each check stores the half message again, so a transaction may have several copies. The newest counts.
 //
-// Lock order: a stripe, then reading, then the set's own lock. Putting a half message takes only the last, after the
-// append.
+// Lock order: a stripe, then reading, then halfSet.mu. A put takes only halfSet.mu, after the append.
 type halfEngine struct {
 	store *Store
 	set   *halfSet
-	// opProperties are those of each op message.
+	// opProperties are the properties of every op message.
 	opProperties message.Properties
-	// reading is held while units of the two topics are taken into the set.
+	// reading is held while the two topics are read into the set.
 	reading sync.Mutex
-	// stripes are held, by key, from looking whether a transaction is open until its end or its copy is noted: two ends,
-	// or an end and a check, must not both find it open.
+	// stripes lock transactions by key, from the test whether one is open until its end or copy is recorded.
+	// Two ends, or an end and a check, must not both find it open.
 	stripes [64]sync.Mutex
 	// pending is the progress that is stored once the log is durable up to pendingEnd; guarded by reading.
 	pending    halfProgress
 	pendingEnd int64
 }
 
-// newHalfEngine makes the engine of a store that is recovered. Progress that lies behind the end of a topic was lost by
-// the log but not by the file, and would hide the messages to come.
+// newHalfEngine creates the engine after recovery. It resets progress past the end of a topic, which a power cut can
+// leave and which would hide new messages.
 func newHalfEngine(s *Store) *halfEngine {
 	at := func(topic string) int64 {
 		first, end := bounds(s.queues.Lookup(topic, 0))
-		stored := s.progress(topic)
+		stored, _ := s.progress.offset(queueKey{topic, 0}, TransactionGroup)
 		if stored > end && !s.opts.ReadOnly {
-			s.opts.Logger.Warn("transaction progress lay behind the end of its topic", "topic", topic, "offset", stored, "end", end)
-			s.setProgress(topic, end)
+			s.opts.Logger.Warn("transaction progress was past the end of its topic", "topic", topic, "offset", stored, "end", end)
+			s.progress.setTransactionOffset(topic, end)
 		}
 		return max(first, min(stored, end))
 	}
 	e := &halfEngine{store: s, set: newHalfSet(at(HalfTopicName), at(OpTopicName))}
-	e.opProperties, _ = s.withProperties("", message.PropertyTags, opTag, message.PropertyWait, "true") // they can be stored
+	e.opProperties, _ = s.withProperties("", message.PropertyTags, opTag, message.PropertyWait, "true") // constants are valid
 	return e
 }
 
@@ -80,7 +81,7 @@ func (e *halfEngine) put(ctx context.Context, m *message.Message) (PutResult, er
 	return e.append(ctx, &h, waits(m))
 }
 
-// append stores a half message and notes it as open; it may be stored also when there is an error.
+// append stores a half message and records it as open. The message may be stored even if there is an error.
 func (e *halfEngine) append(ctx context.Context, m *message.Message, wait bool) (PutResult, error) {
 	queue, err := e.store.queue(HalfTopicName, 0)
 	if err != nil {
@@ -93,8 +94,8 @@ func (e *halfEngine) append(ctx context.Context, m *message.Message, wait bool) 
 	return res, err
 }
 
-// end writes the committed message into its own topic, and then the op message that ends the half one. An answer that
-// names an older copy ends the newest.
+// end appends a committed message to its real topic, and then appends the op message. A request that names an older
+// copy ends the newest copy.
 func (e *halfEngine) end(ctx context.Context, t TransactionEnd) (PutResult, error) {
 	r, v, err := e.halfMessage(t)
 	if err != nil {
@@ -112,7 +113,7 @@ func (e *halfEngine) end(ctx context.Context, t TransactionEnd) (PutResult, erro
 	if err != nil {
 		return PutResult{}, err
 	}
-	ctx = context.WithoutCancel(ctx) // nothing below waits, and half an end is worse than one too late
+	ctx = context.WithoutCancel(ctx) // a partly written end is worse than a late end
 	res := PutResult{PhysicalOffset: -1, QueueOffset: -1}
 	stored, committed := e.set.committed(h.Number)
 	switch {
@@ -131,16 +132,15 @@ func (e *halfEngine) end(ctx context.Context, t TransactionEnd) (PutResult, erro
 		return PutResult{}, ErrAlreadyEnded
 	}
 	if h.Number != t.Number && t.Number >= e.set.progress().half {
-		// A real broker would ask about the older copy again. For us the transaction is ended already.
+		// The transaction has ended, but a real broker would still ask about the older copy.
 		if err := e.op(ctx, t.Number); err != nil {
-			e.store.opts.Logger.Warn("older copy of an ended half message not named", "offset", t.Number, "err", err)
+			e.store.opts.Logger.Warn("op message for an older copy of a half message not written", "offset", t.Number, "err", err)
 		}
 	}
 	return res, nil
 }
 
-// late says whether the time is over for which a half message asks that its producer is left alone. A time that is no
-// number means the usual one, as in 5.3.
+// late reports whether the immunity time of a half message has passed. As in 5.3, an invalid time means MinAge.
 func (e *halfEngine) late(r *commitlog.Record, h *half) bool {
 	if !e.store.dialect.RefusesLateEnds || len(message.Lookup(r.Properties, message.PropertyCheckImmunityTime)) == 0 {
 		return false
@@ -152,7 +152,7 @@ func (e *halfEngine) late(r *commitlog.Record, h *half) bool {
 	return h.age(e.store.now()) > immunity
 }
 
-// find gives the open copy of the transaction that a half message belongs to. The caller holds its stripe.
+// find returns the open copy of a half message's transaction. The caller holds its stripe.
 func (e *halfEngine) find(ctx context.Context, named half) (half, error) {
 	if err := e.refresh(); err != nil {
 		return half{}, err
@@ -160,7 +160,7 @@ func (e *halfEngine) find(ctx context.Context, named half) (half, error) {
 	if h, ok := e.set.find(named); ok {
 		return h, nil
 	}
-	if err := e.store.waitDispatched(ctx, named.PhysicalOffset+1); err != nil {
+	if err := e.store.dispatch.wait(ctx, named.PhysicalOffset+1); err != nil {
 		return half{}, err
 	}
 	if err := e.refresh(); err != nil {
@@ -193,11 +193,11 @@ func (e *halfEngine) halfMessage(t TransactionEnd) (commitlog.Record, mappedfile
 	return r, v, err
 }
 
-// commit appends the message of a half one to its real queue; the property text stays as it is (protocol.md E1).
+// commit appends a half message to its real queue, with its properties unchanged.
 func (e *halfEngine) commit(ctx context.Context, m message.Message, preparedOffset int64) (PutResult, error) {
 	topic, id, ok := realQueue(m.Properties)
 	if !ok {
-		return PutResult{}, &commitlog.LimitError{What: "half message", Text: "its REAL_TOPIC and REAL_QID name no queue"}
+		return PutResult{}, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
 	}
 	m.Topic, m.QueueID = topic, id
 	m.SysFlag, m.PreparedTransactionOffset = m.SysFlag.WithTransaction(message.FlagCommit), preparedOffset
@@ -208,7 +208,7 @@ func (e *halfEngine) commit(ctx context.Context, m message.Message, preparedOffs
 	return e.store.append(ctx, &m, queue, false)
 }
 
-// borrowed is the message of a record; its body is that of the record.
+// borrowed returns the message of a record without copying the body.
 func borrowed(r *commitlog.Record) message.Message {
 	return message.Message{
 		Topic: string(r.Topic), QueueID: r.QueueID, Flag: r.Flag, SysFlag: r.SysFlag, BornTimestamp: r.BornTimestamp, BornHost: r.BornHost,
@@ -216,7 +216,7 @@ func borrowed(r *commitlog.Record) message.Message {
 	}
 }
 
-// realQueue is the queue that a half message is meant for.
+// realQueue returns the destination of a half message or a delayed message.
 func realQueue(p message.Properties) (topic string, id int32, ok bool) {
 	topic, _ = p.Get(message.PropertyRealTopic)
 	text, _ := p.Get(message.PropertyRealQueueID)
@@ -224,7 +224,7 @@ func realQueue(p message.Properties) (topic string, id int32, ok bool) {
 	return topic, int32(n), err == nil && n >= 0 && message.ValidTopic(topic)
 }
 
-// op appends the message that ends the half one at a queue offset. It holds the plain number, which every line reads.
+// op appends the op message that ends a half message. Its body is a single queue offset, which every line can read.
 func (e *halfEngine) op(ctx context.Context, number int64) error {
 	queue, err := e.store.queue(OpTopicName, 0)
 	if err != nil {
@@ -242,7 +242,7 @@ func (e *halfEngine) op(ctx context.Context, number int64) error {
 
 func (e *halfEngine) open(ctx context.Context) iter.Seq2[OpenTransaction, error] {
 	return func(yield func(OpenTransaction, error) bool) {
-		err := e.store.readable(ctx)
+		err := e.store.waitReadable(ctx)
 		if err == nil {
 			err = e.refresh()
 		}
@@ -258,15 +258,15 @@ func (e *halfEngine) open(ctx context.Context) iter.Seq2[OpenTransaction, error]
 	}
 }
 
-// refresh takes up what the two topics hold and the set does not know yet: all of them at first, later what did not come
-// through put and end. The ops' end is looked at first, so that every half message that they name is there.
+// refresh reads the messages of both topics that the set does not know yet.
 func (e *halfEngine) refresh() error {
 	e.reading.Lock()
 	defer e.reading.Unlock()
 	return e.read()
 }
 
-// read is refresh; reading is held.
+// read is refresh for a caller that holds reading. It gets the end of the op topic first, so that it sees every half
+// message that an op message names.
 func (e *halfEngine) read() error {
 	ops, halves := e.store.queues.Lookup(OpTopicName, 0), e.store.queues.Lookup(HalfTopicName, 0)
 	_, endOps := bounds(ops)
@@ -275,13 +275,13 @@ func (e *halfEngine) read() error {
 		u, err := halves.Get(at)
 		var h *half
 		if err == nil && !u.IsFiller() {
-			err = e.store.withUnit(halves, at, u, func(r *commitlog.Record) {
+			err = e.withUnit(halves, at, u, func(r *commitlog.Record) {
 				read := halfOf(r)
 				read.Number = at
 				h = &read
 			})
 		}
-		if err := e.passable(HalfTopicName, at, err); err != nil {
+		if err := e.skipUnreadable(HalfTopicName, at, err); err != nil {
 			return err
 		}
 		e.set.read(at, h)
@@ -290,9 +290,9 @@ func (e *halfEngine) read() error {
 		u, err := ops.Get(at)
 		var numbers []int64
 		if err == nil && !u.IsFiller() {
-			err = e.store.withUnit(ops, at, u, func(r *commitlog.Record) { numbers = opNumbers(r) })
+			err = e.withUnit(ops, at, u, func(r *commitlog.Record) { numbers = opNumbers(r) })
 		}
-		if err := e.passable(OpTopicName, at, err); err != nil {
+		if err := e.skipUnreadable(OpTopicName, at, err); err != nil {
 			return err
 		}
 		e.set.readOp(at, numbers, u.PhysicalOffset)
@@ -301,22 +301,21 @@ func (e *halfEngine) read() error {
 	return nil
 }
 
-// passable turns the error of a message that is gone or damaged into a word in the log: it cannot be served, and must not
-// hold up all others.
-func (e *halfEngine) passable(topic string, offset int64, err error) error {
+// skipUnreadable drops the error for a deleted or damaged message, so that the message blocks no others. It logs damage.
+func (e *halfEngine) skipUnreadable(topic string, offset int64, err error) error {
 	if err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
 		return nil
 	}
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		e.store.opts.Logger.Error("message of a transaction passed over", "topic", topic, "offset", offset, "err", err)
+		e.store.opts.Logger.Error("damaged transaction message skipped", "topic", topic, "offset", offset, "err", err)
 		return nil
 	}
 	return err
 }
 
-// withUnit reads the record of a queue's unit for f.
-func (s *Store) withUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit, f func(*commitlog.Record)) error {
-	r, v, err := s.recordOf(q, at, &u)
+// withUnit calls f with the record that a unit points to.
+func (e *halfEngine) withUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit, f func(*commitlog.Record)) error {
+	r, v, err := e.store.recordOf(q, at, &u)
 	if err != nil {
 		return err
 	}
@@ -325,8 +324,8 @@ func (s *Store) withUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit, f
 	return nil
 }
 
-// advance stores how far the two topics are finished. The file may be durable before the log is: a progress is stored once
-// the records that it rests on are, or a power cut would hide transactions whose ends it took.
+// advance records how far both topics are finished, but only once the log is durable that far. Otherwise a power cut
+// could lose the end of a transaction that the progress already hides.
 func (e *halfEngine) advance() error {
 	e.reading.Lock()
 	defer e.reading.Unlock()
@@ -336,10 +335,10 @@ func (e *halfEngine) advance() error {
 	if err := e.read(); err != nil {
 		return err
 	}
-	for range 2 { // what was pending, and what is durable already
+	for range 2 { // first the pending progress, then the current progress
 		if e.pendingEnd > 0 && e.store.log.Flushed() >= e.pendingEnd {
-			e.store.setProgress(HalfTopicName, e.pending.half)
-			e.store.setProgress(OpTopicName, e.pending.op)
+			e.store.progress.setTransactionOffset(HalfTopicName, e.pending.half)
+			e.store.progress.setTransactionOffset(OpTopicName, e.pending.op)
 			e.pendingEnd = 0
 		}
 		if e.pendingEnd > 0 {

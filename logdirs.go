@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// OpenDir opens the file layer of the store in dir as [Open] does, with the commit log in its place wherever that lies. Of the
-// options it reads ReadOnly, LogDirs and ReadOnlyLogDirs. The result is an io.Closer too.
+// OpenDir opens the file system of the store in dir as [Open] does. The log appears under commitlog, wherever it is
+// kept. Only ReadOnly, LogDirs and ReadOnlyLogDirs of the options apply. The result is also an io.Closer.
 func OpenDir(dir string, o *Options) (mappedfile.FS, error) {
 	if o == nil {
 		o = &Options{}
@@ -27,9 +27,9 @@ func OpenDir(dir string, o *Options) (mappedfile.FS, error) {
 	return mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: o.ReadOnly, Elsewhere: log})
 }
 
-// FindLog returns the directories that hold the commit log of the store in dir: those of the options, else those that the store's
-// note names. It returns none when the log lies in the store's own folder, which may be a mount or a symbolic link. It is an
-// error when a directory is gone, or when another one holds a part of the log.
+// FindLog returns the commit log directories of the store in dir, from the options or else from the store's note.
+// It returns nil if the log is in the store's own folder, even if that is a mount or a symbolic link. It fails if a
+// directory is missing, or if part of the log is in an unlisted directory.
 func FindLog(dir string, o *Options) ([]string, error) {
 	if o == nil {
 		o = &Options{}
@@ -41,10 +41,10 @@ func FindLog(dir string, o *Options) ([]string, error) {
 	return slices.Concat(log.Dirs, log.ReadOnly), nil
 }
 
-// ownLog is the folder for the log in the store itself.
+// ownLog returns the path of the store's own commitlog folder.
 func ownLog(dir string) string { return filepath.Join(absolute(dir), recovery.CommitLogDir) }
 
-// absolute is a path from the root of the file system; symbolic links stay.
+// absolute returns an absolute path without resolving symbolic links.
 func absolute(dir string) string {
 	if abs, err := filepath.Abs(dir); err == nil {
 		return abs
@@ -52,7 +52,7 @@ func absolute(dir string) string {
 	return filepath.Clean(dir)
 }
 
-// resolved is the path of a directory without symbolic links. A note holds it, to be known again.
+// resolved returns an absolute path without symbolic links. The note uses it to detect a moved or copied store.
 func resolved(dir string) string {
 	if path, err := filepath.EvalSymlinks(absolute(dir)); err == nil {
 		return path
@@ -60,10 +60,10 @@ func resolved(dir string) string {
 	return absolute(dir)
 }
 
-// findLog decides where the commit log lies; nil is the store's own folder.
+// findLog locates the commit log. It returns nil for the store's own folder.
 func findLog(dir string, o *Options) (*mappedfile.Folder, error) {
 	log := &mappedfile.Folder{Name: recovery.CommitLogDir, Dirs: directories(o.LogDirs), ReadOnly: directories(o.ReadOnlyLogDirs)}
-	note, err := noteOf(dir)
+	note, err := loadNote(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func findLog(dir string, o *Options) (*mappedfile.Folder, error) {
 		if noted.Store == resolved(dir) {
 			log.Dirs, log.ReadOnly = noted.Dirs, noted.ReadOnly
 		} else if files, err := logFiles(own); err != nil || len(files) == 0 { // else it is a copy with a log of its own
-			return nil, errors.Join(err, wrongLog("the log was in %v when the store was in %s, and the store was moved or copied since: name the directories (LogDirs)",
+			return nil, errors.Join(err, wrongLog("the log was in %v before the store was moved or copied from %s: name the directories (LogDirs)",
 				noted.Dirs, noted.Store))
 		}
 	}
@@ -96,12 +96,12 @@ func findLog(dir string, o *Options) (*mappedfile.Folder, error) {
 	if info, err := os.Stat(own); err != nil {
 		return nil, wrongLog("is a symbolic link to %s, which is not there: mount its disk (%w)", target, err)
 	} else if !info.IsDir() {
-		return nil, wrongLog("is a symbolic link to %s, which is no folder", target)
+		return nil, wrongLog("is a symbolic link to %s, which is not a folder", target)
 	}
 	return log, checkLog(log, note, own)
 }
 
-// directories are absolute paths, each directory once.
+// directories returns absolute paths without duplicates.
 func directories(names []string) []string {
 	var all []string
 	for _, name := range names {
@@ -117,8 +117,8 @@ func directories(names []string) []string {
 	return all
 }
 
-// noteOf is the store's note, an empty one when there is none.
-func noteOf(dir string) (_ *config.Marker, err error) {
+// loadNote returns the store's note, or an empty note if there is none.
+func loadNote(dir string) (_ *config.Marker, err error) {
 	fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: true})
 	if errors.Is(err, fs.ErrNotExist) {
 		return &config.Marker{}, nil
@@ -129,7 +129,7 @@ func noteOf(dir string) (_ *config.Marker, err error) {
 	defer func() { err = errors.Join(err, fsys.(io.Closer).Close()) }()
 	note, err := config.LoadMarker[mappedfile.File](fsys)
 	if err != nil {
-		return &config.Marker{}, nil //nolint:nilerr // opening the store looks at it again, and says what is wrong
+		return &config.Marker{}, nil //nolint:nilerr // identify reads the note again and reports the error
 	}
 	return note, nil
 }
@@ -138,8 +138,8 @@ func wrongLog(format string, args ...any) error {
 	return &mappedfile.CorruptError{File: recovery.CommitLogDir, Err: fmt.Errorf(format, args...)}
 }
 
-// checkLog refuses directories of which one is gone, and such that leave out a part of the log that lies in another known one.
-// To go on there would be to begin an empty log, or one with gaps.
+// checkLog fails if a log directory is missing or part of the log is elsewhere. Continuing would start an empty log,
+// or leave gaps.
 func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 	known := []string{own}
 	if note.Log != nil {
@@ -165,14 +165,14 @@ func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 		}
 	}
 	if len(starts) > 0 && empty != "" && note.Clean != nil && end < note.Clean.Dispatched {
-		return wrongLog("its files end at %d, though it had messages up to %d, and its directory %s is empty: mount its disk; or name the others only (LogDirs)",
+		return wrongLog("the segments end at %d, but the log reached %d, and its directory %s is empty: mount its disk, or name only the other directories (LogDirs)",
 			end, note.Clean.Dispatched, empty)
 	}
 	return checkLeftOut(known, chosen, starts)
 }
 
-// checkLeftOut refuses when a known directory that was not chosen has files that the chosen ones do not have. Those before the first
-// one of the log do not count: retention deleted their like.
+// checkLeftOut fails if a known but unlisted directory has segments that the log lacks. Segments before the start of
+// the log count as expired.
 func checkLeftOut(known, chosen []string, starts []int64) error {
 	first := int64(0)
 	if len(starts) > 0 {
@@ -188,7 +188,7 @@ func checkLeftOut(known, chosen []string, starts []int64) error {
 		}
 		for _, f := range files {
 			if f.start >= first && !slices.Contains(starts, f.start) {
-				return wrongLog("file %s of the log lies in %s, which is not among its directories %v: name it too (LogDirs), or move its files there",
+				return wrongLog("segment %s is in %s, which is not among the log directories %v: name it too (LogDirs), or move its files there",
 					mappedfile.SegmentName(f.start), d, chosen)
 			}
 		}
@@ -196,10 +196,10 @@ func checkLeftOut(known, chosen []string, starts []int64) error {
 	return nil
 }
 
-// logFile is one file of the log: the physical offsets from start up to end.
+// logFile is the range of physical offsets in one segment.
 type logFile struct{ start, end int64 }
 
-// logFiles lists the log files of a directory. What is not a directory has none: opening reports it.
+// logFiles lists the segments in dir. It returns none if dir is not a directory; checkPlaces reports that.
 func logFiles(dir string) ([]logFile, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, nil
@@ -218,8 +218,8 @@ func logFiles(dir string) ([]logFile, error) {
 	return files, err
 }
 
-// openDir opens the file layer, unless the options have one.
-func (s *Store) openDir(dir string, readOnly bool) (err error) {
+// openDir opens the file system, unless the options provide one.
+func (s *opener) openDir(dir string, readOnly bool) (err error) {
 	if s.fsys != nil {
 		return nil
 	}
@@ -231,16 +231,16 @@ func (s *Store) openDir(dir string, readOnly bool) (err error) {
 	return err
 }
 
-// makeLogDirs makes the directories of the log that are not there yet, before the note names them: from then on a missing one is
-// one whose disk is not mounted.
-func (s *Store) makeLogDirs() error {
+// makeLogDirs creates the log directories before the note lists them. After that, a missing directory means an
+// unmounted disk.
+func (s *opener) makeLogDirs() error {
 	if s.logDir == nil {
 		return nil
 	}
 	return s.fsys.MkdirAll(recovery.CommitLogDir, 0o750)
 }
 
-// logPlaces is what the store's note says of the log's directories; nil when it lies in the store's own folder.
+// logPlaces returns the log directories for the store's note, or nil if the log is in the store's own folder.
 func (s *Store) logPlaces() *config.LogPlaces {
 	if s.logDir == nil || len(s.logDir.ReadOnly) == 0 && slices.Equal(s.logDir.Dirs, []string{ownLog(s.dir)}) {
 		return nil

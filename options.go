@@ -16,24 +16,24 @@ import (
 
 // Options configure a [Store]. The zero value, and nil, mean the defaults below.
 type Options struct {
-	// FS is the file layer; nil: the directory given to Open.
+	// FS is the file system, such as memfs.New() for a store in memory. Default: the directory given to Open.
 	FS mappedfile.FS
-	// LogDirs are the directories of the commit log, when it does not lie in the folder commitlog of the store; that folder may also be a
-	// mount or a symbolic link. With several of them new files go to each in turn, past a disk that is nearly full. A store that was
-	// opened for writing remembers them. FS must be nil then. Java: storePathCommitLog.
+	// LogDirs are the directories of the commit log. Default: the store's commitlog folder, which may be a mount or a
+	// symbolic link. New segments go to each directory in turn, skipping nearly full disks. The store remembers the
+	// directories once it is opened for writing. LogDirs cannot be combined with FS. Java: storePathCommitLog.
 	LogDirs []string
-	// ReadOnlyLogDirs are directories with older files of the log: they get no new ones, and lose those that retention deletes.
+	// ReadOnlyLogDirs hold older segments. They get no new segments, but retention still deletes from them.
 	// Java: readOnlyCommitLogStorePaths.
 	ReadOnlyLogDirs []string
-	// ReadOnly opens for reading: no lock is taken, nothing is created or changed, and what recovery would mend stays as it is.
+	// ReadOnly opens the store without the lock. Nothing is created, changed or repaired.
 	ReadOnly bool
-	// Dialect is "3.1", "4.9" or "5.3". Default: the line that wrote the directory; in a new one "4.9", whose records all lines read.
+	// Dialect is "3.1", "4.9" or "5.3". Default: the line that wrote the directory, or "4.9" for a new store.
 	Dialect string
 
-	// The sizes are part of the store's shape. Zero: as the files show, in a new store the default of RocketMQ. A size
-	// that contradicts the files is an error.
+	// The sizes are fixed when a store is created. Zero means the size of the existing files, or RocketMQ's default
+	// for a new store. A size that contradicts the files is an error.
 
-	// SegmentSize is the length of a commit log file in bytes. Default 1 GiB. Java: mapedFileSizeCommitLog.
+	// SegmentSize is the length of a commit log segment in bytes. Default 1 GiB. Java: mapedFileSizeCommitLog.
 	SegmentSize int64
 	// QueueSegmentSize is the length of a consume queue file in bytes, rounded up to a multiple of 20. Default 6,000,000.
 	QueueSegmentSize int64
@@ -43,60 +43,70 @@ type Options struct {
 	// StateSegmentSize and RedoSegmentSize are the lengths of the files of the state table and the redo log in bytes,
 	// multiples of 24 and 20. Default 48,000,000 and 40,000,000. Java: tranStateTableMapedFileSize, tranRedoLogMapedFileSize.
 	StateSegmentSize, RedoSegmentSize int64
-	// Transactions is the engine that keeps them. A state table in a store of 4.9 or 5.3 has to be asked for: a real broker
-	// of that line does not see it.
+	// Transactions selects the transaction engine. StateTable is never the default for 4.9 or 5.3, because real
+	// brokers of those lines ignore it.
 	Transactions Engine
 
-	// NoIndex keeps no key index. Java: messageIndexEnable.
+	// NoIndex turns off the key index. Java: messageIndexEnable.
 	NoIndex bool
 	// MaxMessageSize limits new messages, in bytes. Default: the dialect's.
 	MaxMessageSize int32
 	// StoreHost is the broker's address, part of each record. Default 127.0.0.1:10911.
 	StoreHost message.Host
-	// DelayLevels is messageDelayLevel, for new messages: those that wait keep their delivery times. Default: as the store's note says,
-	// else as the waiting messages show, else the dialect's. See [recovery.Options].DelayLevels for the levels of stored messages.
+	// DelayLevels is messageDelayLevel for new messages; waiting messages keep their delivery times. Default: from the
+	// store's note, else from the waiting messages, else the dialect's. See also [recovery.Options].DelayLevels.
 	DelayLevels string
 
-	// HoldDelayed leaves delayed messages where they wait, instead of delivering them when they are due.
+	// HoldDelayed turns off the delivery of delayed messages.
 	HoldDelayed bool
 
-	// Checks has the producers of open transactions asked. Default: nobody is asked.
+	// Checks makes the store ask producers about their open transactions. Default: off.
 	Checks Checks
 
-	// Sync says when a put is acknowledged. Default commitlog.SyncInterval.
+	// Sync decides when a put is acknowledged. Default [SyncInterval].
 	Sync commitlog.SyncPolicy
 	// SyncTimeout bounds the wait of a put under commitlog.SyncGroup, which then fails with ErrSyncTimeout. Default 5 s. Java:
 	// syncFlushTimeout.
 	SyncTimeout time.Duration
 	// FlushEvery bounds what a power cut may lose under SyncInterval. Default: the dialect's, 500 ms or 1 s.
 	FlushEvery time.Duration
-	// Write is the way bytes reach the commit log's files. Default mappedfile.Mapped, and under commitlog.SyncGroup
-	// mappedfile.Pwrite, of which a sync costs less (docs/performance.md); puts that wait for one sync are then written together,
-	// just before it. Readers map the files in either case.
+	// Write selects how bytes reach the commit log. Default mappedfile.Mapped. SyncGroup uses mappedfile.Pwrite, which
+	// is cheaper to sync, and writes the puts of one sync together. Readers always map the files.
 	Write mappedfile.WriteMode
-	// Sparse leaves the commit log's segments without reserved blocks, but for a step ahead of writing.
+	// Sparse reserves disk blocks just ahead of the writer, instead of for a whole segment.
 	Sparse bool
-	// CheckpointEvery is the period after which everything derived is synced and the checkpoint written. Default 60 s.
+	// CheckpointEvery is the interval between automatic checkpoints; see [Store.Checkpoint]. Default 60 s.
 	CheckpointEvery time.Duration
-	// MaxMapped limits the mapped segment files. Default 8192.
+	// MaxMapped limits how many segments are mapped at once. Default 8192, lowered to fit the process's limits.
 	MaxMapped int
 
-	// Queued, if not nil, is told of each unit that came into a queue, once a Get finds it; not of what opening replays. It is
-	// called by the dispatch, which everything behind it waits for: it must not block, nor call the store.
+	// Queued is called for each new queue unit as soon as Get can return it, but not during recovery.
+	// It runs in the dispatch goroutine, so it must not block or call the store.
 	Queued func(u QueuedUnit)
-	// Tables are files of config/ that the caller keeps, besides those of the store. They are loaded before recovery changes
-	// anything: a damaged one without a backup ends the opening. [Store.SaveTable] writes them.
+	// Tables are further files of config/ that the caller owns. Open loads them before recovery changes anything, and
+	// fails if one is damaged and has no backup. [Store.SaveTable] writes them.
 	Tables []config.Table
 
-	// Retention says when old messages are deleted. The zero value deletes nothing.
+	// Retention decides when old messages are deleted. The zero value deletes nothing.
 	Retention Retention
-	// Recovery says what to do about damage, and more.
+	// Recovery configures recovery, above all what it does about damage.
 	Recovery recovery.Options
 	// Now is the store's clock, ms since 1970 UTC. Default: the system's.
 	Now func() int64
-	// Logger receives what the background does and fails at, never a line per message. Default: discard.
+	// Logger receives the events and failures of background work, never a line per message. Default: discard.
 	Logger *slog.Logger
 }
+
+// SyncPolicy decides when a put is acknowledged.
+type SyncPolicy = commitlog.SyncPolicy
+
+const (
+	// SyncInterval acknowledges a put at once and syncs in the background. A power cut may lose the puts of the last
+	// [Options].FlushEvery.
+	SyncInterval = commitlog.SyncInterval
+	// SyncGroup acknowledges a put when its record is on the disk. Concurrent puts share one sync.
+	SyncGroup = commitlog.SyncGroup
+)
 
 func (o *Options) withDefaults() (Options, error) {
 	var c Options

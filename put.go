@@ -5,20 +5,23 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"strconv"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Permissions of what the store makes itself.
+// Permissions of the files and folders that the store creates.
 const (
 	filePerm fs.FileMode = 0o640
 	dirPerm  fs.FileMode = 0o750
 )
 
-// PutResult says where a message went.
+// PutResult describes where a message was stored.
 type PutResult struct {
 	PhysicalOffset int64
 	QueueOffset    int64
@@ -27,19 +30,19 @@ type PutResult struct {
 	StoreHost      message.Host
 }
 
-// MessageID is the offset message id: of 3.1 the message id, of later lines the offsetMsgId.
+// MessageID returns the offset message id. 3.1 calls it msgId, later lines offsetMsgId.
 func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.PhysicalOffset) }
 
-// Put appends one message. Under commitlog.SyncGroup it returns after the record is on the device, unless the message has
-// the property WAIT with another value than "true".
+// Put appends one message. Under [SyncGroup] it returns when the record is on the disk, unless the message has a WAIT
+// property other than "true".
 //
-// A message with the property DELAY waits under SCHEDULE_TOPIC_XXXX and is delivered from there when its level's time is
-// over. One with the property [message.PropertyTransactionPrepared] of value "true", as [message.NewProperties] makes it, or with
-// the prepared flag begins a transaction: [Store.EndTransaction] ends it.
+// A message with a DELAY property waits in SCHEDULE_TOPIC_XXXX until its level's delay has passed. A message with the
+// prepared flag, or with [message.PropertyTransactionPrepared] set to "true", begins a transaction; see
+// [Store.EndTransaction].
 //
-// A message that cannot be stored gives an error that matches commitlog.ErrMessageIllegal; a full disk one that matches
-// [ErrDiskFull], and puts succeed again when there is room. With commitlog.ErrSyncTimeout and the context's own error the
-// message is stored, only not known to be durable.
+// The error matches [ErrMessageIllegal] for a message that cannot be stored, and [ErrDiskFull] on a full disk. Puts work
+// again once there is room. If the wait for the disk ends with [ErrSyncTimeout] or the error of ctx, the result has a
+// Size: the message is stored, but may not be durable yet.
 func (s *Store) Put(ctx context.Context, m *message.Message) (PutResult, error) {
 	if err := s.admitNew(m); err != nil {
 		return PutResult{}, err
@@ -47,7 +50,7 @@ func (s *Store) Put(ctx context.Context, m *message.Message) (PutResult, error) 
 	return s.put(ctx, m)
 }
 
-// PutAgain is Put for a copy of a message that the store has accepted before: one that is to be tried again, or a dead letter.
+// PutAgain is Put for a copy of a message that the store accepted before, such as a retry or a dead letter.
 // [Options.MaxMessageSize] does not apply to it.
 func (s *Store) PutAgain(ctx context.Context, m *message.Message) (PutResult, error) {
 	if err := s.admit(m); err != nil {
@@ -56,56 +59,27 @@ func (s *Store) PutAgain(ctx context.Context, m *message.Message) (PutResult, er
 	return s.put(ctx, m)
 }
 
-func (s *Store) put(ctx context.Context, m *message.Message) (PutResult, error) {
-	a := asksOf(m.Properties)
-	if a.prepares(m) {
-		return s.engine.put(ctx, m)
+// PutNow is Put that ignores the DELAY property. Use it for a delivered or committed message that still has one.
+func (s *Store) PutNow(ctx context.Context, m *message.Message) (PutResult, error) {
+	if err := s.admitNew(m); err != nil {
+		return PutResult{}, err
 	}
-	if level := s.levelOf(m.Topic, a.delay); level > 0 {
-		return s.putDelayed(ctx, m, level)
-	}
-	return s.putTo(ctx, m, a.waits())
+	return s.putTo(ctx, m, waits(m))
 }
 
-// append encodes a message and appends its record.
-func (s *Store) append(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool) (PutResult, error) {
-	if err := s.ready(ctx); err != nil {
+// PutLoose is Put without waiting for a sync. A 4.9 broker needs it, because it does not store WAIT=false.
+func (s *Store) PutLoose(ctx context.Context, m *message.Message) (PutResult, error) {
+	if err := s.admitNew(m); err != nil {
 		return PutResult{}, err
 	}
-	buf := s.buffers.Get().(*[]byte)
-	defer s.buffers.Put(buf)
-	rec, host, err := s.encode((*buf)[:0], m)
-	if err != nil {
-		return PutResult{}, err
+	if isPrepared(m) || s.delayLevel(m) > 0 {
+		return s.Put(ctx, m) // these messages keep their WAIT property
 	}
-	*buf = rec
-	res, err := s.log.Append(ctx, rec, seq, wait)
-	return PutResult{res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp, host}, err
+	return s.putTo(ctx, m, false)
 }
 
-// appendRecord appends a record that was read from the log, with the fields that the caller has changed, and does not wait.
-// Its slices may lie in the mapping. With seq nil it keeps its queue offset.
-func (s *Store) appendRecord(ctx context.Context, r *commitlog.Record, seq commitlog.Sequence) (PutResult, error) {
-	if err := s.ready(ctx); err != nil {
-		return PutResult{}, err
-	}
-	buf := s.buffers.Get().(*[]byte)
-	defer s.buffers.Put(buf)
-	if err := mappedfile.Guard("commitlog", func() error { *buf = r.AppendTo((*buf)[:0]); return nil }); err != nil {
-		return PutResult{}, err
-	}
-	if s.shape.recordCRC {
-		rec, err := commitlog.ReservePropertyCRC(*buf, 0)
-		if *buf = rec; err != nil {
-			return PutResult{}, err
-		}
-	}
-	res, err := s.log.Append(ctx, *buf, seq, false)
-	return PutResult{res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp, r.StoreHost}, err
-}
-
-// PutBatch appends messages of one topic and queue, all or none, one behind the other. The results are in the order of
-// the messages; the errors are those of Put.
+// PutBatch appends consecutive messages to one queue, all or none. The results are in the order of the messages.
+// It returns the same errors as Put.
 func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutResult, error) {
 	if len(batch) == 0 {
 		return nil, nil
@@ -115,7 +89,7 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 	if err := s.admit(batch[0]); err != nil {
 		return nil, err
 	}
-	if err := s.ready(ctx); err != nil {
+	if err := s.prepareAppend(ctx); err != nil {
 		return nil, err
 	}
 	queue, err := s.queue(batch[0].Topic, batch[0].QueueID)
@@ -125,7 +99,7 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 	rec, results := (*buf)[:0], make([]PutResult, len(batch))
 	for i, m := range batch {
 		if m.Topic != batch[0].Topic || m.QueueID != batch[0].QueueID || m.SysFlag.Transaction() != 0 || isPrepared(m) {
-			return nil, &commitlog.LimitError{What: "batch", Text: fmt.Sprintf("message %d is of another queue than the first, or of a transaction", i)}
+			return nil, &commitlog.LimitError{What: "batch", Text: fmt.Sprintf("message %d belongs to a transaction, or to a different queue than the first", i)}
 		}
 		if err := commitlog.CheckSize(m, s.dialect, s.opts.MaxMessageSize); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
@@ -146,22 +120,8 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 	return results, err
 }
 
-// writable says why nothing can be put, if so.
-func (s *Store) writable() error {
-	switch {
-	case s.closed.Load():
-		return ErrClosed
-	case s.opts.ReadOnly:
-		return mappedfile.ErrReadOnly
-	}
-	if err := s.trouble.Load(); err != nil {
-		return fmt.Errorf("puts are refused: %w", *err)
-	}
-	return nil
-}
-
-// admitNew is admit for a message from outside, to which the limit for new messages applies. What the store or the broker stores
-// again was accepted once and must go through, even if the limit is lower now.
+// admitNew is admit plus the size limit for new messages. A message that was accepted once is exempt, because the
+// limit may have been lowered since.
 func (s *Store) admitNew(m *message.Message) error {
 	if err := s.admit(m); err != nil {
 		return err
@@ -169,9 +129,9 @@ func (s *Store) admitNew(m *message.Message) error {
 	return commitlog.CheckSize(m, s.dialect, s.opts.MaxMessageSize)
 }
 
-// admit says why the store does not take a message, if so.
+// admit returns an error if the store cannot accept the message.
 func (s *Store) admit(m *message.Message) error {
-	if err := s.putable(); err != nil {
+	if err := s.checkAcceptsPuts(); err != nil {
 		return err
 	}
 	if !message.ValidTopic(m.Topic) {
@@ -181,14 +141,154 @@ func (s *Store) admit(m *message.Message) error {
 	case m.QueueID < 0:
 		return &commitlog.LimitError{What: "queue id", Text: fmt.Sprintf("%d is negative", m.QueueID)}
 	case m.SysFlag.Has(message.FlagInnerBatch):
-		return &commitlog.LimitError{What: "inner batch", Text: "batch queues are not written"}
+		return &commitlog.LimitError{What: "inner batch", Text: "writing to batch queues is not supported"}
 	case m.SysFlag.Transaction() == message.FlagRollback:
-		return &commitlog.LimitError{What: "transaction", Text: "rollback records are made by EndTransaction"}
+		return &commitlog.LimitError{What: "transaction", Text: "use EndTransaction to roll back"}
 	}
 	return nil
 }
 
-// queue is the consume queue of that name, made if it is not there.
+// checkAcceptsPuts is checkWritable plus the limit of [Retention].RefuseRatio.
+func (s *Store) checkAcceptsPuts() error {
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	if full := s.retention.full.Load(); full != nil {
+		return full
+	}
+	return nil
+}
+
+func (s *Store) checkOpenForWriting() error {
+	switch {
+	case s.closed.Load():
+		return ErrClosed
+	case s.opts.ReadOnly:
+		return mappedfile.ErrReadOnly
+	}
+	return nil
+}
+
+// checkWritable returns an error if the store is closed or read-only, or dispatch is stalled.
+func (s *Store) checkWritable() error {
+	if err := s.checkOpenForWriting(); err != nil {
+		return err
+	}
+	if err := s.dispatch.failure.Load(); err != nil {
+		return fmt.Errorf("puts are refused: %w", *err)
+	}
+	return nil
+}
+
+func (s *Store) put(ctx context.Context, m *message.Message) (PutResult, error) {
+	a := readPutProperties(m.Properties)
+	if a.prepares(m) {
+		return s.engine.put(ctx, m)
+	}
+	if level := s.levelOf(m.Topic, a.delay); level > 0 {
+		return s.putDelayed(ctx, m, level)
+	}
+	return s.putTo(ctx, m, a.waits())
+}
+
+// putTo appends a message to its queue.
+func (s *Store) putTo(ctx context.Context, m *message.Message, wait bool) (PutResult, error) {
+	queue, err := s.queue(m.Topic, m.QueueID)
+	if err != nil {
+		return PutResult{}, err
+	}
+	return s.append(ctx, s.withoutTransaction(m), queue, wait)
+}
+
+// delayLevel returns the delay level of a message, capped at the highest level, or 0 for no delay.
+func (s *Store) delayLevel(m *message.Message) int {
+	text, _ := m.Properties.Get(message.PropertyDelay)
+	return s.levelOf(m.Topic, text)
+}
+
+// levelOf is delayLevel for the text of a DELAY property.
+func (s *Store) levelOf(topic, text string) int {
+	if text == "" || topic == systopic.Schedule {
+		return 0
+	}
+	level, err := strconv.Atoi(text)
+	if err != nil || level <= 0 {
+		return 0
+	}
+	return min(level, len(s.derive.Levels))
+}
+
+// putDelayed stores a message in the schedule topic, with its real topic and queue as properties.
+func (s *Store) putDelayed(ctx context.Context, m *message.Message, level int) (PutResult, error) {
+	waiting := *s.withoutTransaction(m)
+	var err error
+	waiting.Properties, err = s.withProperties(m.Properties, message.PropertyDelay, strconv.Itoa(level),
+		message.PropertyRealTopic, m.Topic, message.PropertyRealQueueID, strconv.Itoa(int(m.QueueID)))
+	if err != nil {
+		return PutResult{}, err
+	}
+	waiting.Topic, waiting.QueueID = systopic.Schedule, int32(level-1)
+	queue, err := s.queue(waiting.Topic, waiting.QueueID)
+	if err != nil {
+		return PutResult{}, err
+	}
+	return s.append(ctx, &waiting, queue, waits(m))
+}
+
+// append encodes a message and appends its record.
+func (s *Store) append(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool) (PutResult, error) {
+	if err := s.prepareAppend(ctx); err != nil {
+		return PutResult{}, err
+	}
+	buf := s.buffers.Get().(*[]byte)
+	defer s.buffers.Put(buf)
+	rec, host, err := s.encode((*buf)[:0], m)
+	if err != nil {
+		return PutResult{}, err
+	}
+	*buf = rec
+	res, err := s.log.Append(ctx, rec, seq, wait)
+	return PutResult{res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp, host}, err
+}
+
+// appendRecord appends a modified copy of a stored record without waiting for a sync. The slices of r may point into
+// the mapped log. With a nil seq the record keeps its queue offset.
+func (s *Store) appendRecord(ctx context.Context, r *commitlog.Record, seq commitlog.Sequence) (PutResult, error) {
+	if err := s.prepareAppend(ctx); err != nil {
+		return PutResult{}, err
+	}
+	buf := s.buffers.Get().(*[]byte)
+	defer s.buffers.Put(buf)
+	if err := mappedfile.Guard("commitlog", func() error { *buf = r.AppendTo((*buf)[:0]); return nil }); err != nil {
+		return PutResult{}, err
+	}
+	if s.shape.recordCRC {
+		rec, err := commitlog.ReservePropertyCRC(*buf, 0)
+		if *buf = rec; err != nil {
+			return PutResult{}, err
+		}
+	}
+	res, err := s.log.Append(ctx, *buf, seq, false)
+	return PutResult{res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp, r.StoreHost}, err
+}
+
+// prepareAppend blocks until a new message can be appended.
+func (s *Store) prepareAppend(ctx context.Context) error {
+	if s.leaveFirst.Load() {
+		if err := s.log.LeaveFirstSegment(); err != nil {
+			return err
+		}
+		s.leaveFirst.Store(false)
+	}
+	if s.feed.received.Load() != s.feed.counted.Load() {
+		if err := s.continueFeed(ctx); err != nil {
+			return err
+		}
+	}
+	return s.dispatch.throttle(ctx)
+}
+
+// queue returns a consume queue, creating it if needed.
 func (s *Store) queue(topic string, id int32) (*consumequeue.Queue, error) {
 	if q := s.queues.Lookup(topic, id); q != nil {
 		return q, nil
@@ -196,10 +296,9 @@ func (s *Store) queue(topic string, id int32) (*consumequeue.Queue, error) {
 	return s.queues.Ensure(topic, id)
 }
 
-// ordinary is a message as it is stored when it neither begins nor ends a transaction, whatever its flags say: one that is
-// sent back for a retry keeps those that it was stored with. As prepared it would not enter its queue, and in a state table
-// it would open a transaction, or close that of another message.
-func (s *Store) ordinary(m *message.Message) *message.Message {
+// withoutTransaction returns m without its transaction flags. A message sent back for a retry still has them. They would keep it
+// out of its queue, or open or close the wrong transaction in a state table.
+func (s *Store) withoutTransaction(m *message.Message) *message.Message {
 	kind := m.SysFlag.Transaction()
 	if kind == 0 || kind == message.FlagCommit && s.tx == nil {
 		return m
@@ -221,7 +320,7 @@ func (s *Store) encode(b []byte, m *message.Message) ([]byte, message.Host, erro
 		b, err := commitlog.AppendMessage(b, &full, s.dialect, math.MaxInt32)
 		return b, full.StoreHost, err
 	}
-	full.Properties = m.Properties.Delete(message.PropertyCRC32) // it was that of another record
+	full.Properties = m.Properties.Delete(message.PropertyCRC32) // the old CRC covers another record
 	from := len(b)
 	b, err := commitlog.AppendMessage(b, &full, s.dialect, math.MaxInt32)
 	if err == nil {
@@ -230,39 +329,28 @@ func (s *Store) encode(b []byte, m *message.Message) ([]byte, message.Host, erro
 	return b, full.StoreHost, err
 }
 
-// lookedForCRC is how many of the last log files are searched for a record with the property.
-const lookedForCRC = 4
-
-// findPropertyCRC reports whether the records of the log end with a CRC property, which 5.2 and later can be told to write and then to
-// insist on. One is enough: programs that do not know the property may have written after it.
-func (s *Store) findPropertyCRC(last int64) bool {
-	places := []int64{last}
-	segments := s.log.Queue().Segments()
-	for _, f := range segments[max(0, len(segments)-lookedForCRC):] {
-		places = append(places, f.Start)
-	}
-	for _, at := range places {
-		r, v, err := s.log.Read(at)
-		if err != nil {
-			continue
-		}
-		_, _, ok := commitlog.PropertyCRC(v.Bytes()[:r.Size])
-		v.Release()
-		if ok {
-			return true
+// withProperties returns p with the given pairs set. It terminates the list as the dialect's broker does.
+func (s *Store) withProperties(p message.Properties, namesAndValues ...string) (message.Properties, error) {
+	for i := 0; i < len(namesAndValues); i += 2 {
+		var err error
+		if p, err = p.Set(namesAndValues[i], namesAndValues[i+1]); err != nil {
+			return "", err
 		}
 	}
-	return false
+	if !s.dialect.EndsProperties {
+		p = message.Properties(strings.TrimSuffix(string(p), "\x02"))
+	}
+	return p, nil
 }
 
-// asks are the properties that say how a message is put.
-type asks struct {
+// putProperties holds the message properties that control a put.
+type putProperties struct {
 	prepared, delay, wait string
 	hasWait               bool
 }
 
-// asksOf reads them in one pass, which every put makes.
-func asksOf(p message.Properties) (a asks) {
+// readPutProperties extracts the properties in one pass, because every put needs them.
+func readPutProperties(p message.Properties) (a putProperties) {
 	for name, value := range p.All() {
 		switch name {
 		case message.PropertyTransactionPrepared:
@@ -276,10 +364,26 @@ func asksOf(p message.Properties) (a asks) {
 	return a
 }
 
-// waits says whether a put of the message waits for the device: WAIT is absent or "true".
-func (a *asks) waits() bool { return !a.hasWait || a.wait == "true" }
+// waits reports whether the put waits for a sync: WAIT is absent or "true".
+func (a *putProperties) waits() bool { return !a.hasWait || a.wait == "true" }
 
 func waits(m *message.Message) bool {
-	a := asksOf(m.Properties)
+	a := readPutProperties(m.Properties)
 	return a.waits()
+}
+
+// isPrepared reports whether a flag or property of m begins a transaction. Retries and dead letters never begin one,
+// although they may still carry those marks.
+func isPrepared(m *message.Message) bool {
+	a := readPutProperties(m.Properties)
+	return a.prepares(m)
+}
+
+func (a *putProperties) prepares(m *message.Message) bool {
+	kind := m.SysFlag.Transaction()
+	if kind == message.FlagCommit || kind == message.FlagRollback ||
+		strings.HasPrefix(m.Topic, systopic.RetryPrefix) || strings.HasPrefix(m.Topic, systopic.DeadLetterPrefix) {
+		return false
+	}
+	return kind == message.FlagPrepared || a.prepared == "true"
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ErrNotFound says that no record has that name.
+// ErrNotFound reports that the requested message or queue does not exist.
 var ErrNotFound = errors.New("no such message")
 
 // QueryRequest asks for the records of a topic that have a key.
@@ -23,16 +23,15 @@ type QueryRequest struct {
 	Key   string // one word of KEYS, or a UNIQ_KEY
 	// Begin and End bound the store time in ms, both included. End 0 means no bound.
 	Begin, End int64
-	// Max is how many records to give at most. Default: no limit.
+	// Max limits the number of records. Default: no limit.
 	Max int
 }
 
-// Query yields the records of a topic that have a key, newest first. The index knows hashes only; a record whose own topic
-// and keys do not fit is not yielded, nor is one twice. The records are copies that stay valid. Damage met on the
-// way yields a [*mappedfile.CorruptError], and the rest follows.
+// Query yields the records of a topic that have a key, newest first. It filters out hash collisions and duplicates.
+// The records are copies that stay valid. Damage yields a [*mappedfile.CorruptError], and the rest follows.
 func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		if err := s.readable(ctx); err != nil {
+		if err := s.waitReadable(ctx); err != nil {
 			yield(commitlog.Record{}, err)
 			return
 		}
@@ -53,27 +52,29 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			if err == nil {
 				r, v, err = s.log.Read(hit.PhysicalOffset)
 				if errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace) {
-					continue // no record begins there any more, as with MessageAt; recovery has told what became of it
+					continue // no record starts there any more; recovery has reported why
 				}
 			}
-			more := yieldRecord(r, v, err, func(r commitlog.Record, err error) bool {
-				if err == nil && !answers(&r, &req) {
-					return true
-				}
-				if err == nil {
-					given++
-				}
-				return yield(r, err)
-			})
-			if !more || req.Max > 0 && given >= req.Max {
+			if err == nil {
+				r, err = detach(&r, v)
+			}
+			switch {
+			case errors.Is(err, mappedfile.ErrOutOfRange), err == nil && !req.matches(&r):
+				continue
+			case err == nil:
+				given++
+			default:
+				r = commitlog.Record{}
+			}
+			if !yield(r, err) || req.Max > 0 && given >= req.Max {
 				return
 			}
 		}
 	}
 }
 
-// answers compares a record with what was asked.
-func answers(r *commitlog.Record, req *QueryRequest) bool {
+// matches reports whether r has the requested topic, key and store time.
+func (req *QueryRequest) matches(r *commitlog.Record) bool {
 	if string(r.Topic) != req.Topic || r.StoreTimestamp < req.Begin || r.StoreTimestamp > req.End {
 		return false
 	}
@@ -88,8 +89,8 @@ func answers(r *commitlog.Record, req *QueryRequest) bool {
 	return false
 }
 
-// Lookup gives a copy of the message that an offset message id names, as [PutResult.MessageID] makes it, and its physical
-// offset. It gives ErrNotFound when the log holds no record of that id. A UNIQ_KEY is found by Query.
+// Lookup returns a copy of the message with an offset message id ([PutResult.MessageID]), and its physical offset.
+// It returns [ErrNotFound] if the log has no such record. Use [Store.Query] to find a UNIQ_KEY.
 func (s *Store) Lookup(id string) (*message.Message, int64, error) {
 	if s.closed.Load() {
 		return nil, 0, ErrClosed
@@ -108,8 +109,8 @@ func (s *Store) Lookup(id string) (*message.Message, int64, error) {
 	return m, offset, nil
 }
 
-// MessageAt gives a copy of the message whose record starts at a physical offset; ErrNotFound when none does. A damaged one
-// gives a [*mappedfile.CorruptError].
+// MessageAt returns a copy of the message whose record starts at a physical offset. It returns [ErrNotFound] if no
+// record starts there, and a [*mappedfile.CorruptError] if the record is damaged.
 func (s *Store) MessageAt(offset int64) (*message.Message, error) {
 	r, v, err := s.recordAt(offset)
 	if err != nil {
@@ -119,7 +120,7 @@ func (s *Store) MessageAt(offset int64) (*message.Message, error) {
 	return r.Message(), nil
 }
 
-// RawAt gives a copy of the bytes of the record that starts at a physical offset; its errors are those of MessageAt.
+// RawAt is MessageAt, but returns a copy of the record's stored bytes.
 func (s *Store) RawAt(offset int64) ([]byte, error) {
 	r, v, err := s.recordAt(offset)
 	if err != nil {
@@ -129,7 +130,7 @@ func (s *Store) RawAt(offset int64) ([]byte, error) {
 	return bytes.Clone(v.Bytes()[:r.Size]), nil
 }
 
-// recordAt reads the record at an offset that somebody else names.
+// recordAt reads the record at an untrusted physical offset.
 func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error) {
 	if s.closed.Load() {
 		return commitlog.Record{}, mappedfile.View{}, ErrClosed
@@ -144,8 +145,7 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 	return r, v, err
 }
 
-// IndexEnd says how far the key index reaches: the store time (ms) of the newest message in it, and its physical offset. It is
-// 0 and 0 when there is none.
+// IndexEnd returns the store time (ms) and physical offset of the newest message in the key index, or zeros.
 func (s *Store) IndexEnd() (storeTime, physicalOffset int64) {
 	if s.index == nil {
 		return 0, 0
@@ -158,10 +158,10 @@ func (s *Store) IndexEnd() (storeTime, physicalOffset int64) {
 	return 0, 0
 }
 
-// OffsetAt gives the queue offset of the first message stored at or after a time (ms), or the end of the queue when all
-// are older. It gives ErrNotFound when there is no such queue.
+// OffsetAt returns the queue offset of the first message stored at or after a time (ms), or the end of the queue if
+// all messages are older. It returns [ErrNotFound] for an unknown queue.
 func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time int64) (int64, error) {
-	if err := s.readable(ctx); err != nil {
+	if err := s.waitReadable(ctx); err != nil {
 		return 0, err
 	}
 	q := s.queues.Lookup(topic, queueID)
@@ -174,17 +174,17 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	})
 }
 
-// QueueInfo names a queue and says what it holds.
+// QueueInfo holds the name and bounds of a queue.
 type QueueInfo struct {
 	Topic    string
 	QueueID  int32
-	Min, Max int64 // queue offsets: of the first message, and behind the last
+	Min, Max int64 // queue offsets of the first message and after the last message
 }
 
 // Queues yields all queues, by topic and then by id. It sees every message whose put returned before the call.
 func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 	return func(yield func(QueueInfo, error) bool) {
-		if err := s.readable(ctx); err != nil {
+		if err := s.waitReadable(ctx); err != nil {
 			yield(QueueInfo{}, err)
 			return
 		}
@@ -197,5 +197,5 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 	}
 }
 
-// Records yields copies of the records of the log from a physical offset on, which must be a record's start, in log order.
+// Records yields copies of the log's records in order. from is the physical offset at which the first record starts.
 func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] { return s.log.Records(from) }

@@ -11,25 +11,23 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// feed counts what a replica received, so that the next put of its own continues the queues at the right offsets.
+// feed counts what a replica has received, so that its own next put gets the right queue offset.
 type feed struct {
 	received atomic.Int64 // calls of AppendRaw
-	counted  atomic.Int64 // as many were received when the queue offsets for new messages were last set
-	mu       sync.Mutex   // held while they are set
-	torn     atomic.Int64 // end of a log that ends inside a record; the dispatch has everything before that record
+	counted  atomic.Int64 // value of received when continueFeed last finished
+	mu       sync.Mutex   // held by continueFeed
 }
 
-// AppendRaw appends bytes of another store's log as they are, at the offset where they lie there. They may be cut
-// anywhere; what is whole is dispatched. Offsets that do not continue the log give commitlog.ErrNotAtEnd. An empty store
-// begins at the first offset, which must be the start of a record. After another error the front of b may be stored:
-// continue at the end of [Store.Bounds].
+// AppendRaw appends bytes of another store's log at their original physical offset. The bytes may be cut anywhere;
+// whole records are dispatched. An empty store may start at any record. After that, an offset that does not continue
+// the log returns commitlog.ErrNotAtEnd. After other errors part of b may be stored: continue at the end of [Store.Bounds].
 //
-// A replica can put messages of its own once it has whole records only. Do not call AppendRaw and Put at the same time.
+// A replica accepts puts when its log ends with a whole record. Do not call AppendRaw and Put at the same time.
 func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
-	if err := s.putable(); err != nil {
+	if err := s.checkAcceptsPuts(); err != nil {
 		return err
 	}
-	if err := s.keepUp(ctx); err != nil {
+	if err := s.dispatch.throttle(ctx); err != nil {
 		return err
 	}
 	defer s.feed.received.Add(1)
@@ -39,8 +37,8 @@ func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	return s.log.AppendRaw(ctx, offset, b, true)
 }
 
-// fillBefore lets an empty log begin in the middle of a file. Every reader starts at the first byte of a file, so records
-// that count as rolled back take the place of what the replica does not have.
+// fillBefore lets an empty log start in the middle of a segment. Readers start at a segment's first byte, so it fills
+// the gap with records that count as rolled back.
 func (s *Store) fillBefore(ctx context.Context, offset int64) error {
 	const most = 1 << 20 // bytes at a time
 	from := offset - offset%s.log.SegmentSize()
@@ -63,7 +61,7 @@ func (s *Store) fillBefore(ctx context.Context, offset int64) error {
 	return nil
 }
 
-// continueFeed sets the queue offsets for new messages after those that a replica received.
+// continueFeed makes new messages continue after the queue offsets that a replica has received.
 func (s *Store) continueFeed(ctx context.Context) error {
 	s.feed.mu.Lock()
 	defer s.feed.mu.Unlock()
@@ -72,11 +70,11 @@ func (s *Store) continueFeed(ctx context.Context) error {
 		return nil
 	}
 	_, end := s.log.Bounds()
-	if err := s.waitDispatched(ctx, end); err != nil {
+	if err := s.dispatch.wait(ctx, end); err != nil {
 		return err
 	}
-	if at := s.dispatched.Load(); at < end {
-		return fmt.Errorf("%w at %d: append the rest of it, or close the store and open it again", errTornFeed, at)
+	if at := s.dispatch.offset.Load(); at < end {
+		return fmt.Errorf("%w at %d: append the rest of the record, or reopen the store", errTornFeed, at)
 	}
 	s.log.Hold(func() {
 		for q := range s.queues.All() {

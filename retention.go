@@ -13,55 +13,52 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Retention says when the oldest files of the commit log are deleted, with everything that hangs on them. The zero value
-// deletes nothing, unlike a broker of RocketMQ, which by default deletes after 72 hours at 4 o'clock: a library does not
-// throw away what it was not told to. Deletion runs by itself once MaxAge, MaxBytes or one of the ratios is set;
-// [Store.Expire] runs it by hand.
+// Retention decides when the oldest commit log segments are deleted, with the queue and index files that depend on them.
+// The zero value deletes nothing, unlike a RocketMQ broker, which keeps 72 hours by default. Setting MaxAge, MaxBytes or
+// a ratio starts retention in the background. [Store.Expire] deletes on request.
 //
-// Only whole files go, from the oldest on, up to the first that no rule takes; the one that is written stays. See
-// docs/recovery.md for the order in which the rest follows.
+// Retention deletes whole segments, oldest first, and stops at the first segment that no rule selects. It never deletes
+// the segment that is being written.
 type Retention struct {
-	// MaxAge is how long after its last change a file is kept, by its modification time. 0: files do not age.
-	// Java: fileReservedTime, 72 h.
+	// MaxAge is how long a segment is kept after the store time of its last record, whatever the date of the file.
+	// 0 means no limit. Java: fileReservedTime, 72 h.
 	MaxAge time.Duration
-	// Hours are the hours of the day, 0 to 23, in which aged files go. Default 4 o'clock; [EveryHour] has all.
+	// Hours are the hours of the day, 0 to 23, in which MaxAge applies. Default 4 o'clock; see [EveryHour].
 	// Java: deleteWhen.
 	Hours []int
-	// Location is where these hours are told. Default time.Local.
+	// Location is the time zone of Hours. Default time.Local.
 	Location *time.Location
-	// MaxBytes bounds the length of all commit log files together, at any hour. 0: no bound.
+	// MaxBytes limits the total length of the commit log, at any hour. 0 means no limit.
 	MaxBytes int64
 
-	// The ratios are parts, from 0 to 1, of the file system that are in use. Each acts only when it is set; none may be below
-	// one that is set before it, and 1 means never. Where it is not known how full the disk is, as on other systems than
-	// Linux, they have no effect.
+	// The ratios are the used share of the log's file system, from 0 to 1. A ratio acts only when it is set, and 1 means
+	// never. Those that are set must be in ascending order. They have no effect where disk use is unknown, as outside Linux.
 
-	// DiskRatio is from where on aged files go at any hour; without MaxAge, any file. Java: diskMaxUsedSpaceRatio, 0.75.
+	// Above DiskRatio, MaxAge applies at any hour; without MaxAge any segment is deleted. Java: diskMaxUsedSpaceRatio, 0.75.
 	DiskRatio float64
-	// ForceRatio is from where on files go whatever their age. Java: 0.85.
+	// Above ForceRatio, segments are deleted whatever their age. Java: 0.85.
 	ForceRatio float64
-	// RefuseRatio is from where on puts are refused with a [*DiskFullError], until there is room again. Java: 0.90.
+	// Above RefuseRatio, puts fail with a [*DiskFullError]. Java: 0.90.
 	RefuseRatio float64
-	// Usage returns how full the disk of the commit log is. Default: as the file layer says, see mappedfile.FolderUsage.
+	// Usage returns how full the log's disk is. Default: mappedfile.FolderUsage.
 	Usage func() (mappedfile.Usage, error)
 
 	// Every is the time between two rounds; the first comes a minute after the store is opened. Default 10 s.
 	// Java: cleanResourceInterval.
 	Every time.Duration
-	// FilesPerRound is how many commit log files one round deletes at most. Default 10. Java: deleteFileBatchMax.
+	// FilesPerRound limits the segments that one round deletes. Default 10. Java: deleteFileBatchMax.
 	FilesPerRound int
-	// Interval is the time between two of them. Default 100 ms. Java: deleteCommitLogFilesInterval.
+	// Interval is the pause between deleting two segments. Default 100 ms. Java: deleteCommitLogFilesInterval.
 	Interval time.Duration
-	// KeepQueues leaves the last file of queues whose records are all gone. Else such queues are removed once an hour, except
-	// those that the store itself keeps, and go on at their old offset when there are messages again; only a real broker
-	// that is given the directory begins them at 0, as it does after its own cleaning.
+	// KeepQueues keeps the last file of a queue whose records are all deleted. By default such queues are removed once an
+	// hour, and continue at their old offset with the next message. A real broker restarts them at 0, as it does after
+	// its own cleanup.
 	KeepQueues bool
-	// OnDelete is told of what was deleted, files and folders by their paths in the store, after each step. It must not call
-	// the store.
+	// OnDelete receives the deleted files and folders after each step, as paths in the store. It must not call the store.
 	OnDelete func(names []string)
 }
 
-// EveryHour is all hours of the day, for [Retention].Hours.
+// EveryHour returns all hours of the day, for [Retention].Hours.
 func EveryHour() []int {
 	hours := make([]int, 24)
 	for h := range hours {
@@ -71,8 +68,8 @@ func EveryHour() []int {
 }
 
 const (
-	firstRound = time.Minute // after the start
-	sweepEvery = time.Hour   // queues without records
+	firstRound = time.Minute // after Open
+	sweepEvery = time.Hour   // between removals of idle queues
 )
 
 // byDisk reports whether a rule on disk use is set.
@@ -81,10 +78,10 @@ func (r *Retention) byDisk() bool { return r.DiskRatio > 0 || r.ForceRatio > 0 |
 // above reports whether a limit is set and the disk is fuller.
 func above(u mappedfile.Usage, limit float64) bool { return limit > 0 && u.Ratio() > limit }
 
-// automatic says whether anything is deleted or refused without being asked for.
+// automatic reports whether any rule needs the background goroutine.
 func (r *Retention) automatic() bool { return r.MaxAge > 0 || r.MaxBytes > 0 || r.byDisk() }
 
-// withDefaults fills in what is left open, and says what is wrong.
+// withDefaults returns a copy with the defaults filled in, and an error for each invalid field.
 func (r *Retention) withDefaults() (Retention, []error) {
 	c := *r
 	var errs []error
@@ -110,7 +107,7 @@ func (r *Retention) withDefaults() (Retention, []error) {
 		if ratio.value == 0 {
 			continue
 		}
-		if !(ratio.value >= low && ratio.value <= 1) { // NaN is neither
+		if !(ratio.value >= low && ratio.value <= 1) { // also rejects NaN
 			wrong("%s is %v, want %v to 1", ratio.name, ratio.value, low)
 		}
 		low = ratio.value
@@ -144,7 +141,7 @@ func (r *Retention) withDefaults() (Retention, []error) {
 // DiskFullError reports that puts are refused because too much of the disk is in use ([Retention].RefuseRatio). It matches
 // [ErrDiskFull].
 type DiskFullError struct {
-	Usage mappedfile.Usage // as it was when that was found
+	Usage mappedfile.Usage // at the last measurement
 	Limit float64
 }
 
@@ -152,69 +149,47 @@ func (e *DiskFullError) Error() string {
 	return fmt.Sprintf("disk full: puts are refused: %.1f %% of it is in use, the limit is %.1f %%", 100*e.Usage.Ratio(), 100*e.Limit)
 }
 
-// Unwrap lets errors.Is find the class.
+// Unwrap makes the error match [ErrDiskFull].
 func (e *DiskFullError) Unwrap() []error { return []error{ErrDiskFull} }
 
-// retainer is what deletion keeps while the store is open.
+// DiskUse returns the used share of the log's file system, from 0 to 1. It fails where that is unknown, as outside Linux.
+func (s *Store) DiskUse() (float64, error) {
+	u, err := s.retention.usage()
+	return u.Ratio(), err
+}
+
+// retainer applies the retention rules. It changes derived files only through the dispatcher.
 type retainer struct {
-	// jobs are run by the dispatch goroutine between two records, since it alone may change what is derived. done is closed
-	// when that goroutine has ended.
-	jobs chan func()
-	done chan struct{}
-	full atomic.Pointer[DiskFullError] // why puts are refused; stored by the background
+	store *Store
+	rules *Retention
+	full  atomic.Pointer[DiskFullError] // set by the goroutine while puts are refused
 
-	mu       sync.Mutex        // held by one run at a time
-	cascaded int64             // guarded by mu: the start of the log when all that is derived was last made to follow; -1: not yet
-	swept    time.Time         // guarded by mu: when queues without records were last looked for
-	idle     config.IdleQueues // guarded by mu: where queues go on whose files were removed
+	mu        sync.Mutex        // held during a run; guards the fields below
+	trimmedTo int64             // log start to which the derived files were last trimmed, or -1
+	swept     time.Time         // last removal of idle queues
+	idle      config.IdleQueues // next offsets of queues whose files do not show them
+	ages      segmentAges
 }
 
-func newRetainer() retainer {
-	return retainer{jobs: make(chan func()), done: make(chan struct{}), cascaded: -1, swept: time.Now(), idle: config.IdleQueues{}}
-}
-
-// onDispatch runs a job in the dispatch goroutine.
-func (s *Store) onDispatch(ctx context.Context, job func() error) error {
-	result := make(chan error, 1)
-	select {
-	case s.retainer.jobs <- func() { result <- job() }:
-		return <-result
-	case <-s.retainer.done:
-		return ErrClosed
-	case <-ctx.Done():
-		return ctx.Err()
+func newRetainer(store *Store) *retainer {
+	return &retainer{
+		store: store, rules: &store.opts.Retention, trimmedTo: -1, swept: time.Now(), idle: config.IdleQueues{},
+		ages: segmentAges{log: store.log, queues: store.queues, cachedStart: -1},
 	}
 }
 
-// serveJobs runs the jobs that wait. It is for the dispatch goroutine, also while it has much to do.
-func (s *Store) serveJobs() {
-	for {
-		select {
-		case job := <-s.retainer.jobs:
-			job()
-		default:
-			return
-		}
-	}
+// wait blocks until a running Expire has ended, which it does at its next step once dispatch has stopped.
+func (r *retainer) wait() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 }
 
-// putable says why nothing can be put, if so.
-func (s *Store) putable() error {
-	if err := s.writable(); err != nil {
-		return err
+// run applies the rules in rounds until ctx ends.
+func (r *retainer) run(ctx context.Context) {
+	if _, err := r.usage(); err != nil && r.rules.byDisk() {
+		r.store.opts.Logger.Warn("disk use is unknown; the retention ratios have no effect", "err", err)
 	}
-	if full := s.retainer.full.Load(); full != nil {
-		return full
-	}
-	return nil
-}
-
-// retain deletes by the rules until ctx ends.
-func (s *Store) retain(ctx context.Context) {
-	if _, err := s.usage(); err != nil && s.opts.Retention.byDisk() {
-		s.opts.Logger.Warn("it is not known how full the disk is; no rule on it has an effect", "err", err)
-	}
-	s.lookAtDisk()
+	r.applyRefuseRatio()
 	timer := time.NewTimer(firstRound)
 	defer timer.Stop()
 	last := ""
@@ -224,7 +199,7 @@ func (s *Store) retain(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
-		err := s.round(ctx)
+		err := r.round(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -232,39 +207,39 @@ func (s *Store) retain(ctx context.Context) {
 			last = ""
 		case err.Error() != last:
 			last = err.Error()
-			s.opts.Logger.Error("old messages not deleted", "err", err)
+			r.store.opts.Logger.Error("old messages not deleted", "err", err)
 		}
-		timer.Reset(s.opts.Retention.Every)
+		timer.Reset(r.rules.Every)
 	}
 }
 
-// round is one look at the rules.
-func (s *Store) round(ctx context.Context) error {
-	s.retainer.mu.Lock()
-	defer s.retainer.mu.Unlock()
-	s.lookAtDisk()
-	defer s.lookAtDisk()
-	o := &s.opts.Retention
-	run := &expiry{due: s.byRules(time.UnixMilli(s.now())), files: o.FilesPerRound}
-	if now := time.Now(); !o.KeepQueues && now.Sub(s.retainer.swept) >= sweepEvery {
-		s.retainer.swept, run.sweep = now, true
+// round applies the rules once.
+func (r *retainer) round(ctx context.Context) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.applyRefuseRatio()
+	defer r.applyRefuseRatio()
+	o := r.rules
+	run := &expiry{due: r.byRules(time.UnixMilli(r.store.now())), files: o.FilesPerRound}
+	if now := time.Now(); !o.KeepQueues && now.Sub(r.swept) >= sweepEvery {
+		r.swept, run.sweep = now, true
 	}
-	return s.expire(ctx, run)
+	return r.expire(ctx, run)
 }
 
-// byRules says of a file, with the length of all files from it on, whether it is to go at that time.
-func (s *Store) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int64) bool {
-	o := &s.opts.Retention
+// byRules returns the test for expiry.due at the given time.
+func (r *retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int64) bool {
+	o := r.rules
 	hour := slices.Contains(o.Hours, now.In(o.Location).Hour())
 	return func(f mappedfile.SegmentInfo, total int64) bool {
-		aged := o.MaxAge > 0 && hasAge(f, now, o.MaxAge)
+		aged := o.MaxAge > 0 && r.hasAge(f, now, o.MaxAge)
 		if aged && hour || o.MaxBytes > 0 && total > o.MaxBytes {
 			return true
 		}
 		if !o.byDisk() {
 			return false
 		}
-		u, err := s.usage()
+		u, err := r.usage()
 		if err != nil {
 			return false
 		}
@@ -272,31 +247,31 @@ func (s *Store) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int6
 	}
 }
 
-// hasAge says whether a file was last changed so long ago, to the millisecond as in Java.
-func hasAge(f mappedfile.SegmentInfo, now time.Time, age time.Duration) bool {
-	return now.UnixMilli() >= f.ModTime.UnixMilli()+age.Milliseconds()
+// hasAge reports whether the last record of a segment was stored at least age ago. The caller holds mu.
+func (r *retainer) hasAge(f mappedfile.SegmentInfo, now time.Time, age time.Duration) bool {
+	return r.ages.storeTime(f, now.UnixMilli()) <= now.UnixMilli()-age.Milliseconds()
 }
 
-func (s *Store) usage() (mappedfile.Usage, error) {
-	if s.opts.Retention.Usage != nil {
-		return s.opts.Retention.Usage()
+func (r *retainer) usage() (mappedfile.Usage, error) {
+	if r.rules.Usage != nil {
+		return r.rules.Usage()
 	}
-	return mappedfile.FolderUsage(s.fsys, recovery.CommitLogDir)
+	return mappedfile.FolderUsage(r.store.fsys, recovery.CommitLogDir)
 }
 
-// lookAtDisk refuses puts, or takes them again.
-func (s *Store) lookAtDisk() {
-	if !s.opts.Retention.byDisk() {
+// applyRefuseRatio measures the disk and starts or stops refusing puts.
+func (r *retainer) applyRefuseRatio() {
+	if !r.rules.byDisk() {
 		return
 	}
 	var full *DiskFullError
-	if u, err := s.usage(); err == nil && above(u, s.opts.Retention.RefuseRatio) {
-		full = &DiskFullError{Usage: u, Limit: s.opts.Retention.RefuseRatio}
+	if u, err := r.usage(); err == nil && above(u, r.rules.RefuseRatio) {
+		full = &DiskFullError{Usage: u, Limit: r.rules.RefuseRatio}
 	}
-	switch was := s.retainer.full.Swap(full); {
+	switch was := r.full.Swap(full); {
 	case was == nil && full != nil:
-		s.opts.Logger.Error("puts are refused", "err", full)
+		r.store.opts.Logger.Error("puts are refused", "err", full)
 	case was != nil && full == nil:
-		s.opts.Logger.Info("there is room on the disk, puts are taken again")
+		r.store.opts.Logger.Info("the disk has room; puts are accepted again")
 	}
 }

@@ -16,26 +16,26 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// shape is what all files of a directory share, and our own note of it.
+// shape holds the file sizes and formats of a store. The store's note, config/rocketstore.json, records them.
 type shape struct {
 	segment, queueSegment     int64
 	stateSegment, redoSegment int64
 	engine                    Engine
 	indexSlots, indexEntries  int32
-	delayLevels               string         // messageDelayLevel, "": not known
+	delayLevels               string         // messageDelayLevel, or "" if unknown
 	recordCRC                 bool           // records end with a CRC property
-	hint                      *recovery.Hint // nil: none
-	unsure                    bool           // one log file alone shows segment
+	hint                      *recovery.Hint // from the note, or nil
+	unsure                    bool           // the segment size rests on a single file
 }
 
-// The sizes that every line of RocketMQ has by default.
+// Default sizes in every line of RocketMQ.
 const (
 	defaultSegment      = 1 << 30
 	defaultQueueSegment = 6_000_000
 )
 
-// identify finds dialect and sizes: what the options ask for, what our note says and what the files show must agree.
-func (s *Store) identify() error {
+// identify determines the dialect and the sizes. The options, the store's note and the files must agree.
+func (s *opener) identify() error {
 	id, err := recovery.Identify(s.fsys)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (s *Store) identify() error {
 	if err := s.chooseDialect(id, note); err != nil {
 		return err
 	}
-	if id.Empty { // the note is of a store that is not there any more, or never had a message: it may be given other sizes
+	if id.Empty { // a store without messages may change its sizes
 		o := &s.opts
 		note.SegmentSize, note.QueueSegmentSize = cmp.Or(o.SegmentSize, note.SegmentSize), cmp.Or((o.QueueSegmentSize+19)/20*20, note.QueueSegmentSize)
 		note.StateSegmentSize, note.RedoSegmentSize = cmp.Or(o.StateSegmentSize, note.StateSegmentSize), cmp.Or(o.RedoSegmentSize, note.RedoSegmentSize)
@@ -57,7 +57,7 @@ func (s *Store) identify() error {
 	}
 	logSize := id.CommitLog
 	if asked := s.opts.SegmentSize; logSize.Alone && logSize.Bytes < asked && note.SegmentSize == 0 && (logSize.Bytes < commitlog.MinSegmentSize || s.opts.Recovery.OnDamage != recovery.Refuse) {
-		logSize = recovery.Size{} // it was cut short, and the option says how long it was
+		logSize = recovery.Size{} // the file was cut short; the option has its real length
 	}
 	s.shape.unsure = logSize.Alone && note.SegmentSize == 0 && s.opts.SegmentSize == 0
 	if s.shape.segment, err = chooseSize("SegmentSize", s.opts.SegmentSize, logSize, note.SegmentSize, defaultSegment, commitlog.MinSegmentSize, 1); err != nil {
@@ -91,12 +91,12 @@ func (s *Store) identify() error {
 	return s.refuseForeign(id)
 }
 
-func (s *Store) chooseDialect(id *recovery.Identity, note *config.Marker) error {
+func (s *opener) chooseDialect(id *recovery.Identity, note *config.Marker) error {
 	name := cmp.Or(s.opts.Dialect, note.Dialect, "4.9")
 	if !id.Empty {
 		id.Weigh(note.Dialect, note.TransactionEngine == StateTable.String())
 		if s.opts.Dialect != "" && s.opts.Dialect != id.Line && id.Certain {
-			return fmt.Errorf("dialect %s asked for, but the directory is of %s: %s", s.opts.Dialect, id.Line, id.Why)
+			return fmt.Errorf("dialect %s requested, but the directory was written by %s: %s", s.opts.Dialect, id.Line, id.Why)
 		}
 		if s.opts.Dialect == "" {
 			name = id.Line
@@ -110,21 +110,21 @@ func (s *Store) chooseDialect(id *recovery.Identity, note *config.Marker) error 
 	return s.chooseEngine(id, note)
 }
 
-// chooseEngine keeps the engine that an existing directory shows.
-func (s *Store) chooseEngine(id *recovery.Identity, note *config.Marker) error {
+// chooseEngine selects the transaction engine. An existing store keeps its engine.
+func (s *opener) chooseEngine(id *recovery.Identity, note *config.Marker) error {
 	shown := HalfTopic
 	if s.dialect.HasStateTable || note.TransactionEngine == StateTable.String() {
 		shown = StateTable
 	}
 	s.shape.engine = cmp.Or(s.opts.Transactions, shown)
 	if !id.Empty && s.shape.engine != shown && (note.TransactionEngine != "" || s.dialect.HasStateTable) {
-		return fmt.Errorf("engine %v asked for, but the directory has %v", s.shape.engine, shown)
+		return fmt.Errorf("engine %v requested, but the directory uses %v", s.shape.engine, shown)
 	}
 	return nil
 }
 
-// chooseSize gives the size of one kind of file in bytes, least or more and a multiple of unit. Where no file shows it, our note stands for the
-// files, and where one file alone is shorter than noted: that one was cut.
+// chooseSize returns the size of one kind of file, which must be a multiple of unit and not below least. The note
+// decides if there is no file, or only one file that was cut short.
 func chooseSize(what string, asked int64, shown recovery.Size, noted, standard, least, unit int64) (int64, error) {
 	if noted != 0 && shown.Or(noted) == noted && (asked == 0 || asked == noted) {
 		return noted, nil
@@ -132,21 +132,21 @@ func chooseSize(what string, asked int64, shown recovery.Size, noted, standard, 
 	switch {
 	case asked == 0 && shown.Bytes != 0 && (shown.Bytes < least || shown.Bytes%unit != 0):
 		return 0, &mappedfile.CorruptError{File: shown.File, Offset: shown.Bytes, Err: fmt.Errorf(
-			"the file has %d bytes, want %d or more and a multiple of %d, and nothing tells its right length: give %s", shown.Bytes, least, unit, what)}
+			"the file has %d bytes, want %d or more and a multiple of %d; its real length is unknown: give %s", shown.Bytes, least, unit, what)}
 	case asked != 0 && shown.Bytes != 0 && asked != shown.Bytes:
-		return 0, &mappedfile.CorruptError{File: shown.File, Err: fmt.Errorf("the file has %d bytes, %s %d asked for", shown.Bytes, what, asked)}
+		return 0, &mappedfile.CorruptError{File: shown.File, Err: fmt.Errorf("the file has %d bytes, but %s %d was requested", shown.Bytes, what, asked)}
 	case asked != 0 && shown.Bytes == 0 && noted != 0 && asked != noted:
 		return 0, contradiction(what, noted, asked)
 	}
 	return cmp.Or(shown.Bytes, asked, noted, standard), nil
 }
 
-// contradiction says that an option is not what we noted of a directory.
+// contradiction returns the error for an option that contradicts the store's note.
 func contradiction(what string, noted, asked any) error {
-	return &mappedfile.CorruptError{File: config.MarkerFile, Err: fmt.Errorf("the store was made with %s %v, %v asked for", what, noted, asked)}
+	return &mappedfile.CorruptError{File: config.MarkerFile, Err: fmt.Errorf("the store was made with %s %v, but %v was requested", what, noted, asked)}
 }
 
-func (s *Store) chooseIndex(id *recovery.Identity, note *config.Marker) error {
+func (s *opener) chooseIndex(id *recovery.Identity, note *config.Marker) error {
 	for _, c := range []struct {
 		what         string
 		asked, shown int32
@@ -156,7 +156,7 @@ func (s *Store) chooseIndex(id *recovery.Identity, note *config.Marker) error {
 		case c.asked != 0 && c.shown == 0 && c.noted != 0 && c.asked != c.noted:
 			return contradiction(c.what, c.noted, c.asked)
 		case c.asked != 0 && c.shown != 0 && c.asked != c.shown:
-			return &mappedfile.CorruptError{File: id.IndexFile, Err: fmt.Errorf("the file has %d, %s %d asked for", c.shown, c.what, c.asked)}
+			return &mappedfile.CorruptError{File: id.IndexFile, Err: fmt.Errorf("the file has %d, but %s %d was requested", c.shown, c.what, c.asked)}
 		}
 	}
 	s.shape.indexSlots = cmp.Or(id.IndexSlots, s.opts.IndexSlots, note.IndexSlots, index.DefaultSlots)
@@ -164,20 +164,20 @@ func (s *Store) chooseIndex(id *recovery.Identity, note *config.Marker) error {
 	return nil
 }
 
-// refuseForeign refuses to write what we can only read, or not even that.
-func (s *Store) refuseForeign(id *recovery.Identity) error {
+// refuseForeign refuses to open a store for writing if it uses a format that this package cannot write.
+func (s *opener) refuseForeign(id *recovery.Identity) error {
 	switch {
 	case s.opts.ReadOnly:
 	case id.DLedger != "":
 		return &recovery.RefusedError{
 			Kind: recovery.KindDLedger, File: id.DLedger,
-			Text: "DLedger keeps the log of this store, or its newest part, in this folder, which is not read here; nothing was changed: go on with the broker " +
-				"that wrote it, or move the folder away if it is not used any more; reading works as it is",
+			Text: "this folder holds a DLedger log, which cannot be opened for writing; nothing was changed: keep using the broker " +
+				"that wrote it, or move the folder away if it is no longer used",
 		}
 	case id.BatchQueues:
 		return &recovery.RefusedError{
 			Kind: recovery.KindBatchQueue, File: recovery.BatchQueueDir,
-			Text: "the store has batch queues, which are read but not written; open it read-only",
+			Text: "the store has batch queues, which can be read but not written; open it read-only",
 		}
 	case id.RocksDB:
 		return &recovery.RefusedError{
@@ -188,8 +188,8 @@ func (s *Store) refuseForeign(id *recovery.Identity) error {
 	return nil
 }
 
-// checkPlaces refuses what stands in the place of one of the store's files or folders.
-func (s *Store) checkPlaces() error {
+// checkPlaces refuses a store in which a file or folder has been replaced by something of another type.
+func (s *opener) checkPlaces() error {
 	files := []string{
 		config.MarkerFile, config.IdleQueuesFile, (&config.ConsumerOffsets{}).File(), (&config.DelayOffsets{}).File(), (&config.Topics{}).File(),
 	}
@@ -199,40 +199,27 @@ func (s *Store) checkPlaces() error {
 	return recovery.CheckPlaces(s.fsys, files...)
 }
 
-// saveMarker writes our note of dialect and sizes; h is what a clean stop or a checkpoint adds.
-func (s *Store) saveMarker(h *recovery.Hint) error {
-	m := &config.Marker{
-		Dialect: s.dialect.Name, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
-		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
-		Log: s.logPlaces(),
-	}
-	if s.tx != nil {
-		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment
-	}
-	m.Clean = &config.CleanStop{
-		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ recovery.GapsFingerprint(s.log), Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
-		Boot: mappedfile.BootID(s.fsys),
-	}
-	if x := h.Index; x != nil {
-		m.Clean.Index = &config.IndexMark{File: x.File, Header: x.Header.AppendTo(nil), Sum: x.Sum, State: x.State}
-	}
-	err := config.SaveMarker[mappedfile.File](s.fsys, m)
-	if errors.Is(err, ErrDiskFull) {
-		err = s.saveMarkerWithoutRoom(m)
-	}
-	return err
-}
+// crcSampleSegments is how many of the last segments findPropertyCRC samples.
+const crcSampleSegments = 4
 
-// saveMarkerWithoutRoom writes our note on a full disk. Where even that fails there is no note afterwards, because the old one
-// is no longer true; the files of a store with messages show the same.
-func (s *Store) saveMarkerWithoutRoom(m *config.Marker) error {
-	err := config.OverwriteMarker[mappedfile.File](s.fsys, m)
-	if err == nil || len(s.log.Queue().Segments()) == 0 {
-		return err
+// findPropertyCRC reports whether the log's records end with the CRC property, which 5.2 and later may require.
+// One such record is enough, because programs that do not know the property may have written later records.
+func (s *opener) findPropertyCRC(last int64) bool {
+	places := []int64{last}
+	segments := s.log.Queue().Segments()
+	for _, f := range segments[max(0, len(segments)-crcSampleSegments):] {
+		places = append(places, f.Start)
 	}
-	s.opts.Logger.Warn("the disk is full; the store goes on without its note", "file", config.MarkerFile, "err", err)
-	if err := s.fsys.Remove(config.MarkerFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	for _, at := range places {
+		r, v, err := s.log.Read(at)
+		if err != nil {
+			continue
+		}
+		_, _, ok := commitlog.PropertyCRC(v.Bytes()[:r.Size])
+		v.Release()
+		if ok {
+			return true
+		}
 	}
-	return s.fsys.SyncDir("config")
+	return false
 }

@@ -20,8 +20,7 @@ type stateEngine struct {
 	tx      *recovery.Transactions
 	numbers numbers
 	claims  claims
-	// lastFile is the greatest file of the table that a number was handed out for, -1 for none; it only grows. Began tells,
-	// with one place, when it does.
+	// lastFile is the highest table file for which a number was assigned, or -1. began signals that it has grown.
 	lastFile atomic.Int64
 	began    chan struct{}
 }
@@ -32,13 +31,13 @@ func newStateEngine(s *Store) *stateEngine {
 	return e
 }
 
-// numbers hands out the numbers of prepared messages. The log calls it with its append lock held.
+// numbers assigns the numbers of prepared messages. The log calls it with its append lock held.
 type numbers struct{ next int64 }
 
 func (n *numbers) NextOffset() int64 { return n.next }
 func (n *numbers) Advance(by int64)  { n.next += by }
 
-// put appends a prepared message: its queue offset is its number, it enters no queue, and DELAY has no meaning for it.
+// put appends a prepared message. Its queue offset is its number, it enters no queue, and DELAY is ignored.
 func (e *stateEngine) put(ctx context.Context, m *message.Message) (PutResult, error) {
 	prepared := *m
 	prepared.SysFlag = m.SysFlag.WithTransaction(message.FlagPrepared)
@@ -53,7 +52,7 @@ func (e *stateEngine) put(ctx context.Context, m *message.Message) (PutResult, e
 	return res, err
 }
 
-// end appends the commit or rollback record; the dispatch then closes the table's record and notes it in the redo log.
+// end appends the commit or rollback record. Dispatch then updates the state table and the redo log.
 func (e *stateEngine) end(ctx context.Context, t TransactionEnd) (PutResult, error) {
 	r, v, err := e.store.log.Read(t.PreparedOffset)
 	switch {
@@ -63,10 +62,10 @@ func (e *stateEngine) end(ctx context.Context, t TransactionEnd) (PutResult, err
 		return PutResult{}, err
 	}
 	defer v.Release()
-	if err := e.fits(&r, t); err != nil {
+	if err := e.checkRequest(&r, t); err != nil {
 		return PutResult{}, err
 	}
-	if !e.claims.take(t.PreparedOffset, e.store.dispatched.Load()) {
+	if !e.claims.acquire(t.PreparedOffset, e.store.dispatch.offset.Load()) {
 		return PutResult{}, ErrAlreadyEnded
 	}
 	res, err := PutResult{}, e.stillOpen(t.PreparedOffset, r.QueueOffset)
@@ -77,19 +76,19 @@ func (e *stateEngine) end(ctx context.Context, t TransactionEnd) (PutResult, err
 	if res.Size > 0 {
 		end = res.PhysicalOffset + int64(res.Size)
 	}
-	e.claims.settle(t.PreparedOffset, end)
+	e.claims.releaseAt(t.PreparedOffset, end)
 	return res, err
 }
 
-// fits compares the record that is to be ended with the request.
-func (e *stateEngine) fits(r *commitlog.Record, t TransactionEnd) error {
+// checkRequest returns an error if the request does not match the prepared record.
+func (e *stateEngine) checkRequest(r *commitlog.Record, t TransactionEnd) error {
 	switch {
 	case r.SysFlag.Transaction() != message.FlagPrepared:
 		return ErrNoPrepared
 	case string(message.Lookup(r.Properties, message.PropertyProducerGroup)) != t.ProducerGroup:
 		return ErrWrongGroup
 	case r.QueueOffset != t.Number:
-		// After a conflict of numbers a check hands out the table's, not the message's (R-B-66).
+		// After a conflict of numbers, a check carries the table's number instead of the message's.
 		if rec, err := e.tx.States.Get(t.Number); err != nil || rec.CommitOffset != t.PreparedOffset {
 			return ErrWrongNumber
 		}
@@ -97,10 +96,10 @@ func (e *stateEngine) fits(r *commitlog.Record, t TransactionEnd) error {
 	return nil
 }
 
-// stillOpen says whether the table has the transaction as open, or does not have it yet: what is dispatched later than the
-// caller has claimed it cannot be ended.
+// stillOpen returns ErrAlreadyEnded unless the transaction is open. The caller holds its claim, so a transaction that
+// is not dispatched yet cannot have ended.
 func (e *stateEngine) stillOpen(offset, number int64) error {
-	if e.store.dispatched.Load() <= offset {
+	if e.store.dispatch.offset.Load() <= offset {
 		return nil
 	}
 	rec, err := e.tx.States.Get(number)
@@ -116,8 +115,8 @@ func (e *stateEngine) stillOpen(offset, number int64) error {
 	return err
 }
 
-// appendEnd appends the record of the prepared message again as that of the end. It is made from the record, since a message
-// would need copies of its texts. A commit gets a queue offset, a rollback keeps the number in its place.
+// appendEnd appends a copy of the prepared record as the commit or rollback record; going through a message would
+// allocate. A commit gets a queue offset, and a rollback keeps the transaction's number in that field.
 func (e *stateEngine) appendEnd(ctx context.Context, t TransactionEnd, r *commitlog.Record) (PutResult, error) {
 	end := *r
 	end.PreparedTransactionOffset = t.PreparedOffset
@@ -143,19 +142,18 @@ func (e *stateEngine) appendEnd(ctx context.Context, t TransactionEnd, r *commit
 	return e.store.appendRecord(ctx, &end, seq)
 }
 
-// claims remembers which transactions are being ended, from the look whether they are open until the dispatch has noted the
-// end, so that two ends at the same moment do not both count.
+// claims keeps two concurrent ends of one transaction from both succeeding. A claim lasts until the end is dispatched.
 type claims struct {
 	mu    sync.Mutex
 	taken map[int64]struct{} // prepared offsets
-	ended []claimed          // those whose end is appended, about in log order, from first on
+	ended []claimed          // ended[first:] are the claims whose end is appended, roughly in log order
 	first int
 }
 
 type claimed struct{ preparedOffset, end int64 }
 
-// take claims the end of a transaction; false: somebody has claimed it. All before dispatched is in the table.
-func (c *claims) take(preparedOffset, dispatched int64) bool {
+// acquire claims a transaction, or returns false if it is already claimed. It also drops claims whose end is dispatched.
+func (c *claims) acquire(preparedOffset, dispatched int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, taken := c.taken[preparedOffset]; taken {
@@ -172,8 +170,8 @@ func (c *claims) take(preparedOffset, dispatched int64) bool {
 	return true
 }
 
-// settle says behind which offset the record of a claimed end lies; 0: it was not written.
-func (c *claims) settle(preparedOffset, end int64) {
+// releaseAt keeps a claim until dispatch reaches end. If nothing was written, end is 0 and the claim is dropped at once.
+func (c *claims) releaseAt(preparedOffset, end int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if end == 0 {

@@ -87,7 +87,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			if s.opts.ReadOnly {
 				return fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
 			}
-			s.tails.wait(ctx, t.queue, at)
+			s.dispatch.tails.wait(ctx, t.queue, at)
 			continue
 		}
 		if at >= first {
@@ -142,7 +142,7 @@ func (t *tailer) startOffset(ctx context.Context, from int64) (int64, error) {
 // queueInfo returns the bounds of a queue, including every earlier put. A queue that may still be created is empty.
 func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
 	// A full disk stalls dispatch only for a while, and what is in the queues stays readable.
-	if err := s.readable(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
+	if err := s.waitReadable(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
 		return QueueInfo{}, err
 	}
 	q := s.queues.Lookup(k.topic, k.id)

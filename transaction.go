@@ -4,43 +4,41 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Engine is where a store keeps its transactions.
+// Engine is the way in which a store keeps its transactions.
 type Engine int
 
-// The engines.
 const (
-	// EngineByDirectory is the engine that the directory shows; in a new one that of the dialect.
+	// EngineByDirectory keeps the engine of an existing store, and uses the dialect's engine for a new store.
 	EngineByDirectory Engine = iota
-	// StateTable is that of 3.1: prepared records in the log, a table of their states and a redo log.
+	// StateTable is the engine of 3.1: prepared records in the log, a table of their states and a redo log.
 	StateTable
-	// HalfTopic is that of 4.3 and later: half messages in a topic of their own.
+	// HalfTopic is the engine of 4.3 and later: half messages in a separate topic.
 	HalfTopic
 )
 
 // String names the engine as config/rocketstore.json does.
 func (e Engine) String() string { return [...]string{"by directory", "stateTable", "halfTopic"}[e] }
 
-// Why a transaction cannot be ended. The texts are those that RocketMQ answers with.
+// Errors of [Store.EndTransaction]. The first three have the texts of RocketMQ's replies.
 var (
 	ErrNoPrepared   = errors.New("find prepared transaction message failed")
 	ErrWrongGroup   = errors.New("the producer group wrong")
 	ErrWrongNumber  = errors.New("the transaction state table offset wrong")
-	ErrAlreadyEnded = errors.New("the transaction was ended before")
-	ErrTooLate      = errors.New("the time within which the producer may end the transaction unasked is over")
+	ErrAlreadyEnded = errors.New("the transaction has already ended")
+	ErrTooLate      = errors.New("the transaction's immunity time has passed; only the answer to a check can end it")
 )
 
-// TransactionEnd asks for the end of a transaction.
+// TransactionEnd is a request to commit or roll back a transaction.
 type TransactionEnd struct {
 	ProducerGroup  string
 	PreparedOffset int64 // physical offset of the prepared message. Wire: commitLogOffset
-	Number         int64 // queue offset that putting it gave, or that a check handed out. Wire: tranStateTableOffset
-	Commit         bool  // else it is rolled back
-	Unasked        bool  // the producer says so by itself, not as the answer to a check. Wire: not fromTransactionCheck
+	Number         int64 // queue offset from the put or from a check. Wire: tranStateTableOffset
+	Commit         bool  // false rolls back
+	Unasked        bool  // the request is not the answer to a check. Wire: not fromTransactionCheck
 }
 
 // OpenTransaction is a prepared message that is neither committed nor rolled back.
@@ -50,7 +48,7 @@ type OpenTransaction struct {
 	Size           int32 // of its record, bytes
 	StoreTimestamp int64 // ms, of the prepared or half message
 	GroupHash      int32 // Java String.hashCode of the producer group
-	Checks         int   // how often its producer was asked, as far as is known
+	Checks         int   // known number of checks sent to its producer
 }
 
 // engine is one way to keep transactions.
@@ -59,53 +57,30 @@ type engine interface {
 	put(ctx context.Context, m *message.Message) (PutResult, error)
 	// end stores the outcome, once.
 	end(ctx context.Context, e TransactionEnd) (PutResult, error)
-	// open yields what is open, in the order in which it was prepared.
+	// open yields the open transactions, oldest first.
 	open(ctx context.Context) iter.Seq2[OpenTransaction, error]
-	// advance brings the progress that config/ holds up to date.
+	// advance updates the engine's progress before a save.
 	advance() error
-	// rounds makes the engine's part of the check-back service.
+	// rounds returns the engine's part of the check-back service.
 	rounds(c *checkService) rounds
 }
 
-// What a consumer sends back goes to topics that begin so.
-const (
-	retryTopicPrefix = "%RETRY%"
-	deadTopicPrefix  = "%DLQ%"
-)
-
-// isPrepared says whether a message that is put begins a transaction: it says so by flag or by property, and is not a
-// committed one that is sent back for a retry, or is dead, and still carries the marks (protocol.md E4).
-func isPrepared(m *message.Message) bool {
-	a := asksOf(m.Properties)
-	return a.prepares(m)
-}
-
-func (a *asks) prepares(m *message.Message) bool {
-	kind := m.SysFlag.Transaction()
-	if kind == message.FlagCommit || kind == message.FlagRollback ||
-		strings.HasPrefix(m.Topic, retryTopicPrefix) || strings.HasPrefix(m.Topic, deadTopicPrefix) {
-		return false
-	}
-	return kind == message.FlagPrepared || a.prepared == "true"
-}
-
-// EndTransaction commits or rolls back a prepared message: a committed one enters its queue, as a record of its own. A
-// transaction is ended once; a second end gives ErrAlreadyEnded and changes nothing. What does not fit the prepared
-// message gives ErrNoPrepared, ErrWrongGroup or ErrWrongNumber (R-B-48). In a half topic of 5.3 a message that says for how
-// long its producer is not to be asked (CHECK_IMMUNITY_TIME_IN_SECONDS) cannot be ended unasked afterwards: that gives
-// ErrTooLate (protocol.md E13). Other errors are those of Put.
+// EndTransaction commits or rolls back a prepared message. A commit appends a new record to the message's queue.
+//
+// A second end returns [ErrAlreadyEnded] and changes nothing. A request that does not match the prepared message returns
+// [ErrNoPrepared], [ErrWrongGroup] or [ErrWrongNumber]. In dialect 5.3, an Unasked end after the message's
+// CHECK_IMMUNITY_TIME_IN_SECONDS returns [ErrTooLate]. The errors of Put also apply.
 func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult, error) {
-	if err := s.putable(); err != nil {
+	if err := s.checkAcceptsPuts(); err != nil {
 		return PutResult{}, err
 	}
 	return s.engine.end(ctx, e)
 }
 
-// OpenTransactions yields the transactions that are open, in the order in which they were prepared. It sees every end that
-// returned before the call.
+// OpenTransactions yields the open transactions in the order they were prepared. It reflects every earlier end.
 func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction, error] {
 	return func(yield func(OpenTransaction, error) bool) {
-		if err := s.readable(ctx); err != nil {
+		if err := s.waitReadable(ctx); err != nil {
 			yield(OpenTransaction{}, err)
 			return
 		}
@@ -117,13 +92,13 @@ func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction,
 	}
 }
 
-// StateTableInfo says what the transaction structures of 3.1 hold.
+// StateTableInfo describes the state table and the redo log.
 type StateTableInfo struct {
-	First, Next int64 // number of the first record, and the one that the next prepared message gets
+	First, Next int64 // numbers of the first record and of the next prepared message
 	RedoUnits   int64 // units in the redo log
 }
 
-// StateTableInfo is false when the store's engine is another one.
+// StateTableInfo returns the bounds of the state table, or false if the engine is not [StateTable].
 func (s *Store) StateTableInfo() (StateTableInfo, bool) {
 	if s.tx == nil {
 		return StateTableInfo{}, false

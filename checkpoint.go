@@ -1,0 +1,166 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Checkpoint syncs the log and the derived files, and records how far they reach. Recovery replays only what follows.
+// Checkpoint also saves consumer offsets that have changed.
+func (s *Store) Checkpoint(ctx context.Context) error {
+	if err := s.checkOpenForWriting(); err != nil {
+		return err
+	}
+	if err := s.checkpoints.write(ctx); err != nil || !s.progress.unsaved.Load() {
+		return err
+	}
+	return s.saveProgress()
+}
+
+// checkpointer writes the checkpoint file and the store's note.
+type checkpointer struct {
+	store *Store
+
+	mu   sync.Mutex          // held during a checkpoint
+	last recovery.Checkpoint // content of the file
+}
+
+// run writes a checkpoint at each interval until ctx ends.
+func (c *checkpointer) run(ctx context.Context) {
+	tick := time.NewTicker(c.store.opts.CheckpointEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			if err := c.write(ctx); err != nil && ctx.Err() == nil {
+				c.store.opts.Logger.Error("checkpoint not written", "err", err)
+			}
+		}
+	}
+}
+
+func (c *checkpointer) write(ctx context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.store
+	// Read the positions first: the checkpoint may claim only what the syncs cover.
+	offset, logics, redo := s.dispatch.offset.Load(), s.dispatch.live.StoreTime(), s.redoEnd()
+	mark, err := s.indexMark()
+	if err != nil {
+		return err
+	}
+	_, physic, err := s.log.Sync()
+	if err != nil {
+		return err
+	}
+	if err := s.dispatch.live.Sync(ctx); err != nil {
+		return err
+	}
+	next := c.last
+	if physic > 0 {
+		next.Physic = physic
+	}
+	if logics > 0 {
+		next.Logics = logics
+	}
+	if s.index != nil {
+		next.Index = s.index.FullThrough()
+	}
+	if next == c.last {
+		return nil
+	}
+	if err := recovery.WriteCheckpoint(s.fsys, next, filePerm); err != nil {
+		return err
+	}
+	c.last = next
+	return s.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: offset, RedoEnd: redo, Index: mark})
+}
+
+// recordCleanStop makes everything durable and records that in the store's note.
+func (s *Store) recordCleanStop(ctx context.Context) error {
+	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.retention.forgetIdle()); err != nil {
+		return err
+	}
+	mark, err := s.indexMark() // the checkpoint has synced it
+	if err != nil {
+		return err
+	}
+	_, end := s.log.Bounds()
+	return s.saveMarker(&recovery.Hint{
+		LogEnd: end, LastRecord: s.lastRecord(), Dispatched: end, RedoEnd: s.redoEnd(), Index: mark,
+		Fingerprint: recovery.Fingerprint(s.queues, s.index, s.tx),
+	})
+}
+
+// lastRecord returns the physical offset of the log's last record, or -1.
+func (s *Store) lastRecord() int64 {
+	if at := s.dispatch.live.Last(); at >= 0 {
+		return at
+	}
+	return s.report.LastRecord
+}
+
+// indexMark returns the state of the last index file for the store's note, or nil.
+func (s *Store) indexMark() (*index.Mark, error) {
+	if s.index == nil {
+		return nil, nil
+	}
+	return s.index.Mark()
+}
+
+// redoEnd returns the index after the last unit of the redo log, or 0 without a redo log.
+func (s *Store) redoEnd() int64 {
+	if s.tx == nil {
+		return 0
+	}
+	_, end := s.tx.Redo.Bounds()
+	return end
+}
+
+// saveMarker writes the store's note: its shape, and the positions h of a checkpoint or clean stop.
+func (s *Store) saveMarker(h *recovery.Hint) error {
+	m := &config.Marker{
+		Dialect: s.dialect.Name, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
+		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
+		Log: s.logPlaces(),
+	}
+	if s.tx != nil {
+		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment
+	}
+	m.Clean = &config.CleanStop{
+		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ recovery.GapsFingerprint(s.log), Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
+		Boot: mappedfile.BootID(s.fsys),
+	}
+	if x := h.Index; x != nil {
+		m.Clean.Index = &config.IndexMark{File: x.File, Header: x.Header.AppendTo(nil), Sum: x.Sum, State: x.State}
+	}
+	err := config.SaveMarker[mappedfile.File](s.fsys, m)
+	if errors.Is(err, ErrDiskFull) {
+		err = s.saveMarkerWithoutRoom(m)
+	}
+	return err
+}
+
+// saveMarkerWithoutRoom overwrites the note in place on a full disk. If that fails too, it removes the outdated note,
+// because the files of a store with messages also show its shape.
+func (s *Store) saveMarkerWithoutRoom(m *config.Marker) error {
+	err := config.OverwriteMarker[mappedfile.File](s.fsys, m)
+	if err == nil || len(s.log.Queue().Segments()) == 0 {
+		return err
+	}
+	s.opts.Logger.Warn("the disk is full; continuing without the store's note", "file", config.MarkerFile, "err", err)
+	if err := s.fsys.Remove(config.MarkerFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return s.fsys.SyncDir("config")
+}

@@ -1,0 +1,306 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+const (
+	delayIdle   = 500 * time.Millisecond // longest sleep between two passes over the levels
+	delayFailed = 10 * time.Second       // pause after a failure
+	delaySlice  = time.Second            // longest time spent on one level in a pass
+	// maxPostponed limits the postponed runs of a level. At the limit, the level waits at the next message that fails.
+	maxPostponed = 1 << 16
+)
+
+// delivery moves delayed messages to their real topics when they are due. Only its own goroutine uses it.
+type delivery struct {
+	store  *Store
+	levels []*delayLevel
+}
+
+func newDelivery(s *Store) *delivery {
+	d := &delivery{store: s, levels: make([]*delayLevel, s.lastLevel())}
+	for i := range d.levels {
+		d.levels[i] = newDelayLevel(s, i+1)
+	}
+	return d
+}
+
+// run delivers messages and saves the progress until ctx ends.
+func (d *delivery) run(ctx context.Context) {
+	s := d.store
+	saved, failing := time.Now(), false
+	pause := int64(0) // no delivery before this time, ms
+	timer := time.NewTimer(delayIdle)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		}
+		next := delayIdle
+		if s.now() >= pause {
+			var err error
+			if next, err = d.deliverDue(ctx); err != nil && ctx.Err() == nil {
+				pause = s.now() + delayFailed.Milliseconds()
+				if !failing {
+					s.opts.Logger.Error("cannot deliver delayed messages; will retry", "err", err)
+				}
+			} else if failing {
+				s.opts.Logger.Info("delivery of delayed messages resumed")
+			}
+			failing = err != nil
+		}
+		if now := time.Now(); now.Sub(saved) >= saveEvery {
+			saved = now
+			if err := s.saveProgress(); err != nil {
+				s.opts.Logger.Error("consumer and delay offsets not saved; will retry", "err", err)
+			}
+		}
+		timer.Reset(max(next, time.Millisecond))
+	}
+}
+
+// deliverDue makes one pass over the levels and returns the time until the next message is due.
+// Here and in delayLevel, an error means that the store accepts no messages at present.
+func (d *delivery) deliverDue(ctx context.Context) (time.Duration, error) {
+	next := delayIdle
+	for _, l := range d.levels {
+		rest, err := l.deliver(ctx)
+		if err != nil {
+			return delayIdle, err
+		}
+		next = min(next, rest)
+	}
+	return next, nil
+}
+
+// delayLevel delivers the messages of one delay level in queue order.
+//
+// Two kinds of message are postponed, so that later messages do not wait: those that failed, and those stored when the
+// level had a longer delay. config/delayOffset.json holds the offset of the first waiting message, as RocketMQ expects.
+// An extra field lists what was delivered after that offset.
+type delayLevel struct {
+	store     *Store
+	level     int
+	next      int64        // queue offset of the next message
+	postponed []waitingRun // before next, in order
+	began     time.Time    // start of the current pass
+}
+
+// waitingRun is a range of messages that are not delivered yet.
+type waitingRun struct {
+	from, to int64 // queue offsets
+	retryAt  int64 // ms
+	failed   bool  // a failure has been logged
+}
+
+// newDelayLevel resumes a level from its saved progress.
+func newDelayLevel(s *Store, level int) *delayLevel {
+	next, d := s.progress.delayOffset(level)
+	l := &delayLevel{store: s, level: level, next: next}
+	q := s.queues.Lookup(systopic.Schedule, int32(level-1))
+	if q == nil || d.Next <= l.next || len(d.Except) == 0 || l.next < d.Except[0][0] {
+		return l
+	}
+	// The queue may have been cut since the save, or another program may have delivered more.
+	if u, err := q.Get(d.Next - 1); err != nil || u.PhysicalOffset != d.Last {
+		return l
+	}
+	for _, run := range d.Except {
+		if from := max(run[0], l.next); from < run[1] {
+			l.postponed = append(l.postponed, waitingRun{from: from, to: run[1]})
+		}
+	}
+	l.next = d.Next
+	return l
+}
+
+// deliver delivers the due messages and returns the time until the next pass.
+func (l *delayLevel) deliver(ctx context.Context) (time.Duration, error) {
+	q := l.store.queues.Lookup(systopic.Schedule, int32(l.level-1))
+	if q == nil {
+		return delayIdle, nil
+	}
+	defer l.recordProgress(q)
+	l.began = time.Now()
+	first, end := q.Bounds()
+	next, err := l.deliverPostponed(ctx, q, first)
+	l.next = min(max(l.next, first), end)
+	longest := l.store.derive.Levels.DeliverAt(l.level, 0)
+	for err == nil && ctx.Err() == nil && l.next < end {
+		var rest int64
+		if l.next, rest, err = l.deliverRun(ctx, q, waitingRun{from: l.next, to: end}); err != nil || l.next == end {
+			break
+		}
+		if rest <= longest {
+			next = min(next, time.Duration(rest)*time.Millisecond)
+			break
+		}
+		to := l.next + 1
+		for ; to < end; to++ {
+			if u, err := q.Get(to); err != nil || u.TagsCode-l.store.now() <= longest {
+				break
+			}
+		}
+		l.postpone(waitingRun{from: l.next, to: to})
+		l.next = to
+	}
+	return next, err
+}
+
+// deliverPostponed retries the postponed runs.
+func (l *delayLevel) deliverPostponed(ctx context.Context, q *consumequeue.Queue, first int64) (next time.Duration, err error) {
+	left := l.postponed
+	l.postponed, next = nil, delayIdle
+	for _, w := range left {
+		w.from = max(w.from, first) // older ones were deleted
+		if w.from < w.to && err == nil && w.retryAt <= l.store.now() && ctx.Err() == nil {
+			var rest int64
+			w.from, rest, err = l.deliverRun(ctx, q, w)
+			w.retryAt = l.store.now() + min(rest, delayFailed.Milliseconds())
+		}
+		if w.from < w.to {
+			next = min(next, time.Duration(max(0, w.retryAt-l.store.now()))*time.Millisecond)
+			l.postpone(w)
+		}
+	}
+	return next, err
+}
+
+// postpone adds a run to the postponed runs, merging neighbours.
+func (l *delayLevel) postpone(w waitingRun) {
+	if n := len(l.postponed); n > 0 && l.postponed[n-1].to == w.from && l.postponed[n-1].failed == w.failed {
+		l.postponed[n-1].to, l.postponed[n-1].retryAt = w.to, min(l.postponed[n-1].retryAt, w.retryAt)
+		return
+	}
+	l.postponed = append(l.postponed, w)
+}
+
+// deliverRun delivers the due messages of a run and postpones those that fail. It returns where it stopped and the ms
+// until that message is due, which are 0 if the pass ran out of time.
+func (l *delayLevel) deliverRun(ctx context.Context, q *consumequeue.Queue, run waitingRun) (at, rest int64, err error) {
+	for at = run.from; at < run.to && ctx.Err() == nil; at++ {
+		if time.Since(l.began) > delaySlice {
+			return at, 0, nil
+		}
+		u, err := q.Get(at)
+		switch {
+		case err != nil:
+			err = messageError{err}
+		case u.IsFiller():
+			continue
+		default:
+			if rest := l.timeUntilDue(q, u); rest > 0 {
+				return at, rest, nil
+			}
+			err = l.deliverOne(ctx, q, at, u)
+		}
+		if err == nil {
+			if run.failed {
+				l.store.opts.Logger.Info("delayed message delivered on retry", "level", l.level, "queueOffset", at)
+			}
+			continue
+		}
+		if !affectsOneMessage(err) || len(l.postponed) >= maxPostponed {
+			return at, 0, err
+		}
+		if !run.failed && ctx.Err() == nil {
+			l.store.opts.Logger.Error("delayed message not delivered; continuing with later messages, will retry",
+				"level", l.level, "queueOffset", at, "offset", u.PhysicalOffset, "err", err)
+		}
+		l.postpone(waitingRun{at, at + 1, l.store.now() + delayFailed.Milliseconds(), true})
+	}
+	return at, 0, nil
+}
+
+// recordProgress updates the level's progress for the next save.
+func (l *delayLevel) recordProgress(q *consumequeue.Queue) {
+	at := l.next
+	d := config.Delivered{Next: l.next}
+	for _, w := range l.postponed {
+		at = min(at, w.from)
+		d.Except = append(d.Except, [2]int64{w.from, w.to})
+	}
+	if u, err := q.Get(l.next - 1); err == nil {
+		d.Last = u.PhysicalOffset
+	}
+	l.store.progress.setDelayOffset(l.level, at, d)
+}
+
+// timeUntilDue returns the ms until a message is due. It is due at once if the clock was set back before its store time, or
+// if its delivery time is impossible. A delay longer than the level's is valid, because the levels may have changed.
+func (l *delayLevel) timeUntilDue(q *consumequeue.Queue, u consumequeue.Unit) int64 {
+	s, level := l.store, l.level
+	now := s.now()
+	due, ok := recovery.TagsCode(s.fsys, q, u)
+	if ok && due-now <= s.derive.Levels.DeliverAt(level, 0) {
+		return due - now
+	}
+	h, err := s.log.Peek(u.PhysicalOffset)
+	if err != nil || now < h.StoreTimestamp {
+		return 0
+	}
+	if !ok {
+		due = s.derive.Levels.DeliverAt(level, h.StoreTimestamp)
+	}
+	if _, ok := s.derive.DelayOf(due, h.StoreTimestamp); !ok {
+		return 0
+	}
+	return due - now
+}
+
+// lastLevel returns the highest delay level that is configured or still has a queue.
+func (s *Store) lastLevel() int {
+	last := len(s.derive.Levels)
+	for q := range s.queues.All() {
+		if q.Topic() == systopic.Schedule && q.ID() < recovery.MostLevels {
+			last = max(last, int(q.ID())+1)
+		}
+	}
+	return last
+}
+
+// deliverOne appends a waiting message to its real topic. It logs and skips a message that is damaged or names no
+// queue. A messageError affects only this message.
+func (l *delayLevel) deliverOne(ctx context.Context, q *consumequeue.Queue, at int64, u consumequeue.Unit) error {
+	s := l.store
+	offset := u.PhysicalOffset
+	r, v, err := s.recordOf(q, at, &u)
+	if errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, mappedfile.ErrCorrupt) {
+		s.opts.Logger.Warn("delayed message lost", "offset", offset, "err", err)
+		return nil
+	}
+	if err != nil {
+		return messageError{err}
+	}
+	m := r.Message()
+	v.Release()
+	topic, id, ok := realQueue(m.Properties)
+	if !ok {
+		text, _ := m.Properties.Get(message.PropertyRealQueueID)
+		s.opts.Logger.Warn("delayed message skipped: invalid destination queue", "offset", offset, "topic", topic, "queue", text)
+		return nil
+	}
+	m.Topic, m.QueueID = topic, id
+	if err := s.admit(m); err != nil {
+		return err
+	}
+	queue, err := s.queue(m.Topic, m.QueueID)
+	if err != nil {
+		return queueCreationError(err)
+	}
+	// No need to wait: the log is synced before the progress is saved.
+	_, err = s.append(ctx, s.withoutTransaction(m), queue, false)
+	return err
+}

@@ -1,0 +1,272 @@
+package rocketstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// halfRounds checks the transactions of the half topic. A check stores a copy of the half message with a higher count,
+// and the question carries the offsets of that copy. The progress can then move past the original.
+type halfRounds struct {
+	*checkService
+	engine *halfEngine
+	at     time.Time // time of the next round
+	from   int64     // number at which the last round stopped early, or 0
+	run    CheckRun  // newest round; guarded by checkService.mu
+}
+
+func (e *halfEngine) rounds(c *checkService) rounds {
+	c.opts.Every = cmp.Or(c.opts.Every, c.defaultInterval())
+	c.opts.MinAge = cmp.Or(c.opts.MinAge, defaultHalfAge)
+	c.opts.Max = cmp.Or(c.opts.Max, defaultHalfChecks)
+	c.opts.MaxAge = cmp.Or(c.opts.MaxAge, defaultHalfMaxAge)
+	return &halfRounds{checkService: c, engine: e, run: CheckRun{File: HalfTopicName}}
+}
+
+func (r *halfRounds) wake() <-chan struct{} { return nil }
+
+func (r *halfRounds) last() []CheckRun { return []CheckRun{r.run} }
+
+func (r *halfRounds) runDue(ctx context.Context, now time.Time) time.Time {
+	switch {
+	case r.at.IsZero():
+		r.at = now.Add(r.opts.Every)
+	case !r.at.After(now):
+		if !r.skipRound() {
+			r.round(ctx)
+		}
+		r.at = r.nextRound(r.at)
+	}
+	return r.at
+}
+
+// round checks the half messages that are open when it starts, and saves the progress.
+func (r *halfRounds) round(ctx context.Context) {
+	run := CheckRun{File: HalfTopicName, Began: r.store.now()}
+	if run.Err = errors.Join(r.store.waitReadable(ctx), r.engine.refresh()); run.Err == nil {
+		r.walk(ctx, &run)
+	}
+	if ctx.Err() != nil {
+		return // the store is being closed
+	}
+	if run.Err == nil {
+		run.Err = r.store.saveProgress()
+	}
+	r.count(&run)
+	r.mu.Lock()
+	r.run = run
+	r.mu.Unlock()
+}
+
+// walk visits the open half messages and continues after one fails. It resumes where a limited round stopped, so that
+// the first messages cannot starve later messages.
+func (r *halfRounds) walk(ctx context.Context, run *CheckRun) {
+	set, began := r.engine.set, time.Now()
+	start, end := set.progress().half, set.end()
+	run.Total, run.Walked = end-start, end-start
+	free := 0 // counted in NoAnswer, but not against InFlight
+	from := max(start, r.from)
+	r.from = 0
+	for h, ok := set.from(from); ok && h.Number < end && ctx.Err() == nil; h, ok = set.from(h.Number + 1) {
+		run.Open++
+		what := r.chooseVerdict(&h, run.Began)
+		run.Young = what == halfYoung
+		run.Limited = !run.Young && (run.asked()-free >= r.opts.InFlight || time.Since(began) >= maxRoundTime)
+		var err error
+		switch {
+		case run.Young || run.Limited:
+		case what == halfNoProducer:
+			run.NoAnswer++
+			free++
+		default:
+			err = r.checkOne(ctx, run, &h, what)
+		}
+		if affectsOneMessage(err) {
+			run.Failed++
+			r.warnOnce(h.key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
+			continue
+		}
+		if run.Err = err; run.Young || run.Limited || err != nil {
+			run.Walked = h.Number - start
+			if !run.Young {
+				r.from = h.Number
+			}
+			return
+		}
+	}
+}
+
+// verdict is a round's action for one open half message.
+type verdict int
+
+const (
+	halfCheck      verdict = iota // ask the producer
+	halfYoung                     // too young: end the round
+	halfDefer                     // still within its immunity time: store a copy
+	halfGiveUp                    // checked too often, or too old
+	halfNoProducer                // no producer is connected: skip it
+	halfKeep                      // no producer, and its segment is deleted next: store a copy
+	halfUnsent                    // its newest copy counts an unsent question: store a corrected copy
+)
+
+// chooseVerdict decides what the round does with a half message.
+func (r *halfRounds) chooseVerdict(h *half, now int64) verdict {
+	age := h.age(now)
+	switch {
+	case r.opts.Max > 0 && h.Checks >= r.opts.Max, age > r.opts.MaxAge.Milliseconds():
+		return halfGiveUp
+	case h.StoreTimestamp >= now:
+		return halfYoung
+	case h.immunity >= 0 && age < h.immunity:
+		return halfDefer
+	case h.immunity < 0 && age < r.opts.MinAge.Milliseconds():
+		return halfYoung
+	}
+	start, end := r.store.log.Bounds()
+	second := start - start%r.store.log.SegmentSize() + r.store.log.SegmentSize()
+	oldest := h.PhysicalOffset < second && second < end
+	switch {
+	case r.opts.CanAsk == nil || r.opts.CanAsk(r.groupOf(h)):
+		h.unsent = h.unsent && !oldest
+		return halfCheck
+	case oldest:
+		return halfKeep
+	}
+	return halfNoProducer
+}
+
+// groupOf returns the producer group of a half message, or "" if the message is unreadable.
+func (r *halfRounds) groupOf(h *half) string {
+	if _, group, _ := strings.Cut(h.key, "\x00"); h.key[0] != 0 {
+		return group
+	}
+	rec, v, err := r.store.log.Read(h.PhysicalOffset)
+	if err != nil {
+		return ""
+	}
+	defer v.Release()
+	return r.group(message.Lookup(rec.Properties, message.PropertyProducerGroup))
+}
+
+// checkOne carries out a verdict. Unless affectsOneMessage accepts the error, the store cannot be written at present.
+func (r *halfRounds) checkOne(ctx context.Context, run *CheckRun, h *half, what verdict) error {
+	copied, res, err := r.storeCopy(ctx, run, h, what)
+	if err != nil || copied == nil || what != halfCheck {
+		return err
+	}
+	topic, id, ok := realQueue(copied.Properties)
+	if !ok {
+		topic, id = copied.Topic, copied.QueueID
+	}
+	group, _ := copied.Properties.Get(message.PropertyProducerGroup)
+	rec := commitlog.Record{
+		Magic: commitlog.MagicV1, BodyCRC: message.CRC(copied.Body), QueueID: id, Flag: copied.Flag, QueueOffset: res.QueueOffset,
+		PhysicalOffset: res.PhysicalOffset, SysFlag: copied.SysFlag, BornTimestamp: copied.BornTimestamp, BornHost: copied.BornHost,
+		StoreTimestamp: res.StoreTimestamp, StoreHost: copied.StoreHost, ReconsumeTimes: copied.ReconsumeTimes,
+		Body: copied.Body, Topic: []byte(topic), Properties: []byte(copied.Properties),
+	}
+	if len(topic) > 127 {
+		rec.Magic = commitlog.MagicV2
+	}
+	rec.Size = int32(rec.EncodedSize())
+	sent := r.ask(ctx, run, CheckRequest{
+		Group: group, GroupHash: h.GroupHash, Number: res.QueueOffset, PhysicalOffset: res.PhysicalOffset, Size: int32(res.Size), Record: &rec,
+	})
+	switch inPlace := res.QueueOffset == h.Number; {
+	case sent && inPlace:
+		r.engine.set.recount(h.Number, h.Checks+1, false)
+	case !sent && !inPlace:
+		copied := *h
+		copied.Number, copied.PhysicalOffset = res.QueueOffset, res.PhysicalOffset
+		_, _, err = r.storeCopy(ctx, run, &copied, halfUnsent)
+	}
+	return err
+}
+
+// storeCopy stores a half message again and returns the copy, or gives the message up. It does nothing if the
+// transaction has ended meanwhile.
+func (r *halfRounds) storeCopy(ctx context.Context, run *CheckRun, h *half, what verdict) (*message.Message, PutResult, error) {
+	e := r.engine
+	stripe := e.stripe(h.key)
+	stripe.Lock()
+	defer stripe.Unlock()
+	if now, ok := e.set.find(*h); !ok || now.Number != h.Number {
+		return nil, PutResult{}, nil
+	}
+	ctx = context.WithoutCancel(ctx)
+	if _, committed := e.set.committed(h.Number); committed { // its op message could not be written
+		return nil, PutResult{}, e.op(ctx, h.Number)
+	}
+	m, err := r.store.MessageAt(h.PhysicalOffset)
+	if errors.Is(err, ErrNotFound) || errors.Is(err, mappedfile.ErrCorrupt) {
+		run.Orphans++
+		r.warnOnce(h.key, "open transaction without its message", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
+		if errors.Is(err, ErrNotFound) { // deleted for good
+			return nil, PutResult{}, e.op(ctx, h.Number)
+		}
+		return nil, PutResult{}, nil
+	}
+	if err != nil {
+		return nil, PutResult{}, messageError{err}
+	}
+	if what == halfGiveUp {
+		return nil, PutResult{}, r.giveUp(ctx, run, h, m)
+	}
+	own := PutResult{PhysicalOffset: h.PhysicalOffset, QueueOffset: h.Number, Size: int(h.Size), StoreTimestamp: h.StoreTimestamp}
+	if m.Properties, err = r.copyProperties(m.Properties, h, what); err != nil {
+		return nil, own, err
+	}
+	if what == halfDefer {
+		run.Deferred++
+	}
+	if what == halfCheck && h.unsent { // a copy for every unsent question would fill the log
+		return m, own, nil
+	}
+	res, err := e.append(ctx, m, false)
+	switch {
+	case errors.Is(err, commitlog.ErrMessageIllegal):
+		return m, own, nil // no room for the count in the properties: count in memory
+	case what == halfUnsent && err == nil:
+		e.set.recount(res.QueueOffset, h.Checks, true)
+	}
+	return m, res, err
+}
+
+// copyProperties returns the properties of a copy. Without a UNIQ_KEY, the original's queue offset links the copies.
+func (r *halfRounds) copyProperties(p message.Properties, h *half, what verdict) (message.Properties, error) {
+	var more []string
+	switch what {
+	case halfCheck:
+		more = append(more, message.PropertyTransactionCheckTimes, strconv.Itoa(h.Checks+1))
+	case halfUnsent:
+		more = append(more, message.PropertyTransactionCheckTimes, strconv.Itoa(h.Checks))
+	}
+	if _, ok := p.Get(message.PropertyUniqueKey); h.first < 0 && (what != halfCheck || !ok) {
+		more = append(more, message.PropertyPreparedQueueOffset, strconv.FormatInt(h.Number, 10))
+	}
+	return r.engine.store.withProperties(p, more...)
+}
+
+// giveUp moves a half message to [GiveUpTopicName] and ends its transaction.
+func (r *halfRounds) giveUp(ctx context.Context, run *CheckRun, h *half, m *message.Message) error {
+	moved := *m
+	moved.Topic, moved.QueueID = GiveUpTopicName, 0
+	queue, err := r.store.queue(moved.Topic, moved.QueueID)
+	if err != nil {
+		return queueCreationError(err)
+	}
+	if _, err := r.store.append(ctx, &moved, queue, false); err != nil {
+		return err
+	}
+	run.GaveUp++
+	r.store.opts.Logger.Warn("transaction given up", "topic", GiveUpTopicName, "number", h.Number, "offset", h.PhysicalOffset, "checks", h.Checks)
+	return r.engine.op(ctx, h.Number)
+}

@@ -1,0 +1,156 @@
+package rocketstore
+
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// loadIdle reads the next offsets of idle queues, whose files retention has removed.
+func (s *opener) loadIdle() error {
+	idle, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
+	if err != nil {
+		return err
+	}
+	if damaged != nil {
+		s.warnings = append(s.warnings, recovery.Warning{
+			Kind: recovery.KindIdleQueues, File: config.IdleQueuesFile, Text: damaged.Error() + "; queues without files restart at 0",
+		})
+	}
+	s.idle = idle
+	return nil
+}
+
+// resumeIdle makes idle queues continue at their old offsets. It also saves the next offset of each queue that lost
+// messages. That happens before the first put, so that no crash can cause a queue offset to be used twice.
+func (s *opener) resumeIdle() error {
+	for key, at := range s.idle {
+		topic, id, ok := config.SplitIdleKey(key)
+		if !ok {
+			continue
+		}
+		q, err := s.queues.Ensure(topic, id)
+		if err != nil {
+			continue
+		}
+		if len(q.Segments()) == 0 {
+			if err := q.Resume(at); err != nil {
+				return err
+			}
+		}
+		s.retention.idle[key] = at
+	}
+	s.skipReadOffsets()
+	changed := false
+	for q := range s.queues.All() {
+		key, next := config.IdleKey(q.Topic(), q.ID()), q.NextOffset()
+		if _, end := q.Bounds(); next <= end {
+			continue
+		}
+		if len(q.Segments()) == 0 {
+			if err := q.Resume(next); err != nil {
+				return err
+			}
+		}
+		if _, written := s.log.Bounds(); written < s.log.SegmentSize() {
+			s.leaveFirst.Store(true)
+		}
+		if next > s.retention.idle[key] {
+			s.retention.idle[key], changed = next, true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
+}
+
+// maxReadPastEnd is how far a group's offset may be past the end of its queue and still count as read. Larger values were
+// probably set by hand or copied from another store.
+const maxReadPastEnd = 1 << 16
+
+// skipReadOffsets makes each queue continue after the offsets that groups have read, even if those messages are lost.
+func (s *opener) skipReadOffsets() {
+	for _, p := range s.progress.list() {
+		q := s.queues.Lookup(p.Topic, p.QueueID)
+		if q == nil || systopic.ReadByStore(p.Topic) || p.Offset <= q.NextOffset() || p.Offset-q.NextOffset() > maxReadPastEnd {
+			continue
+		}
+		q.SetNext(p.Offset)
+		s.derive.Next.Raise(p.Topic, p.QueueID, p.Offset)
+	}
+}
+
+// forgetIdle drops the saved offset of each queue whose synced files start at or after it. While earlier units
+// exist, the saved offset explains the hole after them.
+func (r *retainer) forgetIdle() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	changed := false
+	for q := range r.store.queues.All() {
+		key := config.IdleKey(q.Topic(), q.ID())
+		if first, end := q.Bounds(); len(q.Segments()) > 0 && end > first && first >= r.idle[key] && r.idle[key] > 0 {
+			delete(r.idle, key)
+			changed = true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return config.SaveIdleQueues[mappedfile.File](r.store.fsys, r.idle)
+}
+
+// isIdle reports whether all records of a queue are deleted, so that its files can be removed. Queues that the store
+// itself reads always stay, because other files refer to their offsets.
+func isIdle(q *consumequeue.Queue, start int64) bool {
+	end := q.MaxPhysical()
+	return !systopic.ReadByStore(q.Topic()) && end >= 0 && end <= start && len(q.Segments()) > 0
+}
+
+// sweep removes the idle queues, after saving their next offsets.
+func (r *retainer) sweep(ctx context.Context, run *expiry) error {
+	var found []*consumequeue.Queue
+	for q := range r.store.queues.All() {
+		key := config.IdleKey(q.Topic(), q.ID())
+		_, end := q.Bounds()
+		if isIdle(q, run.LogStart) && r.idle[key] <= end { // else the queue continues after a hole
+			found = append(found, q)
+			r.idle[key] = end
+		}
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	if err := config.SaveIdleQueues[mappedfile.File](r.store.fsys, r.idle); err != nil {
+		return err
+	}
+	for _, q := range found {
+		var files []mappedfile.SegmentInfo
+		err := r.store.dispatch.runJob(ctx, func() error {
+			_, end := q.Bounds()
+			if !isIdle(q, run.LogStart) || r.idle[config.IdleKey(q.Topic(), q.ID())] != end {
+				return nil // there are messages again
+			}
+			files = q.Segments()
+			return q.Retire()
+		})
+		if err != nil {
+			return err
+		}
+		if len(files) == 0 {
+			continue
+		}
+		run.Queues = append(run.Queues, q.Dir())
+		names := make([]string, 0, len(files)+1)
+		for _, f := range files {
+			run.Files, run.Bytes = append(run.Files, ExpiredFile{f.Name, f.Length}), run.Bytes+f.Length
+			names = append(names, f.Name)
+		}
+		r.announce(append(names, q.Dir()))
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package storetest
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+func requireLag(t *testing.T, c rocketstore.Cursor, want int64) {
+	t.Helper()
+	lag, err := c.Lag(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, want, lag)
+}
+
+func TestCursorResumesAfterTheLastSavedCommit(t *testing.T) {
+	for name, save := range map[string]func(*rocketstore.Store, context.Context) error{
+		"close":      (*rocketstore.Store).Close,
+		"checkpoint": (*rocketstore.Store).Checkpoint,
+		"save":       func(s *rocketstore.Store, _ context.Context) error { return s.SaveConsumerOffsets() },
+		"interval":   func(*rocketstore.Store, context.Context) error { time.Sleep(11 * time.Second); return nil },
+	} {
+		for _, hold := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, HoldDelayed %t", name, hold), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					o := small()
+					o.FS, o.HoldDelayed = memfs.New(), hold
+					s := open(t, "", o)
+					putNumbered(t, s, 0, 5)
+					c := s.Cursor("T", "G", 0)
+					for r, err := range c.Tail(t.Context()) {
+						require.NoError(t, err)
+						require.NoError(t, c.Commit(r))
+						if r.QueueOffset == 1 {
+							break
+						}
+					}
+					require.NoError(t, save(s, t.Context()))
+					require.NoError(t, s.Abandon())
+					s = open(t, "", o)
+					require.Equal(t, []rocketstore.ConsumerProgress{{Topic: "T", Group: "G", Offset: 2}}, s.ConsumerOffsets())
+					c = s.Cursor("T", "G", 0)
+					require.Equal(t, span(2, 5), follow(c.Messages()).numbers)
+					require.Equal(t, span(2, 5), follow(c.Tail(t.Context())).numbers)
+					requireLag(t, c, 3)
+				})
+			})
+		}
+	}
+}
+
+func TestCursorCommitsOnlyForwardAndInItsOwnQueue(t *testing.T) {
+	withSmallStore(t, func(t *testing.T, s *rocketstore.Store, _ *rocketstore.Options) {
+		c, r := s.Cursor("T", "G", 0), commitlog.Record{Topic: []byte("T"), QueueOffset: 4}
+		require.Equal(t, rocketstore.FromOldest, c.Offset())
+		require.NoError(t, c.Commit(r))
+		r.QueueOffset = 2
+		require.NoError(t, c.Commit(r))
+		require.ErrorContains(t, s.Cursor("U", "G", 0).Commit(r), "the cursor reads")
+		require.ErrorContains(t, s.Cursor("T", "G", 1).Commit(r), "the cursor reads")
+		require.ErrorContains(t, s.Cursor("T", "a@b", 0).Commit(r), "invalid group")
+		require.ErrorContains(t, s.Cursor("T", "", 0).Commit(r), "invalid group")
+		require.ErrorContains(t, s.Cursor("T", rocketstore.TransactionGroup, 0).Commit(r), "reserved")
+		require.Equal(t, []rocketstore.ConsumerProgress{{Topic: "T", Group: "G", Offset: 5}}, s.ConsumerOffsets())
+	})
+}
+
+func TestLagIsNeverNegativeAndIgnoresDeletedMessages(t *testing.T) {
+	withSmallStore(t, func(t *testing.T, s *rocketstore.Store, _ *rocketstore.Options) {
+		c := s.Cursor("T", "G", 0)
+		requireLag(t, c, 0)
+		putNumbered(t, s, 0, 30)
+		requireLag(t, c, 30)
+		s.SetConsumerOffset("T", "G", 0, 99)
+		requireLag(t, c, 0)
+		s.SetConsumerOffset("T", "G", 0, 1)
+		gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		require.NoError(t, err)
+		requireLag(t, c, 30-gone.Messages)
+	})
+}
+
+func TestCursorWaitsPastMessagesThatWereReadAndThenLost(t *testing.T) {
+	withSmallStore(t, func(t *testing.T, s *rocketstore.Store, o *rocketstore.Options) {
+		putNumbered(t, s, 0, 3)
+		s.SetConsumerOffset("T", "G", 0, 5)
+		require.NoError(t, s.Close(t.Context()))
+		s = open(t, "", o)
+		f := follow(s.Cursor("T", "G", 0).Tail(t.Context()))
+		putNumbered(t, s, 5, 7)
+		synctest.Wait()
+		require.Empty(t, f.errs)
+		require.Equal(t, span(5, 7), f.numbers)
+	})
+}

@@ -1,0 +1,121 @@
+package storetest
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+// cutOptions are those of the stores that lose power.
+func cutOptions(fsys mappedfile.FS, dialect string) *rocketstore.Options {
+	return &rocketstore.Options{
+		FS: fsys, Dialect: dialect, SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40,
+		HoldDelayed: true, FlushEvery: time.Hour, CheckpointEvery: time.Hour,
+		Retention: rocketstore.Retention{Interval: time.Nanosecond},
+	}
+}
+
+// cutWhileExpiring deletes in a store until the power fails after a number of steps, and gives the disk, the queues as they
+// were, and the steps that a whole deletion takes.
+func cutWhileExpiring(t *testing.T, dialect string, after int, plant func(*crashfs.FS)) (*crashfs.FS, map[string]map[int64]int64, int) {
+	t.Helper()
+	fsys := crashfs.New(memfs.New())
+	s, err := rocketstore.Open("", cutOptions(fsys, dialect))
+	require.NoError(t, err)
+	putSome(t, s, 0, 120)
+	all := readQueues(t, s)
+	require.NoError(t, s.Sync()) // acknowledged; what is derived is not durable
+	if plant != nil {
+		plant(fsys)
+	}
+	before := len(fsys.Events())
+	if after >= 0 {
+		fsys.CrashAfter(before + after)
+	}
+	_, err = s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 2 * 4096})
+	steps := len(fsys.Events()) - before
+	if after < 0 {
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.Abandon())
+	return fsys, all, steps
+}
+
+// wrongAfterCut opens what a power cut left and says what is not as it has to be: everything from the start of the log on
+// is there, and queue offsets go on.
+func wrongAfterCut(t *testing.T, image mappedfile.FS, dialect string, all map[string]map[int64]int64) string {
+	t.Helper()
+	s, err := rocketstore.Open("", cutOptions(image, dialect))
+	if err != nil {
+		return err.Error()
+	}
+	defer func() { require.NoError(t, s.Abandon()) }()
+	start, _ := s.Bounds()
+	want, got := above(all, start), readQueues(t, s)
+	if !maps.EqualFunc(want, got, maps.Equal) {
+		return fmt.Sprintf("want %v, have %v", want, got)
+	}
+	for q, units := range all {
+		topic, id := q[:len(q)-2], int32(q[len(q)-1]-'0')
+		r, err := s.Put(t.Context(), msg(topic, id, "next", "", ""))
+		if err != nil {
+			return err.Error()
+		}
+		if int(r.QueueOffset) != len(units) {
+			return fmt.Sprintf("%s goes on at %d, want %d", q, r.QueueOffset, len(units))
+		}
+	}
+	return ""
+}
+
+// Power cuts at every step of a deletion: what the log still has is served whole, and no queue offset is given twice, also of
+// queues whose files were removed (R-G-18, R-E-077, R-E-078).
+func TestPowerCutsWhileExpiring(t *testing.T) {
+	for _, dialect := range []string{"4.9", "3.1"} {
+		t.Run(dialect, func(t *testing.T) {
+			_, _, steps := cutWhileExpiring(t, dialect, -1, nil)
+			require.Greater(t, steps, 20)
+			for after := 0; after <= steps; after++ {
+				fsys, all, _ := cutWhileExpiring(t, dialect, after, nil)
+				for seed := range uint64(4) {
+					require.Empty(t, wrongAfterCut(t, fsys.Image(seed), dialect, all), "after %d steps, seed %d", after, seed)
+				}
+			}
+		})
+	}
+}
+
+// The suite sees what it is there for: without the syncs before a deletion, or without those of the note of removed queues,
+// offsets are given twice.
+func TestPowerCutsWhileExpiringSeePlantedBugs(t *testing.T) {
+	for name, plant := range map[string]func(*crashfs.FS){
+		"queues are not synced": func(c *crashfs.FS) {
+			for _, files := range []string{"consumequeue/*/*/*", "rocketstore.new.consumequeue.*"} { // a new one is open under that name
+				c.Ignore(crashfs.OpSyncRange, files)
+				c.Ignore(crashfs.OpSync, files)
+			}
+		},
+		"the note is not synced": func(c *crashfs.FS) { c.Ignore(crashfs.OpSyncDir, "config") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, _, steps := cutWhileExpiring(t, "4.9", -1, plant)
+			for after := steps; after >= 0; after-- {
+				fsys, all, _ := cutWhileExpiring(t, "4.9", after, plant)
+				for seed := range uint64(4) {
+					if wrongAfterCut(t, fsys.Image(seed), "4.9", all) != "" {
+						return
+					}
+				}
+			}
+			t.Fatal("not seen")
+		})
+	}
+}

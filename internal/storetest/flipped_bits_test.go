@@ -1,0 +1,114 @@
+package storetest
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// No checksum covers a record but its body. Whatever bit flips there, opening puts the other messages into their queues, makes no folder
+// with a name that cannot be read, and the store can be looked at.
+func TestAFlippedBitOutsideOfTheBodyHarmsNoOtherMessage(t *testing.T) {
+	t.Parallel()
+	const seed = 17
+	rng := rand.New(rand.NewPCG(seed, seed))
+	base := newHarmed(t, "4.9", true)
+	log, err := os.ReadFile(base.log())
+	require.NoError(t, err)
+	at := base.put[5].PhysicalOffset
+	r, err := commitlog.Decode(log[at:])
+	require.NoError(t, err)
+	body := int64(88)                                   // the header and the length of the body lie before it
+	for i := rng.Int64N(4); i < int64(r.Size); i += 4 { // all of them pass; it takes a minute
+		if body <= i && i < body+int64(len(r.Body)) {
+			continue
+		}
+		bit := byte(1) << rng.IntN(8)
+		for _, queues := range []bool{true, false} {
+			dir := t.TempDir()
+			require.NoError(t, os.CopyFS(dir, os.DirFS(base.dir)))
+			h := &harmed{dir: dir, put: base.put, opts: base.opts}
+			writeAt(t, h.log(), at+i, []byte{log[at+i] ^ bit})
+			if !queues {
+				remove(t, h.path("consumequeue"))
+			}
+			remove(t, h.path("config"))
+			s, err := rocketstore.Open(dir, &h.opts)
+			if refused, ok := errors.AsType[*recovery.RefusedError](err); ok {
+				require.Equal(t, recovery.KindDamage, refused.Kind, "byte %d, bit %x, queues %v", i, bit, queues)
+				continue
+			}
+			require.NoError(t, err, "byte %d, bit %x, queues %v", i, bit, queues)
+			_, end := s.Bounds()
+			good := 0
+			for _, err := range s.Messages("T", 0, 0) {
+				if err == nil {
+					good++
+				}
+			}
+			require.GreaterOrEqual(t, good, 9, "byte %d, bit %x, queues %v: %+v", i, bit, queues, s.Report().Warnings)
+			require.Equal(t, base.put[9].PhysicalOffset+int64(base.put[9].Size), end)
+			require.NoError(t, s.Close(t.Context()))
+			lookAt(t, dir)
+		}
+	}
+}
+
+// lookAt wants readable names, and a check and an identification that get to their ends.
+func lookAt(t *testing.T, dir string) {
+	t.Helper()
+	topics, err := os.ReadDir(filepath.Join(dir, "consumequeue"))
+	require.NoError(t, err)
+	for _, e := range topics {
+		require.True(t, utf8.ValidString(e.Name()), "%q", e.Name())
+		for _, c := range e.Name() {
+			require.False(t, unicode.IsControl(c), "%q", e.Name())
+		}
+	}
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	for _, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+		require.NoError(t, err)
+	}
+	_, err = d.Identify(t.Context())
+	require.NoError(t, err)
+}
+
+// An earlier version made a folder of a topic with a damaged byte. Such a folder is a finding, and the rest of the store can be looked at.
+func TestAFolderWithoutAReadableNameIsAFinding(t *testing.T) {
+	h := newHarmed(t, "4.9", true)
+	folder := h.path("consumequeue/\xd4/0")
+	if err := os.MkdirAll(folder, 0o750); err != nil {
+		return // the file system takes no such name
+	}
+	units, err := os.ReadFile(h.queue())
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(folder, filepath.Base(h.queue())), units, 0o600))
+	d, err := inspect.Open(os.DirFS(h.dir))
+	require.NoError(t, err)
+	found := 0
+	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+		require.NoError(t, err)
+		require.Equal(t, inspect.ForeignFile, f.Kind, "%+v", f)
+		require.Equal(t, "consumequeue/\xd4", f.File)
+		found++
+	}
+	require.Equal(t, 1, found)
+	id, err := d.Identify(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 10, id.Queues[0].Units)
+	s := open(t, h.dir, nil)
+	require.Len(t, bodies(t, s, "T", 0), 10)
+	require.NoError(t, s.Close(t.Context()))
+}

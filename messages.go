@@ -1,0 +1,71 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Messages yields the records of a queue, from a queue offset to the current end. They are copies that stay valid;
+// [Store.Get] lends records without copying. An unknown queue is empty, and deleted records are skipped. A damaged record
+// yields its error, and the rest follows. [Store.Tail] also waits for new records.
+func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
+	return func(yield func(commitlog.Record, error) bool) {
+		for e, err := range s.entries(queueKey{topic, queueID}, from) {
+			if !yield(e.record, err) {
+				return
+			}
+		}
+	}
+}
+
+// queueEntry is a record with its offset in the queue that it was read from.
+type queueEntry struct {
+	record commitlog.Record
+	offset int64
+}
+
+// entries is Messages with the queue offsets.
+func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
+	return func(yield func(queueEntry, error) bool) {
+		if err := s.waitReadable(context.Background()); err != nil {
+			yield(queueEntry{}, err)
+			return
+		}
+		q := s.queues.Lookup(k.topic, k.id)
+		first, end := bounds(q)
+		for at := max(from, first); at < end; at++ {
+			r, found, err := s.copyRecord(q, at)
+			if !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
+				continue
+			}
+			if !yield(queueEntry{r, at}, err) || errors.Is(err, ErrClosed) {
+				return
+			}
+		}
+	}
+}
+
+// copyRecord returns a copy of the record at a queue offset. A filler unit has no record and is not an error.
+func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record, found bool, err error) {
+	u, err := q.Get(at)
+	if err != nil || u.IsFiller() {
+		return r, false, err
+	}
+	r, v, err := s.recordOf(q, at, &u)
+	if err == nil {
+		r, err = detach(&r, v)
+	}
+	return r, err == nil, err
+}
+
+// detach copies a record out of the mapped log and releases its view.
+func detach(r *commitlog.Record, v mappedfile.View) (clone commitlog.Record, err error) {
+	defer v.Release()
+	err = mappedfile.Guard(v.File(), func() error { clone = r.Clone(); return nil })
+	return clone, err
+}

@@ -1,0 +1,321 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path"
+	"time"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/redolog"
+	"github.com/rocketstore/rocketstore/txstate"
+)
+
+// Open opens the store in dir, or creates one. Unless it is read-only, it takes the writer's lock and recovers.
+//
+// These errors leave the directory unchanged: [ErrLocked] when another writer has it, a [*recovery.RefusedError] when
+// damage needs a decision ([Options].Recovery), and a [*mappedfile.CorruptError] when the files contradict the options.
+func Open(dir string, o *Options) (*Store, error) { return OpenContext(context.Background(), dir, o) }
+
+// OpenContext is Open with a context that can cancel recovery. The next Open completes a cancelled recovery.
+func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
+	opts, err := o.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}}
+	s.buffers.New = func() any { b := make([]byte, 0, 8<<10); return &b }
+	s.spares.New = func() any { return &spare{pool: &s.spares} }
+	if err := s.openDir(dir, opts.ReadOnly); err != nil {
+		return nil, err
+	}
+	if err := s.open(ctx); err != nil {
+		return nil, errors.Join(err, s.release())
+	}
+	return s.Store, nil
+}
+
+// Plan returns what opening dir for writing would do, and the files that would change. It changes nothing.
+func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []recovery.Change, error) {
+	opts, err := o.withDefaults()
+	if err != nil {
+		return nil, nil, err
+	}
+	opts.ReadOnly = false // so that a store that can only be read is refused
+	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}}
+	if err := s.openDir(dir, true); err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = s.release() }() // nothing was written
+	if err := s.checkPlaces(); err != nil {
+		return nil, nil, err
+	}
+	if err := s.identify(); err != nil {
+		return nil, nil, err
+	}
+	if err := s.loadConfig(); err != nil {
+		return nil, nil, err
+	}
+	s.opts.ReadOnly, s.opts.Recovery.Foresee = true, true
+	parts, err := s.openParts()
+	if err != nil {
+		return nil, nil, err
+	}
+	d, err := recovery.Plan(ctx, parts, &s.opts.Recovery)
+	if err != nil {
+		return nil, nil, err
+	}
+	changes, err := d.Changes(ctx, parts)
+	return d, changes, err
+}
+
+// opener is a store that is being opened, with the state that only opening needs.
+type opener struct {
+	*Store
+	warnings []recovery.Warning // from loading config/
+	idle     config.IdleQueues  // as loaded
+}
+
+// open runs the steps of opening. After an error the caller releases the files and the lock.
+func (s *opener) open(ctx context.Context) error {
+	if !s.opts.ReadOnly {
+		if err := s.checkPlaces(); err != nil {
+			return err
+		}
+		if err := s.acquireLock(); err != nil {
+			return err
+		}
+	}
+	if err := s.identify(); err != nil {
+		return err
+	}
+	if err := s.loadConfig(); err != nil {
+		return err
+	}
+	parts, err := s.openParts()
+	if err != nil {
+		return err
+	}
+	s.retention = newRetainer(s.Store)
+	if s.opts.ReadOnly {
+		return s.adopt(ctx, parts)
+	}
+	if err := s.runRecovery(ctx, parts); err != nil {
+		return err
+	}
+	s.startBackground()
+	return nil
+}
+
+// adopt prepares the files for reading as they are.
+func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
+	d, err := recovery.Plan(ctx, parts, &s.opts.Recovery)
+	if err != nil {
+		return err
+	}
+	s.report = &d.Report
+	s.report.Warnings = append(s.report.Warnings, s.warnings...)
+	s.dispatch = newDispatcher(parts, nil, d.LogEnd, s.opts.Logger)
+	return errors.Join(recovery.Adopt(parts, d), s.startEngine())
+}
+
+// runRecovery repairs the files and prepares them for writing.
+func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
+	report, live, err := recovery.Run(ctx, parts, &s.opts.Recovery)
+	s.report = report
+	if err != nil {
+		return err
+	}
+	s.report.Warnings = append(s.report.Warnings, s.warnings...)
+	s.dispatch = newDispatcher(parts, live, live.Offset(), s.opts.Logger)
+	s.checkpoints = &checkpointer{store: s.Store, last: parts.Checkpoint}
+	s.chooseLevels()
+	s.shape.recordCRC = s.findPropertyCRC(s.report.LastRecord)
+	// Recovery has synced what it replayed, so the note may claim it.
+	begun := &recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: live.Offset(), RedoEnd: s.redoEnd()}
+	if begun.Index, err = s.resumedMark(parts.Hint); err != nil {
+		return err
+	}
+	if err := s.makeLogDirs(); err != nil {
+		return err
+	}
+	// Write the note first: without it, the folders of a state table would identify the store as 3.1.
+	if err := errors.Join(s.resumeIdle(), s.saveMarker(begun), s.startEngine()); err != nil {
+		return err
+	}
+	if _, end := s.log.Bounds(); live.Offset() < end { // the disk is full: the rest is dispatched when there is room
+		s.feed.received.Add(1)
+	} else {
+		s.lowerDelayProgress()
+	}
+	return nil
+}
+
+// resumedMark returns the mark of the last index file for the store's note. After a trusted clean stop it reuses the
+// old mark instead of reading the file.
+func (s *opener) resumedMark(h *recovery.Hint) (*index.Mark, error) {
+	if s.index != nil && s.report.Trusted {
+		s.index.Resume(h.Index)
+		return h.Index, nil
+	}
+	return s.indexMark()
+}
+
+// acquireLock takes the writer's lock and fills the lock file as RocketMQ does.
+func (s *opener) acquireLock() error {
+	lock, err := s.fsys.Lock(recovery.LockFile)
+	if err != nil {
+		return err
+	}
+	s.lock = lock
+	f, err := s.fsys.OpenFile(recovery.LockFile, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if err == nil && size == 0 {
+		if _, err = f.WriteAt([]byte("lock"), 0); errors.Is(err, ErrDiskFull) {
+			err = nil // the lock works without the content
+		}
+	}
+	return errors.Join(err, f.Close())
+}
+
+// openParts opens log, queues and index without repairing them.
+func (s *opener) openParts() (*recovery.Parts, error) {
+	budget := mappedfile.FitBudget(s.opts.MaxMapped, s.opts.Logger)
+	flushEvery := s.opts.FlushEvery
+	if flushEvery == 0 {
+		flushEvery = time.Duration(s.dialect.AsyncFlushMillis) * time.Millisecond
+	}
+	var err error
+	s.log, err = commitlog.Open(s.fsys, &commitlog.Options{
+		SegmentSize: s.shape.segment, ReadOnly: s.opts.ReadOnly, Sync: s.opts.Sync, SyncTimeout: s.opts.SyncTimeout, FlushEvery: flushEvery, Write: s.opts.Write,
+		FlushThorough: 1, // always sync everything, even less than four pages
+		Sparse:        s.opts.Sparse, Now: s.opts.Now, Budget: budget, Logger: s.opts.Logger, Populate: s.populate(), ZeroAhead: s.zeroAhead(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.queues, err = consumequeue.OpenTable(s.fsys, recovery.QueueDir, &consumequeue.Options{
+		MaxHole: recovery.MaxHole, SegmentSize: s.shape.queueSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
+	})
+	if err == nil {
+		err = s.queues.Load()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !s.opts.NoIndex {
+		s.index, err = index.Open(s.fsys, recovery.IndexDir, &index.Options{
+			Slots: s.shape.indexSlots, Entries: s.shape.indexEntries, Dialect: s.dialect, ReadOnly: s.opts.ReadOnly, Logger: s.opts.Logger,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if s.shape.engine == StateTable {
+		if err := s.openTransactions(budget); err != nil {
+			return nil, err
+		}
+	}
+	s.derive = &recovery.Deriver{Dialect: s.dialect, Next: s.idle.ByTopic()}
+	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.derive, Hint: s.shape.hint, SizeUnsure: s.shape.unsure}
+	if err := s.learnLevels(p); err != nil {
+		return nil, err
+	}
+	if p.Checkpoint, p.Damaged, err = recovery.ReadCheckpoint(s.fsys); err != nil {
+		return nil, err
+	}
+	p.Unclean, err = recovery.Aborted(s.fsys)
+	return p, err
+}
+
+// populateAhead is how many bytes past the end of the log are faulted in early. A page fault costs more than the
+// rest of a put.
+const populateAhead = 16 << 20
+
+// populate returns populateAhead if puts copy into the mapping and do not wait for a sync, else 0.
+func (s *opener) populate() int64 {
+	if s.opts.Write != mappedfile.Mapped || s.opts.Sync != commitlog.SyncInterval || s.opts.Sparse {
+		return 0
+	}
+	return populateAhead
+}
+
+// zeroAhead returns how many bytes past the end of the log are filled with zeros. It applies when puts wait for a
+// sync after pwrite, which is up to twice as fast on blocks that were written before.
+func (s *opener) zeroAhead() int64 {
+	if s.opts.Write != mappedfile.Pwrite || s.opts.Sync != commitlog.SyncGroup || s.opts.Sparse {
+		return 0
+	}
+	return 1 << 20
+}
+
+// openTransactions opens the state table and the redo log without repairing them.
+func (s *opener) openTransactions(budget *mappedfile.Budget) error {
+	states, err := txstate.Open(s.fsys, txstate.Dir, &txstate.Options{
+		SegmentSize: s.shape.stateSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	s.tx = &recovery.Transactions{States: states}
+	s.tx.Redo, err = redolog.Open(s.fsys, redolog.Dir, &redolog.Options{
+		SegmentSize: s.shape.redoSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
+	})
+	return err
+}
+
+// startEngine creates the transaction engine after recovery. A state table gets its folders at once, because they
+// identify the line of the store.
+func (s *opener) startEngine() error {
+	if s.tx == nil {
+		s.engine = newHalfEngine(s.Store)
+		return nil
+	}
+	s.engine = newStateEngine(s.Store)
+	if s.opts.ReadOnly {
+		return nil
+	}
+	for _, dir := range []string{txstate.Dir, redolog.Dir} {
+		if err := s.fsys.MkdirAll(dir, dirPerm); err != nil {
+			return err
+		}
+		for dir != "." { // creating a file later syncs only its own folder
+			dir = path.Dir(dir)
+			if err := s.fsys.SyncDir(dir); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// loadConfig reads the files of config/. A damaged file without a backup is an error, because treating it as empty
+// would make every group start again.
+func (s *opener) loadConfig() error {
+	s.progress = newProgress(s.dialect.Name)
+	for _, t := range append(s.progress.tables(), s.opts.Tables...) {
+		notice, err := config.Load[mappedfile.File](s.fsys, t)
+		if damage, ok := errors.AsType[*config.DamageError](err); ok && !s.opts.ReadOnly {
+			return &recovery.RefusedError{
+				Kind: recovery.KindDamagedTable, File: damage.File, Offset: damage.Offset, Err: err,
+				Text: damage.Err.Error() + "; nothing was changed: correct or restore the file, or remove it and its .bak to start without it",
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if notice != nil {
+			s.warnings = append(s.warnings, recovery.Warning{Kind: notice.Kind, File: notice.File, Text: notice.Text})
+		}
+	}
+	return s.loadIdle()
+}
