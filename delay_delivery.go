@@ -7,10 +7,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 const (
@@ -137,7 +137,7 @@ func (l *delayLevel) deliver(ctx context.Context) (time.Duration, error) {
 	first, end := q.Bounds()
 	next, err := l.deliverPostponed(ctx, q, first)
 	l.next = min(max(l.next, first), end)
-	longest := l.store.derive.Levels.DeliverAt(l.level, 0)
+	longest := l.store.deriver.Levels.DeliverAt(l.level, 0)
 	for err == nil && ctx.Err() == nil && l.next < end {
 		var rest int64
 		if l.next, rest, err = l.deliverRun(ctx, q, waitingRun{from: l.next, to: end}); err != nil || l.next == end {
@@ -243,8 +243,8 @@ func (l *delayLevel) recordProgress(q *consumequeue.Queue) {
 func (l *delayLevel) timeUntilDue(q *consumequeue.Queue, u consumequeue.Unit) int64 {
 	s, level := l.store, l.level
 	now := s.now()
-	due, ok := recovery.TagsCode(s.fsys, q, u)
-	if ok && due-now <= s.derive.Levels.DeliverAt(level, 0) {
+	due, ok := derive.TagsCode(s.fsys, q, u)
+	if ok && due-now <= s.deriver.Levels.DeliverAt(level, 0) {
 		return due - now
 	}
 	h, err := s.log.Peek(u.PhysicalOffset)
@@ -252,9 +252,9 @@ func (l *delayLevel) timeUntilDue(q *consumequeue.Queue, u consumequeue.Unit) in
 		return 0
 	}
 	if !ok {
-		due = s.derive.Levels.DeliverAt(level, h.StoreTimestamp)
+		due = s.deriver.Levels.DeliverAt(level, h.StoreTimestamp)
 	}
-	if _, ok := s.derive.DelayOf(due, h.StoreTimestamp); !ok {
+	if _, ok := s.deriver.DelayOf(due, h.StoreTimestamp); !ok {
 		return 0
 	}
 	return due - now
@@ -262,9 +262,9 @@ func (l *delayLevel) timeUntilDue(q *consumequeue.Queue, u consumequeue.Unit) in
 
 // lastLevel returns the highest delay level that is configured or still has a queue.
 func (s *Store) lastLevel() int {
-	last := len(s.derive.Levels)
+	last := len(s.deriver.Levels)
 	for q := range s.queues.All() {
-		if q.Topic() == systopic.Schedule && q.ID() < recovery.MostLevels {
+		if q.Topic() == systopic.Schedule && q.ID() < derive.MaxLevels {
 			last = max(last, int(q.ID())+1)
 		}
 	}

@@ -1,34 +1,35 @@
 package rocketstore
 
 import (
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // learnLevels determines the delay levels of the stored messages. Recovery needs them to rebuild missing units.
 func (s *opener) learnLevels(p *recovery.Parts) error {
-	if _, err := recovery.ParseDelayLevels(s.opts.DelayLevels); err != nil {
+	if _, err := derive.ParseDelayLevels(s.opts.DelayLevels); err != nil {
 		return err
 	}
-	shown, err := s.derive.ShownDelays(p)
+	shown, err := s.deriver.StoredDelays(p.FS, p.Log, p.Queues)
 	if err != nil {
 		return err
 	}
-	from := recovery.LevelSources{Asked: s.opts.Recovery.DelayLevels, Noted: s.shape.delayLevels, Default: s.opts.DelayLevels, Shown: shown}
+	from := derive.LevelSources{Asked: s.opts.Recovery.DelayLevels, Noted: s.shape.delayLevels, Default: s.opts.DelayLevels, Shown: shown}
 	if s.shape.hint != nil {
 		from.NotedFrom = s.shape.hint.Dispatched
 	}
-	return s.derive.LearnLevels(from)
+	return s.deriver.LearnLevels(from)
 }
 
 // chooseLevels sets the delay levels for new messages and for the store's note. A tool that holds delayed messages
 // and received no levels does not know the broker's levels, so it records none.
 func (s *opener) chooseLevels() {
 	if s.opts.DelayLevels != "" {
-		s.derive.Levels, _ = recovery.ParseDelayLevels(s.opts.DelayLevels) // learnLevels has parsed it
+		s.deriver.Levels, _ = derive.ParseDelayLevels(s.opts.DelayLevels) // learnLevels has parsed it
 	}
 	if s.opts.DelayLevels != "" || s.opts.Recovery.DelayLevels != "" || s.shape.delayLevels != "" || !s.opts.HoldDelayed {
-		s.shape.delayLevels = s.derive.Levels.String()
+		s.shape.delayLevels = s.deriver.Levels.String()
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -91,8 +92,8 @@ func (d *dispatcher) installHooks(queued func(QueuedUnit)) {
 	if queued == nil {
 		return
 	}
-	d.live.OnApplied(func(r *commitlog.Record, x *recovery.Derived) {
-		_ = x.Units(r, func(p recovery.Placement) error {
+	d.live.OnApplied(func(r *commitlog.Record, x *derive.Derived) {
+		_ = x.Units(r, func(p derive.Placement) error {
 			queued(QueuedUnit{p.Topic, p.QueueID, p.QueueOffset, p.Unit.TagsCode})
 			return nil
 		})

@@ -75,13 +75,22 @@ const maxReadPastEnd = 1 << 16
 
 // skipReadOffsets makes each queue continue after the offsets that groups have read, even if those messages are lost.
 func (s *opener) skipReadOffsets() {
+	// A queue may be lost with its folder. In a healthy or new store, offsets without a queue are only left over.
+	_, end := s.log.Bounds()
+	mayHaveLost := end > 0 && (s.report.Unclean || len(s.report.Warnings) > len(s.warnings))
 	for _, p := range s.progress.list() {
+		if systopic.ReadByStore(p.Topic) {
+			continue
+		}
 		q := s.queues.Lookup(p.Topic, p.QueueID)
-		if q == nil || systopic.ReadByStore(p.Topic) || p.Offset <= q.NextOffset() || p.Offset-q.NextOffset() > maxReadPastEnd {
+		if q == nil && mayHaveLost && p.Offset > 0 && p.Offset <= maxReadPastEnd {
+			q, _ = s.queues.Ensure(p.Topic, p.QueueID) // a put into this queue would fail in the same way
+		}
+		if q == nil || p.Offset <= q.NextOffset() || p.Offset-q.NextOffset() > maxReadPastEnd {
 			continue
 		}
 		q.SetNext(p.Offset)
-		s.derive.Next.Raise(p.Topic, p.QueueID, p.Offset)
+		s.deriver.Next.Raise(p.Topic, p.QueueID, p.Offset)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -71,6 +72,7 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 	if err != nil {
 		return nil, nil, err
 	}
+	d.Warnings = append(d.Warnings, s.warnings...)
 	changes, err := d.Changes(ctx, parts)
 	return d, changes, err
 }
@@ -204,7 +206,7 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 		return nil, err
 	}
 	s.queues, err = consumequeue.OpenTable(s.fsys, recovery.QueueDir, &consumequeue.Options{
-		MaxHole: recovery.MaxHole, SegmentSize: s.shape.queueSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
+		MaxHole: derive.MaxHole, SegmentSize: s.shape.queueSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
 	})
 	if err == nil {
 		err = s.queues.Load()
@@ -225,8 +227,8 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 			return nil, err
 		}
 	}
-	s.derive = &recovery.Deriver{Dialect: s.dialect, Next: s.idle.ByTopic()}
-	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.derive, Hint: s.shape.hint, SizeUnsure: s.shape.unsure}
+	s.deriver = &derive.Deriver{Dialect: s.dialect, Next: s.idle.ByTopic()}
+	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.hint, SizeUnsure: s.shape.unsure}
 	if err := s.learnLevels(p); err != nil {
 		return nil, err
 	}
@@ -301,13 +303,13 @@ func (s *opener) startEngine() error {
 // loadConfig reads the files of config/. A damaged file without a backup is an error, because treating it as empty
 // would make every group start again.
 func (s *opener) loadConfig() error {
-	s.progress = newProgress(s.dialect.Name)
+	s.progress = newProgress(s.dialect.Name, s.opts.ConsumerOffsetsFile)
 	for _, t := range append(s.progress.tables(), s.opts.Tables...) {
 		notice, err := config.Load[mappedfile.File](s.fsys, t)
 		if damage, ok := errors.AsType[*config.DamageError](err); ok && !s.opts.ReadOnly {
 			return &recovery.RefusedError{
 				Kind: recovery.KindDamagedTable, File: damage.File, Offset: damage.Offset, Err: err,
-				Text: damage.Err.Error() + "; nothing was changed: correct or restore the file, or remove it and its .bak to start without it",
+				Text: damage.Err.Error() + "; nothing was changed: correct the file, restore it, or remove it and its .bak to start without it",
 			}
 		}
 		if err != nil {
@@ -316,6 +318,9 @@ func (s *opener) loadConfig() error {
 		if notice != nil {
 			s.warnings = append(s.warnings, recovery.Warning{Kind: notice.Kind, File: notice.File, Text: notice.Text})
 		}
+	}
+	if t := s.progress.offsets; t.Ignored() != "" {
+		s.opts.Logger.Warn("the store has two files of consumer offsets; only one is used", "file", t.File(), "ignored", t.Ignored())
 	}
 	return s.loadIdle()
 }

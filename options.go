@@ -86,6 +86,9 @@ type Options struct {
 	// Tables are further files of config/ that the caller owns. Open loads them before recovery changes anything, and
 	// fails if one is damaged and has no backup. [Store.SaveTable] writes them.
 	Tables []config.Table
+	// ConsumerOffsetsFile selects where the progress of groups is kept: config.ConsumerOffsetsFile or
+	// config.LMQOffsetsFile. Default: the file that the store has; see [config.ConsumerOffsets]. Java: enableLmq.
+	ConsumerOffsetsFile string
 
 	// Retention decides when old messages are deleted. The zero value deletes nothing.
 	Retention Retention
@@ -134,6 +137,9 @@ func (o *Options) withDefaults() (Options, error) {
 	retention, errs := c.Retention.withDefaults()
 	if c.FS != nil && len(c.LogDirs)+len(c.ReadOnlyLogDirs) > 0 {
 		errs = append(errs, errors.New("rocketstore: LogDirs need a directory, not an FS"))
+	}
+	if f := c.ConsumerOffsetsFile; f != "" && f != config.ConsumerOffsetsFile && f != config.LMQOffsetsFile {
+		errs = append(errs, fmt.Errorf("rocketstore: ConsumerOffsetsFile is %q, want %s or %s", f, config.ConsumerOffsetsFile, config.LMQOffsetsFile))
 	}
 	c.Retention, errs = retention, append(errs, c.Checks.validate()...)
 	for _, s := range []struct {

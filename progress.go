@@ -56,7 +56,7 @@ func (s *Store) SaveTable(t config.Table) error {
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	return config.Save[mappedfile.File](s.fsys, t)
+	return config.SaveChanges[mappedfile.File](s.fsys, t)
 }
 
 // saveProgress saves the progress of groups, delay levels and transactions.
@@ -82,10 +82,10 @@ type progress struct {
 	delayed *config.DelayOffsets
 }
 
-func newProgress(line string) *progress {
+func newProgress(line, offsetsFile string) *progress {
 	return &progress{
 		changed: make(chan struct{}, 1),
-		offsets: &config.ConsumerOffsets{Header: config.Header{Line: line}},
+		offsets: &config.ConsumerOffsets{Header: config.Header{Line: line}, Prefer: offsetsFile},
 		delayed: &config.DelayOffsets{Header: config.Header{Line: line}},
 	}
 }
@@ -106,7 +106,7 @@ func (p *progress) save(fsys mappedfile.FS, log *commitlog.Log) error {
 	p.mu.Unlock()
 	_, _, err := log.Sync()
 	for i := 0; err == nil && i < len(tables); i++ {
-		err = config.Save[mappedfile.File](fsys, tables[i])
+		err = config.SaveChanges[mappedfile.File](fsys, tables[i])
 	}
 	if err != nil {
 		p.markUnsaved()

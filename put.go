@@ -215,7 +215,7 @@ func (s *Store) levelOf(topic, text string) int {
 	if err != nil || level <= 0 {
 		return 0
 	}
-	return min(level, len(s.derive.Levels))
+	return min(level, len(s.deriver.Levels))
 }
 
 // putDelayed stores a message in the schedule topic, with its real topic and queue as properties.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -99,14 +100,15 @@ func (s *Store) Lookup(id string) (*message.Message, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	m, err := s.MessageAt(offset)
-	if err == nil && m.StoreHost != host {
-		err = ErrNotFound
-	}
+	r, v, err := s.recordAt(offset)
 	if err != nil {
 		return nil, 0, err
 	}
-	return m, offset, nil
+	defer v.Release()
+	if r.StoreHost != host {
+		return nil, 0, ErrNotFound
+	}
+	return r.Message(), r.PhysicalOffset, nil
 }
 
 // MessageAt returns a copy of the message whose record starts at a physical offset. It returns [ErrNotFound] if no
@@ -135,7 +137,14 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 	if s.closed.Load() {
 		return commitlog.Record{}, mappedfile.View{}, ErrClosed
 	}
-	if _, end := s.log.Bounds(); offset >= end {
+	start, end := s.log.Bounds()
+	if offset < start { // the offset may be from before a conversion
+		var err error
+		if offset, err = moved.Resolve(s.fsys, offset); err != nil {
+			return commitlog.Record{}, mappedfile.View{}, err
+		}
+	}
+	if offset >= end {
 		return commitlog.Record{}, mappedfile.View{}, ErrNotFound
 	}
 	r, v, err := s.log.Read(offset)

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -36,7 +37,10 @@ const (
 
 // identify determines the dialect and the sizes. The options, the store's note and the files must agree.
 func (s *opener) identify() error {
-	id, err := recovery.Identify(s.fsys)
+	id, err := derive.Identify(s.fsys)
+	if err == nil && !s.opts.ReadOnly {
+		err = recovery.CheckWritable(id)
+	}
 	if err != nil {
 		return err
 	}
@@ -57,7 +61,7 @@ func (s *opener) identify() error {
 	}
 	logSize := id.CommitLog
 	if asked := s.opts.SegmentSize; logSize.Alone && logSize.Bytes < asked && note.SegmentSize == 0 && (logSize.Bytes < commitlog.MinSegmentSize || s.opts.Recovery.OnDamage != recovery.Refuse) {
-		logSize = recovery.Size{} // the file was cut short; the option has its real length
+		logSize = derive.Size{} // the file was cut short; the option has its real length
 	}
 	s.shape.unsure = logSize.Alone && note.SegmentSize == 0 && s.opts.SegmentSize == 0
 	if s.shape.segment, err = chooseSize("SegmentSize", s.opts.SegmentSize, logSize, note.SegmentSize, defaultSegment, commitlog.MinSegmentSize, 1); err != nil {
@@ -88,10 +92,10 @@ func (s *opener) identify() error {
 			}
 		}
 	}
-	return s.refuseForeign(id)
+	return nil
 }
 
-func (s *opener) chooseDialect(id *recovery.Identity, note *config.Marker) error {
+func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {
 	name := cmp.Or(s.opts.Dialect, note.Dialect, "4.9")
 	if !id.Empty {
 		id.Weigh(note.Dialect, note.TransactionEngine == StateTable.String())
@@ -111,7 +115,7 @@ func (s *opener) chooseDialect(id *recovery.Identity, note *config.Marker) error
 }
 
 // chooseEngine selects the transaction engine. An existing store keeps its engine.
-func (s *opener) chooseEngine(id *recovery.Identity, note *config.Marker) error {
+func (s *opener) chooseEngine(id *derive.Identity, note *config.Marker) error {
 	shown := HalfTopic
 	if s.dialect.HasStateTable || note.TransactionEngine == StateTable.String() {
 		shown = StateTable
@@ -125,7 +129,7 @@ func (s *opener) chooseEngine(id *recovery.Identity, note *config.Marker) error 
 
 // chooseSize returns the size of one kind of file, which must be a multiple of unit and not below least. The note
 // decides if there is no file, or only one file that was cut short.
-func chooseSize(what string, asked int64, shown recovery.Size, noted, standard, least, unit int64) (int64, error) {
+func chooseSize(what string, asked int64, shown derive.Size, noted, standard, least, unit int64) (int64, error) {
 	if noted != 0 && shown.Or(noted) == noted && (asked == 0 || asked == noted) {
 		return noted, nil
 	}
@@ -146,7 +150,7 @@ func contradiction(what string, noted, asked any) error {
 	return &mappedfile.CorruptError{File: config.MarkerFile, Err: fmt.Errorf("the store was made with %s %v, but %v was requested", what, noted, asked)}
 }
 
-func (s *opener) chooseIndex(id *recovery.Identity, note *config.Marker) error {
+func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
 	for _, c := range []struct {
 		what         string
 		asked, shown int32
@@ -164,34 +168,11 @@ func (s *opener) chooseIndex(id *recovery.Identity, note *config.Marker) error {
 	return nil
 }
 
-// refuseForeign refuses to open a store for writing if it uses a format that this package cannot write.
-func (s *opener) refuseForeign(id *recovery.Identity) error {
-	switch {
-	case s.opts.ReadOnly:
-	case id.DLedger != "":
-		return &recovery.RefusedError{
-			Kind: recovery.KindDLedger, File: id.DLedger,
-			Text: "this folder holds a DLedger log, which cannot be opened for writing; nothing was changed: keep using the broker " +
-				"that wrote it, or move the folder away if it is no longer used",
-		}
-	case id.BatchQueues:
-		return &recovery.RefusedError{
-			Kind: recovery.KindBatchQueue, File: recovery.BatchQueueDir,
-			Text: "the store has batch queues, which can be read but not written; open it read-only",
-		}
-	case id.RocksDB:
-		return &recovery.RefusedError{
-			Kind: recovery.KindRocksDB, File: recovery.QueueDir,
-			Text: "the queues are a RocksDB database, which is not supported; the commit log can be read",
-		}
-	}
-	return nil
-}
-
 // checkPlaces refuses a store in which a file or folder has been replaced by something of another type.
 func (s *opener) checkPlaces() error {
 	files := []string{
-		config.MarkerFile, config.IdleQueuesFile, (&config.ConsumerOffsets{}).File(), (&config.DelayOffsets{}).File(), (&config.Topics{}).File(),
+		config.MarkerFile, config.IdleQueuesFile, config.ConsumerOffsetsFile, config.LMQOffsetsFile,
+		(&config.DelayOffsets{}).File(), (&config.Topics{}).File(),
 	}
 	for _, t := range s.opts.Tables {
 		files = append(files, t.File())

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -27,7 +28,7 @@ type Store struct {
 	dialect *dialect.Dialect
 	shape   shape
 	report  *recovery.Report
-	derive  *recovery.Deriver
+	deriver *derive.Deriver
 
 	// The files.
 	dir    string

@@ -101,3 +101,19 @@ func TestCursorWaitsPastMessagesThatWereReadAndThenLost(t *testing.T) {
 		require.Equal(t, span(5, 7), f.numbers)
 	})
 }
+
+func TestAQueueThatWasLostWholeDoesNotReuseOffsetsThatWereRead(t *testing.T) {
+	withSmallStore(t, func(t *testing.T, s *rocketstore.Store, o *rocketstore.Options) {
+		putNumbered(t, s, 0, 1)
+		s.SetConsumerOffset("Lost", "G", 0, 5)
+		require.NoError(t, s.SaveConsumerOffsets())
+		require.NoError(t, s.Abandon())
+		s = open(t, "", o)
+		f := follow(s.Cursor("Lost", "G", 0).Tail(t.Context()))
+		put, err := s.Put(t.Context(), msg("Lost", 0, "5", "", ""))
+		require.NoError(t, err)
+		require.EqualValues(t, 5, put.QueueOffset)
+		synctest.Wait()
+		require.Equal(t, []int{5}, f.numbers)
+	})
+}
