@@ -158,6 +158,9 @@ func (s *Store) DiskUse() (float64, error) {
 	return u.Ratio(), err
 }
 
+// DiskSpace returns the used and total bytes of the file system that [Store.DiskUse] describes.
+func (s *Store) DiskSpace() (mappedfile.Usage, error) { return s.retention.usage() }
+
 // retainer applies the retention rules. It changes derived files only through the dispatcher.
 type retainer struct {
 	store *Store

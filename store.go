@@ -68,6 +68,12 @@ func (s *Store) Dialect() *dialect.Dialect { return s.dialect }
 // Bounds returns the physical offsets of the log's first byte and of the end of its last record.
 func (s *Store) Bounds() (start, end int64) { return s.log.Bounds() }
 
+// Backlog returns how many bytes of the log are not synced yet, and how many are not dispatched yet.
+func (s *Store) Backlog() (unsynced, undispatched int64) {
+	_, end := s.log.Bounds()
+	return max(0, end-s.log.Flushed()), max(0, end-s.dispatch.offset.Load())
+}
+
 // Sync makes every earlier put durable.
 func (s *Store) Sync() error {
 	if s.closed.Load() {

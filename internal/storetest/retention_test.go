@@ -126,30 +126,29 @@ func TestAgedFilesGoAtTheirHours(t *testing.T) {
 		r    rocketstore.Retention
 		want []look
 	}{
-		// The last record of segment n is stored at n hours, and the round comes up to 10 s late.
+		// The last record of segment n is stored at n+1 hours, and the round comes up to 10 s late.
 		{"72 hours at 4 o'clock", rocketstore.Retention{MaxAge: 72 * time.Hour}, []look{
 			{3*day + 4*time.Hour - time.Second, span(0, 8)},
-			{3*day + 4*time.Hour + 20*time.Second, span(5, 8)},
-			{3*day + 5*time.Hour - time.Second, span(5, 8)},
-			{4*day + 4*time.Hour - time.Second, span(5, 8)},
+			{3*day + 4*time.Hour + 20*time.Second, span(4, 8)},
+			{3*day + 5*time.Hour - time.Second, span(4, 8)},
+			{4*day + 4*time.Hour - time.Second, span(4, 8)},
 			{4*day + 4*time.Hour + 20*time.Second, span(7, 8)},
 			{8 * day, span(7, 8)},
 		}},
 		{"two hours", rocketstore.Retention{MaxAge: 24 * time.Hour, Hours: []int{16, 3}}, []look{
 			{day + 3*time.Hour - time.Second, span(0, 8)},
-			{day + 3*time.Hour + 20*time.Second, span(4, 8)},
-			{day + 16*time.Hour - time.Second, span(4, 8)},
+			{day + 3*time.Hour + 20*time.Second, span(3, 8)},
+			{day + 16*time.Hour - time.Second, span(3, 8)},
 			{day + 16*time.Hour + 20*time.Second, span(7, 8)},
 		}},
 		{"another time zone", rocketstore.Retention{MaxAge: 24 * time.Hour, Location: time.FixedZone("", 3600)}, []look{
 			{day + 3*time.Hour - time.Second, span(0, 8)},
-			{day + 3*time.Hour + 20*time.Second, span(4, 8)},
+			{day + 3*time.Hour + 20*time.Second, span(3, 8)},
 		}},
 		{"every hour", rocketstore.Retention{MaxAge: 24 * time.Hour, Hours: rocketstore.EveryHour()}, []look{
-			{day - time.Second, span(0, 8)},
-			{day + time.Hour - time.Second, span(1, 8)},
-			{day + time.Hour + 20*time.Second, span(2, 8)},
-			{day + 2*time.Hour + 20*time.Second, span(3, 8)},
+			{day + time.Hour - time.Second, span(0, 8)},
+			{day + time.Hour + 20*time.Second, span(1, 8)},
+			{day + 2*time.Hour + 20*time.Second, span(2, 8)},
 			{3 * day, span(7, 8)},
 		}},
 	} {

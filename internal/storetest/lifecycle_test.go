@@ -31,3 +31,17 @@ func TestAClosedOrReadOnlyStoreRefusesCheckpointsAndCommits(t *testing.T) {
 		}
 	})
 }
+
+func TestBacklogCountsBytesUntilTheyAreSynced(t *testing.T) {
+	withSmallStore(t, func(t *testing.T, s *rocketstore.Store, _ *rocketstore.Options) {
+		putNumbered(t, s, 0, 2)
+		synctest.Wait()
+		_, end := s.Bounds()
+		for _, want := range []int64{end, 0} {
+			unsynced, undispatched := s.Backlog()
+			require.Equal(t, want, unsynced)
+			require.Zero(t, undispatched)
+			require.NoError(t, s.Sync())
+		}
+	})
+}
