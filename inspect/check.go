@@ -9,9 +9,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // CheckOptions configure [Dir.Check].
@@ -184,7 +184,7 @@ func (c *checker) createParts(ctx context.Context) error {
 	if c.rules, err = dialect.Parse(id.Line); err != nil {
 		return err
 	}
-	deriver, err := recovery.NewDeriver(c.rules, c.o.DelayLevels)
+	deriver, err := derive.New(c.rules, c.o.DelayLevels)
 	if err != nil {
 		return err
 	}
@@ -322,7 +322,7 @@ func (c *checker) record(r *LogRecord) error {
 		return nil
 	}
 	c.goodEnd = c.stats.LogEnd
-	if recovery.StandsForLoss(&r.Record) {
+	if derive.StandsForLoss(&r.Record) {
 		c.log.addLoss(r.PhysicalOffset, c.stats.LogEnd)
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/internal/derive"
 )
 
 // checkedLog is what a check has learned about the commit log so far. The other parts use it to examine pointers that
@@ -24,7 +24,7 @@ func (l *checkedLog) recordAt(off int64) (*commitlog.Record, error) {
 		return nil, nil
 	}
 	r, ok, err := l.records.read(off, func(Finding) {})
-	if err != nil || !ok || r.Damaged != "" || recovery.StandsForLoss(&r.Record) {
+	if err != nil || !ok || r.Damaged != "" || derive.StandsForLoss(&r.Record) {
 		return nil, err
 	}
 	return &r.Record, nil

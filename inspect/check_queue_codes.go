@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"path"
 	"strconv"
-	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // delayRule is the delay that all units of one delay level share.
@@ -25,11 +24,8 @@ type delayTolerance struct {
 	anyLevels bool  // the caller did not specify the delay levels
 }
 
-// longestDelay is the longest plausible delay in ms.
-const longestDelay = int64(400 * 24 * time.Hour / time.Millisecond)
-
 // compareTagsCode checks the tags code of a unit whose offset and size are correct.
-func (c *checkQueues) compareTagsCode(r *LogRecord, q *queueCheck, p recovery.Placement, u consumequeue.Unit) error {
+func (c *checkQueues) compareTagsCode(r *LogRecord, q *queueCheck, p derive.Placement, u consumequeue.Unit) error {
 	switch {
 	case u.TagsCode == p.Unit.TagsCode:
 		return nil
@@ -57,16 +53,15 @@ func (c *checkQueues) compareTagsCode(r *LogRecord, q *queueCheck, p recovery.Pl
 
 // plausibleDue reports whether a delayed message can be due at t. If the levels are unknown, the first unit with a
 // delay of whole seconds defines the delay of its level.
-func (c *checkQueues) plausibleDue(r *LogRecord, q *queueCheck, p recovery.Placement, t int64) bool {
+func (c *checkQueues) plausibleDue(r *LogRecord, q *queueCheck, p derive.Placement, t int64) bool {
 	near := c.tolerance.slack
 	within := func(diff int64) bool { return -near <= diff && diff <= near }
 	delay := t - r.StoreTimestamp
+	_, possible := c.deriver.DelayOf(t, r.StoreTimestamp)
 	switch {
 	case within(t - p.Unit.TagsCode):
 		return true
-	case !c.tolerance.anyLevels || delay < -near || delay > longestDelay:
-		return false
-	case near == 0 && delay%1000 != 0:
+	case !c.tolerance.anyLevels || !possible:
 		return false
 	case !q.delays.known:
 		q.delays = delayRule{true, delay}
@@ -76,7 +71,7 @@ func (c *checkQueues) plausibleDue(r *LogRecord, q *queueCheck, p recovery.Place
 }
 
 // compareExtension compares the extension unit that a unit points to.
-func (c *checkQueues) compareExtension(r *LogRecord, q *queueCheck, p recovery.Placement, u consumequeue.Unit) error {
+func (c *checkQueues) compareExtension(r *LogRecord, q *queueCheck, p derive.Placement, u consumequeue.Unit) error {
 	if q.ext.dir == nil {
 		segs, err := c.dir.segmentsIn(path.Join(extDir, q.Topic, strconv.Itoa(int(q.QueueID))), func(Finding) {})
 		if err != nil {
@@ -143,7 +138,7 @@ func batchOf(r *LogRecord, tagsCode int64) consumequeue.BatchUnit {
 // compareBatch compares the unit of a record in a batch queue.
 func (c *checkQueues) compareBatch(q *queueCheck, r *LogRecord) error {
 	if q == nil || q.batch == nil {
-		c.addAbsent(r, recovery.Placement{Topic: r.Topic, QueueID: r.QueueID, QueueOffset: r.QueueOffset})
+		c.addAbsent(r, derive.Placement{Topic: r.Topic, QueueID: r.QueueID, QueueOffset: r.QueueOffset})
 		return nil
 	}
 	want := batchOf(r, int64(message.HashMore(0, message.Lookup(r.Properties, message.PropertyTags))))

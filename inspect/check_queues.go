@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // checkQueues compares the consume queues with the log. It looks up the unit of each record, and afterwards examines
@@ -15,7 +15,7 @@ type checkQueues struct {
 	dir       *Dir
 	out       *reporter
 	log       *checkedLog
-	deriver   *recovery.Deriver
+	deriver   *derive.Deriver
 	tolerance delayTolerance
 
 	byTopic  map[string]map[int32]*queueCheck
@@ -28,8 +28,8 @@ type checkQueues struct {
 	cache    [1024]*queueCheck // see find
 
 	current *LogRecord
-	derived recovery.Derived               // from the current record
-	each    func(recovery.Placement) error // compares a unit of the current record
+	derived derive.Derived               // from the current record
+	each    func(derive.Placement) error // compares a unit of the current record
 }
 
 // queueCheck holds the state of one queue during the comparison.
@@ -69,12 +69,12 @@ func (a *absence) add(r *LogRecord, queueOffset int64) *absence {
 	return a
 }
 
-func newCheckQueues(d *Dir, out *reporter, log *checkedLog, deriver *recovery.Deriver, tolerance delayTolerance) *checkQueues {
+func newCheckQueues(d *Dir, out *reporter, log *checkedLog, deriver *derive.Deriver, tolerance delayTolerance) *checkQueues {
 	q := &checkQueues{
 		dir: d, out: out, log: log, deriver: deriver, tolerance: tolerance,
 		byTopic: make(map[string]map[int32]*queueCheck), absent: make(map[string]map[int32]*absence),
 	}
-	q.each = func(p recovery.Placement) error { return q.compareUnit(q.current, p) }
+	q.each = func(p derive.Placement) error { return q.compareUnit(q.current, p) }
 	return q
 }
 
@@ -141,7 +141,7 @@ func (q *queueCheck) matchNext(r *LogRecord, want consumequeue.Unit) bool {
 }
 
 // compareUnit compares the unit on disk with the one derived from the record.
-func (c *checkQueues) compareUnit(r *LogRecord, p recovery.Placement) error {
+func (c *checkQueues) compareUnit(r *LogRecord, p derive.Placement) error {
 	q := c.find(p.Topic, p.QueueID)
 	if q == nil {
 		c.addAbsent(r, p)
@@ -188,7 +188,7 @@ func (c *checkQueues) compareUnit(r *LogRecord, p recovery.Placement) error {
 }
 
 // reportMismatch reports a unit that does not point to the record with its queue offset.
-func (c *checkQueues) reportMismatch(r *LogRecord, q *queueCheck, p recovery.Placement, u consumequeue.Unit) error {
+func (c *checkQueues) reportMismatch(r *LogRecord, q *queueCheck, p derive.Placement, u consumequeue.Unit) error {
 	owned, err := c.belongs(q, p.QueueOffset, u)
 	if err != nil {
 		return err
@@ -214,12 +214,7 @@ func (c *checkQueues) belongs(q *queueCheck, index int64, u consumequeue.Unit) (
 	if rec == nil || err != nil {
 		return false, err
 	}
-	found := false
-	err = c.deriver.Units(rec, func(p recovery.Placement) error {
-		found = found || string(p.Topic) == q.Topic && p.QueueID == q.QueueID && p.QueueOffset == index && p.Unit.Size == u.Size
-		return nil
-	})
-	return found, err
+	return c.deriver.HasUnit(rec, q.Topic, q.QueueID, index, u), nil
 }
 
 func (c *checkQueues) reportDuplicate(r *LogRecord, q *queueCheck, index int64) {
@@ -231,7 +226,7 @@ func (c *checkQueues) reportDuplicate(r *LogRecord, q *queueCheck, index int64) 
 }
 
 // addAbsent notes a record whose queue has no files.
-func (c *checkQueues) addAbsent(r *LogRecord, p recovery.Placement) {
+func (c *checkQueues) addAbsent(r *LogRecord, p derive.Placement) {
 	if c.unread[string(p.Topic)] {
 		return
 	}

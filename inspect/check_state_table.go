@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -48,14 +49,15 @@ func (c *checkStates) compareStateFields(s *StateRecord, rec *commitlog.Record) 
 			Text: fmt.Sprintf("record %d of the state table, message at %d: %s", s.Number, rec.PhysicalOffset, what),
 		})
 	}
-	if s.Size != rec.Size {
-		wrong(WrongState, Error, 8, "size", rec.Size, s.Size)
+	want := derive.StateRecord(rec)
+	if s.Size != want.Size {
+		wrong(WrongState, Error, 8, "size", want.Size, s.Size)
 	}
-	if want := txstate.SecondsOf(rec.StoreTimestamp); s.StoredAt-want > 1 || s.StoredAt-want < -1 {
-		wrong(WrongState, Error, 12, "store time in seconds", want, s.StoredAt)
+	if diff := s.StoredAt - want.StoredAt; diff > 1 || diff < -1 {
+		wrong(WrongState, Error, 12, "store time in seconds", want.StoredAt, s.StoredAt)
 	}
-	if want := message.HashMore(0, message.Lookup(rec.Properties, message.PropertyProducerGroup)); want != s.GroupHash {
-		wrong(WrongState, Error, 16, "hash of the producer group", want, s.GroupHash)
+	if s.GroupHash != want.GroupHash {
+		wrong(WrongState, Error, 16, "hash of the producer group", want.GroupHash, s.GroupHash)
 	}
 	if rec.QueueOffset != s.Number {
 		wrong(Renumbered, Warning, 0, "the message has a different number", rec.QueueOffset, s.Number)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -90,7 +91,7 @@ func (c *checkStates) record(r *LogRecord) error {
 	if !c.hasTable && !c.hasRedo && c.prepares == 0 {
 		return nil
 	}
-	if err := c.compareRedo(r, tx); err != nil {
+	if err := c.compareRedo(r); err != nil {
 		return err
 	}
 	if tx == message.FlagPrepared {
@@ -203,11 +204,8 @@ func endBit(tx message.SysFlag) byte {
 }
 
 // compareRedo compares a record with its redo unit.
-func (c *checkStates) compareRedo(r *LogRecord, tx message.SysFlag) error {
-	want := redolog.Unit{PhysicalOffset: r.PhysicalOffset, Size: r.Size, TagsCode: redolog.Prepared}
-	if tx != message.FlagPrepared {
-		want.TagsCode = r.PreparedTransactionOffset
-	}
+func (c *checkStates) compareRedo(r *LogRecord) error {
+	want, _ := derive.Event(&r.Record)
 	ok, err := c.redo.match(r.PhysicalOffset, func(u *RedoUnit) {
 		c.closeNoRedo()
 		if u.Unit == want {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/txstate"
 )
 
 // HasHalfTopic reports whether the store may hold transactions in the form of 4.3 and later. A store with a state
@@ -95,10 +95,7 @@ func (f *halfFold) add(r *LogRecord) {
 func foldHalf(r *commitlog.Record) (h *foldedHalf, key string) {
 	h = &foldedHalf{first: -1}
 	h.describe(r)
-	h.Number, h.Record = r.QueueOffset, txstate.Record{
-		CommitOffset: r.PhysicalOffset, Size: r.Size, StoredAt: txstate.SecondsOf(r.StoreTimestamp),
-		GroupHash: message.HashString(h.Group), State: txstate.Prepared,
-	}
+	h.Number, h.Record = r.QueueOffset, derive.StateRecord(r)
 	h.Topic = string(message.Lookup(r.Properties, message.PropertyRealTopic))
 	if n, err := strconv.ParseInt(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 32); err == nil {
 		h.QueueID = int32(n)

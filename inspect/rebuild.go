@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -109,7 +110,7 @@ func (d *Dir) builder(to mappedfile.FS, o RebuildOptions, report func(Finding)) 
 	if err != nil {
 		return b, err
 	}
-	deriver := &recovery.Deriver{Dialect: rules}
+	deriver := &derive.Deriver{Dialect: rules}
 	if b.waiting, err = d.keepDelays(deriver, o.DelayLevels, report); err != nil {
 		return b, err
 	}
@@ -118,7 +119,7 @@ func (d *Dir) builder(to mappedfile.FS, o RebuildOptions, report func(Finding)) 
 	}
 	if o.Queues {
 		b.queues, err = consumequeue.OpenTable(to, recovery.QueueDir, &consumequeue.Options{
-			MaxHole: recovery.MaxHole, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(maxMapped, nil),
+			MaxHole: derive.MaxHole, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(maxMapped, nil),
 		})
 		if err != nil {
 			return b, err
@@ -145,7 +146,7 @@ func warningSink(report func(Finding)) func(recovery.Warning) {
 }
 
 // targetSizes fills the zero fields of asked with the sizes that opening the store for writing would use.
-func (d *Dir) targetSizes(id *recovery.Identity, asked Sizes) Sizes {
+func (d *Dir) targetSizes(id *derive.Identity, asked Sizes) Sizes {
 	n := d.note()
 	return Sizes{
 		Queue:        cmp.Or(asked.Queue, id.Queue.Or(n.QueueSegmentSize)),

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -16,7 +17,7 @@ import (
 
 // waitingUnits reads the delivery times of delayed messages from existing queue units, so that a rebuild keeps them.
 type waitingUnits struct {
-	deriver *recovery.Deriver
+	deriver *derive.Deriver
 	queues  map[int32]*waitingQueue
 	report  func(Finding)
 	warned  map[int32]bool // by queue id
@@ -26,13 +27,13 @@ type waitingQueue struct{ units, ext unitFile }
 
 // keepDelays makes the deriver use the delivery times in existing units, and infers the delay levels for messages
 // without a unit. The caller closes the result.
-func (d *Dir) keepDelays(deriver *recovery.Deriver, levels string, report func(Finding)) (*waitingUnits, error) {
+func (d *Dir) keepDelays(deriver *derive.Deriver, levels string, report func(Finding)) (*waitingUnits, error) {
 	w := &waitingUnits{deriver: deriver, queues: make(map[int32]*waitingQueue), report: report, warned: make(map[int32]bool)}
 	files, _, err := d.queueTree(queueDir, QueueFilter{Topic: systopic.Schedule}, func(Finding) {})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return w, err
 	}
-	from := recovery.LevelSources{Asked: levels}
+	from := derive.LevelSources{Asked: levels}
 	if note, err := config.LoadMarker[mappedfile.File](d.mapped()); err == nil {
 		from.Noted = note.DelayLevels
 		if note.Clean != nil {

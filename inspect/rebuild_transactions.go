@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -43,7 +44,7 @@ func (d *Dir) events(ctx context.Context) iter.Seq2[redolog.Entry, error] {
 			var u redolog.Unit
 			if err == nil {
 				var ok bool
-				if u, ok = recovery.Event(&r.Record); !ok || r.Damaged != "" {
+				if u, ok = derive.Event(&r.Record); !ok || r.Damaged != "" {
 					continue
 				}
 			}

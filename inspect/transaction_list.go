@@ -10,9 +10,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
@@ -125,7 +125,7 @@ func (d *Dir) openWithoutTable(ctx context.Context, report func(Finding)) error 
 			if err != nil {
 				return err
 			}
-			if u, ok := recovery.Event(&r.Record); ok && r.Damaged == "" {
+			if u, ok := derive.Event(&r.Record); ok && r.Damaged == "" {
 				file, offset := r.place()
 				o.add(RedoUnit{Unit: u, File: file, Offset: offset})
 			}
@@ -232,7 +232,7 @@ func (l *recordReader) checkRedoUnit(u *RedoUnit, report func(Finding)) error {
 		report(f)
 		return nil
 	}
-	if want, ok := recovery.Event(r); !ok {
+	if want, ok := derive.Event(r); !ok {
 		f.Text = fmt.Sprintf("unit %d points to the record at %d, which is not part of a transaction", u.Index, u.PhysicalOffset)
 		report(f)
 	} else if want != u.Unit {

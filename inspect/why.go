@@ -12,9 +12,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // StepState is the outcome of one step on a message's way to its consumers.
@@ -82,7 +82,7 @@ func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why
 		return nil, err
 	}
 	w := &tracer{dir: d, q: q, why: &Why{Break: -1, At: q.Now}, report: report}
-	if w.derive, err = recovery.NewDeriver(rules, q.DelayLevels); err != nil {
+	if w.deriver, err = derive.New(rules, q.DelayLevels); err != nil {
 		return nil, err
 	}
 	for _, t := range w.tables() {
@@ -101,12 +101,12 @@ func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why
 
 // tracer is one run of Why.
 type tracer struct {
-	dir    *Dir
-	q      WhyRequest
-	why    *Why
-	report func(Finding)
-	derive *recovery.Deriver
-	copies []LogRecord // the records of the message, in log order
+	dir     *Dir
+	q       WhyRequest
+	why     *Why
+	report  func(Finding)
+	deriver *derive.Deriver
+	copies  []LogRecord // the records of the message, in log order
 
 	settings
 }
@@ -310,7 +310,7 @@ func (w *tracer) checkTags(r *LogRecord, u QueueUnit) error {
 		return err
 	}
 	want := message.TagsCode(tag)
-	_ = w.derive.Units(&r.Record, func(p recovery.Placement) error {
+	_ = w.deriver.Units(&r.Record, func(p derive.Placement) error {
 		if bytes.Equal(p.Topic, r.Topic) && p.QueueID == r.QueueID {
 			want = p.Unit.TagsCode
 		}

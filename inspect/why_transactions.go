@@ -188,7 +188,7 @@ func (w *tracer) followDelay(context.Context) error {
 	if err != nil || level < 1 {
 		level = int64(waits.QueueID) + 1
 	}
-	due := w.derive.Levels.DeliverAt(int(level), waits.StoreTimestamp)
+	due := w.deriver.Levels.DeliverAt(int(level), waits.StoreTimestamp)
 	if u, ok, err := w.dir.UnitAt(systopic.Schedule, waits.QueueID, waits.QueueOffset); err == nil && ok && u.PhysicalOffset == waits.PhysicalOffset && u.TagsCode > 0 {
 		due = u.TagsCode
 	}

@@ -1,8 +1,11 @@
 package inspect
 
 import (
+	"bytes"
 	"errors"
 	"io"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // nextByte returns the position of the first non-zero byte in [pos, size), or size. It skips holes of sparse files.
@@ -13,10 +16,8 @@ func nextByte(f *file, pos, size int64) (int64, error) {
 			pos = min(data, size)
 		}
 		n, err := f.ReadAt(buf[:min(int64(len(buf)), size-pos)], pos)
-		for i, c := range buf[:n] {
-			if c != 0 {
-				return pos + int64(i), nil
-			}
+		if !mappedfile.AllZero(buf[:n]) {
+			return pos + int64(n-len(bytes.TrimLeft(buf[:n], "\x00"))), nil
 		}
 		pos += int64(n)
 		if errors.Is(err, io.EOF) || err == nil && n == 0 {
