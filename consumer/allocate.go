@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// Strategy computes the share of one member of a group. Each member computes its own, so all must use the same strategy on the
-// same sorted lists; then the shares are disjoint and cover all queues. A member that is not in the list has no share.
+// Strategy computes one member's share of a topic's queues. All members of a group must use the same strategy, so that
+// the shares are disjoint and cover all queues. An unlisted member gets no queues.
 type Strategy interface {
-	// Name is the original's, by which running info names it.
+	// Name returns RocketMQ's name for the strategy.
 	Name() string
-	// Allocate chooses from queues, which are those of one topic, for client self. Both lists are sorted and not changed.
+	// Allocate returns the queues of one topic that belong to client self. Both lists are sorted and must not be modified.
 	Allocate(group, self string, queues []Queue, clients []string) []Queue
 }
 
-// The strategies of the original. Average is the default, there and here.
+// These strategies match the Java client's. Average is the default in both.
 var (
 	_ Strategy = Average{}
 	_ Strategy = Circle{}
@@ -27,8 +27,8 @@ var (
 	_ Strategy = ConsistentHash{}
 )
 
-// Average gives each member a run of neighbouring queues; the first ones get one more where the division leaves a rest
-// (AllocateMessageQueueAveragely).
+// Average assigns each member a contiguous range of queues. The first members share the remainder. Java:
+// AllocateMessageQueueAveragely.
 type Average struct{}
 
 // Name implements [Strategy].
@@ -57,7 +57,7 @@ func (Average) Allocate(_, self string, queues []Queue, clients []string) []Queu
 	return slices.Clone(queues[start : start+min(n, len(queues)-start)])
 }
 
-// Circle deals the queues out one by one (AllocateMessageQueueAveragelyByCircle).
+// Circle assigns queues round-robin. Java: AllocateMessageQueueAveragelyByCircle.
 type Circle struct{}
 
 // Name implements [Strategy].
@@ -75,7 +75,7 @@ func (Circle) Allocate(_, self string, queues []Queue, clients []string) (share 
 	return share
 }
 
-// Fixed gives this member the same queues always, whoever else is there (AllocateMessageQueueByConfig).
+// Fixed assigns the listed queues, regardless of other members. Java: AllocateMessageQueueByConfig.
 type Fixed struct{ Queues []Queue }
 
 // Name implements [Strategy].
@@ -118,7 +118,7 @@ func (m MachineRoom) Allocate(_, self string, queues []Queue, clients []string) 
 	return share
 }
 
-// roomOf reads "room@name"; as Java's split has it, what follows a second @ must be empty.
+// roomOf parses "room@name". Like Java's split, it ignores trailing @ characters.
 func roomOf(broker string) (string, bool) {
 	part := strings.Split(strings.TrimRight(broker, "@"), "@")
 	if len(part) != 2 {
@@ -127,12 +127,12 @@ func roomOf(broker string) (string, bool) {
 	return part[0], true
 }
 
-// NearbyRoom divides the queues of each room among the members in that room, and those of rooms without a member among
-// all (AllocateMachineRoomNearby).
+// NearbyRoom divides each room's queues among the members in that room. All members share the queues of rooms without
+// members. Java: AllocateMachineRoomNearby.
 type NearbyRoom struct {
-	// Within divides what belongs to one room. Default [Average].
+	// Within divides the queues of one room. Default [Average].
 	Within Strategy
-	// QueueRoom and ClientRoom say where a broker and a member are; "" is a room as well. Both are needed.
+	// QueueRoom and ClientRoom return the room of a queue and of a member. Both are required. "" is a valid room.
 	QueueRoom  func(Queue) string
 	ClientRoom func(id string) string
 }
@@ -179,14 +179,14 @@ func (n NearbyRoom) Allocate(group, self string, queues []Queue, clients []strin
 // ConsistentHash moves few queues when members come and go: each member has points on a ring, and a queue belongs to the
 // next point (AllocateMessageQueueConsistentHash).
 type ConsistentHash struct {
-	// Points are those of each member. Default 10.
+	// Points is the number of ring points per member. Default 10.
 	Points int
 }
 
 // Name implements [Strategy].
 func (ConsistentHash) Name() string { return "CONSISTENT_HASH" }
 
-// point is a place on the ring.
+// point is a position on the hash ring.
 type point struct {
 	hash   uint32
 	client string
@@ -203,7 +203,7 @@ func (c ConsistentHash) Allocate(_, self string, queues []Queue, clients []strin
 			if p.hash < h {
 				return -1
 			}
-			return 1 // the first that is not below
+			return 1 // find the first point at or above h
 		})
 		if ring[at%len(ring)].client == self {
 			share = append(share, q)
@@ -212,7 +212,7 @@ func (c ConsistentHash) Allocate(_, self string, queues []Queue, clients []strin
 	return share
 }
 
-// ring is the points by hash; of two that fall together the later one stays, as in Java's map.
+// ring returns the points sorted by hash. On a collision the later point wins, as in Java.
 func (c ConsistentHash) ring(clients []string) []point {
 	const usual = 10
 	n := c.Points
@@ -238,8 +238,8 @@ func (c ConsistentHash) ring(clients []string) []point {
 	return ring
 }
 
-// ringHash is the first four bytes of the MD5 sum.
+// ringHash returns the first four bytes of the MD5 sum.
 func ringHash(s string) uint32 {
-	sum := md5.Sum([]byte(s)) //nolint:gosec // as above
+	sum := md5.Sum([]byte(s)) //nolint:gosec // Java uses MD5; this is not for security
 	return binary.BigEndian.Uint32(sum[:])
 }

@@ -40,7 +40,7 @@ func ids(list []consumer.Queue) (numbers []int32) {
 	return numbers
 }
 
-// Protocol: the rule of mod, n and start, worked by hand. R-G-28.
+// The expected shares were computed by hand.
 func TestAverageSharesAreThoseOfTheRule(t *testing.T) {
 	for _, tt := range []struct {
 		queues, clients int
@@ -89,7 +89,7 @@ func strategies() []consumer.Strategy {
 	}
 }
 
-// No gap and no double assignment, whatever the numbers are. R-G-28.
+// No gap and no double assignment, whatever the numbers are.
 func TestSharesCoverAllQueuesOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := queues(rapid.IntRange(0, 60).Draw(t, "queues"), 2)

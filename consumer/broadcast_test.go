@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-func TestEachBroadcastMemberGetsEverythingAndKeepsItsPlace(t *testing.T) { // R-G-33
+func TestEachBroadcastMemberGetsEverythingAndKeepsItsPlace(t *testing.T) {
 	dir := t.TempDir()
 	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
 		want := w.fill("T", "m", 20)
@@ -44,7 +44,7 @@ func TestEachBroadcastMemberGetsEverythingAndKeepsItsPlace(t *testing.T) { // R-
 	})
 }
 
-func TestADamagedFileOfOffsetsIsAnError(t *testing.T) { // R-G-33
+func TestADamagedFileOfOffsetsIsAnError(t *testing.T) {
 	dir := t.TempDir()
 	inWorld(t, nil, func(t *testing.T, w *world) {
 		o := w.options("one", &seen{}, "T")
@@ -58,7 +58,7 @@ func TestADamagedFileOfOffsetsIsAnError(t *testing.T) { // R-G-33
 	})
 }
 
-func TestABroadcastMemberCommitsNothingWithItsPulls(t *testing.T) { // protocol 8.3
+func TestABroadcastMemberCommitsNothingWithItsPulls(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		o := w.options("one", &seen{}, "T")
 		o.Broadcast, o.OffsetDir = true, t.TempDir()

@@ -17,38 +17,38 @@ import (
 
 // Consumer is a push consumer, one member of a group. Its methods may be called from many goroutines.
 type Consumer struct {
-	opts   Options // set by Start, read-only after it
+	opts   Options // set by Start, then read-only
 	net    *client.Client
 	group  string // with the namespace
 	retry  string // the group's retry topic
 	store  offsetStore
 	limits limits
-	// started is when; byLoop says that there is no listener but loops over Messages, active that it is a [Puller]'s, fresh that
-	// stored offsets are not looked at.
+	// started is the start time. byLoop is true without a listener, active is true inside a [Puller], and fresh ignores
+	// stored offsets.
 	started               time.Time
 	byLoop, active, fresh bool
 
 	ctx    context.Context // ends when Close begins: no more pulls, rebalances, batches
 	cancel context.CancelFunc
-	listen context.Context // ends when Close has no more time: listeners are to give up
+	listen context.Context // passed to listeners; ends when Close runs out of time
 	quit   context.CancelFunc
 	work   sync.WaitGroup // loops, workers, late retries
 	kick   chan struct{}  // holds one token: rebalance now
 
 	batches chan *Batch   // to the workers
 	orderly chan struct{} // one token per orderly listener that runs
-	offers  chan *offer   // from the listener of Messages
-	errs    chan error    // what went wrong, for Messages
+	offers  chan *offer   // batches for Messages
+	errs    chan error    // background errors for Messages and Poll
 
-	figures figures
-	tracer  *tracer // nil: no trace
+	counters counters
+	tracer   *tracer // nil: no trace
 
 	balancing sync.Mutex // held by one rebalance
 	mu        sync.Mutex
 	subs      map[string]*Subscription // by topic, with the namespace; the retry topic included
-	told      map[string]int64         // version of each that brokers know
-	queues    map[Queue]*process
-	leaving   map[Queue]struct{}   // lost queues whose listener still runs
+	announced map[string]int64         // subscription version that brokers know, by topic
+	queues    map[Queue]*queueState
+	leaving   map[Queue]struct{}   // released queues whose listener is still running
 	ends      map[string]topicEnds // by topic, for FromLast
 
 	closing sync.Once
@@ -57,9 +57,9 @@ type Consumer struct {
 	paused  atomic.Bool
 }
 
-// Start returns a consumer that takes part in its group. It does not wait until it has queues, and does not fail when no name
-// server or broker answers yet: it goes on trying, and what goes wrong is logged and told by [Consumer.Messages]. An error
-// matches [ErrOptions] or [ErrExpression], or is of the file of a broadcast consumer's offsets.
+// Start creates a consumer and joins its group. It does not wait for queues to be assigned. If servers are unreachable,
+// the consumer keeps trying; it logs the errors and yields them from [Consumer.Messages]. Start fails with [ErrOptions],
+// [ErrExpression], or an error about a broadcast consumer's offset file.
 func Start(ctx context.Context, o *Options) (*Consumer, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
@@ -70,14 +70,14 @@ func Start(ctx context.Context, o *Options) (*Consumer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.begin(ctx); err != nil {
+	if err := c.start(ctx); err != nil {
 		c.disconnect()
 		return nil, err
 	}
 	return c, nil
 }
 
-// newConsumer makes a consumer without goroutines.
+// newConsumer creates a consumer without starting it.
 func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
 	network, err := connect(opts.Client, &opts.ClientOptions)
 	if err != nil {
@@ -86,7 +86,7 @@ func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
 	c := &Consumer{
 		opts: *opts, net: network, kick: make(chan struct{}, 1), started: time.Now(), byLoop: opts.Listener == nil,
 		limits: limits{opts.MaxCached, opts.MaxCachedBytes, opts.MaxSpan},
-		subs:   map[string]*Subscription{}, told: map[string]int64{}, queues: map[Queue]*process{}, leaving: map[Queue]struct{}{},
+		subs:   map[string]*Subscription{}, announced: map[string]int64{}, queues: map[Queue]*queueState{}, leaving: map[Queue]struct{}{},
 		ends:    map[string]topicEnds{},
 		batches: make(chan *Batch, 2*opts.MaxCached), orderly: make(chan struct{}, opts.Workers),
 		offers: make(chan *offer), errs: make(chan error, 16),
@@ -98,11 +98,11 @@ func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
 	return c, nil
 }
 
-// disconnect closes the client unless it is somebody else's.
+// disconnect releases the offset file and closes the client unless it is shared.
 func (c *Consumer) disconnect() {
 	if s, ok := c.store.(*broadcastStore); ok {
 		if err := s.close(); err != nil {
-			c.opts.Logger.Warn("lock of broadcast offsets", "err", err)
+			c.opts.Logger.Warn("cannot unlock the broadcast offsets", "err", err)
 		}
 	}
 	if c.opts.Client == nil {
@@ -112,7 +112,7 @@ func (c *Consumer) disconnect() {
 	c.quit()
 }
 
-// connect returns the client to share, or else one of its own.
+// connect returns the shared client, or creates one.
 func connect(shared *Client, own *ClientOptions) (*Client, error) {
 	if shared != nil {
 		return shared, nil
@@ -124,8 +124,8 @@ func connect(shared *Client, own *ClientOptions) (*Client, error) {
 	return c, nil
 }
 
-// begin makes what can fail, and then starts the goroutines.
-func (c *Consumer) begin(ctx context.Context) error {
+// start runs the setup steps that can fail and then launches the goroutines.
+func (c *Consumer) start(ctx context.Context) error {
 	now := time.Now().UnixMilli()
 	for topic, expression := range c.opts.Topics {
 		s, err := ParseSubscription(c.net.Namespace().Wrap(topic), expression)
@@ -161,7 +161,7 @@ func (c *Consumer) begin(ctx context.Context) error {
 	if err := c.net.RegisterConsumer(c.group, member{c}); err != nil {
 		return err
 	}
-	c.noteEnds(ctx, c.subscriptions())
+	c.recordEnds(ctx, c.subscriptions())
 	c.isOpen.Store(true)
 	c.work.Go(c.rebalanceLoop)
 	c.work.Go(func() { remoting.Every(c.ctx, 2*c.opts.SaveEvery, c.opts.SaveEvery, nil, func() { c.save(c.ctx) }) })
@@ -177,7 +177,7 @@ func (c *Consumer) begin(ctx context.Context) error {
 	return nil
 }
 
-// sleep waits and says whether it did to the end.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -192,7 +192,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// ClientID is the id by which brokers and the other members know this one.
+// ClientID returns the id that identifies this member to brokers and other members.
 func (c *Consumer) ClientID() string { return c.net.ID() }
 
 // Subscribe adds a topic or changes its expression, while the consumer runs. An error matches [ErrExpression] or [ErrClosed].
@@ -204,7 +204,7 @@ func (c *Consumer) Subscribe(ctx context.Context, topic, expression string) erro
 	if !c.isOpen.Load() {
 		return ErrClosed
 	}
-	c.noteEnds(ctx, []*Subscription{s})
+	c.recordEnds(ctx, []*Subscription{s})
 	c.mu.Lock()
 	s.Version = time.Now().UnixMilli()
 	if before := c.subs[s.Topic]; before != nil {
@@ -217,12 +217,12 @@ func (c *Consumer) Subscribe(ctx context.Context, topic, expression string) erro
 		}
 	}
 	c.mu.Unlock()
-	c.beat(ctx)
+	c.sendHeartbeat(ctx)
 	c.rebalanceSoon()
 	return nil
 }
 
-// Unsubscribe gives a topic up. Its queues are lost to this member with the next rebalance, which comes at once.
+// Unsubscribe removes a topic and triggers a rebalance, which releases the topic's queues.
 func (c *Consumer) Unsubscribe(topic string) {
 	c.mu.Lock()
 	delete(c.subs, c.net.Namespace().Wrap(topic))
@@ -230,10 +230,10 @@ func (c *Consumer) Unsubscribe(topic string) {
 	c.rebalanceSoon()
 }
 
-// Pause holds the pulls of all queues back; what is cached is still consumed. Resume ends that.
+// Pause stops pulling from all queues until Resume is called. Cached messages are still consumed.
 func (c *Consumer) Pause() { c.pause(true) }
 
-// Resume has the pulls go on.
+// Resume restarts pulling after Pause.
 func (c *Consumer) Resume() { c.pause(false) }
 
 func (c *Consumer) pause(paused bool) {
@@ -243,22 +243,22 @@ func (c *Consumer) pause(paused bool) {
 	}
 }
 
-// held are the queues of this member, in no order.
-func (c *Consumer) held() []*process {
+// held returns this member's queues, unsorted.
+func (c *Consumer) held() []*queueState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.queues))
 }
 
-// Queues are the queues that this member has now, sorted.
+// Queues returns this member's current queues, sorted.
 func (c *Consumer) Queues() []Queue {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return sortQueues(slices.Collect(maps.Keys(c.queues)))
 }
 
-// failed logs what went wrong and keeps it for Messages, unless there is much of it already.
-func (c *Consumer) failed(text string, err error, args ...any) {
+// reportError logs a background error and queues it for Messages, unless that queue is full.
+func (c *Consumer) reportError(text string, err error, args ...any) {
 	if c.ctx.Err() != nil {
 		return
 	}
@@ -269,10 +269,11 @@ func (c *Consumer) failed(text string, err error, args ...any) {
 	}
 }
 
-// Close stops the pulls, waits until the listeners that run have returned, stores the offsets, gives the locks back, leaves the
-// group and closes the connections. When ctx ends first, the listeners' context ends; Close still waits for them, and its error is the
-// context's. What was pulled and not begun comes again, here or at another member. A second call waits for the same. It must not be
-// called from a listener or the body of a loop over [Consumer.Messages].
+// Close stops pulling, waits for running listeners, stores the offsets, releases the locks and leaves the group. If ctx
+// ends first, Close cancels the listeners' context, still waits for them, and returns ctx's error. Unconsumed messages
+// are delivered again later.
+//
+// Further calls wait for the first. Close must not be called from a listener or inside a loop over [Consumer.Messages].
 func (c *Consumer) Close(ctx context.Context) error {
 	c.closing.Do(func() { c.closed = c.close(ctx) })
 	return c.closed
@@ -285,19 +286,19 @@ func (c *Consumer) close(ctx context.Context) error {
 	defer stop()
 	c.work.Wait()
 	err := ctx.Err()
-	if err != nil { // the rest is little: a few seconds are granted
+	if err != nil { // allow a few seconds for the remaining cleanup
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), c.net.Options().CallTimeout)
 		defer cancel()
 	}
-	c.balancing.Lock() // for one that is under way
+	c.balancing.Lock() // waits for a running rebalance
 	defer c.balancing.Unlock()
 	var all sync.WaitGroup
 	for _, p := range c.held() {
-		all.Go(func() { c.lose(ctx, p) })
+		all.Go(func() { c.releaseQueue(ctx, p) })
 	}
 	all.Wait()
-	c.work.Wait() // for those that take longer
+	c.work.Wait() // ordered queues may still be releasing
 	if c.tracer != nil {
 		err = errors.Join(err, c.tracer.close(ctx))
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/rocketstore/rocketstore/consumer"
 )
 
-func TestAGroupOfOneGetsEverythingOnceAndGoesOnWhereItWas(t *testing.T) { // R-G-28, R-G-29
+func TestAGroupOfOneGetsEverythingOnceAndGoesOnWhereItWas(t *testing.T) {
 	inWorld(t, []string{"a", "b"}, func(t *testing.T, w *world) {
 		want := w.fill("T", "m", 100)
 		s := &seen{}
 		c := w.consume(w.options("one", s, "T"))
 		settle(2 * time.Second)
 		require.ElementsMatch(t, want, s.bodies())
-		settle(time.Minute)             // the retry topic's route may have been asked for when one broker only had it
+		settle(time.Minute)             // the retry topic's cached route may still list only one broker
 		require.Len(t, c.Queues(), 8+2) // those of the retry topic too
 		more := w.fill("T", "live", 8)  // the pulls that wait are answered
 		settle(time.Second)
@@ -35,7 +35,7 @@ func TestAGroupOfOneGetsEverythingOnceAndGoesOnWhereItWas(t *testing.T) { // R-G
 	})
 }
 
-// held are the queues of topic T that a member has.
+// held returns a member's queues of topic T.
 func held(c *consumer.Consumer) (list []consumer.Queue) {
 	for _, q := range c.Queues() {
 		if q.Topic == "T" {
@@ -45,7 +45,7 @@ func held(c *consumer.Consumer) (list []consumer.Queue) {
 	return list
 }
 
-func TestMembersShareTheQueuesWithoutGapOrDouble(t *testing.T) { // R-G-28
+func TestMembersShareTheQueuesWithoutGapOrDouble(t *testing.T) {
 	inWorld(t, []string{"a", "b"}, func(t *testing.T, w *world) {
 		want := w.fill("T", "m", 16)
 		s := &seen{}
@@ -54,7 +54,7 @@ func TestMembersShareTheQueuesWithoutGapOrDouble(t *testing.T) { // R-G-28
 			members = append(members, w.consume(w.options("i"+strconv.Itoa(i), s, "T")))
 			settle(time.Second)
 		}
-		require.Subset(t, s.bodies(), want) // one may come again when a queue goes over before its offset is stored
+		require.Subset(t, s.bodies(), want) // a rebalance may repeat a message
 		s.forget()
 		shares := func(list ...*consumer.Consumer) (all []consumer.Queue) {
 			for _, c := range list {
@@ -71,7 +71,7 @@ func TestMembersShareTheQueuesWithoutGapOrDouble(t *testing.T) { // R-G-28
 		require.ElementsMatch(t, more, s.bodies())
 		s.forget()
 
-		require.NoError(t, members[1].Close(context.Background())) // it says goodbye: no waiting
+		require.NoError(t, members[1].Close(context.Background())) // it unregisters, so the rebalance starts at once
 		settle(time.Second)
 		require.Len(t, shares(members[0], members[2]), 8)
 		last := w.fill("T", "two", 40)
@@ -80,7 +80,7 @@ func TestMembersShareTheQueuesWithoutGapOrDouble(t *testing.T) { // R-G-28
 	})
 }
 
-func TestOnlyTheTagsOfTheSubscriptionCome(t *testing.T) { // R-G-28
+func TestOnlyTheTagsOfTheSubscriptionCome(t *testing.T) {
 	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
 		for i, tag := range []string{"Aa", "BB", "", "C", "Aa"} { // the first two have one hash
 			w.send("a", "T", 0, tag, "m"+strconv.Itoa(i))
@@ -101,8 +101,7 @@ func TestOnlyTheTagsOfTheSubscriptionCome(t *testing.T) { // R-G-28
 	})
 }
 
-// A new group with FromLast begins behind what is there; the broker says itself that it has everything in memory, so the messages
-// are deleted first. R-G-29.
+// FromLast skips existing messages. The queue is trimmed first, because brokers report offset 0 for an untrimmed queue.
 func TestWhereANewGroupBegins(t *testing.T) {
 	for _, tt := range []struct {
 		name string

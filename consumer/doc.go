@@ -1,25 +1,38 @@
-// Package consumer receives messages from RocketMQ brokers, ours and real ones of the lines 3.1 to 5.3, over the remoting
-// protocol. Its members share groups with the Java and the Go clients.
+// Package consumer receives messages from rocketstore brokers and from RocketMQ brokers from 3.1 to 5.x.
 //
-// A [Consumer] is a member of a group: it rebalances the queues of its topics among all members, pulls ahead of
-// the listener within limits, and stores the group's offsets with the broker every few seconds, or in broadcast mode in a file as Java
-// keeps it. Messages go to a [Listener], on a number of workers or in the order of each queue under the broker's lock, or are taken
-// one by one from [Consumer.Messages]. What a listener fails to consume comes again after a while, and after too many times goes
-// to the group's dead letter queue.
+//	c, err := consumer.Start(ctx, &consumer.Options{
+//		Group: "billing", NameServers: []string{"127.0.0.1:9876"}, Topics: map[string]string{"Orders": "*"},
+//	})
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close(context.Background())
+//	for m, err := range c.Messages(ctx) {
+//		if err != nil {
+//			log.Print(err)
+//			continue
+//		}
+//		fmt.Printf("%s\n", m.Body)
+//	}
 //
-// A [Puller] (pull consumer) reads the queues that it is assigned, from where it is told to.
+// A [Consumer] shares the queues of its topics with the other members of its group. It passes messages to a [Listener],
+// concurrently or in queue order, or yields them from [Consumer.Messages]. Failed messages are retried later and finally
+// go to the group's dead letter queue. Offsets are stored on the broker every few seconds, or in a local file in
+// broadcast mode.
 //
-// # What is promised
+// A [Puller] reads explicitly assigned queues and can seek in them.
 //
-// At least once: the stored offset of a queue never passes a message that was not consumed, sent back to the broker, or refused by
-// the subscription. A message may come again after a crash, when a queue goes to another member, and when the answer to a
-// send-back is lost. An error of a broker is never taken for "no offset stored", so nothing is skipped while one starts or stops.
+// # Guarantees
 //
-// Compatibility of a group needs that all members compute the same shares: queues and client ids are sorted as Java sorts them,
-// and the strategies are exactly Java's ([Average] is the default).
+// Delivery is at least once. A message may be repeated after a crash, a rebalance or a lost send-back response. The
+// stored offset passes only messages that were consumed, sent back or filtered out. There are three exceptions, and each
+// is logged: failed broadcast messages, unreadable messages in a Puller, and failed messages that brokers keep rejecting.
+// A broker error is never mistaken for a missing offset, so a restarting broker causes no skips.
+//
+// A group may include Java and Go RocketMQ clients, because the sorting and the strategies match Java's.
 //
 // # Goroutines
 //
-// A consumer has one goroutine for each queue that it holds, the workers, and three that rebalance, store offsets and look
-// after locks and listeners that hang. [Consumer.Close] ends them all.
+// A consumer runs one goroutine per queue, the workers, and three loops for rebalancing, offsets, and locks or timeouts.
+// [Consumer.Close] stops them all.
 package consumer

@@ -69,12 +69,12 @@ func ExampleConsumer_Messages() {
 	defer enough()
 	for m, err := range c.Messages(reading) {
 		if err != nil {
-			log.Println(err) // it goes on trying
+			log.Println(err) // the consumer keeps trying
 			continue
 		}
 		fmt.Println(m.QueueOffset, string(m.Body))
 		if m.QueueOffset == 2 {
-			enough() // the loop comes for the next one, so this one counts as consumed
+			enough() // the loop continues, so this message counts as consumed
 		}
 	}
 	if err := c.Close(ctx); err != nil {
@@ -99,7 +99,7 @@ func ExampleStart() {
 					close(done)
 				}
 			}
-			return nil // an error has the queue rest for a second, and then the same messages come
+			return nil // an error would redeliver the batch after one second
 		},
 	})
 	if err != nil {

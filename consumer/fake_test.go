@@ -20,8 +20,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// fake is a broker that does what a test tells it: topic T with queues of its own, and answers that a real broker gives rarely. Its group
-// has one member.
+// fake is a scriptable broker with topic T and a group of one member. It can give responses that real brokers rarely
+// give.
 type fake struct {
 	w     *world
 	addr  string
@@ -31,14 +31,14 @@ type fake struct {
 	queues  [][]*message.Received
 	first   []int64
 	offsets map[int32]int64                               // stored by the group
-	answer  func(req *remoting.Command) *remoting.Command // before all else; nil: as usual
+	answer  func(req *remoting.Command) *remoting.Command // overrides the response unless it returns nil
 	asked   []*remoting.Command
 	came    chan struct{} // closed at each put
 	id      string
 	peer    *remoting.Conn
 }
 
-// newFake starts a broker with so many queues and makes it known.
+// newFake starts and registers a broker with the given number of queues.
 func newFake(w *world, queues int) *fake {
 	f := &fake{
 		w: w, addr: "10.9.9.9:10911", queues: make([][]*message.Received, queues), first: make([]int64, queues), offsets: map[int32]int64{}, came: make(chan struct{}),
@@ -68,7 +68,7 @@ func (f *fake) put(queue int32, body string, change ...func(m *message.Message))
 	f.came = make(chan struct{})
 }
 
-// requests are those with a code that came so far.
+// requests returns the received requests with the given code.
 func (f *fake) requests(code int32) (list []*remoting.Command) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -98,7 +98,7 @@ func (w *world) stop(name string) {
 	}
 }
 
-// send puts a message into a queue; the topic gets four queues. It gives the queue offset.
+// send puts a message into a queue; the topic gets four queues. It returns the queue offset.
 func (w *world) send(name, topic string, queue int32, tag, body string) string {
 	w.t.Helper()
 	properties := ""
@@ -134,7 +134,7 @@ func (w *world) fill(topic, prefix string, n int) (bodies []string) {
 	return bodies
 }
 
-// stored is what a broker has as a group's offset, or the answer's code with a minus.
+// stored returns a group's offset on a broker, or the negated response code.
 func (w *world) stored(name, group, topic string, queue int32) string {
 	w.t.Helper()
 	resp, err := w.sender.Call(w.t.Context(), w.brokers[name].addr(), remoting.NewRequest(remoting.QueryConsumerOffset,
@@ -146,7 +146,7 @@ func (w *world) stored(name, group, topic string, queue int32) string {
 	return resp.Fields.Get("offset")
 }
 
-// bodies are those of queue 0 of a topic in a broker's store.
+// bodies returns the stored bodies in queue 0 of a topic.
 func (w *world) bodies(name, topic string) (list []string) {
 	w.t.Helper()
 	for r, err := range w.brokers[name].broker.Store().Messages(topic, 0, 0) {
@@ -209,7 +209,7 @@ func (s *seen) count() int {
 	return len(s.list)
 }
 
-// options are those of a member that begins at the first message.
+// options returns the options of a member that starts at the first message.
 func (w *world) options(instance string, s *seen, topics ...string) consumer.Options {
 	o := consumer.Options{
 		NameServers: []string{nameServer}, ClientOptions: consumer.ClientOptions{Dial: w.net.Dial, InstanceName: instance},
@@ -233,7 +233,7 @@ func (w *world) consume(o consumer.Options) *consumer.Consumer {
 	return c
 }
 
-// settle lets what is under way end, and then d pass.
+// settle waits for running work and then advances the clock by d.
 func settle(d time.Duration) {
 	synctest.Wait()
 	time.Sleep(d)

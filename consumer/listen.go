@@ -11,19 +11,19 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// ErrPanic is matched by the error that a listener's panic becomes.
+// ErrPanic is matched by the error that reports a listener's panic.
 var ErrPanic = errors.New("listener panic")
 
-// The times of the original's concurrent listeners.
+// These values match the Java client's concurrent listeners.
 const (
-	retryLocally = 5 * time.Second // after a first send-back that failed
-	timeoutEvery = time.Minute     // between two looks for listeners that hang
-	timeoutLevel = 3               // delay level of their messages
-	maxOverdue   = 16              // messages of a queue that one look sends back
+	retryLocally = 5 * time.Second // pause after the first failed send-back
+	timeoutEvery = time.Minute     // interval of the check for hung listeners
+	timeoutLevel = 3               // delay level of overdue messages
+	maxOverdue   = 16              // messages sent back per queue and check
 )
 
-// submit hands messages of a queue to the workers, in batches. It waits while they have too much already.
-func (c *Consumer) submit(p *process, number int64, list []*message.Received) {
+// submit passes messages to the workers in batches. It blocks while their channel is full.
+func (c *Consumer) submit(p *queueState, number int64, list []*message.Received) {
 	for len(list) > 0 {
 		n := min(len(list), c.opts.BatchSize)
 		b := c.newBatch(p, number, list[:n:n])
@@ -37,7 +37,7 @@ func (c *Consumer) submit(p *process, number int64, list []*message.Received) {
 	}
 }
 
-func (c *Consumer) newBatch(p *process, number int64, list []*message.Received) *Batch {
+func (c *Consumer) newBatch(p *queueState, number int64, list []*message.Received) *Batch {
 	return &Batch{Queue: p.queue, Messages: list, Suspend: c.opts.Suspend, acked: -1, number: number, p: p}
 }
 
@@ -58,38 +58,38 @@ func (c *Consumer) worker() {
 	}
 }
 
-// consume lets the listener have a batch, and settles it.
+// consume calls the listener for a batch and sends back the messages that failed.
 func (c *Consumer) consume(b *Batch) {
 	p := b.p
-	if p.dropped() || !p.begin(b.number, len(b.Messages), time.Now()) {
+	if p.dropped() || !p.markStarted(b.number, len(b.Messages), time.Now()) {
 		return
 	}
 	err := c.call(b)
 	done := b.consumed(err)
-	c.figures.consumed.Add(int64(done))
+	c.counters.consumed.Add(int64(done))
 	failed := b.Messages[done:]
 	if errors.Is(err, errUnfinished) {
-		failed = nil // they are left as they are
+		failed = nil // they stay unconsumed
 	} else if len(failed) > 0 {
-		c.figures.failed.Add(int64(len(failed)))
+		c.counters.failed.Add(int64(len(failed)))
 		c.opts.Logger.Debug("messages not consumed", "queue", b.Queue.String(), "offset", failed[0].QueueOffset, "count", len(failed), "err", err)
 	}
-	p.settle(b.number, done)
+	p.markDone(b.number, done)
 	for i, m := range failed {
 		number := b.number + int64(done+i)
-		if p.isSettled(number) { // sent back since the listener took too long
+		if p.isDone(number) { // already sent back after ConsumeTimeout
 			continue
 		}
 		if c.opts.Broadcast {
 			c.opts.Logger.Warn("message dropped, broadcast has no retry", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", err)
-			p.settle(number, 1)
+			p.markDone(number, 1)
 			continue
 		}
 		if err := c.sendBack(c.listen, m, b.DelayLevel); err != nil {
 			c.retryHere(p, number, m, err)
 			continue
 		}
-		p.settle(number, 1)
+		p.markDone(number, 1)
 	}
 }
 
@@ -108,15 +108,15 @@ func (c *Consumer) call(b *Batch) error {
 	if c.tracer != nil {
 		c.tracer.after(note, err, took)
 	}
-	c.figures.listened.Add(int64(took))
-	c.figures.batches.Add(1)
+	c.counters.listened.Add(int64(took))
+	c.counters.batches.Add(1)
 	for _, h := range c.opts.Hooks {
 		h.After(c.listen, b, err, took)
 	}
 	return err
 }
 
-// guard makes a panic of the listener an error.
+// guard calls the listener and converts a panic into an error.
 func (c *Consumer) guard(b *Batch) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -127,7 +127,7 @@ func (c *Consumer) guard(b *Batch) (err error) {
 	return c.opts.Listener(c.listen, b)
 }
 
-// sendBackOverdue sends messages back whose listeners take too long, so that they do not hold the queue's offset for ever.
+// sendBackOverdue sends back messages that exceeded ConsumeTimeout, so that the queue's offset can advance.
 func (c *Consumer) sendBackOverdue() {
 	for _, p := range c.held() {
 		for range maxOverdue {
@@ -140,14 +140,14 @@ func (c *Consumer) sendBackOverdue() {
 				p.setAside(number, time.Now()) // the next try is due after another ConsumeTimeout
 				continue
 			}
-			c.figures.overdue.Add(1)
-			p.settle(number, 1)
+			c.counters.overdue.Add(1)
+			p.markDone(number, 1)
 		}
 	}
 }
 
-// SendBack has a message that was received come again: after the time of a delay level, 0 for the broker to decide, -1 to the
-// dead letter queue. A broadcast message cannot be sent back. The error is that of the last way that was tried.
+// SendBack schedules a message for redelivery after a delay level. Level 0 lets the broker choose, and -1 sends the
+// message to the dead letter queue. Broadcast messages cannot be sent back.
 func (c *Consumer) SendBack(ctx context.Context, m *message.Received, delayLevel int32) error {
 	switch {
 	case !c.isOpen.Load():

@@ -11,21 +11,21 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// The times of the original's queue locks: the broker keeps one for 60 s after its last renewal, so a member that did not hear of
-// a renewal for half of that must not consume any more.
+// These values match the Java client. A broker keeps a lock for 60 s, and a member stops consuming after 30 s without a
+// renewal.
 const (
 	lockEvery = 20 * time.Second
 	lockValid = 30 * time.Second
 	lockRetry = 3 * time.Second
 )
 
-// isLocked says whether this member surely has the queue's lock.
-func (p *process) isLocked() bool {
+// isLocked reports whether this member's lock on the queue is still valid.
+func (p *queueState) isLocked() bool {
 	at := p.lockedAt.Load()
 	return at != 0 && time.Since(time.Unix(0, at)) < lockValid
 }
 
-// lockNew asks for those queues of a share that this member does not have yet. It returns when it asked for the ones that it got.
+// lockNew locks the queues in share that this member does not hold yet. It returns the request time of each granted lock.
 func (c *Consumer) lockNew(ctx context.Context, share []Queue) map[Queue]time.Time {
 	var queues []Queue
 	c.mu.Lock()
@@ -45,8 +45,7 @@ func (c *Consumer) lockNew(ctx context.Context, share []Queue) map[Queue]time.Ti
 	return locked
 }
 
-// lockQueues asks for queues, with one request for each broker, and hands over what each broker answered. Brokers that do not answer are
-// logged and left out.
+// lockQueues sends one lock request per broker and calls answered for each queue. It logs and skips brokers that fail.
 func (c *Consumer) lockQueues(ctx context.Context, queues []Queue, answered func(q Queue, asked time.Time, got bool)) {
 	byBroker := map[string][]Queue{}
 	for _, q := range queues {
@@ -54,9 +53,9 @@ func (c *Consumer) lockQueues(ctx context.Context, queues []Queue, answered func
 	}
 	for broker, list := range byBroker {
 		asked := time.Now()
-		got, err := c.askLocks(ctx, broker, list)
+		got, err := c.requestLocks(ctx, broker, list)
 		if err != nil {
-			c.failed("queues not locked", err, "broker", broker)
+			c.reportError("queues not locked", err, "broker", broker)
 			continue
 		}
 		for _, q := range list {
@@ -65,18 +64,18 @@ func (c *Consumer) lockQueues(ctx context.Context, queues []Queue, answered func
 	}
 }
 
-// relock asks for a queue that is held and notes what came out.
-func (c *Consumer) relock(p *process) bool {
+// relock renews the lock of one queue and reports whether it was granted.
+func (c *Consumer) relock(p *queueState) bool {
 	asked := time.Now()
-	got, err := c.askLocks(p.ctx, p.queue.BrokerName, []Queue{p.queue})
+	got, err := c.requestLocks(p.ctx, p.queue.BrokerName, []Queue{p.queue})
 	if err != nil {
 		return false
 	}
 	return p.noteLock(asked, slices.Contains(got, p.queue))
 }
 
-// noteLock notes the answer to a request that was begun at a time: the lock counts from then.
-func (p *process) noteLock(asked time.Time, got bool) bool {
+// noteLock records the result of a lock request. The lock's validity starts at the request time.
+func (p *queueState) noteLock(asked time.Time, got bool) bool {
 	if got {
 		p.lockedAt.Store(asked.UnixNano())
 	} else {
@@ -85,9 +84,9 @@ func (p *process) noteLock(asked time.Time, got bool) bool {
 	return got
 }
 
-// renewLocks renews the locks of all queues. Where a broker does not answer, the lock stays valid as long as it was.
+// renewLocks renews all locks. If a broker does not respond, its locks keep their previous expiry.
 func (c *Consumer) renewLocks() {
-	held := map[Queue]*process{}
+	held := map[Queue]*queueState{}
 	for _, p := range c.held() {
 		held[p.queue] = p
 	}
@@ -101,8 +100,8 @@ func (c *Consumer) renewLocks() {
 // lockTimeout limits one request.
 const lockTimeout = time.Second
 
-// askLocks sends request 41 for queues of one broker and gives those that this member has now.
-func (c *Consumer) askLocks(ctx context.Context, broker string, queues []Queue) ([]Queue, error) {
+// requestLocks locks queues on one broker and returns the granted queues.
+func (c *Consumer) requestLocks(ctx context.Context, broker string, queues []Queue) ([]Queue, error) {
 	resp, err := c.callLocks(ctx, remoting.LockBatchQueues, broker, queues)
 	if err != nil {
 		return nil, err
@@ -110,10 +109,10 @@ func (c *Consumer) askLocks(ctx context.Context, broker string, queues []Queue) 
 	return readLocked(resp.Body)
 }
 
-// unlock gives a queue's lock back (42).
+// unlock releases a queue's lock on the broker.
 func (c *Consumer) unlock(ctx context.Context, q Queue) {
 	if _, err := c.callLocks(ctx, remoting.UnlockBatchQueues, q.BrokerName, []Queue{q}); err != nil {
-		c.opts.Logger.Warn("lock not given back; it ends by itself", "queue", q.String(), "err", err)
+		c.opts.Logger.Warn("unlock failed; the lock will expire", "queue", q.String(), "err", err)
 	}
 }
 
@@ -129,7 +128,7 @@ func (c *Consumer) callLocks(ctx context.Context, code int32, broker string, que
 	return c.net.Do(ctx, addr, req)
 }
 
-// appendLocks appends the body of 41 and 42.
+// appendLocks appends the body of a lock or unlock request.
 func appendLocks(b []byte, group, client string, queues []Queue) []byte {
 	b = fastjson.AppendString(append(b, `{"clientId":`...), client)
 	b = fastjson.AppendString(append(b, `,"consumerGroup":`...), group)
@@ -151,7 +150,7 @@ func appendQueue(b []byte, q Queue) []byte {
 	return append(b, '}')
 }
 
-// readLocked reads the answer to 41.
+// readLocked decodes the response to a lock request.
 func readLocked(body []byte) (queues []Queue, err error) {
 	r := fastjson.NewReader(string(body))
 	r.Object(func(key string) {

@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumer"
 )
 
-func TestLocksAreAskedForAsTheOriginalDoes(t *testing.T) { // protocol 5.4
+func TestLocksAreAskedForAsTheOriginalDoes(t *testing.T) {
 	body := consumer.AppendLocks("CG", "10.0.0.1@x", []consumer.Queue{at("T", "a", 1), at("T", "a", 2)})
 	require.JSONEq(t, `{"consumerGroup":"CG","clientId":"10.0.0.1@x","mqSet":[{"topic":"T","brokerName":"a","queueId":1},{"topic":"T","brokerName":"a","queueId":2}]}`, string(body))
 }

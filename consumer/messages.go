@@ -8,22 +8,23 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// errUnfinished says that the consumer closed before the messages of a batch were taken.
-var errUnfinished = errors.New("closed before the messages were taken")
+// errUnfinished means that the consumer closed or released the queue before Messages yielded the whole batch.
+var errUnfinished = errors.New("closed before the messages were consumed")
 
-// offer is a batch that waits to be taken by a loop over Messages.
+// offer is a batch waiting for a loop over Messages.
 type offer struct {
 	messages []*message.Received
-	taken    chan int // how many of them a loop has consumed; sent once
+	taken    chan int // receives the number of consumed messages, once
 }
 
-// Messages yields the messages one by one; it is for a consumer without a listener. A message is consumed when the loop comes
-// for the next one, so one in whose body the loop was left with break or return comes again; a loop that is to end with what it has
-// consumed cancels ctx and goes on. Of one queue the messages come in order as long as one loop runs; several may run, on
-// goroutines of their own. What cannot be consumed is given to [Consumer.SendBack].
+// Messages yields the messages of a consumer that has no listener. A message counts as consumed when the loop asks for
+// the next one, so break or return causes a redelivery. To stop without one, cancel ctx and let the loop continue. Pass
+// messages that fail to [Consumer.SendBack].
 //
-// With an error the message is nil. It tells what went wrong meanwhile, such as a broker that is down or a topic that is not known;
-// the loop may go on. The sequence ends with ctx and with [Consumer.Close].
+// Several loops may run concurrently, but only a single loop sees each queue in order.
+//
+// Background errors, such as an unreachable broker or a missing permission, are yielded with a nil message. The loop may
+// continue after them. The sequence ends when ctx ends or the consumer is closed.
 func (c *Consumer) Messages(ctx context.Context) iter.Seq2[*message.Received, error] {
 	return func(yield func(*message.Received, error) bool) {
 		for ctx.Err() == nil && c.ctx.Err() == nil {
@@ -43,7 +44,7 @@ func (c *Consumer) Messages(ctx context.Context) iter.Seq2[*message.Received, er
 	}
 }
 
-// yieldOffer yields the messages of a batch and says how many were consumed, also when the loop's body panics.
+// yieldOffer yields a batch and reports the consumed count to o.taken, even if the loop body panics.
 func (c *Consumer) yieldOffer(ctx context.Context, o *offer, yield func(*message.Received, error) bool) bool {
 	n := 0
 	defer func() { o.taken <- n }()
@@ -59,7 +60,7 @@ func (c *Consumer) yieldOffer(ctx context.Context, o *offer, yield func(*message
 	return true
 }
 
-// offer is the listener of a consumer whose messages are taken from Messages.
+// offer is the listener that feeds Messages.
 func (c *Consumer) offer(ctx context.Context, b *Batch) error {
 	done := 0
 	for done < len(b.Messages) {
@@ -69,7 +70,7 @@ func (c *Consumer) offer(ctx context.Context, b *Batch) error {
 			done += <-o.taken
 		case <-ctx.Done():
 		case <-c.ctx.Done():
-		case <-b.p.ctx.Done(): // the queue is lost, so another member has them
+		case <-b.p.ctx.Done(): // another member takes over the queue
 		}
 		if done < len(b.Messages) && (ctx.Err() != nil || c.ctx.Err() != nil || b.p.dropped()) {
 			b.Ack(done)

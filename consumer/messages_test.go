@@ -82,7 +82,7 @@ func TestSendBackFromALoop(t *testing.T) {
 	})
 }
 
-func TestCloseWaitsForListenersAndStoresTheirOffsets(t *testing.T) { // R-G-09
+func TestCloseWaitsForListenersAndStoresTheirOffsets(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		for _, body := range []string{"m0", "m1", "m2"} {
 			b.put(0, body)
@@ -107,7 +107,7 @@ func TestCloseWaitsForListenersAndStoresTheirOffsets(t *testing.T) { // R-G-09
 	})
 }
 
-func TestCloseTellsListenersWhenItsTimeIsOver(t *testing.T) { // R-G-09
+func TestCloseTellsListenersWhenItsTimeIsOver(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		b.put(0, "m0")
 		o := w.options("one", nil, "T")
@@ -125,7 +125,7 @@ func TestCloseTellsListenersWhenItsTimeIsOver(t *testing.T) { // R-G-09
 	})
 }
 
-// What a broker asks of a consumer, as administrators have it do. R-G-29, R-G-34.
+// Brokers forward these administrative requests to consumers.
 func TestAdministratorsAreAnswered(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		for _, body := range []string{"m0", "m1", "m2"} {

@@ -14,14 +14,14 @@ import (
 
 // offsetStore keeps the offsets of a group.
 type offsetStore interface {
-	// read gives the offset that is stored for a queue. client.ErrNoOffset says that there is none; any other error says
-	// nothing about it, and the queue must not be begun anywhere.
+	// read returns a queue's stored offset. Only client.ErrNoOffset means that there is none. After any other error, the
+	// caller must not guess an offset.
 	read(ctx context.Context, q Queue) (int64, error)
-	// write stores offsets; with wait it returns when they are stored. Errors of single queues do not keep the others back.
+	// write stores offsets and, with wait, waits for the acknowledgements. One queue's failure does not stop the rest.
 	write(ctx context.Context, offsets map[Queue]int64, wait bool) error
 }
 
-// groupStore keeps the offsets with the brokers, where all members find them.
+// groupStore keeps offsets on the brokers, where all members find them.
 type groupStore struct {
 	net   *client.Client
 	group string
@@ -33,7 +33,7 @@ func (s *groupStore) read(ctx context.Context, q Queue) (int64, error) {
 	return s.net.Offset(ctx, q, s.group)
 }
 
-// offsetTimeout limits one question for an offset, as in the original.
+// offsetTimeout limits one offset request, as in the Java client.
 const offsetTimeout = 5 * time.Second
 
 func (s *groupStore) write(ctx context.Context, offsets map[Queue]int64, wait bool) error {
@@ -55,26 +55,26 @@ func (s *groupStore) write(ctx context.Context, offsets map[Queue]int64, wait bo
 	return errors.Join(errs...)
 }
 
-// broadcastStore keeps the offsets of this member alone, in a file.
+// broadcastStore keeps one member's offsets in a file.
 type broadcastStore struct {
-	place   *place
+	slot    *slot
 	mu      sync.Mutex
 	offsets map[Queue]int64
 }
 
 func openBroadcastStore(files *localOffsets, log *slog.Logger) (*broadcastStore, error) {
-	own, offsets, err := claimPlace(files, log)
+	own, offsets, err := claimSlot(files, log)
 	if err != nil {
 		return nil, fmt.Errorf("offsets of a broadcast consumer: %w", err)
 	}
-	return &broadcastStore{place: own, offsets: offsets}, nil
+	return &broadcastStore{slot: own, offsets: offsets}, nil
 }
 
-// close gives the file to the next consumer of the group on this machine.
+// close unlocks the file for the group's next consumer on this machine.
 func (s *broadcastStore) close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.place.release()
+	return s.slot.release()
 }
 
 func (s *broadcastStore) read(_ context.Context, q Queue) (int64, error) {
@@ -87,13 +87,13 @@ func (s *broadcastStore) read(_ context.Context, q Queue) (int64, error) {
 	return offset, nil
 }
 
-// write keeps the offsets of queues that are not held now: they may come back.
+// write also keeps the offsets of released queues, because they may return.
 func (s *broadcastStore) write(_ context.Context, offsets map[Queue]int64, _ bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.Copy(s.offsets, offsets)
-	s.place.touch()
-	return s.place.save(s.offsets)
+	s.slot.touch()
+	return s.slot.save(s.offsets)
 }
 
 // save stores the offsets of all queues that are held.
@@ -108,25 +108,25 @@ func (c *Consumer) save(ctx context.Context) {
 		return
 	}
 	if err := c.store.write(ctx, offsets, false); err != nil {
-		c.failed("offsets not stored", err)
+		c.reportError("offsets not stored", err)
 	}
 }
 
-// noOffset says whether an error is that the group has no offset.
+// noOffset reports whether err means that no offset is stored.
 func noOffset(err error) bool { return errors.Is(err, client.ErrNoOffset) }
 
-// startOffset is where a queue that this member gets is begun. A place that is computed is stored at once: were the process killed
-// before the first save, another member would compute it anew, and with FromLast skip what came between.
+// startOffset returns the offset at which to start a newly acquired queue. It stores a computed offset at once.
+// Otherwise, after a crash, the next member would compute a later FromLast offset and skip messages.
 func (c *Consumer) startOffset(ctx context.Context, q Queue) (int64, error) {
-	offset, stored, err := c.beginning(ctx, q)
+	offset, stored, err := c.initialOffset(ctx, q)
 	if err != nil || stored {
 		return offset, err
 	}
 	return offset, c.store.write(ctx, map[Queue]int64{q: offset}, true)
 }
 
-// beginning is where a queue is begun: at the offset that is stored, or else at the computed place.
-func (c *Consumer) beginning(ctx context.Context, q Queue) (offset int64, stored bool, err error) {
+// initialOffset returns the stored offset, or computes one if there is none.
+func (c *Consumer) initialOffset(ctx context.Context, q Queue) (offset int64, stored bool, err error) {
 	if !c.fresh {
 		if offset, err = c.store.read(ctx, q); err == nil || !noOffset(err) {
 			return offset, err == nil, err
@@ -136,13 +136,13 @@ func (c *Consumer) beginning(ctx context.Context, q Queue) (offset int64, stored
 	return offset, false, err
 }
 
-// firstOffset is where the group begins a queue that it has no offset of.
+// firstOffset computes the start offset according to Options.From.
 func (c *Consumer) firstOffset(ctx context.Context, q Queue) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, offsetTimeout)
 	defer cancel()
 	switch {
-	case c.opts.From == FromFirst, q.Topic == c.retry: // all that is in the retry topic is for this group
-		return 0, nil // where the queue begins later, the answer to the pull says so
+	case c.opts.From == FromFirst, q.Topic == c.retry: // every retry belongs to this group
+		return 0, nil // the first pull corrects this for a trimmed queue
 	case c.opts.From == FromLast:
 		return c.endOf(ctx, q)
 	default:

@@ -14,10 +14,10 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// ErrOptions is the class of what is wrong with options.
+// ErrOptions is matched by all errors about invalid options.
 var ErrOptions = errors.New("consumer options")
 
-// ErrClosed is returned by whatever is called after Close.
+// ErrClosed is returned by calls made after Close.
 var ErrClosed = client.ErrClosed
 
 // Client is one client instance: one id, one connection to each broker. Producers and consumers of different groups may share it.
@@ -35,16 +35,16 @@ type Credentials = client.Credentials
 // ParseNameServers reads "host:port;host:port", the form of Java's namesrvAddr.
 func ParseNameServers(list string) []string { return client.ParseNameServers(list) }
 
-// From says where a group begins to read a queue that it has no offset of.
+// From selects where a group starts in a queue for which it has no stored offset.
 type From int
 
-// The places. A queue of which the broker still has everything, and has it in memory, is begun at its start whatever is said here: that
-// is how brokers answer the question for the offset.
+// Brokers report offset 0 for a new group if a queue is untrimmed and still in memory. Such a queue is read from its
+// start, whatever From says.
 const (
-	// FromLast begins behind what is there when [Start] is called, or later [Consumer.Subscribe] for a topic of its own: what is sent after the
-	// call comes. Of a queue that is new since, or whose broker did not answer, that is what was stored since by the broker's clock.
+	// FromLast starts at the queue's end at the time of [Start] or [Consumer.Subscribe], so every later message is
+	// delivered. For a queue that was new or unreachable then, the broker's store times decide.
 	FromLast From = iota
-	// FromFirst begins with the first message there is.
+	// FromFirst starts at the oldest stored message.
 	FromFirst
 	// FromTime begins with the first message stored at or after Options.Since.
 	FromTime
@@ -54,29 +54,29 @@ func (f From) wire() string {
 	return [...]string{"CONSUME_FROM_LAST_OFFSET", "CONSUME_FROM_FIRST_OFFSET", "CONSUME_FROM_TIMESTAMP"}[f]
 }
 
-// Listener consumes messages of one queue, [Options.BatchSize] at most. nil means that they are consumed, an error that they are
-// to come again; a panic counts as an error. The context ends when the consumer is closed and its Close has no more time.
+// Listener consumes up to [Options.BatchSize] messages of one queue. Returning nil acknowledges them. An error or a panic
+// causes a redelivery. The context ends when [Consumer.Close] runs out of time.
 type Listener func(ctx context.Context, b *Batch) error
 
-// Batch is what a listener gets.
+// Batch holds the messages for one listener call.
 type Batch struct {
 	Queue    Queue
 	Messages []*message.Received
-	// DelayLevel says when the messages that failed come again: 0 is for the broker to decide (level 3 and one more each time), 1 to 18 a
-	// level, -1 sends them to the dead letter queue. Orderly listeners do not use it.
+	// DelayLevel sets the retry delay of failed messages, from 1 to 18. With 0 the broker starts at level 3 and adds one per
+	// retry. -1 sends them to the dead letter queue. Orderly consumers ignore it.
 	DelayLevel int32
-	// Suspend is for how long an orderly listener's queue rests after an error, from 10 ms to 30 s. It begins as Options.Suspend.
+	// Suspend is the pause after an orderly listener's error, from 10 ms to 30 s. It defaults to Options.Suspend.
 	Suspend time.Duration
 
-	acked  int // the first so many are consumed, whatever the listener returns; -1: as it returns
+	acked  int // set by Ack; -1 lets the listener's result decide
 	number int64
-	p      *process
+	p      *queueState
 }
 
-// Ack says that the first n messages are consumed, and those after them have to come again, whatever the listener returns.
+// Ack marks the first n messages as consumed and the rest as failed, whatever the listener returns.
 func (b *Batch) Ack(n int) { b.acked = min(max(n, 0), len(b.Messages)) }
 
-// consumed is how many of the first messages are.
+// consumed returns the number of leading messages that were consumed.
 func (b *Batch) consumed(err error) int {
 	switch {
 	case b.acked >= 0:
@@ -87,77 +87,77 @@ func (b *Batch) consumed(err error) int {
 	return len(b.Messages)
 }
 
-// Options configure a [Consumer]. Group and Topics are needed, and NameServers or one of Client and ClientOptions; the zero value of
-// all else means the defaults below.
+// Options configure a [Consumer]. Group, Topics and one of NameServers, ClientOptions or Client are required. Other zero
+// fields select their defaults.
 type Options struct {
-	// NameServers are the host:port of all name servers; short for those of ClientOptions.
+	// NameServers lists the host:port of each name server. It overrides ClientOptions.NameServers.
 	NameServers []string
-	// ClientOptions are those of the consumer's own client instance.
+	// ClientOptions configure the consumer's own client instance.
 	ClientOptions ClientOptions
-	// Client is an instance to share instead; ClientOptions and NameServers then mean nothing.
+	// Client is a shared instance. If it is set, ClientOptions and NameServers are ignored.
 	Client *Client
-	// Group is shared by all members, which must subscribe to the same. Java: consumerGroup.
+	// Group is the consumer group. All members must have the same subscriptions. Java: consumerGroup.
 	Group string
-	// Topics are the subscription expressions by topic: "*" or "tag1 || tag2".
+	// Topics maps each topic to its subscription expression: "*" or "tag1 || tag2".
 	Topics map[string]string
-	// Broadcast gives each member all messages; its offsets are kept in a file below OffsetDir, default ~/.rocketmq_offsets, and what
-	// fails is dropped. Members on one machine have a file each, which a new process takes over. When several end and start together, each begins
-	// where the last of them was, and may get messages again; an instance name of its own for each spares that. Java: messageModel.
+	// Broadcast delivers every message to every member and drops messages that fail. Each member keeps its offsets in its
+	// own file in OffsetDir, by default ~/.rocketmq_offsets. Members that restart together on one machine all resume at
+	// their lowest offsets and may see duplicates. Distinct instance names avoid that. Java: messageModel.
 	Broadcast bool
 	OffsetDir string
 	// From is where a new group begins. Since is the time for FromTime, default half an hour ago. Java: consumeFromWhere, consumeTimestamp.
 	From  From
 	Since time.Time
 
-	// Listener gets the messages; without one they are taken from [Consumer.Messages].
+	// Listener receives the messages. If it is nil, read them from [Consumer.Messages].
 	Listener Listener
-	// Orderly calls the listener for one batch of a queue at a time, in the queue's order and under its lock at the broker, so that no
-	// other member has it too. What fails is tried again before what follows. Java: MessageListenerOrderly.
+	// Orderly delivers each queue in order, one batch at a time. A lock on the broker keeps other members out. A failed
+	// message blocks its queue until it succeeds or reaches MaxReconsume. Java: MessageListenerOrderly.
 	Orderly bool
-	// Suspend is for how long a queue rests after an orderly listener's error. Default 1 s. Java: suspendCurrentQueueTimeMillis.
+	// Suspend is the pause after an orderly listener's error. Default 1 s. Java: suspendCurrentQueueTimeMillis.
 	Suspend time.Duration
-	// Workers are how many listeners run at once. Default 20; 1 without a listener. Java: consumeThreadMin.
+	// Workers limits concurrent listener calls. Default 20, or 1 without a listener. Java: consumeThreadMin.
 	Workers int
-	// BatchSize is how many messages a listener gets at most. Default 1. Java: consumeMessageBatchMaxSize.
+	// BatchSize limits the messages per listener call. Default 1. Java: consumeMessageBatchMaxSize.
 	BatchSize int
-	// MaxReconsume is how often a message comes again before it goes to the dead letter queue. 0 is the original's default: 16, and
-	// without end for orderly listeners. Java: maxReconsumeTimes.
+	// MaxReconsume is the number of retries before a message goes to the dead letter queue. Default 16, or unlimited with
+	// Orderly. Java: maxReconsumeTimes.
 	MaxReconsume int32
 	// ConsumeTimeout is how long a listener may take before its message is sent back as if it had failed. Default 15 min. Java:
 	// consumeTimeout.
 	ConsumeTimeout time.Duration
 
-	// PullBatch is how many messages one pull asks for, PullInterval the pause between two. Default 32 and none. Java: pullBatchSize,
-	// pullInterval.
+	// PullBatch limits the messages per pull, and PullInterval is the pause between pulls. Default 32 and no pause. Java:
+	// pullBatchSize, pullInterval.
 	PullBatch    int
 	PullInterval time.Duration
-	// MaxCached, MaxCachedBytes and MaxSpan bound what is pulled ahead of each queue: messages, bytes of their bodies, and how far
-	// apart the offsets of those not consumed may lie, which does not bind orderly listeners. Default 1000, 100 MiB, 2000. Java:
-	// pullThresholdForQueue, pullThresholdSizeForQueue, consumeConcurrentlyMaxSpan.
+	// MaxCached, MaxCachedBytes and MaxSpan limit each queue's unconsumed messages by count, body size and offset range.
+	// Orderly consumers ignore MaxSpan. Default 1000, 100 MiB and 2000. Java: pullThresholdForQueue,
+	// pullThresholdSizeForQueue, consumeConcurrentlyMaxSpan.
 	MaxCached      int
 	MaxCachedBytes int64
 	MaxSpan        int64
 
 	// Strategy divides the queues among the members. Default [Average]. Java: allocateMessageQueueStrategy.
 	Strategy Strategy
-	// RebalanceEvery and SaveEvery are the times between two rebalances, and two times that the offsets are stored. Default 20 s and 5 s.
-	// Java: rocketmq.client.rebalance.waitInterval, persistConsumerOffsetInterval.
+	// RebalanceEvery and SaveEvery are the intervals for rebalancing and for storing offsets. Default 20 s and 5 s. Java:
+	// rocketmq.client.rebalance.waitInterval, persistConsumerOffsetInterval.
 	RebalanceEvery, SaveEvery time.Duration
 
-	// Hooks see each batch before and after the listener, in this order.
+	// Hooks are called in order before and after each listener call.
 	Hooks []Hook
-	// Trace gets a note before and after each call of the listener; the consumer starts it and shuts it down. One that sends them to the
-	// trace topic is in package producer.
+	// Trace receives a record before and after each listener call. The consumer starts and stops it. Use
+	// producer.NewAsyncDispatcher to send the records to the trace topic.
 	Trace trace.Dispatcher
-	// Logger receives what happens to the consumer, never a line per message. Default: discard.
+	// Logger receives queue changes and errors, never a line per message. Default: discard.
 	Logger *slog.Logger
 }
 
-// Hook sees what a listener consumes. Its methods may be called from many goroutines and must not change the batch.
+// Hook observes listener calls. Its methods may be called from many goroutines and must not modify the batch.
 type Hook interface {
 	// Before is called before the listener.
 	Before(ctx context.Context, b *Batch)
-	// After is called after it, with its error and how long it took.
+	// After is called with the listener's error and duration.
 	After(ctx context.Context, b *Batch, err error, took time.Duration)
 }
 
@@ -167,7 +167,7 @@ const (
 	maxSuspend = 30 * time.Second
 )
 
-// The defaults of the original.
+// The Java client's defaults, and upper limits.
 const (
 	defaultWorkers     = 20
 	defaultPullBatch   = 32
@@ -182,7 +182,7 @@ const (
 	maxGroup           = 255
 )
 
-// withDefaults copies, fills and checks.
+// withDefaults returns a validated copy with defaults applied.
 func (o *Options) withDefaults() (Options, error) {
 	var d Options
 	if o != nil {
@@ -226,11 +226,11 @@ func (o *Options) withDefaults() (Options, error) {
 	return d, nil
 }
 
-// check says what is wrong.
+// check returns an error for each invalid option.
 func (o *Options) check() (errs []error) {
 	errs = append(errs, checkGroup(o.Group))
 	if len(o.Topics) == 0 {
-		errs = append(errs, errors.New("no topic is subscribed to"))
+		errs = append(errs, errors.New("no topic: Topics is required"))
 	}
 	if o.From < FromLast || o.From > FromTime {
 		errs = append(errs, fmt.Errorf("From is %d", o.From))
@@ -253,23 +253,23 @@ func (o *Options) check() (errs []error) {
 		{"SaveEvery", int64(o.SaveEvery), 1 << 62},
 	} {
 		if v.n < 0 || v.n > v.most {
-			errs = append(errs, fmt.Errorf("%s is %d, allowed are 0 to %d", v.name, v.n, v.most))
+			errs = append(errs, fmt.Errorf("%s is %d, must be between 0 and %d", v.name, v.n, v.most))
 		}
 	}
 	return errs
 }
 
-// checkGroup says what is wrong with the name of a group.
+// checkGroup validates a group name.
 func checkGroup(group string) error {
 	switch {
 	case group == "":
-		return errors.New("no group is given")
+		return errors.New("no group: Group is required")
 	case len(group) > maxGroup:
 		return fmt.Errorf("the group has %d characters, at most %d are allowed", len(group), maxGroup)
 	case !message.ValidTopic(group):
-		return fmt.Errorf("the group %q holds other characters than letters, digits, %%, |, - and _", group)
+		return fmt.Errorf("the group %q may contain only letters, digits, %%, |, - and _", group)
 	case strings.EqualFold(group, "DEFAULT_CONSUMER"):
-		return fmt.Errorf("the group %s is the original's default, which is not allowed", group)
+		return fmt.Errorf("the group %s is reserved; choose another name", group)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (s *seen) inOrder(t *testing.T) {
 	}
 }
 
-func TestAnOrderlyListenerGetsEachQueueInItsOrder(t *testing.T) { // R-G-30, R-D-111
+func TestAnOrderlyListenerGetsEachQueueInItsOrder(t *testing.T) {
 	inWorld(t, []string{"a", "b"}, func(t *testing.T, w *world) {
 		want := w.fill("T", "m", 200)
 		var running, most atomic.Int32
@@ -52,7 +52,7 @@ func TestAnOrderlyListenerGetsEachQueueInItsOrder(t *testing.T) { // R-G-30, R-D
 	})
 }
 
-func TestWhatAnOrderlyListenerRefusesComesAgainBeforeWhatFollows(t *testing.T) { // R-G-30
+func TestWhatAnOrderlyListenerRefusesComesAgainBeforeWhatFollows(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		for i := range 3 {
 			b.put(0, "m"+strconv.Itoa(i))
@@ -74,7 +74,7 @@ func TestWhatAnOrderlyListenerRefusesComesAgainBeforeWhatFollows(t *testing.T) {
 	})
 }
 
-func TestAnOrderlyMessageThatFailsTooOftenGoesToTheDeadLetters(t *testing.T) { // R-G-30
+func TestAnOrderlyMessageThatFailsTooOftenGoesToTheDeadLetters(t *testing.T) {
 	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
 		w.send("a", "T", 0, "", "bad")
 		w.send("a", "T", 0, "", "good")
@@ -122,7 +122,7 @@ func TestOneRequestLocksAllQueuesOfABroker(t *testing.T) {
 	})
 }
 
-func TestAQueueWithoutItsLockIsNotConsumed(t *testing.T) { // R-G-30, R-D-111
+func TestAQueueWithoutItsLockIsNotConsumed(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		var refuse atomic.Bool
 		b.tell(func(req *remoting.Command) *remoting.Command {
@@ -158,7 +158,7 @@ func TestAQueueWithoutItsLockIsNotConsumed(t *testing.T) { // R-G-30, R-D-111
 	})
 }
 
-func TestOrderlyMembersHandQueuesOverInOrder(t *testing.T) { // R-G-28, R-G-30
+func TestOrderlyMembersHandQueuesOverInOrder(t *testing.T) {
 	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
 		s := &seen{}
 		start := func(instance string) *consumer.Consumer {

@@ -13,46 +13,46 @@ import (
 
 // Bits of a pull's system flag.
 const (
-	pullCommits   = 1 // the commit offset counts
-	pullMayWait   = 2 // the broker may hold the pull until something comes
-	pullSubscribe = 4 // the expression is in the pull itself
+	pullCommits   = 1 // the request carries a commit offset
+	pullMayWait   = 2 // the broker may wait for new messages
+	pullSubscribe = 4 // the request carries the expression
 )
 
-// The times of the original's pulls.
+// These timings follow the Java client.
 const (
-	pullSuspend   = 15 * time.Second // the broker holds a pull that finds nothing
-	pullTimeout   = 30 * time.Second
-	pullFull      = 50 * time.Millisecond // after which limits are looked at again
-	pullFailed    = 3 * time.Second
-	pullThrottled = 20 * time.Millisecond // FLOW_CONTROL
-	pullUntold    = time.Second           // the broker does not know the subscription yet
-	pullMoved     = 10 * time.Second      // what is cached may take so long when the offset is to change
+	pullSuspend     = 15 * time.Second // the broker holds a pull that finds nothing
+	pullTimeout     = 30 * time.Second
+	pullFull        = 50 * time.Millisecond // interval for rechecking a full cache
+	pullFailed      = 3 * time.Second
+	pullThrottled   = 20 * time.Millisecond // FLOW_CONTROL
+	pullUnannounced = time.Second           // the broker does not know the subscription yet
+	pullMoved       = 10 * time.Second      // time to drain the cache before an offset correction
 )
 
 // maxBadPulls is how often a body with a wrong CRC is pulled again before the stored message counts as damaged.
 const maxBadPulls = 2
 
-// pulled is a decoded answer to a pull.
+// pulled is a decoded pull response.
 type pulled struct {
 	code     int32
 	remark   string
 	next     int64
 	messages []*message.Received
 	bad      []badMessage
-	err      error // what ends messages early
+	err      error // the error that stopped decoding
 }
 
-// badMessage is one whose body cannot be read.
+// badMessage is a message with an unreadable body.
 type badMessage struct {
 	m   *message.Received
 	err error
 }
 
-// pullLoop pulls a queue until it is lost.
-func (c *Consumer) pullLoop(p *process) {
+// pullLoop pulls a queue until it is released.
+func (c *Consumer) pullLoop(p *queueState) {
 	for !p.dropped() {
 		if room, full := p.full(c.limits); full {
-			c.figures.flowWaits.Add(1)
+			c.counters.flowWaits.Add(1)
 			waitFor(p.ctx, room, pullFull)
 			continue
 		}
@@ -66,7 +66,7 @@ func (c *Consumer) pullLoop(p *process) {
 	}
 }
 
-// waitFor waits for an event, for some time at most.
+// waitFor waits for an event, a timeout or the end of ctx.
 func waitFor(ctx context.Context, event <-chan struct{}, most time.Duration) {
 	timer := time.NewTimer(most)
 	defer timer.Stop()
@@ -77,11 +77,11 @@ func waitFor(ctx context.Context, event <-chan struct{}, most time.Duration) {
 	}
 }
 
-// pullOnce sends one pull and deals with the answer. It says how long to wait before the next.
-func (c *Consumer) pullOnce(p *process) time.Duration {
+// pullOnce sends one pull, handles the response and returns the pause before the next pull.
+func (c *Consumer) pullOnce(p *queueState) time.Duration {
 	ctx, end, offset, epoch := p.beginPull(pullTimeout)
 	defer end()
-	c.figures.pulls.Add(1)
+	c.counters.pulls.Add(1)
 	addr, slave, err := c.net.Broker(p.queue.BrokerName, p.from.Load())
 	var resp *remoting.Command
 	if err == nil {
@@ -91,8 +91,8 @@ func (c *Consumer) pullOnce(p *process) time.Duration {
 		if p.dropped() || errors.Is(err, context.Canceled) { // by a reset or a pause
 			return 0
 		}
-		c.figures.pullErrors.Add(1)
-		c.failed("pull", err, "queue", p.queue.String())
+		c.counters.pullErrors.Add(1)
+		c.reportError("pull", err, "queue", p.queue.String())
 		if errors.Is(err, remoting.ErrConnect) && c.net.Moved(p.ctx, p.queue.Topic, p.queue.BrokerName, addr) {
 			return 0
 		}
@@ -100,25 +100,24 @@ func (c *Consumer) pullOnce(p *process) time.Duration {
 	}
 	answer, err := c.readPull(p, resp)
 	if err != nil {
-		c.figures.pullErrors.Add(1)
-		c.failed("answer to a pull", err, "queue", p.queue.String(), "broker", addr)
+		c.counters.pullErrors.Add(1)
+		c.reportError("invalid pull response", err, "queue", p.queue.String(), "broker", addr)
 		return pullFailed
 	}
 	switch answer.code {
 	case remoting.Success:
-		return c.found(p, epoch, offset, answer)
+		return c.deliver(p, epoch, offset, answer)
 	case remoting.PullNotFound, remoting.PullRetryImmediately:
-		p.took(epoch, answer.next, nil)
+		p.addPulled(epoch, answer.next, nil)
 		return 0
 	case remoting.PullOffsetMoved:
-		c.move(p, epoch, offset, answer.next)
+		c.correctOffset(p, epoch, offset, answer.next)
 		return 0
 	}
-	return c.refused(p, addr, answer)
+	return c.handleRefusal(p, addr, answer)
 }
 
-// pullRequest makes request 11.
-func (c *Consumer) pullRequest(p *process, offset int64, slave bool) *remoting.Command {
+func (c *Consumer) pullRequest(p *queueState, offset int64, slave bool) *remoting.Command {
 	sub := p.sub.Load()
 	flags, commit, version := int64(pullMayWait), int64(0), int64(0)
 	if c.active {
@@ -127,7 +126,7 @@ func (c *Consumer) pullRequest(p *process, offset int64, slave bool) *remoting.C
 		version = c.version(sub.Topic)
 		if at := p.at.Load(); !c.opts.Broadcast && at > 0 {
 			commit = at
-			if !slave { // which keeps no offsets
+			if !slave { // slaves store no offsets
 				flags |= pullCommits
 			}
 		}
@@ -143,8 +142,8 @@ func (c *Consumer) pullRequest(p *process, offset int64, slave bool) *remoting.C
 	return req
 }
 
-// readPull decodes an answer. Messages that the subscription does not want are left out.
-func (c *Consumer) readPull(p *process, resp *remoting.Command) (*pulled, error) {
+// readPull decodes a response and filters its messages by the subscription.
+func (c *Consumer) readPull(p *queueState, resp *remoting.Command) (*pulled, error) {
 	a := &pulled{code: resp.Code, remark: resp.Remark}
 	switch resp.Code {
 	case remoting.Success, remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved:
@@ -168,9 +167,9 @@ func (c *Consumer) readPull(p *process, resp *remoting.Command) (*pulled, error)
 	return a, nil
 }
 
-// decode takes the messages out of an answer's body. After a record that cannot be believed the rest is lost with this answer, and
-// the next pull begins with it.
-func (c *Consumer) decode(p *process, body []byte, a *pulled) {
+// decode extracts the messages from a response body. It stops at a damaged record, which the next pull fetches again. A
+// body whose CRC stays wrong is treated as unreadable, so that it cannot block the queue.
+func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 	sub := p.sub.Load()
 	a.messages = make([]*message.Received, 0, c.opts.PullBatch)
 	last := int64(-1)
@@ -186,10 +185,10 @@ func (c *Consumer) decode(p *process, body []byte, a *pulled) {
 		last = m.QueueOffset
 		m.BrokerName = p.queue.BrokerName
 		if !sub.Takes(m.Tag()) {
-			c.figures.filtered.Add(1)
+			c.counters.filtered.Add(1)
 			continue
 		}
-		c.rename(m)
+		c.restoreTopic(m)
 		if err != nil {
 			a.bad = append(a.bad, badMessage{m, err})
 			continue
@@ -199,8 +198,8 @@ func (c *Consumer) decode(p *process, body []byte, a *pulled) {
 	p.badPulls = 0
 }
 
-// rename gives a message the topic that the user knows: that before the retry, without the namespace.
-func (c *Consumer) rename(m *message.Received) {
+// restoreTopic replaces the retry topic with the original topic and removes the namespace.
+func (c *Consumer) restoreTopic(m *message.Received) {
 	if m.Topic == c.retry {
 		if topic, ok := m.Properties.Get(message.PropertyRetryTopic); ok {
 			m.Topic = topic
@@ -209,37 +208,37 @@ func (c *Consumer) rename(m *message.Received) {
 	m.Topic = c.net.Namespace().Unwrap(m.Topic)
 }
 
-// found hands the messages of an answer on.
-func (c *Consumer) found(p *process, epoch, offset int64, a *pulled) time.Duration {
+// deliver caches a response's messages and passes them to the workers. It returns the pause before the next pull.
+func (c *Consumer) deliver(p *queueState, epoch, offset int64, a *pulled) time.Duration {
 	if a.err != nil {
-		c.figures.pullErrors.Add(1)
-		c.failed("answer to a pull", a.err, "queue", p.queue.String(), "offset", offset)
+		c.counters.pullErrors.Add(1)
+		c.reportError("invalid pull response", a.err, "queue", p.queue.String(), "offset", offset)
 		if len(a.messages) == 0 && len(a.bad) == 0 {
 			return pullFailed
 		}
 	}
 	for _, b := range a.bad { // before the offset can pass them
-		c.failed("message given up", b.err, "queue", p.queue.String(), "offset", b.m.QueueOffset)
-		if !c.bury(p, epoch, b) {
+		c.reportError("message given up", b.err, "queue", p.queue.String(), "offset", b.m.QueueOffset)
+		if !c.deadLetterUnreadable(p, epoch, b) {
 			return 0
 		}
 	}
-	number, added, ok := p.took(epoch, a.next, a.messages)
+	number, added, ok := p.addPulled(epoch, a.next, a.messages)
 	if !ok {
 		return 0
 	}
-	c.figures.received.Add(int64(len(added)))
+	c.counters.received.Add(int64(len(added)))
 	if !c.opts.Orderly {
 		c.submit(p, number, added)
 	}
 	return 0
 }
 
-// move goes on at another offset, which the broker named since there is nothing at the one asked for. What is cached gets some time
-// before.
-func (c *Consumer) move(p *process, epoch, offset, next int64) {
+// correctOffset moves an out-of-range offset to the broker's suggestion. It first waits up to pullMoved for the cache to
+// drain.
+func (c *Consumer) correctOffset(p *queueState, epoch, offset, next int64) {
 	c.opts.Logger.Warn("offset out of range", "queue", p.queue.String(), "offset", offset, "next", next)
-	c.figures.moved.Add(1)
+	c.counters.moved.Add(1)
 	until := time.Now().Add(pullMoved)
 	for {
 		left := time.Until(until)
@@ -253,23 +252,23 @@ func (c *Consumer) move(p *process, epoch, offset, next int64) {
 		return
 	}
 	if err := c.store.write(p.ctx, map[Queue]int64{p.queue: next}, true); err != nil {
-		c.failed("offset not stored", err, "queue", p.queue.String())
+		c.reportError("offset not stored", err, "queue", p.queue.String())
 	}
 }
 
-// refused deals with an answer that is an error.
-func (c *Consumer) refused(p *process, addr string, a *pulled) time.Duration {
-	c.figures.pullErrors.Add(1)
+// handleRefusal handles an error response and returns the pause before the next pull.
+func (c *Consumer) handleRefusal(p *queueState, addr string, a *pulled) time.Duration {
+	c.counters.pullErrors.Add(1)
 	err := &client.BrokerError{Code: a.code, Remark: a.remark, Addr: addr, Request: remoting.PullMessage}
 	switch a.code {
 	case remoting.FlowControl:
 		return pullThrottled
 	case remoting.SubscriptionNotExist, remoting.SubscriptionNotLatest:
-		// The broker was started anew, or another member told it something older.
+		// The broker restarted, or another member announced an older subscription.
 		c.opts.Logger.Info("broker does not know the subscription", "queue", p.queue.String(), "err", err)
-		c.beat(p.ctx)
-		return pullUntold
+		c.sendHeartbeat(p.ctx)
+		return pullUnannounced
 	}
-	c.failed("pull", err, "queue", p.queue.String())
+	c.reportError("pull", err, "queue", p.queue.String())
 	return pullFailed
 }

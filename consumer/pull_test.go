@@ -17,13 +17,13 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// inFake runs f beside a broker of the test's own with so many queues of topic T.
+// inFake runs f with a fake broker that has the given number of queues in topic T.
 func inFake(t *testing.T, queues int, f func(t *testing.T, w *world, b *fake)) {
 	t.Helper()
 	inWorld(t, nil, func(t *testing.T, w *world) { f(t, w, newFake(w, queues)) })
 }
 
-// An error of a broker that starts or stops is not "no offset stored": a consumer that took it so would begin at the end. R-G-29.
+// A consumer that mistook a broker error for "no offset stored" would skip to the end.
 func TestAnErrorIsNotTakenForNoOffset(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		b.put(0, "one")
@@ -52,7 +52,7 @@ func TestAnErrorIsNotTakenForNoOffset(t *testing.T) {
 	})
 }
 
-// Were it not, a member that is killed before its first save would leave nothing, and the next would begin later.
+// Otherwise a member killed before its first save would leave no offset, and the next member would skip messages.
 func TestWhereAQueueIsBegunIsStoredAtOnce(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		b.put(0, "old")
@@ -64,7 +64,7 @@ func TestWhereAQueueIsBegunIsStoredAtOnce(t *testing.T) {
 	})
 }
 
-func TestAnOffsetOutOfRangeIsCorrected(t *testing.T) { // R-G-18
+func TestAnOffsetOutOfRangeIsCorrected(t *testing.T) {
 	inFake(t, 2, func(t *testing.T, w *world, b *fake) {
 		b.first[0] = 100 // older messages were deleted
 		b.offsets[0], b.offsets[1] = 40, 7
@@ -76,13 +76,13 @@ func TestAnOffsetOutOfRangeIsCorrected(t *testing.T) { // R-G-18
 		require.Equal(t, []string{"at 100"}, s.bodies())
 		require.Equal(t, int64(2), c.Stats().OffsetsMoved)
 		require.Equal(t, int64(1), b.committed()[1])
-		b.put(1, "at 1") // the broker had lost its end; what comes now lies below what was asked for
+		b.put(1, "at 1") // the broker lost its tail, so new messages have lower offsets
 		settle(time.Second)
 		require.Equal(t, []string{"at 100", "at 1"}, s.bodies())
 	})
 }
 
-func TestPullsAskForWhatTheOriginalAsksFor(t *testing.T) { // protocol 5.5
+func TestPullsAskForWhatTheOriginalAsksFor(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		s := &seen{}
 		w.consume(w.options("one", s, "T:TagA || TagB"))
@@ -109,7 +109,7 @@ func TestPullsAskForWhatTheOriginalAsksFor(t *testing.T) { // protocol 5.5
 	})
 }
 
-func TestWhatIsPulledAheadIsBounded(t *testing.T) { // R-G-28
+func TestWhatIsPulledAheadIsBounded(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		set  func(o *consumer.Options)
@@ -244,7 +244,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		harm func(o *consumer.Options)
 	}{
 		{"no group", func(o *consumer.Options) { o.Group = "" }},
-		{"other characters", func(o *consumer.Options) { o.Group = "a/b" }},
+		{"may contain only", func(o *consumer.Options) { o.Group = "a/b" }},
 		{"DEFAULT_CONSUMER", func(o *consumer.Options) { o.Group = "DEFAULT_CONSUMER" }},
 		{"no topic", func(o *consumer.Options) { o.Topics = nil }},
 		{"no name server", func(o *consumer.Options) { o.NameServers = nil }},

@@ -14,45 +14,45 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ErrNotAssigned says that a queue is not among those that a [Puller] reads.
+// ErrNotAssigned means that a queue is not assigned to the [Puller].
 var ErrNotAssigned = errors.New("queue not assigned")
 
-// PullOptions configure a [Puller]. Group is needed, and NameServers or one of Client and ClientOptions.
+// PullOptions configure a [Puller]. Group and one of NameServers, ClientOptions or Client are required.
 type PullOptions struct {
-	// NameServers are the host:port of all name servers; short for those of ClientOptions.
+	// NameServers lists the host:port of each name server. It overrides ClientOptions.NameServers.
 	NameServers []string
-	// ClientOptions are those of the puller's own client instance, Client is one to share instead.
+	// ClientOptions configure the puller's own client instance. Set Client to share an instance instead.
 	ClientOptions ClientOptions
 	Client        *Client
-	// Group is under which offsets are stored.
+	// Group is the consumer group that owns the stored offsets.
 	Group string
-	// From is where a queue begins of which the group has no offset; the end is that at the first [Puller.Assign] of its topic. Since is the
-	// time for FromTime, default half an hour ago.
+	// From selects the start of a queue without a stored offset. FromLast means the end at the topic's first
+	// [Puller.Assign]. Since is the time for FromTime, by default half an hour ago.
 	From  From
 	Since time.Time
-	// Fresh begins each queue where From says, whatever offset the group has. Brokers say that a group without one is at the start of a
-	// queue that is whole (see [From]), so without Fresh a reader for nobody gets what it has not asked for.
+	// Fresh ignores stored offsets and always starts at From. Set it for temporary readers, because brokers may report
+	// offset 0 even for a new group (see [FromLast]).
 	Fresh bool
-	// NoSave leaves the offsets to [Puller.Commit]; else those of what earlier polls gave are stored each SaveEvery, default 5 s, and by
-	// Close. Java: autoCommit, autoCommitIntervalMillis.
+	// NoSave stores offsets only in [Puller.Commit]. Otherwise they are also stored in Close and at the interval SaveEvery,
+	// by default 5 s. Java: autoCommit, autoCommitIntervalMillis.
 	NoSave    bool
 	SaveEvery time.Duration
 	// PullBatch, MaxCached and MaxCachedBytes are as in [Options]. Java: pullBatchSize, pullThresholdForQueue, pullThresholdSizeForQueue.
 	PullBatch      int
 	MaxCached      int
 	MaxCachedBytes int64
-	// Logger receives what happens to it, never a line per message. Default: discard.
+	// Logger receives queue changes and errors, never a line per message. Default: discard.
 	Logger *slog.Logger
 }
 
-// Puller is a pull consumer: it reads the queues that it is assigned, without sharing them with anybody. It pulls ahead of the polls
-// within limits. Its methods may be called from many goroutines.
+// Puller is a pull consumer. It reads its assigned queues without rebalancing and prefetches within limits. Its methods
+// may be called from many goroutines.
 type Puller struct {
 	c      *Consumer
 	noSave bool
 
 	mu   sync.Mutex
-	last *Batch // what the last poll gave: consumed when the next one comes
+	last *Batch // result of the last poll; the next poll acknowledges it
 }
 
 // StartPull returns a puller without queues. An error matches [ErrOptions].
@@ -61,7 +61,7 @@ func StartPull(ctx context.Context, o *PullOptions) (*Puller, error) {
 	if o != nil {
 		d = *o
 	}
-	// A subscription is needed by the common check only; it is chosen with each assignment.
+	// The placeholder topic only satisfies validation. Assign sets the real subscriptions.
 	opts, err := (&Options{
 		NameServers: d.NameServers, ClientOptions: d.ClientOptions, Client: d.Client, Group: d.Group, From: d.From, Since: d.Since,
 		SaveEvery: d.SaveEvery, PullBatch: d.PullBatch, MaxCached: d.MaxCached, MaxCachedBytes: d.MaxCachedBytes, MaxSpan: 1 << 50,
@@ -88,7 +88,7 @@ func StartPull(ctx context.Context, o *PullOptions) (*Puller, error) {
 	return p, nil
 }
 
-// Queues are all queues of a topic that can be read, sorted.
+// Queues returns a topic's readable queues, sorted.
 func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	r, err := p.c.net.Route(ctx, p.c.net.Namespace().Wrap(topic), nil)
 	if err != nil {
@@ -97,9 +97,9 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	return sortQueues(slices.Clone(r.Read)), nil
 }
 
-// Assign makes these the queues to read, of the messages that the expression takes. One that is read already goes on where it is; a
-// new one begins at the group's offset, else where PullOptions.From says. An error matches [ErrExpression] or [ErrClosed], or
-// is of a queue whose offset is not known; the others are assigned.
+// Assign sets the queues to read and their tag expression. Queues that were already assigned keep their position. New
+// queues start at the stored offset or at PullOptions.From. If a queue's offset cannot be fetched, Assign returns that
+// error and still assigns the rest. Other errors match [ErrExpression] or [ErrClosed].
 func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue) error {
 	c := p.c
 	if !c.isOpen.Load() {
@@ -109,7 +109,7 @@ func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue)
 	defer c.balancing.Unlock()
 	for _, q := range c.held() {
 		if !slices.Contains(queues, q.queue) {
-			p.giveUp(ctx, q)
+			p.unassign(ctx, q)
 		}
 	}
 	subs := map[string]*Subscription{}
@@ -121,7 +121,7 @@ func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue)
 		s.Version = time.Now().UnixMilli()
 		subs[q.Topic] = s
 	}
-	c.noteEnds(ctx, slices.Collect(maps.Values(subs)))
+	c.recordEnds(ctx, slices.Collect(maps.Values(subs)))
 	c.mu.Lock()
 	c.subs = subs
 	for q, held := range c.queues {
@@ -137,10 +137,10 @@ func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue)
 	return errors.Join(errs...)
 }
 
-// giveUp ends the reading of a queue.
-func (p *Puller) giveUp(ctx context.Context, q *process) {
+// unassign stops reading a queue.
+func (p *Puller) unassign(ctx context.Context, q *queueState) {
 	if !p.noSave {
-		p.c.lose(ctx, q)
+		p.c.releaseQueue(ctx, q)
 		return
 	}
 	q.cancel()
@@ -150,7 +150,7 @@ func (p *Puller) giveUp(ctx context.Context, q *process) {
 	q.work.Wait()
 }
 
-// add begins to read a queue unless that is done already.
+// add starts reading a queue unless it is already assigned.
 func (p *Puller) add(ctx context.Context, q Queue, s *Subscription) error {
 	c := p.c
 	c.mu.Lock()
@@ -159,14 +159,14 @@ func (p *Puller) add(ctx context.Context, q Queue, s *Subscription) error {
 	if here {
 		return nil
 	}
-	if _, err := c.net.Route(ctx, q.Topic, nil); err != nil { // which also tells where the broker is
+	if _, err := c.net.Route(ctx, q.Topic, nil); err != nil { // also caches the broker's address
 		return err
 	}
-	offset, _, err := c.beginning(ctx, q)
+	offset, _, err := c.initialOffset(ctx, q)
 	if err != nil {
 		return err
 	}
-	n := newProcess(c.ctx, q, s, offset)
+	n := newQueueState(c.ctx, q, s, offset)
 	c.mu.Lock()
 	c.queues[q] = n
 	c.mu.Unlock()
@@ -174,10 +174,10 @@ func (p *Puller) add(ctx context.Context, q Queue, s *Subscription) error {
 	return nil
 }
 
-// Poll gives messages of one queue, in its order, as soon as there are any. What the poll before gave counts as consumed now. An
-// error is the context's, matches [ErrClosed], or tells what went wrong with the pulls meanwhile; then the polls may go on.
+// Poll acknowledges the previous poll's messages, then waits for more and returns them in order, all from one queue. It
+// fails with the context's error, [ErrClosed] or a background pull error. Polling may continue after a pull error.
 func (p *Puller) Poll(ctx context.Context) ([]*message.Received, error) {
-	p.settleLast()
+	p.ackLastPoll()
 	c := p.c
 	for {
 		if !c.isOpen.Load() {
@@ -185,7 +185,7 @@ func (p *Puller) Poll(ctx context.Context) ([]*message.Received, error) {
 		}
 		select {
 		case b := <-c.batches:
-			if b.p.dropped() || !b.p.begin(b.number, len(b.Messages), time.Now()) {
+			if b.p.dropped() || !b.p.markStarted(b.number, len(b.Messages), time.Now()) {
 				continue
 			}
 			p.mu.Lock()
@@ -202,21 +202,21 @@ func (p *Puller) Poll(ctx context.Context) ([]*message.Received, error) {
 	}
 }
 
-// settleLast makes what the last poll gave consumed.
-func (p *Puller) settleLast() {
+// ackLastPoll marks the last poll's messages as consumed.
+func (p *Puller) ackLastPoll() {
 	p.mu.Lock()
 	b := p.last
 	p.last = nil
 	p.mu.Unlock()
 	if b != nil {
-		n := b.p.settle(b.number, len(b.Messages))
-		p.c.figures.consumed.Add(int64(n))
+		n := b.p.markDone(b.number, len(b.Messages))
+		p.c.counters.consumed.Add(int64(n))
 	}
 }
 
-// Commit stores the offsets of all queues, behind everything that was polled so far, and waits until the brokers have them.
+// Commit acknowledges all polled messages and waits until the brokers have stored the offsets.
 func (p *Puller) Commit(ctx context.Context) error {
-	p.settleLast()
+	p.ackLastPoll()
 	offsets := map[Queue]int64{}
 	for _, q := range p.c.held() {
 		offsets[q.queue] = q.at.Load()
@@ -224,7 +224,7 @@ func (p *Puller) Commit(ctx context.Context) error {
 	return p.c.store.write(ctx, offsets, true)
 }
 
-// Committed is the offset that the group has stored for a queue; false if there is none.
+// Committed returns the group's stored offset for a queue, or false if there is none.
 func (p *Puller) Committed(ctx context.Context, q Queue) (int64, bool, error) {
 	offset, err := p.c.store.read(ctx, q)
 	if noOffset(err) {
@@ -233,7 +233,7 @@ func (p *Puller) Committed(ctx context.Context, q Queue) (int64, bool, error) {
 	return offset, err == nil, err
 }
 
-// Position is the offset of the next message of a queue that was not polled. An error matches [ErrNotAssigned].
+// Position returns the offset of a queue's next unpolled message. An error matches [ErrNotAssigned].
 func (p *Puller) Position(q Queue) (int64, error) {
 	n, err := p.assigned(q)
 	if err != nil {
@@ -247,7 +247,7 @@ func (p *Puller) Position(q Queue) (int64, error) {
 	return n.at.Load(), nil
 }
 
-func (p *Puller) assigned(q Queue) (*process, error) {
+func (p *Puller) assigned(q Queue) (*queueState, error) {
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
 	if n := p.c.queues[q]; n != nil {
@@ -256,8 +256,8 @@ func (p *Puller) assigned(q Queue) (*process, error) {
 	return nil, fmt.Errorf("%w: %v", ErrNotAssigned, q)
 }
 
-// Seek makes offset the next one of a queue to be polled. An offset where nothing is gets corrected by the broker, as far as needed.
-// An error matches [ErrNotAssigned].
+// Seek sets the next offset to poll from a queue. The broker corrects an offset that is out of range. Seek fails for a
+// negative offset, or with [ErrNotAssigned].
 func (p *Puller) Seek(q Queue, offset int64) error {
 	n, err := p.assigned(q)
 	if err != nil {
@@ -270,18 +270,17 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	return nil
 }
 
-// SeekToBegin goes to the first message that a queue has, SeekToEnd behind its last, SeekToTime to the first that was stored at that
-// time or later. Errors are those of [Puller.Seek] and of the question for the offset.
+// SeekToBegin seeks to a queue's oldest message.
 func (p *Puller) SeekToBegin(ctx context.Context, q Queue) error {
 	return p.seek(q, func() (int64, error) { return p.c.net.MinOffset(ctx, q) })
 }
 
-// SeekToEnd goes behind the last message of a queue.
+// SeekToEnd seeks past a queue's last message.
 func (p *Puller) SeekToEnd(ctx context.Context, q Queue) error {
 	return p.seek(q, func() (int64, error) { return p.c.net.MaxOffset(ctx, q) })
 }
 
-// SeekToTime goes to the first message of a queue that was stored at that time or later, else behind the last.
+// SeekToTime seeks to the first message stored at or after the given time, or to the end if there is none.
 func (p *Puller) SeekToTime(ctx context.Context, q Queue, at time.Time) error {
 	return p.seek(q, func() (int64, error) { return p.c.net.OffsetAt(ctx, q, at.UnixMilli()) })
 }
@@ -297,11 +296,11 @@ func (p *Puller) seek(q Queue, where func() (int64, error)) error {
 	return p.Seek(q, offset)
 }
 
-// Pause ends the pulls of queues for now; what was pulled ahead is still polled. Resume lets them go on. An error matches
+// Pause stops pulling from the queues until Resume is called. Poll still returns prefetched messages. An error matches
 // [ErrNotAssigned].
 func (p *Puller) Pause(queues ...Queue) error { return p.pause(true, queues) }
 
-// Resume has paused queues pulled again.
+// Resume restarts pulling from paused queues.
 func (p *Puller) Resume(queues ...Queue) error { return p.pause(false, queues) }
 
 func (p *Puller) pause(paused bool, queues []Queue) error {
@@ -315,27 +314,27 @@ func (p *Puller) pause(paused bool, queues []Queue) error {
 	return nil
 }
 
-// Progress is that of the assigned queues, sorted.
+// Progress returns the progress of the assigned queues, sorted.
 func (p *Puller) Progress() []Progress { return p.c.Progress() }
 
-// TopicProgress is [Consumer.TopicProgress] of a puller.
+// TopicProgress is like [Consumer.TopicProgress].
 func (p *Puller) TopicProgress(ctx context.Context, topic string) ([]Progress, error) {
 	return p.c.TopicProgress(ctx, topic)
 }
 
-// Stats reads the figures.
+// Stats returns the current counters.
 func (p *Puller) Stats() Stats { return p.c.Stats() }
 
-// Close ends the reading, stores the offsets unless [PullOptions.NoSave] is set, and closes the connections. What the last poll gave
-// counts as consumed. A second call does nothing.
+// Close acknowledges the last poll, stores the offsets unless [PullOptions.NoSave] is set, and closes the connections. A
+// second call does nothing.
 func (p *Puller) Close(ctx context.Context) error {
-	p.settleLast()
+	p.ackLastPoll()
 	if p.noSave {
 		p.c.mu.Lock()
 		held := slices.Collect(maps.Values(p.c.queues))
 		p.c.mu.Unlock()
 		for _, q := range held {
-			p.giveUp(ctx, q)
+			p.unassign(ctx, q)
 		}
 	}
 	return p.c.Close(ctx)

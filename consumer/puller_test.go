@@ -37,7 +37,7 @@ func polled(t *testing.T, p *consumer.Puller) (bodies []string) {
 	}
 }
 
-func TestAPullerReadsWhatItIsAssigned(t *testing.T) { // R-G-28, R-G-29
+func TestAPullerReadsWhatItIsAssigned(t *testing.T) {
 	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
 		want := w.fill("T", "m", 16)
 		p := w.puller(consumer.PullOptions{})

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// member is the consumer as its client sees it.
+// member implements client.Consumer without adding exported methods to Consumer.
 type member struct{ c *Consumer }
 
 // Heartbeat implements client.Consumer.
@@ -22,7 +22,7 @@ func (m member) Heartbeat() client.ConsumerData {
 	return d
 }
 
-// wire is the subscription as a heartbeat has it.
+// wire converts the subscription for a heartbeat.
 func (s *Subscription) wire() client.Subscription {
 	return client.Subscription{Topic: s.Topic, Expression: s.Expression, Tags: s.Tags, Codes: s.Codes, Version: s.Version}
 }
@@ -35,7 +35,7 @@ func (m member) Serve(ctx context.Context, _ *remoting.Conn, req *remoting.Comma
 	return m.c.serve(ctx, req)
 }
 
-// subscriptions are those of now, by topic. They are not changed but replaced.
+// subscriptions returns the current subscriptions, sorted by topic. They are immutable.
 func (c *Consumer) subscriptions() (list []*Subscription) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,28 +46,28 @@ func (c *Consumer) subscriptions() (list []*Subscription) {
 	return list
 }
 
-// beat tells the brokers of the subscriptions as they are, and from then on the pulls claim these versions: a broker refuses a
-// pull with a version that it was not told.
-func (c *Consumer) beat(ctx context.Context) {
+// sendHeartbeat announces the subscriptions. Only then do pulls use the new versions, because a broker refuses versions
+// that it has not seen.
+func (c *Consumer) sendHeartbeat(ctx context.Context) {
 	now := c.subscriptions()
 	if err := client.Announce(ctx, c.net); err != nil {
-		c.failed("heartbeat refused", err)
+		c.reportError("heartbeat refused", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range now {
-		c.told[s.Topic] = max(c.told[s.Topic], s.Version)
+		c.announced[s.Topic] = max(c.announced[s.Topic], s.Version)
 	}
 }
 
-// version is what a pull of a topic claims to know.
+// version returns the announced version of a topic's subscription.
 func (c *Consumer) version(topic string) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.told[topic]
+	return c.announced[topic]
 }
 
-// rebalanceSoon has a rebalance begin at once, or follow the one that is under way.
+// rebalanceSoon wakes the rebalance loop.
 func (c *Consumer) rebalanceSoon() {
 	select {
 	case c.kick <- struct{}{}:
@@ -75,10 +75,10 @@ func (c *Consumer) rebalanceSoon() {
 	}
 }
 
-// rebalanceRetry is when a rebalance that was not complete is tried again.
+// rebalanceRetry is the pause after an incomplete rebalance.
 const rebalanceRetry = time.Second
 
-// rebalanceLoop rebalances at the start, after each notice, and now and then.
+// rebalanceLoop rebalances at startup, on request and periodically.
 func (c *Consumer) rebalanceLoop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -97,15 +97,14 @@ func (c *Consumer) rebalanceLoop() {
 	}
 }
 
-// rebalance makes the queues of this member what its share is. It reports false when something that it needs is not known yet, or a
-// queue could not be begun.
+// rebalance acquires and releases queues to match this member's share. It reports whether it completed.
 func (c *Consumer) rebalance(ctx context.Context) bool {
 	c.balancing.Lock()
 	defer c.balancing.Unlock()
-	c.figures.rebalances.Add(1)
+	c.counters.rebalances.Add(1)
 	complete, changed := true, false
 	subs := c.subscriptions()
-	if !c.known(ctx, subs) {
+	if !c.resolveRoutes(ctx, subs) {
 		complete = false
 	}
 	for _, s := range subs {
@@ -114,25 +113,25 @@ func (c *Consumer) rebalance(ctx context.Context) bool {
 			complete = false
 			continue
 		}
-		topicChanged, ok := c.own(ctx, s, share)
+		topicChanged, ok := c.applyShare(ctx, s, share)
 		changed = changed || topicChanged
 		complete = complete && ok
 	}
-	for _, p := range c.held() { // topics that were given up
+	for _, p := range c.held() { // unsubscribed topics
 		if !slices.ContainsFunc(subs, func(s *Subscription) bool { return s.Topic == p.queue.Topic }) {
-			c.lose(ctx, p)
+			c.releaseQueue(ctx, p)
 		}
 	}
 	if changed && ctx.Err() == nil {
-		c.renew(subs)
-		c.beat(ctx)
+		c.bumpVersions(subs)
+		c.sendHeartbeat(ctx)
 	}
 	return complete
 }
 
-// known looks up the routes, and tells the brokers of this member before it asks them who the members are, or pulls. It reports false when
-// a route is missing.
-func (c *Consumer) known(ctx context.Context, subs []*Subscription) bool {
+// resolveRoutes looks up missing routes and announces this member to their brokers. It reports whether all routes are
+// known.
+func (c *Consumer) resolveRoutes(ctx context.Context, subs []*Subscription) bool {
 	complete, fresh := true, false
 	for _, s := range subs {
 		if c.net.Cached(s.Topic) != nil {
@@ -141,20 +140,20 @@ func (c *Consumer) known(ctx context.Context, subs []*Subscription) bool {
 		}
 		if _, err := c.net.Route(ctx, s.Topic, nil); err != nil {
 			complete = false
-			if s.Topic != c.retry { // which brokers make upon the heartbeat
-				c.failed("no route", err, "topic", s.Topic)
+			if s.Topic != c.retry { // brokers create the retry topic on the first heartbeat
+				c.reportError("no route", err, "topic", s.Topic)
 			}
 			continue
 		}
 		fresh = true
 	}
 	if fresh {
-		c.beat(ctx)
+		c.sendHeartbeat(ctx)
 	}
 	return complete
 }
 
-// share computes this member's queues of a topic; false when the topic or the members are not known.
+// share computes this member's queues of a topic. It returns false if the route or the members are unknown.
 func (c *Consumer) share(ctx context.Context, topic string) ([]Queue, bool) {
 	r := c.net.Cached(topic)
 	if r == nil {
@@ -165,12 +164,12 @@ func (c *Consumer) share(ctx context.Context, topic string) ([]Queue, bool) {
 		return queues, true
 	}
 	ids, err := c.members(ctx, topic)
-	if err == nil && !slices.Contains(ids, c.net.ID()) { // a broker that was started anew has forgotten this member
-		c.beat(ctx)
+	if err == nil && !slices.Contains(ids, c.net.ID()) { // a restarted broker has forgotten this member
+		c.sendHeartbeat(ctx)
 		ids, err = c.members(ctx, topic)
 	}
 	if err != nil {
-		c.failed("members of the group not known", err, "topic", topic)
+		c.reportError("cannot list the group's members", err, "topic", topic)
 		return nil, false
 	}
 	return c.opts.Strategy.Allocate(c.group, c.net.ID(), queues, sortClients(ids)), true
@@ -182,12 +181,11 @@ func (c *Consumer) members(ctx context.Context, topic string) ([]string, error) 
 	return c.net.Members(ctx, topic, c.group)
 }
 
-// own gives queues of a topic up that are not in the share, and takes those that are new. It reports whether the queues are
-// others now, and false when not all could be taken.
-func (c *Consumer) own(ctx context.Context, s *Subscription, share []Queue) (changed, complete bool) {
+// applyShare releases a topic's queues that are not in share and acquires the new ones.
+func (c *Consumer) applyShare(ctx context.Context, s *Subscription, share []Queue) (changed, complete bool) {
 	for _, p := range c.held() {
 		if p.queue.Topic == s.Topic && !slices.Contains(share, p.queue) {
-			c.lose(ctx, p)
+			c.releaseQueue(ctx, p)
 			changed = true
 		}
 	}
@@ -197,16 +195,16 @@ func (c *Consumer) own(ctx context.Context, s *Subscription, share []Queue) (cha
 		locked = c.lockNew(ctx, share)
 	}
 	for _, q := range share {
-		taken, ok := c.take(ctx, q, s, locked)
+		taken, ok := c.acquireQueue(ctx, q, s, locked)
 		changed = changed || taken
 		complete = complete && ok
 	}
 	return changed, complete
 }
 
-// take begins to consume a queue, unless that is done already. It reports false when it cannot yet. An orderly listener gets only queues
-// that are locked.
-func (c *Consumer) take(ctx context.Context, q Queue, s *Subscription, locked map[Queue]time.Time) (taken, ok bool) {
+// acquireQueue starts consuming a queue. taken is true if the queue is new, and ok is true if it is now held. An orderly
+// consumer acquires only locked queues.
+func (c *Consumer) acquireQueue(ctx context.Context, q Queue, s *Subscription, locked map[Queue]time.Time) (taken, ok bool) {
 	c.mu.Lock()
 	_, here := c.queues[q]
 	_, leaving := c.leaving[q]
@@ -220,10 +218,10 @@ func (c *Consumer) take(ctx context.Context, q Queue, s *Subscription, locked ma
 	}
 	offset, err := c.startOffset(ctx, q)
 	if err != nil {
-		c.failed("queue not begun", err, "queue", q.String())
+		c.reportError("cannot find the queue's start offset", err, "queue", q.String())
 		return false, false
 	}
-	p := newProcess(c.ctx, q, s, offset)
+	p := newQueueState(c.ctx, q, s, offset)
 	p.pause(c.paused.Load())
 	if got {
 		p.noteLock(asked, true)
@@ -231,7 +229,7 @@ func (c *Consumer) take(ctx context.Context, q Queue, s *Subscription, locked ma
 	c.mu.Lock()
 	c.queues[q] = p
 	c.mu.Unlock()
-	c.opts.Logger.Info("queue taken", "queue", q.String(), "offset", offset)
+	c.opts.Logger.Info("queue acquired", "queue", q.String(), "offset", offset)
 	p.work.Go(func() { c.pullLoop(p) })
 	if c.opts.Orderly {
 		p.work.Go(func() { c.consumeInOrder(p) })
@@ -239,12 +237,12 @@ func (c *Consumer) take(ctx context.Context, q Queue, s *Subscription, locked ma
 	return true, true
 }
 
-// unlockWait is how long a rebalance waits for the listener of a queue that is lost.
+// unlockWait limits how long a rebalance waits for a released queue's listener.
 const unlockWait = time.Second
 
-// lose gives a queue up: no more pulls and batches, and the offset stored. An orderly listener that runs is waited for before
-// the offset is stored and the lock given back, for a little here and then beside the rebalance.
-func (c *Consumer) lose(ctx context.Context, p *process) {
+// releaseQueue stops consuming a queue and stores its offset. A running orderly listener must return first. After
+// unlockWait, that wait continues in the background.
+func (c *Consumer) releaseQueue(ctx context.Context, p *queueState) {
 	ctx = context.WithoutCancel(ctx) // each request has its own limit
 	p.cancel()
 	c.mu.Lock()
@@ -257,14 +255,14 @@ func (c *Consumer) lose(ctx context.Context, p *process) {
 		c.leaving[p.queue] = struct{}{}
 	}
 	c.mu.Unlock()
-	c.opts.Logger.Info("queue lost", "queue", p.queue.String(), "offset", p.at.Load())
+	c.opts.Logger.Info("queue released", "queue", p.queue.String(), "offset", p.at.Load())
 	if !c.opts.Orderly {
 		p.work.Wait() // the pull loop ends at once
 		c.storeLast(ctx, p)
 		return
 	}
 	done := make(chan struct{})
-	c.work.Go(func() { c.leave(ctx, p, done) })
+	c.work.Go(func() { c.releaseOrdered(ctx, p, done) })
 	timer := time.NewTimer(unlockWait)
 	defer timer.Stop()
 	select {
@@ -273,8 +271,8 @@ func (c *Consumer) lose(ctx context.Context, p *process) {
 	}
 }
 
-// leave waits for the listener of a queue that is lost, stores the offset and gives the lock back.
-func (c *Consumer) leave(ctx context.Context, p *process, done chan<- struct{}) {
+// releaseOrdered waits for a released queue's listener, stores the offset and unlocks the queue.
+func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<- struct{}) {
 	p.work.Wait()
 	c.storeLast(ctx, p)
 	if !c.opts.Broadcast {
@@ -284,12 +282,12 @@ func (c *Consumer) leave(ctx context.Context, p *process, done chan<- struct{}) 
 	delete(c.leaving, p.queue)
 	c.mu.Unlock()
 	close(done)
-	c.rebalanceSoon() // the queue may have come back meanwhile
+	c.rebalanceSoon() // the queue may have been reassigned to this member
 }
 
-// storeLast stores the offset of a queue that is lost, so that the next member finds it. The pull that was under way may have carried
-// an older one, which the broker may take later than this: so it is looked at once more.
-func (c *Consumer) storeLast(ctx context.Context, p *process) {
+// storeLast stores a released queue's offset for the next member. It reads the offset back, because a pull in flight may
+// overwrite it with an older one.
+func (c *Consumer) storeLast(ctx context.Context, p *queueState) {
 	at := p.at.Load()
 	err := c.store.write(ctx, map[Queue]int64{p.queue: at}, true)
 	if err == nil {
@@ -298,12 +296,12 @@ func (c *Consumer) storeLast(ctx context.Context, p *process) {
 		}
 	}
 	if err != nil {
-		c.opts.Logger.Warn("offset of a lost queue not stored", "queue", p.queue.String(), "err", err)
+		c.opts.Logger.Warn("offset of a released queue not stored", "queue", p.queue.String(), "err", err)
 	}
 }
 
-// renew gives the subscriptions a new version, as the original does when a member's queues change.
-func (c *Consumer) renew(subs []*Subscription) {
+// bumpVersions renews the subscription versions, as the Java client does when its queues change.
+func (c *Consumer) bumpVersions(subs []*Subscription) {
 	now := time.Now().UnixMilli()
 	c.mu.Lock()
 	defer c.mu.Unlock()

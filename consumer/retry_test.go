@@ -25,7 +25,7 @@ func failing(words ...string) func(m *message.Received) error {
 	}
 }
 
-func TestWhatFailsIsSentBackWithItsPlace(t *testing.T) { // R-G-30
+func TestWhatFailsIsSentBackWithItsPlace(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		for _, body := range []string{"good", "bad", "fine"} {
 			b.put(0, body, func(m *message.Message) { m.Properties = "UNIQ_KEY\x010A000001\x02"; m.ReconsumeTimes = 2 })
@@ -45,8 +45,8 @@ func TestWhatFailsIsSentBackWithItsPlace(t *testing.T) { // R-G-30
 	})
 }
 
-// Where the broker cannot take it back and there is no other, the message is consumed again here, and the offset does not pass it.
-func TestWhatCannotBeSentBackComesAgainHere(t *testing.T) { // R-G-30
+// If no broker accepts the send-back, the message is retried locally and the offset does not pass it.
+func TestWhatCannotBeSentBackComesAgainHere(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		b.tell(func(req *remoting.Command) *remoting.Command {
 			if req.Code == remoting.ConsumerSendMessageBack {
@@ -74,8 +74,8 @@ func TestWhatCannotBeSentBackComesAgainHere(t *testing.T) { // R-G-30
 	})
 }
 
-// As in the original, a message whose broker cannot take it back goes to the retry topic as a new one, with the count and the way back.
-func TestWhatItsBrokerCannotTakeBackIsSentAnew(t *testing.T) { // R-G-30
+// As in Java, a failed send-back falls back to a copy in the retry topic, with its retry count and original topic.
+func TestWhatItsBrokerCannotTakeBackIsSentAnew(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		names := w.net.ServeNames("ns2:9876")
 		names.Set("T", 1, "fake", b.addr)
@@ -171,7 +171,7 @@ func TestAMessageWhoseListenerHangsIsSentBack(t *testing.T) {
 	})
 }
 
-func TestARetriedMessageHasTheTopicThatItCameFrom(t *testing.T) { // R-G-30
+func TestARetriedMessageHasTheTopicThatItCameFrom(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		b.put(0, "again", func(m *message.Message) {
 			m.Topic, m.ReconsumeTimes = "%RETRY%CG", 1

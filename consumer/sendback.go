@@ -13,13 +13,13 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// sendBackTimeout limits one request, as in the original.
+// sendBackTimeout limits one request, as in the Java client.
 const sendBackTimeout = 5 * time.Second
 
 // retryDelay is the delay level of a first retry; each further one is a level higher.
 const retryDelay = 3
 
-// sendBack is trySendBack that logs and counts.
+// sendBack calls trySendBack and records the outcome.
 func (c *Consumer) sendBack(ctx context.Context, m *message.Received, level int32) error {
 	return c.countSendBack(m, level, c.trySendBack(ctx, m, level))
 }
@@ -27,18 +27,17 @@ func (c *Consumer) sendBack(ctx context.Context, m *message.Received, level int3
 // countSendBack counts a successful send-back or reports a failed one. It returns err.
 func (c *Consumer) countSendBack(m *message.Received, level int32, err error) error {
 	if err != nil {
-		c.failed("message not sent back", err, "broker", m.BrokerName, "offset", m.PhysicalOffset)
+		c.reportError("message not sent back", err, "broker", m.BrokerName, "offset", m.PhysicalOffset)
 		return err
 	}
-	c.figures.sentBack.Add(1)
+	c.counters.sentBack.Add(1)
 	if level < 0 || m.ReconsumeTimes >= c.opts.MaxReconsume {
-		c.figures.dead.Add(1)
+		c.counters.dead.Add(1)
 	}
 	return nil
 }
 
-// trySendBack asks the message's broker to deliver it again (36). Where that fails, the message is sent to the retry topic as a new
-// one, to any broker that has the topic.
+// trySendBack asks the message's broker to redeliver it. If that fails, it sends a copy to the retry topic on any broker.
 func (c *Consumer) trySendBack(ctx context.Context, m *message.Received, level int32) error {
 	err := c.requestSendBack(ctx, m, level)
 	if err == nil {
@@ -70,13 +69,13 @@ func (c *Consumer) requestSendBack(ctx context.Context, m *message.Received, lev
 func (c *Consumer) sendBackDamaged(ctx context.Context, m *message.Received) error {
 	err := c.requestSendBack(ctx, m, -1)
 	if _, refused := errors.AsType[*client.BrokerError](err); refused {
-		err = fmt.Errorf("%w: %w", errNeverTaken, err)
+		err = fmt.Errorf("%w: %w", errRejected, err)
 	}
 	return c.countSendBack(m, -1, err)
 }
 
-// resend sends a message to the retry topic as a new one that is to come for the given time. With the count at the limit, the broker
-// puts it into the dead letter queue.
+// resend sends a copy of m to the retry topic with the retry count times. At the retry limit, the broker stores it in the
+// dead letter queue.
 func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level int32) error {
 	r, err := c.net.Route(ctx, c.retry, nil)
 	if err != nil {
@@ -87,7 +86,7 @@ func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level
 	}
 	properties, err := c.retryProperties(m, times)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errNeverTaken, err)
+		return fmt.Errorf("%w: %w", errRejected, err)
 	}
 	most := c.opts.MaxReconsume
 	if level < 0 {
@@ -106,25 +105,25 @@ func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level
 			remoting.Int("maxReconsumeTimes", int64(most)), remoting.Bool("batch", false))
 		req.Body = m.Body
 		var resp *remoting.Command
-		if resp, err = c.askRaw(ctx, addr, req); err == nil && stored(resp.Code) {
+		if resp, err = c.callWithTimeout(ctx, addr, req); err == nil && stored(resp.Code) {
 			return nil
 		} else if err == nil {
 			err = &client.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
 			if resp.Code == remoting.MessageIllegal {
-				err = fmt.Errorf("%w: %w", errNeverTaken, err)
+				err = fmt.Errorf("%w: %w", errRejected, err)
 			}
 		}
 	}
 	return err
 }
 
-func (c *Consumer) askRaw(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
+func (c *Consumer) callWithTimeout(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendBackTimeout)
 	defer cancel()
 	return c.net.Call(ctx, addr, req)
 }
 
-// stored says whether an answer to a send means that the message is there.
+// stored reports whether a send's response code means that the message was stored.
 func stored(code int32) bool {
 	switch code {
 	case remoting.Success, remoting.FlushDiskTimeout, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout:
@@ -133,8 +132,7 @@ func stored(code int32) bool {
 	return false
 }
 
-// retryProperties are those of the new message: where it came from, and what makes it come later. The counts are in the request's
-// header.
+// retryProperties returns the copy's properties, with its origin and delay. The retry counts go in the request header.
 func (c *Consumer) retryProperties(m *message.Received, times int32) (message.Properties, error) {
 	p := m.Properties
 	for _, name := range []string{message.PropertyTransactionPrepared, propertyReconsume, propertyMaxReconsume} {
@@ -157,7 +155,7 @@ func (c *Consumer) retryProperties(m *message.Received, times int32) (message.Pr
 	return p, nil
 }
 
-// Properties of messages that come again.
+// Properties of retried messages.
 const (
 	propertyOriginID     = "ORIGIN_MESSAGE_ID"
 	propertyReconsume    = "RECONSUME_TIME"

@@ -9,26 +9,27 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ErrExpression says that a subscription expression is not one of tags.
+// ErrExpression means that a subscription expression contains no tag.
 var ErrExpression = errors.New("subscription expression")
 
-// everything is the expression that takes all messages.
+// everything is the expression that matches all messages.
 const everything = "*"
 
-// Subscription is what a consumer wants of one topic.
+// Subscription selects messages of one topic by tag.
 type Subscription struct {
 	Topic string
-	// Expression is as it was given; "" has become "*".
+	// Expression is the original text, except that "" becomes "*".
 	Expression string
 	// Tags and Codes are the tags and their Java hash codes, in the order of the expression; none means all messages.
 	Tags  []string
 	Codes []int32
-	// Version is when it was last changed, Unix milliseconds. The broker refuses a pull with a higher one than it knows.
+	// Version is the time of the last change, in Unix milliseconds. A broker refuses pulls with a newer version than it
+	// knows.
 	Version int64
 }
 
-// ParseSubscription reads "tag1 || tag2"; "*" and "" take everything. SQL92 expressions are not supported: one would be read
-// as a tag. An error matches [ErrExpression]: no tag is left.
+// ParseSubscription parses "tag1 || tag2". "*" and "" match all messages. SQL92 is not supported and would be read as a
+// tag. An error matches [ErrExpression].
 func ParseSubscription(topic, expression string) (*Subscription, error) {
 	s := &Subscription{Topic: topic, Expression: expression}
 	if expression == "" || expression == everything {
@@ -48,7 +49,7 @@ func ParseSubscription(topic, expression string) (*Subscription, error) {
 	return s, nil
 }
 
-// Takes says whether a message with that tag is wanted. The broker compares hash codes only, so the client looks again.
+// Takes reports whether the subscription matches a tag. The client checks again because brokers compare only hashes.
 func (s *Subscription) Takes(tag string) bool {
 	return len(s.Tags) == 0 || tag != "" && slices.Contains(s.Tags, tag)
 }

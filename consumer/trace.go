@@ -9,19 +9,19 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// tracer notes each call of a listener, before and after it, in the form of the message trace.
+// tracer emits a trace record before and after each listener call.
 type tracer struct {
 	c  *Consumer
 	to trace.Dispatcher
 }
 
-// Properties by which a broker says whether and for which region messages are traced.
+// Brokers set these properties to enable tracing and to name their region.
 const (
 	propertyTraceOn = "TRACE_ON"
 	propertyRegion  = "MSG_REGION"
 )
 
-// before notes that a listener is called. It returns nil when nothing of the batch is to be traced.
+// before traces the start of a listener call. It returns nil if no message in the batch is traced.
 func (t *tracer) before(b *Batch) *trace.Context {
 	note := &trace.Context{Kind: trace.SubBefore, Group: t.c.opts.Group}
 	for _, m := range b.Messages {
@@ -43,7 +43,7 @@ func (t *tracer) before(b *Batch) *trace.Context {
 	return note
 }
 
-// after notes how the call ended.
+// after traces the outcome of a listener call.
 func (t *tracer) after(before *trace.Context, err error, took time.Duration) {
 	if before == nil {
 		return
@@ -62,5 +62,5 @@ func (t *tracer) after(before *trace.Context, err error, took time.Duration) {
 	t.to.Append(&note)
 }
 
-// close sends what was noted.
+// close flushes and stops the dispatcher.
 func (t *tracer) close(ctx context.Context) error { return t.to.Shutdown(ctx) }

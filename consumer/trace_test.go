@@ -34,7 +34,7 @@ func (n *notebook) Flush(context.Context) {}
 
 func (n *notebook) Shutdown(context.Context) error { n.closed = true; return nil }
 
-func TestEachCallOfAListenerIsTraced(t *testing.T) { // R-A-08, R-A-65
+func TestEachCallOfAListenerIsTraced(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		property := func(text string) func(m *message.Message) {
 			return func(m *message.Message) { m.Properties = message.Properties(text) }

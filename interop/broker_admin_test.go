@@ -24,13 +24,13 @@ type mqadmin struct {
 	namesrv string
 }
 
-// run gives what a command prints.
+// run returns what a command prints.
 func (a *mqadmin) run(words ...string) string {
 	a.t.Helper()
 	return strings.Join(a.process.do(a.t, append(append([]string{"admin"}, words...), "-n", a.namesrv)...), "\n")
 }
 
-// shows wants a command to print what a pattern describes.
+// shows checks that a command's output matches a pattern.
 func (a *mqadmin) shows(pattern string, words ...string) string {
 	a.t.Helper()
 	text := a.run(words...)
@@ -38,15 +38,15 @@ func (a *mqadmin) shows(pattern string, words ...string) string {
 	return text
 }
 
-// lists waits until clusterList shows what a pattern describes of a real broker, which refuses to tell its version until it has
-// taken its first sample of rates, a second after its start.
+// lists waits until clusterList matches a pattern. A real broker reports its version only after its first rate sample,
+// one second after startup.
 func (a *mqadmin) lists(broker *javaProcess, pattern string) {
 	a.t.Helper()
 	want := regexp.MustCompile(pattern)
 	eventually(a.t, patience, broker, pattern, func() bool { return want.MatchString(a.run("clusterList")) })
 }
 
-// TestMqadminWorksWithOurBroker runs the real mqadmin 4.9.7 on our broker beside a real 4.9.7 one. R-G-34, R-G-35.
+// TestMqadminWorksWithOurBroker runs the real mqadmin 4.9.7 on our broker beside a real 4.9.7 one.
 func TestMqadminWorksWithOurBroker(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -98,7 +98,7 @@ func TestMqadminWorksWithOurBroker(t *testing.T) {
 	tool.run("resetOffsetByTime", "-g", group, "-t", topic, "-s", "0") // nobody is online: the tool itself stores offsets
 	tool.shows(`(?m)^`+topic+` +broker-ours +0 +`+n+` +0 `, "consumerProgress", "-g", group)
 
-	// Wiped at the name server, a broker takes no new messages; its own registrations leave that as it is.
+	// After its write permission is wiped at the name server, a broker gets no new messages, even when it registers again.
 	tool.shows(`wipe write perm of broker\[broker-ours\] in name server\[`+ns.addr+`\] OK, [1-9]`, "wipeWritePerm", "-b", "broker-ours")
 	drained := func() bool {
 		before := b.broker.Stats().Sent
@@ -114,7 +114,7 @@ func TestMqadminWorksWithOurBroker(t *testing.T) {
 	proved(t, "4.9.7", mixed, adminTool)
 }
 
-// toolOnGroup looks at a consumer group that has read all, of the first queue of our broker n, and has it read again.
+// toolOnGroup inspects a group that has consumed everything, then resets it. n is the length of our broker's first queue.
 func toolOnGroup(t *testing.T, tool *mqadmin, client *javaProcess, topic, group, n string) {
 	t.Helper()
 	connected := tool.shows(`(?m)^\S+@c +127\.0\.0\.1:\d+ +JAVA +V4_9_7`, "consumerConnection", "-g", group)
@@ -131,7 +131,7 @@ func toolOnGroup(t *testing.T, tool *mqadmin, client *javaProcess, topic, group,
 	tool.shows(`(?m)^`+group+` +1 +V4_9_7 +PUSH +CLUSTERING`, "consumerProgress")
 	reset := tool.shows(`(?s)broker-a +0 +0.*`, "resetOffsetByTime", "-g", group, "-t", topic, "-s", "0")
 	require.Regexp(t, `(?m)^broker-ours +0 +0`, reset)
-	// The real client takes ten seconds for a reset, and one that meets another's, for the other broker, may be lost.
+	// The real client takes ten seconds per reset and may lose one that overlaps with the other broker's reset.
 	asked := time.Now()
 	eventually(t, patience, client, "all messages again", func() bool {
 		if time.Since(asked) > 30*time.Second {

@@ -68,7 +68,7 @@ func goRow(prefix string, i int) string {
 	return fmt.Sprintf("%s%d %s key%d v%d", prefix, i, []string{"TagA", "TagB"}[i%2], i, i)
 }
 
-// goSends sends in every way of the Go client, and gives what consumers must see.
+// goSends sends in every way of the Go client, and returns what consumers must see.
 func goSends(t *testing.T, namesrvs, topic string) (want []string) {
 	t.Helper()
 	p, err := rocketmq.NewProducer(producer.WithNameServer(primitive.NamesrvAddr(strings.Split(namesrvs, ";"))), producer.WithGroupName("PG_GO"),
@@ -118,12 +118,12 @@ func goSends(t *testing.T, namesrvs, topic string) (want []string) {
 	return want
 }
 
-// TestTheGoClientUsesOurBroker has the real Go client send and consume in every way. R-F-06 to R-F-11, R-F-21.
+// TestTheGoClientUsesOurBroker has the real Go client send and consume in every way.
 func TestTheGoClientUsesOurBroker(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	require.NoError(t, err)
 	t.Setenv("XDG_CACHE_HOME", cache)
-	t.Setenv("HOME", t.TempDir()) // below which the client, when its process starts, looks for the offsets of broadcast
+	t.Setenv("HOME", t.TempDir()) // the client reads broadcast offsets from here at process start
 	if !inNamespace(t) {
 		return
 	}
@@ -167,14 +167,14 @@ func goUses(t *testing.T, server flow) {
 	}
 	goPulls(t, ns.addr, topic, b, len(want))
 
-	// The client does not wait until the offsets that it sends last are taken: the broker must not stop before it has read them.
+	// The client sends its last offsets oneway, so the broker must keep running until it has read them.
 	eventually(t, patience, &javaProcess{log: &tail{}}, "the end of the consumers", func() bool { return b.broker.Stats().ConsumerGroups == 0 })
 	b.stop(t)
 	b.start(t)
 	eventually(t, patience, &javaProcess{log: &tail{}}, "registration after the restart", func() bool { return len(ns.brokers(t, topic)) == 1 })
 	more := goSends(t, ns.addr, topic)
 	again, c5 := startGoConsumer(t, "c5", ns.addr, "CG1", topic, "*")
-	check(again, more) // and nothing of before
+	check(again, more) // and no older messages
 	require.NoError(t, c5.Shutdown())
 }
 
@@ -207,7 +207,7 @@ func goPulls(t *testing.T, namesrvs, topic string, b *ourBroker, total int) {
 			require.Greater(t, result.NextBeginOffset, at)
 			at = result.NextBeginOffset
 		}
-		// The client sends offsets only of queues that its rebalance has given it by then, forgets the others, and waits for no answer.
+		// The client commits only queues that a rebalance has already assigned, and it does not wait for a response.
 		eventually(t, patience, &javaProcess{log: &tail{}}, "the stored offset", func() bool {
 			require.NoError(t, c.UpdateOffset(q, end))
 			require.NoError(t, c.PersistOffset(ctx, topic))

@@ -20,7 +20,7 @@ import (
 )
 
 // TestConsumersOfOneGroupShareTheQueues has two instances of the Java client, and one of the Go client, join and leave a group.
-// Nothing is lost; what is consumed while nobody joins or leaves is consumed once. R-F-11, R-C-54.
+// Nothing is lost; what is consumed while nobody joins or leaves is consumed once.
 func TestConsumersOfOneGroupShareTheQueues(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -103,7 +103,7 @@ func shareTheQueues(t *testing.T, l wireLine) {
 	proved(t, goClient, ours49, joinAndLeave)
 }
 
-// settled waits until two looks a second apart see the same number of messages.
+// settled waits until the message count stays the same for one second.
 func settled(t *testing.T, client *javaProcess, names ...string) {
 	t.Helper()
 	last := -1
@@ -119,8 +119,7 @@ func settled(t *testing.T, client *javaProcess, names ...string) {
 	})
 }
 
-// TestARealBrokerAndOursTakeTurnsOnADirectory runs a directory with the real 4.9.7 broker, ours, and the real one again: consumers
-// go on where they were. R-F-08, R-F-21.
+// A directory passes from the real 4.9.7 broker to ours and back. Consumers resume at their offsets.
 func TestARealBrokerAndOursTakeTurnsOnADirectory(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -139,7 +138,7 @@ func TestARealBrokerAndOursTakeTurnsOnADirectory(t *testing.T) {
 		got := seen(t, client, name, 20)
 		require.Len(t, got, 20, "what was consumed before must not come again")
 		requireSent(t, byQueue(got), prefix, 20, 0, "*")
-		// Offsets are sent oneway, and a broker that is told to stop at once may not look at them any more.
+		// Offsets are sent oneway, so a broker that stops at once may miss them.
 		eventually(t, patience, client, "stored offsets", func() bool { return ns.storedOffsets(t, topic, "CGT", 4) == int64(20*n) })
 		client.do(t, "stop", name)
 	}

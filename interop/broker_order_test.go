@@ -26,7 +26,7 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// taken is a message that a member of an ordered group got; its body is its queue and its number in it.
+// taken is a message received by an orderly member. Its body holds its queue and sequence number.
 type taken struct {
 	at            int64 // ms
 	member        string
@@ -82,8 +82,8 @@ func goOrderly(t *testing.T, namesrvs, group, topic string) *order {
 	return o
 }
 
-// TestAnOrderedGroupKeepsItsOrderWhenTheBrokerRestarts has a member of ours, one with the Java client and one with the Go client consume in
-// order while the broker stops and starts. No member gets a message of a queue when another one has had a newer one.
+// Our consumer, the Java client and the Go client consume in order while the broker restarts. No member may receive a
+// message after another member received a newer one from that queue.
 func TestAnOrderedGroupKeepsItsOrderWhenTheBrokerRestarts(t *testing.T) {
 	if !inNamespace(t) {
 		return

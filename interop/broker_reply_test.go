@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// TestTheGoClientRequestsAndReplies has one Go client ask and another answer over our broker. R-G-32, protocol.md 4.7.
+// One Go client sends a request through our broker, and another replies.
 func TestTheGoClientRequestsAndReplies(t *testing.T) {
 	if !inNamespace(t) {
 		return

@@ -20,7 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// TestSignedGoClientsAreServed has the real Go client sign what it asks, and one that does not. R-G-13.
+// The real Go client sends signed and unsigned requests.
 func TestSignedGoClientsAreServed(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -60,7 +60,7 @@ func TestSignedGoClientsAreServed(t *testing.T) {
 	proved(t, goClient, ours49, signing)
 }
 
-// TestJavaClientsEncrypt has the client of 4.9.7 use our name server and broker over TLS only. R-G-12, protocol.md 12.2.
+// TestJavaClientsEncrypt has the client of 4.9.7 use our name server and broker over TLS only.
 func TestJavaClientsEncrypt(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -68,7 +68,7 @@ func TestJavaClientsEncrypt(t *testing.T) {
 	t.Setenv("JAVA_TOOL_OPTIONS", "-Dtls.enable=true")
 	l := wireLines()[1]
 	cert, key := certificate(t)
-	ns := startOurs(t, namesrv.Options{TLS: namesrv.TLS{Mode: "permissive", CertFile: cert, KeyFile: key}}) // the broker speaks plainly to it
+	ns := startOurs(t, namesrv.Options{TLS: namesrv.TLS{Mode: "permissive", CertFile: cert, KeyFile: key}}) // the broker connects to it without TLS
 	b := startOurBroker(t, broker.Options{
 		Name: "broker-ours", Port: 10911, NameServers: []string{ns.addr}, Dir: t.TempDir(),
 		TLS: broker.TLS{Mode: "enforcing", CertFile: cert, KeyFile: key},

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// signedRules permit one account one topic, with group CGSIGN, and another one all.
+// signedRules limits one account to one topic and the group CGSIGN. A second account has all rights.
 const signedRules = `accounts:
 - accessKey: someone1
   secretKey: '12345678'
@@ -41,7 +41,7 @@ type signed struct {
 	client, tool *javaProcess
 }
 
-// key has both Java programs sign what starts from now on; "" has them not sign.
+// key sets the access key for new clients in both Java programs. "" disables signing.
 func (s *signed) key(access, secret string) {
 	s.t.Helper()
 	for _, p := range []*javaProcess{s.client, s.tool} {
@@ -49,7 +49,8 @@ func (s *signed) key(access, secret string) {
 	}
 }
 
-// refused wants the real client to be told of code 1 with that reason, the broker to have counted it, and nothing to be stored.
+// refused checks that the client gets code 1 with the reason, that the broker counts the refusal, and that nothing is
+// stored.
 func (s *signed) refused(p *javaProcess, why string, words ...string) {
 	s.t.Helper()
 	before, sent := s.broker.Stats().Denied, s.broker.Stats().Sent
@@ -60,9 +61,8 @@ func (s *signed) refused(p *javaProcess, why string, words ...string) {
 	require.Equal(s.t, sent, s.broker.Stats().Sent, "%v", words)
 }
 
-// TestSignedJavaClientsAreServed has the real clients of 4.9.7 sign with their own hook (AclClientRPCHook): they send, consume and
-// administer as the rules say. Unsigned, wrongly signed and not permitted requests get code 1, as from the real broker, and so do those
-// that 4.9.7 forgets: 320, 325, 37 and 222. R-G-13, R-G-34, protocol.md 12.1 and 16.
+// The real 4.9.7 clients sign with AclClientRPCHook. Unsigned, wrongly signed and forbidden requests get code 1, as from
+// the real broker. That includes requests 320, 325, 37 and 222, which 4.9.7 does not check.
 func TestSignedJavaClientsAreServed(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -101,7 +101,7 @@ func TestSignedJavaClientsAreServed(t *testing.T) {
 	proved(t, "4.9.7", ours49, signing)
 }
 
-// signedFlow is what the account may do, in every way.
+// signedFlow runs every permitted operation.
 func signedFlow(s *signed, topic, group string) {
 	s.t.Helper()
 	s.key("someone1", "12345678")
@@ -116,7 +116,7 @@ func signedFlow(s *signed, topic, group string) {
 	for _, body := range []string{"sync-3", "async-3", "batch-3", "oneway-3", "tx0"} {
 		require.Contains(s.t, rows, " "+body)
 	}
-	// 223 goes on to the client, whose answer comes through us.
+	// Our broker forwards request 223 to the client and relays the response.
 	eventually(s.t, patience, s.client, "what the consumer says", func() bool {
 		return strings.Contains(strings.Join(s.tool.do(s.t, "ext", s.addr, "getConsumeStatus", topic, group, "-"), "\n"),
 			"@c={MessageQueue [topic="+topic+", brokerName=broker-ours, queueId=0]=17}")
@@ -131,7 +131,7 @@ func signedFlow(s *signed, topic, group string) {
 	require.Zero(s.t, s.broker.Stats().Denied)
 }
 
-// signedWithoutRights is what the account must not do.
+// signedWithoutRights tries the forbidden operations.
 func signedWithoutRights(s *signed, topic, shut string) {
 	s.t.Helper()
 	s.key("someone1", "12345678")

@@ -72,8 +72,7 @@ func parseReceived(t *testing.T, rows []string) (list []received) {
 	return list
 }
 
-// requireSent checks what was received against what the driver's send makes: each message once, whole, in order per queue.
-// Tags chooses those with one tag only.
+// requireSent checks that each sent message arrived once, intact and in queue order. tags selects the expected messages.
 func requireSent(t *testing.T, got []received, prefix string, count, size int, tags string) {
 	t.Helper()
 	want := map[string]received{}
@@ -102,7 +101,7 @@ func requireSent(t *testing.T, got []received, prefix string, count, size int, t
 	require.Empty(t, want, "not received")
 }
 
-// seen waits until a consumer of the driver has so many messages, and gives them in their order.
+// seen waits until a driver's consumer has count messages and returns them in order of arrival.
 func seen(t *testing.T, client *javaProcess, name string, count int) []received {
 	t.Helper()
 	var list []received
@@ -124,14 +123,13 @@ func byQueue(list []received) []received {
 	return list
 }
 
-// TestJavaClientsUseOurBroker has the client of each line send in every way and consume in every way, from one name server and
-// broker of ours, over a restart of the broker. R-F-06 to R-F-11, R-F-17, R-F-21, R-D-134, R-D-135.
+// Each Java client sends and consumes in every mode through our name server and broker, across a broker restart.
 func TestJavaClientsUseOurBroker(t *testing.T) {
 	if !inNamespace(t) {
 		return
 	}
 	for _, server := range flows() {
-		for _, l := range []wireLine{wireLines()[1], wireLines()[2], wireLines()[0]} {
+		for _, l := range with55(wireLines()[1], wireLines()[2], wireLines()[0]) {
 			t.Run(l.version+" on "+server.dialect, func(t *testing.T) {
 				ns := startOurs(t, namesrv.Options{})
 				b := startOurBroker(t, server.options(t, ns))
@@ -146,10 +144,10 @@ func TestJavaClientsUseOurBroker(t *testing.T) {
 	}
 }
 
-// flow is one of our servers with which every client does all that it can.
+// flow is a server configuration that every client is tested against.
 type flow struct{ name, dialect string }
 
-// flows are the one of every run, and those of a full matrix.
+// flows returns one configuration, or all with INTEROP=all.
 func flows() []flow {
 	all := []flow{{ours49, "4.9"}, {ours31, "3.1"}, {ours53, "5.3"}}
 	if !everything() {
@@ -238,7 +236,7 @@ func javaConsumes(t *testing.T, ns *ours, b *ourBroker, client *javaProcess, tot
 	client.do(t, "send", "sync", topic, "after-", "12", "0")
 	client.do(t, "push", "c2", ns.addr, "CG1", topic, "*", "cluster", "first")
 	got := seen(t, client, "c2", 12)
-	require.Len(t, got, 12) // and nothing of before
+	require.Len(t, got, 12) // and no older messages
 	requireSent(t, byQueue(got), "after-", 12, 0, "*")
 	requireSent(t, seen(t, client, "o1", total+22), "after-", 12, 0, "*")
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// counter notes when the first and the last of so many messages came.
+// counter records the arrival times of the first and last message.
 type counter struct {
 	want        int64
 	n           atomic.Int64
@@ -57,10 +57,8 @@ func (c *counter) rate(b *testing.B) float64 {
 	return float64(c.want) / time.Duration(c.last.Load()-c.first.Load()).Seconds()
 }
 
-// BenchmarkConsume has a group of one consume a topic that is there, in turns with our consumer and with the Go client, on one broker
-// in this process, with the same settings: 20 workers, listeners get one message, pulls ask for 32.
-//
-//	go test -tags interop -run xxx -bench Consume -benchtime 5x .
+// BenchmarkConsume alternates our consumer and the Go client on a filled topic of an in-process broker. Both use 20
+// workers, one message per listener call and 32 per pull.
 func BenchmarkConsume(b *testing.B) {
 	rlog.SetLogLevel("fatal")
 	for _, size := range []int{100, 1024} {
@@ -77,7 +75,7 @@ func BenchmarkConsume(b *testing.B) {
 			b.ReportMetric(ours[len(ours)/2], "ours-msgs/s")
 			b.ReportMetric(goes[len(goes)/2], "go-msgs/s")
 			b.ReportMetric(ours[len(ours)/2]/goes[len(goes)/2], "ratio")
-			b.ReportMetric(0, "ns/op") // a round of both says nothing
+			b.ReportMetric(0, "ns/op") // the combined time is meaningless
 		})
 	}
 }

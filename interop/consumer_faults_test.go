@@ -24,10 +24,10 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// memberVariable holds, in the process that is to be killed, which group it shall join.
+// memberVariable passes a memberTask to a child process.
 const memberVariable = "ROCKETSTORE_INTEROP_MEMBER"
 
-// memberTask is what such a process does: it consumes, prints a line for each message, and never ends by itself.
+// memberTask describes a child process that consumes and prints messages until it is killed.
 type memberTask struct{ NameServer, Group, Topic string }
 
 func runMember(text string, out io.Writer) error {
@@ -84,8 +84,8 @@ func startMember(t *testing.T, task memberTask) (cmd *exec.Cmd, bodies func() []
 	}
 }
 
-// TestNothingIsLostWhenAMemberIsKilled kills a process of ours with SIGKILL while a group of it, another one of ours and a Java member
-// consumes a stream. Every message comes at least once. R-G-28.
+// Two of our consumers and a Java member share a stream, and one of ours gets SIGKILL. Every message arrives at least
+// once.
 func TestNothingIsLostWhenAMemberIsKilled(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -129,7 +129,7 @@ func TestNothingIsLostWhenAMemberIsKilled(t *testing.T) {
 }
 
 // TestABrokersRestartSkipsNothing stops and starts the broker under a mixed group that begins at the end of queues: ours, and the
-// real 4.9.7. R-G-28, R-G-29.
+// real 4.9.7.
 func TestABrokersRestartSkipsNothing(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -164,7 +164,7 @@ func TestABrokersRestartSkipsNothing(t *testing.T) {
 	}
 }
 
-// restarted is the same for each kind of broker.
+// restarted runs the scenario against one broker.
 func restarted(t *testing.T, addr string, ready func() bool, restart func()) {
 	t.Helper()
 	const topic, group = "TopicRestart", "CGR"
@@ -200,9 +200,8 @@ func restarted(t *testing.T, addr string, ready func() bool, restart func()) {
 	}
 }
 
-// TestJavaRespectsOurLocksAndOursItsLocks has an orderly member of ours hold a queue while a Java member joins: until the listener has
-// returned, the Java member gets nothing of that queue. Then queues go to and fro under load: nothing is lost, and each member gets
-// each queue in order. R-G-30.
+// A Java member joins while our orderly member holds a queue. It gets nothing from that queue until our listener returns.
+// Queues then move back and forth under load, without loss or reordering.
 func TestJavaRespectsOurLocksAndOursItsLocks(t *testing.T) {
 	if !inNamespace(t) {
 		return

@@ -15,7 +15,6 @@ import (
 )
 
 // TestStrategiesAreThoseOfJava compares the shares of our strategies with those of the real classes of 4.9.7 and 5.3.3, on random lists.
-// R-G-28.
 func TestStrategiesAreThoseOfJava(t *testing.T) {
 	if !inNamespace(t) {
 		return

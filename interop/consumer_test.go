@@ -52,7 +52,7 @@ func (s *ourSeen) all() []received {
 	return slices.Clone(s.rows)
 }
 
-// ourConsumer are the options of a member of ours that begins at the first message.
+// ourConsumer returns the options of a member that starts at the first message.
 func ourConsumer(namesrvs, group, topic string, s *ourSeen) consumer.Options {
 	o := consumer.Options{
 		NameServers: strings.Split(namesrvs, ";"), Group: group, From: consumer.FromFirst, Topics: map[string]string{topic: "*"},
@@ -99,7 +99,7 @@ type crowd struct {
 	sent            int
 }
 
-// counts says how often each body came to each member.
+// counts returns how often each body came to each member.
 func (c *crowd) counts(t *testing.T) map[string]map[string]int {
 	t.Helper()
 	counts := map[string]map[string]int{}
@@ -127,7 +127,7 @@ func (c *crowd) counts(t *testing.T) map[string]map[string]int {
 	return counts
 }
 
-// send sends messages with a prefix and waits until each came to somebody.
+// send sends messages with a prefix and waits until all were received.
 func (c *crowd) send(t *testing.T, prefix string, n int) {
 	t.Helper()
 	c.sender.do(t, "send", "sync", c.topic, prefix, strconv.Itoa(n), "0")
@@ -135,7 +135,7 @@ func (c *crowd) send(t *testing.T, prefix string, n int) {
 	eventually(t, patience, c.sender, fmt.Sprintf("all of %s*", prefix), func() bool { return len(c.counts(t)) >= c.sent })
 }
 
-// shares sends in rounds until each member gets as many of a round's messages as its share is, each message once.
+// shares sends rounds of messages until each member receives exactly its share of one round.
 func (c *crowd) shares(t *testing.T, round string, n int, want map[string]int) {
 	t.Helper()
 	tries := 0
@@ -159,8 +159,8 @@ func (c *crowd) shares(t *testing.T, round string, n int, want map[string]int) {
 	require.Len(t, c.counts(t), c.sent, "nothing is lost and nothing is invented")
 }
 
-// TestOursJavaAndGoShareAGroup has members of ours, of 4.9.7, 5.3.3 and of the Go client join a group one by one and leave it. When it
-// has settled, each message comes once, and each member gets what its share of the queues is. R-G-28.
+// Our consumer, Java 4.9.7, Java 5.3.3 and the Go client join and leave one group. After each rebalance, every member
+// receives exactly its share.
 func TestOursJavaAndGoShareAGroup(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -187,7 +187,7 @@ func TestOursJavaAndGoShareAGroup(t *testing.T) {
 	}
 }
 
-// share is the same for each kind of broker: four queues and up to four members.
+// share runs the scenario against one broker, with four queues and up to four members.
 func share(t *testing.T, addr string, ready func() bool) {
 	t.Helper()
 	const topic, group = "TopicMixed", "CGM"
@@ -228,7 +228,7 @@ func share(t *testing.T, addr string, ready func() bool) {
 	require.Len(t, queuesOf(two, topic), 4)
 }
 
-// settles sends in rounds until each message of one comes once, and gives who got how many.
+// settles sends rounds of messages until a round has no duplicates, and returns the count per member.
 func (c *crowd) settles(t *testing.T, round string, got *map[string]int) {
 	t.Helper()
 	tries := 0
@@ -237,7 +237,7 @@ func (c *crowd) settles(t *testing.T, round string, got *map[string]int) {
 		tries++
 		prefix := fmt.Sprintf("%s%d-", round, tries)
 		c.send(t, prefix, 8)
-		time.Sleep(500 * time.Millisecond) // doubles come late
+		time.Sleep(500 * time.Millisecond) // duplicates arrive late
 		*got = map[string]int{}
 		total := 0
 		for body, by := range c.counts(t) {
@@ -252,7 +252,7 @@ func (c *crowd) settles(t *testing.T, round string, got *map[string]int) {
 	})
 }
 
-// TestBroadcastOffsetsGoBetweenJavaAndOurs has the Java client go on where ours stopped, with the file of its offsets, and back. R-G-33.
+// The Java client resumes from our offset file, and we resume from Java's.
 func TestBroadcastOffsetsGoBetweenJavaAndOurs(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -285,7 +285,7 @@ func TestBroadcastOffsetsGoBetweenJavaAndOurs(t *testing.T) {
 			client.do(t, "send", "sync", topic, "second-", "8", "0")
 			client.do(t, "push", "cast", ns.addr, group, topic, "*", "broadcast", "first")
 			requireSent(t, byQueue(seen(t, client, "cast", 8)), "second-", 8, 0, "*")
-			time.Sleep(time.Second) // what should not come would come now
+			time.Sleep(time.Second) // time for unexpected messages to arrive
 			require.Len(t, client.do(t, "seen", "cast"), 8)
 			client.do(t, "stop", "cast")
 			text, err := os.ReadFile(file)
@@ -293,7 +293,7 @@ func TestBroadcastOffsetsGoBetweenJavaAndOurs(t *testing.T) {
 			offsets, err := consumer.ParseOffsets(text)
 			require.NoError(t, err)
 			require.Len(t, offsets, 4)
-			sum := int64(0) // the producer need not spread them evenly: it begins anew when it has the topic's route
+			sum := int64(0) // the spread may be uneven, because the producer restarts its rotation when the route arrives
 			for _, offset := range offsets {
 				sum += offset
 			}

@@ -12,9 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 )
 
-// TestExpiredStoreGoesToTheRealOne: a directory whose oldest files our retention deleted is opened by the real store, after a
-// clean stop and after a kill; it reads what is left, all of it and in order, goes on at the queues' ends, and we read
-// that again (R-G-18).
+// The real store opens a directory after our retention deleted its oldest files, after a clean stop and after a kill. It
+// reads all remaining messages in order and appends more, which we then read.
 func TestExpiredStoreGoesToTheRealOne(t *testing.T) {
 	for _, l := range lines() {
 		t.Run(l.version, func(t *testing.T) {

@@ -17,11 +17,11 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// continuedMessages are put behind what the real store had written.
+// continuedMessages is the number of messages appended to a golden store.
 const continuedMessages = 30
 
-// TestContinuedRealStoreGoesBack: a directory that a real broker wrote is opened by us, whatever its last stop or damage,
-// continued and closed; the real store of its line then reads the same records, queues and keys as we do.
+// We open each golden store, including damaged ones, append to it and close it. The real store must then read the same
+// records, queues and keys as we do.
 func TestContinuedRealStoreGoesBack(t *testing.T) {
 	for _, l := range lines() {
 		t.Run(l.version, func(t *testing.T) {
@@ -48,7 +48,7 @@ func continueAndReturn(t *testing.T, l line, name string) {
 	config := golden.Load(t, name).Config()
 	dir := golden.Unpack(t, name)
 	shape := shape{config.CommitLogFileSize, config.QueueFileSize, config.IndexSlots, config.IndexEntries}
-	options := &rocketstore.Options{ // the sizes tell where all files of a kind are missing
+	options := &rocketstore.Options{ // the sizes matter when all files of one kind are missing
 		SegmentSize: shape.segment, QueueSegmentSize: shape.queue, IndexSlots: shape.indexSlots, IndexEntries: shape.indexKeys,
 	}
 	s, err := rocketstore.Open(dir, options)
@@ -140,7 +140,7 @@ func (v ourView) checkQueues(t *testing.T, d javaDump) {
 		found := make(map[int64]int64)
 		for i, u := range q.Units {
 			if u.Size == 0x7FFFFFFF && u.Offset == 0 {
-				continue // fills the place of a message that is no longer there
+				continue // placeholder for a deleted message
 			}
 			found[u.Index] = u.Offset
 			require.Equal(t, u.Offset, q.Got[i], "message got from %v at %d", name, u.Index)

@@ -46,8 +46,8 @@ func handovers(l line) []handover {
 	return all
 }
 
-// TestOursGoesToTheRealStoreAndBack: what we write the real store reads, continues and leaves, and we read and continue that
-// again; then the real store looks a last time. Nothing is lost or doubled on the way, and no side's recovery cuts anything.
+// Our store and the real store take turns reading and appending. Nothing is lost or duplicated, and neither recovery
+// truncates anything.
 func TestOursGoesToTheRealStoreAndBack(t *testing.T) {
 	for _, l := range lines() {
 		t.Run(l.version, func(t *testing.T) {
@@ -79,7 +79,7 @@ func relay(t *testing.T, l line, h handover) {
 		require.NoError(t, s.Close(t.Context()))
 	}
 
-	// The real store reads, and goes on.
+	// The real store reads, and continues.
 	end := j.open(t, dir, small, nil).MaxPhysical
 	d := j.dump(t, small)
 	b.adopt(t, d, unacknowledged)
@@ -93,7 +93,7 @@ func relay(t *testing.T, l line, h handover) {
 		j.shutdown(t)
 	}
 
-	// We read what it left, and go on.
+	// We read what it left, and continue.
 	s := openOurs(t, l, dir, small)
 	require.EqualValues(t, -1, s.Report().TruncatedAt, "our recovery cuts nothing")
 	require.Equal(t, h.haltJava, s.Report().Unclean)
@@ -112,8 +112,7 @@ func relay(t *testing.T, l line, h handover) {
 	j.halt(t)
 }
 
-// adopt takes the records into the book that a killed writer had stored but not acknowledged: they must be the next ones of
-// its workload.
+// adopt adds the records that a killed writer stored but did not acknowledge. They must be the next in its workload.
 func (b *book) adopt(t *testing.T, d javaDump, next []step) {
 	t.Helper()
 	for _, step := range next {
@@ -127,7 +126,7 @@ func (b *book) adopt(t *testing.T, d javaDump, next []step) {
 	}
 }
 
-// checkEnd wants the log to end behind the book's last record, or behind the blank that fills the rest of that file.
+// checkEnd checks that the log ends after the last record, or after the blank that fills its segment.
 func (b *book) checkEnd(t *testing.T, d javaDump, end int64) {
 	t.Helper()
 	last := d.Records[len(b.sent)-1]
@@ -137,9 +136,8 @@ func (b *book) checkEnd(t *testing.T, d javaDump, end int64) {
 	}
 }
 
-// keptByJava says which keys survive the opening of an uncleanly stopped directory by the real store: it deletes the index
-// files that end after the checkpoint's index time, and indexes again only from the commit log file on where its recovery
-// starts. The directory is read as the kill left it.
+// keptByJava predicts which keys survive the real store's crash recovery. That recovery deletes index files newer than
+// the checkpoint and reindexes only from the segment where it starts. Call it before anything opens the directory.
 func keptByJava(t *testing.T, d *dialect.Dialect, dir string) keeps {
 	t.Helper()
 	checkpoint := readAt(t, filepath.Join(dir, "checkpoint"), 24)
@@ -173,8 +171,7 @@ func keptByJava(t *testing.T, d *dialect.Dialect, dir string) keeps {
 
 func long(b []byte, at int) int64 { return int64(binary.BigEndian.Uint64(b[at:])) }
 
-// readAt reads the first bytes of a file; nil when there is no file. A kill may leave a file that was made and has no bytes
-// yet; to Java, which maps it at full length, they are zeros.
+// readAt returns the first n bytes of a file, or nil if it is missing. Like Java, it reads an empty file as zeros.
 func readAt(t *testing.T, name string, n int) []byte {
 	t.Helper()
 	f, err := os.Open(name)

@@ -58,7 +58,7 @@ type shape struct {
 // small makes every kind of file roll within a few hundred messages.
 var small = shape{segment: 64 << 10, queue: 400, indexSlots: 50, indexKeys: 100}
 
-// settings are those that the real store is opened with: our sizes, and nothing that writes or deletes by itself.
+// settings returns the real store's settings: our file sizes, with background writes and deletions disabled.
 func (l line) settings(dir string, s shape, more map[string]string) map[string]string {
 	all := map[string]string{
 		"storePathRootDir":                  dir,
@@ -89,7 +89,7 @@ func (l line) settings(dir string, s shape, more map[string]string) map[string]s
 	return all
 }
 
-// missing ends the test: as a failure where the suite is required, else as a skip that says why.
+// missing fails the test if the suite is required, and skips it otherwise.
 func missing(t *testing.T, why string) {
 	t.Helper()
 	if required() {
@@ -98,7 +98,7 @@ func missing(t *testing.T, why string) {
 	t.Skipf("not run: %s (INTEROP=required makes this a failure)", why)
 }
 
-// builtJava gives the folder with the compiled programs, made once per state of java/ and kept in the user's cache.
+// builtJava returns the folder with the compiled programs, made once per state of java/ and kept in the user's cache.
 var builtJava = sync.OnceValues(func() (string, error) {
 	sum, err := sourceSum("java")
 	if err != nil {
@@ -120,7 +120,7 @@ var builtJava = sync.OnceValues(func() (string, error) {
 	if isBuilt(dir) {
 		return dir, nil
 	}
-	// Without the network when all artifacts are there already, else with it.
+	// Try offline first.
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	for _, mode := range []string{"-o", "-U"} {
@@ -149,7 +149,7 @@ func sourceSum(dir string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil))[:16], err
 }
 
-// lockedFile opens a file that no other process has locked; closing it ends that.
+// lockedFile opens a file and locks it until it is closed.
 func lockedFile(name string) (*os.File, error) {
 	if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
 		return nil, err
@@ -169,7 +169,7 @@ func isBuilt(dir string) bool {
 	for _, l := range lines() {
 		modules = append(modules, l.module)
 	}
-	for _, l := range wireLines() {
+	for _, l := range append(wireLines(), wire55()) {
 		modules = append(modules, l.module)
 	}
 	for _, module := range modules {
@@ -186,7 +186,7 @@ func isBuilt(dir string) bool {
 	return true
 }
 
-// namespace is the command that starts a program where its ports are nobody else's, or nothing where that is not allowed.
+// namespace returns the command prefix that runs a program in a new network namespace, or nil if that is not allowed.
 var namespace = sync.OnceValue(func() []string {
 	for _, flags := range []string{"-n", "-rn"} {
 		if exec.Command("unshare", flags, "true").Run() == nil {
@@ -225,7 +225,7 @@ func (w *tail) String() string {
 	return string(w.text)
 }
 
-// startJVM starts the program of a line; the test's end stops it.
+// startJVM starts the program of a release; the test's end stops it.
 func startJVM(t *testing.T, l line) *jvm {
 	t.Helper()
 	for _, tool := range []string{"java", "mvn"} {
@@ -297,7 +297,7 @@ type javaOpened struct {
 	Checkpoint               []int64 // physic, logics, index
 }
 
-// open loads the directory and starts the store. More are settings besides the usual ones.
+// open loads the directory and starts the store. more holds additional settings.
 func (j *jvm) open(t *testing.T, dir string, s shape, more map[string]string) javaOpened {
 	t.Helper()
 	var a javaOpened
@@ -359,7 +359,7 @@ type topicKey struct {
 	Key   string `json:"key"`
 }
 
-// query gives the physical offsets that the real index finds for each key.
+// query returns the physical offsets that the real index finds for each key.
 func (j *jvm) query(t *testing.T, keys []topicKey) [][]int64 {
 	t.Helper()
 	var a struct{ Hits [][]int64 }
@@ -368,7 +368,7 @@ func (j *jvm) query(t *testing.T, keys []topicKey) [][]int64 {
 	return a.Hits
 }
 
-// at gives the records at physical offsets; nil where the store finds none.
+// at returns the records at physical offsets; nil where the store finds none.
 func (j *jvm) at(t *testing.T, offsets []int64) []*javaRecord {
 	t.Helper()
 	var a struct{ Records []*javaRecord }

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// filesByTurn wants file k of the log in directory k mod count, and returns how many files there are.
+// filesByTurn checks that segment k is in directory k mod count, and returns the number of segments.
 func filesByTurn(t *testing.T, logs []string) (count int) {
 	t.Helper()
 	for i, dir := range logs {

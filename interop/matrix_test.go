@@ -34,12 +34,15 @@ const goClient = "client-go v2"
 
 func clients() []string { return []string{"3.1.4", "4.9.7", "5.3.3", goClient} }
 
+// columns returns the clients in the tables. 5.5.0 runs only the sending and consuming flows.
+func columns() []string { return slices.Insert(clients(), 3, wire55().version) }
+
 func servers() []string { return []string{ours49, ours31, ours53, mixed} }
 
-// sending and consuming are the kinds of a whole flow.
+// sending and consuming return the rows of a full flow.
 func sending(client string) []string {
 	kinds := []string{"send sync", "send async", "send oneway", "send ordered", "send compressed"}
-	if client != "3.1.4" { // which has none
+	if client != "3.1.4" { // 3.1.4 has no batches
 		kinds = append(kinds, "send batch")
 	}
 	return kinds
@@ -61,7 +64,7 @@ const (
 	delays       = "delayed messages"
 )
 
-// transacting is what the test of transactions proves: committed, rolled back, unknown and then asked, the producer gone and another asked.
+// transacting names the row for transactions: commit, rollback, check, and a check answered by another producer.
 func transacting(e rocketstore.Engine) string {
 	if e == rocketstore.StateTable {
 		return "transactions in the state table"
@@ -69,7 +72,7 @@ func transacting(e rocketstore.Engine) string {
 	return "transactions in the half topic"
 }
 
-// matrix are all cells; deep ones are proved with INTEROP=all only.
+// matrix returns all cells. A true value marks a deep cell, which runs only with INTEROP=all.
 func matrix() (cells map[cell]bool) {
 	cells = map[cell]bool{}
 	for _, client := range clients() {
@@ -89,6 +92,11 @@ func matrix() (cells map[cell]bool) {
 			cells[cell{client, kind, ours49}] = true
 		}
 	}
+	for _, kind := range append(sending(wire55().version), consuming()...) {
+		for _, server := range []string{ours49, ours31, ours53} {
+			cells[cell{wire55().version, kind, server}] = true
+		}
+	}
 	cells[cell{"4.9.7", adminTool, mixed}] = true
 	cells[cell{"4.9.7", compressions, ours49}] = false
 	cells[cell{"4.9.7", takingTurns, ours49}] = false
@@ -98,16 +106,16 @@ func matrix() (cells map[cell]bool) {
 	return cells
 }
 
-// everything says whether the deep cells are to be proved too.
+// everything reports whether the deep cells are to be proved too.
 func everything() bool { return os.Getenv("INTEROP") == "all" }
 
-// required says whether a test that cannot run is a failure.
+// required reports whether a test that cannot run is a failure.
 func required() bool { return os.Getenv("INTEROP") == "required" || everything() }
 
 // provedVariable names the file in which all processes of a run note what was proved.
 const provedVariable = "ROCKETSTORE_INTEROP_PROVED"
 
-// proved notes that a client did all of that with a server.
+// proved records the cells that a test has passed.
 func proved(t *testing.T, client, server string, kinds ...string) {
 	t.Helper()
 	cells := matrix()
@@ -127,7 +135,7 @@ func proved(t *testing.T, client, server string, kinds ...string) {
 
 func (c cell) String() string { return c.client + "|" + c.kind + "|" + c.server }
 
-// runSuite runs the tests and wants each cell of the matrix proved, unless only some tests were asked for.
+// runSuite runs the tests. Unless they are filtered, it also checks that every cell was proved.
 func runSuite(m *testing.M) int {
 	if os.Getenv(innerEnv) != "" {
 		return m.Run()
@@ -144,7 +152,7 @@ func runSuite(m *testing.M) int {
 		return 1
 	}
 	code := m.Run()
-	for _, name := range []string{"test.run", "test.list"} { // what the continuous integration skips proves no cell
+	for _, name := range []string{"test.run", "test.list"} { // the tests that CI skips prove no cell
 		if flag.Lookup(name).Value.String() != "" {
 			return code
 		}
@@ -155,7 +163,7 @@ func runSuite(m *testing.M) int {
 	return code
 }
 
-// unproved says which cells no test has proved.
+// unproved returns which cells no test has proved.
 func unproved(file string) int {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -204,8 +212,8 @@ func TestTheCompatibilityTableIsFresh(t *testing.T) {
 
 const compatibilityHead = `## Clients and servers, as tested
 
-The interop tests write these tables (` + "`interop/matrix_test.go`" + `). Each mark is proved by a run of the real client against the server:
-● in every run of the continuous integration, ○ with ` + "`INTEROP=all`" + `. – means that the client lacks the feature. An empty cell was not tried.
+Each mark stands for a run of the real client against the server: ● in every CI run, ○ with ` + "`INTEROP=all`" + `.
+A dash means that the client lacks the feature. An empty cell was not tried. The interop tests generate these tables.
 `
 
 // compatibility returns the tables of the document.
@@ -213,10 +221,10 @@ func compatibility() string {
 	b := []byte(compatibilityHead)
 	cells := matrix()
 	for _, server := range servers() {
-		b = fmt.Appendf(b, "\n### %s%s\n\n| | %s |\n|---|%s\n", strings.ToUpper(server[:1]), server[1:], strings.Join(clients(), " | "), strings.Repeat("---|", len(clients())))
+		b = fmt.Appendf(b, "\n### %s%s\n\n| | %s |\n|---|%s\n", strings.ToUpper(server[:1]), server[1:], strings.Join(columns(), " | "), strings.Repeat("---|", len(columns())))
 		for _, kind := range kindsOf(cells, server) {
 			b = fmt.Appendf(b, "| %s |", kind)
-			for _, client := range clients() {
+			for _, client := range columns() {
 				deep, known := cells[cell{client, kind, server}]
 				mark := " "
 				switch {
@@ -232,26 +240,27 @@ func compatibility() string {
 			b = append(b, '\n')
 		}
 	}
-	b = append(b, "\n### Directories and name servers\n\nWith 3.1.4, 4.9.7 and 5.3.3, unless a line says otherwise.\n\n| what | test |\n|---|---|\n"...)
+	b = append(b, "\n### Directories and name servers\n\nWith 3.1.4, 4.9.7 and 5.3.3, unless a line says otherwise.\n\n"...)
 	for _, p := range otherProofs() {
-		b = fmt.Appendf(b, "| %s | `%s` |\n", p[0], p[1])
+		b = fmt.Appendf(b, "- %s\n", p[0])
 	}
 	return string(b)
 }
 
-// otherProofs are what tests outside of the matrix show, and their names.
+// otherProofs returns the claims outside the matrix, each with its test.
 func otherProofs() [][2]string {
 	return [][2]string{
-		{"a directory written by the real store, continued by ours, back to the real one", "TestContinuedRealStoreGoesBack"},
-		{"a directory of ours to the real store and back, stopped and killed (3.1.4 after a kill only by hand: two of its threads race then)", "TestOursGoesToTheRealStoreAndBack"},
-		{"open transactions, of the state table and the half topic, to the real store and back", "TestTransactionsGoToTheRealStoreAndBack"},
-		{"a directory after retention to the real store (3.1.4 after a kill only by hand)", "TestExpiredStoreGoesToTheRealOne"},
-		{"real brokers and clients of each line under our name servers", "TestRealBrokersAndClientsUseOurNameServers"},
-		{"mqadmin 4.9.7 with our name server", "TestMqadminWorksWithOurNameServer"},
+		{"A store of the real broker is continued by ours and then opened by the real one again.", "TestContinuedRealStoreGoesBack"},
+		{"The same works with the real 5.5.0 broker in its default modes.", "TestAStoreOf55GoesToUsAndBack"},
+		{"Our store goes to the real broker and back, after a stop or a kill (3.1.4 after a kill: tested by hand).", "TestOursGoesToTheRealStoreAndBack"},
+		{"Open transactions survive both directions, in the state table and in the half topic.", "TestTransactionsGoToTheRealStoreAndBack"},
+		{"The real broker opens our store after retention (3.1.4 after a kill: tested by hand).", "TestExpiredStoreGoesToTheRealOne"},
+		{"Real brokers and clients, including 5.5.0, work with our name servers.", "TestRealBrokersAndClientsUseOurNameServers"},
+		{"mqadmin 4.9.7 works with our name server.", "TestMqadminWorksWithOurNameServer"},
 	}
 }
 
-// kindsOf are the kinds that some client does with a server, in the order of a flow.
+// kindsOf returns the rows of a server's table in order.
 func kindsOf(cells map[cell]bool, server string) (kinds []string) {
 	order := append(append(sending(""), consuming()...), joinAndLeave, compressions, requestReply, signing, encryption, deadLetter, delays,
 		transacting(rocketstore.HalfTopic), transacting(rocketstore.StateTable), takingTurns, adminTool)

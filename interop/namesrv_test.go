@@ -13,16 +13,16 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// patience bounds what needs a Java program to start, on a machine that has other things to do.
+// patience limits waits that include starting a JVM on a loaded machine.
 const patience = 2 * time.Minute
 
 // TestRealBrokersAndClientsUseOurNameServers runs each line's broker and client with two of our name servers: they register,
-// send and consume, one server is killed and comes back, the broker stops. R-C-01 to R-C-05, R-C-22, R-C-23, R-C-54 to R-C-56.
+// send and consume, one server is killed and comes back, the broker stops.
 func TestRealBrokersAndClientsUseOurNameServers(t *testing.T) {
 	if !inNamespace(t) {
 		return
 	}
-	for _, l := range wireLines() {
+	for _, l := range with55(wireLines()...) {
 		t.Run(l.version, func(t *testing.T) {
 			one, two := startOurs(t, namesrv.Options{}), startOurs(t, namesrv.Options{})
 			both := one.addr + ";" + two.addr
@@ -39,7 +39,7 @@ func TestRealBrokersAndClientsUseOurNameServers(t *testing.T) {
 			}
 
 			one.halt(t)
-			client.do(t, "send", "TopicWire", "second-", "20") // R-C-56
+			client.do(t, "send", "TopicWire", "second-", "20")
 			require.Len(t, client.do(t, "consume", both, "CG2", "TopicWire", "second-", "20", "60"), 20)
 			one.start(t)
 			took := eventually(t, l.report+20*time.Second, broker, "registration after a restart", func() bool { return len(one.brokers(t, "TopicWire")) == 1 })
@@ -51,15 +51,15 @@ func TestRealBrokersAndClientsUseOurNameServers(t *testing.T) {
 			broker.signal(t, syscall.SIGTERM)
 			eventually(t, patience, broker, "goodbye", func() bool { return one.brokers(t, "TBW102") == nil })
 			stats := one.server.Stats()
-			require.Equal(t, int64(1), stats.Unregistered) // it said so, before its connection was lost
+			require.Equal(t, int64(1), stats.Unregistered) // the broker unregistered before it disconnected
 			require.Zero(t, stats.Expired)
 			require.Zero(t, stats.Topics)
 		})
 	}
 }
 
-// TestABrokerThatDiesDisappears kills a real broker, which is seen at once, and freezes one, which is seen after the
-// time-out. It is a broker that encrypts, compresses its registration and uses the binary header. R-C-29, R-C-40, R-C-42, R-G-12.
+// A killed broker disappears at once, and a frozen broker after the timeout. The broker uses TLS, compressed registration
+// and binary headers.
 func TestABrokerThatDiesDisappears(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -87,7 +87,7 @@ func TestABrokerThatDiesDisappears(t *testing.T) {
 	require.Equal(t, int64(1), o.server.Stats().Lost)
 }
 
-// TestMqadminWorksWithOurNameServer runs commands of the real mqadmin 4.9.7. R-C-45, R-C-51, R-C-52.
+// TestMqadminWorksWithOurNameServer runs commands of the real mqadmin 4.9.7.
 func TestMqadminWorksWithOurNameServer(t *testing.T) {
 	if !inNamespace(t) {
 		return

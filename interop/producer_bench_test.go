@@ -24,7 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-// benchPeers starts a name server and a broker of ours in this process and gives the name server's address.
+// benchPeers starts a name server and a broker of ours in this process and returns the name server's address.
 func benchPeers(b *testing.B) string {
 	b.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -45,7 +45,7 @@ func benchPeers(b *testing.B) string {
 	b.Cleanup(func() {
 		end, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
-		_ = k.Shutdown(end) // what was measured is measured
+		_ = k.Shutdown(end) // does not affect the measurement
 	})
 	return l.Addr().String()
 }
@@ -111,7 +111,7 @@ func BenchmarkProducers(b *testing.B) {
 	}
 }
 
-// report runs a load and says how many sends a second were answered, and how long the median one and the 99th of a hundred took.
+// report runs a load and reports sends per second and the median and p99 latency.
 func report(b *testing.B, load func(*testing.B, sender, []byte) []time.Duration, s sender, body []byte) {
 	b.ReportAllocs()
 	began := time.Now()
@@ -123,7 +123,7 @@ func report(b *testing.B, load func(*testing.B, sender, []byte) []time.Duration,
 	b.ReportMetric(float64(took[len(took)*99/100].Microseconds()), "p99-µs")
 }
 
-// benchSync sends with 16 senders, each of which waits for its answers, and gives how long each send took.
+// benchSync sends with 16 senders, each of which waits for its answers, and returns how long each send took.
 func benchSync(b *testing.B, s sender, body []byte) (took []time.Duration) {
 	var mu sync.Mutex
 	next := make(chan struct{}, 1024)
@@ -151,7 +151,7 @@ func benchSync(b *testing.B, s sender, body []byte) (took []time.Duration) {
 	return took
 }
 
-// benchAsync keeps 1000 sends in flight and gives how long each took until its callback.
+// benchAsync keeps 1000 sends in flight and returns how long each took until its callback.
 func benchAsync(b *testing.B, s sender, body []byte) (took []time.Duration) {
 	slots := make(chan struct{}, 1000)
 	var mu sync.Mutex

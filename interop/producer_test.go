@@ -27,7 +27,7 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// ourProducer is started, and shut down with the test.
+// ourProducer returns a started producer that shuts down when the test ends.
 func ourProducer(t *testing.T, o producer.Options) *producer.Producer {
 	t.Helper()
 	o.SendTimeout = 10 * time.Second
@@ -46,7 +46,7 @@ func stopOurProducer(t *testing.T, p *producer.Producer) {
 	require.NoError(t, p.Shutdown(ctx))
 }
 
-// sentByUs is what the drivers' send makes too, so that requireSent can check it.
+// sentByUs builds the same message as the Java drivers, so that requireSent can check it.
 func sentByUs(t *testing.T, topic, prefix string, i, size int) *message.Message {
 	t.Helper()
 	body := prefix + strconv.Itoa(i)
@@ -90,11 +90,11 @@ func producerFlows() []producerFlow {
 		{"4.9.7", lines[1], begin(lines[1]), nil, true, true},
 		{"5.3.3", lines[2], begin(lines[2]), dialect.V53(), true, true},
 		{"3.1.4", lines[0], begin(lines[0]), dialect.V31(), false, false},
-		{"3.1.4, by default", lines[0], begin(lines[0]), nil, false, false}, // found out by its version (protocol.md 1.4)
+		{"3.1.4, by default", lines[0], begin(lines[0]), nil, false, false}, // found out by its version
 	}
 }
 
-// decisions is a listener that commits what begins with commit, rolls back what begins with rollback, and leaves the rest to a check.
+// decisions commits or rolls back by the body's prefix and leaves other transactions to a check.
 type decisions struct {
 	checked atomic.Int64
 	final   bool // checks are decided too
@@ -121,9 +121,8 @@ func (d *decisions) Check(_ context.Context, m *message.Received) (producer.Tran
 	return producer.Rollback, nil
 }
 
-// TestRealClientsReadWhatOurProducerSends has our producer send in every way to a broker of ours and to real ones, with trace on, and a
-// real consumer of the broker's line read it; transactions left open are decided by a producer that is started later. R-D-008, R-D-014,
-// R-D-119, R-D-149, R-A-53.
+// Our producer sends in every mode, with tracing, to our broker and to real brokers. A real consumer reads the messages.
+// A second producer decides the open transactions.
 func TestRealClientsReadWhatOurProducerSends(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -176,7 +175,7 @@ func TestRealClientsReadWhatOurProducerSends(t *testing.T) {
 	}
 }
 
-// bodies are the different ones.
+// bodies returns the distinct bodies.
 func bodies(list []received) []string {
 	var all []string
 	for _, r := range list {
@@ -191,7 +190,7 @@ const (
 	bigSize = 9000
 )
 
-// sendEveryWay sends messages in every mode and gives their number.
+// sendEveryWay sends messages in every mode and returns their number.
 func sendEveryWay(t *testing.T, p *producer.Producer, topic string, batches bool) (total int) {
 	t.Helper()
 	var all sync.WaitGroup
@@ -245,8 +244,8 @@ func requireEveryWay(t *testing.T, got []received, batches bool) {
 	}
 }
 
-// requireAll checks that each message of a prefix came whole. A broker of 4.x or 5.x may deliver a message twice when a check overtakes a
-// decision, which only transactions can.
+// requireAll checks that each message with a prefix arrived intact. Real brokers may duplicate a transactional message
+// when a check overtakes its commit.
 func requireAll(t *testing.T, got []received, prefix string, count, size int) {
 	t.Helper()
 	var rows []received
@@ -318,7 +317,7 @@ func (l wireLine) startGuarded(t *testing.T, ns *ours) *javaProcess {
 }
 
 // TestARealBrokerChecksOurSignature sends in every way, with trace on, to a real 4.9.7 broker that checks accounts; it also asks for a
-// transaction that is left open, and a signed real consumer reads all. R-A-05, R-D-115, R-D-120.
+// transaction that is left open, and a signed real consumer reads all.
 func TestARealBrokerChecksOurSignature(t *testing.T) {
 	if !inNamespace(t) {
 		return

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A 5.x store can be told to end each record with a CRC, and to end the log at a record without one when it recovers. It keeps what we
-// add to such a store.
+// A 5.x store can require a CRC at the end of each record and truncates the log at the first record without one. It must
+// keep the records that we add.
 func TestTheRealStoreInsistsOnACRCAndKeepsOurRecords(t *testing.T) {
 	l := lines()[2]
 	insist := map[string]string{"enabledAppendPropCRC": "true", "forceVerifyPropCRC": "true"}

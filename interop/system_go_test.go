@@ -56,8 +56,7 @@ func goTransactionProducer(t *testing.T, name, namesrvs, group string, x *goTran
 	return p
 }
 
-// TestTheGoClientRetriesDelaysAndTransacts has the real Go client fail until messages are dead, send with delays and in
-// transactions, with both engines. R-F-12, R-F-13, R-F-15.
+// The real Go client exercises retries, dead letters, delays and transactions, with both transaction engines.
 func TestTheGoClientRetriesDelaysAndTransacts(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	require.NoError(t, err)
@@ -115,7 +114,7 @@ func goTransacts(t *testing.T, ns *ours, b *ourBroker, suffix string) {
 	require.NoError(t, p2.Shutdown())
 	other := &goTransactions{outcome: outcomes, answer: primitive.CommitMessageState}
 	p3 := goTransactionProducer(t, "p3"+suffix, ns.addr, group, other)
-	send(p3, "dropped") // it says that it is there where it has sent to
+	send(p3, "dropped") // it sends heartbeats only to brokers that it has used
 	eventually(t, patience, &javaProcess{log: &tail{}}, "the answer of another producer", func() bool { return slices.Contains(bodies(), "left") })
 	eventually(t, patience, &javaProcess{log: &tail{}}, "no open transaction", func() bool { return len(openOf(t, b)) == 0 })
 	require.ElementsMatch(t, []string{"kept", "asked", "left"}, bodies())

@@ -71,7 +71,7 @@ func (s *systemTurns) ours(t *testing.T, program string, f func()) {
 	eventually(t, patience, &javaProcess{log: p.log}, "goodbye", func() bool { return s.ns.brokers(t, "TBW102") == nil })
 }
 
-// stored counts the messages of a topic, by body, in the directory as it lies.
+// stored counts a topic's messages by body, without modifying the directory.
 func (s *systemTurns) stored(t *testing.T, topic string) map[string]int {
 	t.Helper()
 	store, err := rocketstore.Open(s.dir, &rocketstore.Options{ReadOnly: true})
@@ -87,9 +87,8 @@ func (s *systemTurns) stored(t *testing.T, topic string) map[string]int {
 	return counts
 }
 
-// TestWaitingMessagesOutliveTheHandOver takes one directory from a real 4.9.7 broker to ours and back to a real one, stopped and
-// killed. Delayed messages come from whoever runs when they are due, half messages from whoever runs when a producer of their
-// group answers; none comes twice after a clean stop. R-F-13, R-F-14, R-F-15, R-D-104, R-D-119, design.md section 4.
+// A directory passes from a real 4.9.7 broker to ours and back, after stops and kills. The running broker delivers due
+// messages and checks open transactions. A clean stop causes no duplicates.
 func TestWaitingMessagesOutliveTheHandOver(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -110,7 +109,7 @@ func TestWaitingMessagesOutliveTheHandOver(t *testing.T) {
 				client.do(t, "half", name+suffix, topic, body, "unknown")
 				client.do(t, "end", name+suffix)
 			}
-			answers := func(name, group string, bodies ...string) { // one of the group comes, and knows
+			answers := func(name, group string, bodies ...string) { // another producer of the group answers the check
 				client.do(t, "tx", name+suffix, s.ns.addr, group+suffix, "commit")
 				client.do(t, "half", name+suffix, topic, "undone", "rollback")
 				consumer := "see" + name + suffix

@@ -37,7 +37,7 @@ func deliveries(t *testing.T, client *javaProcess, name string) (list []tried) {
 	return list
 }
 
-// of are the deliveries of one body.
+// of returns the deliveries of one body.
 func of(list []tried, body string) []tried {
 	return slices.DeleteFunc(slices.Clone(list), func(d tried) bool { return d.body != body })
 }
@@ -66,9 +66,8 @@ func deadLetters(t *testing.T, b *ourBroker, group string) (list []string) {
 	return list
 }
 
-// TestJavaClientsRetryDelayAndTransact has the client of each line fail on messages until they are dead, send with delays, and
-// send in transactions that are committed, rolled back, checked, and left behind by their producer; with both engines.
-// R-F-12, R-F-13, R-F-15, R-D-010, R-D-099 to R-D-104, R-D-117, R-D-119, R-B-40 to R-B-49.
+// Each Java client exercises retries, dead letters, delays and transactions, with both transaction engines. Transactions
+// are committed, rolled back, checked and abandoned.
 func TestJavaClientsRetryDelayAndTransact(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -101,11 +100,11 @@ func javaRetries(t *testing.T, l wireLine, ns *ours, b *ourBroker, client *javaP
 	client.do(t, "delay", topic, "bad", "0")
 	const most = 2
 	old := l.version == "3.1.4"
-	if old { // cannot say how many it wants: that is for the group
+	if old { // 3.1.4 takes the retry limit from the group
 		makeGroup(t, b.broker.Addr(), group, most)
 	}
 	client.do(t, "push", "retry", ns.addr, group, topic, "cluster", strconv.Itoa(most))
-	if old { // and tries in order without end
+	if old { // and retries ordered messages for ever
 		eventually(t, patience, client, "a dead letter", func() bool { return len(deadLetters(t, b, group)) >= 1 })
 		require.Equal(t, []string{"bad"}, deadLetters(t, b, group))
 		requireTries(t, deliveries(t, client, "retry"), topic, "bad", most)
@@ -126,7 +125,7 @@ func javaRetries(t *testing.T, l wireLine, ns *ours, b *ourBroker, client *javaP
 	client.do(t, "stop", "ordered")
 }
 
-// requireTries wants a bad message to have been tried once and as many times more, and the good one once.
+// requireTries checks that the bad message was retried the given number of times and the good message never.
 func requireTries(t *testing.T, all []tried, topic, body string, more int) {
 	t.Helper()
 	tries := of(all, body)
@@ -138,7 +137,7 @@ func requireTries(t *testing.T, all []tried, topic, body string, more int) {
 	require.Len(t, of(all, "good"), 1)
 }
 
-// makeGroup has a broker make a consumer group with so many retries.
+// makeGroup creates a consumer group with a retry limit.
 func makeGroup(t *testing.T, addr, group string, retries int) {
 	t.Helper()
 	req := remoting.NewRequest(remoting.CreateSubscriptionGroup)
@@ -194,7 +193,7 @@ func javaTransactions(t *testing.T, ns *ours, b *ourBroker, client *javaProcess,
 	client.do(t, "half", "p2", topic, "left", "unknown")
 	client.do(t, "end", "p2")
 	client.do(t, "tx", "p3", ns.addr, group, "commit")
-	client.do(t, "half", "p3", topic, "known", "rollback") // one of 5.3 says that it is there only where it has sent to
+	client.do(t, "half", "p3", topic, "known", "rollback") // a 5.3 producer sends heartbeats only to brokers that it has used
 	eventually(t, patience, client, "the answer of another producer", func() bool { return slices.Contains(bodies(), "left") })
 	client.do(t, "end", "p3")
 	client.do(t, "tx", "p4", ns.addr, group, "rollback")

@@ -48,7 +48,7 @@ func parseTraces(t *testing.T, rows []string) (list []javaTrace) {
 	return list
 }
 
-// tracedSend is what a record has to say.
+// tracedSend holds the expected contents of a trace record.
 type tracedSend struct {
 	kind, topic, id, offsetID, tags, keys, messageType string
 	bodyLength                                         int
@@ -85,7 +85,7 @@ func (w tracedSend) require(t *testing.T, got javaTrace, host string, began time
 	offsetID := or(w.offsetID)
 	if w.kind == "EndTransaction" {
 		want.transactionID, want.state = w.id, w.state
-		want.success, want.offsetID, offsetID = got.success, got.offsetID, got.offsetID // not in the record: what a new context has
+		want.success, want.offsetID, offsetID = got.success, got.offsetID, got.offsetID // not in the record; the decoder's default
 		status = map[string]string{"true": "success", "false": "failed"}[got.success]
 	}
 	cost, err := strconv.Atoi(got.cost)
@@ -99,7 +99,7 @@ func (w tracedSend) require(t *testing.T, got javaTrace, host string, began time
 }
 
 // TestTheRealDecodersReadOurTrace has our producer and consumer trace what they do, and the real clients of 4.9.7 and 5.3.3 decode it with
-// TraceDataEncoder and TraceView, which mqadmin and the dashboard use. R-A-50 to R-A-53, R-A-33, R-A-36, R-A-48.
+// TraceDataEncoder and TraceView, which mqadmin and the dashboard use.
 func TestTheRealDecodersReadOurTrace(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -129,7 +129,7 @@ func TestTheRealDecodersReadOurTrace(t *testing.T) {
 	}
 }
 
-// tracedSends sends in every way with trace on, and gives what was sent once all of the trace is stored.
+// tracedSends sends in every way with trace on, and returns what was sent once all of the trace is stored.
 func tracedSends(t *testing.T, ns *ours) (all []tracedSend) {
 	t.Helper()
 	const topic = "TopicTraced"

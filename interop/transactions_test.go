@@ -20,18 +20,18 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// txRedo is the size of redo log files here: one file holds all, since 3.1.4 reads no other one when it makes the table anew.
+// txRedo is large enough for one redo log file to hold everything, because 3.1.4 rebuilds its table from one file only.
 const txRedo = 40_000
 
-// javaCheck is one question of the real check-back.
+// javaCheck is one transaction check by the real store.
 type javaCheck struct {
 	GroupHash    int32
 	Number       int64
 	Offset, Size int64
 }
 
-// checks runs one round of the real check-back, by place of the message. After an unclean stop 3.1.4 has two schedules for
-// each file and asks twice.
+// checks runs one round of real transaction checks, keyed by message offset. After an unclean stop, 3.1.4 checks each
+// transaction twice.
 func (j *jvm) checks(t *testing.T) (list map[int64]javaCheck, next int64) {
 	t.Helper()
 	var a struct {
@@ -77,7 +77,7 @@ func (b *txBook) offsets() []int64 {
 	return all
 }
 
-// settle notes ends: those whose place is even are committed.
+// settle records ended transactions. Those at even offsets are committed.
 func (b *txBook) settle(offsets []int64) {
 	for _, o := range offsets {
 		if committed(o) {
@@ -149,7 +149,7 @@ func (b *txBook) checkOurs(t *testing.T, s *rocketstore.Store) {
 	require.ElementsMatch(t, b.delivered, bodies)
 }
 
-// checkJava wants the real check-back to ask for exactly the open transactions.
+// checkJava verifies that the real store checks exactly the open transactions.
 func (b *txBook) checkJava(t *testing.T, j *jvm) (numbers map[int64]int64, next int64) {
 	t.Helper()
 	asked, next := j.checks(t)
@@ -179,8 +179,8 @@ func openTransactional(t *testing.T, dir string) *rocketstore.Store {
 	return s
 }
 
-// txTask is what one of our processes does: end what lies at Ends, prepare so many, and end those of them that Own names by
-// ranges. Then it says so and puts ordinary messages until it is killed, or stops cleanly.
+// txTask describes a child process. It ends the transactions at Ends, prepares new ones and ends the ranges in Own. It
+// then reports, and either stops or puts ordinary messages until it is killed.
 type txTask struct {
 	Who     string
 	Prepare int
@@ -217,7 +217,7 @@ func (w txTask) run(dir string, out io.Writer) error {
 			return err
 		}
 	}
-	// 3.1.4 makes nothing anew of what lies before its checkpoint's file, so the derived files have to be there.
+	// 3.1.4 rebuilds nothing before its checkpoint's segment, so the derived files must be on disk.
 	_, end := s.Bounds()
 	if err := s.WaitDispatched(ctx, end); err != nil {
 		return err
@@ -238,8 +238,7 @@ func (w txTask) run(dir string, out io.Writer) error {
 	}
 }
 
-// ours has a process of its own do a task, and kills it (SIGKILL) while it writes if the task says so. It gives the places of
-// what was prepared.
+// ours runs a task in a child process, kills it if the task asks for that, and returns the prepared offsets.
 func (b *txBook) ours(t *testing.T, dir string, w txTask) []int64 {
 	t.Helper()
 	cmd, out, log := startChild(t, childTask{Dir: dir, Transactions: &w})
@@ -262,9 +261,8 @@ func (b *txBook) ours(t *testing.T, dir string, w txTask) []int64 {
 	return offsets
 }
 
-// TestTransactionsGoToTheRealStoreAndBack: what one side prepares the other resolves, over clean stops and kills of either.
-// The real check-back on our directory asks for exactly the open ones, also after the real recovery; and what the real store
-// numbered anew we have under the numbers of the messages again (R-B-65 to R-B-67).
+// Each side resolves the other's prepared transactions, across clean stops and kills. The real store must check exactly
+// the open ones. If it renumbers them, we restore the numbers that the messages carry.
 func TestTransactionsGoToTheRealStoreAndBack(t *testing.T) {
 	l := lines()[0]
 	require.Equal(t, "3.1.4", l.version)
@@ -282,7 +280,7 @@ func TestTransactionsGoToTheRealStoreAndBack(t *testing.T) {
 			// The real store asks for them, resolves some, and prepares more.
 			j.open(t, dir, small, settings)
 			numbers, next := b.checkJava(t, j)
-			if !h.killOurs { // else it numbers anew
+			if !h.killOurs { // otherwise it renumbers the transactions
 				require.EqualValues(t, 250, next)
 				for i, o := range ours {
 					if n, open := numbers[o]; open {
@@ -304,7 +302,7 @@ func TestTransactionsGoToTheRealStoreAndBack(t *testing.T) {
 			}
 			j.end(t, java[:60], committed)
 			b.settle(java[:60])
-			if !h.killOurs { // what it numbered anew it does not close in its table when the message carries another number
+			if !h.killOurs { // the real store does not close a renumbered transaction in its table
 				b.checkJava(t, j)
 			}
 			if h.haltJava {
@@ -313,7 +311,7 @@ func TestTransactionsGoToTheRealStoreAndBack(t *testing.T) {
 				j.shutdown(t)
 			}
 
-			// We resolve of both, and prepare more.
+			// We resolve transactions from both sides and prepare more.
 			s := openTransactional(t, dir)
 			b.checkOurs(t, s)
 			require.NoError(t, s.Close(t.Context()))

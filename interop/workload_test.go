@@ -18,18 +18,17 @@ import (
 // batchSize is how many messages a batch of the workload has.
 const batchSize = 5
 
-// step is what is put in one call: one message, or several of one queue as a batch.
+// step is one put: a single message or a batch.
 type step []*message.Message
 
-// kind says what a workload may hold.
+// kind returns what a workload may hold.
 type kind struct {
 	batches, ipv6 bool
 	uniqueKeys    bool // what clients of 4.x and later add
 	longTopics    bool // retry topics of more than 127 bytes, which are stored as records of version 2
 }
 
-// workload is a sequence of messages that depends on its arguments alone: who names the writer, so that no two writers
-// share keys, and from lets a writer go on where another run stopped.
+// workload returns a deterministic sequence of messages. who names the writer, so that writers never share keys.
 func workload(who string, n int, k kind) []step {
 	random := rand.New(rand.NewPCG(uint64(len(who)), uint64(n)))
 	topics := []string{"Orders", "Orders", "Payments", "%RETRY%audit", "Notes-" + who}
@@ -107,7 +106,7 @@ func newMessage(random *rand.Rand, who string, i int, topic string, queue int32,
 	}
 }
 
-// put lets the real store put the steps and gives the messages with their places.
+// put lets the real store put the steps and returns the messages with their places.
 func (j *jvm) put(t *testing.T, steps []step) []sent {
 	t.Helper()
 	var all []sent
@@ -123,7 +122,7 @@ func (j *jvm) put(t *testing.T, steps []step) []sent {
 	return all
 }
 
-// takeSingles gives the messages up to the first batch, and the steps from there on.
+// takeSingles returns the messages up to the first batch, and the steps from there on.
 func takeSingles(steps []step) (single []*message.Message, rest []step) {
 	for i, s := range steps {
 		if len(s) > 1 {

@@ -13,22 +13,22 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Callback is told of an asynchronous send's outcome, exactly once, as the caller of [Producer.Send] is. nil: nobody is told.
+// Callback receives the outcome of an asynchronous send exactly once. A nil Callback discards the outcome.
 type Callback func(Result, error)
 
-// Async sends a message without waiting for the answer, nor for a connection or a broker that does not read. When it returns nil the
-// callback is called once, on a goroutine of the callback pool; a panic there is logged. When it returns an error the callback is not
-// called: the message or the producer's state is wrong, or there are too many sends in flight ([ErrTooManyRequests]).
+// Async sends a message without waiting for the connection or the broker. If it returns nil, done is called once on the
+// callback pool, and a panic in done is logged. If it returns an error, done is not called: the message is invalid, the
+// producer is not running, or too many sends are in flight ([ErrTooManyRequests]).
 func (p *Producer) Async(ctx context.Context, m *message.Message, done Callback) error {
 	return p.async(ctx, m, target{}, done)
 }
 
-// AsyncTo is Async to one queue, which is tried once.
+// AsyncTo is like Async, but makes one try at the given queue.
 func (p *Producer) AsyncTo(ctx context.Context, m *message.Message, q Queue, done Callback) error {
 	return p.async(ctx, m, target{queue: &q}, done)
 }
 
-// AsyncSelect is Async to the queue that a selector chooses; it is tried once.
+// AsyncSelect is like Async, but makes one try at the queue that sel chooses.
 func (p *Producer) AsyncSelect(ctx context.Context, m *message.Message, sel Selector, arg any, done Callback) error {
 	return p.async(ctx, m, chosenBy(sel, arg), done)
 }
@@ -38,56 +38,56 @@ func (p *Producer) async(ctx context.Context, m *message.Message, t target, done
 	if err != nil {
 		return err
 	}
-	return p.begin(ctx, m, r, t, done)
+	return p.startAsync(ctx, m, r, t, done)
 }
 
 // pending is an asynchronous send.
 type pending struct {
 	send
 	done    Callback
-	unwatch func() bool // ends the watch of the caller's context; nil: there is none
-	sent    time.Time   // when the last try left, and to which address
+	unwatch func() bool // stops watching the caller's context; may be nil
+	sent    time.Time   // start of the last try; tried is its address
 	tried   string
 	result  Result
 	err     error
 }
 
-// begin starts what is prepared.
-func (p *Producer) begin(ctx context.Context, m *message.Message, r *prepared, t target, done Callback) error {
+// startAsync starts an asynchronous send of a prepared message.
+func (p *Producer) startAsync(ctx context.Context, m *message.Message, r *prepared, t target, done Callback) error {
 	if err := p.enter(); err != nil {
 		return err
 	}
-	if err := p.permits.take(ctx, p.ctx, int64(len(r.body)), p.opts.PendingWait); err != nil {
+	if err := p.permits.acquire(ctx, p.ctx, int64(len(r.body)), p.opts.PendingWait); err != nil {
 		p.leave()
 		p.stats.refused.Add(1)
 		p.opts.Logger.Debug("no permit for an async send", "topic", r.topic, "err", err)
 		return err
 	}
 	s := &pending{done: done}
-	s.begin(ctx, p, m, r, t, Async)
+	s.init(ctx, p, m, r, t, Async)
 	if ctx.Done() != nil {
 		s.unwatch = context.AfterFunc(ctx, func() { s.rpc.Abort(ctx.Err()) })
 	}
 	if p.client.Cached(r.topic) == nil || !s.try(true) {
-		p.work.Go(func() { s.try(false) }) // what may wait does not keep the caller
+		p.work.Go(func() { s.try(false) }) // the caller must not block
 	}
 	return nil
 }
 
-// try makes one try. With quick it does so only if that need not wait, for a connect or for a broker that does not read, and says whether
-// it did. Once a try has left, the send is no longer the caller's.
+// try starts one try and reports whether it did. With quick it gives up instead of blocking on a connect or a full
+// socket. After try returns true, the caller must not touch s.
 func (s *pending) try(quick bool) bool {
 	for {
 		s.quick = quick
 		req, addr, err := s.next()
-		if quick && err == nil && (!s.p.client.Connected(addr) || !s.p.knows(addr)) {
+		if quick && err == nil && (!s.p.client.Connected(addr) || !s.p.knowsFormat(addr)) {
 			s.undo()
 			return false
 		}
 		s.sent = time.Now()
 		if err == nil {
 			s.tried = addr
-			err = s.leave(s.patience(quick), addr, req, s, s.p.client.Async)
+			err = s.transmit(s.tryContext(quick), addr, req, s, s.p.client.Async)
 		}
 		if quick && (errors.Is(err, errWouldWait) || errors.Is(err, ErrConnect) || errors.Is(err, client.ErrNoBroker)) {
 			s.undo()
@@ -96,7 +96,7 @@ func (s *pending) try(quick bool) bool {
 		if err == nil {
 			return true
 		}
-		result, err, again := s.judge(addr, nil, err, time.Since(s.sent))
+		result, err, again := s.evaluateTry(addr, nil, err, time.Since(s.sent))
 		if !again {
 			s.complete(result, err)
 			return true
@@ -105,32 +105,31 @@ func (s *pending) try(quick bool) bool {
 	}
 }
 
-// patience is the context of a try: one that is quick does not wait at all.
-func (s *pending) patience(quick bool) context.Context {
+// tryContext returns the context of a try. A quick try never waits.
+func (s *pending) tryContext(quick bool) context.Context {
 	if quick {
-		return hasty{&s.share}
+		return noWait{&s.share}
 	}
 	return &s.share
 }
 
-// errWouldWait says that a try is not made, since it cannot be made at once.
-var errWouldWait = errors.New("has to wait")
+// errWouldWait means that a quick try would block.
+var errWouldWait = errors.New("would block")
 
-// hasty is the budget of who does not wait. What need not be waited for is done all the same.
-type hasty struct{ *budget }
+// noWait is a context that is already done, so only non-blocking work succeeds.
+type noWait struct{ *budget }
 
 // Done implements context.Context.
-func (hasty) Done() <-chan struct{} {
+func (noWait) Done() <-chan struct{} {
 	over := make(chan struct{})
 	close(over)
 	return over
 }
 
 // Err implements context.Context.
-func (hasty) Err() error { return errWouldWait }
+func (noWait) Err() error { return errWouldWait }
 
-// Answered implements remoting.Waiter: it is told of a try's outcome. Hooks, a log that is written to for each send, and what a further try
-// takes may wait, so they have a goroutine.
+// Answered implements remoting.Waiter. Hooks, debug logging and retries may block, so they run on another goroutine.
 func (s *pending) Answered(resp *remoting.Command, err error) {
 	if s.p.hooksMayWait || s.p.opts.Logger.Enabled(s.p.ctx, slog.LevelDebug) {
 		s.p.work.Go(func() { s.answered(resp, err) })
@@ -140,7 +139,7 @@ func (s *pending) Answered(resp *remoting.Command, err error) {
 }
 
 func (s *pending) answered(resp *remoting.Command, err error) {
-	result, err, again := s.judge(s.tried, resp, s.p.client.Closed(err), time.Since(s.sent))
+	result, err, again := s.evaluateTry(s.tried, resp, s.p.client.Closed(err), time.Since(s.sent))
 	if again {
 		s.p.work.Go(func() { s.try(false) })
 		return
@@ -148,7 +147,7 @@ func (s *pending) answered(resp *remoting.Command, err error) {
 	s.complete(result, err)
 }
 
-// complete ends the send and has the callback called.
+// complete finishes the send and schedules its callback.
 func (s *pending) complete(r Result, err error) {
 	p := s.p
 	s.result, s.err = s.finish(r, err)
@@ -157,7 +156,7 @@ func (s *pending) complete(r Result, err error) {
 	}
 	s.end()
 	if !p.callbacks.submit(s) {
-		go s.run() // only when the pool is closed: nobody waits for it any more
+		go s.run() // the pool is closed, so Shutdown no longer waits
 	}
 	p.leave()
 }
@@ -165,7 +164,7 @@ func (s *pending) complete(r Result, err error) {
 // run calls the callback.
 func (s *pending) run() {
 	p := s.p
-	p.permits.give(int64(len(s.prepared.body))) // now, since the callback may send
+	p.permits.release(int64(len(s.prepared.body))) // before the callback, which may send again
 	defer func() {
 		if v := recover(); v != nil {
 			p.opts.Logger.Error("callback panic", "topic", s.prepared.topic, "panic", v)
@@ -184,11 +183,11 @@ type permits struct {
 	mu    sync.Mutex
 	count int
 	bytes int64
-	room  chan struct{} // closed when some were given back; nil if nobody waits
+	room  chan struct{} // closed when a permit is released; nil if nobody waits
 }
 
-// take waits for at most wait until there is room, or until the owner ends. One message larger than the limit of bytes is let in alone.
-func (l *permits) take(ctx, owner context.Context, bytes int64, wait time.Duration) error {
+// acquire waits for a permit until wait elapses or a context ends. A message larger than maxBytes is admitted alone.
+func (l *permits) acquire(ctx, owner context.Context, bytes int64, wait time.Duration) error {
 	room := l.try(bytes)
 	if room == nil {
 		return nil
@@ -207,13 +206,13 @@ func (l *permits) take(ctx, owner context.Context, bytes int64, wait time.Durati
 		case <-ctx.Done():
 			return errors.Join(ErrTooManyRequests, ctx.Err())
 		case <-owner.Done():
-			return fmt.Errorf("%w: no permit before the end: %w", ErrTooManyRequests, ErrClosed)
+			return fmt.Errorf("%w: shut down while waiting for a permit: %w", ErrTooManyRequests, ErrClosed)
 		}
 	}
 	return nil
 }
 
-// try takes a permit, or returns what to wait for.
+// try acquires a permit and returns nil, or returns a channel to wait on.
 func (l *permits) try(bytes int64) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -228,7 +227,7 @@ func (l *permits) try(bytes int64) <-chan struct{} {
 	return l.room
 }
 
-func (l *permits) give(bytes int64) {
+func (l *permits) release(bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count--

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-func TestAsyncCallsBackOnceWithWhatSendWouldReturn(t *testing.T) { // R-D-064, R-D-065
+func TestAsyncCallsBackOnceWithWhatSendWouldReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -47,7 +47,7 @@ func TestAsyncCallsBackOnceWithWhatSendWouldReturn(t *testing.T) { // R-D-064, R
 	})
 }
 
-func TestABlockingCallbackStopsNeitherReadingNorSyncSends(t *testing.T) { // R-D-064, R-D-093
+func TestABlockingCallbackStopsNeitherReadingNorSyncSends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -71,7 +71,7 @@ func TestABlockingCallbackStopsNeitherReadingNorSyncSends(t *testing.T) { // R-D
 	})
 }
 
-func TestAsyncRetriesWhatTheNetworkLost(t *testing.T) { // R-D-083
+func TestAsyncRetriesWhatTheNetworkLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -105,7 +105,7 @@ func TestAsyncRetriesWhatTheNetworkLost(t *testing.T) { // R-D-083
 	})
 }
 
-func TestTooManyAsyncSendsAreAnErrorNotAQueue(t *testing.T) { // R-D-061, R-D-067, R-D-122
+func TestTooManyAsyncSendsAreAnErrorNotAQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -151,7 +151,7 @@ func TestTooManyAsyncSendsAreAnErrorNotAQueue(t *testing.T) { // R-D-061, R-D-06
 	})
 }
 
-func TestAsyncDoesNotWaitForAConnect(t *testing.T) { // R-D-054, R-D-067
+func TestAsyncDoesNotWaitForAConnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -171,7 +171,7 @@ func TestAsyncDoesNotWaitForAConnect(t *testing.T) { // R-D-054, R-D-067
 	})
 }
 
-func TestATimedOutAsyncSendCallsBackAtItsTime(t *testing.T) { // R-D-066
+func TestATimedOutAsyncSendCallsBackAtItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -199,7 +199,7 @@ func TestATimedOutAsyncSendCallsBackAtItsTime(t *testing.T) { // R-D-066
 	})
 }
 
-func TestShutdownWaitsForWhatIsUnderWay(t *testing.T) { // R-D-038, R-D-133
+func TestShutdownWaitsForWhatIsUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -234,7 +234,7 @@ func TestShutdownWaitsForWhatIsUnderWay(t *testing.T) { // R-D-038, R-D-133
 	})
 }
 
-func TestAfterItsContextShutdownGivesEachPendingSendItsCallback(t *testing.T) { // R-D-133
+func TestAfterItsContextShutdownGivesEachPendingSendItsCallback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -277,7 +277,7 @@ func TestAfterItsContextShutdownGivesEachPendingSendItsCallback(t *testing.T) { 
 	})
 }
 
-func TestShutdownUnderLoadLosesNoCallback(t *testing.T) { // R-D-065, R-D-133, R-D-144
+func TestShutdownUnderLoadLosesNoCallback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -319,7 +319,7 @@ func TestShutdownUnderLoadLosesNoCallback(t *testing.T) { // R-D-065, R-D-133, R
 	})
 }
 
-func TestAProducerThatCannotStartIsOfNoMoreUse(t *testing.T) { // R-D-028, R-D-038
+func TestAProducerThatCannotStartIsOfNoMoreUse(t *testing.T) {
 	for _, group := range []string{"", "DEFAULT_PRODUCER", "a b", string(make([]byte, 256))} {
 		_, err := producer.New(&producer.Options{Group: group, NameServers: []string{"ns:1"}})
 		require.ErrorIs(t, err, producer.ErrOptions)

@@ -13,15 +13,16 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// SendBatch sends messages of one topic in one request, which the broker stores as a whole. The result's ids are those of all messages,
-// joined by commas, and their queue offsets are consecutive from the result's on. Messages of a batch are not compressed, must not be
-// delayed or prepared, and must agree on whether they wait; the request's body, which is theirs with their properties and headers, must
-// not exceed the size limit, as the original has it. [Split] parts a list that is too large.
+// SendBatch sends messages of one topic in one request, which the broker stores as a whole. The result holds all ids,
+// separated by commas, and the first of the consecutive queue offsets.
+//
+// Batched messages are not compressed. They must not be delayed or transactional, and must agree on the WAIT property.
+// The whole batch, including properties and headers, must fit MaxMessageSize. Use [Split] for larger lists.
 func (p *Producer) SendBatch(ctx context.Context, messages []*message.Message) (Result, error) {
 	return p.batch(ctx, messages, target{})
 }
 
-// SendBatchTo is SendBatch to one queue, which is tried once.
+// SendBatchTo is like SendBatch, but makes one try at the given queue.
 func (p *Producer) SendBatchTo(ctx context.Context, messages []*message.Message, q Queue) (Result, error) {
 	return p.batch(ctx, messages, target{queue: &q})
 }
@@ -31,19 +32,19 @@ func (p *Producer) batch(ctx context.Context, messages []*message.Message, t tar
 	if err != nil {
 		return Result{}, err
 	}
-	return p.wait(ctx, messages[0], r, t)
+	return p.sendAndWait(ctx, messages[0], r, t)
 }
 
-// AsyncBatch is SendBatch as [Producer.Async] is Send.
+// AsyncBatch is the asynchronous form of SendBatch; see [Producer.Async].
 func (p *Producer) AsyncBatch(ctx context.Context, messages []*message.Message, done Callback) error {
 	r, err := p.prepareBatch(messages)
 	if err != nil {
 		return err
 	}
-	return p.begin(ctx, messages[0], r, target{}, done)
+	return p.startAsync(ctx, messages[0], r, target{}, done)
 }
 
-// prepareBatch checks messages and makes one body of them:
+// prepareBatch validates messages and encodes them into one body:
 //
 //	size  field, for each message
 //	4     22 and the lengths of body and properties
@@ -58,7 +59,7 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 	ids := make([]string, 0, len(messages))
 	r := &prepared{batch: true}
 	for i, m := range messages {
-		if err := p.checkOfBatch(messages, i); err != nil {
+		if err := p.checkBatchEntry(messages, i); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		one := &prepared{topic: p.client.Namespace().Wrap(m.Topic)}
@@ -85,10 +86,10 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 	return r, nil
 }
 
-// batchOverhead is what a batch's entry has besides body and properties, bytes.
+// batchOverhead is the size of a batch entry without body and properties, in bytes.
 const batchOverhead = 22
 
-func (p *Producer) checkOfBatch(messages []*message.Message, i int) error {
+func (p *Producer) checkBatchEntry(messages []*message.Message, i int) error {
 	m, first := messages[i], messages[0]
 	if m == nil || first == nil {
 		return fmt.Errorf("%w: no message", ErrInvalidMessage)
@@ -104,23 +105,23 @@ func (p *Producer) checkOfBatch(messages []*message.Message, i int) error {
 	reason := ""
 	switch {
 	case m.Topic != first.Topic:
-		reason = fmt.Sprintf("its topic is %s, the first one's %s", m.Topic, first.Topic)
+		reason = fmt.Sprintf("topic %s differs from the first message's topic %s", m.Topic, first.Topic)
 	case m.Waits() != first.Waits():
-		reason = "it and the first one do not agree on waiting"
+		reason = "the WAIT property differs from the first message's"
 	case m.Property(message.PropertyDelay) != "" && m.Property(message.PropertyDelay) != "0":
-		reason = "it has a delay"
+		reason = "delayed messages cannot be batched"
 	case strings.HasPrefix(m.Topic, systopic.RetryPrefix):
-		reason = "its topic is one of retries"
+		reason = "messages to a retry topic cannot be batched"
 	case m.Property(message.PropertyTransactionPrepared) == "true":
-		reason = "it is part of a transaction"
+		reason = "transactional messages cannot be batched"
 	default:
 		return nil
 	}
 	return fmt.Errorf("%w: %s", ErrInvalidMessage, reason)
 }
 
-// Split yields the messages in batches whose bodies, properties and headers have at most size bytes; a message that is larger makes a
-// batch of its own. Up to 1 MB is a good size.
+// Split yields batches of at most size bytes, including properties and headers. A larger message forms its own batch.
+// Sizes up to 1 MB work well.
 func Split(messages []*message.Message, size int) iter.Seq[[]*message.Message] {
 	return func(yield func([]*message.Message) bool) {
 		for begin := 0; begin < len(messages); {
@@ -140,7 +141,7 @@ func Split(messages []*message.Message, size int) iter.Seq[[]*message.Message] {
 	}
 }
 
-// sizeInBatch is what a message takes in a batch, with the unique id and WAIT that are added.
+// sizeInBatch returns a message's encoded size, including the unique id and WAIT that the producer adds.
 func sizeInBatch(m *message.Message) int {
 	const added = len("\x02UNIQ_KEY\x01") + 32 + len("\x02WAIT\x01true")
 	return batchOverhead + len(m.Body) + len(m.Properties) + added

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// budget is the context of one send or of one of its tries: it ends with the caller's, with its time, and with the producer. What it takes to
-// wait for that end is made when somebody waits, which most sends never do.
+// budget is the context of a send or a try. It ends with the caller's context, its deadline or the producer. Its channel
+// and timer are created lazily, because most sends never call Done.
 type budget struct {
 	parent   context.Context // the caller's
 	owner    context.Context // the producer's
@@ -16,14 +16,14 @@ type budget struct {
 	made     atomic.Pointer[waitable]
 }
 
-// waitable is a context made for a budget.
+// waitable is the real context that backs a budget after Done is called.
 type waitable struct {
 	ctx  context.Context
 	stop func()
 }
 
-// begin starts the time, now.
-func (b *budget) begin(parent, owner context.Context, now time.Time, limit time.Duration) {
+// reset starts a new budget of the given length.
+func (b *budget) reset(parent, owner context.Context, now time.Time, limit time.Duration) {
 	b.end()
 	b.made.Store(nil)
 	b.parent, b.owner, b.deadline = parent, owner, now.Add(limit)
@@ -32,7 +32,7 @@ func (b *budget) begin(parent, owner context.Context, now time.Time, limit time.
 	}
 }
 
-// end frees what was made. Nobody waits any more.
+// end releases the timer. No goroutine may still be waiting on Done.
 func (b *budget) end() {
 	if w := b.made.Load(); w != nil {
 		w.stop()
@@ -45,7 +45,7 @@ func (b *budget) Deadline() (time.Time, bool) { return b.deadline, true }
 // Value implements context.Context.
 func (b *budget) Value(key any) any { return b.parent.Value(key) }
 
-// Err implements context.Context. The clock decides when the time is over: the timer of what was made may be late.
+// Err implements context.Context. It checks the clock because the timer may fire late.
 func (b *budget) Err() error {
 	if w := b.made.Load(); w != nil && w.ctx.Err() != nil {
 		return w.ctx.Err()
@@ -83,7 +83,7 @@ func (b *budget) waitable() *waitable {
 		cancel()
 	}
 	stop := context.AfterFunc(b.parent, func() {
-		if _, ok := b.parent.Deadline(); !ok || !errors.Is(b.parent.Err(), context.DeadlineExceeded) { // else own has that deadline too
+		if _, ok := b.parent.Deadline(); !ok || !errors.Is(b.parent.Err(), context.DeadlineExceeded) { // own already has the parent's deadline
 			cancel()
 		}
 	})

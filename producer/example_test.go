@@ -25,7 +25,7 @@ func exampleNet() (dial func(context.Context, string) (net.Conn, error), end fun
 	return n.Dial, tb.end
 }
 
-// exampleTB is what mqtest needs of a test.
+// exampleTB lets the examples use mqtest without a test.
 type exampleTB struct {
 	testing.TB
 	cleanups []func()
@@ -39,7 +39,7 @@ func (tb *exampleTB) end() {
 	}
 }
 
-// exampleProducer is started, and shut down by end.
+// exampleProducer returns a started producer and a function that shuts it down.
 func exampleProducer(o producer.Options) (p *producer.Producer, end func()) {
 	dial, stop := exampleNet()
 	o.Group, o.NameServers, o.ClientOptions.Dial = "shop", []string{"127.0.0.1:9876"}, dial
@@ -125,7 +125,7 @@ func ExampleProducer_SendTo() {
 func ExampleProducer_SendSelect() {
 	p, end := exampleProducer(producer.Options{})
 	defer end()
-	for _, body := range []string{"made", "paid", "sent"} { // all of order 4711 in one queue, in this order
+	for _, body := range []string{"made", "paid", "sent"} { // keeps the messages of order 4711 in one queue, in order
 		r, err := p.SendSelect(context.Background(), &message.Message{Topic: "orders", Body: []byte(body)}, producer.ByKey, 4711)
 		fmt.Println(r.Queue, err)
 	}

@@ -22,7 +22,7 @@ func (b *fakeBroker) hang() {
 	})
 }
 
-// ways are the kinds of sends that go to any queue. Each returns the outcome of one.
+// ways returns one function for each kind of send that may use any queue.
 func ways(t *testing.T, p *producer.Producer) map[string]func() error {
 	wait := func(begin func(producer.Callback) error) error {
 		done := make(chan outcome, 1)
@@ -78,7 +78,7 @@ func TestABrokerThatHangsCostsOneTryOfOneSend(t *testing.T) {
 	}
 }
 
-// What such a broker got it would store when it goes on, beside the copy of the other broker.
+// A hung broker would store the message when it recovers, which duplicates the other broker's copy.
 func TestABrokerThatDoesNotAnswerItsFirstHeartbeatGetsNoMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -114,7 +114,7 @@ func TestNoTryBeginsThatHasNoTimeLeft(t *testing.T) {
 	})
 }
 
-// move makes a broker's address another one.
+// move changes a broker's address.
 func (w *world) move(b *fakeBroker, addr string) {
 	w.net.Kill(b.addr)
 	b.addr = addr

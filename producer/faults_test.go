@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-func TestAnAsyncSendBeforeTheConnectionHasOneTurnAndOneChoice(t *testing.T) { // R-D-043, R-D-106
+func TestAnAsyncSendBeforeTheConnectionHasOneTurnAndOneChoice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -49,17 +49,17 @@ func TestAnAsyncSendBeforeTheConnectionHasOneTurnAndOneChoice(t *testing.T) { //
 	})
 }
 
-// shy is a hook that panics when it is asked for its name too.
+// shy is a hook that panics even in Name.
 type shy struct{ SendHooks }
 
-// SendHooks are the rest of it.
+// SendHooks supplies the remaining hook methods.
 type SendHooks struct{}
 
 func (SendHooks) BeforeSend(*producer.SendContext) error { panic("before") }
 func (SendHooks) AfterSend(*producer.SendContext) error  { return errors.New("after") }
 func (shy) Name() string                                 { panic("name") }
 
-func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) { // R-D-108, R-A-09
+func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -83,8 +83,8 @@ func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) { // R-D-108, R-A-09
 		"the steps of Latency are not in ascending order": {Latency: []producer.LatencyStep{{From: 2}, {From: 1}}},
 		"CallbackWorkers is negative":                     {CallbackWorkers: -1},
 		"ClientOptions: a hook is nil":                    {ClientOptions: producer.ClientOptions{Hooks: []producer.RPCHook{nil}}},
-		"CompressLevel 10 is not from -1":                 {CompressLevel: 10},
-		`group "" is not a name of one's own`:             {Group: "-"},
+		"CompressLevel 10 must be between -1":             {CompressLevel: 10},
+		`group "" is empty or reserved`:                   {Group: "-"},
 	} {
 		o.NameServers = []string{"ns:9876"}
 		if o.Group == "" {
@@ -100,7 +100,7 @@ func TestWhatIsMissingIsToldOrDoneWithout(t *testing.T) { // R-D-108, R-A-09
 	require.ErrorIs(t, err, producer.ErrOptions)
 }
 
-func TestATracesOptionsMustLetItWork(t *testing.T) { // R-A-12
+func TestATracesOptionsMustLetItWork(t *testing.T) {
 	connect := &producer.ClientOptions{NameServers: []string{"ns:9876"}}
 	for name, o := range map[string]producer.TraceOptions{
 		"QueueSize": {QueueSize: -1}, "PoolQueue": {PoolQueue: -1}, "Workers": {Workers: -1}, "MaxWorkers": {MaxWorkers: -1},
@@ -115,7 +115,7 @@ func TestATracesOptionsMustLetItWork(t *testing.T) { // R-A-12
 	require.ErrorIs(t, err, producer.ErrOptions)
 }
 
-func TestWhatADispatcherNeverSentCountsAsDiscarded(t *testing.T) { // R-A-16, R-A-58
+func TestWhatADispatcherNeverSentCountsAsDiscarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		d, err := producer.NewAsyncDispatcher("PG", producer.TraceOptions{ClientOptions: &producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: w.net.Dial}})
@@ -131,7 +131,7 @@ func TestWhatADispatcherNeverSentCountsAsDiscarded(t *testing.T) { // R-A-16, R-
 	})
 }
 
-func TestABatchIsLimitedAsItIsSent(t *testing.T) { // R-D-096, R-D-123
+func TestABatchIsLimitedAsItIsSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -161,7 +161,7 @@ type jumpy struct{}
 func (jumpy) BeforeRequest(string, *remoting.Command)                    { panic("before") }
 func (jumpy) AfterResponse(string, *remoting.Command, *remoting.Command) { panic("after") }
 
-func TestAnRPCHooksPanicHarmsNoSend(t *testing.T) { // R-A-09, R-D-065
+func TestAnRPCHooksPanicHarmsNoSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.topic("T", 1, w.broker("a"))
@@ -171,13 +171,13 @@ func TestAnRPCHooksPanicHarmsNoSend(t *testing.T) { // R-A-09, R-D-065
 		done := make(chan outcome, 2)
 		require.NoError(t, p.Async(t.Context(), msg("T", "x"), into(done)))
 		require.NoError(t, (<-done).err)
-		time.Sleep(time.Minute) // heartbeats go on
+		time.Sleep(time.Minute) // heartbeats continue
 		require.NoError(t, p.Async(t.Context(), msg("T", "x"), into(done)))
 		require.NoError(t, (<-done).err)
 	})
 }
 
-func TestSendsOutliveTheirNameServer(t *testing.T) { // R-D-041, R-D-120, R-D-132
+func TestSendsOutliveTheirNameServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -203,7 +203,7 @@ func TestSendsOutliveTheirNameServer(t *testing.T) { // R-D-041, R-D-120, R-D-13
 	})
 }
 
-func TestARouteThatLosesItsQueuesOrItsBroker(t *testing.T) { // R-D-040, R-D-120, R-D-131
+func TestARouteThatLosesItsQueuesOrItsBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -213,7 +213,7 @@ func TestARouteThatLosesItsQueuesOrItsBroker(t *testing.T) { // R-D-040, R-D-120
 			_, err := p.Send(t.Context(), msg("T", "x"))
 			require.NoError(t, err)
 		}
-		w.topic("T", 1, b) // a left
+		w.topic("T", 1, b) // broker a left
 		w.net.Kill(a.addr)
 		for range 4 { // before the producer knows
 			r, err := p.Send(t.Context(), msg("T", "x"))
@@ -263,7 +263,7 @@ func stages() []stage {
 	}
 }
 
-func TestACancelledContextEndsASendAtEachStage(t *testing.T) { // R-D-088
+func TestACancelledContextEndsASendAtEachStage(t *testing.T) {
 	for _, s := range stages() {
 		for _, early := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s early=%t", s.name, early), func(t *testing.T) {
@@ -302,7 +302,7 @@ func TestACancelledContextEndsASendAtEachStage(t *testing.T) { // R-D-088
 	}
 }
 
-func TestPropertiesThatDoNotFitAreRefusedAndReservedNamesTravel(t *testing.T) { // R-D-004, R-D-012, R-D-120
+func TestPropertiesThatDoNotFitAreRefusedAndReservedNamesTravel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -334,7 +334,7 @@ func TestPropertiesThatDoNotFitAreRefusedAndReservedNamesTravel(t *testing.T) { 
 	})
 }
 
-func TestACheckWithoutAListenerOrOfAnUnknownTransactionIsLeftOpen(t *testing.T) { // R-D-115
+func TestACheckWithoutAListenerOrOfAnUnknownTransactionIsLeftOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")

@@ -62,7 +62,7 @@ func isSend(code int32) bool {
 	return false
 }
 
-// noAnswer is what an answer function returns to leave a request without one.
+// noAnswer makes the fake broker leave a request unanswered.
 var noAnswer = &remoting.Command{}
 
 func (b *fakeBroker) handle(_ context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command {
@@ -119,7 +119,7 @@ func (b *fakeBroker) refuses(code int32) {
 	})
 }
 
-// got are the requests with one of the codes, all sends for none.
+// got returns the received requests with the given codes, or all sends if no code is given.
 func (b *fakeBroker) got(codes ...int32) (found []*remoting.Command) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -136,14 +136,14 @@ func (b *fakeBroker) got(codes ...int32) (found []*remoting.Command) {
 	return found
 }
 
-// conn is a connection on which the broker was asked.
+// conn returns a client's connection to the broker.
 func (b *fakeBroker) conn() *remoting.Conn {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.conns[len(b.conns)-1]
 }
 
-// properties are those of a send.
+// properties returns the properties of a send request.
 func properties(req *remoting.Command) map[string]string {
 	p := req.Fields.Get("i")
 	if req.Code == remoting.SendMessage {
@@ -160,7 +160,7 @@ func (w *world) start(o producer.Options) *producer.Producer {
 	return p
 }
 
-// make makes one that is shut down with the test.
+// make creates a producer that shuts down when the test ends.
 func (w *world) make(o producer.Options) *producer.Producer {
 	w.t.Helper()
 	if o.Group == "" {
@@ -175,7 +175,7 @@ func (w *world) make(o producer.Options) *producer.Producer {
 	w.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = p.Shutdown(ctx) // a test that cares has done it
+		_ = p.Shutdown(ctx) // tests that check the error call Shutdown themselves
 	})
 	return p
 }
@@ -184,13 +184,13 @@ func msg(topic, body string) *message.Message {
 	return &message.Message{Topic: topic, Body: []byte(body)}
 }
 
-// outcome is what a callback was told.
+// outcome holds a callback's arguments.
 type outcome struct {
 	result producer.Result
 	err    error
 }
 
-// into is a callback that hands over what it is told.
+// into returns a callback that forwards its arguments to a channel.
 func into(c chan<- outcome) producer.Callback {
 	return func(r producer.Result, err error) { c <- outcome{r, err} }
 }

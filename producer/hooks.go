@@ -8,55 +8,54 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// Mode is how a message is sent.
+// Mode identifies a way to send.
 type Mode int
 
-// The modes.
+// Sync waits for the response, Async passes it to a callback, and Oneway gets none.
 const (
 	Sync Mode = iota
 	Async
 	Oneway
 )
 
-// SendHook sees each send. An error or a panic of a hook is logged; it changes nothing for the send or for other hooks. The methods may
-// be called from many goroutines.
+// SendHook observes each send. A hook's errors and panics are logged and affect neither the send nor other hooks. Its
+// methods may be called from many goroutines.
 type SendHook interface {
-	// Name is what the log calls it.
+	// Name identifies the hook in the log.
 	Name() string
-	// BeforeSend is called once the message is ready and its broker chosen, once for all tries.
+	// BeforeSend is called once per send, after the first broker is chosen.
 	BeforeSend(c *SendContext) error
-	// AfterSend is called once the outcome is known, of an asynchronous send before its callback. A oneway send has neither Result nor
-	// error.
+	// AfterSend is called when the outcome is known, before any callback. A successful oneway send has no Result.
 	AfterSend(c *SendContext) error
 }
 
-// SendContext is what hooks know of a send.
+// SendContext describes a send to hooks.
 type SendContext struct {
-	// Group is the producer's.
+	// Group is the producer group.
 	Group string
-	// Message is the user's, of a batch the first one, and must not be changed. Topic is its topic with the namespace, MessageID the
-	// unique id, Body what goes over the wire, compressed or as a batch.
+	// Message is the caller's message, or the first of a batch, and must not be modified. Topic includes the namespace.
+	// MessageID is the unique id. Body is the body as sent, after compression or batching.
 	Message   *message.Message
 	Topic     string
 	MessageID string
 	Body      []byte
 	Type      trace.MessageType
 	Mode      Mode
-	// Queue and Broker are where the last try went.
+	// Queue and Broker are the target of the last try.
 	Queue  Queue
 	Broker string
-	// Began is when the send began, Cost how long it took, Tries how many requests it took.
+	// Began is the start time, Cost the duration and Tries the number of requests.
 	Began time.Time
 	Cost  time.Duration
 	Tries int
-	// Result is nil for a send without one, Err is why.
+	// Result is nil for failed and oneway sends. Err is the send's error.
 	Result *Result
 	Err    error
-	// Trace is the tracing hook's own.
+	// Trace is reserved for the tracing hook.
 	Trace *trace.Context
 }
 
-// endContext is what the tracing of a transaction's end knows.
+// endContext describes the end of a transaction for tracing.
 type endContext struct {
 	message           *message.Message
 	topic, id, broker string
@@ -65,14 +64,12 @@ type endContext struct {
 	fromCheck         bool
 }
 
-// before calls the hooks at a send's beginning.
 func (p *Producer) before(c *SendContext) {
 	for _, h := range p.hooks {
 		p.guard(h, "before", func() error { return h.BeforeSend(c) })
 	}
 }
 
-// after calls the hooks at a send's end.
 func (p *Producer) after(c *SendContext) {
 	for _, h := range p.hooks {
 		p.guard(h, "after", func() error { return h.AfterSend(c) })
@@ -90,7 +87,7 @@ func (p *Producer) guard(h SendHook, when string, f func() error) {
 	}
 }
 
-// nameOf is a hook's name, also of one that cannot say it.
+// nameOf returns a hook's name, or its type if Name panics.
 func nameOf(h SendHook) (name string) {
 	defer func() {
 		if v := recover(); v != nil {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// LatencyStep says for how long a broker is passed over that took From or longer to answer.
+// LatencyStep avoids a broker for the duration Avoid after a response that took at least From.
 type LatencyStep struct{ From, Avoid time.Duration }
 
-// DefaultLatency is the table of 4.9: from 550 ms on for 30 s, up to 10 min from 15 s on. An error counts as 30 s.
+// DefaultLatency returns the table of RocketMQ 4.9. An error counts as a latency of 30 s.
 func DefaultLatency() []LatencyStep {
 	return []LatencyStep{
 		{50 * time.Millisecond, 0},
@@ -22,10 +22,10 @@ func DefaultLatency() []LatencyStep {
 	}
 }
 
-// errorLatency is what a try counts as that had no answer.
+// errorLatency is the latency recorded for an unanswered try.
 const errorLatency = 30 * time.Second
 
-// latencies are the brokers' last latencies and until when each is passed over.
+// latencies holds each broker's last latency and the end of its penalty.
 type latencies struct {
 	steps []LatencyStep
 
@@ -38,7 +38,7 @@ type fault struct {
 	until   time.Time
 }
 
-// note keeps a broker's latency. A short penalty does not end a longer one.
+// note records a broker's latency. A short penalty does not replace a longer one.
 func (l *latencies) note(broker string, latency time.Duration) {
 	var avoid time.Duration
 	for _, s := range slices.Backward(l.steps) {
@@ -56,14 +56,14 @@ func (l *latencies) note(broker string, latency time.Duration) {
 	l.brokers[broker] = fault{latency, until}
 }
 
-// available says whether a broker is not passed over now.
+// available reports whether a broker's penalty has ended.
 func (l *latencies) available(broker string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.brokers[broker].until.After(time.Now())
 }
 
-// best is the one of the brokers, apart from those that were tried, that is free again first, the faster one of two.
+// best returns the untried broker whose penalty ends first. Ties go to the faster broker.
 func (l *latencies) best(queues []Queue, tried []string) (broker string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-// speaksOldOnly makes a broker be as one of 3.1: it says so in each answer, and leaves what it does not know without one.
+// speaksOldOnly makes a broker behave like 3.1: it reports that version and ignores unknown requests.
 func (b *fakeBroker) speaksOldOnly() {
 	b.answers(func(req *remoting.Command) *remoting.Command {
 		switch req.Code {
@@ -31,7 +31,7 @@ func (b *fakeBroker) speaksOldOnly() {
 	})
 }
 
-func TestAnOldBrokerIsKnownByItsVersion(t *testing.T) { // R-D-052
+func TestAnOldBrokerIsKnownByItsVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		old, now := w.broker("a"), w.broker("b")
@@ -64,7 +64,7 @@ func TestAnOldBrokerIsKnownByItsVersion(t *testing.T) { // R-D-052
 	})
 }
 
-func TestABrokerThatAnswersNoHeartbeatIsWaitedForOnce(t *testing.T) { // R-D-052, R-D-081
+func TestABrokerThatAnswersNoHeartbeatIsWaitedForOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		b := w.broker("a")

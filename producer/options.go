@@ -28,7 +28,7 @@ type ClientOptions = client.Options
 // Credentials sign requests for a broker that checks them.
 type Credentials = client.Credentials
 
-// RPCHook sees every request of a client and its answer.
+// RPCHook observes every request and response of a client.
 type RPCHook = client.RPCHook
 
 // NewClient returns a client instance to share. Its owner closes it, after the producers and consumers that use it.
@@ -40,106 +40,106 @@ func ParseNameServers(list string) []string { return client.ParseNameServers(lis
 // Queue is one queue of a topic.
 type Queue = client.Queue
 
-// Compression is how bodies are compressed.
+// Compression selects the algorithm that compresses bodies.
 type Compression int
 
-// The compressions. Readers before 4.9.4 know ZLIB only.
+// ZLIB is the default. LZ4 and ZSTD need consumers of RocketMQ 4.9.4 or later.
 const (
 	ZLIB Compression = iota
 	LZ4
 	ZSTD
 )
 
-// Options configure a [Producer]. Group is needed, and NameServers or one of Client and ClientOptions; the zero value of all else means
-// the default.
+// Options configure a [Producer]. Group and one of NameServers, ClientOptions or Client are required. Other zero fields
+// select their defaults.
 type Options struct {
 	// Group is the producer group. Java: producerGroup.
 	Group string
-	// NameServers are the host:port of all name servers; short for those of ClientOptions.
+	// NameServers lists the host:port of each name server. It overrides ClientOptions.NameServers.
 	NameServers []string
-	// ClientOptions are those of the producer's own client instance.
+	// ClientOptions configure the producer's own client instance.
 	ClientOptions ClientOptions
-	// Client is an instance to share instead; ClientOptions and NameServers then mean nothing.
+	// Client is a shared instance. If it is set, ClientOptions and NameServers are ignored.
 	Client *Client
 
 	// SendTimeout is the time budget of one send with all its tries. Default 3 s. Java: sendMsgTimeout.
 	SendTimeout time.Duration
-	// TryTimeout limits one try within it. Default: half of what is left of the budget while there is a broker that was not tried, else all of
-	// it. Java 5.x: sendMsgMaxTimeoutPerRequest.
+	// TryTimeout limits one try. Default: half of the remaining budget while an untried broker exists, otherwise all of it.
+	// Java 5.x: sendMsgMaxTimeoutPerRequest.
 	TryTimeout time.Duration
-	// Retries is how often a send is tried again at another broker, AsyncRetries the same for asynchronous ones; negative: never.
+	// Retries and AsyncRetries limit the retries of synchronous and asynchronous sends. Negative values disable retries.
 	// Default 2 each. Java: retryTimesWhenSendFailed, retryTimesWhenSendAsyncFailed.
 	Retries, AsyncRetries int
-	// RetryCodes are the broker's answers after which a send is tried again. Default: 17, 14, 1, 16, 204, 205; in dialect 5.3
-	// also 2 and 1500.
+	// RetryCodes lists the response codes that cause a retry. Default: 17, 14, 1, 16, 204 and 205; dialect 5.3 adds 2 and
+	// 1500.
 	RetryCodes []int32
-	// RetryNotStored tries another broker too when the message is stored but not [OK]. Java: retryAnotherBrokerWhenNotStoreOK.
+	// RetryNotStored also tries another broker when the status is not [OK]. Java: retryAnotherBrokerWhenNotStoreOK.
 	RetryNotStored bool
-	// RetrySameQueue tries a send to a chosen queue again at that queue. Default: such sends are tried once.
+	// RetrySameQueue retries sends to a chosen queue, on the same queue. By default they are tried once.
 	RetrySameQueue bool
-	// AvoidSlow passes over brokers that answered slowly or not for a while. Java: sendLatencyFaultEnable.
+	// AvoidSlow temporarily skips brokers that responded slowly or not at all. Java: sendLatencyFaultEnable.
 	AvoidSlow bool
 	// Latency is the table for AvoidSlow, in ascending order. Default: [DefaultLatency].
 	Latency []LatencyStep
 
-	// MaxMessageSize limits a body, and the messages of a batch together, bytes. Default 4 MiB; dialect 3.1 128 KiB. Java: maxMessageSize.
+	// MaxMessageSize limits a body or a whole batch, in bytes. Default 4 MiB, or 128 KiB in dialect 3.1. Java:
+	// maxMessageSize.
 	MaxMessageSize int
-	// CompressFrom is the length from which on a body is compressed, bytes; negative: never. Default 4096; under high load 8192 spares
-	// the processor. Java: compressMsgBodyOverHowmuch.
+	// CompressFrom is the smallest body size to compress, in bytes. A negative value disables compression. Default 4096;
+	// 8192 saves CPU under high load. Java: compressMsgBodyOverHowmuch.
 	CompressFrom int
 	// CompressLevel is zlib's level, 1 to 9. Default 5; -1 is level 0. Java: rocketmq.message.compressLevel.
 	CompressLevel int
-	// Compression is how. Java: compressType.
+	// Compression is the algorithm. Default ZLIB. Java: compressType.
 	Compression Compression
-	// KeepLarger sends a body as it is when compressing does not make it smaller. The original sends it compressed.
+	// KeepLarger sends a body uncompressed if compression does not shrink it. The Java client always compresses.
 	KeepLarger bool
 
-	// MaxPending limits the asynchronous sends that have not called back, MaxPendingBytes their bodies. Default 65 535 (dialect 3.1:
-	// 128) and 256 MiB. Beyond them Async returns [ErrTooManyRequests], at once or after it waited for PendingWait.
+	// MaxPending and MaxPendingBytes limit the count and body size of unfinished asynchronous sends. Default 65,535 (128 in
+	// dialect 3.1) and 256 MiB. At the limit, Async waits up to PendingWait and then returns [ErrTooManyRequests].
 	MaxPending      int
 	MaxPendingBytes int64
 	PendingWait     time.Duration
 	// CallbackWorkers is how many callbacks run at once. Default: the number of processors. Java: clientCallbackExecutorThreads.
 	CallbackWorkers int
 
-	// DefaultTopic is the topic whose brokers may create unknown ones, DefaultTopicQueues how many queues these get. Default TBW102
-	// and 4. Java: createTopicKey, defaultTopicQueueNums.
+	// DefaultTopic marks the brokers that may create unknown topics. DefaultTopicQueues is the number of queues in a new
+	// topic. Default TBW102 and 4. Java: createTopicKey, defaultTopicQueueNums.
 	DefaultTopic       string
 	DefaultTopicQueues int32
 
-	// KeepBorn sends a message's BornTimestamp as it is where it has one: for messages that come from elsewhere. Default: the time of
-	// the send.
+	// KeepBorn preserves a non-zero BornTimestamp, for example in imported messages. By default the send time is used.
 	KeepBorn bool
 
-	// Listener decides transactions and answers checks; for [Producer.SendInTransaction].
+	// Listener runs the local transactions of [Producer.SendInTransaction] and answers the broker's checks.
 	Listener TransactionListener
-	// CheckWorkers is how many checks run at once, CheckQueue how many may wait; further ones are dropped, and the broker asks again.
-	// Default 1 and 2000. Java: checkThreadPoolMinSize, checkRequestHoldMax.
+	// CheckWorkers and CheckQueue limit the running and waiting transaction checks. Further checks are dropped, and the
+	// broker repeats them. Default 1 and 2000. Java: checkThreadPoolMinSize, checkRequestHoldMax.
 	CheckWorkers, CheckQueue int
 
-	// Hooks see every send, in this order. Java: SendMessageHook.
+	// Hooks are called in order for every send. Java: SendMessageHook.
 	Hooks []SendHook
 	// Trace sends a record of each send to the trace topic. Java: enableMsgTrace.
 	Trace bool
-	// TraceTopic is a topic of one's own for that. Default RMQ_SYS_TRACE_TOPIC. A topic whose name begins with it is not traced.
-	// Java: customizedTraceTopic.
+	// TraceTopic receives the trace records. Topics with this prefix are not traced. Default RMQ_SYS_TRACE_TOPIC. Java:
+	// customizedTraceTopic.
 	TraceTopic string
-	// TraceErrors records sends that failed too.
+	// TraceErrors also traces failed sends.
 	TraceErrors bool
 	// TraceOptions tune the dispatcher.
 	TraceOptions TraceOptions
-	// Dispatcher takes the records instead of the asynchronous one.
+	// Dispatcher replaces the default [AsyncDispatcher].
 	Dispatcher trace.Dispatcher
 
-	// Dialect is the line whose clients' constants are the defaults. Default 4.9. A broker of 3.1, which leaves the requests of later lines
-	// without an answer, is known by the version in its answer to a heartbeat, for which the first send to a broker waits; it is sent the
-	// old form. The dialect of 3.1 spares that heartbeat.
+	// Dialect selects the RocketMQ version whose client defaults apply. Default 4.9. A 3.1 broker ignores newer request
+	// formats, so the first send to a broker waits for a heartbeat that reveals its version. Dialect 3.1 always uses the old
+	// format and skips that wait.
 	Dialect *dialect.Dialect
-	// Logger receives what goes wrong, and at debug level each send's result. Default: discard.
+	// Logger receives errors and, at debug level, each send's result. Default: discard.
 	Logger *slog.Logger
 }
 
-// defaultGroup is what Java calls a group that nobody named.
+// defaultGroup is the Java client's placeholder for an unnamed group.
 const defaultGroup = "DEFAULT_PRODUCER"
 
 var legalGroup = regexp.MustCompile(`^[%|a-zA-Z0-9_-]+$`)
@@ -147,16 +147,16 @@ var legalGroup = regexp.MustCompile(`^[%|a-zA-Z0-9_-]+$`)
 func checkGroup(group string) error {
 	switch {
 	case group == "" || group == defaultGroup:
-		return fmt.Errorf("group %q is not a name of one's own", group)
+		return fmt.Errorf("group %q is empty or reserved; choose a group name", group)
 	case len(group) > 255:
 		return fmt.Errorf("group of %d bytes, at most 255 are allowed", len(group))
 	case !legalGroup.MatchString(group):
-		return fmt.Errorf("group %q has other characters than letters, digits and %% | - _", group)
+		return fmt.Errorf("group %q may contain only letters, digits and %% | - _", group)
 	}
 	return nil
 }
 
-// orDefault is n, the default for 0, and 0 for a negative number.
+// orDefault returns d if n is 0, 0 if n is negative, and n otherwise.
 func orDefault(n, d int) int {
 	switch {
 	case n == 0:
@@ -212,7 +212,7 @@ func (o *Options) withDefaults() (Options, error) {
 	return d, nil
 }
 
-// check looks at what has no default for a wrong value.
+// check rejects invalid values.
 func (o *Options) check() error {
 	var errs []error
 	for _, v := range []struct {
@@ -235,7 +235,7 @@ func (o *Options) check() error {
 		}
 	}
 	if o.CompressLevel < -1 || o.CompressLevel > 9 {
-		errs = append(errs, fmt.Errorf("CompressLevel %d is not from -1 to 9", o.CompressLevel))
+		errs = append(errs, fmt.Errorf("CompressLevel %d must be between -1 and 9", o.CompressLevel))
 	}
 	if o.Compression < ZLIB || o.Compression > ZSTD {
 		errs = append(errs, fmt.Errorf("unknown Compression %d", o.Compression))
@@ -247,7 +247,7 @@ func (o *Options) check() error {
 		errs = append(errs, errors.New("the steps of Latency are not in ascending order"))
 	}
 	if topic := strings.TrimSpace(o.TraceTopic); topic != "" && !message.ValidTopic(topic) {
-		errs = append(errs, fmt.Errorf("TraceTopic %q is no topic", o.TraceTopic))
+		errs = append(errs, fmt.Errorf("TraceTopic %q is not a valid topic name", o.TraceTopic))
 	}
 	return errors.Join(errs...)
 }

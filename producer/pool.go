@@ -5,19 +5,19 @@ import (
 	"sync"
 )
 
-// task is what a pool runs.
+// task is a piece of work for a pool.
 type task interface{ run() }
 
-// job is a task that is a function.
+// job adapts a function to task.
 type job func()
 
 func (j job) run() { j() }
 
-// pool runs tasks on goroutines that live while there is work. As in Java's pools, up to core of them take what comes, then
-// the queue fills, and only when it is full are there up to limit.
+// pool runs tasks on goroutines that exit when idle. Like a Java thread pool, it starts up to core goroutines, then
+// queues tasks, and grows to limit only when the queue is full.
 type pool struct {
 	core, limit, queue int
-	around             func(work func()) // runs a goroutine's work; nil: as it is
+	around             func(work func()) // optional wrapper around each goroutine's work
 
 	mu      sync.Mutex
 	waiting []task
@@ -26,7 +26,7 @@ type pool struct {
 	all     sync.WaitGroup
 }
 
-// submit hands t over; false says that there is no room, or that the pool is closed.
+// submit schedules t. It returns false if the pool is full or closed.
 func (p *pool) submit(t task) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,7 +52,7 @@ func (p *pool) spawn(t task) {
 	go p.work(t)
 }
 
-// work does t and then what waits, until nothing does.
+// work runs t and then the queued tasks.
 func (p *pool) work(t task) {
 	defer p.all.Done()
 	if p.around != nil {
@@ -68,7 +68,7 @@ func (p *pool) drain(t task) {
 	}
 }
 
-// next gives a goroutine its next work, or nil, with which it ends.
+// next returns the next queued task, or nil if the goroutine should exit.
 func (p *pool) next() task {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -83,8 +83,8 @@ func (p *pool) next() task {
 	return t
 }
 
-// flood gives all that waits a goroutine each: nothing waits behind a task that does not return.
-func (p *pool) flood() {
+// runAllNow starts a goroutine for each queued task, so that a stuck task blocks no other.
+func (p *pool) runAllNow() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, t := range p.waiting {
@@ -93,7 +93,7 @@ func (p *pool) flood() {
 	p.waiting = nil
 }
 
-// idle says whether nothing runs.
+// idle reports whether no task is running.
 func (p *pool) idle() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -107,10 +107,10 @@ func (p *pool) close() {
 	p.closed = true
 }
 
-// waitFor returns when the work of a closed pool is done, or with the context's error.
+// waitFor waits until a closed pool is idle or ctx ends.
 func (p *pool) waitFor(ctx context.Context) error {
 	if p.idle() {
-		return nil // also when the context has ended
+		return nil // even if ctx has ended
 	}
 	done := make(chan struct{})
 	go func() {

@@ -17,13 +17,13 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// maxTopic is what every line's store takes, bytes.
+// maxTopic is the longest topic that every RocketMQ version accepts, in bytes.
 const maxTopic = 127
 
-// maxProperties is what a record has room for, bytes.
+// maxProperties is the size limit of a record's properties, in bytes.
 const maxProperties = 32_767
 
-// checkTopic says whether users may send to a topic. The name is the one with the namespace.
+// checkTopic rejects topics that clients may not send to. The name includes the namespace.
 func (p *Producer) checkTopic(topic string) error {
 	switch {
 	case strings.TrimSpace(topic) == "":
@@ -31,11 +31,11 @@ func (p *Producer) checkTopic(topic string) error {
 	case len(topic) > maxTopic:
 		return fmt.Errorf("%w: topic of %d bytes, at most %d are allowed", ErrInvalidMessage, len(topic), maxTopic)
 	case !message.ValidTopic(topic):
-		return fmt.Errorf("%w: topic %q has other characters than letters, digits and %% | - _", ErrInvalidMessage, topic)
+		return fmt.Errorf("%w: topic %q may contain only letters, digits and %% | - _", ErrInvalidMessage, topic)
 	case topic == p.opts.DefaultTopic:
-		return fmt.Errorf("%w: topic %s only says who creates topics", ErrInvalidMessage, topic)
+		return fmt.Errorf("%w: topic %s is the template for new topics and accepts no messages", ErrInvalidMessage, topic)
 	case systopic.BrokerOnly(topic):
-		return fmt.Errorf("%w: topic %s is the system's own", ErrInvalidMessage, topic)
+		return fmt.Errorf("%w: topic %s is reserved for the broker", ErrInvalidMessage, topic)
 	}
 	return nil
 }
@@ -63,14 +63,14 @@ type prepared struct {
 	flag       int32
 	properties string
 	id         string // unique ids, joined by commas
-	reconsumed string // header fields of a message to a retry topic, else ""
+	reconsumed string // header fields for a retry topic, otherwise ""
 	maxTries   string
 	batch      bool
 	reply      bool
 	kind       trace.MessageType
 }
 
-// prepare checks a message and makes it ready. add are properties that are set on top of the user's.
+// prepare validates and encodes a message. add holds name-value pairs that override the message's properties.
 func (p *Producer) prepare(m *message.Message, sysFlag message.SysFlag, add ...string) (*prepared, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%w: no message", ErrInvalidMessage)
@@ -93,7 +93,7 @@ func (p *Producer) prepare(m *message.Message, sysFlag message.SysFlag, add ...s
 	return r, err
 }
 
-// typeOf is a message's type for the trace.
+// typeOf returns a message's type for tracing.
 func typeOf(m *message.Message, add []string) trace.MessageType {
 	switch {
 	case len(add) == 0 && (m.Property(message.PropertyDelay) != "" || m.Property(message.PropertyStartDeliverTime) != ""):
@@ -104,8 +104,8 @@ func typeOf(m *message.Message, add []string) trace.MessageType {
 	return trace.Normal
 }
 
-// properties makes the property text: the user's in their order, without those that add replaces or that travel in the header, then
-// add, the unique id and WAIT where they are missing.
+// properties encodes the message's properties in order, followed by add, the unique id and a default WAIT. It omits
+// properties that add overrides or that belong in the header.
 func (p *Producer) properties(m *message.Message, r *prepared, add []string) (string, error) {
 	b := make([]byte, 0, len(m.Properties)+128)
 	wait := false
@@ -114,7 +114,7 @@ func (p *Producer) properties(m *message.Message, r *prepared, add []string) (st
 	for name, value := range m.Properties.All() {
 		switch name {
 		case message.PropertyUniqueKey:
-			r.id = value // the last one counts
+			r.id = value // the last value wins
 			continue
 		case message.PropertyWait:
 			wait = true
@@ -129,7 +129,7 @@ func (p *Producer) properties(m *message.Message, r *prepared, add []string) (st
 				continue
 			}
 		case message.PropertyDelay:
-			if prepares { // a broker would lose it
+			if prepares { // brokers do not support delayed transactions
 				continue
 			}
 		}
@@ -154,7 +154,7 @@ func (p *Producer) properties(m *message.Message, r *prepared, add []string) (st
 	return string(b), nil
 }
 
-// appendProperty appends a pair; pairs are parted by 0x02, with none at the end, as 4.9 has it.
+// appendProperty appends a name-value pair. As in 4.9, pairs are separated by 0x02, with no trailing separator.
 func appendProperty(b []byte, name, value string) []byte {
 	if len(b) > 0 {
 		b = append(b, 0x02)
@@ -164,13 +164,13 @@ func appendProperty(b []byte, name, value string) []byte {
 	return append(b, value...)
 }
 
-// compressors are kept for reuse: making one costs more than compressing a message.
+// compressors are pooled because creating one costs more than compressing a message.
 type compressors struct {
 	zlib, lz4 sync.Pool
 	zstd      *zstd.Encoder
 }
 
-// compress returns what is sent of a body, and the flags that say so. The body itself is not changed.
+// compress returns the body to send and its compression flags. It does not modify body.
 func (p *Producer) compress(body []byte) ([]byte, message.SysFlag, error) {
 	if p.opts.CompressFrom < 0 || len(body) < p.opts.CompressFrom {
 		return body, 0, nil
@@ -206,7 +206,7 @@ func (p *Producer) compress(body []byte) ([]byte, message.SysFlag, error) {
 	return out, flag, nil
 }
 
-// resetWriter is what the compressors have in common.
+// resetWriter is a reusable compressor.
 type resetWriter interface {
 	io.WriteCloser
 	Reset(w io.Writer)

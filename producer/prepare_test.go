@@ -20,7 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-func TestBodiesAreCompressedFromTheThresholdOn(t *testing.T) { // R-D-020, R-D-030, R-D-031, R-D-033, R-D-090
+func TestBodiesAreCompressedFromTheThresholdOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -62,7 +62,7 @@ func TestBodiesAreCompressedFromTheThresholdOn(t *testing.T) { // R-D-020, R-D-0
 	})
 }
 
-func TestABodyThatDoesNotShrinkIsSentAsTheOptionSays(t *testing.T) { // R-D-034
+func TestABodyThatDoesNotShrinkIsSentAsTheOptionSays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -81,7 +81,7 @@ func TestABodyThatDoesNotShrinkIsSentAsTheOptionSays(t *testing.T) { // R-D-034
 	})
 }
 
-func TestABatchIsOneRequest(t *testing.T) { // R-D-032, R-D-095
+func TestABatchIsOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -144,7 +144,7 @@ func readBatch(t testing.TB, b []byte) (list []message.Message) {
 	return list
 }
 
-func TestABatchThatCannotBeStoredAsOneIsRefused(t *testing.T) { // R-D-096
+func TestABatchThatCannotBeStoredAsOneIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		p := w.start(producer.Options{MaxMessageSize: 100})
@@ -175,7 +175,7 @@ func TestABatchThatCannotBeStoredAsOneIsRefused(t *testing.T) { // R-D-096
 	})
 }
 
-func TestAListIsSplitIntoBatches(t *testing.T) { // R-D-098
+func TestAListIsSplitIntoBatches(t *testing.T) {
 	var list []*message.Message
 	for i := range 10 {
 		list = append(list, msg("T", strings.Repeat("x", i*100+1)))
@@ -194,7 +194,7 @@ func TestAListIsSplitIntoBatches(t *testing.T) { // R-D-098
 	require.Empty(t, slices.Collect(producer.Split(nil, 10)))
 }
 
-func TestASelectorChoosesTheQueue(t *testing.T) { // R-D-042, R-D-106, R-D-108, R-D-110
+func TestASelectorChoosesTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -241,7 +241,7 @@ func TestASelectorChoosesTheQueue(t *testing.T) { // R-D-042, R-D-106, R-D-108, 
 	})
 }
 
-func TestBuiltInSelectorsTakeAnyArgument(t *testing.T) { // R-D-107
+func TestBuiltInSelectorsTakeAnyArgument(t *testing.T) {
 	queues := []producer.Queue{{QueueID: 0}, {QueueID: 1}, {QueueID: 2}}
 	for _, tt := range []struct {
 		arg  any
@@ -258,7 +258,7 @@ func TestBuiltInSelectorsTakeAnyArgument(t *testing.T) { // R-D-107
 	}
 }
 
-func TestAChosenQueueIsTriedOnce(t *testing.T) { // R-D-109
+func TestAChosenQueueIsTriedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -293,7 +293,7 @@ func TestAChosenQueueIsTriedOnce(t *testing.T) { // R-D-109
 	})
 }
 
-func TestUsersPropertiesTravelUnchanged(t *testing.T) { // R-D-001, R-D-003, R-D-009, R-D-035
+func TestUsersPropertiesTravelUnchanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -310,7 +310,7 @@ func TestUsersPropertiesTravelUnchanged(t *testing.T) { // R-D-001, R-D-003, R-D
 		require.NoError(t, err)
 		r, err := p.Send(t.Context(), m)
 		require.NoError(t, err)
-		require.Equal(t, "given", r.MessageID) // R-D-037
+		require.Equal(t, "given", r.MessageID)
 		require.Equal(t, map[string]string{"DELAY": "3", "WAIT": "false", "KEYS": "k1 k2", "mine": "ä b", "UNIQ_KEY": "given"}, properties(a.got()[0]))
 		require.Equal(t, "-2147483648", a.got()[0].Fields.Get("h"))
 	})
@@ -341,7 +341,7 @@ func (h recorder) AfterSend(c *producer.SendContext) error {
 	return nil
 }
 
-func TestHooksRunInOrderAndHarmNothing(t *testing.T) { // R-A-09, R-A-40, R-D-125
+func TestHooksRunInOrderAndHarmNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// The states of a producer, in their order.
+// A producer passes through these states in order.
 const (
 	created int32 = iota
 	running
@@ -22,24 +22,24 @@ const (
 
 // Producer sends the messages of one group. Its methods may be called from many goroutines.
 type Producer struct {
-	opts       Options // set by New, read-only after it
+	opts       Options // set by New, then read-only
 	group      string  // with the namespace
 	client     *Client
 	ownsClient bool
 	hooks      []SendHook
-	// hooksMayWait says that there are others than tracing by our dispatcher, which never waits.
+	// hooksMayWait is true if a send calls user code, which may block. The built-in dispatcher never blocks.
 	hooksMayWait bool
 	tracer       trace.Dispatcher // nil: no trace
 	compressors  compressors
 
-	ctx    context.Context // ends when what is pending is given up
+	ctx    context.Context // ends when Shutdown abandons pending work
 	cancel context.CancelFunc
 
 	life    sync.Mutex // held while starting, and while the state becomes stopped
 	state   atomic.Int32
-	sends   atomic.Int64  // under way
-	locals  atomic.Int64  // transactions, of which a part is the listener's, and requests that wait for a reply
-	drained chan struct{} // has a token when one of both became 0 after the stop
+	sends   atomic.Int64  // in flight
+	locals  atomic.Int64  // running local transactions and requests that wait for a reply
+	drained chan struct{} // signalled when sends or locals reaches 0 during shutdown
 
 	rounds    rounds
 	latencies *latencies // nil: not used
@@ -47,8 +47,8 @@ type Producer struct {
 	old       oldBrokers
 	permits   permits
 	callbacks pool
-	answers   sync.Pool      // of empty channels for one answer
-	work      sync.WaitGroup // goroutines that make tries which may wait, or call hooks
+	answers   sync.Pool      // empty channels with a capacity of one answer
+	work      sync.WaitGroup // goroutines that run blocking tries or hooks
 	checks    pool
 	requests  requests
 	stats     stats
@@ -89,9 +89,9 @@ func New(o *Options) (*Producer, error) {
 	return p, nil
 }
 
-// Start registers the producer with its client instance. One with a [TransactionListener] also makes itself known to all brokers, so that they can
-// ask it about transactions of its group before it has sent anything. An error matches [ErrDuplicateGroup], or [ErrState] if it was started before;
-// the producer is then of no more use.
+// Start registers the producer with its client instance. A producer with a [TransactionListener] announces itself to all
+// brokers, so that it receives checks before its first send. A second call returns [ErrState]. After [ErrDuplicateGroup]
+// the producer is unusable.
 func (p *Producer) Start(ctx context.Context) error {
 	p.life.Lock()
 	defer p.life.Unlock()
@@ -106,20 +106,20 @@ func (p *Producer) Start(ctx context.Context) error {
 		return err
 	}
 	if p.opts.Listener != nil {
-		p.client.FindAllBrokers() // any of them may have a transaction of the group to ask about
+		p.client.FindAllBrokers() // any broker may hold an open transaction of the group
 	}
 	if p.tracer != nil {
 		if err := p.tracer.Start(ctx); err != nil {
-			p.opts.Logger.Error("trace not started", "group", p.group, "err", err) // sends go on without it
+			p.opts.Logger.Error("trace not started", "group", p.group, "err", err) // sends continue without tracing
 		}
 	}
 	return nil
 }
 
-// Client is the producer's client instance.
+// Client returns the producer's client instance.
 func (p *Producer) Client() *Client { return p.client }
 
-// Group is the producer's group, with the namespace.
+// Group returns the producer group, including the namespace.
 func (p *Producer) Group() string { return p.group }
 
 func (p *Producer) stateError() error {
@@ -127,12 +127,12 @@ func (p *Producer) stateError() error {
 	case created:
 		return fmt.Errorf("%w: not started", ErrState)
 	case running:
-		return fmt.Errorf("%w: started already", ErrState)
+		return fmt.Errorf("%w: already started", ErrState)
 	}
 	return fmt.Errorf("%w: %w", ErrState, ErrClosed)
 }
 
-// enter counts a send, if the producer runs.
+// enter registers a send. It fails unless the producer is running.
 func (p *Producer) enter() error {
 	p.sends.Add(1)
 	if p.state.Load() != running {
@@ -142,10 +142,10 @@ func (p *Producer) enter() error {
 	return nil
 }
 
-func (p *Producer) leave() { p.less(&p.sends) }
+func (p *Producer) leave() { p.decrement(&p.sends) }
 
-// less takes one from what a shutdown waits for.
-func (p *Producer) less(count *atomic.Int64) {
+// decrement lowers a counter and wakes Shutdown when the counter reaches 0.
+func (p *Producer) decrement(count *atomic.Int64) {
 	if count.Add(-1) == 0 && p.state.Load() == stopped {
 		select {
 		case p.drained <- struct{}{}:
@@ -154,11 +154,12 @@ func (p *Producer) less(count *atomic.Int64) {
 	}
 }
 
-// Shutdown takes no further sends and waits for those under way: for answers and their callbacks, for replies, for local transactions, and
-// for checks that the listener has begun. When ctx ends first, sends fail with [ErrClosed], and each that was asynchronous gets its
-// callback. Then the trace is flushed, brokers are told, and the connections closed, unless the client instance is shared. No
-// goroutine of the producer is left but those of callbacks, listeners, hooks and selectors that have not returned. Called from one of these it waits for
-// itself until ctx ends. A second call waits for the same and returns the same.
+// Shutdown rejects new sends and waits for pending sends, callbacks, replies, local transactions and running checks. If
+// ctx ends first, pending sends fail with [ErrClosed], and their callbacks still run. Shutdown then flushes the trace,
+// unregisters the group and closes the client instance unless it is shared.
+//
+// Only goroutines blocked in callbacks, listeners, hooks or selectors can outlive Shutdown. Calling Shutdown from such
+// code blocks until ctx ends. Further calls wait for the first and return its result.
 func (p *Producer) Shutdown(ctx context.Context) error {
 	p.stopping.Do(func() { p.stopErr = p.stop(ctx) })
 	return p.stopErr
@@ -173,11 +174,11 @@ func (p *Producer) stop(ctx context.Context) error {
 		errs = append(errs, p.drain(ctx))
 	}
 	p.checks.close()
-	if err := p.checks.waitFor(ctx); err != nil { // those that wait see that it is over
+	if err := p.checks.waitFor(ctx); err != nil { // queued checks see the stopped state and return
 		errs = append(errs, fmt.Errorf("shutdown: transaction listener: %w", err))
 	}
 	p.cancel()
-	if p.sends.Load() == 0 { // else the user's code keeps them
+	if p.sends.Load() == 0 { // otherwise user code is blocking a send
 		p.work.Wait()
 	}
 	if p.tracer != nil {
@@ -195,10 +196,10 @@ func (p *Producer) stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// lastSends is how long sends that are given up have for their hooks.
+// lastSends is the time that aborted sends get to run their hooks.
 const lastSends = time.Second
 
-// drain waits until no send is under way and no callback runs, or gives up what is.
+// drain waits for all sends and callbacks. It aborts the sends when ctx ends.
 func (p *Producer) drain(ctx context.Context) error {
 	err := p.await(ctx, &p.sends, &p.locals)
 	if err != nil {
@@ -206,20 +207,20 @@ func (p *Producer) drain(ctx context.Context) error {
 		p.client.Abort(p, context.Canceled)
 		last, stop := context.WithTimeout(context.Background(), lastSends)
 		defer stop()
-		_ = p.await(last, &p.sends) // short: each of them ends now, unless the user's code keeps it
-		p.callbacks.flood()
+		_ = p.await(last, &p.sends) // aborted sends finish at once unless user code blocks
+		p.callbacks.runAllNow()
 		p.callbacks.close()
 		return fmt.Errorf("shutdown: %w", err)
 	}
 	p.callbacks.close()
 	if err := p.callbacks.waitFor(ctx); err != nil {
-		p.callbacks.flood()
+		p.callbacks.runAllNow()
 		return fmt.Errorf("shutdown: callbacks have not returned: %w", err)
 	}
 	return nil
 }
 
-// await returns when nothing of what is counted is under way.
+// await waits until all counters are 0.
 func (p *Producer) await(ctx context.Context, counts ...*atomic.Int64) error {
 	for _, n := range counts {
 		for n.Load() > 0 {

@@ -10,10 +10,10 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// reply is what a request waits for.
+// reply carries a consumer's reply to Request.
 type reply struct{ message *message.Received }
 
-// requests are the request messages that wait for a reply, by correlation id.
+// requests holds the pending Request calls by correlation id.
 type requests struct {
 	mu      sync.Mutex
 	waiting map[string]chan reply
@@ -27,7 +27,7 @@ func (q *requests) add(id string) chan reply {
 	return c
 }
 
-func (q *requests) take(id string) (chan reply, bool) {
+func (q *requests) remove(id string) (chan reply, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c, ok := q.waiting[id]
@@ -35,9 +35,8 @@ func (q *requests) take(id string) (chan reply, bool) {
 	return c, ok
 }
 
-// Request sends a message and waits for the reply of the consumer that gets it, which it makes with [Reply]. The context's deadline
-// is also how long the reply is of use; without one it is the send's time budget. Errors are those of [Producer.Send]; one
-// that matches [ErrTimeout] says that the message was stored and no reply came.
+// Request sends a message and waits for a consumer's [Reply]. The reply expires at the context's deadline, or after
+// SendTimeout if there is none. Request returns the errors of [Producer.Send], or [ErrTimeout] if no reply arrives.
 func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Received, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -62,10 +61,10 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 		}
 	}
 	p.locals.Add(1) // a shutdown waits for the reply too
-	defer p.less(&p.locals)
+	defer p.decrement(&p.locals)
 	answer := p.requests.add(id)
-	defer p.requests.take(id)
-	if err := p.knownTo(ctx, asked.Topic); err != nil {
+	defer p.requests.remove(id)
+	if err := p.announce(ctx, asked.Topic); err != nil {
 		return nil, err
 	}
 	if _, err := p.Send(ctx, &asked); err != nil {
@@ -81,8 +80,8 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 	}
 }
 
-// knownTo has the topic's brokers know this client before the request reaches them: else they could not bring the reply.
-func (p *Producer) knownTo(ctx context.Context, topic string) error {
+// announce registers this client with the topic's brokers, which could not deliver the reply otherwise.
+func (p *Producer) announce(ctx context.Context, topic string) error {
 	r, err := p.route(ctx, p.client.Namespace().Wrap(topic))
 	if err != nil {
 		return err
@@ -98,20 +97,20 @@ func (p *Producer) knownTo(ctx context.Context, topic string) error {
 
 // TakeReply implements client.Producer.
 func (p *Producer) TakeReply(m *message.Received) bool {
-	c, ok := p.requests.take(m.Property(message.PropertyCorrelationID))
+	c, ok := p.requests.remove(m.Property(message.PropertyCorrelationID))
 	if ok {
 		c <- reply{m}
 	}
 	return ok
 }
 
-// Reply makes the reply to a message that was sent with [Producer.Request]; the consumer sends it with a producer of its own. The
-// error matches [ErrInvalidMessage] when the message asks for none.
+// Reply builds the reply to a message from [Producer.Request]. The consumer sends the reply with its own producer. The
+// error matches [ErrInvalidMessage] if the message is not a request.
 func Reply(to *message.Received, body []byte) (*message.Message, error) {
 	cluster := to.Property(message.PropertyCluster)
 	id, client := to.Property(message.PropertyCorrelationID), to.Property(message.PropertyReplyToClient)
 	if cluster == "" || id == "" || client == "" {
-		return nil, fmt.Errorf("%w: message %s asks for no reply", ErrInvalidMessage, to.ID())
+		return nil, fmt.Errorf("%w: message %s is not a request", ErrInvalidMessage, to.ID())
 	}
 	m := &message.Message{Topic: cluster + "_REPLY_TOPIC", Body: body}
 	pairs := []string{

@@ -7,22 +7,22 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// Status says how safely a message is stored.
+// Status describes how durably a message was stored.
 type Status int
 
-// The statuses. All mean that the broker has the message.
+// With every status, the broker has stored the message.
 const (
-	// OK: as safe as the broker is set up to make it.
+	// OK means that the broker met its configured durability.
 	OK Status = iota
-	// FlushDiskTimeout: not on the device in time.
+	// FlushDiskTimeout means that the message was not synced to disk in time.
 	FlushDiskTimeout
-	// FlushSlaveTimeout: not on a slave in time.
+	// FlushSlaveTimeout means that no slave confirmed the message in time.
 	FlushSlaveTimeout
-	// SlaveNotAvailable: there is no slave to have it.
+	// SlaveNotAvailable means that the broker has no slave to replicate to.
 	SlaveNotAvailable
 )
 
-// String is the name in the original.
+// String returns RocketMQ's name for the status.
 func (s Status) String() string {
 	switch s {
 	case OK:
@@ -37,7 +37,7 @@ func (s Status) String() string {
 	return fmt.Sprintf("Status(%d)", int(s))
 }
 
-// statusOf is the status that a response code stands for.
+// statusOf maps a response code to a status.
 func statusOf(code int32) (s Status, stored bool) {
 	switch code {
 	case remoting.Success:
@@ -52,28 +52,27 @@ func statusOf(code int32) (s Status, stored bool) {
 	return 0, false
 }
 
-// Result is what a broker says of a message that it stored.
+// Result describes a stored message.
 type Result struct {
 	Status Status
-	// MessageID is the unique id that the producer made, OffsetID the one that the broker made. Those of a batch's messages are joined
-	// by commas.
+	// MessageID is the producer's unique id, and OffsetID is the broker's id. For a batch, both are comma-separated lists.
 	MessageID, OffsetID string
-	// Queue is where the message is for consumers, QueueOffset its place there; of a batch that of the first message, of a prepared
-	// message its place in the broker's table of these.
+	// Queue and QueueOffset locate the message, or the first message of a batch. For a prepared message, QueueOffset is its
+	// position among the broker's prepared messages.
 	Queue       Queue
 	QueueOffset int64
-	// TransactionID is the broker's word for a prepared message, mostly the unique id or "".
+	// TransactionID is the broker's id for a prepared message, usually the unique id or "".
 	TransactionID string
-	// Region is the broker's, TraceOn whether it wants sends traced.
+	// Region is the broker's region. TraceOn is true if the broker wants sends traced.
 	Region  string
 	TraceOn bool
-	// RecallHandle takes a timed message of 5.3 back.
+	// RecallHandle identifies a timed message for recall on a 5.3 broker.
 	RecallHandle string
 	// Broker is the address that answered.
 	Broker string
 }
 
-// readResult reads the answer to a send.
+// readResult decodes the response to a send.
 func readResult(resp *remoting.Command, status Status, q Queue, addr string) (Result, error) {
 	f := resp.Fields.Reader()
 	r := Result{

@@ -8,21 +8,20 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 )
 
-// isNetwork says whether a broker was not reached or did not answer.
+// isNetwork reports whether err means that a broker was unreachable or did not respond.
 func isNetwork(err error) bool {
 	return errors.Is(err, ErrConnect) || errors.Is(err, ErrNotSent) || errors.Is(err, ErrTimeout) || errors.Is(err, ErrDisconnected)
 }
 
-// leastShare is the part of the budget that a further try needs. One that begins with less would only store the message once more.
+// A retry needs at least 1/leastShare of the budget. With less, it would time out and only store a duplicate.
 const leastShare = 20
 
-// hasTry reports whether the number of tries and the time allow another one.
+// hasTry reports whether the retry limit and the budget allow another try.
 func (s *send) hasTry() bool {
 	return s.tries < s.limit && s.budget.Err() == nil && time.Until(s.budget.deadline) >= s.budget.deadline.Sub(s.began)/leastShare
 }
 
-// mayRepeat says whether a try that had no answer is followed by another. A broker without a known address counts as one that was not
-// reached.
+// mayRepeat reports whether to retry an unanswered try. A broker without a known address counts as unreachable.
 func (s *send) mayRepeat(err error) bool {
 	return s.mode != Oneway && (isNetwork(err) || errors.Is(err, client.ErrNoBroker) && s.mode == Sync) && s.hasTry()
 }
@@ -35,8 +34,8 @@ func (p *Producer) noteAnswer(broker string, took time.Duration) {
 	}
 }
 
-// noteFailure remembers that a broker was not reached or did not answer for some time. A caller's context that leaves little time says nothing
-// about the broker.
+// noteFailure records an unreachable or hung broker. A timeout caused by a caller's short deadline does not count as
+// hung.
 func (p *Producer) noteFailure(broker string, err error, took time.Duration) {
 	if p.latencies != nil {
 		p.latencies.note(broker, errorLatency)
@@ -49,13 +48,13 @@ func (p *Producer) noteFailure(broker string, err error, took time.Duration) {
 	}
 }
 
-// address is that of a broker. When it is not known, the route is looked up again: the broker may be back.
+// address returns a broker's address. If it is unknown, address refreshes the route, because the broker may be back.
 func (s *send) address(broker string) (string, error) {
 	addr, err := s.p.client.Master(broker)
 	if err == nil || s.quick {
 		return addr, err
 	}
-	ctx, cancel := s.lookUp()
+	ctx, cancel := s.lookUpContext()
 	defer cancel()
 	if _, lookErr := s.p.client.Refresh(ctx, s.prepared.topic); lookErr != nil {
 		return "", err
@@ -63,19 +62,18 @@ func (s *send) address(broker string) (string, error) {
 	return s.p.client.Master(broker)
 }
 
-// lookUp is the context of a look-up after a failure. Another try must have time left when name servers hang.
-func (s *send) lookUp() (context.Context, context.CancelFunc) {
+// lookUpContext limits a route lookup after a failure, so that hung name servers leave time for another try.
+func (s *send) lookUpContext() (context.Context, context.CancelFunc) {
 	const part = 4
 	return context.WithTimeout(&s.budget, time.Until(s.budget.deadline)/part)
 }
 
-// follow reports whether the broker of a try that could not connect has another address now. The try does not count then: the message was not
-// sent.
-func (s *send) follow(addr string, err error) bool {
+// brokerMoved reports whether a broker that refused the connection has a new address. If so, the try does not count.
+func (s *send) brokerMoved(addr string, err error) bool {
 	if !errors.Is(err, ErrConnect) || s.budget.Err() != nil {
 		return false
 	}
-	ctx, cancel := s.lookUp()
+	ctx, cancel := s.lookUpContext()
 	defer cancel()
 	if !s.p.client.Moved(ctx, s.prepared.topic, s.last, addr) {
 		return false
@@ -84,7 +82,7 @@ func (s *send) follow(addr string, err error) bool {
 	return true
 }
 
-// timeFor is how long the try that begins now may take: half of what is left while another broker can be tried after it, else all of it.
+// timeFor returns the timeout of the next try; see Options.TryTimeout.
 func (s *send) timeFor(now time.Time) time.Duration {
 	left := s.budget.deadline.Sub(now)
 	if most := s.p.opts.TryTimeout; most > 0 {
@@ -105,9 +103,9 @@ func (s *send) hasOther() bool {
 	return r != nil && untried(r.Write, s.brokers) != ""
 }
 
-// meet waits for the broker's answer to a first heartbeat. It reports false when there was none and another broker can be tried: what is not sent
-// to a broker that hangs is not stored twice.
-func (s *send) meet(addr string) bool {
+// handshake waits for the broker's first heartbeat response. It returns false if none arrives and another broker is
+// available. Skipping a hung broker avoids storing the message twice.
+func (s *send) handshake(addr string) bool {
 	if s.p.client.Met(addr) {
 		return true
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// accounts are a sender and one that may do nothing. The trace topic is free for all that sign.
+// accounts defines a sender and an account without rights. Every account may use the trace topic.
 const accounts = `accounts:
 - accessKey: sender
   secretKey: 12345678
@@ -49,7 +49,7 @@ type realBroker struct {
 	tls *tls.Config // of clients; nil: plain
 }
 
-// serveReal starts both. With secure they take encrypted connections only, with rules signed requests only.
+// serveReal starts both servers. secure requires TLS, and rules requires signed requests.
 func serveReal(t *testing.T, secure bool, rules string) *realBroker {
 	t.Helper()
 	const addr = "10.0.0.1:10911"
@@ -101,7 +101,7 @@ func serveNames(t *testing.T, l *remoting.Pipe, names *mqtest.Names, settings *r
 	})
 }
 
-// certified are the configurations of a server and of clients that trust it.
+// certified returns matching TLS configurations for a server and its clients.
 func certified(t *testing.T) (server, clients *tls.Config) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -129,7 +129,7 @@ func (r *realBroker) options(key string) producer.Options {
 	return o
 }
 
-// bodies are those that consumers of a topic would see.
+// bodies returns the bodies that a topic's consumers would see.
 func (r *realBroker) bodies(t *testing.T, topic string) (list []string) {
 	t.Helper()
 	for m, err := range r.Store().Messages(topic, 0, 0) {
@@ -170,7 +170,7 @@ func sendAll(t *testing.T, r *realBroker, o producer.Options) {
 	want := []string{"sync", "async", "oneway", "batch1", "batch2", "commit"}
 	synctest.Wait()
 	require.Equal(t, want, r.bodies(t, "T"))
-	time.Sleep(2 * time.Minute) // the bubble's
+	time.Sleep(2 * time.Minute) // the synctest clock
 	require.Equal(t, append(want, "checked"), r.bodies(t, "T"))
 	require.Positive(t, p.Stats().Checks)
 
@@ -188,7 +188,7 @@ func sendAll(t *testing.T, r *realBroker, o producer.Options) {
 	require.True(t, slices.ContainsFunc(ends, func(c trace.Context) bool { return c.Beans[0].FromCheck && c.Beans[0].State == trace.StateCommit }))
 }
 
-func TestEveryModeWorksSigned(t *testing.T) { // R-G-13, R-A-05, R-D-115, R-D-119
+func TestEveryModeWorksSigned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := serveReal(t, false, accounts)
 		sendAll(t, r, r.options("sender:12345678"))
@@ -196,14 +196,14 @@ func TestEveryModeWorksSigned(t *testing.T) { // R-G-13, R-A-05, R-D-115, R-D-11
 	})
 }
 
-func TestEveryModeWorksEncrypted(t *testing.T) { // R-G-12, R-A-05, R-D-115, R-D-119
+func TestEveryModeWorksEncrypted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := serveReal(t, true, "")
 		sendAll(t, r, r.options(""))
 	})
 }
 
-func TestEveryModeWorksSignedAndEncrypted(t *testing.T) { // R-G-12, R-G-13
+func TestEveryModeWorksSignedAndEncrypted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := serveReal(t, true, accounts)
 		sendAll(t, r, r.options("sender:12345678"))
@@ -211,7 +211,7 @@ func TestEveryModeWorksSignedAndEncrypted(t *testing.T) { // R-G-12, R-G-13
 	})
 }
 
-func TestWithoutTheRightsNothingIsStoredAndTheSenderIsTold(t *testing.T) { // R-G-13, R-D-074, R-D-120
+func TestWithoutTheRightsNothingIsStoredAndTheSenderIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := serveReal(t, false, accounts)
 		for _, key := range []string{"", "sender:87654321", "stranger:12345678", "nobody:12345678"} {
@@ -241,7 +241,7 @@ func TestWithoutTheRightsNothingIsStoredAndTheSenderIsTold(t *testing.T) { // R-
 	})
 }
 
-func TestATraceWithoutItsRightsHarmsNoSend(t *testing.T) { // R-G-13, R-A-55
+func TestATraceWithoutItsRightsHarmsNoSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := serveReal(t, false, accounts)
 		o := r.options("sender:12345678")
@@ -260,7 +260,7 @@ func TestATraceWithoutItsRightsHarmsNoSend(t *testing.T) { // R-G-13, R-A-55
 	})
 }
 
-func TestAPlainOrMistrustingClientReachesNoEncryptedBroker(t *testing.T) { // R-G-12, R-D-120
+func TestAPlainOrMistrustingClientReachesNoEncryptedBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := serveReal(t, true, "")
 		for _, config := range []*tls.Config{nil, {MinVersion: tls.VersionTLS12, ServerName: "broker"}, {MinVersion: tls.VersionTLS12, RootCAs: r.tls.RootCAs, ServerName: "other"}} {

@@ -17,50 +17,50 @@ import (
 // replyType is the MSG_TYPE of a reply.
 const replyType = "reply"
 
-// send is one message on its way. Only one goroutine at a time works on it.
+// send holds the state of one send. Only one goroutine uses it at a time.
 type send struct {
 	p        *Producer
 	prepared *prepared
-	msg      *message.Message // the user's; of a batch the first
+	msg      *message.Message // the caller's message, or the first of a batch
 	mode     Mode
 	target   target
 
 	began    time.Time
 	born     string
-	limit    int // tries at most
+	limit    int // maximum number of tries
 	tries    int
 	brokers  []string
-	room     [3]string // of brokers, so that it needs no memory of its own
-	quick    bool      // this try must not wait; what it needs is there, or it is not made
+	room     [3]string // backing array for brokers; avoids an allocation
+	quick    bool      // fail instead of blocking
 	short    bool      // the last try's fields had short names
 	last     string    // broker of the last try
 	hooks    *SendContext
-	stored   *Result // the last result that was stored but not OK, while others are tried
+	stored   *Result // the last result that was not OK; returned if the retries fail
 	queueFor Queue   // of the last try
-	kept     bool    // the next try goes where the last one, which did not count, was to go
+	kept     bool    // the next try reuses queueFor
 
 	budget budget           // all tries together
 	share  budget           // the last try's part of it
 	rpc    remoting.Pending // the last try
 	req    remoting.Command // its request, whose fields are in fields
 	fields [maxFields]remoting.Field
-	answer chan answer // has the outcome of a try that is waited for; nil: none is
+	answer chan answer // receives the outcome of a synchronous try
 }
 
-// answer is what came of a try.
+// answer is the outcome of a try.
 type answer struct {
 	resp *remoting.Command
 	err  error
 }
 
-// target is where a caller wants a message. The zero value is any queue.
+// target is the caller's choice of queue. The zero value means any queue.
 type target struct {
 	queue    *Queue
 	selector Selector
 	arg      any
 }
 
-// chosenBy is a target that a selector chooses; one that is missing is an error when it is asked.
+// chosenBy returns a target that uses sel. A nil selector fails the send.
 func chosenBy(sel Selector, arg any) target {
 	if sel == nil {
 		sel = func([]Queue, *message.Message, any) (Queue, error) { return Queue{}, errors.New("no selector") }
@@ -70,18 +70,18 @@ func chosenBy(sel Selector, arg any) target {
 
 func (t *target) fixed() bool { return t.queue != nil || t.selector != nil }
 
-// Send sends a message and waits for the broker's answer, trying other brokers after a failure. The error is a [*SendError] or says what
-// is wrong with the message or the producer's state. A nil error comes with a status that may be other than [OK].
+// Send sends a message and waits for the response, trying other brokers after a failure. The error is a [*SendError]
+// unless the message is invalid or the producer is not running. A successful send may have a status other than [OK].
 func (p *Producer) Send(ctx context.Context, m *message.Message) (Result, error) {
 	return p.sync(ctx, m, target{})
 }
 
-// SendTo is Send to one queue, which is tried once.
+// SendTo is like Send, but makes one try at the given queue.
 func (p *Producer) SendTo(ctx context.Context, m *message.Message, q Queue) (Result, error) {
 	return p.sync(ctx, m, target{queue: &q})
 }
 
-// SendSelect is Send to the queue that a selector chooses; it is tried once.
+// SendSelect is like Send, but makes one try at the queue that sel chooses.
 func (p *Producer) SendSelect(ctx context.Context, m *message.Message, sel Selector, arg any) (Result, error) {
 	return p.sync(ctx, m, chosenBy(sel, arg))
 }
@@ -91,25 +91,25 @@ func (p *Producer) sync(ctx context.Context, m *message.Message, t target) (Resu
 	if err != nil {
 		return Result{}, err
 	}
-	return p.wait(ctx, m, r, t)
+	return p.sendAndWait(ctx, m, r, t)
 }
 
-// wait sends what is prepared and waits for the outcome.
-func (p *Producer) wait(ctx context.Context, m *message.Message, r *prepared, t target) (Result, error) {
+// sendAndWait sends a prepared message synchronously.
+func (p *Producer) sendAndWait(ctx context.Context, m *message.Message, r *prepared, t target) (Result, error) {
 	if err := p.enter(); err != nil {
 		return Result{}, err
 	}
 	defer p.leave()
 	var s send
-	s.begin(ctx, p, m, r, t, Sync)
+	s.init(ctx, p, m, r, t, Sync)
 	defer s.end()
 	return s.try()
 }
 
-// begin makes s, which is zero, a send. It may be part of something larger.
-func (s *send) begin(ctx context.Context, p *Producer, m *message.Message, r *prepared, t target, mode Mode) {
+// init initializes a zero send in place, so that it can be embedded.
+func (s *send) init(ctx context.Context, p *Producer, m *message.Message, r *prepared, t target, mode Mode) {
 	s.p, s.prepared, s.msg, s.target, s.mode, s.began, s.limit = p, r, m, t, mode, time.Now(), 1+p.opts.Retries
-	s.budget.begin(ctx, p.ctx, s.began, p.opts.SendTimeout)
+	s.budget.reset(ctx, p.ctx, s.began, p.opts.SendTimeout)
 	s.rpc.Owner = p
 	born := s.began.UnixMilli()
 	if p.opts.KeepBorn && m.BornTimestamp > 0 {
@@ -122,16 +122,16 @@ func (s *send) begin(ctx context.Context, p *Producer, m *message.Message, r *pr
 	case mode == Async:
 		s.limit = 1 + p.opts.AsyncRetries
 	}
-	p.stats.begin(mode)
+	p.stats.countStart(mode)
 }
 
-// end frees what the waits of a send have made.
+// end releases the send's timers.
 func (s *send) end() {
 	s.share.end()
 	s.budget.end()
 }
 
-// try makes tries, each of which waits, until one is final.
+// try makes synchronous tries until one is final.
 func (s *send) try() (Result, error) {
 	for {
 		req, addr, err := s.next()
@@ -140,14 +140,14 @@ func (s *send) try() (Result, error) {
 		if err == nil {
 			resp, err = s.call(addr, req)
 		}
-		result, err, again := s.judge(addr, resp, err, time.Since(began))
+		result, err, again := s.evaluateTry(addr, resp, err, time.Since(began))
 		if !again {
 			return s.finish(result, err)
 		}
 	}
 }
 
-// call makes one try that waits.
+// call makes one synchronous try.
 func (s *send) call(addr string, req *remoting.Command) (*remoting.Command, error) {
 	p := s.p
 	var free bool
@@ -155,7 +155,7 @@ func (s *send) call(addr string, req *remoting.Command) (*remoting.Command, erro
 		s.answer = make(chan answer, 1)
 	}
 	defer p.answers.Put(s.answer) // it is empty: a try has one outcome
-	if err := s.leave(&s.share, addr, req, s, p.client.Begin); err != nil {
+	if err := s.transmit(&s.share, addr, req, s, p.client.Begin); err != nil {
 		return nil, err
 	}
 	var a answer
@@ -168,11 +168,12 @@ func (s *send) call(addr string, req *remoting.Command) (*remoting.Command, erro
 	return a.resp, p.client.Closed(a.err)
 }
 
-// Answered implements remoting.Waiter for a try that is waited for.
+// Answered implements remoting.Waiter for synchronous tries.
 func (s *send) Answered(resp *remoting.Command, err error) { s.answer <- answer{resp, err} }
 
-// leave hands a try to the network. What ends the send before it is begun is seen here, since nobody would end its try.
-func (s *send) leave(ctx context.Context, addr string, req *remoting.Command, w remoting.Waiter, begin beginner) error {
+// transmit passes a request to the network. It then checks the budget again, because an earlier cancellation could not
+// abort this request.
+func (s *send) transmit(ctx context.Context, addr string, req *remoting.Command, w remoting.Waiter, begin startFunc) error {
 	if err := begin(ctx, addr, req, &s.rpc, w); err != nil {
 		return err
 	}
@@ -182,13 +183,13 @@ func (s *send) leave(ctx context.Context, addr string, req *remoting.Command, w 
 	return nil
 }
 
-// beginner is how a client instance begins a request.
-type beginner func(ctx context.Context, addr string, req *remoting.Command, p *remoting.Pending, w remoting.Waiter) error
+// startFunc is Client.Begin or Client.Async.
+type startFunc func(ctx context.Context, addr string, req *remoting.Command, p *remoting.Pending, w remoting.Waiter) error
 
 // next chooses the queue of the next try and makes its request.
 func (s *send) next() (*remoting.Command, string, error) {
 	if s.budget.Err() != nil {
-		return nil, "", s.ended(&s.budget)
+		return nil, "", s.contextError(&s.budget)
 	}
 	q, err := s.choose(&s.budget)
 	if err != nil {
@@ -202,7 +203,7 @@ func (s *send) next() (*remoting.Command, string, error) {
 	s.brokers = append(s.brokers, q.BrokerName)
 	s.tries++
 	now := time.Now()
-	s.share.begin(s.budget.parent, s.p.ctx, now, s.timeFor(now))
+	s.share.reset(s.budget.parent, s.p.ctx, now, s.timeFor(now))
 	addr, err := s.address(q.BrokerName)
 	if err != nil {
 		return nil, "", err
@@ -210,27 +211,26 @@ func (s *send) next() (*remoting.Command, string, error) {
 	if len(s.p.hooks) > 0 {
 		s.hook(q, addr)
 	}
-	if !s.quick && s.p.opts.Dialect.ClientShortNames && !s.meet(addr) {
+	if !s.quick && s.p.opts.Dialect.ClientShortNames && !s.handshake(addr) {
 		return nil, addr, fmt.Errorf("%w: heartbeat to %s", ErrTimeout, addr)
 	}
 	s.short = s.p.short(addr)
 	if s.prepared.batch && !s.short && s.p.opts.Dialect.ClientShortNames {
 		return nil, addr, &BrokerError{
-			Code: remoting.RequestCodeNotSupported, Remark: "a broker of its line takes no batches", Addr: addr, Request: remoting.SendBatchMessage,
+			Code: remoting.RequestCodeNotSupported, Remark: "this broker version does not support batches", Addr: addr, Request: remoting.SendBatchMessage,
 		}
 	}
 	return s.request(q), addr, nil
 }
 
-// undo forgets the last try: it does not count, and the next one goes to its queue. A queue's turn is not lost by it, and a selector is not
-// asked again.
+// undo discounts the last try. The next try reuses its queue, so the queue keeps its turn and a selector runs only once.
 func (s *send) undo() {
 	s.tries--
 	s.brokers = s.brokers[:len(s.brokers)-1]
 	s.kept = true
 }
 
-// hook tells the hooks of the send's beginning, and later of its newest broker.
+// hook calls BeforeSend on the first try and updates the hooks' context on later tries.
 func (s *send) hook(q Queue, addr string) {
 	if c := s.hooks; c != nil {
 		c.Queue, c.Broker = q, addr
@@ -243,7 +243,7 @@ func (s *send) hook(q Queue, addr string) {
 	s.p.before(s.hooks)
 }
 
-// choose is the queue of the next try.
+// choose returns the queue for the next try.
 func (s *send) choose(ctx context.Context) (Queue, error) {
 	p, topic := s.p, s.prepared.topic
 	if s.kept {
@@ -252,7 +252,7 @@ func (s *send) choose(ctx context.Context) (Queue, error) {
 	}
 	if q := s.target.queue; q != nil {
 		if wrapped := p.client.Namespace().Wrap(q.Topic); wrapped != topic {
-			return Queue{}, fmt.Errorf("%w: queue %v is not one of topic %s", ErrSelector, q, topic)
+			return Queue{}, fmt.Errorf("%w: queue %v does not belong to topic %s", ErrSelector, q, topic)
 		}
 		if _, err := p.client.Master(q.BrokerName); err != nil {
 			if _, err := p.route(ctx, topic); err != nil {
@@ -269,15 +269,15 @@ func (s *send) choose(ctx context.Context) (Queue, error) {
 		return Queue{}, err
 	}
 	if s.target.selector != nil {
-		q, err := selected(s.target.selector, p.seen(r.Write), s.msg, s.target.arg)
+		q, err := runSelector(s.target.selector, p.withoutNamespace(r.Write), s.msg, s.target.arg)
 		q.Topic = topic
 		return q, err
 	}
 	return p.rounds.next(topic, r.Write, s.brokers, p.latencies, &p.hung), nil
 }
 
-// seen are queues as the user knows them, without the namespace.
-func (p *Producer) seen(queues []Queue) []Queue {
+// withoutNamespace returns the queues under the topic name that the user knows.
+func (p *Producer) withoutNamespace(queues []Queue) []Queue {
 	ns := p.client.Namespace()
 	if ns == "" {
 		return queues
@@ -289,7 +289,7 @@ func (p *Producer) seen(queues []Queue) []Queue {
 	return queues
 }
 
-// route is where a topic can be written.
+// route returns a topic's route, which has at least one writable queue.
 func (p *Producer) route(ctx context.Context, topic string) (*client.Route, error) {
 	r := p.client.Cached(topic)
 	if r == nil {
@@ -305,14 +305,14 @@ func (p *Producer) route(ctx context.Context, topic string) (*client.Route, erro
 	return r, nil
 }
 
-// judge says what the outcome of a try means: again is true when another one is to be made.
-func (s *send) judge(addr string, resp *remoting.Command, err error, took time.Duration) (Result, error, bool) {
+// evaluateTry converts the outcome of a try into a result or an error, and reports whether to retry.
+func (s *send) evaluateTry(addr string, resp *remoting.Command, err error, took time.Duration) (Result, error, bool) {
 	p := s.p
 	if err != nil {
 		if isNetwork(err) {
 			p.noteFailure(s.last, err, took)
 		}
-		return Result{}, err, s.follow(addr, err) || s.mayRepeat(err)
+		return Result{}, err, s.brokerMoved(addr, err) || s.mayRepeat(err)
 	}
 	p.noteAnswer(s.last, took)
 	status, stored := statusOf(resp.Code)
@@ -334,15 +334,15 @@ func (s *send) judge(addr string, resp *remoting.Command, err error, took time.D
 		r.Queue.Topic = p.client.Namespace().Unwrap(r.Queue.Topic)
 	}
 	if status != OK && p.opts.RetryNotStored && s.mode == Sync && s.hasTry() {
-		stored := r // so that other results need no memory of their own
+		stored := r // the copy keeps r off the heap
 		s.stored = &stored
 		return r, nil, true
 	}
 	return r, nil, false
 }
 
-// ended is why the context of a send ended.
-func (s *send) ended(ctx context.Context) error {
+// contextError explains why a send's context ended.
+func (s *send) contextError(ctx context.Context) error {
 	switch {
 	case s.p.ctx.Err() != nil:
 		return ErrClosed
@@ -352,7 +352,7 @@ func (s *send) ended(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// finish ends a send: figures, hooks, the caller's error.
+// finish updates the statistics, calls the hooks and builds the caller's error.
 func (s *send) finish(r Result, err error) (Result, error) {
 	p := s.p
 	if err != nil && s.stored != nil {
@@ -367,17 +367,17 @@ func (s *send) finish(r Result, err error) (Result, error) {
 		}
 	}
 	took := time.Since(s.began)
-	p.stats.end(s, took, err)
+	p.stats.countEnd(s, took, err)
 	if err == nil && r.Status != OK {
 		p.stats.notStored.Add(1)
 	}
 	if len(p.hooks) > 0 && s.hooks == nil {
-		s.hook(Queue{}, "") // it came to no broker
+		s.hook(Queue{}, "") // no broker was chosen
 	}
 	if c := s.hooks; c != nil {
 		c.Cost, c.Tries, c.Err = took, s.tries, err
 		if err == nil && s.mode != Oneway {
-			result := r // so that sends without hooks need no memory for it
+			result := r // the copy keeps r off the heap
 			c.Result = &result
 		}
 		p.after(c)
@@ -389,17 +389,17 @@ func (s *send) finish(r Result, err error) (Result, error) {
 	return r, err
 }
 
-// Oneway hands a message to the network. A nil error does not mean that a broker has it; it is never tried again.
+// Oneway passes a message to the network and never retries it. A nil error does not mean that a broker stored it.
 func (p *Producer) Oneway(ctx context.Context, m *message.Message) error {
 	return p.oneway(ctx, m, target{})
 }
 
-// OnewayTo is Oneway to one queue.
+// OnewayTo is like Oneway, but uses the given queue.
 func (p *Producer) OnewayTo(ctx context.Context, m *message.Message, q Queue) error {
 	return p.oneway(ctx, m, target{queue: &q})
 }
 
-// OnewaySelect is Oneway to the queue that a selector chooses.
+// OnewaySelect is like Oneway, but uses the queue that sel chooses.
 func (p *Producer) OnewaySelect(ctx context.Context, m *message.Message, sel Selector, arg any) error {
 	return p.oneway(ctx, m, chosenBy(sel, arg))
 }
@@ -414,10 +414,10 @@ func (p *Producer) oneway(ctx context.Context, m *message.Message, t target) err
 	}
 	defer p.leave()
 	var s send
-	s.begin(ctx, p, m, r, t, Oneway)
+	s.init(ctx, p, m, r, t, Oneway)
 	defer s.end()
 	var addr string
-	for again := true; again; again = s.follow(addr, err) {
+	for again := true; again; again = s.brokerMoved(addr, err) {
 		var req *remoting.Command
 		if req, addr, err = s.next(); err == nil {
 			err = p.client.Oneway(&s.share, addr, req)

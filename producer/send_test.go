@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-func TestASendIsStoredAndTellsWhere(t *testing.T) { // R-D-002, R-D-016, R-D-022, R-D-052, R-D-072, R-D-073
+func TestASendIsStoredAndTellsWhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -28,7 +28,7 @@ func TestASendIsStoredAndTellsWhere(t *testing.T) { // R-D-002, R-D-016, R-D-022
 		before := *m
 		r, err := p.Send(t.Context(), m)
 		require.NoError(t, err)
-		require.Equal(t, before, *m) // R-D-031
+		require.Equal(t, before, *m)
 		require.Equal(t, producer.OK, r.Status)
 		require.Len(t, r.MessageID, 32)
 		require.Len(t, r.OffsetID, 32)
@@ -54,7 +54,7 @@ func TestASendIsStoredAndTellsWhere(t *testing.T) { // R-D-002, R-D-016, R-D-022
 
 func itoa(n int64) string { return remoting.Int("", n).Value }
 
-func TestQueuesTakeTurns(t *testing.T) { // R-D-043
+func TestQueuesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -73,11 +73,11 @@ func TestQueuesTakeTurns(t *testing.T) { // R-D-043
 	})
 }
 
-func TestARetryGoesToAnotherBrokerAndKeepsTheID(t *testing.T) { // R-D-037, R-D-044, R-D-079, R-D-080, R-D-082, R-D-086
+func TestARetryGoesToAnotherBrokerAndKeepsTheID(t *testing.T) {
 	for _, code := range []int32{
 		remoting.TopicNotExist, remoting.ServiceNotAvailable, remoting.SystemError, remoting.NoPermission, remoting.NoBuyerID,
 		remoting.NotInCurrentUnit,
-	} { // R-D-077
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			a, b := w.broker("a"), w.broker("b")
@@ -102,7 +102,7 @@ func TestARetryGoesToAnotherBrokerAndKeepsTheID(t *testing.T) { // R-D-037, R-D-
 	}
 }
 
-func TestOtherCodesEndTheSendAtOnce(t *testing.T) { // R-D-074, R-D-078, R-D-085, R-D-120
+func TestOtherCodesEndTheSendAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -127,7 +127,7 @@ func TestOtherCodesEndTheSendAtOnce(t *testing.T) { // R-D-074, R-D-078, R-D-085
 	})
 }
 
-func TestTheNewestLineRetriesABusyBroker(t *testing.T) { // R-D-077
+func TestTheNewestLineRetriesABusyBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -146,7 +146,7 @@ func TestTheNewestLineRetriesABusyBroker(t *testing.T) { // R-D-077
 	})
 }
 
-func TestTheStoreStatusesAreResults(t *testing.T) { // R-D-073, R-D-075, R-D-076
+func TestTheStoreStatusesAreResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -189,7 +189,7 @@ func TestTheStoreStatusesAreResults(t *testing.T) { // R-D-073, R-D-075, R-D-076
 	})
 }
 
-func TestAllTriesShareOneBudget(t *testing.T) { // R-D-063, R-D-081, R-D-089, R-D-091
+func TestAllTriesShareOneBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -223,7 +223,7 @@ func TestAllTriesShareOneBudget(t *testing.T) { // R-D-063, R-D-081, R-D-089, R-
 	})
 }
 
-func TestACallersEndStopsWaitingAndFurtherTries(t *testing.T) { // R-D-088
+func TestACallersEndStopsWaitingAndFurtherTries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -253,7 +253,7 @@ func TestACallersEndStopsWaitingAndFurtherTries(t *testing.T) { // R-D-088
 	})
 }
 
-func TestABrokerThatDiesUnderLoadCostsNobodyAMessage(t *testing.T) { // R-D-059, R-D-079, R-D-082, R-D-086
+func TestABrokerThatDiesUnderLoadCostsNobodyAMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -296,7 +296,7 @@ func TestABrokerThatDiesUnderLoadCostsNobodyAMessage(t *testing.T) { // R-D-059,
 	})
 }
 
-func TestWithOneBrokerARetryGoesToItAgain(t *testing.T) { // R-D-044
+func TestWithOneBrokerARetryGoesToItAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -315,7 +315,7 @@ func TestWithOneBrokerARetryGoesToItAgain(t *testing.T) { // R-D-044
 	})
 }
 
-func TestASlowBrokerIsPassedOver(t *testing.T) { // R-D-045
+func TestASlowBrokerIsPassedOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
@@ -336,7 +336,7 @@ func TestASlowBrokerIsPassedOver(t *testing.T) { // R-D-045
 			require.NoError(t, err)
 		}
 		require.Len(t, a.got(), 1)
-		time.Sleep(61 * time.Second) // a second is avoided for a minute
+		time.Sleep(61 * time.Second) // a latency of one second costs a penalty of one minute
 		for range 4 {
 			_, err := p.Send(t.Context(), msg("T", "x"))
 			require.NoError(t, err)
@@ -346,7 +346,7 @@ func TestASlowBrokerIsPassedOver(t *testing.T) { // R-D-045
 		w.net.Kill(a.addr)
 		_, err := p.Send(t.Context(), msg("T", "x"))
 		require.ErrorIs(t, err, producer.ErrConnect)
-		w.net.Serve(b.addr, b.handle) // all are passed over: the best of them is taken
+		w.net.Serve(b.addr, b.handle) // all are penalized, so the best is chosen
 		for range 3 {
 			_, err = p.Send(t.Context(), msg("T", "x"))
 			require.NoError(t, err)
@@ -354,7 +354,7 @@ func TestASlowBrokerIsPassedOver(t *testing.T) { // R-D-045
 	})
 }
 
-func TestAMessageNobodyWouldTakeIsRefusedBeforeTheNetwork(t *testing.T) { // R-D-005, R-D-025, R-D-026, R-D-027, R-D-028, R-D-029, R-D-123
+func TestAMessageNobodyWouldTakeIsRefusedBeforeTheNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		p := w.start(producer.Options{MaxMessageSize: 100})
@@ -386,7 +386,7 @@ func TestAMessageNobodyWouldTakeIsRefusedBeforeTheNetwork(t *testing.T) { // R-D
 	})
 }
 
-func TestTheLinesHaveTheirOwnLimits(t *testing.T) { // R-D-029, R-D-061, R-D-083, R-D-092
+func TestTheLinesHaveTheirOwnLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -410,7 +410,7 @@ func TestTheLinesHaveTheirOwnLimits(t *testing.T) { // R-D-029, R-D-061, R-D-083
 	})
 }
 
-func TestABrokerOfTheOldestLineIsSentTheLongForm(t *testing.T) { // R-D-052
+func TestABrokerOfTheOldestLineIsSentTheLongForm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -442,7 +442,7 @@ func TestABrokerOfTheOldestLineIsSentTheLongForm(t *testing.T) { // R-D-052
 	})
 }
 
-func TestOnewaySendsHaveNoAnswerAndNoSecondTry(t *testing.T) { // R-D-068, R-D-071, R-D-084
+func TestOnewaySendsHaveNoAnswerAndNoSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -461,7 +461,7 @@ func TestOnewaySendsHaveNoAnswerAndNoSecondTry(t *testing.T) { // R-D-068, R-D-0
 	})
 }
 
-func TestRoutesThatAreMissingAreNamed(t *testing.T) { // R-D-039, R-D-120
+func TestRoutesThatAreMissingAreNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		p := w.start(producer.Options{})
@@ -482,7 +482,7 @@ func TestRoutesThatAreMissingAreNamed(t *testing.T) { // R-D-039, R-D-120
 	})
 }
 
-func TestASteadyLoadOpensNoNewConnection(t *testing.T) { // R-D-053, R-D-060
+func TestASteadyLoadOpensNoNewConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -501,7 +501,7 @@ func TestASteadyLoadOpensNoNewConnection(t *testing.T) { // R-D-053, R-D-060
 		require.Equal(t, 1, w.net.Dials(a.addr))
 		require.EqualValues(t, 2, one.Stats().Connects) // the name server's too
 		same := w.make(producer.Options{Group: "P1", Client: c})
-		require.ErrorIs(t, same.Start(t.Context()), producer.ErrDuplicateGroup) // R-D-129
+		require.ErrorIs(t, same.Start(t.Context()), producer.ErrDuplicateGroup)
 		require.NoError(t, one.Shutdown(t.Context()))
 		_, err = two.Send(t.Context(), msg("T", "x"))
 		require.NoError(t, err)
@@ -532,7 +532,7 @@ func TestNamespacesStayOutOfTheUsersSight(t *testing.T) {
 	})
 }
 
-func TestARetryTopicsCountersTravelInTheHeader(t *testing.T) { // R-D-010
+func TestARetryTopicsCountersTravelInTheHeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -552,7 +552,7 @@ func TestARetryTopicsCountersTravelInTheHeader(t *testing.T) { // R-D-010
 	})
 }
 
-// A message that comes from elsewhere can keep the time at which it was born; else the send is its birth.
+// An imported message can keep its BornTimestamp. By default the send time is used.
 func TestABornTimeIsKeptOnRequest(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-func TestShutdownDoesNotWaitForAPermit(t *testing.T) { // R-D-067, R-D-133
+func TestShutdownDoesNotWaitForAPermit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.topic("T", 1, w.broker("a"))
@@ -47,7 +47,7 @@ func TestShutdownDoesNotWaitForAPermit(t *testing.T) { // R-D-067, R-D-133
 	})
 }
 
-func TestAStartThatMeetsAShutdownLeavesNothingBehind(t *testing.T) { // R-D-038, R-D-129
+func TestAStartThatMeetsAShutdownLeavesNothingBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		c, err := producer.NewClient(&producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: w.net.Dial})
@@ -70,7 +70,7 @@ func TestAStartThatMeetsAShutdownLeavesNothingBehind(t *testing.T) { // R-D-038,
 	})
 }
 
-func TestShutdownWaitsForTheEndOfATransaction(t *testing.T) { // R-D-113, R-D-133
+func TestShutdownWaitsForTheEndOfATransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -98,7 +98,7 @@ func TestShutdownWaitsForTheEndOfATransaction(t *testing.T) { // R-D-113, R-D-13
 	})
 }
 
-func TestShutdownDoesNotWaitForATransactionWithoutEnd(t *testing.T) { // R-D-133
+func TestShutdownDoesNotWaitForATransactionWithoutEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.topic("T", 1, w.broker("a"))
@@ -124,7 +124,7 @@ func TestShutdownDoesNotWaitForATransactionWithoutEnd(t *testing.T) { // R-D-133
 	})
 }
 
-func TestShutdownLetsABegunCheckBeAnsweredAndDropsTheRest(t *testing.T) { // R-D-115, R-D-133
+func TestShutdownLetsABegunCheckBeAnsweredAndDropsTheRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -148,7 +148,7 @@ func TestShutdownLetsABegunCheckBeAnsweredAndDropsTheRest(t *testing.T) { // R-D
 	})
 }
 
-func TestShutdownWaitsForAReply(t *testing.T) { // R-D-133
+func TestShutdownWaitsForAReply(t *testing.T) {
 	for _, comes := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
@@ -182,7 +182,7 @@ func TestShutdownWaitsForAReply(t *testing.T) { // R-D-133
 	}
 }
 
-func TestACallbackMayShutTheProducerDown(t *testing.T) { // R-D-065, R-D-133
+func TestACallbackMayShutTheProducerDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.topic("T", 1, w.broker("a"))

@@ -11,31 +11,31 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// Stats are a producer's figures since it was made.
+// Stats holds a producer's counters since New.
 type Stats struct {
-	// Begun counts sends by mode, Sent those that were stored (of oneway ones: handed to the network), Failed those with an error, by
-	// kind. Refused are asynchronous ones that found no permit; they count nowhere else.
+	// Begun counts sends by [Mode]. Sent counts successful sends and Failed the rest; Errors splits Failed by kind. Refused
+	// counts asynchronous sends rejected at the in-flight limit, which appear in no other counter.
 	Begun        [3]int64
 	Sent, Failed int64
 	Errors       map[string]int64
 	Refused      int64
-	// NotStored counts sends with another status than [OK], Tries requests of all sends.
+	// NotStored counts sends with a status other than [OK]. Tries counts all requests.
 	NotStored, Tries int64
-	// Messages and Bytes are what was sent: a batch counts as its messages, bodies as they went over the wire.
+	// Messages counts sent messages, including each message of a batch. Bytes counts their bodies as sent.
 	Messages, Bytes int64
-	// InFlight is how many sends are under way.
+	// InFlight is the number of unfinished sends.
 	InFlight int64
-	// Checks counts checks of transactions.
+	// Checks counts transaction checks.
 	Checks int64
 	// TraceDiscarded counts trace records that were dropped.
 	TraceDiscarded int64
-	// Connects counts connects that the client instance began.
+	// Connects counts the client instance's connection attempts.
 	Connects int64
-	// Latency is how long sends took that were answered.
+	// Latency holds the durations of acknowledged sends.
 	Latency Latencies
 }
 
-// Latencies is a histogram: bucket i counts what took less than 2^i microseconds and no less than half of that.
+// Latencies is a histogram. Bucket i counts durations from 2^(i-1) up to 2^i microseconds.
 type Latencies = remoting.Latencies
 
 // The kinds by which errors are counted.
@@ -54,7 +54,7 @@ func kindNames() [kinds]string {
 	return [...]string{"connect", "send", "timeout", "too many requests", "broker", "route", "other"}
 }
 
-// stats are the counters; adding takes no lock.
+// stats holds the lock-free counters behind Stats.
 type stats struct {
 	begun                                                    [3]atomic.Int64
 	errors                                                   [kinds]atomic.Int64
@@ -63,9 +63,9 @@ type stats struct {
 	latency                                                  remoting.LatencyCounter
 }
 
-func (s *stats) begin(mode Mode) { s.begun[mode].Add(1) }
+func (s *stats) countStart(mode Mode) { s.begun[mode].Add(1) }
 
-func (s *stats) end(x *send, took time.Duration, err error) {
+func (s *stats) countEnd(x *send, took time.Duration, err error) {
 	s.tries.Add(int64(x.tries))
 	if err != nil {
 		s.failed.Add(1)
@@ -86,7 +86,7 @@ func (s *stats) end(x *send, took time.Duration, err error) {
 	}
 }
 
-// kindOf is under which kind an error counts.
+// kindOf classifies an error for Stats.Errors.
 func kindOf(err error) int {
 	switch {
 	case errors.Is(err, ErrTooManyRequests):
@@ -106,7 +106,7 @@ func kindOf(err error) int {
 	return kindOther
 }
 
-// Stats returns the figures of now.
+// Stats returns the current counters.
 func (p *Producer) Stats() Stats {
 	s := Stats{
 		Sent: p.stats.sent.Load(), Failed: p.stats.failed.Load(), Refused: p.stats.refused.Load(), NotStored: p.stats.notStored.Load(),
@@ -126,7 +126,7 @@ func (p *Producer) Stats() Stats {
 	return s
 }
 
-// Probe measures the way to a broker's master and back, by a heartbeat.
+// Probe measures the round-trip time to a broker's master with a heartbeat.
 func (p *Producer) Probe(ctx context.Context, brokerName string) (time.Duration, error) {
 	addr, err := p.client.Master(brokerName)
 	if err != nil {
@@ -139,8 +139,8 @@ func (p *Producer) Probe(ctx context.Context, brokerName string) (time.Duration,
 	return time.Since(began), err
 }
 
-// GCPause is the time below which a share, such as 0.99, of this process's garbage collection pauses lay: it tells a slow broker from
-// a process that stood still.
+// GCPause returns a quantile, such as 0.99, of this process's garbage collection pauses. It helps to distinguish a slow
+// broker from a paused process.
 func GCPause(share float64) time.Duration {
 	sample := []metrics.Sample{{Name: "/sched/pauses/total/gc:seconds"}}
 	metrics.Read(sample)

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-func TestFiguresCountWhatWasSent(t *testing.T) { // R-D-124, R-D-126, R-D-127, R-D-144
+func TestFiguresCountWhatWasSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -35,7 +35,7 @@ func TestFiguresCountWhatWasSent(t *testing.T) { // R-D-124, R-D-126, R-D-127, R
 	})
 }
 
-// alarms are the levels that package producer's comment gives, as an owner would set them on the figures.
+// alarms applies the alert thresholds from the package comment.
 func alarms(s producer.Stats, network time.Duration) (raised []string) {
 	if s.Latency.Percentile(0.99) > 500*time.Millisecond {
 		raised = append(raised, "latency")
@@ -52,10 +52,10 @@ func alarms(s producer.Stats, network time.Duration) (raised []string) {
 	return raised
 }
 
-// trouble is what a broker does wrong: its answers to sends come late, its answers to all come late, it refuses sends.
+// trouble describes a broker fault: slow sends, slow responses in general, or refused sends.
 type trouble struct{ slow, network, refuse atomic.Int64 }
 
-// serve has a broker with topic T do so.
+// serve starts a broker with topic T and this fault.
 func (x *trouble) serve(w *world) *fakeBroker {
 	a := w.broker("a")
 	w.topic("T", 1, a)
@@ -73,11 +73,11 @@ func (x *trouble) serve(w *world) *fakeBroker {
 	return a
 }
 
-func TestEachAlarmIsRaisedByItsTroubleAlone(t *testing.T) { // R-D-124: P99 > 500 ms, failures > 0.1 %, in flight > 1000, network > 100 ms
+func TestEachAlarmIsRaisedByItsTroubleAlone(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	for _, tt := range []struct {
 		name                         string
-		slow, network, refuse, sends int64 // sends besides a thousand that have no trouble
+		slow, network, refuse, sends int64 // affected sends, in addition to 1000 healthy ones
 		want                         []string
 	}{
 		{"rather slow", 250 * ms, 0, 0, 20, nil}, // its bucket ends at 262 ms
@@ -114,7 +114,7 @@ func TestEachAlarmIsRaisedByItsTroubleAlone(t *testing.T) { // R-D-124: P99 > 50
 	}
 }
 
-func TestSendsWithoutAnAnswerAreSeenInFlight(t *testing.T) { // R-D-124
+func TestSendsWithoutAnAnswerAreSeenInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var x trouble
@@ -135,7 +135,7 @@ func TestSendsWithoutAnAnswerAreSeenInFlight(t *testing.T) { // R-D-124
 	})
 }
 
-func TestASlowSendIsTracedToTheWayOrTheBroker(t *testing.T) { // R-D-121: the broker's part is TestTheTimeOfPutsTellsASlowDisk
+func TestASlowSendIsTracedToTheWayOrTheBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var x trouble
@@ -170,7 +170,7 @@ func TestASlowSendIsTracedToTheWayOrTheBroker(t *testing.T) { // R-D-121: the br
 	})
 }
 
-func TestPausesOfTheCollectorAreSeen(t *testing.T) { // R-D-121
+func TestPausesOfTheCollectorAreSeen(t *testing.T) {
 	runtime.GC()
 	least, most := producer.GCPause(0), producer.GCPause(1)
 	require.Positive(t, most)

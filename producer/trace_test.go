@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// traced are the trace messages that a broker got, and the contexts in them.
+// traced returns the trace messages that a broker received, and their contexts.
 func traced(t testing.TB, b *fakeBroker, topic string) (reqs []*remoting.Command, list []trace.Context) {
 	t.Helper()
 	for _, req := range b.got() {
@@ -54,7 +54,7 @@ func tracedWorld(t *testing.T) (*world, *fakeBroker) {
 	return w, a
 }
 
-func TestATracedSendLeavesARecord(t *testing.T) { // R-A-01, R-A-04, R-A-07, R-A-18, R-A-19, R-A-20, R-A-23, R-A-24, R-A-32, R-A-35, R-A-36, R-A-37, R-A-42, R-A-44, R-A-48, R-D-128
+func TestATracedSendLeavesARecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		p := w.start(producer.Options{Trace: true, TraceTopic: "  ", ClientOptions: producer.ClientOptions{NameServers: []string{"ns:9876"}}})
@@ -79,13 +79,13 @@ func TestATracedSendLeavesARecord(t *testing.T) { // R-A-01, R-A-04, R-A-07, R-A
 		}
 		require.True(t, found)
 		time.Sleep(time.Minute)
-		reqs, _ = traced(t, a, trace.Topic) // what is traced is not traced again
+		reqs, _ = traced(t, a, trace.Topic) // trace messages are not traced
 		require.Len(t, reqs, 1)
 		require.NoError(t, p.Shutdown(t.Context()))
 	})
 }
 
-func TestWithoutTraceNothingOfItIsThere(t *testing.T) { // R-A-01
+func TestWithoutTraceNothingOfItIsThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		p := w.start(producer.Options{})
@@ -115,7 +115,7 @@ func (d *double) Append(c *trace.Context) bool {
 	return true
 }
 
-// double is a dispatcher of a test.
+// double is a fake dispatcher.
 type double struct {
 	mu           sync.Mutex
 	list         []*trace.Context
@@ -123,7 +123,7 @@ type double struct {
 	fail         error
 }
 
-func TestACustomTopicAndTheHooksReachTheTracesOwnProducer(t *testing.T) { // R-A-02, R-A-03, R-A-05
+func TestACustomTopicAndTheHooksReachTheTracesOwnProducer(t *testing.T) {
 	for name, o := range map[string]producer.Options{
 		"group":                    {},
 		"trace":                    {Trace: true},
@@ -156,12 +156,12 @@ func TestACustomTopicAndTheHooksReachTheTracesOwnProducer(t *testing.T) { // R-A
 	}
 }
 
-func TestWhatIsNotTraced(t *testing.T) { // R-A-22, R-A-27, R-A-29, R-A-30, R-A-31, R-A-32
+func TestWhatIsNotTraced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		w.topic(trace.Topic+"2", 1, a)
 		d := &double{}
-		p := w.start(producer.Options{Trace: true, Dispatcher: d}) // R-A-10
+		p := w.start(producer.Options{Trace: true, Dispatcher: d})
 		require.Equal(t, 1, d.starts)
 		_, err := p.Send(t.Context(), msg(trace.Topic+"2", "x"))
 		require.NoError(t, err)
@@ -191,7 +191,7 @@ func TestWhatIsNotTraced(t *testing.T) { // R-A-22, R-A-27, R-A-29, R-A-30, R-A-
 	})
 }
 
-func TestTheRecordsFields(t *testing.T) { // R-A-25, R-A-26, R-A-33, R-A-34, R-A-35, R-A-38
+func TestTheRecordsFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		d := &double{}
@@ -236,14 +236,14 @@ func TestTheRecordsFields(t *testing.T) { // R-A-25, R-A-26, R-A-33, R-A-34, R-A
 		}, nil)
 		require.NoError(t, err)
 		end := last()
-		require.Equal(t, trace.EndTransaction, end.Kind) // R-A-53
+		require.Equal(t, trace.EndTransaction, end.Kind)
 		require.Equal(t, trace.Commit, end.Beans[0].Type)
 		require.Equal(t, "COMMIT_MESSAGE", end.Beans[0].State)
 		require.Equal(t, "DefaultRegion", end.Region)
 	})
 }
 
-func TestATraceThatCannotBeSetUpLeavesTheProducer(t *testing.T) { // R-A-06, R-A-42
+func TestATraceThatCannotBeSetUpLeavesTheProducer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		var log strings.Builder
@@ -259,7 +259,7 @@ func TestATraceThatCannotBeSetUpLeavesTheProducer(t *testing.T) { // R-A-06, R-A
 	})
 }
 
-// dispatcher makes an asynchronous one in the world.
+// dispatcher creates an AsyncDispatcher.
 func (w *world) dispatcher(o producer.TraceOptions) *producer.AsyncDispatcher {
 	w.t.Helper()
 	o.ClientOptions = &producer.ClientOptions{NameServers: []string{"ns:9876"}, Dial: w.net.Dial}
@@ -268,7 +268,7 @@ func (w *world) dispatcher(o producer.TraceOptions) *producer.AsyncDispatcher {
 	w.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = d.Shutdown(ctx) // a test that cares has done it
+		_ = d.Shutdown(ctx) // tests that check the error call Shutdown themselves
 	})
 	return d
 }
@@ -277,13 +277,13 @@ func note(topic, id string) *trace.Context {
 	return &trace.Context{Kind: trace.Pub, Beans: []trace.Bean{{Topic: topic, MessageID: id}}}
 }
 
-func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) { // R-A-11, R-A-12, R-A-17, R-A-43, R-A-44, R-A-46, R-A-47, R-A-49
+func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		d := w.dispatcher(producer.TraceOptions{})
 		require.True(t, d.Append(note("T", "early"))) // before the start: kept
 		require.NoError(t, d.Start(t.Context()))
-		require.NoError(t, d.Start(t.Context())) // R-A-41
+		require.NoError(t, d.Start(t.Context()))
 		time.Sleep(499 * time.Millisecond)
 		require.Empty(t, a.got())
 		time.Sleep(10 * time.Millisecond)
@@ -314,17 +314,17 @@ func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) { // R-A-11, R
 		require.Len(t, list, 1+250+2)
 		require.EqualValues(t, 6, d.Discarded()) // the keys of the five do not fit a record's properties
 		require.NoError(t, d.Shutdown(t.Context()))
-		require.NoError(t, d.Shutdown(t.Context())) // R-A-58
+		require.NoError(t, d.Shutdown(t.Context()))
 		require.False(t, d.Append(note("T", "x")))
 		require.EqualValues(t, 7, d.Discarded())
 		require.ErrorIs(t, d.Start(t.Context()), producer.ErrClosed)
 	})
 }
 
-func TestAFullQueueDiscardsAtOnceAndCounts(t *testing.T) { // R-A-13, R-A-16, R-A-39
+func TestAFullQueueDiscardsAtOnceAndCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := tracedWorld(t)
-		d := w.dispatcher(producer.TraceOptions{}) // not started: nobody takes
+		d := w.dispatcher(producer.TraceOptions{}) // not started, so the queue fills
 		began := time.Now()
 		for range 1024 {
 			require.True(t, d.Append(note("T", "x")))
@@ -360,7 +360,7 @@ func (g *gate) BeforeRequest(_ string, req *remoting.Command) {
 
 func (g *gate) AfterResponse(string, *remoting.Command, *remoting.Command) {}
 
-func TestAFullPoolDiscardsAndTheWorkerLivesOn(t *testing.T) { // R-A-14, R-A-15, R-A-45
+func TestAFullPoolDiscardsAndTheWorkerLivesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		g := &gate{}
@@ -390,7 +390,7 @@ func TestAFullPoolDiscardsAndTheWorkerLivesOn(t *testing.T) { // R-A-14, R-A-15,
 	})
 }
 
-func TestAFlushWaitsNoLongerThanItMay(t *testing.T) { // R-A-55, R-A-57
+func TestAFlushWaitsNoLongerThanItMay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		hold := make(chan struct{})
@@ -425,7 +425,7 @@ func TestAFlushWaitsNoLongerThanItMay(t *testing.T) { // R-A-55, R-A-57
 	})
 }
 
-func TestTracingUnderManySendersLosesNothing(t *testing.T) { // R-A-40, R-A-60, R-A-61
+func TestTracingUnderManySendersLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		p := w.start(producer.Options{Trace: true, TraceOptions: producer.TraceOptions{Linger: 5 * time.Millisecond}})
@@ -452,7 +452,7 @@ func TestTracingUnderManySendersLosesNothing(t *testing.T) { // R-A-40, R-A-60, 
 	})
 }
 
-func TestTheTracingHookMindsNoMissingThings(t *testing.T) { // R-A-21, R-A-28, R-A-29
+func TestTheTracingHookMindsNoMissingThings(t *testing.T) {
 	hook := producer.TracingHook(&double{})
 	require.NoError(t, hook.BeforeSend(nil))
 	require.NoError(t, hook.AfterSend(nil))

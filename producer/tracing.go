@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// buildTrace sets up tracing if it is wanted. An error leaves the producer without it.
+// buildTrace sets up tracing if it is enabled. After an error, the producer runs without tracing.
 func (p *Producer) buildTrace() {
 	if !p.opts.Trace {
 		return
@@ -26,7 +26,7 @@ func (p *Producer) buildTrace() {
 	p.hooks = append(p.hooks, &tracing{to: p.tracer, topic: topic, errors: p.opts.TraceErrors})
 }
 
-// newDispatcher makes the asynchronous dispatcher of a producer. Its producer connects as this one does.
+// newDispatcher creates the default dispatcher, which inherits the producer's connection options.
 func (p *Producer) newDispatcher() (*AsyncDispatcher, error) {
 	o := p.opts.TraceOptions
 	o.Topic = cmp.Or(o.Topic, strings.TrimSpace(p.opts.TraceTopic))
@@ -38,7 +38,7 @@ func (p *Producer) newDispatcher() (*AsyncDispatcher, error) {
 	return NewAsyncDispatcher(p.group, o)
 }
 
-// tracing is the hook that makes a trace context of each send.
+// tracing is the hook that creates a trace context for each send.
 type tracing struct {
 	to     trace.Dispatcher
 	topic  string
@@ -48,12 +48,12 @@ type tracing struct {
 // Name implements SendHook.
 func (t *tracing) Name() string { return "trace" }
 
-// untraced says whether sends to a topic leave no trace.
+// untraced reports whether a send is exempt from tracing.
 func (t *tracing) untraced(c *SendContext) bool {
 	return c == nil || strings.HasPrefix(c.Topic, t.topic)
 }
 
-// BeforeSend implements SendHook: it fills in what is known, and sends nothing.
+// BeforeSend implements SendHook. It creates the trace context.
 func (t *tracing) BeforeSend(c *SendContext) error {
 	if t.untraced(c) {
 		return nil
@@ -83,11 +83,11 @@ func (t *tracing) AfterSend(c *SendContext) error {
 	if c.Result != nil {
 		x.Success, x.Region, bean.OffsetID = c.Result.Status == OK, c.Result.Region, c.Result.OffsetID
 	}
-	t.to.Append(x) // it counts what it discards
+	t.to.Append(x) // the dispatcher counts discarded contexts
 	return nil
 }
 
-// traceEnd notes the end of a transaction.
+// traceEnd traces the end of a transaction.
 func (p *Producer) traceEnd(e endContext) {
 	if p.tracer == nil {
 		return

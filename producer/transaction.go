@@ -10,20 +10,20 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// TransactionState is the fate of a prepared message.
+// TransactionState is the outcome of a local transaction.
 type TransactionState int32
 
-// The states, as the wire has them.
+// The states have the same values as on the wire.
 const (
 	// Unknown leaves the message prepared; the broker asks again.
 	Unknown TransactionState = 0
 	// Commit lets consumers see the message.
 	Commit TransactionState = 8
-	// Rollback drops it.
+	// Rollback discards the message.
 	Rollback TransactionState = 12
 )
 
-// String is the name in the original.
+// String returns RocketMQ's name for the state.
 func (s TransactionState) String() string {
 	switch s {
 	case Commit:
@@ -34,30 +34,32 @@ func (s TransactionState) String() string {
 	return trace.StateUnknown
 }
 
-// TransactionListener decides transactions. An error or a panic means [Unknown], and its text is sent to the broker; so does a state
-// that does not exist.
+// TransactionListener decides transactions. An error, a panic or an invalid state counts as [Unknown]. The error text is
+// sent to the broker.
 type TransactionListener interface {
-	// Execute runs the local transaction for a message that was prepared; its unique id is in result, arg is the sender's.
+	// Execute runs the local transaction for a prepared message. result holds the unique id, and arg comes from the sender.
 	Execute(ctx context.Context, m *message.Message, result Result, arg any) (TransactionState, error)
-	// Check finds out what became of the local transaction of a message, maybe of an earlier process. The broker asks until it is told.
+	// Check returns the outcome of a message's local transaction, which an earlier process may have run. The broker repeats
+	// the check while the outcome is Unknown.
 	Check(ctx context.Context, m *message.Received) (TransactionState, error)
 }
 
 // Executor runs a local transaction, as [TransactionListener.Execute] does.
 type Executor func(ctx context.Context, m *message.Message, result Result, arg any) (TransactionState, error)
 
-// TransactionResult is what became of a transaction's message as far as its sender knows.
+// TransactionResult describes a transactional send.
 type TransactionResult struct {
 	Result
-	// State is what the broker was told.
+	// State is the outcome sent to the broker.
 	State TransactionState
 	// Err is the local transaction's error.
 	Err error
 }
 
-// SendInTransaction sends a message that consumers do not see yet, runs the local transaction of Options.Listener, and tells the broker
-// its outcome. A message that is stored but not [OK] is rolled back without running it. A delay of the message is taken out. The broker
-// asks later when the outcome did not reach it. The error is that of [Producer.Send], or [ErrNoListener].
+// SendInTransaction stores a message hidden from consumers, calls Options.Listener.Execute and sends the outcome to the
+// broker. If the outcome is lost, the broker checks later. A status other than [OK] causes a rollback without calling
+// Execute. The message's delay level is ignored. SendInTransaction returns the errors of [Producer.Send], or
+// [ErrNoListener].
 func (p *Producer) SendInTransaction(ctx context.Context, m *message.Message, arg any) (TransactionResult, error) {
 	if p.opts.Listener == nil {
 		return TransactionResult{}, ErrNoListener
@@ -65,8 +67,8 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *message.Message, ar
 	return p.transact(ctx, m, p.opts.Listener.Execute, arg)
 }
 
-// SendInTransactionBy is SendInTransaction with a local transaction of its own. Checks go to Options.Listener, without which they
-// are answered [Unknown].
+// SendInTransactionBy is like SendInTransaction, but runs execute as the local transaction. Checks still go to
+// Options.Listener. Without a listener they return [Unknown].
 func (p *Producer) SendInTransactionBy(ctx context.Context, m *message.Message, execute Executor, arg any) (TransactionResult, error) {
 	if execute == nil {
 		return TransactionResult{}, ErrNoListener
@@ -80,25 +82,25 @@ func (p *Producer) transact(ctx context.Context, m *message.Message, execute Exe
 		return TransactionResult{}, err
 	}
 	p.locals.Add(1)
-	defer p.less(&p.locals)
+	defer p.decrement(&p.locals)
 	var t TransactionResult
-	if t.Result, err = p.wait(ctx, m, r, target{}); err != nil {
+	if t.Result, err = p.sendAndWait(ctx, m, r, target{}); err != nil {
 		return TransactionResult{}, err
 	}
 	if t.TransactionID == "" {
 		t.TransactionID = t.MessageID
 	}
 	if t.State = Rollback; t.Status == OK {
-		t.State, t.Err = p.decide(func() (TransactionState, error) { return execute(ctx, m, t.Result, arg) })
+		t.State, t.Err = p.callListener(func() (TransactionState, error) { return execute(ctx, m, t.Result, arg) })
 	}
 	if err := p.endTransaction(ctx, m, r, &t); err != nil {
-		p.opts.Logger.Warn("end of a transaction not sent", "id", t.MessageID, "state", t.State, "err", err) // a check will ask
+		p.opts.Logger.Warn("transaction outcome not sent", "id", t.MessageID, "state", t.State, "err", err) // the broker checks later
 	}
 	return t, nil
 }
 
-// decide asks a listener; whatever goes wrong leaves the outcome open.
-func (p *Producer) decide(ask func() (TransactionState, error)) (state TransactionState, err error) {
+// callListener maps errors, panics and invalid states to Unknown.
+func (p *Producer) callListener(ask func() (TransactionState, error)) (state TransactionState, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			state, err = Unknown, fmt.Errorf("panic: %v", v)
@@ -115,7 +117,7 @@ func (p *Producer) decide(ask func() (TransactionState, error)) (state Transacti
 	return state, nil
 }
 
-// endTransaction tells the broker that has the prepared message what became of it.
+// endTransaction sends the outcome to the broker that holds the prepared message.
 func (p *Producer) endTransaction(ctx context.Context, m *message.Message, r *prepared, t *TransactionResult) error {
 	_, offset, err := message.ParseOffsetID(t.OffsetID)
 	if err != nil {
@@ -131,7 +133,7 @@ func (p *Producer) endTransaction(ctx context.Context, m *message.Message, r *pr
 		remoting.Bool("fromTransactionCheck", false), remoting.String("msgId", t.MessageID),
 		remoting.String("bname", t.Queue.BrokerName),
 	}
-	if t.TransactionID != t.MessageID { // the broker's word for it
+	if t.TransactionID != t.MessageID { // the broker assigned its own id
 		fields = append(fields, remoting.String("transactionId", t.TransactionID))
 	}
 	req := remoting.NewRequest(remoting.EndTransaction, fields...)
@@ -139,12 +141,12 @@ func (p *Producer) endTransaction(ctx context.Context, m *message.Message, r *pr
 		req.Remark = "executeLocalTransactionBranch exception: " + t.Err.Error()
 	}
 	p.traceEnd(endContext{m, r.topic, t.MessageID, addr, t.TransactionID, t.State, false})
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.opts.SendTimeout) // also when the sender has gone meanwhile
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.opts.SendTimeout) // even if the caller has cancelled
 	defer cancel()
 	return p.client.Oneway(ctx, addr, req)
 }
 
-// CheckTransaction implements client.Producer: it has the listener asked on the pool of checks.
+// CheckTransaction implements client.Producer. It queues a call to the listener's Check method.
 func (p *Producer) CheckTransaction(addr string, req *remoting.Command, m *message.Received) {
 	p.stats.checks.Add(1)
 	work := func() {
@@ -153,7 +155,7 @@ func (p *Producer) CheckTransaction(addr string, req *remoting.Command, m *messa
 		}
 	}
 	if !p.checks.submit(job(work)) {
-		p.opts.Logger.Warn("check of a transaction dropped", "id", m.ID(), "limit", p.opts.CheckQueue) // the broker asks again
+		p.opts.Logger.Warn("transaction check dropped", "id", m.ID(), "limit", p.opts.CheckQueue) // the broker asks again
 	}
 }
 
@@ -161,14 +163,14 @@ func (p *Producer) answerCheck(addr string, req *remoting.Command, m *message.Re
 	if p.client.Namespace() != "" {
 		m.Topic = p.client.Namespace().Unwrap(m.Topic)
 	}
-	state, err := p.decide(func() (TransactionState, error) {
+	state, err := p.callListener(func() (TransactionState, error) {
 		if p.opts.Listener == nil {
 			return Unknown, ErrNoListener
 		}
 		return p.opts.Listener.Check(p.ctx, m)
 	})
 	if err != nil {
-		p.opts.Logger.Warn("check of a transaction", "id", m.ID(), "err", err)
+		p.opts.Logger.Warn("transaction check failed", "id", m.ID(), "err", err)
 	}
 	f := req.Fields.Reader()
 	answer := remoting.NewRequest(remoting.EndTransaction,
@@ -176,7 +178,7 @@ func (p *Producer) answerCheck(addr string, req *remoting.Command, m *message.Re
 		remoting.Int("commitLogOffset", f.Int64("commitLogOffset")), remoting.Int("commitOrRollback", int64(state)),
 		remoting.Bool("fromTransactionCheck", true), remoting.String("msgId", m.ID()))
 	if f.Err() != nil {
-		p.opts.Logger.Warn("check of a transaction", "id", m.ID(), "err", f.Err())
+		p.opts.Logger.Warn("transaction check failed", "id", m.ID(), "err", f.Err())
 		return
 	}
 	for _, name := range []string{"transactionId", "bname"} {

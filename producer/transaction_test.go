@@ -33,7 +33,7 @@ func (l *listener) Check(_ context.Context, m *message.Received) (producer.Trans
 	return l.check(m)
 }
 
-func TestATransactionsMessageIsPreparedAndThenDecided(t *testing.T) { // R-D-006, R-D-036, R-D-113, R-D-114
+func TestATransactionsMessageIsPreparedAndThenDecided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -89,7 +89,7 @@ func TestATransactionsMessageIsPreparedAndThenDecided(t *testing.T) { // R-D-006
 	})
 }
 
-func TestAMessageThatMayNotSurviveIsRolledBack(t *testing.T) { // R-D-113, R-D-116
+func TestAMessageThatMayNotSurviveIsRolledBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -133,8 +133,7 @@ func TestAMessageThatMayNotSurviveIsRolledBack(t *testing.T) { // R-D-113, R-D-1
 	})
 }
 
-// checkOf is a broker's question for a prepared message.
-// The process that prepared a message may have ended. Another one of its group decides then, whatever it sends itself.
+// The process that prepared a message may have exited. Another producer of the group must then receive the check.
 func TestAProducerThatHasSentNothingIsAskedAboutItsGroupsTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -172,7 +171,7 @@ func checkOf(t testing.TB, group string) *remoting.Command {
 	return req
 }
 
-func TestACheckIsAnsweredWithWhatTheListenerFinds(t *testing.T) { // R-D-115
+func TestACheckIsAnsweredWithWhatTheListenerFinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -220,7 +219,7 @@ func TestACheckIsAnsweredWithWhatTheListenerFinds(t *testing.T) { // R-D-115
 	})
 }
 
-func TestChecksWaitOnAPoolOfTheirOwn(t *testing.T) { // R-D-115
+func TestChecksWaitOnAPoolOfTheirOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -267,7 +266,7 @@ func TestARequestGetsItsReply(t *testing.T) {
 			if asked["mode"] == "silent" {
 				return nil
 			}
-			require.NotEmpty(t, a.got(remoting.Heartbeat)) // the broker knows whom to bring the reply to
+			require.NotEmpty(t, a.got(remoting.Heartbeat)) // the broker knows the reply's recipient
 			p, err := message.NewProperties("CORRELATION_ID", asked["CORRELATION_ID"], "MSG_TYPE", "reply")
 			require.NoError(t, err)
 			push := remoting.NewRequest(remoting.PushReplyMessage, remoting.String("topic", "c_REPLY_TOPIC"), remoting.String("properties", string(p)))

@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-// captured are the requests of a real client with one code.
+// captured returns a real client's recorded requests with the given code.
 func captured(t *testing.T, file string, code int32) (found []*remoting.Command) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "testdata", "wire", file))
@@ -76,7 +76,7 @@ func masked(p message.Properties) map[string]string {
 	return m
 }
 
-// replay makes of a captured request the message that was sent.
+// replay rebuilds the message from a recorded request.
 func replay(t *testing.T, c *remoting.Command, body []byte, p message.Properties, drop ...string) *message.Message {
 	t.Helper()
 	for _, name := range append(drop, message.PropertyUniqueKey, message.PropertyWait) {
@@ -89,7 +89,7 @@ func replay(t *testing.T, c *remoting.Command, body []byte, p message.Properties
 	return &message.Message{Topic: topic, Body: body, Properties: p}
 }
 
-func TestRequestsAreThoseOfTheRealClient(t *testing.T) { // R-D-020, R-D-030, R-D-051, R-D-052
+func TestRequestsAreThoseOfTheRealClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		b := w.broker("broker-a")
@@ -144,7 +144,7 @@ func TestRequestsAreThoseOfTheRealClient(t *testing.T) { // R-D-020, R-D-030, R-
 	})
 }
 
-func TestTheLongFormIsThatOfTheOldestClient(t *testing.T) { // R-D-052
+func TestTheLongFormIsThatOfTheOldestClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		b := w.broker("broker-a")
@@ -160,7 +160,7 @@ func TestTheLongFormIsThatOfTheOldestClient(t *testing.T) { // R-D-052
 		_, err := p.Send(t.Context(), replay(t, want, want.Body, message.Properties(want.Fields.Get("properties"))))
 		require.NoError(t, err)
 		got := b.got(remoting.SendMessage)[0]
-		for _, name := range []string{"reconsumeTimes", "unitMode", "batch", "bname"} { // what later lines added, which old ones pass over
+		for _, name := range []string{"reconsumeTimes", "unitMode", "batch", "bname"} { // added by later versions; old brokers ignore them
 			got.Fields.Delete(name)
 		}
 		old, now := shape(t, want), shape(t, got)
@@ -170,7 +170,7 @@ func TestTheLongFormIsThatOfTheOldestClient(t *testing.T) { // R-D-052
 	})
 }
 
-func TestRequestsAreThoseOfTheNewestClient(t *testing.T) { // R-D-051, R-D-052
+func TestRequestsAreThoseOfTheNewestClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		b := w.broker("broker-a")

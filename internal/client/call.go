@@ -9,18 +9,19 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// Call sends a request and returns the answer, whatever its code is. Errors are those of package remoting; [ErrClosed] besides.
+// Call sends a request and returns the response, whatever its code. Errors come from package remoting or match
+// [ErrClosed].
 func (c *Client) Call(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
 	req = c.before(addr, req)
 	resp, err := c.rpc.Call(ctx, addr, req)
 	if err != nil {
-		return nil, c.failed(addr, err)
+		return nil, c.noteError(addr, err)
 	}
 	c.after(addr, req, resp)
 	return resp, nil
 }
 
-// Do is Call that makes an answer other than SUCCESS a [*BrokerError].
+// Do is like Call, but returns a [*BrokerError] for any response other than SUCCESS.
 func (c *Client) Do(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
 	resp, err := c.Call(ctx, addr, req)
 	if err != nil {
@@ -29,22 +30,22 @@ func (c *Client) Do(ctx context.Context, addr string, req *remoting.Command) (*r
 	return resp, success(addr, req, resp)
 }
 
-// Begin is [remoting.Client.Begin]; w is told errors as they are, see [Client.Closed].
+// Begin wraps [remoting.Client.Begin]. The waiter receives unwrapped errors; see [Client.Closed].
 func (c *Client) Begin(ctx context.Context, addr string, req *remoting.Command, p *remoting.Pending, w remoting.Waiter) error {
 	req, w = c.hooked(addr, req, w)
-	return c.failed(addr, c.rpc.Begin(ctx, addr, req, p, w))
+	return c.noteError(addr, c.rpc.Begin(ctx, addr, req, p, w))
 }
 
-// Async is Begin for requests that are not to be too many, see [remoting.Client.Async].
+// Async is like Begin, but limits the requests in flight; see [remoting.Client.Async].
 func (c *Client) Async(ctx context.Context, addr string, req *remoting.Command, p *remoting.Pending, w remoting.Waiter) error {
 	req, w = c.hooked(addr, req, w)
-	return c.failed(addr, c.rpc.Async(ctx, addr, req, p, w))
+	return c.noteError(addr, c.rpc.Async(ctx, addr, req, p, w))
 }
 
-// Abort ends the wait for the answers to an owner's requests, see [remoting.Client.Abort].
+// Abort cancels all pending requests of an owner; see [remoting.Client.Abort].
 func (c *Client) Abort(owner any, cause error) { c.rpc.Abort(owner, cause) }
 
-// hooked lets the hooks see a request, and later its answer.
+// hooked runs the request hooks and wraps w so that the response hooks run too.
 func (c *Client) hooked(addr string, req *remoting.Command, w remoting.Waiter) (*remoting.Command, remoting.Waiter) {
 	if len(c.opts.Hooks) == 0 {
 		return req, w
@@ -53,7 +54,7 @@ func (c *Client) hooked(addr string, req *remoting.Command, w remoting.Waiter) (
 	return req, &hooked{c, addr, req, w}
 }
 
-// hooked is a waiter behind the hooks.
+// hooked runs the response hooks before it notifies a waiter.
 type hooked struct {
 	client *Client
 	addr   string
@@ -61,39 +62,40 @@ type hooked struct {
 	then   remoting.Waiter
 }
 
-// Answered implements remoting.Waiter. It has a goroutine of its own, since a hook may take its time.
+// Answered implements remoting.Waiter. It starts a goroutine because a hook may block.
 func (h *hooked) Answered(resp *remoting.Command, err error) {
-	tell := func() {
+	notify := func() {
 		if err == nil {
 			h.client.after(h.addr, h.req, resp)
 		}
 		h.then.Answered(resp, err)
 	}
-	if !h.client.spawn(tell) {
-		tell() // nothing else waits for this goroutine any more
+	if !h.client.spawn(notify) {
+		notify() // the client is closed, so blocking here delays nobody
 	}
 }
 
-// Oneway sends a request that is not answered.
+// Oneway sends a request that has no response.
 func (c *Client) Oneway(ctx context.Context, addr string, req *remoting.Command) error {
-	return c.failed(addr, c.rpc.Oneway(ctx, addr, c.before(addr, req)))
+	return c.noteError(addr, c.rpc.Oneway(ctx, addr, c.before(addr, req)))
 }
 
-// failed is Closed that has routes looked up soon when no connection to a broker could be made: it may be back at another address.
-func (c *Client) failed(addr string, err error) error {
+// noteError returns Closed(err). After a failed connect it also schedules a route refresh, because the broker may have
+// moved.
+func (c *Client) noteError(addr string, err error) error {
 	if errors.Is(err, remoting.ErrConnect) && slices.Contains(c.routes.addrs(), addr) {
 		c.refreshSoon()
 	}
 	return c.Closed(err)
 }
 
-// Connected says whether a request to addr would leave without waiting for a connect.
+// Connected reports whether a connection to addr is open.
 func (c *Client) Connected(addr string) bool { return c.rpc.Connected(addr) }
 
-// Connects is how many connects were begun ever.
+// Connects returns the total number of connection attempts.
 func (c *Client) Connects() int64 { return c.rpc.Connects() }
 
-// before lets the hooks see req, or a copy of it, since they may add fields.
+// before runs the request hooks. They receive a copy of req because they may add fields.
 func (c *Client) before(addr string, req *remoting.Command) *remoting.Command {
 	if len(c.opts.Hooks) == 0 {
 		return req
@@ -112,7 +114,7 @@ func (c *Client) after(addr string, req, resp *remoting.Command) {
 	}
 }
 
-// guard keeps a hook's panic from what the request is part of: a send's callback, the loop of heartbeats.
+// guard logs a hook's panic, so that the panic cannot stop a send or the heartbeat loop.
 func (c *Client) guard(when string, hook func()) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -122,7 +124,7 @@ func (c *Client) guard(when string, hook func()) {
 	hook()
 }
 
-// Closed adds [ErrClosed] where the client's end is the reason.
+// Closed adds [ErrClosed] to a non-nil err if the client is closed.
 func (c *Client) Closed(err error) error {
 	if err != nil && c.ctx.Err() != nil {
 		return errors.Join(ErrClosed, err)

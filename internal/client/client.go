@@ -13,52 +13,52 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Producer is a producer group's member in a client.
+// Producer is the interface through which a client calls a registered producer.
 type Producer interface {
-	// CheckTransaction is asked for the outcome of a prepared message (request 39), which is m; req has the fields that the
-	// answer repeats, addr is where it goes. It must not wait.
+	// CheckTransaction handles a broker's check of the prepared message m. The answer goes to addr and repeats fields of
+	// req. It must not block.
 	CheckTransaction(addr string, req *remoting.Command, m *message.Received)
-	// TakeReply gets an answer to a request message (326) and says whether it waited for it.
+	// TakeReply receives the reply to a request message and reports whether the producer was waiting for it.
 	TakeReply(m *message.Received) bool
 }
 
-// Consumer is a consumer group's member in a client.
+// Consumer is the interface through which a client calls a registered consumer.
 type Consumer interface {
-	// Heartbeat is what brokers are told of it now.
+	// Heartbeat returns the consumer's part of the next heartbeat.
 	Heartbeat() ConsumerData
-	// MembersChanged is the notice that the group's members or topics (40), or the queues of a topic have changed. It must not wait.
+	// MembersChanged is called when the group's members, topics or queues change. It must not block.
 	MembersChanged()
-	// Serve answers the other requests to a consumer group (220, 221, 307, 309), as a [remoting.Handler] does.
+	// Serve handles administrative requests: offset reset, status, running info and direct consumption.
 	Serve(ctx context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command
 }
 
 // Client is one client instance. Its methods may be called from many goroutines.
 type Client struct {
-	opts  Options // set by New, read-only after it
+	opts  Options // set by New, then read-only
 	id    string
 	rpc   *remoting.Client
 	names *names
 	ids   *IDs
 
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
-	work     sync.WaitGroup
-	beat     chan struct{} // holds one token: send heartbeats now
-	lookSoon chan struct{} // holds one token: refresh the routes now
-	lostAt   atomic.Int64  // when the connection to a broker was last lost, Unix nanoseconds
-	begin    sync.Once     // starts the loops
+	ctx        context.Context // ends with Close
+	cancel     context.CancelFunc
+	work       sync.WaitGroup
+	beat       chan struct{} // holds one token: send heartbeats now
+	refreshNow chan struct{} // holds one token: refresh the routes now
+	lostAt     atomic.Int64  // when a broker connection was last lost, Unix nanoseconds
+	startOnce  sync.Once     // starts the loops
 
 	routes  routes
-	findAll atomic.Bool // routes has all brokers, not only those of topics in use
+	findAll atomic.Bool // track all brokers, not only the brokers of topics in use
 
-	mu        sync.RWMutex
-	producers map[string]Producer
-	consumers map[string]Consumer
-	versions  map[string]int32         // by broker address, as its answers to heartbeats say; 0: it does not say
-	meetings  map[string]chan struct{} // by broker address, closed when the first heartbeat to it ended
+	mu         sync.RWMutex
+	producers  map[string]Producer
+	consumers  map[string]Consumer
+	versions   map[string]int32         // from heartbeat responses, by broker address; 0 if the broker reports none
+	handshakes map[string]chan struct{} // by broker address; closed when the first heartbeat finishes
 }
 
-// New returns a client that has connected to nobody yet. An error matches [ErrOptions].
+// New returns a client that connects on first use. An error matches [ErrOptions].
 func New(o *Options) (*Client, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
@@ -66,9 +66,9 @@ func New(o *Options) (*Client, error) {
 	}
 	c := &Client{
 		opts: opts, id: opts.id(), ids: NewIDs(opts.IP), beat: make(chan struct{}, 1),
-		lookSoon:  make(chan struct{}, 1),
-		producers: map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
-		meetings: map[string]chan struct{}{},
+		refreshNow: make(chan struct{}, 1),
+		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
+		handshakes: map[string]chan struct{}{},
 	}
 	c.routes.init()
 	c.rpc, err = remoting.NewClient(&remoting.ClientOptions{
@@ -84,9 +84,9 @@ func New(o *Options) (*Client, error) {
 	return c, nil
 }
 
-// start runs the client's loops; the first producer or consumer does it.
+// start launches the background loops when the first producer or consumer registers.
 func (c *Client) start() {
-	c.begin.Do(func() {
+	c.startOnce.Do(func() {
 		c.work.Go(c.refreshLoop)
 		c.work.Go(c.heartbeatLoop)
 		if c.opts.AddressServer != "" {
@@ -95,13 +95,13 @@ func (c *Client) start() {
 	})
 }
 
-// ID is the client id, ip@instance[@unit].
+// ID returns the client id, ip@instance[@unit].
 func (c *Client) ID() string { return c.id }
 
-// Namespace is put before the names that users give.
+// Namespace returns the prefix for topic and group names.
 func (c *Client) Namespace() Namespace { return Namespace(c.opts.Namespace) }
 
-// Options are the effective ones.
+// Options returns the options with defaults applied.
 func (c *Client) Options() Options { return c.opts }
 
 // UniqueID returns a new unique id.
@@ -123,7 +123,7 @@ func register[T any](c *Client, members map[string]T, group string, member T) er
 	if c.ctx.Err() != nil {
 		return ErrClosed
 	}
-	if _, there := members[group]; there {
+	if _, exists := members[group]; exists {
 		return fmt.Errorf("%w: %s", ErrDuplicateGroup, group)
 	}
 	members[group] = member
@@ -132,30 +132,30 @@ func register[T any](c *Client, members map[string]T, group string, member T) er
 	return nil
 }
 
-// UnregisterProducer takes a group's producer out and tells all brokers (35). What a broker says to it is not an error.
+// UnregisterProducer removes a group's producer and notifies the brokers. Failures are only logged.
 func (c *Client) UnregisterProducer(ctx context.Context, group string) {
 	c.mu.Lock()
-	_, there := c.producers[group]
+	_, exists := c.producers[group]
 	delete(c.producers, group)
 	c.mu.Unlock()
-	if there {
-		c.sayGoodbye(ctx, "producerGroup", group)
+	if exists {
+		c.unregister(ctx, "producerGroup", group)
 	}
 }
 
-// UnregisterConsumer takes a group's consumer out and tells all brokers (35), which then tell the other members.
+// UnregisterConsumer removes a group's consumer and notifies the brokers, which notify the other members.
 func (c *Client) UnregisterConsumer(ctx context.Context, group string) {
 	c.mu.Lock()
-	_, there := c.consumers[group]
+	_, exists := c.consumers[group]
 	delete(c.consumers, group)
 	c.mu.Unlock()
-	if there {
-		c.sayGoodbye(ctx, "consumerGroup", group)
+	if exists {
+		c.unregister(ctx, "consumerGroup", group)
 	}
 }
 
-// sayGoodbye unregisters a group from all brokers that are connected; the others know nothing of it.
-func (c *Client) sayGoodbye(ctx context.Context, field, group string) {
+// unregister removes a group from all connected brokers. Other brokers dropped it with the connection.
+func (c *Client) unregister(ctx context.Context, field, group string) {
 	var all sync.WaitGroup
 	for _, addr := range c.routes.addrs() {
 		if !c.rpc.Connected(addr) {
@@ -173,9 +173,8 @@ func (c *Client) sayGoodbye(ctx context.Context, field, group string) {
 	all.Wait()
 }
 
-// Close ends the loops and the connections; requests that wait for an answer fail. It returns when no goroutine of the client is left.
-// Producers and consumers must have been unregistered before, else brokers notice by the lost connections. It must not be called from
-// a callback or a [Consumer]'s method. A second call does nothing.
+// Close stops the loops, closes the connections and waits for all goroutines. Pending requests fail. Unregister producers
+// and consumers first. Close must not be called from a callback or a [Consumer] method. A second call does nothing.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.cancel()
@@ -184,11 +183,11 @@ func (c *Client) Close() {
 	c.work.Wait()
 }
 
-// handle serves the requests of brokers.
+// handle serves requests from brokers.
 func (c *Client) handle(ctx context.Context, conn *remoting.Conn, req *remoting.Command) *remoting.Command {
 	switch req.Code {
 	case remoting.CheckTransactionState:
-		c.check(conn, req)
+		c.dispatchCheck(conn, req)
 		return nil
 	case remoting.NotifyConsumerIDsChanged:
 		if k := c.consumer(req.Fields.Get("consumerGroup")); k != nil {
@@ -196,7 +195,7 @@ func (c *Client) handle(ctx context.Context, conn *remoting.Conn, req *remoting.
 		}
 		return nil
 	case remoting.PushReplyMessage:
-		return c.reply(ctx, conn, req)
+		return c.deliverReply(ctx, conn, req)
 	case remoting.ResetConsumerOffset, remoting.GetConsumerStatus, remoting.GetConsumerRunningInfo, remoting.ConsumeMessageDirectly:
 		group := req.Fields.Get("group")
 		if group == "" {
@@ -222,31 +221,31 @@ func (c *Client) producer(group string) Producer {
 	return c.producers[group]
 }
 
-// check hands a check of a transaction to the producer of the group that the message names.
-func (c *Client) check(conn *remoting.Conn, req *remoting.Command) {
+// dispatchCheck passes a transaction check to the producer of the message's group.
+func (c *Client) dispatchCheck(conn *remoting.Conn, req *remoting.Command) {
 	for m, err := range DecodeRecords(req.Body, c.opts.MaxBody) {
-		if err != nil { // nobody decides by a body that is not the one that was sent; the broker asks again
-			c.opts.Logger.Warn("check of a transaction without its message", "broker", conn.RemoteAddr(), "err", err)
+		if err != nil { // never decide on a damaged body; the broker checks again
+			c.opts.Logger.Warn("transaction check has an unreadable message", "broker", conn.RemoteAddr(), "err", err)
 			return
 		}
 		group, _ := m.Properties.Get(message.PropertyProducerGroup)
 		if p := c.producer(group); p != nil {
 			p.CheckTransaction(conn.Dialed(), req, m)
 		} else {
-			c.opts.Logger.Warn("check of a transaction of a group that is not here", "group", group, "broker", conn.RemoteAddr())
+			c.opts.Logger.Warn("transaction check for an unregistered group", "group", group, "broker", conn.RemoteAddr())
 		}
 		return
 	}
 }
 
-// reply hands the answer to a request message to whoever waits for it. The broker gets its answer first: the one who waits may close
-// the client at once, and the broker would then report to the sender that the reply was lost.
-func (c *Client) reply(ctx context.Context, conn *remoting.Conn, req *remoting.Command) *remoting.Command {
+// deliverReply passes a reply to the waiting producer. It acknowledges the reply first, because the producer may close
+// the client at once. The broker would then report the reply as lost.
+func (c *Client) deliverReply(ctx context.Context, conn *remoting.Conn, req *remoting.Command) *remoting.Command {
 	m, err := readReply(req, c.opts.MaxBody)
 	if err != nil {
 		return req.Refuse(remoting.SystemError, "%v", err)
 	}
-	// Success also for a late reply: the broker gains nothing when it tries again.
+	// A late reply is acknowledged too, because a retry would not help.
 	if err := conn.Respond(ctx, req, req.Reply(remoting.Success)); err != nil {
 		c.opts.Logger.Debug("reply not acknowledged", "broker", conn.RemoteAddr(), "err", err)
 	}
@@ -257,12 +256,12 @@ func (c *Client) reply(ctx context.Context, conn *remoting.Conn, req *remoting.C
 	}
 	c.mu.RUnlock()
 	if !slices.ContainsFunc(producers, func(p Producer) bool { return p.TakeReply(m) }) {
-		c.opts.Logger.Warn("reply that nobody waits for", "topic", m.Topic)
+		c.opts.Logger.Warn("reply has no pending request", "topic", m.Topic)
 	}
 	return nil
 }
 
-// readReply makes a message of request 326, whose fields are those of a send.
+// readReply decodes a pushed reply, which has the same fields as a send.
 func readReply(req *remoting.Command, maxBody int) (*message.Received, error) {
 	f := req.Fields.Reader()
 	m := &message.Received{StoreTimestamp: f.OptInt64("storeTimestamp", 0)}
@@ -272,7 +271,7 @@ func readReply(req *remoting.Command, maxBody int) (*message.Received, error) {
 	m.BornTimestamp = f.OptInt64("bornTimestamp", 0)
 	m.ReconsumeTimes = f.OptInt32("reconsumeTimes", 0)
 	m.Properties = message.Properties(req.Fields.Get("properties"))
-	m.BornHost, _ = message.ParseHost(req.Fields.Get("bornHost")) // names only, and not in old brokers
+	m.BornHost, _ = message.ParseHost(req.Fields.Get("bornHost")) // informational; old brokers omit the hosts
 	m.StoreHost, _ = message.ParseHost(req.Fields.Get("storeHost"))
 	m.BodyCRC = message.CRC(req.Body)
 	body, err := Decompress(req.Body, m.SysFlag, maxBody)

@@ -21,7 +21,7 @@ import (
 
 const brokerA, brokerB = "10.0.0.1:10911", "10.0.0.2:10911"
 
-// requests notes what brokers were asked.
+// requests records the requests that brokers receive.
 type requests struct {
 	mu   sync.Mutex
 	list []*remoting.Command
@@ -63,7 +63,7 @@ func newClient(t *testing.T, n *mqtest.Net, o client.Options) *client.Client {
 	return c
 }
 
-// member is a producer and a consumer that notes what comes.
+// member is a producer and consumer that records its calls.
 type member struct {
 	data    client.ConsumerData
 	checks  chan *message.Received
@@ -204,7 +204,7 @@ func TestNameServersAreTakenInTurn(t *testing.T) {
 	})
 }
 
-// A name server that was started anew knows no topic until the brokers have registered.
+// A name server that restarted knows no topic until the brokers have registered.
 func TestANameServerWithoutRoutesHidesNoTopicThatAnotherKnows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mqtest.New(t)
@@ -267,7 +267,7 @@ func TestHeartbeatsTellEveryBrokerOfTheGroups(t *testing.T) {
 		}}))
 		_, err := c.Route(t.Context(), "T", nil)
 		require.NoError(t, err)
-		synctest.Wait() // both are told at once, since they are new; and once more when the loop was still at it as the route came
+		synctest.Wait() // new brokers get a heartbeat at once, and a second if the loop was running when the route arrived
 		beats := seen.of(remoting.Heartbeat)
 		told := len(beats)
 		require.Contains(t, []int{2, 4}, told)
@@ -376,7 +376,7 @@ func TestABrokerThatWasLostIsLookedForMoreOften(t *testing.T) {
 		require.EqualValues(t, 2, m.changes.Load(), "the consumer has to rebalance")
 		time.Sleep(10 * time.Minute)
 		asked := names.Asked("T")
-		time.Sleep(5 * time.Minute) // brokerB is still down, which is no reason to go on like that
+		time.Sleep(5 * time.Minute) // fast refreshes stop although brokerB is still down
 		require.LessOrEqual(t, names.Asked("T"), asked+20)
 	})
 }
@@ -431,7 +431,7 @@ func TestRequestsOfBrokersReachTheGroup(t *testing.T) {
 	})
 }
 
-// Whoever waits for a reply may close the client as soon as it is there. The broker must have its answer by then.
+// The client may close as soon as a reply arrives, so the broker must get its acknowledgement first.
 func TestABrokerIsAnsweredBeforeItsReplyIsHandedOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mqtest.New(t)

@@ -13,11 +13,11 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ErrCompressed says that a compressed body cannot be read.
+// ErrCompressed means that a body cannot be decompressed.
 var ErrCompressed = errors.New("compressed body")
 
-// Decompress returns the plain form of a body whose flags say how it is compressed; without [message.FlagCompressed] that
-// is the body itself. More than limit bytes are refused. Errors match [ErrCompressed].
+// Decompress decompresses a body according to its flags. Without [message.FlagCompressed] it returns the body itself. It
+// rejects results larger than limit bytes. Errors match [ErrCompressed].
 func Decompress(body []byte, flag message.SysFlag, limit int) ([]byte, error) {
 	var r io.Reader
 	var err error

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// A listener must not decide by a body that is not the one that was sent; the broker asks again.
+// A listener must not decide on a damaged body. The broker checks again.
 func TestACheckWithADamagedBodyReachesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mqtest.New(t)

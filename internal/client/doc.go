@@ -1,10 +1,9 @@
-// Package client is what a producer and a consumer of one process share: the connections to name servers and brokers, the
-// routes of topics, the heartbeats, and the requests that brokers send to clients.
+// Package client holds what producers and consumers share: connections, topic routes, heartbeats and the handling of
+// requests from brokers.
 //
-// A [Client] is one client instance in the sense of RocketMQ: it has one id, which brokers and other members of a group
-// know it by, and any number of producers and consumers, each with a group of its own. Its goroutines are one that
-// refreshes routes, one that sends heartbeats, and those of its connections; [Client.Close] ends them all.
+// A [Client] is a RocketMQ client instance. It has one id and any number of producers and consumers, one per group. It
+// runs one goroutine for routes and one for heartbeats, besides those of its connections. [Client.Close] stops them all.
 //
-// Routes are looked up once for any number of callers, kept, and refreshed for all topics in use. Name servers are taken
-// in turn from a random start; the one that answered last is kept until it fails.
+// Concurrent callers share one route lookup. Routes in use are cached and refreshed. The client starts with a random name
+// server and keeps using it until it fails or lacks a topic.
 package client

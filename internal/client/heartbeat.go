@@ -14,22 +14,22 @@ import (
 	"github.com/rocketstore/rocketstore/internal/route"
 )
 
-// ConsumerData is what a heartbeat says of a consumer group's member.
+// ConsumerData describes one consumer in a heartbeat.
 type ConsumerData struct {
 	Group string
-	// Passive is the push consumer; else the consumer pulls on its own account.
+	// Passive is true for a push consumer and false for a pull consumer.
 	Passive bool
-	// Broadcast gives each member all messages.
+	// Broadcast delivers every message to every member.
 	Broadcast bool
 	// From is where a new group begins: CONSUME_FROM_LAST_OFFSET (also for ""), CONSUME_FROM_FIRST_OFFSET or CONSUME_FROM_TIMESTAMP.
 	From          string
 	Subscriptions []Subscription
 }
 
-// Subscription is one topic that a consumer group wants.
+// Subscription describes one subscribed topic in a heartbeat.
 type Subscription struct {
 	Topic string
-	// Expression is "*" or tags parted by "||"; Tags are the tags, Codes their Java hashes.
+	// Expression is "*" or tags separated by "||". Tags lists the tags and Codes their Java hashes.
 	Expression string
 	Tags       []string
 	Codes      []int32
@@ -39,7 +39,7 @@ type Subscription struct {
 	Type string
 }
 
-// members are the groups of a client at one moment.
+// members is a snapshot of a client's registered groups.
 type members struct {
 	producers []string
 	consumers []Consumer
@@ -55,7 +55,7 @@ func (c *Client) groups() members {
 	return m
 }
 
-// kickHeartbeat has heartbeats sent soon.
+// kickHeartbeat wakes the heartbeat loop.
 func (c *Client) kickHeartbeat() {
 	select {
 	case c.beat <- struct{}{}:
@@ -67,7 +67,7 @@ func (c *Client) heartbeatLoop() {
 	remoting.Every(c.ctx, time.Second, c.opts.HeartbeatEvery, c.beat, func() { c.Heartbeat(c.ctx) })
 }
 
-// Heartbeat tells all brokers of the client's groups now, and returns when they have answered or failed to within the call timeout.
+// Heartbeat announces the client's groups to all brokers. It waits for their responses, up to the call timeout.
 func (c *Client) Heartbeat(ctx context.Context) { _ = Announce(ctx, c) }
 
 // Announce is like [Client.Heartbeat], but also returns the brokers' refusals. Network errors are only logged.
@@ -93,7 +93,7 @@ func Announce(ctx context.Context, c *Client) error {
 					refusals[i] = err
 				}
 				if c.ctx.Err() == nil {
-					c.opts.Logger.Warn("heartbeat", "broker", addr, "err", err)
+					c.opts.Logger.Warn("heartbeat failed", "broker", addr, "err", err)
 				}
 				return
 			}
@@ -106,10 +106,10 @@ func Announce(ctx context.Context, c *Client) error {
 	return errors.Join(refusals...)
 }
 
-// HeartbeatBody is what a heartbeat of now says.
+// HeartbeatBody returns the body of a heartbeat for the current groups.
 func (c *Client) HeartbeatBody() []byte { return appendHeartbeat(nil, c.id, c.groups()) }
 
-// heartbeatAddrs are the brokers to tell; slaves matter to consumers only.
+// heartbeatAddrs returns the brokers that receive heartbeats. Only consumers need slaves.
 func (c *Client) heartbeatAddrs(slaves bool) []string {
 	if slaves {
 		return c.routes.addrs()
@@ -124,14 +124,14 @@ func (c *Client) heartbeatAddrs(slaves bool) []string {
 	return slices.Compact(addrs)
 }
 
-// Version is the version ordinal that a broker answered its last heartbeat with, 0 if it has not.
+// Version returns the version ordinal from a broker's last heartbeat response, or 0 if it is unknown.
 func (c *Client) Version(addr string) int32 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.versions[addr]
 }
 
-// Met says whether a broker's version is known, or that it does not say.
+// Met reports whether the first heartbeat to a broker was answered or timed out.
 func (c *Client) Met(addr string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -139,17 +139,18 @@ func (c *Client) Met(addr string) bool {
 	return met
 }
 
-// Meet returns when [Client.Met] is true, after a heartbeat if it is not, or after patience. Callers at one time share one heartbeat.
+// Meet sends a first heartbeat unless [Client.Met] is true, and waits at most patience for it. Concurrent callers share
+// one heartbeat.
 func (c *Client) Meet(ctx context.Context, addr string, patience time.Duration) {
 	if c.Met(addr) {
 		return
 	}
 	c.mu.Lock()
-	done, under := c.meetings[addr]
-	if !under && c.ctx.Err() == nil {
+	done, running := c.handshakes[addr]
+	if !running && c.ctx.Err() == nil {
 		done = make(chan struct{})
-		c.meetings[addr] = done
-		c.work.Go(func() { c.introduce(addr, patience, done) })
+		c.handshakes[addr] = done
+		c.work.Go(func() { c.firstHeartbeat(addr, patience, done) })
 	}
 	c.mu.Unlock()
 	select {
@@ -159,9 +160,9 @@ func (c *Client) Meet(ctx context.Context, addr string, patience time.Duration) 
 	}
 }
 
-// introduce sends one broker a heartbeat. Without an answer the broker counts as one that does not say its version, until the
-// connection is lost: nobody waits for that again.
-func (c *Client) introduce(addr string, patience time.Duration, done chan struct{}) {
+// firstHeartbeat learns a broker's version. A timeout records version 0 until the connection is lost, so that later sends
+// do not wait again.
+func (c *Client) firstHeartbeat(addr string, patience time.Duration, done chan struct{}) {
 	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
 	req := remoting.NewRequest(remoting.Heartbeat)
@@ -177,12 +178,12 @@ func (c *Client) introduce(addr string, patience time.Duration, done chan struct
 			c.versions[addr] = 0
 		}
 	}
-	delete(c.meetings, addr)
+	delete(c.handshakes, addr)
 	close(done)
 }
 
-// connectionLost has the groups made known again to a broker that goes on: it forgot them with the connection. A broker that does not may come
-// back at another address.
+// connectionLost schedules a heartbeat, because a broker forgets the groups of a closed connection. It also schedules a
+// route refresh, because the broker may return at another address.
 func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 	c.mu.Lock()
 	_, broker := c.versions[addr]
@@ -195,7 +196,7 @@ func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 	}
 }
 
-// appendHeartbeat appends the body of request 34, its members in alphabetical order as fastjson has them.
+// appendHeartbeat appends a heartbeat body. Keys are in alphabetical order, as fastjson writes them.
 func appendHeartbeat(b []byte, id string, m members) []byte {
 	b = fastjson.AppendString(append(b, `{"clientID":`...), id)
 	b = append(b, `,"consumerDataSet":[`...)
@@ -241,7 +242,7 @@ func (d ConsumerData) appendJSON(b []byte) []byte {
 	return append(b, `],"unitMode":false}`...)
 }
 
-// AppendJSON appends the subscription as heartbeats and request 46 have it.
+// AppendJSON appends the subscription in its wire form.
 func (s *Subscription) AppendJSON(b []byte) []byte {
 	kind := s.Type
 	if kind == "" {

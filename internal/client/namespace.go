@@ -6,10 +6,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
-// Namespace is put before topics and groups; "" changes nothing.
+// Namespace is a prefix for topics and groups. The empty namespace changes nothing.
 type Namespace string
 
-// Wrap puts the namespace before a topic's or group's name: NS%T, %RETRY%NS%G. A name that has it stays.
+// Wrap adds the namespace to a topic or group: NS%T, %RETRY%NS%G. System names and already wrapped names are unchanged.
 func (n Namespace) Wrap(name string) string {
 	if n == "" || name == "" || systopic.Is(name) || strings.HasPrefix(name, systopic.GroupPrefix) {
 		return name
@@ -21,7 +21,7 @@ func (n Namespace) Wrap(name string) string {
 	return prefix + string(n) + "%" + rest
 }
 
-// Unwrap takes the namespace away.
+// Unwrap removes the namespace.
 func (n Namespace) Unwrap(name string) string {
 	if n == "" {
 		return name

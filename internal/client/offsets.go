@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// askMaster sends a request about a queue to its broker's master, or where there is none to another that answers for it.
-func (c *Client) askMaster(ctx context.Context, q Queue, req *remoting.Command) (*remoting.Command, error) {
+// callMaster sends a request to the queue's master, or to a slave if there is no master.
+func (c *Client) callMaster(ctx context.Context, q Queue, req *remoting.Command) (*remoting.Command, error) {
 	addr, _, err := c.Broker(q.BrokerName, 0)
 	if err != nil {
 		return nil, err
@@ -34,8 +34,8 @@ func offsetOf(resp *remoting.Command, err error) (int64, error) {
 	return offset, f.Err()
 }
 
-// Members are the client ids of a consumer group, sorted, as a broker of the topic has them (38). An error means that they are not
-// known, not that there are none.
+// Members returns the sorted client ids of a consumer group from one of the topic's brokers. An error means that the
+// members are unknown, not that the group is empty.
 func (c *Client) Members(ctx context.Context, topic, group string) ([]string, error) {
 	r, err := c.Route(ctx, topic, nil)
 	if err != nil {
@@ -60,21 +60,20 @@ func (c *Client) Members(ctx context.Context, topic, group string) ([]string, er
 	return slices.Compact(ids), j.End()
 }
 
-// Offset is the offset that the group has stored for a queue (14). [ErrNoOffset] says that the broker has none; any other error says
-// nothing about it.
+// Offset returns the group's stored offset for a queue. Only [ErrNoOffset] means that there is none.
 func (c *Client) Offset(ctx context.Context, q Queue, group string) (int64, error) {
-	offset, err := offsetOf(c.askMaster(ctx, q, queueRequest(remoting.QueryConsumerOffset, q, remoting.String("consumerGroup", group))))
+	offset, err := offsetOf(c.callMaster(ctx, q, queueRequest(remoting.QueryConsumerOffset, q, remoting.String("consumerGroup", group))))
 	if e, ok := errors.AsType[*BrokerError](err); ok && e.Code == remoting.QueryNotFound {
 		return 0, fmt.Errorf("%w: group %s, queue %v", ErrNoOffset, group, q)
 	}
 	return offset, err
 }
 
-// CommitOffset stores the group's offset of a queue (15). With wait it is acknowledged, else it is sent oneway.
+// CommitOffset stores the group's offset for a queue. Unless wait is set, it does not wait for an acknowledgement.
 func (c *Client) CommitOffset(ctx context.Context, q Queue, group string, offset int64, wait bool) error {
 	req := queueRequest(remoting.UpdateConsumerOffset, q, remoting.String("consumerGroup", group), remoting.Int("commitOffset", offset))
 	if wait {
-		_, err := c.askMaster(ctx, q, req)
+		_, err := c.callMaster(ctx, q, req)
 		return err
 	}
 	addr, _, err := c.Broker(q.BrokerName, 0)
@@ -84,17 +83,17 @@ func (c *Client) CommitOffset(ctx context.Context, q Queue, group string, offset
 	return c.Oneway(ctx, addr, req)
 }
 
-// MaxOffset is the offset that the queue's next message will have (30), MinOffset that of its first message (31).
+// MaxOffset returns the offset that the queue's next message will have.
 func (c *Client) MaxOffset(ctx context.Context, q Queue) (int64, error) {
-	return offsetOf(c.askMaster(ctx, q, queueRequest(remoting.GetMaxOffset, q)))
+	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMaxOffset, q)))
 }
 
-// MinOffset is the offset of a queue's first message (31).
+// MinOffset returns the offset of the queue's first message.
 func (c *Client) MinOffset(ctx context.Context, q Queue) (int64, error) {
-	return offsetOf(c.askMaster(ctx, q, queueRequest(remoting.GetMinOffset, q)))
+	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMinOffset, q)))
 }
 
-// OffsetAt is the offset of the first message stored at or after a time, ms since 1970 (29).
+// OffsetAt returns the offset of the first message stored at or after ms (Unix milliseconds).
 func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error) {
-	return offsetOf(c.askMaster(ctx, q, queueRequest(remoting.SearchOffsetByTimestamp, q, remoting.Int("timestamp", ms))))
+	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.SearchOffsetByTimestamp, q, remoting.Int("timestamp", ms))))
 }

@@ -18,73 +18,70 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// ErrOptions is the class of what is wrong with options.
+// ErrOptions is matched by all errors about invalid options.
 var ErrOptions = errors.New("client options")
 
-// DefaultInstance is the instance name that stands for one made of the process id and the time.
+// DefaultInstance is a placeholder. The client replaces it with a name made of the process id and the time.
 const DefaultInstance = "DEFAULT"
 
-// Options configure a [Client]. NameServers or AddressServer is needed; the zero value of all else means the default.
+// Options configure a [Client]. NameServers or AddressServer is required. Other zero fields select their defaults.
 type Options struct {
-	// NameServers are the host:port of all name servers. Java: namesrvAddr, a list parted by semicolons, which
-	// [ParseNameServers] reads.
+	// NameServers lists the host:port of each name server. Java: namesrvAddr; see [ParseNameServers].
 	NameServers []string
-	// AddressServer is the URL of a page that lists the name servers; it is read at the start and each two minutes. Java:
-	// rocketmq.namesrv.domain.
+	// AddressServer is the URL of a page that lists the name servers. The client reads it at startup and every two minutes.
+	// Java: rocketmq.namesrv.domain.
 	AddressServer string
-	// InstanceName tells clients of one machine apart; default DEFAULT, which becomes the process id and the time. Unit, if
-	// not empty, is added to the id. Java: instanceName, unitName.
+	// InstanceName distinguishes clients on one machine. Default: the process id and the time. A non-empty Unit is appended
+	// to the client id. Java: instanceName, unitName.
 	InstanceName, Unit string
-	// KeepInstanceName leaves DEFAULT as it is, so that a consumer of broadcast messages finds its offsets again.
+	// KeepInstanceName keeps the name DEFAULT, so that a broadcast consumer finds its offsets after a restart.
 	KeepInstanceName bool
-	// IP is this machine's address in ids. Default: the first one that is no loopback address, else 127.0.0.1.
+	// IP is the address used in client and message ids. Default: the first non-loopback address, or 127.0.0.1.
 	IP netip.Addr
-	// Namespace is put before topics and groups, NS%T. Java: namespace.
+	// Namespace is a prefix for topics and groups, as in NS%T. Java: namespace.
 	Namespace string
 
-	// RouteEvery and HeartbeatEvery are the pauses between two refreshes of routes and two heartbeats. Default 30 s each; the
-	// first heartbeat comes after 1 s, or at once to a broker that a group's topic leads to. Java: pollNameServerInterval,
-	// heartbeatBrokerInterval.
+	// RouteEvery and HeartbeatEvery are the intervals of route refreshes and heartbeats. Default 30 s each. A newly
+	// discovered broker gets a heartbeat at once. Java: pollNameServerInterval, heartbeatBrokerInterval.
 	RouteEvery, HeartbeatEvery time.Duration
-	// CallTimeout limits one request that the client makes for itself, such as a look-up at one name server. Default 3 s. Java:
-	// mqClientApiTimeout.
+	// CallTimeout limits each internal request, such as a route lookup. Default 3 s. Java: mqClientApiTimeout.
 	CallTimeout time.Duration
 
 	// TLS, if not nil, encrypts every connection. Java: tls.enable.
 	TLS *tls.Config
 	// Credentials, if not nil, sign every request. Java: AclClientRPCHook.
 	Credentials *Credentials
-	// Hooks see every request and its answer, in this order. Java: RPCHook.
+	// Hooks are called in order for every request and response. Java: RPCHook.
 	Hooks []RPCHook
 	// Dial makes a connection. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// ConnectTimeout limits connecting. Default 3 s.
 	ConnectTimeout time.Duration
-	// Idle closes a connection without traffic. Default 120 s.
+	// Idle is the time without traffic after which a connection is closed. Default 120 s.
 	Idle time.Duration
 	// MaxAsync and MaxOneway limit such requests in flight. Default 65 535 each. Java: com.rocketmq.remoting.clientAsyncSemaphoreValue,
 	// com.rocketmq.remoting.clientOnewaySemaphoreValue.
 	MaxAsync, MaxOneway int
 	// SocketBuffer is the size of each socket's buffers, bytes. Default: the system's. Java: com.rocketmq.remoting.socket.sndbuf.size.
 	SocketBuffer int
-	// MaxBody limits what a received body may grow to when it is decompressed, bytes. Default 64 MiB.
+	// MaxBody limits the decompressed size of a received body, in bytes. Default 64 MiB.
 	MaxBody int
-	// Logger receives changes of routes and what goes wrong, never a line per message. Default: discard.
+	// Logger receives route changes and errors, never a line per message. Default: discard.
 	Logger *slog.Logger
 }
 
 // Credentials sign requests for a broker that checks them.
 type Credentials = remoting.Credentials
 
-// RPCHook sees the requests of a client. Its methods may be called from many goroutines.
+// RPCHook observes a client's requests. Its methods may be called from many goroutines.
 type RPCHook interface {
 	// BeforeRequest may change the request's fields; it is signed afterwards.
 	BeforeRequest(addr string, req *remoting.Command)
-	// AfterResponse is told of the answer of a request that had one.
+	// AfterResponse is called for each response.
 	AfterResponse(addr string, req, resp *remoting.Command)
 }
 
-// ParseNameServers reads "host:port;host:port"; commas and white space part as well.
+// ParseNameServers splits a list of host:port separated by semicolons, commas or white space.
 func ParseNameServers(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(";, \t\r\n", r) })
 }
@@ -137,7 +134,7 @@ func (o *Options) withDefaults() (Options, error) {
 	return d, nil
 }
 
-// id is ip@instance[@unit].
+// id returns ip@instance[@unit].
 func (o *Options) id() string {
 	id := o.IP.String() + "@" + o.InstanceName
 	if o.Unit != "" {
@@ -146,7 +143,7 @@ func (o *Options) id() string {
 	return id
 }
 
-// localIP is the address that stands in ids, not one that anything is bound to.
+// localIP returns the address to use in ids. Nothing binds to it.
 func localIP() netip.Addr {
 	fallback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	addrs, err := net.InterfaceAddrs()

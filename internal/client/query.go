@@ -11,9 +11,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Query finds the messages of a topic that have a key, or a unique id, in the index of every broker that has the topic (12): at most
-// limit of each, stored between two times, ms since 1970 (end 0: now and later). Keys that only share their hash are left out. Errors
-// of single brokers come together with what the others found.
+// Query searches all brokers of a topic for messages with a key or unique id. Each broker returns at most limit messages
+// stored between begin and end (Unix milliseconds; end 0 means no limit). Hash collisions are filtered out. If some
+// brokers fail, Query returns their errors together with the other brokers' messages.
 func (c *Client) Query(ctx context.Context, topic, key string, limit int, begin, end int64) ([]*message.Received, error) {
 	r, err := c.Route(ctx, topic, nil)
 	if err != nil {
@@ -42,7 +42,7 @@ func (c *Client) Query(ctx context.Context, topic, key string, limit int, begin,
 	return found, errors.Join(errs...)
 }
 
-// queryOne asks one broker. That it has nothing is no error.
+// queryOne queries one broker. An empty result is not an error.
 func (c *Client) queryOne(ctx context.Context, addr string, req *remoting.Command) (list []*message.Received, err error) {
 	resp, err := c.Do(ctx, addr, req)
 	if e, ok := errors.AsType[*BrokerError](err); ok && (e.Code == remoting.QueryNotFound || e.Code == remoting.NoMessage) {

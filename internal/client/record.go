@@ -9,20 +9,20 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ErrRecord says that bytes which a broker sent are not a message's record.
-var ErrRecord = errors.New("no message record")
+// ErrRecord means that a broker sent a malformed record or a body with a wrong CRC.
+var ErrRecord = errors.New("invalid message record")
 
 const (
 	magicV1, magicV2 = 0xDAA320A7, 0xDAA320AB
-	// recordFixed is the length of a record of version 1 with IPv4 hosts and nothing of variable length.
+	// recordFixed is the size of the smallest record: version 1, IPv4 hosts, empty variable fields.
 	recordFixed = 4 + 4 + 4 + 4 + 4 + 8 + 8 + 4 + 8 + 8 + 8 + 8 + 4 + 8 + 4 + 1 + 2
 )
 
-// DecodeRecords yields the messages of a pull's, query's or check's body, which is one stored record after another
-// (docs/formats.md section 4). Bodies are decompressed, up to maxBody bytes, and alias b where they were not compressed; flags and
-// BodyCRC stay as stored. A record whose lengths cannot be believed ends the sequence with a nil message and an error that matches
-// [ErrRecord]. A body that does not fit its CRC or cannot be decompressed gives an error together with the message as it was stored,
-// and the sequence goes on.
+// DecodeRecords yields the consecutive records in the body of a pull, query or transaction check. It decompresses bodies
+// up to maxBody bytes. Uncompressed bodies alias b. Flags and BodyCRC stay as stored.
+//
+// A malformed record ends the sequence with a nil message and [ErrRecord]. If a body has a wrong CRC or cannot be
+// decompressed, the stored message is yielded with an error and the sequence continues.
 func DecodeRecords(b []byte, maxBody int) iter.Seq2[*message.Received, error] {
 	return func(yield func(*message.Received, error) bool) {
 		for at := 0; at < len(b); {
@@ -52,13 +52,13 @@ func openBody(m *message.Received, maxBody int) error {
 	return nil
 }
 
-// fieldReader takes fields off the front of b; once one did not fit, short stays true and all others are zero.
+// fieldReader reads fields from the front of b. After the first truncated field, short is true and all reads return zero.
 type fieldReader struct {
 	b     []byte
 	short bool
 }
 
-func (r *fieldReader) take(n int64) []byte {
+func (r *fieldReader) next(n int64) []byte {
 	if r.short || n < 0 || n > int64(len(r.b)) {
 		r.short = true
 		return nil
@@ -69,28 +69,28 @@ func (r *fieldReader) take(n int64) []byte {
 }
 
 func (r *fieldReader) int8() int8 {
-	if b := r.take(1); b != nil {
+	if b := r.next(1); b != nil {
 		return int8(b[0])
 	}
 	return 0
 }
 
 func (r *fieldReader) int16() int16 {
-	if b := r.take(2); b != nil {
+	if b := r.next(2); b != nil {
 		return int16(binary.BigEndian.Uint16(b))
 	}
 	return 0
 }
 
 func (r *fieldReader) int32() int32 {
-	if b := r.take(4); b != nil {
+	if b := r.next(4); b != nil {
 		return int32(binary.BigEndian.Uint32(b))
 	}
 	return 0
 }
 
 func (r *fieldReader) int64() int64 {
-	if b := r.take(8); b != nil {
+	if b := r.next(8); b != nil {
 		return int64(binary.BigEndian.Uint64(b))
 	}
 	return 0
@@ -101,7 +101,7 @@ func (r *fieldReader) host(ipv6 bool) message.Host {
 	if ipv6 {
 		n = 20
 	}
-	h, err := message.DecodeHost(r.take(n), ipv6)
+	h, err := message.DecodeHost(r.next(n), ipv6)
 	if err != nil {
 		r.short = true
 	}
@@ -128,13 +128,13 @@ func decodeRecord(b []byte) (*message.Received, error) {
 	m.StoreTimestamp = r.int64()
 	m.StoreHost = r.host(m.SysFlag.Has(message.FlagStoreHostIPv6))
 	m.ReconsumeTimes, m.PreparedTransactionOffset = r.int32(), r.int64()
-	m.Body = r.take(int64(r.int32()))
+	m.Body = r.next(int64(r.int32()))
 	if magic == magicV1 {
-		m.Topic = string(r.take(int64(r.int8())))
+		m.Topic = string(r.next(int64(r.int8())))
 	} else {
-		m.Topic = string(r.take(int64(r.int16())))
+		m.Topic = string(r.next(int64(r.int16())))
 	}
-	m.Properties = message.Properties(r.take(int64(r.int16())))
+	m.Properties = message.Properties(r.next(int64(r.int16())))
 	if r.short || len(r.b) != 0 {
 		return nil, fmt.Errorf("size %d: its lengths do not add up", size)
 	}

@@ -73,7 +73,7 @@ func TestARecordWithAWrongBodyDoesNotHideTheNext(t *testing.T) {
 	require.NoError(t, errs[1])
 }
 
-func FuzzDecodeRecords(f *testing.F) { // bytes of a broker: the same as what the store's own decoder makes of them
+func FuzzDecodeRecords(f *testing.F) { // must agree with the store's decoder
 	f.Add(recordOf(f, "TAGS", "A"))
 	f.Add(append(recordOf(f), recordOf(f)...))
 	f.Fuzz(func(t *testing.T, b []byte) {

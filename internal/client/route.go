@@ -24,12 +24,12 @@ type Queue struct {
 	QueueID           int32
 }
 
-// String is topic@broker:queue.
+// String returns topic@broker:queue.
 func (q Queue) String() string {
 	return q.Topic + "@" + q.BrokerName + ":" + strconv.Itoa(int(q.QueueID))
 }
 
-// Compare orders queues as all members of a consumer group must: by topic, broker name, queue id.
+// Compare orders queues by topic, broker name and queue id.
 func (q Queue) Compare(other Queue) int {
 	if n := strings.Compare(q.Topic, other.Topic); n != 0 {
 		return n
@@ -40,24 +40,24 @@ func (q Queue) Compare(other Queue) int {
 	return int(q.QueueID) - int(other.QueueID)
 }
 
-// Route is where a topic is. It is never changed.
+// Route lists a topic's brokers and queues. It is immutable.
 type Route struct {
 	Topic string
 	Data  *route.Topic
-	// Write are the queues that may be sent to: writable ones of brokers with a live master, by broker name and queue id, or those
-	// of the order configuration. Read are those that may be read.
+	// Write lists the writable queues of brokers with a live master, sorted by broker name and queue id. An order
+	// configuration replaces that list. Read lists the readable queues.
 	Write, Read []Queue
-	// Fallback says that the topic is not known yet and this was made of the default topic's route.
+	// Fallback is true if the topic does not exist yet and the route was derived from the default topic.
 	Fallback bool
 }
 
-// Fallback is the topic whose brokers may create a topic that is not known yet, and how many queues that has at most.
+// Fallback names the default topic, whose brokers may create unknown topics, and limits a new topic's queues.
 type Fallback struct {
 	Topic  string
 	Queues int32
 }
 
-// maxQueues bounds what one answer of a name server can make of a topic.
+// maxQueues limits the number of queues that one name server response can allocate.
 const maxQueues = 1 << 20
 
 func newRoute(topic string, data *route.Topic) *Route {
@@ -90,7 +90,7 @@ func (r *Route) appendQueues(to []Queue, broker string, n int64) []Queue {
 	return to
 }
 
-// ordered reads "broker:count;broker:count". What it says holds whether or not a broker is there, so that keys stay where they are.
+// ordered parses "broker:count;broker:count". It includes brokers that are down, so that keys keep their queues.
 func (r *Route) ordered(conf string) (queues []Queue) {
 	for item := range strings.SplitSeq(conf, ";") {
 		broker, count, _ := strings.Cut(item, ":")
@@ -101,7 +101,7 @@ func (r *Route) ordered(conf string) (queues []Queue) {
 	return queues
 }
 
-// asFallback is the route of the default topic made one of topic, with at most n queues for each broker.
+// asFallback derives a route for topic from the default topic's route, with at most n queues per broker.
 func (r *Route) asFallback(topic string, n int32) *Route {
 	data := *r.Data
 	data.OrderConf = ""
@@ -115,7 +115,7 @@ func (r *Route) asFallback(topic string, n int32) *Route {
 	return f
 }
 
-// routes is the cache of a client.
+// routes is a client's route cache.
 type routes struct {
 	table sync.Map // *Route by topic
 
@@ -124,7 +124,7 @@ type routes struct {
 	brokers atomic.Pointer[map[string]map[int64]string] // address by broker name and id; replaced, never changed
 }
 
-// flight is one look-up that many may wait for. route and err are set before done is closed.
+// flight is one lookup shared by concurrent callers. route and err are set before done is closed.
 type flight struct {
 	done  chan struct{}
 	route *Route
@@ -143,42 +143,42 @@ func (t *routes) get(topic string) *Route {
 	return nil
 }
 
-// Route returns where a topic is, from the cache or else from a name server; many callers share one look-up, which is not
-// cut short by the end of one caller's context. With a fallback, a topic that nobody knows gets the route of that topic, under its
-// own name. Errors match [ErrNoRoute], [ErrNoNameServer], [ErrClosed] or the context's.
+// Route returns a topic's route from the cache or from a name server. Concurrent callers share one lookup, which
+// continues if a caller cancels. With a fallback, an unknown topic borrows the fallback topic's route. Errors match
+// [ErrNoRoute], [ErrNoNameServer], [ErrClosed] or the context's error.
 func (c *Client) Route(ctx context.Context, topic string, fallback *Fallback) (*Route, error) {
 	good := func(r *Route) bool { return r != nil && (!r.Fallback || fallback != nil) }
 	if r := c.routes.get(topic); good(r) {
 		return r, nil
 	}
-	r, err := c.wait(ctx, topic, good)
+	r, err := c.awaitRoute(ctx, topic, good)
 	if fallback == nil || !errors.Is(err, ErrNoRoute) {
 		return r, err
 	}
-	base, err := c.wait(ctx, fallback.Topic, never)
+	base, err := c.awaitRoute(ctx, fallback.Topic, never)
 	if err != nil {
 		return nil, fmt.Errorf("topic %s: %w", topic, err)
 	}
 	r = base.asFallback(topic, fallback.Queues)
-	if before, there := c.routes.table.LoadOrStore(topic, r); there {
+	if before, exists := c.routes.table.LoadOrStore(topic, r); exists {
 		r = before.(*Route)
 	}
 	return r, nil
 }
 
-// Cached is the route of a topic if it is known already, else nil.
+// Cached returns a topic's cached route, or nil.
 func (c *Client) Cached(topic string) *Route { return c.routes.get(topic) }
 
-// Refresh asks a name server for a topic's route now.
+// Refresh fetches a topic's route from a name server, bypassing the cache.
 func (c *Client) Refresh(ctx context.Context, topic string) (*Route, error) {
-	return c.wait(ctx, topic, never)
+	return c.awaitRoute(ctx, topic, never)
 }
 
-// never is for whom no route of the cache is good.
+// never rejects every cached route.
 func never(*Route) bool { return false }
 
-// wait joins or begins a look-up, unless one has just brought a route that is good.
-func (c *Client) wait(ctx context.Context, topic string, good func(*Route) bool) (*Route, error) {
+// awaitRoute joins or starts a lookup, unless good accepts a route that has just been cached.
+func (c *Client) awaitRoute(ctx context.Context, topic string, good func(*Route) bool) (*Route, error) {
 	c.routes.mu.Lock()
 	f := c.routes.flights[topic]
 	if f == nil {
@@ -188,7 +188,7 @@ func (c *Client) wait(ctx context.Context, topic string, good func(*Route) bool)
 		}
 		f = &flight{done: make(chan struct{})}
 		c.routes.flights[topic] = f
-		if !c.spawn(func() { c.fly(topic, f) }) {
+		if !c.spawn(func() { c.runLookUp(topic, f) }) {
 			delete(c.routes.flights, topic)
 			c.routes.mu.Unlock()
 			return nil, ErrClosed
@@ -214,7 +214,7 @@ func (c *Client) spawn(f func()) bool {
 	return true
 }
 
-func (c *Client) fly(topic string, f *flight) {
+func (c *Client) runLookUp(topic string, f *flight) {
 	f.route, f.err = c.lookUp(topic)
 	c.routes.mu.Lock()
 	delete(c.routes.flights, topic)
@@ -222,7 +222,7 @@ func (c *Client) fly(topic string, f *flight) {
 	close(f.done)
 }
 
-// lookUp asks the name servers and keeps what they say.
+// lookUp fetches a route from the name servers and caches it.
 func (c *Client) lookUp(topic string) (*Route, error) {
 	resp, err := c.names.route(c.ctx, topic)
 	if err != nil {
@@ -241,23 +241,23 @@ func (c *Client) lookUp(topic string) (*Route, error) {
 		return before, nil
 	}
 	c.opts.Logger.Info("route changed", "topic", topic, "write", len(r.Write), "read", len(r.Read))
-	c.keep(topic, r)
+	c.storeRoute(topic, r)
 	if before != nil && !slices.Equal(before.Read, r.Read) {
 		for _, k := range c.groups().consumers {
-			k.MembersChanged() // the queues of the group are others now
+			k.MembersChanged() // the group's queues changed
 		}
 	}
 	return r, nil
 }
 
-// After the connection to a broker was lost, routes are refreshed each lostEvery for the time lostFor: name servers may drop the broker until it
-// is back. Connections that are refused have them refreshed no more often than that either.
+// After a broker connection is lost, routes are refreshed every lostEvery for the duration lostFor, because name servers
+// may drop the broker until it returns. lostEvery also limits the refreshes caused by refused connections.
 const (
 	lostEvery = 2 * time.Second
 	lostFor   = 2 * time.Minute
 )
 
-// refreshLoop keeps the routes of all topics in use.
+// refreshLoop keeps the routes of all topics in use up to date.
 func (c *Client) refreshLoop() {
 	timer := time.NewTimer(c.opts.RouteEvery)
 	defer timer.Stop()
@@ -266,7 +266,7 @@ func (c *Client) refreshLoop() {
 	for {
 		select {
 		case <-timer.C:
-		case <-c.lookSoon:
+		case <-c.refreshNow:
 			if since := time.Since(last); since < soon {
 				timer.Reset(soon - since)
 				continue
@@ -284,18 +284,18 @@ func (c *Client) refreshLoop() {
 	}
 }
 
-// refreshSoon has the routes refreshed without waiting for the next turn.
+// refreshSoon wakes the refresh loop.
 func (c *Client) refreshSoon() {
 	select {
-	case c.lookSoon <- struct{}{}:
+	case c.refreshNow <- struct{}{}:
 	default:
 	}
 }
 
-// commonTopic is one that every broker makes and registers, also where topics are not made by themselves. Its route has all brokers.
+// commonTopic exists on every broker, even without automatic topic creation, so its route lists all brokers.
 const commonTopic = systopic.SelfTest
 
-// FindAllBrokers has all brokers told of the client's groups from now on, not only those of topics in use.
+// FindAllBrokers makes the client send heartbeats to all brokers, not only to the brokers of topics in use.
 func (c *Client) FindAllBrokers() {
 	if !c.findAll.Swap(true) {
 		c.refreshSoon()
@@ -324,8 +324,7 @@ func (c *Client) refreshAll() {
 	}
 }
 
-// Moved looks a topic's route up again after no connection to one of its brokers could be made. It reports whether the broker has another address
-// now.
+// Moved refreshes a topic's route after a failed connect and reports whether the broker has a new address.
 func (c *Client) Moved(ctx context.Context, topic, brokerName, addr string) bool {
 	if _, err := c.Refresh(ctx, topic); err != nil {
 		return false
@@ -334,13 +333,13 @@ func (c *Client) Moved(ctx context.Context, topic, brokerName, addr string) bool
 	return len(ids) > 0 && !slices.Contains(slices.Collect(maps.Values(ids)), addr)
 }
 
-// keep takes a route into the cache and the table of brokers, closes the connections of brokers that no route has any more, and has
-// heartbeats sent if one has come.
-func (c *Client) keep(topic string, r *Route) {
+// storeRoute caches a route and its brokers. It disconnects brokers that left all routes and schedules heartbeats for new
+// ones.
+func (c *Client) storeRoute(topic string, r *Route) {
 	t := &c.routes
 	t.mu.Lock()
 	before := t.addrs()
-	// Whoever sees the route finds its brokers; those that it replaces go afterwards.
+	// Add the new brokers first, so that any reader of the route can find them.
 	both := maps.Clone(*t.brokers.Load())
 	addBrokers(both, r)
 	t.brokers.Store(&both)
@@ -350,7 +349,7 @@ func (c *Client) keep(topic string, r *Route) {
 		addBrokers(brokers, r.(*Route))
 		return true
 	})
-	addBrokers(brokers, r) // the newest word on a broker's addresses
+	addBrokers(brokers, r) // the newest addresses win
 	t.brokers.Store(&brokers)
 	after := t.addrs()
 	t.mu.Unlock()
@@ -371,7 +370,7 @@ func addBrokers(brokers map[string]map[int64]string, r *Route) {
 	}
 }
 
-// addrs are the addresses of all brokers, sorted.
+// addrs returns the sorted addresses of all brokers.
 func (t *routes) addrs() []string {
 	seen := map[string]bool{}
 	for _, ids := range *t.brokers.Load() {
@@ -382,7 +381,7 @@ func (t *routes) addrs() []string {
 	return slices.Sorted(maps.Keys(seen))
 }
 
-// Master is the address of a broker's master. An error matches [ErrNoBroker].
+// Master returns the address of a broker's master. An error matches [ErrNoBroker].
 func (c *Client) Master(brokerName string) (string, error) {
 	if addr := (*c.routes.brokers.Load())[brokerName][route.MasterID]; addr != "" {
 		return addr, nil
@@ -390,8 +389,8 @@ func (c *Client) Master(brokerName string) (string, error) {
 	return "", fmt.Errorf("%w: master of %s", ErrNoBroker, brokerName)
 }
 
-// Broker is the address of a broker with the given id, or if there is none, of any with the name, the master first; slave says that it
-// is none. An error matches [ErrNoBroker].
+// Broker returns the address of the broker with the given name and id, and whether it is a slave. If the id is unknown,
+// it falls back to the master and then to any slave. An error matches [ErrNoBroker].
 func (c *Client) Broker(brokerName string, id int64) (addr string, slave bool, err error) {
 	ids := (*c.routes.brokers.Load())[brokerName]
 	if addr := ids[id]; addr != "" {

@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// IDs makes unique message ids in the form of the Java client. It may be used from many goroutines.
+// IDs generates unique message ids in the Java client's format. It may be used from many goroutines.
 //
 //	bytes   content
 //	4 / 16  IP address
 //	2       process id, its low 16 bits
-//	4       a number of this maker's own; it grows by 1 each month
+//	4       random number, incremented each month
 //	4       ms since the month began, local time
 //	2       counter
 //
-// as upper-case hex. Where more than 65 536 are made in a millisecond, or the clock steps back, the time in the ids runs ahead
-// instead of repeating. As it begins anew each month, the number before it changes then.
+// An id is written in upper-case hex. If the counter overflows or the clock steps back, the time field runs ahead instead
+// of repeating. The time field restarts each month, so the random number changes then.
 type IDs struct {
 	prefix []byte // address and process id
 	number uint32
-	// last is the time of the last id in ms since 1970, and behind it 16 bits of counter. It only grows.
+	// last holds the last id's time (Unix milliseconds), followed by a 16-bit counter. It only grows.
 	last  atomic.Uint64
 	month atomic.Pointer[month]
 }
 
-// month is the one that contains times from begin until before end, ms since 1970.
+// month covers the Unix milliseconds in [begin, end).
 type month struct {
 	begin, end int64
 	index      uint32 // months since year 0
@@ -40,7 +40,7 @@ func monthOf(ms int64) *month {
 	return &month{begin.UnixMilli(), begin.AddDate(0, 1, 0).UnixMilli(), uint32(t.Year()*12 + int(t.Month()))}
 }
 
-// NewIDs returns a maker of ids.
+// NewIDs returns an id generator.
 func NewIDs(ip netip.Addr) *IDs {
 	g := &IDs{prefix: ip.Unmap().AsSlice(), number: rand.Uint32()}
 	g.prefix = binary.BigEndian.AppendUint16(g.prefix, uint16(os.Getpid()))
@@ -49,7 +49,7 @@ func NewIDs(ip netip.Addr) *IDs {
 
 const maxIDBytes = 16 + 2 + 4 + 4 + 2
 
-// Next returns an id that this maker has not returned before: 32 characters, 56 for an IPv6 address.
+// Next returns a new id of 32 characters, or 56 for an IPv6 address.
 func (g *IDs) Next() string {
 	now := uint64(time.Now().UnixMilli()) << 16
 	var id uint64

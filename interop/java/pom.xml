@@ -18,6 +18,7 @@
     <module>wire31</module>
     <module>wire49</module>
     <module>wire53</module>
+    <module>wire55</module>
   </modules>
 
   <properties>

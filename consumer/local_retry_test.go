@@ -17,7 +17,7 @@ import (
 // retryable makes the group's retry topic known, whose queue nobody may read yet.
 func (f *fake) retryable() { f.names.Set("%RETRY%CG", 1, "fake", f.addr) }
 
-// noWayBack refuses everything that would let a message come again, with codes for the send-back and for the send to the retry topic.
+// noWayBack refuses send-backs and sends to the retry topic with the given codes.
 func noWayBack(back, send int32) func(req *remoting.Command) *remoting.Command {
 	return func(req *remoting.Command) *remoting.Command {
 		switch {

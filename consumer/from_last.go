@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// topicEnds is where the queues of a topic ended when the consumer began with the topic. That is the place of [FromLast]: a queue may be
-// taken much later, and what was sent in between must not be passed over. It is never changed.
+// topicEnds records where a topic's queues ended at subscription time. [FromLast] starts there, even if a queue is
+// acquired much later. It is immutable.
 type topicEnds struct {
-	at      time.Time       // when the consumer began with the topic
-	offsets map[Queue]int64 // of the queues that were there; one whose broker did not answer is missing
+	at      time.Time       // subscription time
+	offsets map[Queue]int64 // omits queues whose broker did not respond
 }
 
-// endsTimeout is how long a start waits at most for name servers and brokers to say where queues end.
+// endsTimeout limits recordEnds.
 const endsTimeout = time.Second
 
-// noteEnds asks where the queues of the subscribed topics end now, if the consumer is to begin there. Topics that are noted already stay as
-// they are. It returns within endsTimeout, whoever does not answer.
-func (c *Consumer) noteEnds(ctx context.Context, subs []*Subscription) {
+// recordEnds records the current queue ends of newly subscribed topics for FromLast.
+func (c *Consumer) recordEnds(ctx context.Context, subs []*Subscription) {
 	if c.opts.From != FromLast {
 		return
 	}
@@ -33,7 +32,7 @@ func (c *Consumer) noteEnds(ctx context.Context, subs []*Subscription) {
 			continue
 		}
 		all.Go(func() {
-			found := topicEnds{time.Now(), c.askEnds(ctx, s.Topic)}
+			found := topicEnds{time.Now(), c.fetchEnds(ctx, s.Topic)}
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.ends[s.Topic] = found
@@ -42,12 +41,12 @@ func (c *Consumer) noteEnds(ctx context.Context, subs []*Subscription) {
 	all.Wait()
 }
 
-// askEnds returns the ends of a topic's queues that the group has no offset of, as far as brokers answer.
-func (c *Consumer) askEnds(ctx context.Context, topic string) map[Queue]int64 {
+// fetchEnds returns the end offsets of a topic's queues that have no stored offset. It omits unreachable brokers.
+func (c *Consumer) fetchEnds(ctx context.Context, topic string) map[Queue]int64 {
 	offsets := map[Queue]int64{}
 	r, err := c.net.Route(ctx, topic, nil)
 	if err != nil {
-		return offsets // the topic may be made later
+		return offsets // the topic may be created later
 	}
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -71,8 +70,7 @@ func (c *Consumer) askEnds(ctx context.Context, topic string) map[Queue]int64 {
 	return offsets
 }
 
-// endOf returns where a queue ended when the consumer began with its topic. A queue that was not there then, or whose broker did not answer,
-// begins with the first message that was stored since, by the broker's clock.
+// endOf returns a queue's end at subscription time. If none was recorded, it searches by the broker's store time.
 func (c *Consumer) endOf(ctx context.Context, q Queue) (int64, error) {
 	c.mu.Lock()
 	noted, known := c.ends[q.Topic]

@@ -24,7 +24,7 @@ type sent struct {
 	PhysicalOffset, QueueOffset, StoreTimestamp int64
 }
 
-// book is what a store must hold: every message that was acknowledged, by whichever side, in log order.
+// book lists every acknowledged message in log order, whichever side wrote it.
 type book struct {
 	dialect *dialect.Dialect
 	sent    []sent
@@ -45,7 +45,7 @@ type queueName struct {
 	id    int32
 }
 
-// queues gives the messages of each queue in order.
+// queues returns the messages of each queue in order.
 func (b *book) queues() map[queueName][]sent {
 	all := make(map[queueName][]sent)
 	for _, s := range b.sent {
@@ -55,7 +55,7 @@ func (b *book) queues() map[queueName][]sent {
 	return all
 }
 
-// keys gives the physical offsets of each key that the line indexes, in log order.
+// keys returns the physical offsets of each key that the line indexes, in log order.
 func (b *book) keys() map[topicKey][]int64 {
 	all := make(map[topicKey][]int64)
 	for _, s := range b.sent {
@@ -73,7 +73,7 @@ func (b *book) keys() map[topicKey][]int64 {
 	return all
 }
 
-// keeps says which records a search by key must find, by physical offset.
+// keeps returns which records a search by key must find, by physical offset.
 type keeps func(offset int64) bool
 
 func everyKey(int64) bool { return true }
@@ -178,7 +178,7 @@ func (b *book) checkJavaKeys(t *testing.T, j *jvm, keep keeps) {
 	}
 }
 
-// checkHits wants the kept records to be found, and nothing that does not have the key.
+// checkHits checks that a query finds all kept records and only records with the key.
 func checkHits(t *testing.T, who string, key topicKey, want, hits []int64, keep keeps) {
 	t.Helper()
 	for _, offset := range want {

@@ -11,6 +11,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -36,8 +37,8 @@ import (
 // innerEnv marks the process that runs a test inside a network namespace.
 const innerEnv = "ROCKETSTORE_INTEROP_INNER"
 
-// inNamespace reports whether this process has a loopback of its own, which real brokers need since they bind the wildcard
-// address and fixed ports. If not, it runs the calling test once more in a process that has, and takes over its result.
+// inNamespace reports whether this process has its own network namespace. Real brokers need one because they bind fixed
+// ports on all addresses. If not, inNamespace reruns the test in a namespace and reports its result.
 func inNamespace(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(innerEnv) != "" {
@@ -54,7 +55,11 @@ func inNamespace(t *testing.T) bool {
 	}
 	_, err := builtJava()
 	require.NoError(t, err)
-	args := append(prefix, os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "20m")
+	pattern := "^" + t.Name() + "$"
+	if _, subtests, ok := strings.Cut(flag.Lookup("test.run").Value.String(), "/"); ok && !strings.Contains(t.Name(), "/") {
+		pattern += "/" + subtests
+	}
+	args := append(prefix, os.Args[0], "-test.run", pattern, "-test.v", "-test.timeout", "20m")
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), innerEnv+"=1")
 	out, err := cmd.CombinedOutput()
@@ -63,11 +68,11 @@ func inNamespace(t *testing.T) bool {
 	return false
 }
 
-// wireLine is a line as far as the network is concerned.
+// wireLine describes the servers and clients of one RocketMQ release.
 type wireLine struct {
 	version, module, pkg string
 	mapped               string        // 3.1 says "maped"
-	report               time.Duration // between two reports of a broker
+	report               time.Duration // interval of a broker's registrations
 }
 
 func wireLines() []wireLine {
@@ -78,7 +83,20 @@ func wireLines() []wireLine {
 	}
 }
 
-// startJava starts a class of a line; the test's end kills it.
+// wire55 returns release 5.5.0, which shares the dialect of 5.3. Most tests include it only with INTEROP=all.
+func wire55() wireLine {
+	return wireLine{"5.5.0", "wire55", "org.apache.rocketmq", "mapped", 10 * time.Second}
+}
+
+// with55 appends 5.5.0 to lines if INTEROP=all is set.
+func with55(lines ...wireLine) []wireLine {
+	if everything() {
+		return append(lines, wire55())
+	}
+	return lines
+}
+
+// startJava starts a class of a release; the test's end kills it.
 func (l wireLine) startJava(t *testing.T, home string, stdio bool, class string, args ...string) *javaProcess {
 	t.Helper()
 	dir, err := builtJava()
@@ -145,7 +163,7 @@ func (p *javaProcess) do(t *testing.T, words ...string) []string {
 	return rows
 }
 
-// fails gives the error of a command that must not succeed.
+// fails returns the error of a command that must not succeed.
 func (p *javaProcess) fails(t *testing.T, words ...string) string {
 	t.Helper()
 	_, end := p.answer(t, words)
@@ -177,7 +195,7 @@ func (p *javaProcess) signal(t *testing.T, s syscall.Signal) {
 	require.NoError(t, p.cmd.Process.Signal(s))
 }
 
-// startBroker starts the real broker of a line.
+// startBroker starts the real broker of a release.
 func (l wireLine) startBroker(t *testing.T, namesrvs string, more map[string]string) *javaProcess {
 	t.Helper()
 	home := t.TempDir()
@@ -199,7 +217,7 @@ func (l wireLine) startBroker(t *testing.T, namesrvs string, more map[string]str
 	return l.startJava(t, home, false, l.pkg+".broker.BrokerStartup", "-c", file)
 }
 
-// ours is one of our name servers, on a port of its own that outlives it.
+// ours is one of our name servers. It keeps its port across restarts.
 type ours struct {
 	addr string
 	opts namesrv.Options
@@ -229,7 +247,7 @@ func (o *ours) start(t *testing.T) {
 	go func() { o.served <- o.server.Serve(ctx, l) }()
 }
 
-// halt ends it without a goodbye to anybody.
+// halt stops the server abruptly.
 func (o *ours) halt(t *testing.T) {
 	t.Helper()
 	if o.kill != nil {
@@ -276,7 +294,7 @@ func (o *ours) brokers(t *testing.T, topic string) (addrs []string) {
 	return addrs
 }
 
-// storedOffsets is the sum of the offsets that the broker of a topic has of a group.
+// storedOffsets returns the sum of a group's offsets in a topic.
 func (o *ours) storedOffsets(t *testing.T, topic, group string, queues int64) (sum int64) {
 	t.Helper()
 	addrs := o.brokers(t, topic)
@@ -293,7 +311,7 @@ func (o *ours) storedOffsets(t *testing.T, topic, group string, queues int64) (s
 	return sum
 }
 
-// eventually waits until a condition holds; broker is asked for its log if it does not.
+// eventually waits until a condition holds. On a timeout it fails with the broker's log.
 func eventually(t *testing.T, limit time.Duration, broker *javaProcess, what string, holds func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()

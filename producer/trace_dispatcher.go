@@ -19,29 +19,28 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// TraceOptions configure an [AsyncDispatcher]. The zero value means the defaults below, which are the original's.
+// TraceOptions configure an [AsyncDispatcher]. Zero fields select the Java client's defaults.
 type TraceOptions struct {
-	// Topic takes the records. Default RMQ_SYS_TRACE_TOPIC.
+	// Topic receives the trace records. Default RMQ_SYS_TRACE_TOPIC.
 	Topic string
-	// ClientOptions are how the trace's own producer connects: name servers, TLS, credentials, hooks. Needed, unless the dispatcher
-	// belongs to a producer.
+	// ClientOptions configure the dispatcher's connections. They are required unless the dispatcher belongs to a producer.
 	ClientOptions *ClientOptions
-	// QueueSize is how many contexts wait at most. Default 1024. Further ones are discarded.
+	// QueueSize limits the waiting trace contexts; further contexts are discarded. Default 1024.
 	QueueSize int
-	// PoolQueue is how many trace messages wait for a worker at most, Workers how many workers there are before that queue fills,
-	// MaxWorkers when it is full. Default 2048, 10, 20.
+	// PoolQueue limits the trace messages that wait for a worker. The pool has Workers workers and grows to MaxWorkers when
+	// its queue is full. Default 2048, 10 and 20.
 	PoolQueue, Workers, MaxWorkers int
-	// BatchSize is how many contexts one trace message has at most, MaxBytes how many bytes of records. Default 100 and 118 000.
+	// BatchSize and MaxBytes limit the contexts and bytes in one trace message. Default 100 and 118,000.
 	BatchSize, MaxBytes int
-	// Linger is how long a context waits for others. Default 500 ms; the line of 4.4 has 5 ms.
+	// Linger is the longest wait for a batch to fill. Default 500 ms.
 	Linger time.Duration
 	// SendTimeout is the time budget of a trace message. Default 5 s.
 	SendTimeout time.Duration
 	// FlushTimeout is how long a flush waits. Default 500 ms.
 	FlushTimeout time.Duration
-	// Consumes names the trace's producer group after consuming, for a consumer's dispatcher.
+	// Consumes marks a consumer's dispatcher. It only affects the name of the trace producer group.
 	Consumes bool
-	// Logger receives what goes wrong; of discarded records one line a second. Default: discard.
+	// Logger receives errors. Discarded records are logged at most once per second. Default: discard.
 	Logger *slog.Logger
 }
 
@@ -60,7 +59,7 @@ func (o TraceOptions) withDefaults() TraceOptions {
 	return o
 }
 
-// check looks for values that would leave the dispatcher standing.
+// check rejects values that would stall the dispatcher.
 func (o *TraceOptions) check() error {
 	for _, v := range []struct {
 		name string
@@ -81,32 +80,32 @@ func (o *TraceOptions) check() error {
 		}
 	}
 	if o.ClientOptions == nil {
-		return fmt.Errorf("%w: trace: ClientOptions are needed", ErrOptions)
+		return fmt.Errorf("%w: trace: ClientOptions is required", ErrOptions)
 	}
 	return nil
 }
 
-// AsyncDispatcher is the default [trace.Dispatcher]: it gathers contexts and sends them as trace messages with a producer of its own,
-// never keeping whoever appends. Whatever cannot be sent is discarded and counted.
+// AsyncDispatcher is the default [trace.Dispatcher]. It batches contexts and sends them with its own producer. Append
+// never blocks. Contexts that cannot be sent are discarded and counted.
 type AsyncDispatcher struct {
 	opts     TraceOptions
 	producer *Producer
 	queue    chan *trace.Context
 	pool     pool
 
-	unsent    atomic.Int64 // contexts in the queue or gathered, and trace messages not answered
+	unsent    atomic.Int64 // contexts that are queued, batched or in flight
 	discarded atomic.Int64
 	logged    atomic.Int64 // when a discard was last logged, Unix ms
 
 	mu      sync.Mutex
 	started bool
 	closed  bool
-	flush   chan struct{} // has a token: send what is gathered now
+	flush   chan struct{} // holds one token: send the current batch now
 	stop    chan struct{}
 	worker  sync.WaitGroup
 }
 
-// NewAsyncDispatcher returns a dispatcher for the producer or consumer of a group, not started. An error matches [ErrOptions].
+// NewAsyncDispatcher returns an unstarted dispatcher for a group's producer or consumer. An error matches [ErrOptions].
 func NewAsyncDispatcher(group string, o TraceOptions) (*AsyncDispatcher, error) {
 	if err := o.check(); err != nil {
 		return nil, err
@@ -114,7 +113,7 @@ func NewAsyncDispatcher(group string, o TraceOptions) (*AsyncDispatcher, error) 
 	o = o.withDefaults()
 	connect := *o.ClientOptions
 	connect.InstanceName = "PID_CLIENT_INNER_TRACE_PRODUCER_" + strings.Join(connect.NameServers, ";")
-	connect.Namespace = "" // the trace topic is the brokers' own
+	connect.Namespace = "" // the trace topic has no namespace
 	what := "PRODUCE"
 	if o.Consumes {
 		what = "CONSUME"
@@ -163,7 +162,7 @@ func (d *AsyncDispatcher) Append(c *trace.Context) bool {
 		select {
 		case d.queue <- c:
 			select {
-			case <-d.stop: // nobody may look into the queue any more
+			case <-d.stop: // the worker may already have exited
 				d.sweep()
 			default:
 			}
@@ -175,7 +174,7 @@ func (d *AsyncDispatcher) Append(c *trace.Context) bool {
 	return false
 }
 
-// sweep discards what is left in the queue of a dispatcher that is shut down.
+// sweep discards the queued contexts after shutdown.
 func (d *AsyncDispatcher) sweep() {
 	for {
 		select {
@@ -187,10 +186,10 @@ func (d *AsyncDispatcher) sweep() {
 	}
 }
 
-// Discarded is how many contexts were dropped ever.
+// Discarded returns the total number of dropped contexts.
 func (d *AsyncDispatcher) Discarded() int64 { return d.discarded.Load() }
 
-// discard counts contexts that are given up.
+// discard counts and logs dropped contexts.
 func (d *AsyncDispatcher) discard(n int, why string) {
 	d.unsent.Add(-int64(n))
 	all := d.discarded.Add(int64(n))
@@ -200,7 +199,7 @@ func (d *AsyncDispatcher) discard(n int, why string) {
 	}
 }
 
-// run is the worker that gathers contexts.
+// run collects queued contexts into batches until shutdown.
 func (d *AsyncDispatcher) run() {
 	batch := &traceBatch{}
 	timer := time.NewTimer(time.Hour)
@@ -214,26 +213,18 @@ func (d *AsyncDispatcher) run() {
 			}
 			batch = d.gather(batch, c)
 		case <-timer.C:
-			batch = d.hand(batch)
+			batch = d.submitBatch(batch)
 		case <-d.flush:
-			for more := true; more; {
-				select {
-				case c := <-d.queue:
-					batch = d.gather(batch, c)
-				default:
-					more = false
-				}
-			}
-			batch = d.hand(batch)
+			batch = d.submitBatch(d.drainQueue(batch))
 		case <-d.stop:
-			d.hand(d.rest(batch))
+			d.submitBatch(d.drainQueue(batch))
 			return
 		}
 	}
 }
 
-// rest gathers what is in the queue at the end.
-func (d *AsyncDispatcher) rest(batch *traceBatch) *traceBatch {
+// drainQueue adds all queued contexts to batches without waiting.
+func (d *AsyncDispatcher) drainQueue(batch *traceBatch) *traceBatch {
 	for {
 		select {
 		case c := <-d.queue:
@@ -244,21 +235,20 @@ func (d *AsyncDispatcher) rest(batch *traceBatch) *traceBatch {
 	}
 }
 
-// traceBatch is one trace message in the making.
+// traceBatch collects the records of one trace message.
 type traceBatch struct {
 	topic string // the original topic of its records
 	body  []byte
 	keys  []string
 	count int
 
-	keyBytes int // of all keys, with what parts them
+	keyBytes int // size of all keys, including separators
 }
 
-// maxKeyBytes is how many bytes of keys a batch has before the next context begins another: a record has room for 32 767 of
-// properties.
+// maxKeyBytes closes a batch well before its keys reach the 32,767-byte limit on properties.
 const maxKeyBytes = 16_000
 
-// gather adds a context; what is full, or of another topic, is handed over before.
+// gather adds a context to the batch. It first submits a batch that is full or belongs to another topic.
 func (d *AsyncDispatcher) gather(batch *traceBatch, c *trace.Context) *traceBatch {
 	record := c.AppendTo(nil)
 	if len(record) > d.opts.MaxBytes {
@@ -270,7 +260,7 @@ func (d *AsyncDispatcher) gather(batch *traceBatch, c *trace.Context) *traceBatc
 		topic = c.Beans[0].Topic
 	}
 	if batch.count > 0 && (len(batch.body)+len(record) > d.opts.MaxBytes || batch.topic != topic || batch.keyBytes > maxKeyBytes) {
-		batch = d.hand(batch)
+		batch = d.submitBatch(batch)
 	}
 	batch.topic = topic
 	batch.body = append(batch.body, record...)
@@ -281,13 +271,13 @@ func (d *AsyncDispatcher) gather(batch *traceBatch, c *trace.Context) *traceBatc
 		}
 	}
 	if batch.count++; batch.count >= d.opts.BatchSize {
-		batch = d.hand(batch)
+		batch = d.submitBatch(batch)
 	}
 	return batch
 }
 
-// hand gives a batch to the pool and returns an empty one.
-func (d *AsyncDispatcher) hand(batch *traceBatch) *traceBatch {
+// submitBatch passes a batch to the pool and returns an empty batch.
+func (d *AsyncDispatcher) submitBatch(batch *traceBatch) *traceBatch {
 	if batch.count > 0 && !d.pool.submit(job(func() { d.send(batch) })) {
 		d.discard(batch.count, "the pool is full")
 	}
@@ -298,7 +288,7 @@ func (d *AsyncDispatcher) hand(batch *traceBatch) *traceBatch {
 func (d *AsyncDispatcher) send(batch *traceBatch) {
 	m := &message.Message{Topic: d.opts.Topic, Body: batch.body}
 	if err := m.SetKeys(batch.keys...); err != nil {
-		d.opts.Logger.Debug("keys of a trace message", "err", err) // it can still be read in order
+		d.opts.Logger.Debug("cannot set the keys of a trace message", "err", err) // the message is still readable from its queue
 	}
 	err := d.producer.Async(context.Background(), m, func(_ Result, err error) { d.sent(batch, err) })
 	if err != nil {
@@ -309,13 +299,13 @@ func (d *AsyncDispatcher) send(batch *traceBatch) {
 func (d *AsyncDispatcher) sent(batch *traceBatch, err error) {
 	if err != nil {
 		d.opts.Logger.Warn("trace message not sent", "records", batch.count, "bytes", len(batch.body), "err", err)
-		d.discard(batch.count, "the trace topic cannot be sent to")
+		d.discard(batch.count, "sending to the trace topic failed")
 		return
 	}
 	d.unsent.Add(-int64(batch.count))
 }
 
-// flushStep is the pause between two looks whether all is sent.
+// flushStep is the polling interval of Flush.
 const flushStep = 2 * time.Millisecond
 
 // Flush implements [trace.Dispatcher].
@@ -357,7 +347,7 @@ func (d *AsyncDispatcher) Shutdown(ctx context.Context) error {
 	defer cancel()
 	err := d.producer.Shutdown(short)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = nil // what was not sent is counted as discarded
+		err = nil // unsent contexts are counted as discarded
 	}
 	return errors.Join(err, d.pool.waitFor(context.WithoutCancel(ctx)))
 }

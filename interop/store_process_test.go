@@ -19,21 +19,21 @@ import (
 	"github.com/rocketstore/rocketstore"
 )
 
-// childVariable holds, in the process that is to be killed, what it shall do.
+// childVariable passes a childTask to a child process.
 const childVariable = "ROCKETSTORE_INTEROP_CHILD"
 
-// childTask is what a child does: open the directory and put a workload, with a checkpoint on the way. Its clock runs fast,
-// so that the store times lie further apart than the three seconds that recovery goes back behind a checkpoint.
+// childTask describes a child that opens a store, puts a workload and writes one checkpoint. Its clock runs fast, so that
+// store times span more than recovery's three-second margin.
 type childTask struct {
 	Dir, Dialect          string
 	Segment, Queue        int64
 	IndexSlots, IndexKeys int32
 	Who                   string
 	Messages              int
-	Checkpoint            int // after so many steps
+	Checkpoint            int // after this many steps
 	Batches, IPv6         bool
 	UniqueKeys, Long      bool
-	Transactions          *txTask // in place of the workload
+	Transactions          *txTask // instead of the workload
 }
 
 // place is where a message went, one line of a child's output.
@@ -118,7 +118,7 @@ func openOurs(t *testing.T, l line, dir string, s shape) *rocketstore.Store {
 	return store
 }
 
-// putOurs puts a workload through our store and gives the messages with their places.
+// putOurs puts a workload through our store and returns the messages with their places.
 func putOurs(t *testing.T, s *rocketstore.Store, steps []step) []sent {
 	t.Helper()
 	var all []sent
@@ -138,8 +138,8 @@ func located(s step, places []place) []sent {
 	return all
 }
 
-// killOurs lets a process of its own put a workload and kills it (SIGKILL) as soon as it has acknowledged the given number
-// of steps; it goes on putting until the signal reaches it. It gives what was acknowledged, and the steps that were not.
+// killOurs runs a workload in a child process and sends SIGKILL after the given number of acknowledged steps. It returns
+// the acknowledged messages and the remaining steps.
 func killOurs(t *testing.T, l line, dir string, s shape, who string, messages, acknowledged int, k kind) ([]sent, []step) {
 	t.Helper()
 	cmd, out, log := startChild(t, childTask{

@@ -31,7 +31,7 @@ func (nowhere) Append(*trace.Context) bool     { return true }
 func (nowhere) Flush(context.Context)          {}
 func (nowhere) Shutdown(context.Context) error { return nil }
 
-func TestTracingASendMakesOneContextAndOneBean(t *testing.T) { // R-A-62
+func TestTracingASendMakesOneContextAndOneBean(t *testing.T) {
 	hook := producer.TracingHook(nowhere{})
 	m := msg("T", "body")
 	require.NoError(t, m.SetKeys("k1", "k2"))
@@ -47,7 +47,7 @@ func TestTracingASendMakesOneContextAndOneBean(t *testing.T) { // R-A-62
 	require.LessOrEqual(t, n, 2.0, "the context, and the list of one bean")
 }
 
-// tcpBroker is a name server and a broker on loopback that answers each send at once, so that what is measured is the producer.
+// tcpBroker starts a name server and a broker that responds at once, so that benchmarks measure only the producer.
 func tcpBroker(tb testing.TB, topic string) (nameServer string) {
 	tb.Helper()
 	serve := func(h remoting.Handler) string {
@@ -83,13 +83,13 @@ func measured(tb testing.TB, o producer.Options) *producer.Producer {
 	p, err := producer.New(&o)
 	require.NoError(tb, err)
 	require.NoError(tb, p.Start(context.Background()))
-	tb.Cleanup(func() { _ = p.Shutdown(context.Background()) }) // what was measured is measured
+	tb.Cleanup(func() { _ = p.Shutdown(context.Background()) }) // does not affect the measurement
 	_, err = p.Send(context.Background(), msg("T", "route and connection"))
 	require.NoError(tb, err)
 	return p
 }
 
-// text is what compresses as prose does.
+// text returns bytes that compress like prose.
 func text(size int) string {
 	return strings.Repeat("The quick brown fox jumps over the lazy dog, and the dog does not mind at all. ", size/78+1)[:size]
 }
@@ -98,20 +98,20 @@ func text(size int) string {
 type load struct {
 	mode     producer.Mode
 	size     int
-	rate     int // messages for each second, 0: as many as it can
+	rate     int // messages per second; 0 means unlimited
 	messages int
 	pause    time.Duration // after each 1000
 }
 
-// outcomeOf is what became of a load.
+// outcomeOf holds the results of a load.
 type outcomeOf struct {
 	took           time.Duration
 	stored, failed int
-	latency        []time.Duration // of those that were answered, ascending
+	latency        []time.Duration // of acknowledged sends, ascending
 	throughput     float64
 }
 
-// run sends a load, as the sample program of the articles does.
+// run sends a load.
 func (l load) run(p *producer.Producer) (o outcomeOf) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -169,7 +169,7 @@ func (o *outcomeOf) percentile(share float64) time.Duration {
 
 func modeNames() []string { return []string{"sync", "async", "oneway"} }
 
-func TestWhatIsReportedAddsUp(t *testing.T) { // R-D-143, R-D-144
+func TestWhatIsReportedAddsUp(t *testing.T) {
 	p := measured(t, producer.Options{})
 	for mode := range modeNames() {
 		o := load{mode: producer.Mode(mode), size: 1 << 10, messages: 50}.run(p)
@@ -181,13 +181,13 @@ func TestWhatIsReportedAddsUp(t *testing.T) { // R-D-143, R-D-144
 	require.Equal(t, s.Begun[0]+s.Begun[1]+s.Begun[2]-s.Failed, s.Sent)
 }
 
-func TestASendAllocatesNoMoreThanStated(t *testing.T) { // R-D-142
+func TestASendAllocatesNoMoreThanStated(t *testing.T) {
 	p := measured(t, producer.Options{SendTimeout: time.Minute})
 	m := msg("T", text(1<<10))
 	done := make(chan error, 1)
 	for _, tt := range []struct {
 		mode string
-		most float64 // of docs/performance.md, and some for what runs beside
+		most float64 // the documented figure plus a margin for background work
 		send func() error
 	}{
 		{"sync", 21, func() error {
@@ -208,8 +208,8 @@ func TestASendAllocatesNoMoreThanStated(t *testing.T) { // R-D-142
 	}
 }
 
-// BenchmarkMatrix is the articles' performance test: message size, mode and rate. One operation is one message; -benchtime 100000x with
-// -pause 100ms is the sample's form. R-D-142, R-D-143.
+// BenchmarkMatrix varies message size, mode and rate. One operation is one message. For bursts, use -benchtime 100000x
+// -pause 100ms.
 func BenchmarkMatrix(b *testing.B) {
 	for _, size := range []int{1 << 10, 10 << 10, 100 << 10} {
 		for mode, name := range modeNames() {
@@ -232,8 +232,7 @@ func (o outcomeOf) report(b *testing.B) {
 	b.ReportMetric(float64(o.percentile(0.99).Microseconds()), "p99-µs")
 }
 
-// BenchmarkOptions shows what each option of a sender is worth: compression, callback workers, the size of a batch, tracing. R-D-142,
-// R-A-62.
+// BenchmarkOptions measures the effect of compression, callback workers, batch size and tracing.
 func BenchmarkOptions(b *testing.B) {
 	each := func(name string, o producer.Options, l load) {
 		b.Run(name, func(b *testing.B) {
@@ -272,7 +271,7 @@ func benchBatch(b *testing.B, n int) {
 	}
 }
 
-func TestOptionsOfSendersHaveTheirEffect(t *testing.T) { // R-D-142, R-D-032
+func TestOptionsOfSendersHaveTheirEffect(t *testing.T) {
 	on, off := measured(t, producer.Options{}), measured(t, producer.Options{CompressFrom: -1})
 	body := text(10 << 10)
 	for _, p := range []*producer.Producer{on, off} {

@@ -106,11 +106,11 @@ func startWholeSystem(t *testing.T) *wholeSystem {
 	return w
 }
 
-// watched has the words of the brokers, for a failure.
+// watched exposes the brokers' logs for failure messages.
 func (w *wholeSystem) watched() *javaProcess { return &javaProcess{log: w.brokers[0].log} }
 
-// produce sends the numbers 0, 1, … of one key to one queue until stop is closed. Each is sent again, until it is
-// acknowledged, before the next: so what is acknowledged has an order.
+// produce sends the numbers 0, 1, … of one key to one queue until stop is closed. It repeats each number until it is
+// acknowledged.
 func (w *wholeSystem) produce(t *testing.T, key string, queue primitive.MessageQueue, stop <-chan struct{}) {
 	instance := 0
 	begin := func() rocketmq.Producer {
@@ -143,12 +143,12 @@ func (w *wholeSystem) produce(t *testing.T, key string, queue primitive.MessageQ
 				break
 			}
 			select {
-			case <-stop: // what is under way may be there or not
+			case <-stop: // a send in flight may or may not be stored
 				_ = p.Shutdown()
 				return
 			case <-time.After(100 * time.Millisecond):
 			}
-			if failures%40 == 0 { // its routes, which it looks up every 30 s, are of a moment without the broker
+			if failures%40 == 0 { // the client cached a route without the broker and refreshes only every 30 s
 				_ = p.Shutdown()
 				if p = begin(); p == nil {
 					return
@@ -182,7 +182,7 @@ func (w *wholeSystem) consume(t *testing.T, name string) rocketmq.PushConsumer {
 	return c
 }
 
-// strike kills one after the other and brings it back: brokers without a warning, now and then a name server.
+// strike kills and restarts the brokers in turn, and sometimes a name server.
 func (w *wholeSystem) strike(t *testing.T, duration time.Duration) (kills int) {
 	t.Helper()
 	for end := time.Now().Add(duration); time.Now().Before(end); kills++ {
@@ -201,7 +201,7 @@ func (w *wholeSystem) strike(t *testing.T, duration time.Duration) (kills int) {
 }
 
 // TestTheWholeSystemLosesNothing runs three brokers under sync flush and two name servers, kills and restarts them while real
-// producers send and real consumers consume, and then compares with a model of what must be (R-F-20):
+// producers send and real consumers consume, and then compares with a model of what must be:
 //
 //   - A key's messages have the numbers 0, 1, 2, … and go to one queue. Number n+1 is sent only after n was acknowledged, and a
 //     message is sent again until it is. So a queue holds, of one key, every acknowledged number, and the first places of the
@@ -256,8 +256,7 @@ func TestTheWholeSystemLosesNothing(t *testing.T) {
 	}
 }
 
-// requireFirstsInOrder checks that the first time of each number of a key comes in the order of the numbers, and that none up to
-// last is missing.
+// requireFirstsInOrder checks that a key's numbers first appear in order, with none missing up to last.
 func requireFirstsInOrder(t *testing.T, bodies []string, last map[string]int) {
 	t.Helper()
 	next := map[string]int{}

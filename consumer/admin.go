@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// serve answers what brokers ask of a consumer besides the notice of other members.
+// serve handles the administrative requests that brokers forward to a consumer.
 func (c *Consumer) serve(ctx context.Context, req *remoting.Command) *remoting.Command {
 	switch req.Code {
 	case remoting.ResetConsumerOffset:
@@ -31,7 +31,7 @@ func (c *Consumer) serve(ctx context.Context, req *remoting.Command) *remoting.C
 	return remoting.NotSupported(req)
 }
 
-// serveReset puts queues to the offsets that an administrator chose (220).
+// serveReset moves queues to the offsets that an administrator chose.
 func (c *Consumer) serveReset(ctx context.Context, req *remoting.Command) *remoting.Command {
 	offsets, err := ParseOffsets(req.Body)
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *Consumer) serveReset(ctx context.Context, req *remoting.Command) *remot
 	return req.Reply(remoting.Success)
 }
 
-// appendStatus appends the offsets of a topic's queues, the body of the answer to 221.
+// appendStatus appends the body of a status response: the offsets of a topic's queues.
 func (c *Consumer) appendStatus(b []byte, topic string) []byte {
 	b = append(b, `{"consumerTable":{},"messageQueueTable":{`...)
 	first := true
@@ -71,7 +71,7 @@ func (c *Consumer) appendStatus(b []byte, topic string) []byte {
 	return append(b, "}}"...)
 }
 
-// appendRunningInfo appends what administrators see of a consumer, the body of the answer to 307.
+// appendRunningInfo appends the body of a running-info response.
 func (c *Consumer) appendRunningInfo(b []byte) []byte {
 	b = append(b, `{"mqTable":{`...)
 	for i, p := range c.Progress() {
@@ -109,7 +109,7 @@ func (c *Consumer) appendRunningInfo(b []byte) []byte {
 	return append(b, "]}"...)
 }
 
-// serveDirectly lets the listener have one message that an administrator chose (309). Its outcome is the answer; no offset changes.
+// serveDirectly passes one message chosen by an administrator to the listener and returns the outcome. No offset changes.
 func (c *Consumer) serveDirectly(req *remoting.Command) *remoting.Command {
 	for m, err := range client.DecodeRecords(req.Body, c.net.Options().MaxBody) {
 		if err != nil {
@@ -117,7 +117,7 @@ func (c *Consumer) serveDirectly(req *remoting.Command) *remoting.Command {
 		}
 		m.BrokerName = req.Fields.Get("brokerName")
 		b := &Batch{Queue: Queue{Topic: m.Topic, BrokerName: m.BrokerName, QueueID: m.QueueID}, Messages: []*message.Received{m}, acked: -1}
-		c.rename(m)
+		c.restoreTopic(m)
 		begun := time.Now()
 		result, remark := "CR_SUCCESS", ""
 		if c.byLoop {

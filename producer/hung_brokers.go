@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// For how long sends pass over a broker that did not answer a try in its time, and one that could not be reached.
+// How long sends avoid a broker after a timeout and after a failed connect.
 const (
 	hungPause    = 30 * time.Second
 	refusedPause = time.Second
 )
 
-// hungShare is the part of the send time-out after which a broker that has not answered counts as hanging.
+// A broker counts as hung after SendTimeout/hungShare without a response.
 const hungShare = 6
 
-// hung are the brokers that sends pass over while there are others, so that a broker that hangs costs one send the time of one try, and not each
-// send to each of its queues. After the pause one send tries the broker for all. The zero value has none.
+// hung tracks the brokers that sends avoid while others are available. A hung broker therefore costs one try, not one per
+// queue. After the pause, a single send probes the broker. The zero value is ready to use.
 type hung struct {
-	count atomic.Int32 // of brokers, so that sends need no lock while there are none
+	count atomic.Int32 // len(until), so that sends need no lock while it is 0
 
 	mu    sync.Mutex
 	until map[string]time.Time // by broker name
@@ -26,7 +26,7 @@ type hung struct {
 
 func (h *hung) none() bool { return h.count.Load() == 0 }
 
-// note has sends pass over a broker for a time.
+// note makes sends avoid a broker for the given time.
 func (h *hung) note(broker string, pause time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -37,7 +37,7 @@ func (h *hung) note(broker string, pause time.Duration) {
 	h.count.Store(int32(len(h.until)))
 }
 
-// answered ends that.
+// answered makes a broker available again.
 func (h *hung) answered(broker string) {
 	if h.none() {
 		return
@@ -48,16 +48,17 @@ func (h *hung) answered(broker string) {
 	h.count.Store(int32(len(h.until)))
 }
 
-// avoid reports whether a send has to pass over a broker. The first caller after the pause may try it; others wait for another pause.
+// avoid reports whether a send must skip a broker. The first caller after the pause may probe it and starts a new pause
+// for the rest.
 func (h *hung) avoid(broker string) bool {
 	if h.none() {
 		return false
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	until, there := h.until[broker]
-	if !there || time.Now().Before(until) {
-		return there
+	until, exists := h.until[broker]
+	if !exists || time.Now().Before(until) {
+		return exists
 	}
 	h.until[broker] = time.Now().Add(hungPause)
 	return false

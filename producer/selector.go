@@ -11,11 +11,12 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Selector chooses the queue of a message. The queues are those that may be written, by broker name and queue id; the list is the
-// selector's own. An error, or a queue that is not in the list, fails the send.
+// Selector chooses a message's queue. It receives a copy of the writable queues, sorted by broker name and queue id.
+// Returning an error or an unlisted queue fails the send.
 type Selector func(queues []Queue, m *message.Message, arg any) (Queue, error)
 
-// ByKey sends all messages of one arg to one queue: an integer counts by its value, all else by its text.
+// ByKey sends all messages with the same arg to the same queue. It uses an integer's value and hashes the text of other
+// types.
 func ByKey(queues []Queue, _ *message.Message, arg any) (Queue, error) {
 	var n uint64
 	switch id := arg.(type) {
@@ -27,13 +28,13 @@ func ByKey(queues []Queue, _ *message.Message, arg any) (Queue, error) {
 		n = uint64(abs(id))
 	default:
 		h := fnv.New64a()
-		_, _ = fmt.Fprint(h, arg) // a hash takes all
+		_, _ = fmt.Fprint(h, arg) // writing to a hash cannot fail
 		n = h.Sum64()
 	}
 	return queues[n%uint64(len(queues))], nil
 }
 
-// abs is the absolute value; that of the smallest number, which has none, is 0.
+// abs returns the absolute value of n, or 0 for math.MinInt64.
 func abs(n int64) int64 {
 	if n < 0 {
 		n = -n
@@ -41,15 +42,15 @@ func abs(n int64) int64 {
 	return max(n, 0)
 }
 
-// ByRandom spreads messages without regard to their order.
+// ByRandom chooses a random queue.
 func ByRandom(queues []Queue, _ *message.Message, _ any) (Queue, error) {
 	return queues[rand.IntN(len(queues))], nil
 }
 
-// rounds are the round-robin positions by topic.
+// rounds holds the round-robin position of each topic.
 type rounds struct{ table sync.Map } // *atomic.Uint64
 
-// of is a topic's position; it begins anywhere, so that many producers do not begin with the same queue.
+// of returns a topic's position. It starts at random, so that producers do not all start with the same queue.
 func (r *rounds) of(topic string) *atomic.Uint64 {
 	if n, ok := r.table.Load(topic); ok {
 		return n.(*atomic.Uint64)
@@ -60,7 +61,7 @@ func (r *rounds) of(topic string) *atomic.Uint64 {
 	return n.(*atomic.Uint64)
 }
 
-// next is the next queue in turn, of a broker that was not tried yet if there is one, and if possible of one that is not passed over.
+// next returns the next queue in turn. It prefers untried brokers, and among them brokers that are neither slow nor hung.
 func (r *rounds) next(topic string, queues []Queue, tried []string, l *latencies, h *hung) Queue {
 	position := r.of(topic)
 	step := func() Queue { return queues[position.Add(1)%uint64(len(queues))] }
@@ -75,7 +76,7 @@ func (r *rounds) next(topic string, queues []Queue, tried []string, l *latencies
 		}
 		return q, false
 	}
-	if untried(queues, tried) == "" && len(tried) > 0 { // all were: then another one than the last
+	if untried(queues, tried) == "" && len(tried) > 0 { // all were tried: avoid only the last
 		tried = tried[len(tried)-1:]
 	}
 	if q, ok := find(func(broker string) bool {
@@ -93,7 +94,7 @@ func (r *rounds) next(topic string, queues []Queue, tried []string, l *latencies
 	return step()
 }
 
-// untried is a broker of the queues that is not among those that were tried, "" if there is none.
+// untried returns a broker that has not been tried, or "".
 func untried(queues []Queue, tried []string) string {
 	for i := range queues {
 		if !slices.Contains(tried, queues[i].BrokerName) {
@@ -103,8 +104,8 @@ func untried(queues []Queue, tried []string) string {
 	return ""
 }
 
-// selected asks a selector.
-func selected(sel Selector, queues []Queue, m *message.Message, arg any) (q Queue, err error) {
+// runSelector calls a selector and validates its choice.
+func runSelector(sel Selector, queues []Queue, m *message.Message, arg any) (q Queue, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("%w: panic: %v", ErrSelector, v)

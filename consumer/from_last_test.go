@@ -23,7 +23,7 @@ func (f *fake) refusing(codes ...int32) {
 	})
 }
 
-// A queue may be taken long after the start. FromLast is the end at the start all the same, whatever the broker's clock says.
+// FromLast means the end at Start, even if the queue is acquired much later or the broker's clock is wrong.
 func TestWhatIsSentAfterStartComesHoweverLateTheQueueIsTaken(t *testing.T) {
 	for name, change := range map[string]func(o *consumer.Options){
 		"clustering": func(*consumer.Options) {},
@@ -52,7 +52,7 @@ func TestWhatIsSentAfterStartComesHoweverLateTheQueueIsTaken(t *testing.T) {
 	}
 }
 
-// Where the broker does not answer at the start, its clock says what came later.
+// If the broker is unreachable at Start, its store times decide which messages are new.
 func TestWhatIsSentAfterStartComesFromABrokerThatDidNotAnswerThen(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		b.put(0, "old")
@@ -106,7 +106,7 @@ func TestATopicThatIsMadeAfterTheStartIsReadFromItsBeginning(t *testing.T) {
 	})
 }
 
-// A puller that learns of a further queue of its topic must not begin it where it ends by then.
+// A queue that is assigned later starts at its end at the topic's first assignment.
 func TestAPullerBeginsALaterQueueWhereItWasWhenTheTopicWasAssigned(t *testing.T) {
 	inFake(t, 2, func(t *testing.T, w *world, b *fake) {
 		b.put(0, "old")
@@ -125,7 +125,7 @@ func TestAPullerBeginsALaterQueueWhereItWasWhenTheTopicWasAssigned(t *testing.T)
 	})
 }
 
-// What a member sent back before this one took the retry queue is for the group.
+// Retries that were sent back before this member acquired the retry queue must still be delivered.
 func TestARetryQueueIsReadFromItsBeginningWhereverTheGroupBegins(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		names := w.net.ServeNames("ns2:9876")
@@ -141,7 +141,7 @@ func TestARetryQueueIsReadFromItsBeginningWhereverTheGroupBegins(t *testing.T) {
 	})
 }
 
-// A broker refuses the pulls of a member that it was not told of, which costs a second.
+// A broker refuses pulls from an unannounced member, which costs a second.
 func TestABrokerIsToldOfABroadcastConsumerBeforeTheFirstPull(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		o := w.options("one", &seen{}, "T")

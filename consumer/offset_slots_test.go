@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumer"
 )
 
-// neighbour starts a broadcast consumer that has all its options in common with the others of the machine.
+// neighbour starts a broadcast consumer with the same options as its neighbours on the machine.
 func (w *world) neighbour(dir string, s *seen) *consumer.Consumer {
 	w.t.Helper()
 	o := w.options("", s, "T")
@@ -55,7 +55,7 @@ func TestTwoBroadcastConsumersOfOneMachineEachFindTheirPlaceAgain(t *testing.T) 
 	}
 }
 
-// Earlier versions and Java have one file for all of them.
+// Earlier versions and Java share one file between all consumers.
 func TestAFileThatSeveralSharedIsWhereEachBegins(t *testing.T) {
 	dir := t.TempDir()
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
@@ -77,7 +77,7 @@ func TestAFileThatSeveralSharedIsWhereEachBegins(t *testing.T) {
 	})
 }
 
-// A consumer that was stopped long ago must not send the others back to where it was at each of their starts.
+// The offsets of a consumer that stopped long ago must not rewind the other consumers at every start.
 func TestAPlaceThatWasLeftLongAgoDoesNotCount(t *testing.T) {
 	dir := t.TempDir()
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {

@@ -14,19 +14,18 @@ import (
 	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
-// The files of a broadcast consumer below <directory>/<client id>/<group>, as Java names them. The second is the first as it was
-// before it was last written.
+// A broadcast consumer keeps these files in <directory>/<client id>/<group>, as Java does. The backup is the previous
+// version.
 const (
 	localOffsetsFile   = "offsets.json"
 	localOffsetsBackup = "offsets.json.bak"
 	localOffsetsPerm   = 0o640
 )
 
-// maxLocalOffsets bounds how long such a file may be, bytes; a real one has a line per queue.
+// maxLocalOffsets limits the size of an offset file, in bytes.
 const maxLocalOffsets = 64 << 20
 
-// AppendOffsets appends the JSON form in which Java keeps the offsets of a broadcast consumer: an object whose keys are the
-// queues as objects themselves.
+// AppendOffsets appends broadcast offsets in Java's JSON format, in which the keys are queue objects.
 func AppendOffsets(b []byte, offsets map[Queue]int64) []byte {
 	queues := make([]Queue, 0, len(offsets))
 	for q := range offsets {
@@ -49,10 +48,10 @@ func AppendOffsets(b []byte, offsets map[Queue]int64) []byte {
 	return append(b, "\n\t}\n}"...)
 }
 
-// ParseOffsets reads that form; what 5.x adds is skipped. An error matches fastjson.ErrSyntax.
+// ParseOffsets parses the format of [AppendOffsets]. It ignores unknown fields.
 func ParseOffsets(b []byte) (map[Queue]int64, error) {
 	offsets := map[Queue]int64{}
-	r := fastjson.NewReader(string(b))
+	r := fastjson.NewFileReader(b)
 	r.Object(func(key string) {
 		if key != "offsetTable" {
 			return
@@ -95,8 +94,8 @@ func readQueue(r *fastjson.Reader) (q Queue) {
 // localOffsets keeps the offsets of a broadcast consumer in a file.
 type localOffsets struct{ dir string }
 
-// newLocalOffsets names the folder of a client and group below dir; with "" that is ~/.rocketmq_offsets, where Java has it. Neither
-// name may lead out of it.
+// newLocalOffsets locates the offsets of a client and group in dir, by default ~/.rocketmq_offsets. It rejects names that
+// would escape dir.
 func newLocalOffsets(dir, clientID, group string) (*localOffsets, error) {
 	if dir == "" {
 		home, err := os.UserHomeDir()
@@ -107,17 +106,16 @@ func newLocalOffsets(dir, clientID, group string) (*localOffsets, error) {
 	}
 	for _, name := range []string{clientID, group} {
 		if name == "" || name == "." || name == ".." || strings.ContainsAny(name, `/\`+"\x00") {
-			return nil, fmt.Errorf("%q cannot be a folder of broadcast offsets", name)
+			return nil, fmt.Errorf("%q is not a valid folder name for broadcast offsets", name)
 		}
 	}
 	return &localOffsets{filepath.Join(dir, clientID, group)}, nil
 }
 
-// load reads the file, or its backup when the file is not there, empty or damaged. Neither of them is the start of a new
-// consumer.
+// load reads the offset file, or the backup if the file is missing, empty or damaged. A new consumer has neither.
 func (l *localOffsets) load() (map[Queue]int64, error) { return l.loadOr("") }
 
-// loadOr is load for a consumer whose offsets may still be in another file, which is read last; "" is none.
+// loadOr is like load, but finally falls back to the file other, if it exists.
 func (l *localOffsets) loadOr(other string) (map[Queue]int64, error) {
 	var errs []error
 	for _, name := range []string{filepath.Join(l.dir, localOffsetsFile), filepath.Join(l.dir, localOffsetsBackup), other} {
@@ -154,8 +152,7 @@ func (l *localOffsets) read(name string) (map[Queue]int64, error) {
 	return offsets, nil
 }
 
-// save writes the file aside, keeps the old one as backup and puts the new one in its place, so that a crash at any moment
-// leaves one that is whole.
+// save replaces the offset file atomically and keeps the previous version as the backup.
 func (l *localOffsets) save(offsets map[Queue]int64) error {
 	if err := os.MkdirAll(l.dir, 0o750); err != nil {
 		return err
@@ -173,7 +170,7 @@ func (l *localOffsets) save(offsets map[Queue]int64) error {
 		return fmt.Errorf("%s was not changed: %d bytes for %d queues, at most %d can be read again", name, len(b), len(offsets), maxLocalOffsets)
 	}
 	if len(old) > 0 {
-		if _, err := ParseOffsets(old); err == nil { // a damaged file must not replace a backup that is sound
+		if _, err := ParseOffsets(old); err == nil { // a damaged file must not replace a good backup
 			if err := safefile.WriteFile(filepath.Join(l.dir, localOffsetsBackup), old, localOffsetsPerm); err != nil {
 				return err
 			}

@@ -23,7 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
-// startRealNamesrv runs the name server of a line on a port of its own.
+// startRealNamesrv runs the name server of a release on a port of its own.
 func (l wireLine) startRealNamesrv(t *testing.T, port int) *javaProcess {
 	t.Helper()
 	home := t.TempDir()
@@ -38,7 +38,7 @@ func (l wireLine) startRealNamesrv(t *testing.T, port int) *javaProcess {
 }
 
 // TestOurBrokerStandsBesideARealOne has one topic on a real 4.9.7 broker and on ours, under a real 4.9.7 and a real 5.3.3 name
-// server at once: clients use both. R-F-17, R-F-21.
+// server at once: clients use both.
 func TestOurBrokerStandsBesideARealOne(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -75,15 +75,15 @@ func TestOurBrokerStandsBesideARealOne(t *testing.T) {
 	}
 	goBesideOnBoth(t, b, addrs, topic+"Go")
 	b.stop(t)
-	for _, addr := range addrs { // it said goodbye to both
+	for _, addr := range addrs { // the broker unregistered from both
 		asked.addr = addr
 		eventually(t, patience, other, "one broker at "+addr, func() bool { return len(asked.brokers(t, topic)) == 1 })
 	}
 	client.do(t, "send", "sync", topic, "alone-", "8", "0")
 }
 
-// onBothBrokers makes a topic on the real broker and on ours. A producer makes one where it sends to first, and may come to know that
-// broker only: so each gets a message by hand.
+// onBothBrokers creates a topic on both brokers directly, because a producer would create it only on the first that it
+// uses.
 func onBothBrokers(t *testing.T, b *ourBroker, addrs []string, topic string) (sent int64) {
 	t.Helper()
 	for _, addr := range []string{b.broker.Addr(), "127.0.0.1:10911"} {
@@ -96,7 +96,7 @@ func onBothBrokers(t *testing.T, b *ourBroker, addrs []string, topic string) (se
 	return b.broker.Stats().Sent
 }
 
-// besideOnBoth has the client of a line send to both brokers and read from both.
+// besideOnBoth sends to and reads from both brokers with a Java client.
 func besideOnBoth(t *testing.T, l wireLine, b *ourBroker, addrs []string, topic string) *javaProcess {
 	t.Helper()
 	before := onBothBrokers(t, b, addrs, topic)
@@ -117,8 +117,7 @@ func besideOnBoth(t *testing.T, l wireLine, b *ourBroker, addrs []string, topic 
 	return client
 }
 
-// shared wants both brokers to have a good part of 64 messages, of which ours got so many. The producer takes all queues in turn,
-// but goes on at the next broker when one is busy.
+// shared checks that 64 messages were split roughly evenly. The split varies because the producer skips a busy broker.
 func shared(t *testing.T, ours int64) {
 	t.Helper()
 	require.InDelta(t, 32, ours, 24)
@@ -161,7 +160,7 @@ func makeTopic(t *testing.T, addr, topic string) {
 	require.Equal(t, remoting.Success, resp.Code, resp.Remark)
 }
 
-// TestCompressedBodiesPassThrough has the real 4.9.7 client compress in each way that it has; the broker does not look into it.
+// The real 4.9.7 client uses each compression algorithm. The broker stores the bodies unchanged.
 func TestCompressedBodiesPassThrough(t *testing.T) {
 	if !inNamespace(t) {
 		return

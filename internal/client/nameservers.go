@@ -14,13 +14,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// names are the name servers. One is used until it fails, then the next.
+// names holds the list of name servers. The client uses one until it fails, then tries the next.
 type names struct {
 	client *Client
 
 	mu      sync.Mutex
 	servers []string
-	current int // index of the one in use
+	current int // index of the server in use
 }
 
 func newNames(c *Client, servers []string) *names {
@@ -31,14 +31,14 @@ func newNames(c *Client, servers []string) *names {
 	return n
 }
 
-// order are the name servers, beginning with the one in use.
+// order returns the name servers, starting with the current one.
 func (n *names) order() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Concat(n.servers[n.current:], n.servers[:n.current])
 }
 
-// use keeps the one that answered.
+// use makes addr the current server.
 func (n *names) use(addr string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -47,7 +47,7 @@ func (n *names) use(addr string) {
 	}
 }
 
-// replace takes another list; the one in use stays if it is in it.
+// replace installs a new list. It keeps the current server if the list contains it.
 func (n *names) replace(servers []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -61,20 +61,20 @@ func (n *names) replace(servers []string) {
 	}
 }
 
-// othersTimeout limits how long the other name servers are asked for a topic that one does not know.
+// othersTimeout is the time that the remaining name servers share after one reports a topic as unknown.
 const othersTimeout = time.Second
 
-// route asks the name servers in turn until one knows the topic. Without such a server the answer is that of the first one that said so
-// (TopicNotExist): a server that was started anew knows nothing yet, and others may.
+// route queries the name servers in turn until one knows the topic, because a restarted server has no routes yet. If none
+// knows the topic, route returns the first TopicNotExist response.
 func (n *names) route(ctx context.Context, topic string) (*remoting.Command, error) {
 	errs := []error{ErrNoNameServer}
 	servers := n.order()
-	if len(servers) == 0 { // the first look at the address server has not come yet
+	if len(servers) == 0 { // the address server has not been read yet
 		errs = append(errs, n.fetchList(ctx, http.DefaultClient))
 		servers = n.order()
 	}
 	var unknown *remoting.Command
-	var until time.Time // since unknown is set
+	var until time.Time // deadline, once unknown is set
 	for i, addr := range servers {
 		if ctx.Err() != nil {
 			errs = append(errs, ctx.Err())
@@ -84,7 +84,7 @@ func (n *names) route(ctx context.Context, topic string) (*remoting.Command, err
 		if unknown != nil {
 			limit = min(limit, time.Until(until)/time.Duration(len(servers)-i))
 		}
-		resp, err := n.ask(ctx, addr, topic, limit)
+		resp, err := n.fetchRoute(ctx, addr, topic, limit)
 		switch {
 		case err != nil:
 			errs = append(errs, err)
@@ -104,8 +104,8 @@ func (n *names) route(ctx context.Context, topic string) (*remoting.Command, err
 	return nil, errors.Join(errs...)
 }
 
-// ask asks one name server for a route. An answer other than Success and TopicNotExist is an error.
-func (n *names) ask(ctx context.Context, addr, topic string, limit time.Duration) (*remoting.Command, error) {
+// fetchRoute queries one name server. Any response other than Success or TopicNotExist is an error.
+func (n *names) fetchRoute(ctx context.Context, addr, topic string, limit time.Duration) (*remoting.Command, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	req := remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", topic))
@@ -116,18 +116,18 @@ func (n *names) ask(ctx context.Context, addr, topic string, limit time.Duration
 	return resp, err
 }
 
-// How often the page with the list is read, how long that may take, and how long it may be.
+// The interval, timeout and size limit for reading the address server.
 const (
 	addressEvery   = 2 * time.Minute
 	addressTimeout = 3 * time.Second
 	addressLimit   = 64 << 10
 )
 
-// followAddressServer keeps the list as the address server has it.
+// followAddressServer periodically reloads the list from the address server.
 func (n *names) followAddressServer(ctx context.Context, web *http.Client) {
 	remoting.Every(n.client.ctx, 0, addressEvery, nil, func() {
 		if err := n.fetchList(ctx, web); err != nil && ctx.Err() == nil {
-			n.client.opts.Logger.Warn("list of name servers", "url", n.client.opts.AddressServer, "err", err)
+			n.client.opts.Logger.Warn("cannot fetch the name server list", "url", n.client.opts.AddressServer, "err", err)
 		}
 	})
 }

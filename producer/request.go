@@ -7,10 +7,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// oldBrokers are the addresses whose brokers know the long form of requests only: 3.1.
+// oldBrokers holds the addresses of 3.1 brokers, which accept only long field names.
 type oldBrokers struct{ table sync.Map }
 
-// short says whether a broker is sent requests whose fields have names of one letter.
+// short reports whether requests to a broker use one-letter field names.
 func (p *Producer) short(addr string) bool {
 	if !p.opts.Dialect.ClientShortNames {
 		return false
@@ -22,12 +22,12 @@ func (p *Producer) short(addr string) bool {
 	return !old
 }
 
-// knows says whether it is known how requests to a broker are to look.
-func (p *Producer) knows(addr string) bool {
+// knowsFormat reports whether a broker's request format is known.
+func (p *Producer) knowsFormat(addr string) bool {
 	return !p.opts.Dialect.ClientShortNames || p.client.Met(addr)
 }
 
-// fallBack notes that a broker does not know what it was sent, and says whether there is an older form to send it in.
+// fallBack switches a broker to long field names after it rejected a request. It reports whether a retry can use them.
 func (s *send) fallBack(addr string) bool {
 	if !s.short || s.prepared.batch {
 		return false
@@ -36,7 +36,7 @@ func (s *send) fallBack(addr string) bool {
 	return true
 }
 
-// request makes the request of a send to a queue.
+// request builds the request for a try at queue q.
 func (s *send) request(q Queue) *remoting.Command {
 	r, short := s.prepared, s.short
 	code := remoting.SendMessageV2
@@ -76,12 +76,12 @@ func (s *send) request(q Queue) *remoting.Command {
 	return &s.req
 }
 
-// maxFields is how many fields a send has at most.
+// maxFields is the maximum number of header fields in a send.
 const maxFields = 15
 
 func itoa(n int32) string { return strconv.Itoa(int(n)) }
 
-// shortNames and longNames are the names of a send's fields in one order.
+// shortNames and longNames return a send's field names in the same order.
 func shortNames() *[14]string {
 	return &[...]string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n"}
 }

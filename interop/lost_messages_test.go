@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// pull gives the physical offsets of the messages that a consumer gets from a queue of the real store.
+// pull returns the physical offsets of the messages that a consumer gets from a queue of the real store.
 func (j *jvm) pull(t *testing.T, topic string, queue int32) []int64 {
 	t.Helper()
 	var a struct{ Offsets []int64 }
@@ -24,8 +24,8 @@ func (j *jvm) pull(t *testing.T, topic string, queue int32) []int64 {
 	return a.Offsets
 }
 
-// TestRealStoreReadsOverLostMessages: the log of a store was cut short by a copy, ours went on without the lost messages, and the
-// real store gets the directory. Its consumers get every message before and after the gap, and what it puts can be read, too.
+// An incomplete copy truncated the log, and our store continued without the lost messages. The real store must serve
+// every message before and after the gap, and accept new ones.
 func TestRealStoreReadsOverLostMessages(t *testing.T) {
 	for _, l := range lines() {
 		t.Run(l.version, func(t *testing.T) {

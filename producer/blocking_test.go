@@ -26,7 +26,7 @@ func unanswered(req *remoting.Command) *remoting.Command {
 	return nil
 }
 
-func TestACallersContextEndsItsSendWheneverItEnds(t *testing.T) { // R-D-065, R-D-066
+func TestACallersContextEndsItsSendWheneverItEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -89,7 +89,7 @@ func TestACallersContextEndsItsSendWheneverItEnds(t *testing.T) { // R-D-065, R-
 	})
 }
 
-func TestAnAsyncSendDoesNotWaitForABrokerThatDoesNotRead(t *testing.T) { // R-D-061, R-D-067
+func TestAnAsyncSendDoesNotWaitForABrokerThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.names.Set("T", 1, "a", "10.0.0.1:10911")
@@ -109,7 +109,7 @@ func TestAnAsyncSendDoesNotWaitForABrokerThatDoesNotRead(t *testing.T) { // R-D-
 		began := time.Now()
 		done := make(chan outcome, 400)
 		body := strings.Repeat("x", 100<<10)
-		for range 400 { // more than may wait to be written
+		for range 400 { // more than the write queue holds
 			require.NoError(t, p.Async(t.Context(), msg("T", body), into(done)))
 			synctest.Wait()
 		}
@@ -131,7 +131,7 @@ func (hanging) Name() string                              { return "hanging" }
 func (hanging) BeforeSend(*producer.SendContext) error    { return nil }
 func (h hanging) AfterSend(_ *producer.SendContext) error { <-h.until; return nil }
 
-func TestShutdownDoesNotWaitForWhatTheUserNeverEnds(t *testing.T) { // R-D-133
+func TestShutdownDoesNotWaitForWhatTheUserNeverEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.topic("T", 1, w.broker("a"))
@@ -165,7 +165,7 @@ func TestShutdownDoesNotWaitForWhatTheUserNeverEnds(t *testing.T) { // R-D-133
 	})
 }
 
-// lines are what a log was told, without attributes.
+// lines records log messages without their attributes.
 type lines struct {
 	slog.Handler
 	mu   *sync.Mutex
@@ -181,7 +181,7 @@ func (l lines) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// told says how often a line was written.
+// told returns how often a message was logged.
 func (l lines) told(line string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -190,7 +190,7 @@ func (l lines) told(line string) int {
 
 func newLines() lines { return lines{slog.DiscardHandler, new(sync.Mutex), map[string]int{}} }
 
-func TestTheLinesOfALogAreFixedAndEachPartHasItsOwn(t *testing.T) { // R-D-146, R-D-147
+func TestTheLinesOfALogAreFixedAndEachPartHasItsOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
@@ -244,7 +244,7 @@ func TestTheLinesOfALogAreFixedAndEachPartHasItsOwn(t *testing.T) { // R-D-146, 
 	})
 }
 
-// stuck is a log whose first line about a result does not end.
+// stuck is a log handler that blocks on the first send result.
 type stuck struct {
 	slog.Handler
 	first *atomic.Bool
@@ -260,7 +260,7 @@ func (l stuck) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func TestALogThatStandsStillKeepsNoOtherSend(t *testing.T) { // R-D-064
+func TestALogThatStandsStillKeepsNoOtherSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.topic("T", 1, w.broker("a"))
@@ -279,7 +279,7 @@ func TestALogThatStandsStillKeepsNoOtherSend(t *testing.T) { // R-D-064
 	})
 }
 
-func TestAnAnswerThatComesTwiceCallsBackOnce(t *testing.T) { // R-D-062, R-D-065
+func TestAnAnswerThatComesTwiceCallsBackOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")

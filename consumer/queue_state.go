@@ -1,0 +1,339 @@
+package consumer
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// entry is a cached message. It is done once it has been consumed, sent back or abandoned.
+type entry struct {
+	m        *message.Received
+	done     bool
+	failures int32     // number of failed send-backs
+	begun    time.Time // when its listener was called; zero before
+}
+
+// queueState caches one assigned queue's messages between the pulls and the listener. Its methods may be called from many
+// goroutines. Java: ProcessQueue.
+type queueState struct {
+	queue Queue
+	sub   atomic.Pointer[Subscription]
+
+	ctx    context.Context // ends when the queue is released or the consumer stops
+	cancel context.CancelFunc
+	work   sync.WaitGroup // the pull loop, and the loop of an orderly listener
+
+	// at is the offset to commit, or -1 if there is none. Only a reset lowers it.
+	at atomic.Int64
+	// minOffset and maxOffset are the queue's bounds from the last pull response.
+	minOffset, maxOffset atomic.Int64
+	// from is the broker id that the last response suggested for pulls.
+	from atomic.Int64
+	// lockedAt is when the broker last confirmed the lock of an orderly listener, Unix nanoseconds; 0: not locked.
+	lockedAt atomic.Int64
+	// badPulls counts the consecutive responses that ended at a damaged record. Only the pull loop uses it.
+	badPulls int
+
+	mu      sync.Mutex
+	next    int64              // the offset of the next pull
+	epoch   int64              // incremented by each reset
+	abort   context.CancelFunc // cancels the current pull; may be nil
+	paused  bool               // no pulls
+	entries []entry            // in queue order; entries before head are done
+	head    int
+	base    int64            // sequence number of entries[0]
+	count   int              // messages that are not done
+	bytes   int64            // their total body size
+	last    int64            // highest queue offset added so far
+	aside   map[int64]*entry // messages waiting for a retry, by number; included in count and bytes
+	unread  int64            // last negative number assigned by keepAside
+	// room is closed when pulls may continue, and arrived when a message is added. Each is nil if nobody waits.
+	room, arrived chan struct{}
+}
+
+func newQueueState(ctx context.Context, q Queue, s *Subscription, offset int64) *queueState {
+	p := &queueState{queue: q, next: offset, last: offset - 1}
+	p.sub.Store(s)
+	p.ctx, p.cancel = context.WithCancel(ctx)
+	p.at.Store(offset)
+	return p
+}
+
+// dropped reports whether the queue was released.
+func (p *queueState) dropped() bool { return p.ctx.Err() != nil }
+
+// beginPull returns the context, offset and epoch of the next pull. A reset or a pause cancels the context.
+func (p *queueState) beginPull(timeout time.Duration) (ctx context.Context, end context.CancelFunc, offset, epoch int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ctx, p.abort = context.WithTimeout(p.ctx, timeout)
+	return ctx, p.abort, p.next, p.epoch
+}
+
+// addPulled caches a pull's messages, skips duplicates and sets the next pull offset. It returns the added messages and
+// the number of the first. It adds nothing and returns false after a reset, pause or release.
+func (p *queueState) addPulled(epoch, next int64, list []*message.Received) (number int64, added []*message.Received, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if epoch != p.epoch || p.paused || p.dropped() {
+		return 0, nil, false
+	}
+	p.next = next
+	for len(list) > 0 && list[0].QueueOffset <= p.last {
+		list = list[1:]
+	}
+	number = p.base + int64(len(p.entries))
+	for _, m := range list {
+		p.entries = append(p.entries, entry{m: m})
+		p.count++
+		p.bytes += int64(len(m.Body))
+		p.last = m.QueueOffset
+	}
+	if len(list) > 0 {
+		wake(&p.arrived)
+	}
+	if p.count == 0 {
+		p.commit(next) // the skipped messages were filtered out
+	}
+	return number, list, true
+}
+
+// reset drops the cache and continues at offset. The results of running listeners are ignored.
+func (p *queueState) reset(offset int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.resetLocked(offset)
+}
+
+// resetIn resets the queue unless another reset has ended the epoch.
+func (p *queueState) resetIn(epoch, offset int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if epoch == p.epoch {
+		p.resetLocked(offset)
+		return true
+	}
+	return false
+}
+
+func (p *queueState) resetLocked(offset int64) {
+	p.epoch++
+	p.base += int64(len(p.entries))
+	clear(p.entries)
+	clear(p.aside)
+	p.entries, p.head, p.count, p.bytes = p.entries[:0], 0, 0, 0
+	p.next, p.last = offset, offset-1
+	p.at.Store(offset)
+	if p.abort != nil {
+		p.abort()
+	}
+	wake(&p.room)
+}
+
+// empty reports whether the cache is empty or the epoch has ended. Otherwise it returns a channel to wait on.
+func (p *queueState) empty(epoch int64) (<-chan struct{}, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.count == 0 || epoch != p.epoch {
+		return nil, true
+	}
+	return wait(&p.room), false
+}
+
+// pause stops or resumes pulling.
+func (p *queueState) pause(paused bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.paused = paused
+	if paused && p.abort != nil {
+		p.abort()
+	}
+	wake(&p.room)
+}
+
+// wake notifies the waiters on c. The caller holds mu.
+func wake(c *chan struct{}) {
+	if *c != nil {
+		close(*c)
+		*c = nil
+	}
+}
+
+// wait returns a channel that the next wake closes. The caller holds mu.
+func wait(c *chan struct{}) <-chan struct{} {
+	if *c == nil {
+		*c = make(chan struct{})
+	}
+	return *c
+}
+
+// markStarted records that the listener starts on n messages. It returns false if any is already done or was dropped by a
+// reset.
+func (p *queueState) markStarted(number int64, n int, now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range n {
+		e := p.entry(number + int64(i))
+		if e == nil || e.done {
+			return false
+		}
+		e.begun = now
+	}
+	return true
+}
+
+// entry returns the entry with the given number, or nil. The caller holds mu.
+func (p *queueState) entry(number int64) *entry {
+	if e := p.aside[number]; e != nil {
+		return e
+	}
+	i := number - p.base
+	if i < int64(p.head) || i >= int64(len(p.entries)) {
+		return nil
+	}
+	return &p.entries[i]
+}
+
+// markDone finishes n messages, starting at number, and advances the commit offset. It returns how many were not done
+// before.
+func (p *queueState) markDone(number int64, n int) (done int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range n {
+		if e := p.entry(number + int64(i)); e != nil && !e.done {
+			e.done = true
+			delete(p.aside, number+int64(i))
+			done++
+			p.count--
+			p.bytes -= int64(len(e.m.Body))
+		}
+	}
+	if done == 0 {
+		return 0
+	}
+	p.dropDone()
+	return done
+}
+
+// dropDone removes the done entries at the head, advances the commit offset and wakes the pull loop. The caller holds mu.
+func (p *queueState) dropDone() {
+	for p.head < len(p.entries) && p.entries[p.head].done {
+		p.entries[p.head] = entry{}
+		p.head++
+	}
+	p.advance()
+	wake(&p.room)
+}
+
+// advance raises the commit offset to the oldest unfinished message and compacts entries. The caller holds mu.
+func (p *queueState) advance() {
+	offset := p.last + 1
+	if p.head < len(p.entries) {
+		offset = p.entries[p.head].m.QueueOffset
+	}
+	for _, e := range p.aside {
+		offset = min(offset, e.m.QueueOffset)
+	}
+	p.commit(offset)
+	if p.head > len(p.entries)/2 {
+		n := copy(p.entries, p.entries[p.head:])
+		clear(p.entries[n:])
+		p.entries = p.entries[:n]
+		p.base += int64(p.head)
+		p.head = 0
+	}
+}
+
+// commit raises the commit offset. It never lowers it.
+func (p *queueState) commit(offset int64) {
+	for {
+		at := p.at.Load()
+		if offset <= at || p.at.CompareAndSwap(at, offset) {
+			return
+		}
+	}
+}
+
+// limits bounds one queue's cache.
+type limits struct {
+	count int
+	bytes int64
+	span  int64 // range of queue offsets; 0 means unlimited
+}
+
+// full reports whether pulls must wait, and if so returns a channel to wait on.
+func (p *queueState) full(l limits) (<-chan struct{}, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.paused || p.count > l.count || p.bytes > l.bytes || l.span > 0 && p.span() > l.span {
+		return wait(&p.room), true
+	}
+	return nil, false
+}
+
+// span returns the offset range of the cached messages. The caller holds mu.
+func (p *queueState) span() int64 {
+	if p.head == len(p.entries) {
+		return 0
+	}
+	return p.last - p.entries[p.head].m.QueueOffset
+}
+
+// position returns the offset of the next pull.
+func (p *queueState) position() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.next
+}
+
+// cached returns the count and body size of the unfinished messages.
+func (p *queueState) cached() (count int, bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.count, p.bytes
+}
+
+// peek returns up to n consecutive unfinished messages from the head, and the number of the first. If there are none, it
+// returns a channel to wait on.
+func (p *queueState) peek(n int) (number int64, list []*message.Received, arrived <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := p.head; i < len(p.entries) && len(list) < n && !p.entries[i].done; i++ {
+		list = append(list, p.entries[i].m)
+	}
+	if len(list) == 0 {
+		return 0, nil, wait(&p.arrived)
+	}
+	return p.base + int64(p.head), list, nil
+}
+
+// overdue returns a message whose listener started before the given time. It checks only the head and the messages set
+// aside.
+func (p *queueState) overdue(before time.Time) (number int64, m *message.Received) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for number, e := range p.aside {
+		if number >= 0 && e.begun.Before(before) {
+			return number, e.m
+		}
+	}
+	if p.head == len(p.entries) {
+		return 0, nil
+	}
+	if e := &p.entries[p.head]; !e.begun.IsZero() && e.begun.Before(before) {
+		return p.base + int64(p.head), e.m
+	}
+	return 0, nil
+}
+
+// isDone reports whether a message is done or was dropped by a reset.
+func (p *queueState) isDone(number int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e := p.entry(number)
+	return e == nil || e.done
+}
