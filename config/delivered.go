@@ -5,17 +5,18 @@ import (
 	"strconv"
 )
 
-// deliveredMember is the member of config/delayOffset.json that is our own. RocketMQ ignores it, and delivers from the offset in offsetTable on.
+// deliveredMember is rocketstore's addition to config/delayOffset.json. RocketMQ ignores it and resumes at the offset in
+// offsetTable.
 const deliveredMember = "rocketstoreDelivered"
 
-// Delivered is what offsetTable cannot say of a delay level: messages behind its offset were delivered, with exceptions.
+// Delivered lists the messages of a delay level that were delivered beyond the level's stored offset.
 type Delivered struct {
 	Next   int64      // queue offset up to which the level was delivered
-	Last   int64      // physical offset of the message at Next-1. Another one there means that this is about another queue
-	Except [][2]int64 // runs of queue offsets that were not delivered: the first, and the one behind the last
+	Last   int64      // physical offset of the message at Next-1; a mismatch means that the entry is stale
+	Except [][2]int64 // ranges [from, to) of queue offsets that were not delivered
 }
 
-// decodeDelivered reads the member. An entry that cannot be right is left out: its messages are delivered again.
+// decodeDelivered reads deliveredMember. It skips invalid entries, whose messages are then delivered again.
 func (d *DelayOffsets) decodeDelivered() {
 	v := d.read.get(deliveredMember)
 	if v == nil {
@@ -45,7 +46,7 @@ func (d *DelayOffsets) decodeDelivered() {
 	d.read.members = slices.DeleteFunc(d.read.members, func(m member) bool { return m.name == deliveredMember })
 }
 
-// encodeDelivered adds the member, if there is anything to say.
+// encodeDelivered adds deliveredMember, unless it would be empty.
 func (d *DelayOffsets) encodeDelivered(to *value) {
 	levels := value{kind: object}
 	for level, e := range d.Delivered.All() {

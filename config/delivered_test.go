@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// What was delivered behind a message that failed stands in a member of its own, which goes when there is nothing to say. One that cannot be
-// right is left out: its messages are delivered again.
+// Deliveries after a failed message are stored in an extra member, which is omitted when empty. Invalid entries are
+// skipped.
 func TestDelayOffsetsRememberWhatWasDeliveredBehindAFailure(t *testing.T) {
 	fsys := memfs.New()
 	table := new(config.DelayOffsets)

@@ -1,17 +1,29 @@
-// Package config reads and writes the JSON files that a RocketMQ broker keeps under config/, in their real form, and our
-// own note beside them.
+// Package config reads and writes the JSON files in a store's config/ directory.
 //
-//	config/topics.json             Topics
-//	config/subscriptionGroup.json  SubscriptionGroups
-//	config/consumerOffset.json     ConsumerOffsets
-//	config/delayOffset.json        DelayOffsets
-//	config/rocketstore.json        Marker, which RocketMQ ignores
-//	config/rocketstoreLocks.json   QueueLocks, which RocketMQ ignores
-//	config/<name>.bak              the previous readable content of a file
-//	config/<name>.tmp              a file that is being written
+//	var offsets config.ConsumerOffsets
+//	if _, err := config.Load(fsys, &offsets); err != nil {
+//		return err
+//	}
+//	offsets.Set("Orders", "billing", 0, 42)
+//	return config.Save(fsys, &offsets)
 //
-// The form is that of the library fastjson with its pretty printing: tabs, no blank behind a colon, no line break at the
-// end, members of an object by name, and maps with integer keys on one line with bare keys:
+// # Files
+//
+//	topics.json               Topics
+//	subscriptionGroup.json    SubscriptionGroups
+//	consumerOffset.json       ConsumerOffsets
+//	lmqConsumerOffset.json    ConsumerOffsets of a broker with enableLmq
+//	delayOffset.json          DelayOffsets
+//	rocketstore.json          Marker; RocketMQ ignores it
+//	rocketstoreLocks.json     QueueLocks; RocketMQ ignores it
+//	rocketstoreQueues.json    IdleQueues; RocketMQ ignores it
+//	NAME.bak                  the previous readable content
+//	NAME.unreadable-CHECKSUM  unreadable content that Save replaced
+//	NAME.tmp                  a file being written
+//
+// # Format
+//
+// [Save] writes the layout of RocketMQ's library fastjson: tabs, sorted fields, and integer keys without quotes.
 //
 //	{
 //		"offsetTable":{
@@ -20,10 +32,11 @@
 //		}
 //	}
 //
-// What is read is written again byte for byte, members that this package does not know included; new entries of a map go
-// to its end. [Load] falls back to the .bak file and says so; it never takes a damaged file for an empty one, because an
-// empty table would mean to consume everything again. [Save] is whole after a power cut: it writes aside, syncs, renames,
-// and syncs the directory.
+// A broker's file is written back byte for byte, including unknown members. New entries go to the end of their table.
 //
-// A table is for one goroutine at a time, and so are Load and Save of one file.
+// [Load] also accepts edited files: UTF-16, a byte-order mark, comments, extra commas, single quotes, names without
+// quotes, and numbers such as "2" or 2.0. It never treats a damaged file as empty, because groups would then consume
+// everything again.
+//
+// Tables are not safe for concurrent use. Do not load or save the same file concurrently.
 package config

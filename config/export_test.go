@@ -16,7 +16,7 @@ func Rewrite(text []byte) ([]byte, error) {
 // Decode fills a table from a text.
 func Decode(text []byte, t Table) error { return decodeTable(text, t) }
 
-// Encode gives a table's text.
+// Encode returns a table's text.
 func Encode(t Table) []byte {
 	v := t.encode()
 	return format(&v)

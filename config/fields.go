@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Lines of RocketMQ, as package dialect names them. A later one is greater.
+// RocketMQ's release lines, as package dialect names them. They sort by age.
 const (
 	line31 = "3.1"
 	line49 = "4.9"
@@ -17,11 +17,11 @@ const (
 // field ties a member of an object to a variable. The variable's value before reading is the default.
 type field struct {
 	name  string
-	since string // the line that has it
+	since string // the first release line with this member
 	at    any    // *bool, *int32, *int64, *string, *Map[string, string], or a value that is only written in new objects
 }
 
-// decodeFields reads the members that are there and leaves the other variables alone.
+// decodeFields sets the variables whose members are present.
 func decodeFields(o *value, fields []field) error {
 	for _, f := range fields {
 		v := o.field(f.name)
@@ -57,25 +57,17 @@ func decodeField(v *value, at any) (err error) {
 }
 
 func decodeStrings(v *value, into *Map[string, string]) error {
-	if v.kind != object {
-		return v.invalid(errNoObject)
-	}
-	v.expand()
-	for i := range v.members {
-		m := &v.members[i]
-		s, err := m.value.asText()
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.name, err)
+	return v.eachMember(func(name string, v *value) error {
+		s, err := v.asText()
+		if !v.absent() {
+			into.Set(name, s)
 		}
-		if !m.value.absent() {
-			into.Set(m.name, s)
-		}
-	}
-	return nil
+		return err
+	})
 }
 
-// encodeFields makes an object of fields: with the members of the object that was read, known or not, and of the others
-// those that have not their default; without one (kind 0), with all that its line has. The members are in order.
+// encodeFields returns an object with sorted members. A loaded object keeps all its members and gains the fields that
+// differ from their defaults. A new object gets every field of its release line.
 func encodeFields(read value, line string, fields, defaults []field) value {
 	o := read.clone()
 	fresh := o.kind != object
@@ -114,12 +106,12 @@ func encodeField(at any) value {
 	case value:
 		return at
 	}
-	panic(fmt.Sprintf("config: a field of type %T", at))
+	panic(fmt.Sprintf("config: unsupported field type %T", at))
 }
 
 func integer(n int64) value { return value{text: strconv.FormatInt(n, 10)} }
 
-// equal compares two values with all their parts.
+// equal reports whether two values are deeply equal.
 func (v *value) equal(w *value) bool {
 	if v.kind != w.kind || v.text != w.text || len(v.items) != len(w.items) || len(v.members) != len(w.members) || !slices.Equal(v.offsets, w.offsets) {
 		return false

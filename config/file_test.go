@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// open takes a store directory's config folder into memory.
+// open copies a store's config folder into memory.
 func open(t testing.TB, store string) *memfs.FS {
 	t.Helper()
 	fsys := memfs.New()
@@ -39,7 +39,7 @@ func write(t testing.TB, fsys *memfs.FS, name, content string) {
 	require.NoError(t, fsys.WriteFile(name, []byte(content)))
 }
 
-// read is a file's content, "" when there is none.
+// read returns a file's content, or "" if it is missing.
 func read(t testing.TB, fsys mappedfile.FS, name string) string {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
@@ -51,7 +51,7 @@ func read(t testing.TB, fsys mappedfile.FS, name string) string {
 	return golden.ReadFile(t, fsys, name)
 }
 
-// requireText compares byte for byte, also what is no JSON.
+// requireText compares byte for byte, not as JSON.
 func requireText(t testing.TB, want, got string) {
 	t.Helper()
 	require.Equal(t, want, got)
@@ -226,7 +226,7 @@ func TestSaveDoesNotReplaceAGoodBackupByADamagedFile(t *testing.T) {
 	}
 }
 
-// Whenever the power goes, the next load gives the last table that was saved, or the one that was being saved.
+// After a power cut at any step, Load returns the old table or the new one.
 func TestSaveSurvivesPowerCuts(t *testing.T) {
 	steps := countSteps(t)
 	require.Positive(t, steps)

@@ -56,7 +56,7 @@ func appendObject(b []byte, v *value, depth int) []byte {
 	return append(b, '}')
 }
 
-// appendArray writes a Java list with each item on a line of its own, and a set or an array of numbers on one line.
+// appendArray follows fastjson: a Java list has one item per line, and a set or an array of numbers stays on one line.
 func appendArray(b []byte, v *value, depth int) []byte {
 	inner := depth
 	if v.spread {

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
-// FS is what this package needs of a file layer; mappedfile.FS has it. F is its kind of file.
+// FS is the part of mappedfile.FS that this package needs. F is its file type.
 type FS[F File] interface {
 	OpenFile(name string, flag int, perm fs.FileMode) (F, error)
 	MkdirAll(name string, perm fs.FileMode) error
@@ -19,7 +19,7 @@ type FS[F File] interface {
 	SyncDir(name string) error
 }
 
-// File is what this package needs of an open file.
+// File is the part of an open file that this package needs.
 type File interface {
 	io.ReaderAt
 	io.WriterAt

@@ -29,7 +29,7 @@ func tableOf(file string) config.Table {
 	return nil
 }
 
-// R-E-064: the files of the three lines are read and written again byte for byte, in their own order.
+// The files of the three lines are read and written again byte for byte, in their own order.
 func TestEveryGoldenFileIsWrittenAsItWasRead(t *testing.T) {
 	seen := map[string]int{}
 	for _, name := range golden.Names() {

@@ -9,14 +9,13 @@ import (
 	"strings"
 )
 
-// IdleQueuesFile is our own note of queues without files; RocketMQ ignores it.
+// IdleQueuesFile holds the [IdleQueues]. RocketMQ ignores it.
 const IdleQueuesFile = "config/rocketstoreQueues.json"
 
-// IdleQueues remembers, by "topic@queueId", the queue offset at which a queue goes on whose files retention removed because
-// all its records are gone from the log.
+// IdleQueues maps "topic@queueId" to the next offset of a queue whose files were all removed by retention.
 type IdleQueues map[string]int64
 
-// IdleKey is how [IdleQueues] names a queue.
+// IdleKey returns a queue's key in [IdleQueues].
 func IdleKey(topic string, queueID int32) string { return fmt.Sprintf("%s@%d", topic, queueID) }
 
 // SplitIdleKey is the reverse of [IdleKey]; ok is false when key does not name a queue.
@@ -29,7 +28,7 @@ func SplitIdleKey(key string) (topic string, queueID int32, ok bool) {
 	return key[:i], int32(id), true
 }
 
-// ByTopic is the note by topic and queue id.
+// ByTopic returns the offsets by topic and queue id.
 func (q IdleQueues) ByTopic() map[string]map[int32]int64 {
 	queues := make(map[string]map[int32]int64)
 	for key, at := range q {
@@ -45,8 +44,8 @@ func (q IdleQueues) ByTopic() map[string]map[int32]int64 {
 	return queues
 }
 
-// LoadIdleQueues reads the note. A missing one has no queues; for one that cannot be read damaged says why, and has none
-// either: its queues begin at offset 0 again, as those of RocketMQ do.
+// LoadIdleQueues reads [IdleQueuesFile]. A missing file yields no queues. So does an unreadable one, with the reason in
+// damaged; its queues then restart at offset 0, as in RocketMQ.
 func LoadIdleQueues[F File](fsys FS[F]) (q IdleQueues, damaged, err error) {
 	var note struct {
 		Queues IdleQueues `json:"queues"`
@@ -69,8 +68,8 @@ func LoadIdleQueues[F File](fsys FS[F]) (q IdleQueues, damaged, err error) {
 	return note.Queues, nil, nil
 }
 
-// SaveIdleQueues writes the note durably, so that after a crash either the old or the new one is there. One that could not be read
-// again gives [ErrTooLarge], and the old one stays.
+// SaveIdleQueues writes [IdleQueuesFile] atomically and durably. If the file would be too large to load, it changes
+// nothing and returns [ErrTooLarge].
 func SaveIdleQueues[F File](fsys FS[F], q IdleQueues) error {
 	b, err := json.MarshalIndent(map[string]IdleQueues{"queues": q}, "", "\t")
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// The file has more than four million offsets, as that of half a million groups of eight queues.
+// The file has more than four million offsets, as many as half a million groups with eight queues.
 func TestMillionsOfOffsetsAreReadAgain(t *testing.T) {
 	const groups, queues = 5000, 900
 	fsys, saved := memfs.New(), new(config.ConsumerOffsets)

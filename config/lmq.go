@@ -76,17 +76,14 @@ func (c *ConsumerOffsets) decodeLMQ() error {
 	if !c.lmq || table.absent() {
 		return nil
 	}
-	if table.kind != object {
-		return fmt.Errorf("%s: %w", lmqTable, table.invalid(errNoObject))
-	}
-	for i := range table.members {
-		m := &table.members[i]
-		at, err := m.value.integer(64)
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.name, err)
-		}
-		topic, group := SplitKey(m.name)
+	err := table.eachMember(func(key string, v *value) error {
+		at, err := v.integer(64)
+		topic, group := SplitKey(key)
 		c.Set(topic, group, 0, at)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", lmqTable, err)
 	}
 	*table = value{kind: object} // encode rebuilds it
 	return nil

@@ -6,18 +6,19 @@ import (
 	"strings"
 )
 
-// QueueLocks is config/rocketstoreLocks.json, our own note of which client consumes which queue in order. RocketMQ ignores it.
+// QueueLocks is config/rocketstoreLocks.json. It records which client has locked each queue for ordered consumption.
+// RocketMQ ignores the file.
 type QueueLocks struct {
 	Table Map[string, string] // client id by "topic@group@queueId", see [LockKey]
 	saved checksum
 }
 
-// LockKey is how [QueueLocks] names a queue of a group. Topics and groups hold no @.
+// LockKey returns a key of [QueueLocks]. Topic and group names never contain @.
 func LockKey(topic, group string, queueID int32) string {
 	return fmt.Sprintf("%s@%s@%d", topic, group, queueID)
 }
 
-// SplitLockKey is the reverse of [LockKey]; ok is false for a text that is no such key.
+// SplitLockKey is the reverse of [LockKey]; ok is false for an invalid key.
 func SplitLockKey(key string) (topic, group string, queueID int32, ok bool) {
 	parts := strings.Split(key, "@")
 	if len(parts) != 3 {
@@ -27,7 +28,7 @@ func SplitLockKey(key string) (topic, group string, queueID int32, ok bool) {
 	return parts[0], parts[1], int32(id), err == nil
 }
 
-// File is "config/rocketstoreLocks.json".
+// File returns "config/rocketstoreLocks.json".
 func (l *QueueLocks) File() string { return "config/rocketstoreLocks.json" }
 
 func (l *QueueLocks) reset() { *l = QueueLocks{} }

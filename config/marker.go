@@ -9,11 +9,11 @@ import (
 	"os"
 )
 
-// MarkerFile is our own note in a store directory; RocketMQ ignores it.
+// MarkerFile holds the [Marker]. RocketMQ ignores it.
 const MarkerFile = "config/rocketstore.json"
 
-// Marker is what we note of a directory that we open for writing: which line's rules it follows and how large its files
-// are, which stand nowhere else.
+// Marker records a store's dialect and file sizes, which RocketMQ's own files do not state. It is written when a store is
+// opened for writing.
 type Marker struct {
 	Dialect           string     `json:"dialect"`
 	TransactionEngine string     `json:"transactionEngine,omitempty"`
@@ -23,31 +23,31 @@ type Marker struct {
 	RedoSegmentSize   int64      `json:"redoSegmentSize,omitempty"`  // bytes
 	IndexSlots        int32      `json:"indexSlots,omitempty"`
 	IndexEntries      int32      `json:"indexEntries,omitempty"`
-	DelayLevels       string     `json:"delayLevels,omitempty"` // messageDelayLevel of the records from Clean.Dispatched on
-	Log               *LogPlaces `json:"log,omitempty"`         // nil: the commit log lies in the store's own folder
-	Clean             *CleanStop `json:"clean,omitempty"`       // nil: nothing is noted of the last stop
+	DelayLevels       string     `json:"delayLevels,omitempty"` // messageDelayLevel for records at or after Clean.Dispatched
+	Log               *LogPlaces `json:"log,omitempty"`         // nil if the commit log is inside the store
+	Clean             *CleanStop `json:"clean,omitempty"`       // nil if nothing is known about the last stop
 }
 
-// LogPlaces are the directories of a commit log that does not lie in the store's own folder.
+// LogPlaces lists the directories of a commit log outside the store.
 type LogPlaces struct {
-	Store    string   `json:"store"`              // where the store was then: a copy of it elsewhere has no claim on the directories
+	Store    string   `json:"store"`              // the owning store's path; a copy elsewhere must not use the directories
 	Dirs     []string `json:"dirs"`               // absolute paths
-	ReadOnly []string `json:"readOnly,omitempty"` // more of them, which get no new files
+	ReadOnly []string `json:"readOnly,omitempty"` // further directories that receive no new files
 }
 
-// CleanStop is what we note of our last clean stop and our last checkpoint. Offsets are physical, -1 for none.
+// CleanStop records the last clean stop or checkpoint. Offsets are physical, or -1 for none.
 type CleanStop struct {
 	LogEnd      int64      `json:"logEnd"`
 	LastRecord  int64      `json:"lastRecord"`
 	Fingerprint uint64     `json:"fingerprint,string"`
 	Dispatched  int64      `json:"dispatched"`
 	RedoEnd     int64      `json:"redoEnd,omitempty"` // a unit's index, not an offset
-	Boot        string     `json:"boot,omitempty"`    // the run of the system, as mappedfile.BootID names it
+	Boot        string     `json:"boot,omitempty"`    // see mappedfile.BootID
 	Index       *IndexMark `json:"index,omitempty"`
 }
 
-// IndexMark is how much of the last index file was durable then: the file's name, its header of 40 bytes, an xxhash64 of its
-// entries, and a state of that hash from which to go on.
+// IndexMark describes the durable part of the last index file: its name, its 40-byte header, the xxhash64 of its entries,
+// and the state needed to continue that hash.
 type IndexMark struct {
 	File   string `json:"file"`
 	Header []byte `json:"header"`
@@ -55,8 +55,8 @@ type IndexMark struct {
 	State  []byte `json:"state"`
 }
 
-// LoadMarker reads the note of a store directory. It matches fs.ErrNotExist when there is none, or none that can be read: it
-// holds nothing that the directory does not show as well.
+// LoadMarker reads [MarkerFile]. If the file is missing or unreadable, the error matches fs.ErrNotExist, and the caller
+// infers the settings from the store's other files.
 func LoadMarker[F File](fsys FS[F]) (m *Marker, err error) {
 	const maxMarker = 1 << 20
 	m = new(Marker)
@@ -73,13 +73,13 @@ func LoadMarker[F File](fsys FS[F]) (m *Marker, err error) {
 	return m, nil
 }
 
-// validSizes says whether the sizes are those of files that can be.
+// validSizes reports whether a store can have these file sizes.
 func (m *Marker) validSizes() bool {
 	return m.SegmentSize >= 0 && m.IndexSlots >= 0 && m.IndexEntries >= 0 && m.QueueSegmentSize >= 0 && m.QueueSegmentSize%20 == 0 &&
 		m.StateSegmentSize >= 0 && m.StateSegmentSize%24 == 0 && m.RedoSegmentSize >= 0 && m.RedoSegmentSize%20 == 0
 }
 
-// SaveMarker writes the note, so that after a crash either the old or the new one is there.
+// SaveMarker writes [MarkerFile] atomically and durably.
 func SaveMarker[F File](fsys FS[F], m *Marker) error {
 	b, err := json.MarshalIndent(m, "", "\t")
 	if err != nil {
@@ -88,8 +88,8 @@ func SaveMarker[F File](fsys FS[F], m *Marker) error {
 	return replaceFile(fsys, MarkerFile, b)
 }
 
-// OverwriteMarker writes the note over the old one, for a disk without room for a second file. Without an old one the error
-// matches fs.ErrNotExist. A power cut may leave a note that cannot be read, which counts as none.
+// OverwriteMarker writes [MarkerFile] in place, for a disk without room for a second file. If the file is missing, the
+// error matches fs.ErrNotExist. A power cut may leave it unreadable, which counts as missing.
 func OverwriteMarker[F File](fsys FS[F], m *Marker) error {
 	b, err := json.MarshalIndent(m, "", "\t")
 	if err != nil {
@@ -98,7 +98,7 @@ func OverwriteMarker[F File](fsys FS[F], m *Marker) error {
 	return overwrite(fsys, MarkerFile, b)
 }
 
-// overwrite puts a JSON text into an existing file with one write, which a kill does not split.
+// overwrite replaces the JSON in an existing file with a single write, which a kill cannot split.
 func overwrite[F File](fsys FS[F], name string, b []byte) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {

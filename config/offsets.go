@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// ConsumerOffsets is config/consumerOffset.json: how far each consumer group has read each queue. The groupTopicMap that
-// 5.x adds is made of the table by the broker itself; it is kept as it was read.
+// ConsumerOffsets records how far each consumer group has read each queue. The groupTopicMap of 5.x is kept unchanged,
+// because RocketMQ derives it from the table.
 type ConsumerOffsets struct {
 	Header
 	Table Map[string, *Offsets] // by "topic@group"
@@ -20,7 +20,7 @@ type ConsumerOffsets struct {
 	ignored string
 }
 
-// At is the next offset that a group reads of a queue; false when none is stored.
+// At returns a group's next offset in a queue, or false if none is stored.
 func (c *ConsumerOffsets) At(topic, group string, queueID int32) (int64, bool) {
 	offsets, ok := c.Table.Get(topic + "@" + group)
 	if !ok {
@@ -29,7 +29,7 @@ func (c *ConsumerOffsets) At(topic, group string, queueID int32) (int64, bool) {
 	return offsets.Get(queueID)
 }
 
-// Set stores the next offset that a group reads of a queue.
+// Set stores a group's next offset in a queue.
 func (c *ConsumerOffsets) Set(topic, group string, queueID int32, offset int64) {
 	key := topic + "@" + group
 	offsets, ok := c.Table.Get(key)
@@ -40,7 +40,7 @@ func (c *ConsumerOffsets) Set(topic, group string, queueID int32, offset int64) 
 	offsets.Set(queueID, offset)
 }
 
-// SplitKey parts a key of the table; a topic holds no @. Without an @ there is no group.
+// SplitKey splits "topic@group" at the first @. Without an @, the group is empty.
 func SplitKey(key string) (topic, group string) {
 	topic, group, _ = strings.Cut(key, "@")
 	return topic, group

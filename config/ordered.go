@@ -5,17 +5,16 @@ import (
 	"slices"
 )
 
-// Map is a map that keeps the order in which its keys came: that of the file, and new ones at the end. The zero value is
-// empty.
+// Map is a map that keeps its keys in insertion order. The zero value is empty.
 type Map[K comparable, V any] struct {
 	keys   []K
 	values map[K]V
 }
 
-// Len is the number of keys.
+// Len returns the number of keys.
 func (m *Map[K, V]) Len() int { return len(m.keys) }
 
-// Get is the value of a key.
+// Get returns the value of a key.
 func (m *Map[K, V]) Get(key K) (V, bool) {
 	v, ok := m.values[key]
 	return v, ok
@@ -32,7 +31,7 @@ func (m *Map[K, V]) Set(key K, v V) {
 	m.values[key] = v
 }
 
-// Delete takes a key out; one that is not there is fine.
+// Delete removes a key if it is present.
 func (m *Map[K, V]) Delete(key K) {
 	if _, ok := m.values[key]; ok {
 		delete(m.values, key)

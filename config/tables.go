@@ -7,26 +7,25 @@ import (
 
 // Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets] or [*QueueLocks].
 type Table interface {
-	// File is its name inside the store directory, with a forward slash.
+	// File returns the table's slash-separated path inside the store directory.
 	File() string
-	// decode fills the table, which is empty, from what was read.
+	// decode fills an empty table from a parsed file.
 	decode(v *value) error
-	// encode makes what is to be written.
+	// encode returns the content to write.
 	encode() value
 	// reset empties the table.
 	reset()
-	// fresh makes another one of its kind.
+	// fresh returns an empty table of the same kind.
 	fresh() Table
 	// savedSum points to the checksum of the content that was last loaded or saved.
 	savedSum() *checksum
 }
 
-// Header is what the four tables share.
+// Header holds the fields common to RocketMQ's four tables.
 type Header struct {
-	// Line says which members new entries get: "3.1", "4.9" or "5.3", the names of the dialects; "" is "4.9". What was
-	// read keeps the members that it had.
+	// Line selects the members of new entries: "3.1", "4.9" (the default) or "5.3". Loaded entries keep their members.
 	Line string
-	// Version is nil when the file has none: offsets have one since 5.x only.
+	// Version is nil if the file has none. The offset files have one only since 5.x.
 	Version *DataVersion
 	read    value
 	saved   checksum
@@ -41,7 +40,7 @@ func (h *Header) savedSum() *checksum { return &h.saved }
 
 func (h *Header) line() string { return cmp.Or(h.Line, line49) }
 
-// decode reads the version and gives the table, nil when there is none.
+// decode reads the version and returns the named table, or nil if it is missing.
 func (h *Header) decode(v *value, table string) (*value, error) {
 	if v.kind != object {
 		return nil, v.invalid(errNoObject)
@@ -95,15 +94,15 @@ type Topic struct {
 	Name        string
 	ReadQueues  int32
 	WriteQueues int32
-	Perm        int32  // PermInherit, PermWrite, PermRead or-ed
+	Perm        int32  // a combination of PermInherit, PermWrite and PermRead
 	FilterType  string // "SINGLE_TAG" or "MULTI_TAG"
 	SysFlag     int32
 	Order       bool
-	Attributes  Map[string, string] // 5.x; "queue.type" is one
+	Attributes  Map[string, string] // 5.x, for example "queue.type"
 	read        value
 }
 
-// NewTopic is a topic with the broker's defaults: readable and writable, 16 queues.
+// NewTopic returns a topic with the broker's defaults: readable and writable, 16 queues.
 func NewTopic(name string) *Topic {
 	return &Topic{Name: name, ReadQueues: 16, WriteQueues: 16, Perm: PermRead | PermWrite, FilterType: "SINGLE_TAG"}
 }
@@ -121,7 +120,7 @@ func (t *Topic) fields() []field {
 	}
 }
 
-// File is "config/topics.json".
+// File returns "config/topics.json".
 func (t *Topics) File() string { return "config/topics.json" }
 
 func (t *Topics) reset() { *t = Topics{Header: Header{Line: t.Line}} }
@@ -161,6 +160,8 @@ func (t *Topics) encode() value {
 type SubscriptionGroups struct {
 	Header
 	Table Map[string, *Group] // by name
+	// Forbidden holds the permission bits that are denied, by group and then by topic (5.x).
+	Forbidden Map[string, *Map[string, int32]]
 }
 
 // Group is one entry of [SubscriptionGroups]. Make new ones with [NewGroup].
@@ -181,7 +182,7 @@ type Group struct {
 	read                         value
 }
 
-// NewGroup is a group with the broker's defaults.
+// NewGroup returns a group with the broker's defaults.
 func NewGroup(name string) *Group {
 	return &Group{
 		Name: name, ConsumeEnable: true, ConsumeFromMinEnable: true, ConsumeBroadcastEnable: true, RetryQueues: 1,
@@ -210,7 +211,7 @@ func (g *Group) fields() []field {
 	}
 }
 
-// File is "config/subscriptionGroup.json".
+// File returns "config/subscriptionGroup.json".
 func (g *SubscriptionGroups) File() string { return "config/subscriptionGroup.json" }
 
 func (g *SubscriptionGroups) reset() { *g = SubscriptionGroups{Header: Header{Line: g.Line}} }
@@ -219,8 +220,14 @@ func (g *SubscriptionGroups) fresh() Table { return new(SubscriptionGroups) }
 
 func (g *SubscriptionGroups) decode(v *value) error {
 	table, err := g.Header.decode(v, "subscriptionGroupTable")
-	if err != nil || table == nil {
+	if err != nil {
 		return err
+	}
+	if err := g.decodeForbidden(); err != nil {
+		return fmt.Errorf("%s: %w", forbiddenTable, err)
+	}
+	if table == nil {
+		return nil
 	}
 	for i := range table.members {
 		m := &table.members[i]
@@ -242,7 +249,9 @@ func (g *SubscriptionGroups) encode() value {
 		o := encodeFields(group.read, g.line(), group.fields(), NewGroup(name).fields())
 		table.members = append(table.members, member{name: name, value: o})
 	}
-	return g.Header.encode("subscriptionGroupTable", table)
+	v := g.Header.encode("subscriptionGroupTable", table)
+	g.encodeForbidden(&v)
+	return v
 }
 
 // Offsets are the queue offsets of one table entry: by queue id, or by delay level.
@@ -252,11 +261,11 @@ type Offsets = Map[int32, int64]
 type DelayOffsets struct {
 	Header
 	Table Offsets // by level, from 1
-	// Delivered says more about levels of which some messages behind the offset were delivered.
+	// Delivered has an entry for each level with deliveries beyond its offset in Table.
 	Delivered Map[int32, Delivered]
 }
 
-// File is "config/delayOffset.json".
+// File returns "config/delayOffset.json".
 func (d *DelayOffsets) File() string { return "config/delayOffset.json" }
 
 func (d *DelayOffsets) reset() { *d = DelayOffsets{Header: Header{Line: d.Line}} }

@@ -207,3 +207,18 @@ func TestOfAKeyThatIsThereTwiceTheLastCounts(t *testing.T) {
 	require.NoError(t, config.Decode([]byte(`{"dataVersion":{"counter":1,"counter":2}}`), version))
 	require.EqualValues(t, 2, version.Version.Counter)
 }
+
+func TestForbiddenTopicsAreSavedAndLoaded(t *testing.T) {
+	var groups config.SubscriptionGroups
+	require.NotContains(t, string(config.Encode(&groups)), "forbiddenTable")
+	topics := new(config.Map[string, int32])
+	topics.Set("T", config.PermRead)
+	groups.Forbidden.Set("G", topics)
+	require.JSONEq(t, `{"forbiddenTable":{"G":{"T":4}},"subscriptionGroupTable":{}}`, string(config.Encode(&groups)))
+	require.NoError(t, config.Decode(config.Encode(&groups), &groups))
+	loaded, _ := groups.Forbidden.Get("G")
+	require.Equal(t, topics, loaded)
+	groups.Forbidden.Delete("G")
+	require.Contains(t, string(config.Encode(&groups)), `"forbiddenTable":{}`)
+	require.ErrorContains(t, config.Decode([]byte(`{"forbiddenTable":{"G":1}}`), &groups), "forbiddenTable: G: not an object")
+}

@@ -2,30 +2,30 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 )
 
-// kind is what a JSON value is.
+// kind is the type of a JSON value.
 type kind int
 
 const (
-	literal kind = iota // a number, true, false or null, as it is spelt
+	literal kind = iota // a number, true, false or null
 	text
 	array
 	object
 )
 
-// value is one JSON value with all that is needed to write it as it was.
+// value is a JSON value with enough layout information to write it back unchanged.
 type value struct {
 	kind    kind
 	pos     int    // position in the file, for error messages
-	text    string // of a literal or a text
+	text    string // content of a literal or a string
 	items   []value
 	spread  bool // an array with each item on a line of its own
 	members []member
-	// offsets are the members of an object such as {0:5,3:7}. A file may have millions of them, so they take no value each.
-	// Such an object has no other members.
+	// offsets replaces members in an object such as {0:5,3:7}. It saves memory, because a file may have millions of them.
 	offsets []offset
 }
 
@@ -35,7 +35,7 @@ type offset struct {
 	at  int64
 }
 
-// expand makes ordinary members of the offsets.
+// expand converts the offsets to ordinary members.
 func (v *value) expand() {
 	for _, o := range v.offsets {
 		m := member{name: strconv.Itoa(int(o.key)), bare: true, value: integer(o.at)}
@@ -45,7 +45,7 @@ func (v *value) expand() {
 	v.offsets = nil
 }
 
-// count returns how many values there are, as the parser counts them.
+// count returns the number of values that count against maxNodes.
 func (v *value) count() int {
 	n := 1
 	for i := range v.items {
@@ -64,7 +64,7 @@ type member struct {
 	value value
 }
 
-// get gives the member of a name; of several the last one counts, as for the broker.
+// get returns the named member, or nil. Among duplicates the last one wins, as in RocketMQ.
 func (v *value) get(name string) *value {
 	for i := range slices.Backward(v.members) {
 		if v.members[i].name == name {
@@ -74,7 +74,22 @@ func (v *value) get(name string) *value {
 	return nil
 }
 
-// set replaces the member of a name, or adds it at the end.
+// eachMember calls f for each member of an object. It stops at the first error and adds the member's name to it.
+func (v *value) eachMember(f func(name string, v *value) error) error {
+	if v.kind != object {
+		return v.invalid(errNoObject)
+	}
+	v.expand()
+	for i := range v.members {
+		m := &v.members[i]
+		if err := f(m.name, &m.value); err != nil {
+			return fmt.Errorf("%s: %w", m.name, err)
+		}
+	}
+	return nil
+}
+
+// set replaces the named member, or appends it.
 func (v *value) set(name string, to value) {
 	v.expand()
 	if at := v.get(name); at != nil {
@@ -84,12 +99,12 @@ func (v *value) set(name string, to value) {
 	v.members = append(v.members, member{name: name, value: to})
 }
 
-// sort puts the members in the order of their names, as an object (and not a map) has them.
+// sort orders the members by name, as fastjson does for the fields of a Java object.
 func (v *value) sort() {
 	slices.SortStableFunc(v.members, func(a, b member) int { return cmp.Compare(a.name, b.name) })
 }
 
-// clone copies v so far that setting its members does not change the original.
+// clone returns a copy whose members can be set without changing v.
 func (v value) clone() value {
 	v.members = slices.Clone(v.members)
 	return v

@@ -1,9 +1,9 @@
 package config
 
-// DataVersion says how often a table was changed, and when last.
+// DataVersion counts the changes to a table and records the time of the last one.
 type DataVersion struct {
 	Counter      int64
-	Timestamp    int64 // ms; spelt timestatmp in 3.1 and 4.0.0, either spelling is read and kept
+	Timestamp    int64 // ms; the misspelling "timestatmp" of 3.1 and 4.0.0 is read and kept
 	StateVersion int64 // 5.x
 	read         value
 }
@@ -13,7 +13,7 @@ const (
 	spelt    = "timestamp"
 )
 
-// Advance counts a change made at now, milliseconds since 1970.
+// Advance records a change at the time now, in Unix milliseconds.
 func (d *DataVersion) Advance(now int64) {
 	d.Counter++
 	d.Timestamp = now

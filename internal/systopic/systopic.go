@@ -17,6 +17,12 @@ const (
 	Benchmark   = "BenchmarkTest"               // the default topic of RocketMQ's benchmark tools
 )
 
+// The topics that replace Half and Op when RocketMQ 5.5 keeps transactions in RocksDB.
+const (
+	RocksDBHalf = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC"
+	RocksDBOp   = "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"
+)
+
 // The reserved prefixes of topic names.
 const (
 	SystemPrefix     = "rmq_sys_"
@@ -36,7 +42,11 @@ func ReadByStore(topic string) bool { return topic == Schedule || topic == Half 
 
 // BrokerOnly reports whether clients are forbidden to send to the topic.
 func BrokerOnly(topic string) bool {
-	return ReadByStore(topic) || topic == GiveUp || topic == SelfTest || topic == OffsetMoved
+	switch topic {
+	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp:
+		return true
+	}
+	return false
 }
 
 // Is reports whether the topic is a system topic on every broker. Retry and dead-letter topics are not, and neither are

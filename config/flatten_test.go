@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 )
 
-// R-E-100: each value of a file has a path, by which two files are compared.
+// Each value of a file has a path, by which two files are compared.
 func TestValuesAreNamedByTheirPaths(t *testing.T) {
 	got, err := config.Values("config/x.json", []byte(`{"offsetTable":{"T@G":{0:7,1:3}},"on":true,"list":["a",{}],"none":[],"twice":1,"twice":2}`))
 	require.NoError(t, err)

@@ -5,12 +5,12 @@ import (
 	"strconv"
 )
 
-// maxValues bounds how many values of one file are told apart.
+// maxValues limits the size of the result of Values.
 const maxValues = 1 << 20
 
-// Values gives each literal and text of a file by its path from the top, "offsetTable.T@G.0", as it is spelt, a text as Go quotes it;
-// an object or array without members is "{}" or "[]". Of several members of one name the last one counts, as for the broker. b is as the
-// original or this module writes it. The error says what cannot be read, and is a [*DamageError] for name.
+// Values maps the path of each value in a file, such as "offsetTable.T@G.0", to its text. Strings are quoted as in Go, and
+// empty containers are "{}" or "[]". Among duplicate names the last one wins, as in RocketMQ. Errors are of type
+// [*DamageError] and carry the given name.
 func Values(name string, b []byte) (map[string]string, error) {
 	if len(b) > maxFile {
 		return nil, damage(name, fmt.Errorf("%d bytes, more than %d", len(b), maxFile))
@@ -26,7 +26,7 @@ func Values(name string, b []byte) (map[string]string, error) {
 	return out, nil
 }
 
-// flatten adds the values below v, whose path is given, and says whether there were not too many.
+// flatten adds the values under path to out. It returns false if there are too many.
 func (v *value) flatten(path string, out map[string]string) bool {
 	v.expand()
 	below := func(name string) string {
