@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// allocateByWriting makes sure of blocks where no system call does: blocks that read as zeros are written with zeros.
-// It is called for a range before anything is written there through a mapping, so it overwrites nothing.
+// allocateByWriting reserves blocks without fallocate, by rewriting every block that reads as zeros. It must run before
+// the range is written through a mapping.
 func allocateByWriting(f *os.File, off, n int64) error {
 	buf, zeros := make([]byte, PageSize), make([]byte, PageSize)
 	for end := off + n; off < end; {

@@ -8,10 +8,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/prefetch"
 )
 
-// Append writes b at the end and gives the offset of its first byte. It makes the next segment when the end is at a
-// border; b must fit into what is left of a segment, else ErrSegmentFull. After an error nothing is written and the
-// end is where it was. A full disk matches syscall.ENOSPC, and a later call may succeed; a fault in the mapping is
-// [ErrFault]. After a failed sync the error of that sync is returned.
+// Append writes b at the end and returns the offset of its first byte. At a segment boundary it creates the next segment.
+// After an error, nothing is written and the end is unchanged.
+//
+// It returns [ErrSegmentFull] if b does not fit in the rest of the segment, and [ErrFault] for a fault in the mapping. A
+// full disk matches syscall.ENOSPC; a later call may succeed. After a failed sync, Append returns that sync's error.
 func (q *Queue) Append(b []byte) (off int64, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -29,12 +30,11 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 		return 0, err
 	}
 	q.advance(off + int64(len(b)))
-	q.bg.nudge(off, off+int64(len(b)))
+	q.bg.noteAppend(off, off+int64(len(b)))
 	return off, nil
 }
 
-// Fill writes b at the end and moves the end to the segment's end; between b and there nothing is written. ErrSegmentFull
-// when b does not fit; the other errors are those of Append.
+// Fill writes b at the end and skips the rest of the segment. It returns the same errors as [Queue.Append].
 func (q *Queue) Fill(b []byte) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -48,7 +48,7 @@ func (q *Queue) Fill(b []byte) error {
 	if int64(len(b)) > left {
 		return ErrSegmentFull
 	}
-	q.bg.pass(off + left) // or zeros come over what is written there later
+	q.bg.claimUpTo(off + left) // keeps zeros from overwriting a later WriteAt
 	if len(b) > 0 {
 		if err := q.put(b, off); err != nil {
 			return err
@@ -68,8 +68,8 @@ func (q *Queue) Fill(b []byte) error {
 	return nil
 }
 
-// WriteAt overwrites bytes that were written before, in place and within one segment. The pages count as dirty until the
-// next Sync. ErrOutOfRange outside of what is written; the other errors are those of Append.
+// WriteAt overwrites existing bytes within one segment. The pages count as dirty until the next Sync. It returns
+// [ErrOutOfRange] for bytes that were never appended, and otherwise the errors of [Queue.Append].
 func (q *Queue) WriteAt(b []byte, off int64) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -98,7 +98,7 @@ func (q *Queue) WriteAt(b []byte, off int64) error {
 	return nil
 }
 
-// put writes b at the end, where it fits, making the segment if there is none.
+// put writes b at the end, creating the segment if needed. The caller has checked that b fits.
 func (q *Queue) put(b []byte, off int64) error {
 	s := q.find(off)
 	if s == nil {
@@ -114,14 +114,14 @@ func (q *Queue) put(b []byte, off int64) error {
 	if s.length.Load() != q.opts.SegmentSize {
 		return fmt.Errorf("append to %s before it is repaired: %w", q.dir, q.wrongLength(s))
 	}
-	q.bg.pass(off + int64(len(b)))
+	q.bg.claimUpTo(off + int64(len(b)))
 	if q.opts.Mode == Staged {
 		return q.stageBytes(s, b, off)
 	}
 	return q.write(s, b, off-s.start, min(q.opts.HeadLast, len(b)))
 }
 
-// write puts b into the file now, after making sure of the blocks; of a mapped file, the first head bytes of it last.
+// write reserves the blocks and writes b to the file. In a mapping, the first head bytes are written last.
 func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 	if s.length.Load() < pos+int64(len(b)) {
 		return q.wrongLength(s)
@@ -139,27 +139,27 @@ func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 		return err
 	}
 	err = copyGuarded(s.name, h.bytes[pos:], b, head)
-	// The next append goes behind this one, and is most often as long.
+	// The next append follows this one and usually has the same length.
 	next := h.bytes[pos+int64(len(b)):]
-	prefetch.Bytes(next[:min(len(next), len(b), mostPrefetched)])
+	prefetch.Bytes(next[:min(len(next), len(b), maxPrefetch)])
 	return err
 }
 
-// mostPrefetched bounds, in bytes, what is asked for ahead: a longer copy reads ahead by itself.
-const mostPrefetched = 4 << 10
+// maxPrefetch limits a prefetch, in bytes. For longer copies the processor reads ahead by itself.
+const maxPrefetch = 4 << 10
 
-// roll brings the segment that starts at start into the list: the one made ahead, or a new one.
+// roll adds the segment at start to the list. It uses the prepared segment or creates one.
 func (q *Queue) roll(start int64) (*segment, error) {
-	// The names of all before it are made durable first, so that no power cut leaves a gap.
-	if err := q.settle(); err != nil {
+	// Make the earlier names durable first, so that a power cut cannot leave a gap.
+	if err := q.syncNewSegments(); err != nil {
 		return nil, err
 	}
-	s := q.bg.take(start)
+	s := q.bg.claimSegment(start)
 	if s != nil {
 		q.madeAhead.Add(1)
 	} else {
 		var err error
-		if s, err = q.make(start, false); err != nil {
+		if s, err = q.createSegment(start, false); err != nil {
 			return nil, err
 		}
 	}
@@ -168,9 +168,9 @@ func (q *Queue) roll(start int64) (*segment, error) {
 	return s, nil
 }
 
-// make creates a segment's file at full length, reserves its blocks and maps it. With durable it also makes length and
-// name durable; else the segment is remembered for settle. On failure nothing is left behind.
-func (q *Queue) make(start int64, durable bool) (*segment, error) {
+// createSegment creates a file at full length, reserves its blocks and maps it. If durable is set, it syncs the length and
+// the name; otherwise syncNewSegments does that later. A failure leaves no file.
+func (q *Queue) createSegment(start int64, durable bool) (*segment, error) {
 	s := &segment{q: q, start: start, name: q.pathOf(start), modTime: time.Now()}
 	s.length.Store(q.opts.SegmentSize)
 	newDir := !q.dirExists
@@ -185,9 +185,9 @@ func (q *Queue) make(start int64, durable bool) (*segment, error) {
 		return nil, err
 	}
 	if durable {
-		if err = f.Sync(); err == nil { // its failure harms nothing, the file is given up
+		if err = f.Sync(); err == nil { // a failure is not final, because the file is discarded
 			if err = q.syncDir(); err != nil {
-				err = q.fail(err) // other names may be lost with it
+				err = q.fail(err) // the kernel may have dropped other names too
 			}
 		}
 	}
@@ -218,7 +218,7 @@ func (q *Queue) make(start int64, durable bool) (*segment, error) {
 	return s, nil
 }
 
-// writeZeros writes zeros over [from, to) of f, as many at a time as zeros has; nil: it makes some.
+// writeZeros zeroes [from, to) of f. The buffer zeros may be nil.
 func writeZeros(f File, from, to int64, zeros []byte) error {
 	if zeros == nil {
 		zeros = make([]byte, min(scanChunk, max(to-from, 0)))

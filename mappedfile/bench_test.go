@@ -13,7 +13,7 @@ import (
 
 var writeModes = map[string]mappedfile.WriteMode{"mapped": mappedfile.Mapped, "pwrite": mappedfile.Pwrite, "staged": mappedfile.Staged}
 
-// R-E-091: nothing is allocated per append, view, overwrite and sync.
+// Nothing is allocated per append, view, overwrite and sync.
 func TestSteadyStateDoesNotAllocate(t *testing.T) {
 	for name, fsys := range map[string]mappedfile.FS{"os": openDir(t, t.TempDir()), "memfs": memfs.New()} {
 		for mode, m := range writeModes {
@@ -138,7 +138,7 @@ func BenchmarkView(b *testing.B) {
 	}
 }
 
-// What a view costs when its segment has to be mapped first.
+// Measures a view whose segment must be mapped first.
 func BenchmarkViewEvicted(b *testing.B) {
 	q := open(b, openDir(b, b.TempDir()), "log", mappedfile.Options{SegmentSize: 1 << 20, Budget: mappedfile.NewBudget(1)})
 	for range 2 {

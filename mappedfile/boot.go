@@ -1,7 +1,7 @@
 package mappedfile
 
-// BootID names the present run of the machine's system: as long as it stays the same, no power cut has taken what was written
-// and not synced. It is empty where that cannot be known; a file layer that can tell has a BootID of its own.
+// BootID identifies the current boot of the operating system. While it stays the same, no power cut has discarded unsynced
+// writes. It is empty if unknown. A file layer provides it through a BootID method.
 func BootID(fsys FS) string {
 	if b, ok := fsys.(interface{ BootID() string }); ok {
 		return b.BootID()
@@ -9,5 +9,5 @@ func BootID(fsys FS) string {
 	return ""
 }
 
-// BootID is that of the kernel.
+// BootID returns the kernel's boot id.
 func (*osFS) BootID() string { return bootID() }

@@ -5,47 +5,47 @@ import (
 	"sync/atomic"
 )
 
-// Budget is a limit on mapped segments, and with them on open files, that many queues share. When a segment has to be
-// mapped and the limit is reached, segments that nobody looks at are unmapped and their files closed, those first that
-// were not used for longest (second chance). Segments with views out are left alone, so the limit may be exceeded while
-// more views than that are out. A dirty segment that was unmapped is synced through a newly opened file. All methods may be called from many goroutines.
+// Budget limits the mapped segments, and thus the open files, of many queues. It is safe for concurrent use.
+//
+// At the limit, the least recently used segments are unmapped and closed (second-chance eviction). Segments with
+// unreleased views stay mapped, even beyond the limit. An evicted dirty segment is reopened for its sync.
 type Budget struct {
-	mu    sync.Mutex
-	max   int
-	told  bool    // the log has it that max is lower than asked for
-	hand  *handle // a ring of all open handles; the hand points at the next candidate
-	count int
-	bytes int64
-	over  atomic.Bool // more are mapped than should be, since views are out; stored with mu held
+	mu     sync.Mutex
+	max    int
+	logged bool    // the lowered limit has been logged
+	hand   *handle // a ring of all open handles; the hand points at the next candidate
+	count  int
+	bytes  int64
+	over   atomic.Bool // unreleased views keep the count above the limit; stored under mu
 }
 
-// NewBudget gives a budget of maxMapped segments; less than 1 counts as 1.
+// NewBudget returns a budget of maxMapped segments, at least 1.
 func NewBudget(maxMapped int) *Budget { return &Budget{max: max(maxMapped, 1)} }
 
-// Stats gives the number of segments that are mapped now, and their length in bytes.
+// Stats returns the number of mapped segments and their total length in bytes.
 func (b *Budget) Stats() (mapped int, bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.count, b.bytes
 }
 
-// leastMapped is how far a lack of descriptors lowers the limit. It may pass, and with fewer files a store is slow.
-const leastMapped = 64
+// minMapped is the floor for shrink. A shortage of descriptors may be temporary, and fewer files make a store slow.
+const minMapped = 64
 
-// shrink unmaps a quarter of the segments and lowers the limit accordingly. Freed is false if nothing could be unmapped; first is
-// true for the first time that the limit is lower than asked for.
+// shrink unmaps a quarter of the segments and lowers the limit. It reports whether it unmapped any, and whether this is
+// the first reduction.
 func (b *Budget) shrink() (freed, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := b.count
 	left := before * 3 / 4
-	b.max = min(b.max, max(left, leastMapped))
+	b.max = min(b.max, max(left, minMapped))
 	b.evict(left)
-	first, b.told = !b.told, true
+	first, b.logged = !b.logged, true
 	return b.count < before, first
 }
 
-// add enters h, which is in use, and unmaps others while there are too many.
+// add registers h, which is in use, and evicts other handles beyond the limit.
 func (b *Budget) add(h *handle) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,7 +61,7 @@ func (b *Budget) add(h *handle) {
 	b.evict(b.max)
 }
 
-// released is told that a handle is no longer in use. It makes up for what could not be unmapped before.
+// released runs when a handle becomes idle. It retries evictions that views had blocked.
 func (b *Budget) released() {
 	if !b.over.Load() {
 		return
@@ -71,9 +71,9 @@ func (b *Budget) released() {
 	b.evict(b.max)
 }
 
-// evict unmaps segments while there are more than most. The caller holds mu, which is let go in between.
+// evict unmaps segments down to the given count. The caller holds mu; evict unlocks it temporarily.
 func (b *Budget) evict(most int) {
-	// Twice around is enough: the first round takes the marks away.
+	// Two rounds are enough, because the first clears the used marks.
 	for tries := 2 * b.count; b.count > most && tries > 0; tries-- {
 		v := b.hand
 		b.hand = v.next
@@ -90,7 +90,7 @@ func (b *Budget) evict(most int) {
 	b.over.Store(b.count > b.max)
 }
 
-// remove takes h out when its mapping has ended.
+// remove unregisters h after it was unmapped.
 func (b *Budget) remove(h *handle) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// R-E-018.
 func TestBudgetUnmapsWhatWasNotUsedForLongest(t *testing.T) {
 	fsys, budget := memfs.New(), mappedfile.NewBudget(3)
 	q := open(t, fsys, "log", mappedfile.Options{SegmentSize: page, Budget: budget})
@@ -63,7 +62,7 @@ func TestBudgetLeavesSegmentsWithViewsAlone(t *testing.T) {
 	require.Zero(t, bytes)
 }
 
-// An evicted segment has its file closed too; what is dirty in it is still synced.
+// Eviction closes the file, and its dirty pages are still synced.
 func TestBudgetBoundsOpenFilesOfManyQueues(t *testing.T) {
 	const queues, limit = 200, 10
 	fsys, budget := openDir(t, t.TempDir()), mappedfile.NewBudget(limit)
@@ -87,7 +86,7 @@ func TestBudgetBoundsOpenFilesOfManyQueues(t *testing.T) {
 	require.Equal(t, before, openFiles(t))
 }
 
-// openFiles counts this process's descriptors where the system tells.
+// openFiles counts this process's descriptors, if the system exposes them.
 func openFiles(t *testing.T) int {
 	if runtime.GOOS != "linux" {
 		return 0

@@ -5,9 +5,11 @@ import (
 	"path"
 )
 
-// Clear removes all segments, the oldest first, and the directory when nothing else is in it, durably. The queue is empty
-// then and begins at off, as after [Queue.Begin]; views stay valid. It is for one goroutine as DeleteBefore is. A queue with
-// segments made ahead cannot be cleared; what is there after a failure is found again by the next Open.
+// Clear durably removes all segments, oldest first, and then the directory if it is empty. The queue restarts at off, as
+// after [Queue.Begin]. Views stay valid.
+//
+// Clear must not run concurrently with other writes, and it refuses a queue with Options.Ahead. After a failure, the next
+// Open finds the remaining files.
 func (q *Queue) Clear(off int64) error {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
@@ -32,7 +34,7 @@ func (q *Queue) Clear(off int64) error {
 	return nil
 }
 
-// removeDir removes the directory unless something is in it. The caller holds mu, and there is no segment.
+// removeDir removes the directory if it is empty. The caller holds mu and has removed all segments.
 func (q *Queue) removeDir() error {
 	entries, err := q.fsys.ReadDir(q.dir)
 	if isNotExist(err) {

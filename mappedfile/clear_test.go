@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A cleared queue leaves no file and no folder, keeps the views that are held, and goes on where it is told to.
+// Clear removes files and folder, keeps views valid, and restarts at the given offset.
 func TestClearRemovesFilesAndFolder(t *testing.T) {
 	fsys := memfs.New()
 	q, err := mappedfile.Open(fsys, "a/b", &mappedfile.Options{SegmentSize: 16})
@@ -44,7 +44,7 @@ func TestClearRemovesFilesAndFolder(t *testing.T) {
 	require.Equal(t, mappedfile.SegmentName(160), entries[0].Name())
 }
 
-// What is not ours stays, and the folder with it.
+// A foreign file stays, and so does its folder.
 func TestClearLeavesForeignFiles(t *testing.T) {
 	fsys := memfs.New()
 	q, err := mappedfile.Open(fsys, "a", &mappedfile.Options{SegmentSize: 16})

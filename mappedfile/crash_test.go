@@ -19,7 +19,7 @@ type ledger struct {
 	synced  []byte // as of the last sync that succeeded, by offset
 	writes  []written
 	flushed int64 // below it everything must be there
-	start   int64 // ... and from here on: what was deleted or was being deleted may be gone
+	start   int64 // bytes before start may have been deleted
 }
 
 // written is one write that may be on the disk or not, byte by byte.
@@ -41,7 +41,7 @@ func (l *ledger) settled(end int64) {
 	l.writes, l.flushed = nil, end
 }
 
-// check opens an image and says what is wrong with it.
+// check opens an image and returns its first violation.
 func (l *ledger) check(fsys mappedfile.FS, o mappedfile.Options) error {
 	q, err := mappedfile.Open(fsys, "log", &o)
 	if err != nil {
@@ -70,7 +70,7 @@ func (l *ledger) check(fsys mappedfile.FS, o mappedfile.Options) error {
 		}
 	}
 	if len(segs) > 0 {
-		// It goes on from there.
+		// The queue must accept further writes.
 		end := max(l.flushed, segs[0].Start)
 		if err := q.TruncateAfter(end); err != nil {
 			return err
@@ -203,7 +203,7 @@ var crashModes = map[string]mappedfile.Options{
 	"staged": {SegmentSize: 2*page + 1000, Mode: mappedfile.Staged, StageSize: 1000},
 }
 
-// R-E-080, R-E-081, and for the queue alone R-E-082: what was synced is there after any power cut, and nothing is there
+// What was synced is there after any power cut, and nothing is there
 // that was never written.
 func TestSyncedBytesSurviveAnyPowerCut(t *testing.T) {
 	rounds := *roundsFlag

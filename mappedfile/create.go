@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// createFile makes the file of a segment with its length and blocks, or takes an all-zero one that an earlier failure left.
-// On failure a file that it made is removed.
+// createFile creates a segment's file and reserves its blocks, or reuses an all-zero file from an earlier failure. On
+// failure it removes a file that it created.
 func (q *Queue) createFile(s *segment) (File, error) {
 	f, err := q.fsys.OpenFile(s.name, os.O_RDWR, 0)
 	made := isNotExist(err)
@@ -19,7 +19,7 @@ func (q *Queue) createFile(s *segment) (File, error) {
 		return nil, err
 	}
 	if !made {
-		err = q.takeZeros(s, f)
+		err = q.reuseZeroFile(s, f)
 	}
 	if err == nil {
 		err = q.reserveBlocks(s, f)
@@ -34,9 +34,9 @@ func (q *Queue) createFile(s *segment) (File, error) {
 	return nil, err
 }
 
-// createSized makes a sparse file with the length of a segment. It gets that length under another name first: RocketMQ 4.x does
-// not open a directory with a file of another length, which a kill in between would leave. Where the directory is on another
-// disk than the root of the store, the file cannot be renamed into it. It then gets its length right after its name.
+// createSized creates a sparse file of the segment size. It sets the length under a temporary name, because RocketMQ 4.x
+// refuses the short file that a kill could otherwise leave. If the directory is on another disk than the store's root, a
+// rename is impossible and the file is created in place.
 func (q *Queue) createSized(name string) (File, error) {
 	aside := asideName(name)
 	f, err := q.openSized(aside)
@@ -48,13 +48,13 @@ func (q *Queue) createSized(name string) (File, error) {
 			return nil, errors.Join(err, left)
 		}
 	}
-	if !crossesDevices(err) && !errors.Is(err, syscall.ENOSPC) { // the disk of the root may be full, and that of the directory not
+	if !crossesDevices(err) && !errors.Is(err, syscall.ENOSPC) { // only the root's disk may be full
 		return nil, err
 	}
 	return q.openSized(name)
 }
 
-// openSized makes a file of zeros with the length of a segment.
+// openSized creates an all-zero file of the segment size.
 func (q *Queue) openSized(name string) (File, error) {
 	f, err := q.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, q.opts.FileMode)
 	if err != nil {
@@ -73,19 +73,19 @@ func (q *Queue) openSized(name string) (File, error) {
 	return f, nil
 }
 
-// takeZeros gives a file that is in the way its length, if it holds nothing but zeros.
-func (q *Queue) takeZeros(s *segment, f File) error {
+// reuseZeroFile sets an existing file to the segment size, provided that it holds only zeros.
+func (q *Queue) reuseZeroFile(s *segment, f File) error {
 	size, err := f.Size()
 	if err != nil {
 		return err
 	}
 	if lo, _, err := findNonZero(f, s.name, 0, size); err != nil || lo >= 0 {
-		return errors.Join(err, &CorruptError{File: s.name, Offset: max(lo, 0), Err: errors.New("a file with content is in the way")})
+		return errors.Join(err, &CorruptError{File: s.name, Offset: max(lo, 0), Err: errors.New("file exists and is not empty")})
 	}
 	return f.Truncate(q.opts.SegmentSize)
 }
 
-// reserveBlocks reserves the blocks of a new segment as the options say.
+// reserveBlocks applies Options.Reserve to a new segment.
 func (q *Queue) reserveBlocks(s *segment, f File) error {
 	if q.opts.Reserve == ReserveStep {
 		return nil

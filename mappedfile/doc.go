@@ -1,39 +1,42 @@
-// Package mappedfile holds runs of fixed-size, memory-mapped segment files, as the commit log, the consume queues and
-// the transaction files of a RocketMQ store are made of, and the file layer below them.
+// Package mappedfile stores a growing byte sequence in fixed-size, memory-mapped segment files. A store's commit log,
+// consume queues and transaction files are built on it. Without error handling:
 //
-// A directory holds segments; each file's name is the offset of its first byte as 20 decimal digits, so the next file's
-// name is higher by the segment size. A [Queue] is one such directory: bytes are appended at its end, never across a
-// segment's border, overwritten in place, looked at through a [View], made durable by Sync, and go away at both ends by
-// DeleteBefore and TruncateAfter.
+//	fsys, _ := mappedfile.OpenDir("store", nil)
+//	q, _ := mappedfile.Open(fsys, "log", &mappedfile.Options{SegmentSize: 1 << 20})
+//	defer q.Close()
+//	off, _ := q.Append([]byte("hello"))
+//	v, _ := q.View(off, 5)
+//	fmt.Printf("%s\n", v.Bytes())
+//	v.Release()
+//
+// A [Queue] is one directory of segments. Each file is named after the offset of its first byte, in 20 decimal digits.
+// An append never spans two segments. DeleteBefore and TruncateAfter remove data at either end.
+//
+// All file access goes through [FS]. [OpenDir] uses the operating system, and [IOFS] reads any fs.FS. For tests, memfs
+// keeps files on the heap, where the race detector sees them, and crashfs simulates power cuts.
 //
 // # Positions
 //
 //	Bounds start ... Flushed ... Bounds end ... Written ... end of the last file
 //
-// Everything before Flushed is on the device, with the names of its files. Readers see what lies before the end of
-// Bounds. Written is beyond that only in [Staged] mode. Behind it lie zeros, unless an unclean stop left something:
-// opening does not recover, it takes the end of the last file for the end; the owner looks with ViewSegment and then
-// calls SetEnd or TruncateAfter.
+// Everything before Flushed is durable. Readers see the bytes within Bounds. Written exceeds Bounds only in [Staged]
+// mode. The bytes after Written are zero, except after an unclean stop. Open does not recover: the caller finds the end
+// of the data with ViewSegment and then calls SetEnd or TruncateAfter.
 //
 // # Durability
 //
-// A segment's length and its name (and the names of directories that were made for it) are made durable before Sync
-// counts the first byte in it, and before a further segment is made: after a power cut there is no gap between files.
-// The first sync that fails is final: the kernel may have dropped the pages. Its error is kept and returned by every
-// later Append and Sync; reads go on.
+// A segment's length, name and new parent directories become durable before its first byte counts as flushed, and before
+// the next segment is created. A power cut therefore leaves no gap between files. A failed sync is final, because the
+// kernel may have dropped the pages. Every later Append and Sync returns its error; reads still work.
 //
 // # Memory
 //
-// Bytes of a mapping leave the package inside a [View] only. Unmapping, also by eviction, deletion, truncation and
-// Close, waits for the last view. Blocks are reserved before a mapping is written, so that a full disk is an error
-// (syscall.ENOSPC) and not a signal; what else may go wrong in mapped memory becomes [ErrFault] in [Guard].
+// Mapped bytes leave the package only in a [View]. A segment stays mapped until its last view is released. Blocks are
+// reserved before they are written, so a full disk causes syscall.ENOSPC instead of a signal. [Guard] turns other faults
+// into [ErrFault].
 //
-// # Goroutines
+// # Concurrency
 //
-// Append, Fill, WriteAt, SetEnd, Begin, Repair, TruncateAfter and DeleteBefore are for one goroutine at a time; the
-// owner's append lock sees to that. Views, Sync, Commit, Bounds and the other methods that only look may be called from
-// many goroutines next to it. The one thing that the owner must keep apart is WriteAt and the reading of the same bytes.
-//
-// The file layer is [FS]: [OpenDir] is the operating system's, rooted at a directory; [IOFS] reads any io/fs; package
-// memfs keeps files on the heap, where the race detector sees them; package crashfs cuts the power.
+// The caller must serialize Append, Fill, WriteAt, SetEnd, Begin, Repair, TruncateAfter and DeleteBefore. Sync, Commit and
+// all reading methods may run concurrently with them, but bytes must not be read while WriteAt changes them.
 package mappedfile

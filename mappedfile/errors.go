@@ -9,25 +9,25 @@ import (
 var (
 	// ErrCorrupt is the class of every [CorruptError].
 	ErrCorrupt = errors.New("corrupt")
-	// ErrClosed is returned by whatever is used after its Close.
+	// ErrClosed is returned for any use after Close.
 	ErrClosed = errors.New("closed")
-	// ErrLocked says that another writer has the store directory.
+	// ErrLocked means that another writer holds the store directory.
 	ErrLocked = errors.New("locked by another writer")
-	// ErrReadOnly is returned by a write to something that was opened for reading only.
+	// ErrReadOnly is returned for a write in read-only mode.
 	ErrReadOnly = errors.New("opened read-only")
-	// ErrOutOfRange says that an offset is outside what a queue of segments holds.
+	// ErrOutOfRange means that the queue does not contain the offset.
 	ErrOutOfRange = errors.New("offset out of range")
-	// ErrSegmentFull says that bytes do not fit into what is left of the last segment; nothing was written.
+	// ErrSegmentFull means that the bytes do not fit in the last segment. Nothing was written.
 	ErrSegmentFull = errors.New("segment full")
-	// ErrFault says that touching mapped memory failed: the file was cut short by somebody, or the device failed.
+	// ErrFault means that an access to mapped memory failed: the file was truncated, or the device failed.
 	ErrFault = errors.New("fault in mapped memory")
 )
 
-// CorruptError says which bytes on disk could not be believed, and why.
+// CorruptError reports invalid bytes on disk, with their position and the reason.
 type CorruptError struct {
 	File   string // path inside the store directory, with forward slashes
 	Offset int64  // bytes from the start of that file
-	Err    error  // what was wrong there; never nil
+	Err    error  // the reason; never nil
 }
 
 func (e *CorruptError) Error() string {

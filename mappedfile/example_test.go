@@ -79,7 +79,7 @@ func ExampleOpen_notices() {
 		fmt.Println(n.Text)
 	}
 	// Output:
-	// not a segment, left alone: log/notes.txt
+	// not a segment, ignored: log/notes.txt
 	// short segment log/00000000000000000016: 3 of 8 bytes
 	// gap of 8 bytes between log/00000000000000000000 and log/00000000000000000016
 }

@@ -5,15 +5,16 @@ import (
 	"io/fs"
 )
 
-// FS is the file layer of one store directory. Names are slash-separated and relative to that directory; a name that
-// leaves it is an error. The operating system's is [OpenDir]; memfs keeps the files on the heap, crashfs adds power cuts.
-// All methods may be called from many goroutines. Errors match io/fs: errors.Is(err, fs.ErrNotExist) and so on.
+// FS is the file layer of one store directory. Names are slash-separated and relative, and must stay inside the directory.
+// Errors match those of io/fs, such as fs.ErrNotExist. An FS is safe for concurrent use.
+//
+// [OpenDir] uses the operating system, memfs keeps files on the heap, and crashfs simulates power cuts.
 type FS interface {
 	// OpenFile opens name with the flags of package os (os.O_RDONLY, os.O_RDWR, os.O_CREATE, os.O_EXCL).
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
-	// MkdirAll makes a directory and its parents; existing ones are fine.
+	// MkdirAll creates a directory and any missing parents.
 	MkdirAll(name string, perm fs.FileMode) error
-	// Rename replaces newname by oldname in one step.
+	// Rename atomically moves oldname to newname, replacing an existing file.
 	Rename(oldname, newname string) error
 	// Remove deletes one file or empty directory.
 	Remove(name string) error
@@ -21,10 +22,9 @@ type FS interface {
 	ReadDir(name string) ([]fs.DirEntry, error)
 	// SyncDir makes creations, renames and removals in a directory durable.
 	SyncDir(name string) error
-	// Lock takes the exclusive writer's lock on byte 0 of name, creating it if need be, without waiting.
-	// It returns [ErrLocked] when another holder, in this process or in another one, has it. Closing the
-	// result releases it. On Linux it is an open-file-description lock (F_OFD_SETLK), which conflicts with
-	// the record lock that RocketMQ 4.x takes.
+	// Lock locks byte 0 of a file exclusively, creating the file if needed. It does not wait: if any process, including
+	// this one, holds the lock, it returns [ErrLocked]. Close the result to unlock. On Linux the lock is F_OFD_SETLK,
+	// which conflicts with the record lock of RocketMQ 4.x.
 	Lock(name string) (io.Closer, error)
 }
 
@@ -33,35 +33,34 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Name is the name that the file was opened with.
+	// Name returns the name that the file was opened with.
 	Name() string
-	// Size is the length in bytes.
+	// Size returns the length in bytes.
 	Size() (int64, error)
-	// Allocate reserves blocks for n bytes from off on, so that writing there later cannot run out of space; the
-	// content stays and the file grows if it has to. A full disk is an error that matches syscall.ENOSPC.
+	// Allocate reserves blocks for n bytes at off, so that later writes cannot run out of space. It keeps the content and
+	// extends the file if needed. On a full disk the error matches syscall.ENOSPC.
 	Allocate(off, n int64) error
-	// Truncate sets the length. New bytes are zero; cutting and growing again zeroes the bytes in between.
-	// The caller has no mapping of the bytes that go.
+	// Truncate sets the length. Added bytes are zero, even if they held data before. Removed bytes must not be mapped.
 	Truncate(size int64) error
-	// Sync makes content and length durable (fdatasync or better). It says nothing of the directory entry.
+	// Sync makes content and length durable (fdatasync or better), but not the directory entry.
 	Sync() error
 	// Map maps the first size bytes. The file must be at least that long while it is mapped.
 	Map(size int64, access Access) (Mapping, error)
 }
 
-// Mapping is a file's bytes in memory. What is written to Bytes is seen by File.ReadAt and the other way round.
+// Mapping is a file's bytes in memory. Writes through the mapping and through the file are visible to each other.
 type Mapping interface {
-	// Bytes is the mapped memory. It is not valid after Unmap.
+	// Bytes returns the mapped memory, which is valid until Unmap.
 	Bytes() []byte
-	// SyncRange makes n bytes from off on durable; the range is widened to whole pages.
+	// SyncRange makes n bytes at off durable. The range is widened to whole pages.
 	SyncRange(off, n int) error
-	// Advise tells the kernel how n bytes from off on will be used. Where it has no meaning it does nothing.
+	// Advise tells the kernel how n bytes at off will be used. Unsupported advice is ignored.
 	Advise(off, n int, a Advice) error
 	// Unmap ends the mapping. It does not sync. A second call does nothing.
 	Unmap() error
 }
 
-// Access says what a mapping may be used for.
+// Access is the protection of a mapping.
 type Access int
 
 // The kinds of access.
@@ -73,7 +72,7 @@ const (
 // Advice is a hint for [Mapping.Advise].
 type Advice int
 
-// The hints, after madvise(2).
+// The hints, modelled on madvise(2).
 const (
 	Normal Advice = iota
 	Sequential
@@ -86,5 +85,5 @@ const (
 	Pin
 )
 
-// PageSize is the unit of flushing that RocketMQ counts in, whatever the machine's page is.
+// PageSize is the unit of RocketMQ's flush thresholds, regardless of the machine's page size.
 const PageSize = 4096

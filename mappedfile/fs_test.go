@@ -192,7 +192,7 @@ func TestNamesThatLeaveTheDirectoryAreErrors(t *testing.T) {
 	})
 }
 
-// R-E-015: one writer, also within one process.
+// One writer, also within one process.
 func TestLockHasOneHolder(t *testing.T) {
 	onLayers(t, func(t *testing.T, fsys mappedfile.FS) {
 		l, err := fsys.Lock("lock")
@@ -233,7 +233,7 @@ func TestSymbolicLinksDoNotLeaveTheDirectory(t *testing.T) {
 	require.NotErrorIs(t, err, syscall.ENOENT)
 }
 
-// R-E-014: reading only creates and changes nothing.
+// Read-only mode creates and changes nothing.
 func TestReadOnlyDirRefusesEveryChange(t *testing.T) {
 	missing := t.TempDir() + "/missing"
 	_, err := mappedfile.OpenDir(missing, &mappedfile.DirOptions{ReadOnly: true})

@@ -7,9 +7,9 @@ import (
 	"runtime/debug"
 )
 
-// Guard runs f so that a fault in mapped memory becomes an error that matches [ErrFault] and names file: the file was cut
-// short by somebody else, the device failed, or the disk is full under a hole. Without it the process would be killed.
-// Every other panic goes on. It costs a few nanoseconds and does not allocate.
+// Guard runs f and turns a fault in mapped memory, which would kill the process, into an [ErrFault] that names file.
+// Faults occur when the file was truncated, the device fails, or a hole is touched on a full disk. Other panics propagate.
+// Guard costs a few nanoseconds and does not allocate.
 func Guard(file string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -20,7 +20,7 @@ func Guard(file string, f func() error) (err error) {
 	return f()
 }
 
-// copyGuarded copies src to the start of dst, which is as long or longer; the first head bytes after the others.
+// copyGuarded copies src to dst, which must be long enough. It copies the first head bytes last.
 func copyGuarded(file string, dst, src []byte, head int) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -33,9 +33,9 @@ func copyGuarded(file string, dst, src []byte, head int) (err error) {
 	return nil
 }
 
-// faultError makes an error of a recovered memory fault and panics again with anything else.
+// faultError converts a recovered memory fault to an error. It panics again with any other value.
 func faultError(file string, r any) error {
-	// Only faults at an address that the runtime does not know have Addr; a nil pointer has not.
+	// A fault in a mapping has an Addr method; a nil dereference does not.
 	var fault interface {
 		runtime.Error
 		Addr() uintptr

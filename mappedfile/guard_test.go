@@ -64,7 +64,7 @@ func TestGuardDoesNotAllocate(t *testing.T) {
 	}))
 }
 
-// A queue whose file was cut short by somebody else says so and does not die.
+// A file truncated by another program causes an error, not a crash.
 func TestAppendIntoACutFileIsAFault(t *testing.T) {
 	dir := t.TempDir()
 	q, err := mappedfile.Open(openDir(t, dir), "log", &mappedfile.Options{SegmentSize: 64 << 10})
@@ -80,7 +80,7 @@ func TestAppendIntoACutFileIsAFault(t *testing.T) {
 	require.ErrorIs(t, q.WriteAt([]byte("abc"), 10), mappedfile.ErrFault)
 }
 
-// What interrupts an append in the middle, here a fault behind the border of a page, leaves the front unwritten.
+// An append interrupted by a fault on its second page leaves its header unwritten.
 func TestTheHeadOfAnAppendIsWrittenLast(t *testing.T) {
 	dir := t.TempDir()
 	q, err := mappedfile.Open(openDir(t, dir), "log", &mappedfile.Options{SegmentSize: 64 << 10, HeadLast: 8})

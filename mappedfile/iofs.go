@@ -11,9 +11,8 @@ import (
 	"sync"
 )
 
-// IOFS reads a store directory out of any file system of package io/fs: os.DirFS, a zip archive, an embedded image.
-// Whatever would change it is [ErrReadOnly]. Files that cannot be read at an offset are read as a whole on first use;
-// Map copies into the heap.
+// IOFS reads a store from any fs.FS, such as a zip archive or an embedded image. Writes return [ErrReadOnly]. A file
+// without ReadAt is loaded into memory on first use. Map copies to the heap.
 func IOFS(fsys fs.FS) FS { return ioFS{fsys} }
 
 type ioFS struct{ fs fs.FS }
@@ -71,7 +70,7 @@ func (f *ioFile) readerAt() (io.ReaderAt, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.at == nil {
-		b, err := io.ReadAll(f.f) // grows with what is there, not with what the archive claims
+		b, err := io.ReadAll(f.f) // does not trust the size that the archive claims
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", f.name, err)
 		}

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// FitBudget makes a budget of maxMapped segments, or of fewer if the limits of the process are lower. Half of its file
-// descriptors and memory mappings are left for other things. The log says so when it is fewer. A nil logger discards that.
+// FitBudget returns a budget of maxMapped segments, capped at half of the process's limits on file descriptors and
+// mappings. It logs when the cap applies. The logger may be nil.
 func FitBudget(maxMapped int, logger *slog.Logger) *Budget {
 	b := NewBudget(maxMapped)
 	name := ""
@@ -16,7 +16,7 @@ func FitBudget(maxMapped int, logger *slog.Logger) *Budget {
 			b.max, name = half, l.name
 		}
 	}
-	if b.told = name != ""; b.told && logger != nil {
+	if b.logged = name != ""; b.logged && logger != nil {
 		logger.Warn(fewerFiles, "limit", name, "files", b.max, "maxMapped", maxMapped)
 	}
 	return b
@@ -24,14 +24,14 @@ func FitBudget(maxMapped int, logger *slog.Logger) *Budget {
 
 const fewerFiles = "fewer files stay open than MaxMapped allows, because of a limit of the process; with many queues this is slower"
 
-// limit is how many of something a process may have.
+// limit is a resource limit of the process.
 type limit struct {
 	name string
 	most int
 }
 
-// withFiles calls f again, with fewer segments mapped, while it fails for lack of file descriptors or memory mappings.
-// Whatever f began is undone when it fails.
+// withFiles retries f with fewer mapped segments while it fails for lack of descriptors or mappings. When f fails, it must
+// undo its own work.
 func (q *Queue) withFiles(f func() error) error {
 	for {
 		err := f()
@@ -48,7 +48,7 @@ func (q *Queue) withFiles(f func() error) error {
 	}
 }
 
-// lacksFiles reports whether an error says that the process or the system has too many open files.
+// lacksFiles reports whether err means that the process or the system has too many open files.
 func lacksFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

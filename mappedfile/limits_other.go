@@ -2,5 +2,5 @@
 
 package mappedfile
 
-// processLimits has no portable form. Opening a file fails at the limit, and then fewer stay open.
+// processLimits is not available here. The budget shrinks when opening a file fails.
 func processLimits() []limit { return nil }

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// fewFiles is a file layer that has only so many files open at a time.
+// fewFiles is a file layer with a limit on open files.
 type fewFiles struct {
 	mappedfile.FS
 	open, most atomic.Int64
@@ -40,9 +40,8 @@ func (d *fewFiles) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile
 	return &countedFile{f, &d.open}, nil
 }
 
-// Other parts of the process may take the descriptors that a queue counted on. It goes on with fewer files open, and a sync
-// that finds none to open the file with is not final.
-func TestAQueueGoesOnWithFewerOpenFiles(t *testing.T) {
+// When descriptors run out, the queue continues with fewer open files. A sync that fails for that reason is not final.
+func TestAQueueContinuesWithFewerOpenFiles(t *testing.T) {
 	fsys := &fewFiles{FS: memfs.New()}
 	fsys.most.Store(20)
 	q, err := mappedfile.Open(fsys, "q", &mappedfile.Options{SegmentSize: 4096, Budget: mappedfile.NewBudget(1000)})

@@ -8,13 +8,13 @@ import (
 	"syscall"
 )
 
-// links is how many names a file has, as far as the system tells.
+// links returns 1, because the number of hard links is unknown here.
 func links(fs.FileInfo) uint64 { return 1 }
 
-// device has no portable form.
+// device returns 0, because the device is unknown here.
 func device(fs.FileInfo) uint64 { return 0 }
 
-// notSameDevice is the error that Windows has for it.
+// notSameDevice is ERROR_NOT_SAME_DEVICE on Windows.
 const notSameDevice = syscall.Errno(17)
 
 // crossesDevices reports whether a file was not renamed because its new name is on another device.

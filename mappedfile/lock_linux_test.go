@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// R-E-015: Java's FileChannel.tryLock(0, 1, false) is a record lock on byte 0.
+// Java's FileChannel.tryLock(0, 1, false) is a record lock on byte 0.
 func TestLockConflictsWithJavasRecordLock(t *testing.T) {
 	dir := t.TempDir()
 	fsys := openDir(t, dir)

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockFile takes a BSD lock, which holds within one process too. Java's record lock does not see it; the lock that
-// conflicts with both is Linux's.
+// lockFile takes a BSD lock, which also works within one process. Unlike the lock on Linux, it does not exclude Java's
+// record lock.
 func lockFile(f *os.File) error {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {

@@ -117,7 +117,7 @@ func (m *model) check(t *rapid.T) {
 	require.Empty(t, m.fsys.Unreserved())
 }
 
-// R-E-001 to R-E-004, R-E-012: a queue behaves like a slice, in every mode.
+// A queue behaves like a slice, in every mode.
 func TestQueueIsASliceOfBytes(t *testing.T) {
 	for name, o := range map[string]mappedfile.Options{
 		"mapped": {SegmentSize: page, Step: page},

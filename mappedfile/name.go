@@ -8,10 +8,10 @@ import (
 // NameLength is the number of digits in a segment's file name.
 const NameLength = 20
 
-// SegmentName is the file name of the segment that starts at offset: 20 decimal digits, zero-padded (formats.md 1).
+// SegmentName returns the file name of the segment that starts at offset: 20 decimal digits, zero-padded.
 func SegmentName(offset int64) string { return fmt.Sprintf("%020d", offset) }
 
-// ParseSegmentName gives the start offset that a segment's file name states, and false for a name that is none.
+// ParseSegmentName returns the start offset in a segment's file name, or false if the name is invalid.
 func ParseSegmentName(name string) (int64, bool) {
 	if len(name) != NameLength {
 		return 0, false

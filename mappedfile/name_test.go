@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// R-E-001: 20 digits, zero-padded.
+// 20 digits, zero-padded.
 func TestSegmentNames(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -38,7 +38,6 @@ func TestSegmentNames(t *testing.T) {
 	}
 }
 
-// R-E-017.
 func FuzzParseSegmentName(f *testing.F) {
 	f.Add("00000000001073741824")
 	f.Add("09223372036854775808")

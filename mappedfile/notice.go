@@ -1,21 +1,21 @@
 package mappedfile
 
-// Notice is something odd that was found in a directory and is no error.
+// Notice is a warning about something unusual in a directory.
 type Notice struct {
 	Kind string // one of the kinds below
 	File string // path inside the store directory
-	// From and To are the offsets (in the queue's bytes) that are missing; both 0 for a foreign file.
+	// From and To delimit the missing byte offsets. Both are 0 for a foreign file.
 	From, To int64
-	Text     string // one line for people
+	Text     string // a one-line description
 }
 
 // The kinds of [Notice].
 const (
-	// ForeignFile is a name that is no segment's. It is ignored and never touched.
+	// ForeignFile is a file that is not named like a segment. It is ignored and never changed.
 	ForeignFile = "foreign file"
-	// EmptySegment is a last segment of 0 bytes: a crash while it was made.
+	// EmptySegment is a last segment of 0 bytes, left by a crash during its creation.
 	EmptySegment = "empty segment"
-	// ShortSegment is a last segment shorter than the segment size: a crash while it was made, or a copy cut short.
+	// ShortSegment is a last segment below the segment size, left by a crash or an incomplete copy.
 	ShortSegment = "short segment"
 	// Gap is a hole between two segments.
 	Gap = "gap"

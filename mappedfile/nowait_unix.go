@@ -4,7 +4,7 @@ package mappedfile
 
 import "syscall"
 
-// Flags of opening: noWait does not wait for the other end of a named pipe, onlyFolder is an error for all but folders.
+// Open flags: noWait avoids blocking on a named pipe, and onlyFolder refuses anything but a directory.
 const (
 	noWait     = syscall.O_NONBLOCK
 	onlyFolder = syscall.O_DIRECTORY | syscall.O_NONBLOCK

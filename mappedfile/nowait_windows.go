@@ -1,6 +1,6 @@
 package mappedfile
 
-// Flags of opening that this system has no use for.
+// Windows does not need these open flags.
 const (
 	noWait     = 0
 	onlyFolder = 0

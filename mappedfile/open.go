@@ -10,11 +10,11 @@ import (
 	"path"
 )
 
-// Open reads the names and lengths of the files in dir, which may be missing: that is an empty queue. Nothing is
-// created, repaired or mapped. Names that are no segment's are a [Notice]; so are gaps between segments and a last
-// segment that is too short (or one that has only all-zero files behind it). A name that is no multiple of the segment
-// size, a file that is too long and a short one in the middle are a [CorruptError] that names the file and both sizes.
-// The end is the end of the last file (of the short one), until SetEnd.
+// Open reads the names and lengths of the files in dir. A missing dir is an empty queue. Open creates, repairs and maps
+// nothing. Until SetEnd is called, the queue ends with its last file, or with a short file if there is one.
+//
+// A foreign file, a gap, or a short segment followed only by all-zero files is a [Notice]. A name that is not a multiple
+// of the segment size, an oversized file, or a short file in the middle is a [CorruptError].
 func Open(fsys FS, dir string, o *Options) (*Queue, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
@@ -45,23 +45,23 @@ func Open(fsys FS, dir string, o *Options) (*Queue, error) {
 	return q, nil
 }
 
-// load makes segments of the directory's entries, which are sorted by name and so by offset.
+// load builds segments from directory entries. The entries are sorted by name, and therefore by offset.
 func (q *Queue) load(entries []fs.DirEntry) ([]*segment, error) {
 	segs := make([]*segment, 0, len(entries))
 	for _, e := range entries {
 		name := path.Join(q.dir, e.Name())
 		start, ok := ParseSegmentName(e.Name())
 		if ok && !e.Type().IsRegular() {
-			// Passing over it would turn the bytes behind a link into a gap, and stand in the way of a segment to come.
+			// Skipping the entry would turn linked data into a gap, and its name would block a future segment.
 			return nil, &CorruptError{File: name, Err: fmt.Errorf("%w but %s", errNotRegular, KindOf(e.Type()))}
 		}
 		if !ok {
-			q.notices = append(q.notices, Notice{Kind: ForeignFile, File: name, Text: "not a segment, left alone: " + name})
+			q.notices = append(q.notices, Notice{Kind: ForeignFile, File: name, Text: "not a segment, ignored: " + name})
 			continue
 		}
 		info, err := e.Info()
 		if isNotExist(err) {
-			continue // deleted by the program that writes here, since the directory was listed
+			continue // the writer deleted it after the listing
 		}
 		if err != nil {
 			return nil, err
@@ -77,7 +77,7 @@ func (q *Queue) load(entries []fs.DirEntry) ([]*segment, error) {
 	return segs, nil
 }
 
-// checkLengths looks for segments of a wrong length and gives the end of the data as far as lengths tell.
+// checkLengths checks the length of each segment and returns the end of the data that the lengths imply.
 func (q *Queue) checkLengths(segs []*segment) (end int64, err error) {
 	short := -1
 	for i, s := range segs {
@@ -138,7 +138,7 @@ func (q *Queue) noteGaps(segs []*segment) {
 	}
 }
 
-// isZero says whether the whole file is zero.
+// isZero reports whether the file holds only zeros.
 func (q *Queue) isZero(s *segment) (bool, error) {
 	f, err := q.fsys.OpenFile(s.name, 0, 0)
 	if err != nil {
@@ -148,20 +148,20 @@ func (q *Queue) isZero(s *segment) (bool, error) {
 	return lo < 0, errors.Join(err, f.Close())
 }
 
-// dataSeeker is what a [File] has that can skip holes: NextData gives the offset of the next byte at or after off that
-// may be other than zero, false when there is none.
+// dataSeeker is a [File] that can skip holes. NextData returns the first offset at or after off that may hold data, or
+// false if there is none.
 type dataSeeker interface{ NextData(off int64) (int64, bool) }
 
 const scanChunk = 64 << 10
 
-// errNotRegular is what speaks against a folder, link or device in the place of a segment.
-var errNotRegular = errors.New("has the name of a segment, but is no regular file")
+// errNotRegular reports a folder, link or device that is named like a segment.
+var errNotRegular = errors.New("is named like a segment, yet is not a regular file")
 
-// findNonZero gives the chunks of [from, to) of the file of that name that hold the first and the last byte that is not zero: [lo, hi),
-// lo < 0 if all is zero. The file may be shorter.
+// findNonZero returns the range [lo, hi) of whole chunks that covers all non-zero bytes in [from, to). If there are none,
+// lo is negative. The file may end before to.
 //
-// It looks through a mapping of its own without reading ahead. Zeros that were read ahead are in memory, where they count as
-// data; so a look by reads brought in all that was reserved, a GiB at a time.
+// It uses a separate mapping without read-ahead. Cached zeros no longer count as a hole, so read-ahead would pull in the
+// whole reserved segment.
 func findNonZero(f File, name string, from, to int64) (lo, hi int64, err error) {
 	lo, hi = -1, -1
 	size, err := f.Size()
@@ -173,10 +173,10 @@ func findNonZero(f File, name string, from, to int64) (lo, hi int64, err error) 
 		return lo, hi, err
 	}
 	defer func() { err = errors.Join(err, m.Unmap()) }()
-	_ = m.Advise(0, int(to), Random) // without it, it only takes longer
+	_ = m.Advise(0, int(to), Random) // a failure only costs time
 	err = Guard(name, func() error {
 		lo, hi, err = nonZeroChunks(f, from, to, func(off, end int64) ([]byte, error) {
-			_ = m.Advise(int(off), int(end-off), WillNeed) // else each page is waited for by itself
+			_ = m.Advise(int(off), int(end-off), WillNeed) // avoids one wait per page
 			return m.Bytes()[off:end], nil
 		})
 		return err
@@ -184,7 +184,7 @@ func findNonZero(f File, name string, from, to int64) (lo, hi int64, err error) 
 	if !errors.Is(err, ErrFault) {
 		return lo, hi, err
 	}
-	// A full tmpfs has no page for a hole that is looked at through a mapping. Reading needs none.
+	// On a full tmpfs, touching a mapped hole faults. A plain read needs no page.
 	b := make([]byte, min(scanChunk, to-from))
 	return nonZeroChunks(f, from, to, func(off, end int64) ([]byte, error) {
 		n, err := f.ReadAt(b[:end-off], off)
@@ -195,7 +195,7 @@ func findNonZero(f File, name string, from, to int64) (lo, hi int64, err error) 
 	})
 }
 
-// nonZeroChunks looks at the chunks of [from, to) one after the other, without the holes.
+// nonZeroChunks examines the chunks of [from, to) in order, skipping holes.
 func nonZeroChunks(f File, from, to int64, chunk func(off, end int64) ([]byte, error)) (lo, hi int64, err error) {
 	lo, hi = -1, -1
 	s, skips := f.(dataSeeker)
@@ -222,8 +222,8 @@ func nonZeroChunks(f File, from, to int64, chunk func(off, end int64) ([]byte, e
 	return lo, hi, nil
 }
 
-// AllZero says whether b holds nothing but zeros. It compares b with itself, moved by one, which is many times faster than a
-// loop over the bytes.
+// AllZero reports whether b holds only zeros. It compares b with itself shifted by one byte, which is much faster than a
+// loop.
 func AllZero(b []byte) bool {
 	return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1])
 }

@@ -28,7 +28,6 @@ func dirOf(t *testing.T, files map[string]string) *memfs.FS {
 
 func seg(start int64) string { return mappedfile.SegmentName(start) }
 
-// R-E-008, R-E-009.
 func TestOpenNotices(t *testing.T) {
 	full := strings.Repeat("x", 8)
 	zero := strings.Repeat("\x00", 8)
@@ -43,10 +42,10 @@ func TestOpenNotices(t *testing.T) {
 			"foreign names",
 			map[string]string{seg(8): full, "lock": "", "0": full, seg(16) + ".tmp": "x", "sub/x": "y"},
 			[]mappedfile.Notice{
-				{Kind: mappedfile.ForeignFile, File: "log/0", Text: "not a segment, left alone: log/0"},
-				{Kind: mappedfile.ForeignFile, File: "log/" + seg(16) + ".tmp", Text: "not a segment, left alone: log/" + seg(16) + ".tmp"},
-				{Kind: mappedfile.ForeignFile, File: "log/lock", Text: "not a segment, left alone: log/lock"},
-				{Kind: mappedfile.ForeignFile, File: "log/sub", Text: "not a segment, left alone: log/sub"},
+				{Kind: mappedfile.ForeignFile, File: "log/0", Text: "not a segment, ignored: log/0"},
+				{Kind: mappedfile.ForeignFile, File: "log/" + seg(16) + ".tmp", Text: "not a segment, ignored: log/" + seg(16) + ".tmp"},
+				{Kind: mappedfile.ForeignFile, File: "log/lock", Text: "not a segment, ignored: log/lock"},
+				{Kind: mappedfile.ForeignFile, File: "log/sub", Text: "not a segment, ignored: log/sub"},
 			},
 			16,
 		},
@@ -93,7 +92,7 @@ func TestOpenNotices(t *testing.T) {
 	}
 }
 
-// R-E-008: an error that names the file and both sizes.
+// The error names the file and both sizes.
 func TestOpenRefusesFilesThatContradictTheSegmentSize(t *testing.T) {
 	for _, tt := range []struct {
 		name, file string
@@ -121,8 +120,7 @@ func TestOpenRefusesFilesThatContradictTheSegmentSize(t *testing.T) {
 	}
 }
 
-// What has the name of a segment but is none may stand for one that lies elsewhere: it is not passed over as if it were a
-// gap (R-E-008, R-E-009).
+// A link or folder named like a segment may stand for moved data, so it is not treated as a gap.
 func TestOpenRefusesWhatHasTheNameOfASegmentButIsNoRegularFile(t *testing.T) {
 	for name, put := range map[string]func(name string) error{
 		"folder": func(name string) error { return os.Mkdir(name, 0o750) },
@@ -134,13 +132,13 @@ func TestOpenRefusesWhatHasTheNameOfASegmentButIsNoRegularFile(t *testing.T) {
 			require.NoError(t, fsys.MkdirAll("log", 0o750))
 			create(t, fsys, "log/"+seg(0), []byte("12345678"))
 			if err := put(filepath.Join(dir, "log", seg(8))); err != nil && runtime.GOOS == "windows" {
-				return // links need a right there
+				return // links need privileges there
 			}
 			_, err := mappedfile.Open(fsys, "log", &mappedfile.Options{SegmentSize: 8})
 			corrupt, ok := errors.AsType[*mappedfile.CorruptError](err)
 			require.True(t, ok, err)
 			require.Equal(t, "log/"+seg(8), corrupt.File)
-			require.ErrorContains(t, err, "no regular file")
+			require.ErrorContains(t, err, "not a regular file")
 		})
 	}
 }
@@ -194,7 +192,7 @@ func TestRepairMakesSegmentsWhole(t *testing.T) {
 	})
 }
 
-// R-E-014: looking leaves every file's bytes and times alone, and needs no permission to write.
+// Reading needs no write permission and changes no content or timestamp.
 func TestReadOnlyQueueChangesNothing(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, openDir(t, dir), "log", mappedfile.Options{SegmentSize: page, Ahead: true})
@@ -224,7 +222,7 @@ func TestReadOnlyQueueChangesNothing(t *testing.T) {
 	require.Equal(t, before, fingerprint(t, dir))
 }
 
-// fingerprint gives name, time, size and hash of everything below dir.
+// fingerprint returns name, time, size and hash of everything below dir.
 func fingerprint(t *testing.T, dir string) []string {
 	var all []string
 	require.NoError(t, filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
@@ -243,7 +241,7 @@ func fingerprint(t *testing.T, dir string) []string {
 	return all
 }
 
-// A file that the writing program deletes after the directory was listed is an error of the view only.
+// If the writer deletes a file after the listing, only views of that file fail.
 func TestSegmentThatVanishesIsAnErrorOfItsViews(t *testing.T) {
 	fsys := dirOf(t, map[string]string{seg(0): "12345678", seg(8): "abcdefgh"})
 	q := open(t, fsys, "log", mappedfile.Options{SegmentSize: 8, ReadOnly: true})
@@ -253,7 +251,7 @@ func TestSegmentThatVanishesIsAnErrorOfItsViews(t *testing.T) {
 	require.Equal(t, "a", text(t, q, 8, 1))
 }
 
-// listing is a file layer whose entries cannot be looked at.
+// listing is a file layer whose entries fail in Info.
 type listing struct {
 	mappedfile.FS
 	err error
@@ -286,7 +284,7 @@ func TestFileThatVanishesWhileOpeningIsPassedOver(t *testing.T) {
 	require.Error(t, err, "not a directory")
 }
 
-// The end of what is not zero is found by the byte, over holes and borders of chunks, in memory and on a disk.
+// The last non-zero byte is found across holes and chunk boundaries, in memory and on disk.
 func TestNonZeroEnd(t *testing.T) {
 	const size = 1 << 20
 	onLayers(t, func(t *testing.T, fsys mappedfile.FS) {

@@ -8,38 +8,39 @@ import (
 	"time"
 )
 
-// Options configure a [Queue]. SegmentSize is required; for the rest the zero value means the default.
+// Options configure a [Queue]. SegmentSize is required. In the other fields, zero means the default.
 type Options struct {
 	// SegmentSize is the length in bytes of every file of the directory.
 	SegmentSize int64
 	// ReadOnly maps for reading, creates nothing and changes nothing.
 	ReadOnly bool
-	// Reserve says how the blocks of a segment are made sure of before they are written. Default [ReserveStep].
+	// Reserve selects how disk blocks are reserved before they are written. Default [ReserveStep].
 	Reserve Reserve
-	// Step is the unit in bytes in which [ReserveStep] reserves, and what it begins with, rounded up to whole pages. Default 64 KiB.
+	// Step is the smallest reservation of [ReserveStep] in bytes, rounded up to whole pages. Default 64 KiB.
 	Step int64
-	// Ahead has a background goroutine make the next segment, so that rolling to it only takes it.
+	// Ahead creates the next segment in the background, so that appends do not wait for it.
 	Ahead bool
-	// Populate is how many bytes ahead of the end the background keeps faulted in for writing, or, where that is slow and Reserve is not
-	// [ReserveStep], written with zeros. It needs Ahead. Default 0: none.
+	// Populate is the number of bytes past the end that are faulted in ahead of time. If faulting is slow and Reserve is
+	// not [ReserveStep], they are zeroed instead. It requires Ahead. Default 0: none.
 	Populate int64
-	// ZeroAhead is how many bytes ahead of the end the background keeps written with zeros, in quarters. The next sync takes them to
-	// the device, and syncs of what is written over them later change no metadata. The segment made ahead is zeroed as a whole,
-	// at the pace of the appends. It needs Ahead and another Reserve than [ReserveStep]. Default 0: none.
+	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time, a quarter at once. Syncing data over
+	// flushed zeros changes no metadata. The next segment is zeroed completely, at the pace of the appends. It requires
+	// Ahead and a Reserve other than [ReserveStep]. Default 0: none.
 	ZeroAhead int64
-	// LockMemory keeps new segments in memory (mlock) until they are unmapped. What the system refuses is logged.
+	// LockMemory keeps new segments in memory (mlock) until they are unmapped. A failure is only logged.
 	LockMemory bool
-	// Mode is how bytes get into the file. Default [Mapped].
+	// Mode selects how bytes are written. Default [Mapped].
 	Mode WriteMode
-	// HeadLast is how many bytes at the front of what one Append writes reach a [Mapped] file after the rest, so that a process
-	// that is killed in between leaves a front of zeros and not a beginning without its end. Default 0: the order is open.
+	// HeadLast is the number of leading bytes of each Append that are written last in [Mapped] mode. A killed process then
+	// leaves a zero header instead of a valid header with missing data. Default 0: any order.
 	HeadLast int
-	// StageEvery is how often the background commits what [Staged] holds back. Default 200 ms. Java: commitIntervalCommitLog.
+	// StageEvery is the interval between background commits in [Staged] mode. Default 200 ms. Java:
+	// commitIntervalCommitLog.
 	StageEvery time.Duration
 	// StageSize is the size in bytes of each of the two buffers of [Staged]. Default 4 MiB, at most SegmentSize.
 	StageSize int
-	// Committed is called when more bytes have become readable under [Staged], by [Queue.Commit] or since there was no room for them
-	// in the buffer. It must not block, nor call the queue.
+	// Committed is called when [Staged] bytes become readable, after [Queue.Commit] or a full buffer. It must not block or
+	// call the queue.
 	Committed func()
 	// Budget limits the mapped segments of all queues that share it. Default nil: no limit.
 	Budget *Budget
@@ -47,25 +48,25 @@ type Options struct {
 	FileMode fs.FileMode
 	// DirMode is the mode of new directories. Default 0750.
 	DirMode fs.FileMode
-	// Logger receives what goes wrong where nobody can be told by an error. Default: discard.
+	// Logger receives failures that cannot be returned to a caller. Default: discard.
 	Logger *slog.Logger
 }
 
-// Reserve is how the blocks of a new segment are reserved, so that a full disk is an error and never a signal.
+// Reserve selects how a segment's blocks are reserved. Reserving turns a full disk into an error instead of a signal.
 type Reserve int
 
-// The ways to reserve.
+// The reservation modes.
 const (
-	// ReserveStep makes a sparse file and reserves blocks by File.Allocate before they are written: Step bytes, then as much as the
-	// file has of them, up to 1 MiB at a time.
+	// ReserveStep creates a sparse file and allocates blocks just before they are written. It starts with Step bytes and
+	// doubles the total, by at most 1 MiB at a time.
 	ReserveStep Reserve = iota
-	// ReserveWhole allocates the whole segment when it is made.
+	// ReserveWhole allocates the whole segment at creation.
 	ReserveWhole
-	// ReserveZero writes zeros over the whole segment when it is made, so that later syncs change no metadata.
+	// ReserveZero zeroes the whole segment at creation, so that later syncs change no metadata.
 	ReserveZero
 )
 
-// WriteMode is how appended bytes reach the file. Readers always map it.
+// WriteMode selects how appended bytes reach the file. Reads always use a mapping.
 type WriteMode int
 
 // The write modes.
@@ -84,7 +85,7 @@ const (
 	defaultStageSize  = 4 << 20
 )
 
-// withDefaults gives a checked copy with the defaults filled in.
+// withDefaults returns a validated copy with the defaults filled in.
 func (o *Options) withDefaults() (Options, error) {
 	var r Options
 	if o != nil {
@@ -95,7 +96,7 @@ func (o *Options) withDefaults() (Options, error) {
 		errs = append(errs, fmt.Errorf("segment size %d, must be positive", r.SegmentSize))
 	}
 	if r.Reserve < ReserveStep || r.Reserve > ReserveZero {
-		errs = append(errs, fmt.Errorf("unknown way to reserve %d", r.Reserve))
+		errs = append(errs, fmt.Errorf("unknown reservation mode %d", r.Reserve))
 	}
 	if r.Mode < Mapped || r.Mode > Staged {
 		errs = append(errs, fmt.Errorf("unknown write mode %d", r.Mode))

@@ -10,7 +10,7 @@ import (
 	"github.com/edsrzf/mmap-go"
 )
 
-// syncFile is fdatasync, which covers the length too.
+// syncFile calls fdatasync, which also covers the length.
 func syncFile(f *os.File) error {
 	if err := retry(func() error { return unix.Fdatasync(int(f.Fd())) }); err != nil {
 		return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
@@ -18,7 +18,7 @@ func syncFile(f *os.File) error {
 	return nil
 }
 
-// syncDir syncs an open directory. File systems that know no sync of directories say EINVAL.
+// syncDir syncs an open directory. File systems that cannot do so return EINVAL.
 func syncDir(f *os.File) error {
 	if err := f.Sync(); err != nil && !errors.Is(err, unix.EINVAL) {
 		return err
@@ -26,7 +26,7 @@ func syncDir(f *os.File) error {
 	return nil
 }
 
-// bootID is made by the kernel at each start.
+// bootID returns the id that the kernel generates at each boot.
 func bootID() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -42,7 +42,7 @@ func syncFileSystem(f *os.File) error {
 	return nil
 }
 
-// allocate reserves blocks by fallocate, or by writing where the file system cannot.
+// allocate reserves blocks with fallocate, or by writing if the file system lacks it.
 func allocate(f *os.File, off, n int64) error {
 	err := retry(func() error { return unix.Fallocate(int(f.Fd()), 0, off, n) })
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
@@ -101,7 +101,7 @@ func lockFile(f *os.File) error {
 	return err
 }
 
-// lockFolder takes a lock on a directory, where the file system has such.
+// lockFolder locks a directory, if the file system supports that.
 func lockFolder(f *os.File) error {
 	err := retry(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
 	if errors.Is(err, unix.EWOULDBLOCK) {

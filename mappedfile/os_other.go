@@ -11,7 +11,7 @@ import (
 
 func syncFile(f *os.File) error { return f.Sync() }
 
-// syncDir syncs an open directory. Windows has no such thing.
+// syncDir syncs an open directory, except on Windows, which cannot.
 func syncDir(f *os.File) error {
 	if runtime.GOOS == "windows" {
 		return nil
@@ -19,10 +19,10 @@ func syncDir(f *os.File) error {
 	return f.Sync()
 }
 
-// bootID has no portable form.
+// bootID is not available here.
 func bootID() string { return "" }
 
-// syncFileSystem cannot be had here.
+// syncFileSystem is not available here.
 func syncFileSystem(*os.File) error { return errNoSyncAll }
 
 func allocate(f *os.File, off, n int64) error { return allocateByWriting(f, off, n) }
@@ -34,7 +34,7 @@ func startSync(f *os.File, _, _ int64) error { return syncFile(f) }
 // msync syncs the whole mapping: there is no portable ranged sync.
 func msync(m mmap.MMap, _, _ int) error { return m.Flush() }
 
-// advise has no portable form, but for locking.
+// advise supports only [Pin] here.
 func advise(b []byte, a Advice) error {
 	if a == Pin {
 		return mmap.MMap(b).Lock()
@@ -42,5 +42,5 @@ func advise(b []byte, a Advice) error {
 	return nil
 }
 
-// lockFolder has no portable form.
+// lockFolder is not available here.
 func lockFolder(*os.File) error { return nil }

@@ -17,17 +17,17 @@ import (
 
 // DirOptions configure [OpenDir]. Nil means the defaults.
 type DirOptions struct {
-	// ReadOnly refuses everything that would change the directory with [ErrReadOnly], and does not create it.
+	// ReadOnly makes every write return [ErrReadOnly]. A missing directory is not created.
 	ReadOnly bool
-	// DirMode is the mode of the directory if it is made. Default 0750.
+	// DirMode is the mode of a newly created directory. Default 0750.
 	DirMode fs.FileMode
-	// Elsewhere, if not nil, is a folder of the directory whose files lie in other directories, on disks of their own for example.
+	// Elsewhere optionally places one folder in other directories, for example on separate disks.
 	Elsewhere *Folder
 }
 
-// OpenDir gives the operating system's files below dir, which is made if it is missing (not when reading only). No name
-// can leave it, not by a symbolic link either; only DirOptions.Elsewhere leads out of it. The result is an io.Closer too;
-// files stay usable after its Close.
+// OpenDir returns the file layer for an operating system directory, creating it unless ReadOnly is set. Names and symbolic
+// links cannot escape the directory; only DirOptions.Elsewhere leads outside. The result is also an io.Closer. Open files
+// stay usable after it is closed.
 func OpenDir(dir string, o *DirOptions) (FS, error) {
 	var opts DirOptions
 	if o != nil {
@@ -43,7 +43,7 @@ func OpenDir(dir string, o *DirOptions) (FS, error) {
 	return openElsewhere(d, &opts)
 }
 
-// openRoot opens a directory, which is made if it is missing, unless it is only read. Its files have names below under.
+// openRoot opens a directory, creating it unless ReadOnly is set. Its files appear in the store's folder named by under.
 func openRoot(dir, under string, o *DirOptions) (*osFS, error) {
 	if !o.ReadOnly {
 		if err := makeRoot(dir, o.DirMode); err != nil {
@@ -57,7 +57,7 @@ func openRoot(dir, under string, o *DirOptions) (*osFS, error) {
 	return &osFS{root: root, under: under, readOnly: o.ReadOnly}, nil
 }
 
-// makeRoot makes dir and makes its name durable.
+// makeRoot creates dir durably.
 func makeRoot(dir string, mode fs.FileMode) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -74,11 +74,11 @@ func makeRoot(dir string, mode fs.FileMode) error {
 
 type osFS struct {
 	root     *os.Root
-	under    string // the folder of the store whose files these are; "": all of the store
+	under    string // the store's folder that this directory represents; "" for the whole store
 	readOnly bool
 }
 
-// path is a name as the root knows it.
+// path converts a name in the store to a path relative to root.
 func (d *osFS) path(name string) string {
 	if d.under != "" {
 		name = path.Join(".", strings.TrimPrefix(path.Clean(name), d.under))
@@ -104,8 +104,7 @@ func (d *osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	return &osFile{File: f, name: name}, nil
 }
 
-// openRegular opens a file, and nothing else that may stand in its place: that is a [CorruptError]. It never waits, as
-// opening a named pipe would.
+// openRegular opens a regular file. Any other file type is a [CorruptError]. It does not block on a named pipe.
 func (d *osFS) openRegular(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	f, err := d.root.OpenFile(d.path(name), flag|noWait, perm)
 	if err != nil {
@@ -113,7 +112,7 @@ func (d *osFS) openRegular(name string, flag int, perm fs.FileMode) (*os.File, e
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = &CorruptError{File: name, Err: fmt.Errorf("is no regular file but %s", KindOf(info.Mode()))}
+		err = &CorruptError{File: name, Err: fmt.Errorf("is not a regular file but %s", KindOf(info.Mode()))}
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -121,7 +120,7 @@ func (d *osFS) openRegular(name string, flag int, perm fs.FileMode) (*os.File, e
 	return f, nil
 }
 
-// KindOf says in a word or two what a mode is that of.
+// KindOf describes a file type for messages, such as "a folder".
 func KindOf(mode fs.FileMode) string {
 	switch {
 	case mode.IsRegular():
@@ -138,8 +137,7 @@ func KindOf(mode fs.FileMode) string {
 	return "a device"
 }
 
-// located puts the store's directory into an error about one of its names; what stands in the way of a name is a
-// [CorruptError].
+// located adds the store's directory to a path error. A path blocked by the wrong file type becomes a [CorruptError].
 func (d *osFS) located(name string, err error) error {
 	for _, wrong := range []error{syscall.ELOOP, syscall.ENXIO, syscall.EISDIR, syscall.ENOTDIR} {
 		if errors.Is(err, wrong) {
@@ -249,7 +247,7 @@ func (f *osFile) Allocate(off, n int64) error {
 
 func (f *osFile) Sync() error { return syncFile(f.File) }
 
-// StartSync sends n bytes from off on to the device and waits for nothing, where the system has that; else it is Sync.
+// StartSync starts the writeback of n bytes at off without waiting. Where that is unsupported, it calls Sync.
 func (f *osFile) StartSync(off, n int64) error { return startSync(f.File, off, n) }
 
 func (f *osFile) NextData(off int64) (int64, bool) { return nextData(f.File, off) }

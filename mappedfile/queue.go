@@ -13,38 +13,39 @@ import (
 	"github.com/rocketstore/rocketstore/internal/invariant"
 )
 
-// Queue is the run of segments in one directory. The package comment says what may be called next to what.
+// Queue is the sequence of segments in one directory. See the package comment for the concurrency rules.
+//
 // Lock order: syncMu, mu, freshMu, segment.openMu, dirtyMu or Budget.mu.
 type Queue struct {
 	fsys    FS
 	dir     string
 	opts    Options
-	bg      *background                // nil when there is nothing for it to do
-	notices []Notice                   // of Open
+	bg      *background                // nil without background work
+	notices []Notice                   // set by Open
 	segs    atomic.Pointer[[]*segment] // ascending by start; a new slice for each change, stored under mu
 	failed  atomic.Pointer[error]      // the first failed sync, or ErrClosed
 	closed  atomic.Bool
 
-	_ [64]byte // what follows changes with each append, what is above with none: readers on other processors look at it all the time
+	_ [64]byte // prevents false sharing: appends write the fields below, readers load those above
 
-	mu        sync.Mutex // held by whatever changes bytes or the list
-	dirExists bool       // guarded by mu until the first segment is there, then constant
+	mu        sync.Mutex // held while bytes or segs change
+	dirExists bool       // guarded by mu until the first segment exists, then constant
 	stage     stage      // guarded by mu
-	asked     int64      // guarded by mu; start of the segment that bg was last asked for
-	// All positions are offsets. Only goroutines that hold mu (flushed: syncMu) store them.
-	written   atomic.Int64 // end of what was appended
-	committed atomic.Int64 // end of what readers see; the same but for Staged
+	asked     int64      // guarded by mu; start of the segment last requested from bg
+	// Storing written or committed requires mu. Storing flushed requires syncMu.
+	written   atomic.Int64 // end of the appended bytes
+	committed atomic.Int64 // end of the readable bytes; differs from written only in Staged mode
 
 	_ [64]byte
 
-	flushed  atomic.Int64 // all before it is durable
-	syncMu   sync.Mutex   // held by Sync and by whatever removes files
+	flushed  atomic.Int64 // end of the durable bytes
+	syncMu   sync.Mutex   // held by Sync and while files are removed
 	dirtyMu  sync.Mutex   // guards segment.dirty
 	anyDirty atomic.Bool  // some segment's dirty set is not empty
-	freshMu  sync.Mutex   // guards fresh, and is held while they are made durable
-	fresh    []*segment   // made, but length and name not durable yet
+	freshMu  sync.Mutex   // guards fresh; held while those segments are synced
+	fresh    []*segment   // new segments whose length and name are not durable yet
 	anyFresh atomic.Bool  // fresh is not empty
-	newDirs  bool         // guarded by freshMu; the directory itself was made by us and its name is not durable
+	newDirs  bool         // guarded by freshMu; the directory is new and its name is not durable yet
 
 	syncs, madeAhead, made, evicted, mapped, mappedBytes atomic.Int64
 }
@@ -57,27 +58,27 @@ type SegmentInfo struct {
 	ModTime time.Time
 }
 
-// Stats are counters of a [Queue] since it was opened, and how much it holds now.
+// Stats holds the current size of a [Queue] and its counters since Open.
 type Stats struct {
 	Segments    int   // files in the list
-	Mapped      int   // segments mapped now, also by views only
+	Mapped      int   // mapped segments, including those kept only by views
 	MappedBytes int64 // their length
-	Syncs       int64 // calls of Sync that had something to do
-	Made        int64 // segments made in all
-	MadeAhead   int64 // of these, made by the background and taken by a roll
+	Syncs       int64 // calls of Sync that flushed data
+	Made        int64 // segments created
+	MadeAhead   int64 // segments created in the background and then used
 	Evicted     int64 // segments unmapped because of the budget
 }
 
-// Notices gives what Open found odd.
+// Notices returns the warnings from Open.
 func (q *Queue) Notices() []Notice { return slices.Clone(q.notices) }
 
-// Dir is the directory inside the store directory.
+// Dir returns the queue's directory, relative to the store.
 func (q *Queue) Dir() string { return q.dir }
 
-// SegmentSize is the length in bytes of each file.
+// SegmentSize returns the length of each file in bytes.
 func (q *Queue) SegmentSize() int64 { return q.opts.SegmentSize }
 
-// Segments lists the files, oldest first; also those behind the end, but not one that the background has made ahead.
+// Segments lists the files, oldest first. It includes files past the end, except one prepared in the background.
 func (q *Queue) Segments() []SegmentInfo {
 	segs := q.list()
 	infos := make([]SegmentInfo, len(segs))
@@ -87,10 +88,10 @@ func (q *Queue) Segments() []SegmentInfo {
 	return infos
 }
 
-// Bounds gives the offset of the first segment and the end of what readers see. An empty queue has both the same: 0, or
-// where it will begin after [Queue.Begin] or when all was truncated.
+// Bounds returns the start of the first segment and the end of the readable bytes. In an empty queue, both are the offset
+// of the next append.
 func (q *Queue) Bounds() (start, end int64) {
-	// The end first: it is never below the start of a list that is loaded later, unless all was deleted in between.
+	// Load the end first. It can fall below the start only if everything is deleted in between.
 	end = q.committed.Load()
 	segs := q.list()
 	if len(segs) == 0 {
@@ -99,18 +100,18 @@ func (q *Queue) Bounds() (start, end int64) {
 	return segs[0].start, max(end, segs[0].start)
 }
 
-// Written is the end of what was appended, staged bytes included.
+// Written returns the end of the appended bytes, including staged ones.
 func (q *Queue) Written() int64 { return q.written.Load() }
 
-// Flushed is the offset before which all is durable. It is never above the end of [Queue.Bounds].
+// Flushed returns the end of the durable bytes. It never exceeds the end of [Queue.Bounds].
 func (q *Queue) Flushed() int64 { return q.flushed.Load() }
 
-// Remaining gives the bytes left in the last segment; the whole segment size when the next byte opens a new one.
+// Remaining returns the free bytes in the last segment, or the segment size if the next append starts a new one.
 func (q *Queue) Remaining() int64 {
 	return q.opts.SegmentSize - q.written.Load()%q.opts.SegmentSize
 }
 
-// Stats gives the counters.
+// Stats returns the counters.
 func (q *Queue) Stats() Stats {
 	return Stats{
 		Segments: len(q.list()), Mapped: int(q.mapped.Load()), MappedBytes: q.mappedBytes.Load(),
@@ -118,9 +119,8 @@ func (q *Queue) Stats() Stats {
 	}
 }
 
-// SetEnd says where the data ends, as the owner found out: all positions are set there, nothing is written. The offset
-// must lie in a segment or at the end of one, else ErrOutOfRange. Segments behind it are used again by rolling into
-// them, so they must hold zeros; else call [Queue.TruncateAfter].
+// SetEnd moves all positions to off without writing. It returns [ErrOutOfRange] unless off is inside a segment or at its
+// end. Later segments are reused and must hold only zeros; otherwise call [Queue.TruncateAfter].
 func (q *Queue) SetEnd(off int64) error {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
@@ -136,8 +136,8 @@ func (q *Queue) SetEnd(off int64) error {
 	return nil
 }
 
-// Begin makes an empty queue start at off: its first segment will be the one that holds off, and the bytes of it
-// before off are zero. It is ErrOutOfRange for a queue that is not empty.
+// Begin makes an empty queue start at off. The first segment holds zeros before off. It returns [ErrOutOfRange] if the
+// queue is not empty.
 func (q *Queue) Begin(off int64) error {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
@@ -153,8 +153,8 @@ func (q *Queue) Begin(off int64) error {
 	return nil
 }
 
-// Close stops the background, commits staged bytes, removes a segment that was made ahead and not used, and closes the
-// files; mappings end with their last view. It does not sync: call Sync(0) first. A second call does nothing.
+// Close stops background work, commits staged bytes, removes an unused prepared segment and closes the files. Each mapping
+// lasts until its last view is released. Close does not sync; call Sync(0) first. It is safe to call twice.
 func (q *Queue) Close() error {
 	q.bg.stop()
 	q.mu.Lock()
@@ -162,7 +162,7 @@ func (q *Queue) Close() error {
 	if !q.closed.Load() && q.opts.Mode == Staged {
 		err = q.commitLocked()
 	}
-	if ahead := q.bg.takeAny(); ahead != nil {
+	if ahead := q.bg.cancelSegment(); ahead != nil {
 		if rerr := q.removeFile(ahead, ErrClosed); rerr != nil && err == nil {
 			err = rerr
 		}
@@ -172,26 +172,26 @@ func (q *Queue) Close() error {
 	return err
 }
 
-// DropAhead removes the segment that the background made ahead and nothing was written to, and says whether there was one:
-// on a full disk others need its blocks more. The next append at a border makes its segment itself.
+// DropAhead frees disk space by removing the unused segment prepared in the background. It reports whether there was one.
+// The append that needs the segment creates it again.
 func (q *Queue) DropAhead() (dropped bool, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := q.writable(); err != nil {
 		return false, err
 	}
-	ahead := q.bg.takeAny()
+	ahead := q.bg.cancelSegment()
 	if ahead == nil {
 		return false, nil
 	}
 	return true, q.removeFile(ahead, ErrOutOfRange)
 }
 
-// Abandon ends the queue as a crash would, without syncing, committing or removing anything, but gives back memory,
-// files and goroutines.
+// Abandon closes the queue as a crash would, without syncing, committing or removing anything. It releases memory, files
+// and goroutines.
 func (q *Queue) Abandon() error {
 	q.bg.stop()
-	if ahead := q.bg.takeAny(); ahead != nil {
+	if ahead := q.bg.cancelSegment(); ahead != nil {
 		ahead.retire(ErrClosed)
 	}
 	q.end()
@@ -236,11 +236,11 @@ func (q *Queue) list() []*segment {
 	return nil
 }
 
-// setPositions moves the end to off, and flushed too. The caller holds syncMu and mu.
+// setPositions sets the end and the flushed position. The caller holds syncMu and mu.
 func (q *Queue) setPositions(off, flushed int64) {
 	q.stage.reset(off)
 	q.asked = -1
-	// Going down flushed goes first, going up last, so that it never passes the end.
+	// Lower flushed first but raise it last, so that it never exceeds the end.
 	if flushed < q.flushed.Load() {
 		q.flushed.Store(flushed)
 	}
@@ -258,7 +258,7 @@ func (q *Queue) advance(off int64) {
 	}
 }
 
-// writable says why nothing may be written.
+// writable returns an error if the queue cannot be written.
 func (q *Queue) writable() error {
 	if q.closed.Load() {
 		return ErrClosed
@@ -276,25 +276,25 @@ func (q *Queue) failure() error {
 	return nil
 }
 
-// fail keeps the first error that makes further writing unsafe, and returns it. That a file could not be opened, since the
-// process has too many open, is no such error: nothing of the file was lost.
+// fail records and returns the first error that makes further writes unsafe. A lack of file descriptors is not recorded,
+// because it loses no data.
 func (q *Queue) fail(err error) error {
 	if lacksFiles(err) {
 		return err
 	}
 	if q.failed.CompareAndSwap(nil, &err) {
-		q.opts.Logger.Error("no further writing after this", "file", q.dir, "err", err)
+		q.opts.Logger.Error("write failed; further writes are refused", "file", q.dir, "err", err)
 	}
 	return q.failure()
 }
 
-// find gives the segment whose range holds off, nil if there is none.
+// find returns the segment that contains off, or nil.
 func (q *Queue) find(off int64) *segment {
 	segs, size := q.list(), q.opts.SegmentSize
 	if len(segs) == 0 || off < segs[0].start {
 		return nil
 	}
-	// Without gaps it is where arithmetic says.
+	// Without gaps, the index can be computed.
 	if i := (off - segs[0].start) / size; i < int64(len(segs)) && segs[i].start <= off && off-segs[i].start < size {
 		return segs[i]
 	}
@@ -313,7 +313,7 @@ func (q *Queue) find(off int64) *segment {
 	return segs[i]
 }
 
-// holds says whether off is in a segment or at the end of one, as far as the file goes.
+// holds reports whether off is inside a segment's file or at its end.
 func (q *Queue) holds(off int64) bool {
 	segs := q.list()
 	if len(segs) == 0 {
@@ -326,7 +326,7 @@ func (q *Queue) holds(off int64) bool {
 	return prev != nil && off-prev.start <= prev.length.Load()
 }
 
-// insert puts s into the list. The caller holds mu.
+// insert adds s to the list. The caller holds mu.
 func (q *Queue) insert(s *segment) {
 	old := q.list()
 	i, _ := slices.BinarySearchFunc(old, s.start, func(e *segment, start int64) int {
@@ -337,7 +337,7 @@ func (q *Queue) insert(s *segment) {
 	q.segs.Store(&segs)
 }
 
-// remove takes s out of the list. The caller holds mu.
+// remove deletes s from the list. The caller holds mu.
 func (q *Queue) remove(s *segment) {
 	segs := slices.DeleteFunc(slices.Clone(q.list()), func(e *segment) bool { return e == s })
 	q.segs.Store(&segs)
@@ -345,7 +345,7 @@ func (q *Queue) remove(s *segment) {
 
 func (q *Queue) pathOf(start int64) string { return path.Join(q.dir, SegmentName(start)) }
 
-// removeFile retires s, deletes its file and makes that durable, so that names go in this order whatever happens.
+// removeFile retires s and deletes its file durably, so that a power cut cannot reorder deletions.
 func (q *Queue) removeFile(s *segment, why error) error {
 	s.retire(why)
 	q.freshMu.Lock()

@@ -49,7 +49,7 @@ func names(q *mappedfile.Queue) []string {
 	return all
 }
 
-// onModes runs a test on each file layer with each way to write.
+// onModes runs a test on each file layer in each write mode.
 func onModes(t *testing.T, test func(t *testing.T, fsys mappedfile.FS, o mappedfile.Options)) {
 	onLayers(t, func(t *testing.T, fsys mappedfile.FS) {
 		for name, o := range map[string]mappedfile.Options{
@@ -64,7 +64,7 @@ func onModes(t *testing.T, test func(t *testing.T, fsys mappedfile.FS, o mappedf
 	})
 }
 
-// R-E-001, R-E-002: files of full size, named by their start, made with their directories.
+// Files have their full size, are named by their start, and are created with their directories.
 func TestAppendMakesSegmentsOfFullSize(t *testing.T) {
 	onModes(t, func(t *testing.T, fsys mappedfile.FS, o mappedfile.Options) {
 		o.SegmentSize = 2 * page
@@ -99,7 +99,6 @@ func TestAppendMakesSegmentsOfFullSize(t *testing.T) {
 	})
 }
 
-// R-E-003.
 func TestAppendThatDoesNotFitWritesNothing(t *testing.T) {
 	onModes(t, func(t *testing.T, fsys mappedfile.FS, o mappedfile.Options) {
 		o.SegmentSize = page
@@ -121,7 +120,7 @@ func TestAppendThatDoesNotFitWritesNothing(t *testing.T) {
 	})
 }
 
-// R-E-004: readers never see beyond the end.
+// Readers never see beyond the end.
 func TestViewsEndWhereTheDataEnds(t *testing.T) {
 	onModes(t, func(t *testing.T, fsys mappedfile.FS, o mappedfile.Options) {
 		o.SegmentSize = page
@@ -157,7 +156,7 @@ func TestViewsEndWhereTheDataEnds(t *testing.T) {
 		part := v.From(3)
 		require.Equal(t, v.Bytes()[3:], part.Bytes())
 		require.Empty(t, part.File())
-		part.Release() // of nothing
+		part.Release() // does nothing
 		v.Release()
 		v, err = q.ViewSegment(page)
 		require.NoError(t, err)
@@ -259,7 +258,7 @@ func TestBeginStartsInTheSegmentThatHoldsTheOffset(t *testing.T) {
 	})
 }
 
-// R-E-007: also when the first file is not at 0, and when files are missing.
+// Lookup also works when the first file does not start at 0 or files are missing.
 func TestOffsetsAreFoundInEachSegment(t *testing.T) {
 	fsys := memfs.New()
 	starts := []int64{3, 4, 5, 9, 10, 30}
@@ -287,7 +286,7 @@ func TestOffsetsAreFoundInEachSegment(t *testing.T) {
 	require.Len(t, q.Notices(), 2)
 }
 
-// R-E-016: offsets beyond 32 bits; the files are sparse.
+// Offsets beyond 32 bits; the files are sparse.
 func TestOffsetsBeyondFourGigabytes(t *testing.T) {
 	onLayers(t, func(t *testing.T, fsys mappedfile.FS) {
 		q := open(t, fsys, "log", mappedfile.Options{SegmentSize: page})
@@ -311,7 +310,7 @@ func TestOptionsAreChecked(t *testing.T) {
 	_, err = mappedfile.Open(memfs.New(), "log", &mappedfile.Options{SegmentSize: 1, HeadLast: -1})
 	require.ErrorContains(t, err, "negative")
 	_, err = mappedfile.Open(memfs.New(), "log", &mappedfile.Options{SegmentSize: 1, Reserve: 9, Mode: -1, Step: -1})
-	for _, want := range []string{"way to reserve 9", "write mode -1", "negative"} {
+	for _, want := range []string{"reservation mode 9", "write mode -1", "negative"} {
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -332,7 +331,6 @@ func TestDestroyRemovesTheFilesAndLeavesTheDirectory(t *testing.T) {
 	require.Zero(t, fsys.Mappings())
 }
 
-// R-E-018.
 func TestStatsCountWhatIsMapped(t *testing.T) {
 	fsys := memfs.New()
 	q := open(t, fsys, "log", mappedfile.Options{SegmentSize: page})
@@ -354,7 +352,7 @@ func TestLockedMemoryIsAHintOnly(t *testing.T) {
 	put(t, q, "abc") // whether the system allows it or not
 }
 
-// A file with content that is not ours is never taken for a new segment.
+// An existing file with content is never reused as a new segment.
 func TestNewSegmentDoesNotOverwriteAFileInTheWay(t *testing.T) {
 	fsys := memfs.New()
 	q := open(t, fsys, "log", mappedfile.Options{SegmentSize: page})
@@ -364,10 +362,10 @@ func TestNewSegmentDoesNotOverwriteAFileInTheWay(t *testing.T) {
 	require.Equal(t, "precious", string(readFile(t, fsys, "log/00000000000000000000")))
 
 	require.NoError(t, fsys.WriteFile("log/00000000000000000000", make([]byte, 100)))
-	put(t, q, "abc") // zeros are taken
+	put(t, q, "abc") // an all-zero file is reused
 }
 
-// allocations notes the lengths of the pieces of a file that get blocks, and refuses those beyond most.
+// allocations records the length of each allocation and refuses those above a limit.
 type allocations struct {
 	mappedfile.FS
 	most   int64
@@ -392,8 +390,7 @@ func (f *allocatedFile) Allocate(off, n int64) error {
 	return f.File.Allocate(off, n)
 }
 
-// A file gets as many blocks ahead as it has, so that files that grow side by side do not lie on the disk in thousands of pieces,
-// and never more than twice what it needs.
+// Reservations double, which limits fragmentation and never takes more than twice the space needed.
 func TestBlocksAreReservedInPiecesThatGrow(t *testing.T) {
 	for _, tt := range []struct {
 		most int64

@@ -24,7 +24,7 @@ var (
 	opsFlag    = flag.Int("ops", 0, "view operations of the concurrency tests; 0: 1000000, with -short 50000")
 )
 
-// randomSeed gives the seed of this run, which is printed when the test fails.
+// randomSeed returns the seed of this run, which is printed when the test fails.
 func randomSeed(t testing.TB) uint64 {
 	seed := *seedFlag
 	if seed == 0 {
@@ -38,7 +38,7 @@ func randomSeed(t testing.TB) uint64 {
 	return seed
 }
 
-// R-E-006: views are right and stay readable while segments are made, synced, evicted, deleted, cut and closed. On the heap
+// Views are right and stay readable while segments are made, synced, evicted, deleted, cut and closed. On the heap
 // the race detector watches; on real mappings a mistake is a fault.
 func TestViewsOutliveTheirSegmentsUnderConcurrency(t *testing.T) {
 	total := *opsFlag
@@ -75,7 +75,7 @@ func churn(t *testing.T, fsys mappedfile.FS, dir string, o mappedfile.Options, t
 			rng := rand.New(rand.NewPCG(seed, uint64(r)))
 			var held []mappedfile.View
 			for views.Add(1) < int64(total) {
-				if err := look(q, rng, &held); err != nil {
+				if err := checkView(q, rng, &held); err != nil {
 					failures.Add(1)
 					t.Error(err)
 					break
@@ -108,8 +108,8 @@ func churn(t *testing.T, fsys mappedfile.FS, dir string, o mappedfile.Options, t
 	}
 }
 
-// look takes a view somewhere, checks that each word in it is its own offset, and keeps or releases views.
-func look(q *mappedfile.Queue, rng *rand.Rand, held *[]mappedfile.View) error {
+// checkView takes a view somewhere, checks that each word in it is its own offset, and keeps or releases views.
+func checkView(q *mappedfile.Queue, rng *rand.Rand, held *[]mappedfile.View) error {
 	start, end := q.Bounds()
 	if end > start {
 		off := start + rng.Int64N(end-start)/8*8
@@ -136,8 +136,8 @@ func look(q *mappedfile.Queue, rng *rand.Rand, held *[]mappedfile.View) error {
 	return nil
 }
 
-// write appends words that say where they are, and shortens the queue at both ends, while more says so. It cuts only what
-// no reader can have seen: the owner keeps readers away from bytes that change.
+// write appends words that hold their own offset and trims the queue at both ends, until more returns false. It truncates
+// only bytes that no reader has seen.
 func write(t *testing.T, q *mappedfile.Queue, rng *rand.Rand, more func() bool) {
 	b := make([]byte, 256)
 	for more() {

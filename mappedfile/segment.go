@@ -16,33 +16,33 @@ import (
 type segment struct {
 	q       *Queue
 	start   int64
-	name    string // with the directory
+	name    string // includes the directory
 	modTime time.Time
 	length  atomic.Int64 // bytes on disk
 
-	// h holds the open handle and with it the segment's own reference: who takes the pointer out drops that reference.
+	// h is the open handle and counts as one reference. Code that clears h must release that reference.
 	h       atomic.Pointer[handle]
-	handles atomic.Int32 // handles not ended, also those that only views hold
-	openMu  sync.Mutex   // held while a handle is made, and by whoever must keep new ones from being made
-	gone    error        // guarded by openMu; why no handle may be made any more
+	handles atomic.Int32 // live handles, including those kept only by views
+	openMu  sync.Mutex   // held to create a handle, or to prevent that
+	gone    error        // guarded by openMu; the error for new handles after retire
 
 	whole    bool     // blocks of the whole file are reserved; guarded by Queue.mu
-	reserved []uint64 // a bit per Step that is reserved; guarded by Queue.mu
-	readied  int64    // so far it was zeroed or faulted in when it was made ahead; guarded by background.mu
+	reserved []uint64 // one bit per reserved Step; guarded by Queue.mu
+	readied  int64    // bytes zeroed or faulted in ahead of time; guarded by background.mu
 
 	dirty dirtySet // guarded by Queue.dirtyMu
 }
 
-// handle is an open and mapped file. It lives until its last reference is dropped: one is the segment's own, one each
-// is held by views and by whoever works with the file.
+// handle is an open, mapped file with a reference count. The segment, each view and each running operation hold one
+// reference.
 type handle struct {
 	refs  atomic.Int32
-	used  atomic.Bool // again after it was mapped, since the budget's hand last passed
+	used  atomic.Bool // accessed again since the budget's hand last passed
 	seg   *segment
 	file  File
 	m     Mapping
 	bytes []byte
-	// shared: the file has another name, as in a snapshot, and is open for reading only; see acquireToWrite.
+	// shared is set if the file has another hard link and is therefore open read-only. See acquireToWrite.
 	shared bool
 
 	prev, next *handle // guarded by Budget.mu
@@ -91,7 +91,7 @@ func (h *handle) end() {
 	s.handles.Add(-1)
 }
 
-// acquire gives the segment's handle with a reference for the caller, opening and mapping the file if need be.
+// acquire returns the segment's handle with a reference for the caller. It opens and maps the file if needed.
 func (s *segment) acquire() (*handle, error) {
 	if h := s.h.Load(); h != nil && h.tryAcquire() {
 		return h, nil
@@ -111,7 +111,7 @@ func (s *segment) acquire() (*handle, error) {
 	return s.open(flag, access)
 }
 
-// open opens and maps the file, and makes it the segment's handle, with a reference for the caller, who holds openMu.
+// open opens the file and passes it to adopt. The caller holds openMu.
 func (s *segment) open(flag int, access Access) (h *handle, err error) {
 	err = s.q.withFiles(func() error {
 		f, err := s.q.fsys.OpenFile(s.name, flag, 0)
@@ -123,8 +123,8 @@ func (s *segment) open(flag int, access Access) (h *handle, err error) {
 	return h, err
 }
 
-// adopt maps f and makes it the segment's handle, with a reference for the caller. It closes f on failure.
-// The caller holds openMu, or nobody else knows the segment yet.
+// adopt maps f as the segment's handle and returns it with a reference for the caller. It closes f on failure. The caller
+// holds openMu, unless the segment is not yet shared.
 func (s *segment) adopt(f File, access Access) (*handle, error) {
 	m, err := f.Map(s.length.Load(), access)
 	if err != nil {
@@ -142,7 +142,7 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 	return h, nil
 }
 
-// retire ends the segment: no new handle is made, and the mapping goes with the last view. why is what callers get.
+// retire makes later calls of acquire fail with why. The mapping lasts until its last view is released.
 func (s *segment) retire(why error) {
 	s.openMu.Lock()
 	s.gone = why
@@ -150,14 +150,14 @@ func (s *segment) retire(why error) {
 	s.drop()
 }
 
-// drop gives up the segment's own reference, so that the mapping goes with the last view. It may be mapped anew.
+// drop releases the segment's own reference. Unlike retire, it allows a new mapping.
 func (s *segment) drop() {
 	if h := s.h.Swap(nil); h != nil {
 		h.release()
 	}
 }
 
-// reserve makes sure of the blocks under n bytes from pos on. The caller holds Queue.mu.
+// reserve allocates the blocks for n bytes at pos. The caller holds Queue.mu.
 func (s *segment) reserve(f File, pos int64, n int) error {
 	if s.whole || n == 0 {
 		return nil
@@ -172,7 +172,7 @@ func (s *segment) reserve(f File, pos int64, n int) error {
 		}
 		steps := s.growth(i)
 		err := f.Allocate(i*step, min(steps*step, size-i*step))
-		if err != nil && steps > 1 { // a full disk may have room for what is needed
+		if err != nil && steps > 1 { // a nearly full disk may still have room for one step
 			steps = 1
 			err = f.Allocate(i*step, min(step, size-i*step))
 		}
@@ -186,14 +186,13 @@ func (s *segment) reserve(f File, pos int64, n int) error {
 	return nil
 }
 
-// mostGrowth bounds, in bytes, what is reserved at a time.
-const mostGrowth = 1 << 20
+// maxGrowth limits one reservation, in bytes.
+const maxGrowth = 1 << 20
 
-// growth is how many steps to reserve from step i on: as many as there are before it, for a file that grows long step by step
-// lies on the disk in as many pieces when others grow beside it.
+// growth returns the number of steps to reserve at step i. Doubling limits fragmentation when many files grow together.
 func (s *segment) growth(i int64) int64 {
 	step := s.q.opts.Step
-	most := min(mostGrowth/step, (s.q.opts.SegmentSize-1)/step+1-i)
+	most := min(maxGrowth/step, (s.q.opts.SegmentSize-1)/step+1-i)
 	n := int64(0)
 	for n < min(i, most) && s.hasStep(i-1-n) && !s.hasStep(i+n) {
 		n++
@@ -201,15 +200,15 @@ func (s *segment) growth(i int64) int64 {
 	return max(n, 1)
 }
 
-// hasStep says whether a step is reserved.
+// hasStep reports whether a step is reserved.
 func (s *segment) hasStep(i int64) bool { return s.reserved[i/64]&(1<<(i%64)) != 0 }
 
-// end is the offset behind the segment when it is as long as it should be.
+// end returns the offset after the segment at its full length.
 func (s *segment) end() int64 { return s.start + s.q.opts.SegmentSize }
 
 // dirtySet remembers which pages of a segment were overwritten in place and not synced.
 type dirtySet struct {
-	lo, hi int64    // bytes from the segment's start; hi 0: nothing
+	lo, hi int64    // bytes from the segment's start; hi is 0 if the set is empty
 	pages  []uint64 // a bit per page
 }
 
@@ -227,7 +226,7 @@ func (d *dirtySet) add(pos int64, n int, size int64) {
 	}
 }
 
-// count gives the number of dirty pages that start below limit.
+// count returns the number of dirty pages that start below limit.
 func (d *dirtySet) count(limit int64) int {
 	if d.hi == 0 || limit <= d.lo/PageSize*PageSize {
 		return 0
@@ -244,8 +243,8 @@ func (d *dirtySet) count(limit int64) int {
 	return n
 }
 
-// take gives the range that covers the dirty pages and forgets them.
-func (d *dirtySet) take() (lo, hi int64) {
+// drain empties the set and returns the range that covered its pages.
+func (d *dirtySet) drain() (lo, hi int64) {
 	if d.hi == 0 {
 		return 0, 0
 	}

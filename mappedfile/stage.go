@@ -2,8 +2,7 @@ package mappedfile
 
 import "sync"
 
-// stage holds bytes that were appended and are not in the file yet. All of them belong to one segment.
-// Guarded by Queue.mu.
+// stage buffers appended bytes of one segment until they are committed. Guarded by Queue.mu.
 type stage struct {
 	seg  *segment
 	off  int64  // where b starts
@@ -14,21 +13,21 @@ type stage struct {
 	done sync.Cond
 }
 
-// reset says that nothing is staged and the next byte is for off.
+// reset empties the buffer and positions it at off.
 func (st *stage) reset(off int64) {
 	st.wait()
 	st.seg, st.off, st.b = nil, off, st.b[:0]
 }
 
-// wait waits for the end of a Commit that is writing.
+// wait blocks while a Commit is writing.
 func (st *stage) wait() {
 	for st.busy {
 		st.done.Wait()
 	}
 }
 
-// overwrite puts that part of b, meant for off, into the staged bytes which lies there, and gives back the rest.
-// Bytes that Commit is just writing are waited for.
+// overwrite applies the part of a write at off that falls in the buffer, and returns the rest. It waits if Commit is
+// writing those bytes.
 func (st *stage) overwrite(b []byte, off int64) []byte {
 	st.wait()
 	if end := off + int64(len(b)); end > st.off {
@@ -39,13 +38,13 @@ func (st *stage) overwrite(b []byte, off int64) []byte {
 	return b
 }
 
-// stageBytes holds b back, writing out what was there when there is no room. The caller holds mu.
+// stageBytes buffers b, committing first if the buffer is full. The caller holds mu.
 func (q *Queue) stageBytes(s *segment, b []byte, off int64) error {
 	st := &q.stage
 	if st.b == nil {
 		st.b, st.idle = make([]byte, 0, q.opts.StageSize), make([]byte, 0, q.opts.StageSize)
 	}
-	// Blocks first: committing must not find the disk full.
+	// Reserve the blocks now, so that the commit cannot fail on a full disk.
 	h, err := s.acquireToWrite()
 	if err != nil {
 		return err
@@ -74,8 +73,8 @@ func (q *Queue) stageBytes(s *segment, b []byte, off int64) error {
 	return nil
 }
 
-// Commit writes what [Staged] holds back to the file, so that readers see it. In the other modes it does nothing. An
-// error is kept like that of a failed sync.
+// Commit writes [Staged] bytes to the file and makes them readable. In other modes it does nothing. A failure is final,
+// like a failed sync.
 func (q *Queue) Commit() error {
 	if q.opts.Mode != Staged {
 		return nil
@@ -87,13 +86,13 @@ func (q *Queue) Commit() error {
 	}
 	st := &q.stage
 	st.wait()
-	if err := q.failure(); err != nil { // of the Commit that was waited for, which may have had bytes of the caller
+	if err := q.failure(); err != nil { // the previous Commit may have lost the caller's bytes
 		return err
 	}
 	if len(st.b) == 0 {
 		return nil
 	}
-	// Appending goes on into the other buffer while this one is written.
+	// Appends use the other buffer while this one is written.
 	s, b, off := st.seg, st.b, st.off
 	st.b, st.idle = st.idle[:0], nil
 	st.off += int64(len(b))
@@ -131,7 +130,7 @@ func (q *Queue) commitLocked() error {
 	return nil
 }
 
-// committedTo says that readers see all before off.
+// committedTo makes the bytes before off readable.
 func (q *Queue) committedTo(off int64) {
 	q.committed.Store(off)
 	if q.opts.Committed != nil {

@@ -6,10 +6,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/invariant"
 )
 
-// Sync makes durable what was appended, committed or overwritten before the call, if at least leastPages pages of 4096
-// bytes are dirty or a segment is full; 0 means anything. [Staged] bytes are committed first. Appending may go on
-// meanwhile; what it adds need not be covered. The length and the name of a new segment are made durable before its
-// bytes count. The first failure is kept and returned by all later calls of Sync and Append.
+// Sync makes all earlier writes durable if at least leastPages pages of 4096 bytes are dirty, or a segment is full. With 0
+// it syncs any amount. It first commits [Staged] bytes and syncs the names and lengths of new segments. Concurrent appends
+// may or may not be covered.
+//
+// A failure is final: every later Sync and Append returns it.
 func (q *Queue) Sync(leastPages int) error {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
@@ -28,7 +29,7 @@ func (q *Queue) Sync(leastPages int) error {
 	return q.syncTo(q.committed.Load())
 }
 
-// worthSyncing says whether enough is dirty.
+// worthSyncing reports whether enough pages are dirty.
 func (q *Queue) worthSyncing(leastPages int) bool {
 	flushed, end := q.flushed.Load(), q.committed.Load()
 	if leastPages <= 0 {
@@ -47,16 +48,16 @@ func (q *Queue) worthSyncing(leastPages int) bool {
 	q.dirtyMu.Lock()
 	defer q.dirtyMu.Unlock()
 	for _, s := range q.list() {
-		// Pages from flushed on are counted already.
+		// Pages after flushed are already counted.
 		pages += s.dirty.count(min(flushed-s.start, q.opts.SegmentSize))
 	}
 	return pages >= leastPages
 }
 
-// syncTo makes everything before end durable, and what was overwritten. The caller holds syncMu.
+// syncTo syncs the bytes before end and all overwritten pages. The caller holds syncMu.
 func (q *Queue) syncTo(end int64) error {
-	// Before any byte: names and lengths, so that flushed never counts bytes of a file that may vanish.
-	if err := q.settle(); err != nil {
+	// Sync names and lengths first, so that flushed never covers a file that could vanish.
+	if err := q.syncNewSegments(); err != nil {
 		return err
 	}
 	anyDirty := q.anyDirty.Swap(false)
@@ -74,17 +75,17 @@ func (q *Queue) syncTo(end int64) error {
 			q.flushed.Store(s.start + to)
 		}
 	}
-	if q.flushed.Load() < end { // the end is behind a gap
+	if q.flushed.Load() < end { // the end is after a gap
 		q.flushed.Store(end)
 	}
 	invariant.Check(q.flushed.Load() <= q.committed.Load(), "flushed <= written")
 	return nil
 }
 
-// syncSegment makes the bytes [from, to) of s durable, and its dirty pages.
+// syncSegment syncs the bytes [from, to) of s and its dirty pages.
 func (q *Queue) syncSegment(s *segment, from, to int64) error {
 	q.dirtyMu.Lock()
-	lo, hi := s.dirty.take()
+	lo, hi := s.dirty.drain()
 	q.dirtyMu.Unlock()
 	switch {
 	case from >= to && hi == 0:
@@ -96,7 +97,7 @@ func (q *Queue) syncSegment(s *segment, from, to int64) error {
 	}
 	h, err := s.acquire()
 	if err != nil {
-		if hi > 0 { // the next sync needs to know
+		if hi > 0 { // keep the pages dirty for the next sync
 			q.dirtyMu.Lock()
 			s.dirty.add(lo, int(hi-lo), q.opts.SegmentSize)
 			q.dirtyMu.Unlock()
@@ -108,28 +109,28 @@ func (q *Queue) syncSegment(s *segment, from, to int64) error {
 		return h.file.Sync()
 	}
 	if hi == 0 && to-from >= worthUnmapping {
-		// What was appended is written no more, and a sync of mapped pages interrupts all processors for each page of 4096 bytes
-		// that it takes; this does so once for many. Readers map it again, sixteen pages at a time. A refusal is no harm.
+		// Syncing mapped pages interrupts all processors once per page. Dropping the finished range from the page tables
+		// does so only once. Readers fault it in again, sixteen pages at a time. A failure only costs speed.
 		_ = h.m.Advise(int(from), int(to-from), DontNeed)
 	}
 	return h.m.SyncRange(int(from), int(to-from))
 }
 
-// worthUnmapping is the length in bytes from which on a range is taken out of the page tables before it is synced.
+// worthUnmapping is the smallest range, in bytes, that is dropped from the page tables before a sync.
 const worthUnmapping = 64 << 10
 
-// Settle makes the lengths and names of new segments durable, which the making of the next segment waits for. Whoever writes
-// much calls it while a new segment has little in it yet: for lack of a narrower call, what is in it becomes durable as well.
-// The first failure is kept, as with [Queue.Sync].
+// Settle makes the lengths and names of new segments durable, so that the next roll need not wait for that. It also syncs
+// their content, so busy writers should call it while a new segment is nearly empty. A failure is final, as in
+// [Queue.Sync].
 func (q *Queue) Settle() error {
 	if err := q.writable(); err != nil {
 		return err
 	}
-	return q.settle()
+	return q.syncNewSegments()
 }
 
-// settle is Settle without the test.
-func (q *Queue) settle() error {
+// syncNewSegments implements Settle without its precondition check.
+func (q *Queue) syncNewSegments() error {
 	if !q.anyFresh.Load() {
 		return nil
 	}
@@ -165,7 +166,7 @@ func (q *Queue) syncDir() error {
 	return q.syncNames()
 }
 
-// syncNames syncs the directory, and its parents when we made it. The caller holds freshMu.
+// syncNames syncs the directory and, if it is new, its parents. The caller holds freshMu.
 func (q *Queue) syncNames() error {
 	if err := q.withFiles(func() error { return q.fsys.SyncDir(q.dir) }); err != nil {
 		return err

@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// R-E-005.
 func TestSyncWaitsForEnoughDirtyPages(t *testing.T) {
 	q := open(t, memfs.New(), "log", mappedfile.Options{SegmentSize: 16 * page})
 	require.NoError(t, q.Sync(0))
@@ -52,7 +51,7 @@ func TestSyncWaitsForEnoughDirtyPages(t *testing.T) {
 	require.Equal(t, int64(6), q.Stats().Syncs)
 }
 
-// R-E-005: no later sync may claim success, and no later append.
+// No later sync may claim success, and no later append.
 func TestFirstFailedSyncIsFinal(t *testing.T) {
 	for _, tt := range []struct {
 		op   crashfs.Op
@@ -85,7 +84,7 @@ func TestFirstFailedSyncIsFinal(t *testing.T) {
 	}
 }
 
-// R-E-013: names before bytes, and the parents of a directory that was made.
+// Names are synced before bytes, including the parents of a new directory.
 func TestNewSegmentIsDurableBeforeItsBytesCount(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	q := open(t, fsys, "a/b/log", mappedfile.Options{SegmentSize: page})
@@ -108,7 +107,7 @@ func TestNewSegmentIsDurableBeforeItsBytesCount(t *testing.T) {
 	require.Equal(t, "next", string(readFile(t, fsys.Image(0), "a/b/log/"+seg(page))[:4]))
 }
 
-// Without it a power cut might leave the second file and not the first.
+// Otherwise a power cut could keep the second file and lose the first.
 func TestRollMakesTheFileBeforeDurable(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	q := open(t, fsys, "log", mappedfile.Options{SegmentSize: page})
@@ -144,7 +143,7 @@ func TestSyncCoversOverwrittenBytesOfEverySegment(t *testing.T) {
 	}
 }
 
-// R-E-004 for Staged: readers see what is committed.
+// In Staged mode, readers see only committed bytes.
 func TestStagedBytesAreSeenAfterCommit(t *testing.T) {
 	q := open(t, memfs.New(), "log", mappedfile.Options{SegmentSize: page, Mode: mappedfile.Staged, StageSize: 100})
 	put(t, q, "abc")
@@ -199,7 +198,7 @@ func TestBackgroundCommitsStagedBytes(t *testing.T) {
 	})
 }
 
-// R-E-003 and design.md 4.5: a full disk is an error, the position stays, and it goes on when there is room.
+// On a full disk an append fails without moving the end, and succeeds once there is room.
 func TestFullDiskIsAnErrorAndPasses(t *testing.T) {
 	for name, o := range map[string]mappedfile.Options{
 		"step":   {Step: page},
@@ -249,7 +248,7 @@ func TestOverwritingReservesBlocksToo(t *testing.T) {
 	require.Empty(t, fsys.Unreserved())
 }
 
-// What has been settled costs the next roll nothing: it syncs no file with all that was put into it since.
+// After Settle, the next roll does not sync the full segment.
 func TestARollSyncsOnlyWhatWasNotSettled(t *testing.T) {
 	for _, settled := range []bool{true, false} {
 		fsys := crashfs.New(memfs.New())

@@ -7,12 +7,12 @@ import (
 	"path"
 )
 
-// errNoSyncAll says that the system has no call for it.
-var errNoSyncAll = errors.New("no sync of a whole file system")
+// errNoSyncAll makes SyncAll fall back to syncing file by file.
+var errNoSyncAll = errors.New("cannot sync a whole file system")
 
-// SyncAll makes everything in the store directory durable: contents, lengths and names. After an unclean stop the files
-// may hold what the process before wrote and never synced; recovery calls this before it vouches for what it read. A file
-// layer that has a SyncAll of its own is asked first (on Linux one syncfs); else every file and directory is synced.
+// SyncAll makes all contents, lengths and names in the store directory durable. Recovery calls it because a killed process
+// may have left unsynced data in the page cache. It uses the file layer's own SyncAll method if possible (syncfs on
+// Linux), and otherwise syncs every file and directory.
 func SyncAll(fsys FS) error {
 	if s, ok := fsys.(interface{ SyncAll() error }); ok {
 		if err := s.SyncAll(); !errors.Is(err, errNoSyncAll) {
@@ -50,8 +50,7 @@ func syncNamed(fsys FS, name string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// SyncAll makes everything on the file systems of the directory durable, where the system can: that of the directory itself, and
-// those of the folders in it that are on other devices.
+// SyncAll syncs the file systems of the directory and of its top-level folders, if the operating system supports that.
 func (d *osFS) SyncAll() error {
 	if d.readOnly {
 		return refuse("sync", ".")
@@ -69,7 +68,7 @@ func (d *osFS) SyncAll() error {
 		return err
 	}
 	for _, e := range entries {
-		info, err := d.root.Stat(e.Name()) // what a link leads to counts
+		info, err := d.root.Stat(e.Name()) // follows links
 		if err != nil || !info.IsDir() || synced[device(info)] {
 			continue
 		}
@@ -81,7 +80,7 @@ func (d *osFS) SyncAll() error {
 	return nil
 }
 
-// syncDevice syncs the file system of one folder, whose name is that in the root.
+// syncDevice syncs the file system of a top-level folder.
 func (d *osFS) syncDevice(folder string) error {
 	f, err := d.root.Open(folder)
 	if err != nil {

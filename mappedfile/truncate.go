@@ -7,15 +7,15 @@ import (
 	"slices"
 )
 
-// zeroByWriting is how many stale bytes are overwritten with zeros rather than cut off.
+// zeroByWriting is the largest stale range, in bytes, that is overwritten instead of truncated.
 const zeroByWriting = 1 << 20
 
-// TruncateAfter cuts the queue at off for good: segments that start at off or behind are removed, the newest first, but
-// one that starts at off and follows a gap stays, empty, since only its name tells where the queue goes on;
-// bytes of the last one behind off become zero on disk where they are not; all that is left is made durable and all
-// positions are off. With off at or before the start (or an empty queue) nothing is left and the queue begins at off.
-// ErrOutOfRange behind the last file's end or in a gap. Any other failure is kept like that of a failed sync, since it is
-// not known what the disk holds.
+// TruncateAfter durably ends the queue at off. It removes the segments that start at or after off, newest first, and
+// zeroes the rest of the last one. A segment that starts at off after a gap stays, empty, because only its name records
+// the end. If off is at or before the start, the queue restarts empty at off.
+//
+// It returns [ErrOutOfRange] if off is in a gap or past the last file. Any other failure is final, like a failed sync,
+// because the state of the disk is unknown.
 func (q *Queue) TruncateAfter(off int64) error {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
@@ -33,7 +33,7 @@ func (q *Queue) TruncateAfter(off int64) error {
 			return err
 		}
 	}
-	q.setPositions(off, min(q.flushed.Load(), off)) // readers first
+	q.setPositions(off, min(q.flushed.Load(), off)) // hide the bytes from readers first
 	if err := q.cut(off); err != nil {
 		return q.fail(fmt.Errorf("truncate %s at %d: %w", q.dir, off, err))
 	}
@@ -46,7 +46,7 @@ func (q *Queue) TruncateAfter(off int64) error {
 
 func (q *Queue) cut(off int64) error {
 	defer q.bg.hold()()
-	if ahead := q.bg.takeAny(); ahead != nil {
+	if ahead := q.bg.cancelSegment(); ahead != nil {
 		if err := q.removeFile(ahead, ErrOutOfRange); err != nil {
 			return err
 		}
@@ -64,11 +64,11 @@ func (q *Queue) cut(off int64) error {
 	if s == nil {
 		return nil
 	}
-	return q.zeroBehind(s, off-s.start)
+	return q.zeroFrom(s, off-s.start)
 }
 
-// zeroBehind makes the bytes of s from pos on zero, on disk too.
-func (q *Queue) zeroBehind(s *segment, pos int64) (err error) {
+// zeroFrom durably zeroes s from pos to its end.
+func (q *Queue) zeroFrom(s *segment, pos int64) (err error) {
 	s.openMu.Lock() // no new mapping meanwhile
 	defer s.openMu.Unlock()
 	f, err := q.fsys.OpenFile(s.name, os.O_RDWR, 0)
@@ -83,7 +83,7 @@ func (q *Queue) zeroBehind(s *segment, pos int64) (err error) {
 	}
 	if hi-lo > zeroByWriting {
 		s.drop()
-		if s.handles.Load() == 0 { // nobody has it mapped, so it may be cut
+		if s.handles.Load() == 0 { // truncating is safe only without mappings
 			return q.cutAndGrow(s, f, pos, length)
 		}
 	}
@@ -111,9 +111,9 @@ func (q *Queue) cutAndGrow(s *segment, f File, pos, length int64) error {
 	return f.Sync()
 }
 
-// DeleteBefore removes the segments that lie wholly before off, the oldest first, but never the one with the end, and
-// gives their names. Each name's removal is made durable before the next. Views of them stay valid. A file that cannot be
-// removed is no longer part of the queue, and is found again by the next Open.
+// DeleteBefore removes the segments that end at or before off, oldest first, and returns their names. It keeps the segment
+// being written. Each removal is durable before the next starts. Views stay valid. A file that cannot be removed leaves
+// the queue until the next Open.
 func (q *Queue) DeleteBefore(off int64) (names []string, err error) {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
@@ -138,8 +138,8 @@ func (q *Queue) DeleteBefore(off int64) (names []string, err error) {
 	}
 }
 
-// Repair mends what Open gave notice of as [ShortSegment] and [EmptySegment]: empty files at the end are removed, other
-// short ones are made as long as they should be with zeros, and that is made durable. It gives what it did.
+// Repair durably fixes each [ShortSegment] and [EmptySegment] that Open found, and returns what it did. It removes empty
+// files at the end and extends other short files with zeros.
 func (q *Queue) Repair() ([]Notice, error) {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
@@ -182,7 +182,7 @@ func (q *Queue) Repair() ([]Notice, error) {
 func (q *Queue) lengthen(s *segment) (err error) {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
-	s.drop() // it is mapped too short
+	s.drop() // the mapping is too short
 	f, err := q.fsys.OpenFile(s.name, os.O_RDWR, 0)
 	if err != nil {
 		return err

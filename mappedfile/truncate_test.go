@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// R-E-012.
 func TestTruncateRemovesFilesAndZeroesTheRest(t *testing.T) {
 	onModes(t, func(t *testing.T, fsys mappedfile.FS, o mappedfile.Options) {
 		o.SegmentSize = 2 * page
@@ -88,7 +87,7 @@ func TestTruncateWritesNothingWhereAllIsZero(t *testing.T) {
 	require.Equal(t, steps, fsys.Steps())
 }
 
-// Much is cut off instead, which is safe only when nobody has it mapped.
+// A large range is truncated instead, which is safe only without mappings.
 func TestTruncateOfMuchRespectsViews(t *testing.T) {
 	onLayers(t, func(t *testing.T, fsys mappedfile.FS) {
 		for _, reserve := range []mappedfile.Reserve{mappedfile.ReserveStep, mappedfile.ReserveWhole, mappedfile.ReserveZero} {
@@ -143,7 +142,7 @@ func TestDeleteBeforeTakesWholeSegmentsButNeverTheLast(t *testing.T) {
 	})
 }
 
-// Whatever of the removals a power cut keeps, no hole is left in the middle.
+// A power cut during the removals never leaves a gap.
 func TestRemovalsLeaveNoGapAfterAPowerCut(t *testing.T) {
 	setup := func() (*crashfs.FS, *mappedfile.Queue) {
 		fsys := crashfs.New(memfs.New())
@@ -179,7 +178,7 @@ func TestRemovalsLeaveNoGapAfterAPowerCut(t *testing.T) {
 	}
 }
 
-// A removal that fails leaves a file with old bytes behind the end: nothing may be appended before a restart.
+// A removal that fails leaves a file with old bytes after the end: nothing may be appended before a restart.
 func TestFailedTruncateIsFinal(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	q := open(t, fsys, "log", mappedfile.Options{SegmentSize: page})

@@ -6,13 +6,13 @@ import (
 	"io/fs"
 )
 
-// Usage says how full the file system that holds a store is.
+// Usage describes how full a file system is.
 type Usage struct {
-	Used  int64 // bytes that are taken
-	Total int64 // bytes that are taken or that an ordinary user can still take; less than the size of the device, as in df
+	Used  int64 // bytes in use
+	Total int64 // Used plus the bytes available to an ordinary user, as in df
 }
 
-// Ratio is the part that is taken, from 0 to 1. It is 0 when the total is not known.
+// Ratio returns the used fraction, from 0 to 1. It is 0 if the total is unknown.
 func (u Usage) Ratio() float64 {
 	if u.Total <= 0 {
 		return 0
@@ -20,8 +20,8 @@ func (u Usage) Ratio() float64 {
 	return float64(u.Used) / float64(u.Total)
 }
 
-// DiskUsage asks the file layer how full its file system is. A layer that can tell has a method Usage() (Usage, error), as
-// that of [OpenDir] has on Linux; of others the error is errors.ErrUnsupported.
+// DiskUsage returns the usage of the store's file system. It needs a file layer with a Usage() (Usage, error) method, such
+// as [OpenDir] on Linux. Otherwise the error matches errors.ErrUnsupported.
 func DiskUsage(fsys FS) (Usage, error) {
 	s, ok := fsys.(interface{ Usage() (Usage, error) })
 	if !ok {
@@ -30,9 +30,9 @@ func DiskUsage(fsys FS) (Usage, error) {
 	return checked(s.Usage())
 }
 
-// FolderUsage reports how full the disk of one folder of the store is, such as that of the commit log. Of a folder that lies in
-// several directories ([DirOptions].Elsewhere) it is the disk with the most room, since new files go there. A folder that is not
-// there yet counts as a part of the root. Of a layer that does not know its folders it is [DiskUsage].
+// FolderUsage returns the usage of the disk that holds one folder of the store. For a folder spread over several
+// directories ([DirOptions].Elsewhere), that is the emptiest disk. If the folder does not exist or the file layer cannot
+// tell, it returns [DiskUsage].
 func FolderUsage(fsys FS, name string) (Usage, error) {
 	s, ok := fsys.(interface {
 		FolderUsage(name string) (Usage, error)
@@ -43,7 +43,7 @@ func FolderUsage(fsys FS, name string) (Usage, error) {
 	return checked(s.FolderUsage(name))
 }
 
-// checked makes an error of a usage that is not known.
+// checked turns an unknown usage into an error.
 func checked(u Usage, err error) (Usage, error) {
 	if err == nil && u.Total <= 0 {
 		err = errors.ErrUnsupported

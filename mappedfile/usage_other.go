@@ -7,5 +7,5 @@ import (
 	"os"
 )
 
-// fileSystemUsage has no portable form.
+// fileSystemUsage is not available here.
 func fileSystemUsage(*os.File) (Usage, error) { return Usage{}, errors.ErrUnsupported }

@@ -6,29 +6,29 @@ import (
 	"io"
 )
 
-// View is a piece of a mapping, lent out. As long as it is not released the bytes stay mapped, whatever happens to the
-// segment: eviction, deletion, truncation (which makes them zero), Close. Release each view exactly once; the zero View
-// may be released too. It is a value and costs no allocation.
+// View is a borrowed part of a mapping. Its bytes stay mapped until Release, even after eviction, deletion, Close or
+// truncation (which zeroes them). Release each view exactly once; releasing the zero View is allowed. Views do not
+// allocate.
 type View struct {
 	b []byte
 	h *handle
 }
 
-// Bytes are the bytes. They must not be written, nor touched after Release. Copy what must outlive it.
+// Bytes returns the mapped bytes. They are read-only and valid until Release.
 func (v View) Bytes() []byte { return v.b }
 
-// Release gives the bytes back. The last view of a segment that is gone unmaps it.
+// Release ends the view. Releasing the last view of a removed segment unmaps it.
 func (v View) Release() {
 	if v.h != nil {
 		v.h.release()
 	}
 }
 
-// From is the part of v from byte n on. It holds nothing itself: it is valid as long as v is not released, has no File, and its
-// own Release does nothing. Many pieces of one segment cost one view so.
+// From returns v without its first n bytes. The result shares v's reference: it is valid until v is released, has no File,
+// and its own Release does nothing.
 func (v View) From(n int) View { return View{b: v.b[n:]} }
 
-// File is the path of the file that the bytes are in.
+// File returns the path of the viewed file.
 func (v View) File() string {
 	if v.h == nil {
 		return ""
@@ -36,8 +36,8 @@ func (v View) File() string {
 	return v.h.seg.name
 }
 
-// View lends n bytes from off on. They must lie in one segment and before the end of Bounds, else ErrOutOfRange, which
-// a gap is too. Errors of opening and mapping the file come as they are.
+// View returns n bytes at off. They must be within one segment and within Bounds; otherwise, and in a gap, the error is
+// [ErrOutOfRange]. Errors from opening or mapping the file are passed on.
 func (q *Queue) View(off int64, n int) (View, error) {
 	end := q.committed.Load()
 	if n < 0 || off > end || int64(n) > end-off {
@@ -53,8 +53,8 @@ func (q *Queue) View(off int64, n int) (View, error) {
 	return q.view(s, off-s.start, int64(n))
 }
 
-// ViewFrom lends all bytes from off to the end of its segment or to the end of Bounds, whichever comes first. At the
-// end of Bounds that is an empty view, not an error.
+// ViewFrom returns the bytes from off to the end of the segment or of Bounds, whichever comes first. At the end of Bounds
+// it returns an empty view.
 func (q *Queue) ViewFrom(off int64) (View, error) {
 	end := q.committed.Load()
 	if off == end {
@@ -67,8 +67,8 @@ func (q *Queue) ViewFrom(off int64) (View, error) {
 	return q.view(s, off-s.start, min(s.length.Load(), end-s.start)-(off-s.start))
 }
 
-// ViewSegment lends the whole file that starts at start, as long as it is on disk, whatever Bounds say: recovery looks
-// behind the end. ErrOutOfRange when there is no such file.
+// ViewSegment returns the whole file that starts at start, or [ErrOutOfRange]. It ignores Bounds, so that recovery can
+// look past the end.
 func (q *Queue) ViewSegment(start int64) (View, error) {
 	s := q.find(start)
 	if s == nil || s.start != start {
@@ -77,8 +77,8 @@ func (q *Queue) ViewSegment(start int64) (View, error) {
 	return q.view(s, 0, s.length.Load())
 }
 
-// WithSegment calls f with the bytes of the whole file that starts at start, as ViewSegment lends them. If a page of the
-// mapping cannot be had, as for a hole on a full tmpfs, the file is read into memory and f is called again.
+// WithSegment calls f with the bytes that ViewSegment returns. If the mapping faults, as a hole does on a full tmpfs, it
+// reads the file into memory and calls f again.
 func (q *Queue) WithSegment(start int64, f func(b []byte) error) error {
 	v, err := q.ViewSegment(start)
 	if err != nil {
@@ -96,9 +96,8 @@ func (q *Queue) WithSegment(start int64, f func(b []byte) error) error {
 	return f(b)
 }
 
-// NonZeroEnd is the offset behind the last byte of the file that starts at start which is not zero, from off on; off when
-// there is none. It skips holes and blocks that were never written, so that the rest of a new segment costs nothing.
-// ErrOutOfRange when there is no such file.
+// NonZeroEnd returns the offset after the last non-zero byte in the segment at start, but at least off. It skips holes and
+// unwritten blocks without reading them. It returns [ErrOutOfRange] if the segment does not exist.
 func (q *Queue) NonZeroEnd(start, off int64) (int64, error) {
 	s := q.find(start)
 	if s == nil || s.start != start {
@@ -116,7 +115,7 @@ func (q *Queue) NonZeroEnd(start, off int64) (int64, error) {
 	if err != nil || end < 0 {
 		return off, err
 	}
-	// The last chunk that holds something; it is read again to find its last byte.
+	// Read the last non-zero chunk again to find the exact byte.
 	from := max(off-start, end-scanChunk)
 	b := make([]byte, end-from)
 	n, err := h.file.ReadAt(b, from)

@@ -29,7 +29,7 @@ func create(t testing.TB, fsys mappedfile.FS, name, content string) mappedfile.F
 	return f
 }
 
-// tree gives all files with their content, directories with a slash.
+// tree returns all files with their content, directories with a slash.
 func tree(t testing.TB, fsys mappedfile.FS) map[string]string {
 	found := map[string]string{}
 	var walk func(dir string)
@@ -50,7 +50,7 @@ func tree(t testing.TB, fsys mappedfile.FS) map[string]string {
 	return found
 }
 
-// states gives the different trees that may be found after a power cut, as a set.
+// states returns the different trees that may be found after a power cut, as a set.
 func states(t testing.TB, c *crashfs.FS, limit int) []map[string]string {
 	var all []map[string]string
 	for img := range c.Images(limit) {

@@ -31,7 +31,7 @@ func save(fsys mappedfile.FS, content string, syncDir bool) error {
 	return fsys.SyncDir(".")
 }
 
-// Which contents may be found after a power cut right behind save?
+// Which contents may be found after a power cut right after save?
 func Example() {
 	for _, syncDir := range []bool{true, false} {
 		fsys := crashfs.New(memfs.New())

@@ -128,8 +128,8 @@ func (c *FS) crashedErr() error {
 	return nil
 }
 
-// begin is called at the start of each operation, with mu held. It counts the step and returns how the operation fails.
-func (c *FS) begin(e Event) (ignored bool, err error) {
+// startStep is called at the start of each operation, with mu held. It counts the step and returns how the operation fails.
+func (c *FS) startStep(e Event) (ignored bool, err error) {
 	switch e.Op {
 	case OpOpen, OpRead, OpReadDir, OpMap:
 		err = c.crashedErr()

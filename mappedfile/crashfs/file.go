@@ -29,14 +29,14 @@ func (f *file) ReadAt(b []byte, off int64) (int, error) {
 func (f *file) allow(e Event) error {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	_, err := f.fs.begin(e)
+	_, err := f.fs.startStep(e)
 	return err
 }
 
 func (f *file) WriteAt(b []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if ignored, err := f.fs.begin(f.event(OpWrite, off, int64(len(b)))); err != nil || ignored {
+	if ignored, err := f.fs.startStep(f.event(OpWrite, off, int64(len(b)))); err != nil || ignored {
 		return len(b), err
 	}
 	n, err := f.File.WriteAt(b, off)
@@ -49,7 +49,7 @@ func (f *file) WriteAt(b []byte, off int64) (int, error) {
 func (f *file) Allocate(off, n int64) error {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if ignored, err := f.fs.begin(f.event(OpAllocate, off, n)); err != nil || ignored {
+	if ignored, err := f.fs.startStep(f.event(OpAllocate, off, n)); err != nil || ignored {
 		return err
 	}
 	if err := f.File.Allocate(off, n); err != nil {
@@ -65,7 +65,7 @@ func (f *file) Truncate(size int64) error {
 }
 
 func (f *file) truncate(size int64) error {
-	if ignored, err := f.fs.begin(f.event(OpTruncate, size, 0)); err != nil || ignored {
+	if ignored, err := f.fs.startStep(f.event(OpTruncate, size, 0)); err != nil || ignored {
 		return err
 	}
 	if err := f.File.Truncate(size); err != nil {
@@ -82,7 +82,7 @@ func (f *file) Sync() error {
 	if err != nil {
 		return err
 	}
-	ignored, err := f.fs.begin(f.event(OpSync, 0, size))
+	ignored, err := f.fs.startStep(f.event(OpSync, 0, size))
 	if ignored {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (n *node) failSync(c *FS, from, to int64, err error) error {
 func (f *file) Map(size int64, access mappedfile.Access) (mappedfile.Mapping, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if _, err := f.fs.begin(f.event(OpMap, 0, size)); err != nil {
+	if _, err := f.fs.startStep(f.event(OpMap, 0, size)); err != nil {
 		return nil, err
 	}
 	inner, err := f.File.Map(size, access)
@@ -132,7 +132,7 @@ func (m *mapping) SyncRange(off, n int) error {
 	m.fs.mu.Lock()
 	defer m.fs.mu.Unlock()
 	from, to := int64(off), int64(off)+int64(n)
-	ignored, err := m.fs.begin(Event{Op: OpSyncRange, Name: m.name, Off: from, N: int64(n)})
+	ignored, err := m.fs.startStep(Event{Op: OpSyncRange, Name: m.name, Off: from, N: int64(n)})
 	if ignored {
 		return nil
 	}

@@ -80,7 +80,7 @@ func (c *FS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File,
 	if n == nil && flag&os.O_CREATE != 0 {
 		op = OpCreate
 	}
-	if _, err := c.begin(Event{Op: op, Name: name}); err != nil {
+	if _, err := c.startStep(Event{Op: op, Name: name}); err != nil {
 		return nil, err
 	}
 	f, err := c.inner.OpenFile(name, flag&^os.O_TRUNC, perm)
@@ -119,7 +119,7 @@ func (c *FS) MkdirAll(name string, perm fs.FileMode) error {
 		sofar = path.Join(sofar, base)
 		next := n.live[base]
 		if next == nil {
-			ignored, err := c.begin(Event{Op: OpMkdir, Name: sofar})
+			ignored, err := c.startStep(Event{Op: OpMkdir, Name: sofar})
 			if err != nil || ignored {
 				return err
 			}
@@ -141,7 +141,7 @@ func (c *FS) MkdirAll(name string, perm fs.FileMode) error {
 func (c *FS) Rename(oldname, newname string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ignored, err := c.begin(Event{Op: OpRename, Name: oldname, NewName: newname}); err != nil || ignored {
+	if ignored, err := c.startStep(Event{Op: OpRename, Name: oldname, NewName: newname}); err != nil || ignored {
 		return err
 	}
 	from, oldBase, err := c.parent("rename", oldname)
@@ -165,7 +165,7 @@ func (c *FS) Rename(oldname, newname string) error {
 func (c *FS) Remove(name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ignored, err := c.begin(Event{Op: OpRemove, Name: name}); err != nil || ignored {
+	if ignored, err := c.startStep(Event{Op: OpRemove, Name: name}); err != nil || ignored {
 		return err
 	}
 	parent, base, err := c.parent("remove", name)
@@ -183,7 +183,7 @@ func (c *FS) Remove(name string) error {
 func (c *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, err := c.begin(Event{Op: OpReadDir, Name: name}); err != nil {
+	if _, err := c.startStep(Event{Op: OpReadDir, Name: name}); err != nil {
 		return nil, err
 	}
 	return c.inner.ReadDir(name)
@@ -193,7 +193,7 @@ func (c *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 func (c *FS) SyncDir(name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ignored, err := c.begin(Event{Op: OpSyncDir, Name: name}); err != nil || ignored {
+	if ignored, err := c.startStep(Event{Op: OpSyncDir, Name: name}); err != nil || ignored {
 		return err
 	}
 	n, err := c.dir("sync", name)
@@ -208,7 +208,7 @@ func (c *FS) SyncDir(name string) error {
 func (c *FS) SyncAll() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ignored, err := c.begin(Event{Op: OpSyncAll, Name: "."}); err != nil || ignored {
+	if ignored, err := c.startStep(Event{Op: OpSyncAll, Name: "."}); err != nil || ignored {
 		return err
 	}
 	for _, ch := range c.pending {
@@ -232,7 +232,7 @@ func (c *FS) Lock(name string) (io.Closer, error) {
 	if parent.live[base] == nil {
 		op = OpCreate
 	}
-	if _, err := c.begin(Event{Op: op, Name: name}); err != nil {
+	if _, err := c.startStep(Event{Op: op, Name: name}); err != nil {
 		return nil, err
 	}
 	l, err := c.inner.Lock(name)

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// background is the goroutine of a queue that makes segments ahead, faults pages in and commits staged bytes. It starts
-// with the first append and ends with Close. Its lock comes after Queue.mu, and while it makes a
-// segment it holds neither. A queue that needs none has nil, for which all methods do nothing.
+// background is a queue's goroutine. It creates segments ahead of time, faults pages in and commits staged bytes. It runs
+// from the first append until Close. A nil background is valid and does nothing.
+//
+// Lock order: Queue.mu, then mu. Neither is held while a segment is created.
 type background struct {
 	q *Queue
 
@@ -17,40 +18,43 @@ type background struct {
 	idle    sync.Cond // signalled when busy or zeroing ends
 	started bool
 	stopped bool
-	want    int64    // start of the segment to make; none is -1
-	busy    bool     // one is being made
-	ready   *segment // made and not taken
+	want    int64    // start of the segment to create, or -1
+	busy    bool     // a segment is being created
+	ready   *segment // created, but not yet in use
 
 	wake chan struct{}
 	quit chan struct{}
 	done chan struct{}
 
-	scarce int64 // of the goroutine: for so many bytes zeros are written in place of faulting pages in
+	scarce int64 // goroutine only: bytes left to prepare by writing zeros instead of faulting pages in
 
-	// Zeros are written from readied on; what is before it is written, zeroed or faulted in. An append that ends behind it moves it there
-	// first, so that no zeros come over its bytes, and waits for the end of zeroing. Both are stored under mu.
+	// Everything before readied is written, zeroed or faulted in; zeroing continues from there. An append that ends past
+	// readied first waits for zeroing to stop and advances readied, so that no zeros overwrite it. Both fields are stored
+	// under mu.
 	readied atomic.Int64
 	zeroing bool
-	held    bool // no zeros are written
+	held    bool // zeroing is paused
 	zeros   []byte
 }
 
 const (
-	// zerosAtOnce is how many bytes of zeros are kept from the appends at a time: one that gets there waits for so many.
+	// zerosAtOnce is the number of bytes zeroed in one step. An append that catches up waits for one step.
 	zerosAtOnce = 256 << 10
-	// zerosBeside is how many are written over the segment made ahead at a time: a sync of the log that meets them at the device waits for them.
+	// zerosBeside is the step for the next segment. It is small because a sync of the log may queue behind it at the
+	// device.
 	zerosBeside = 64 << 10
-	// zeroWrite is the length of one write. Longer ones take their memory in pieces that may have to be cleared, or be supplied
-	// by a virtual machine's host.
+	// zeroWrite is the length of one write. Longer writes use large pages, which the kernel or the hypervisor may be slow
+	// to supply.
 	zeroWrite = 64 << 10
-	// populatePiece is faulted in at a time; when that takes longer than slowPopulate, memory in pieces as long is not at hand, and when the appends
-	// catch up zeros are written instead, for scarceFor bytes. A millisecond says nothing yet: of memory at hand the kernel may ready 8 MiB in it.
+	// populatePiece bytes are faulted in at a time. If that takes longer than slowPopulate, large pages are scarce. If the
+	// appends also catch up, the next scarceFor bytes are zeroed instead. One millisecond would be too strict, because the
+	// kernel may prepare 8 MiB in one call.
 	populatePiece = 1 << 20
 	slowPopulate  = 3 * time.Millisecond
 	scarceFor     = 64 << 20
 )
 
-// newBackground gives nil when the options want nothing of it.
+// newBackground returns nil if the options need no background work.
 func newBackground(q *Queue) *background {
 	if q.opts.ReadOnly || !q.opts.Ahead && q.opts.Mode != Staged {
 		return nil
@@ -60,7 +64,7 @@ func newBackground(q *Queue) *background {
 	return g
 }
 
-// request asks for the segment that starts at start, if the options want segments ahead.
+// request schedules the creation of the segment at start, if Options.Ahead is set.
 func (g *background) request(start int64) {
 	if g == nil {
 		return
@@ -88,8 +92,8 @@ func (g *background) signal() {
 	}
 }
 
-// nudge is told of each append, and wakes the goroutine when another part of Options.Populate or ZeroAhead is used up.
-func (g *background) nudge(from, to int64) {
+// noteAppend wakes the goroutine when the appends have used up another part of Options.Populate or ZeroAhead.
+func (g *background) noteAppend(from, to int64) {
 	if g == nil || !g.q.opts.Ahead {
 		return
 	}
@@ -102,11 +106,11 @@ func (g *background) nudge(from, to int64) {
 	}
 }
 
-// populatePart is how many bytes of what is faulted in the appends use up before the background faults in more.
+// populatePart returns how many prepared bytes the appends use up before more are faulted in.
 func (g *background) populatePart() int64 { return min(g.q.opts.Populate/4, populatePiece) }
 
-// pass is called before bytes up to end are written, and returns when no zeros will come there.
-func (g *background) pass(end int64) {
+// claimUpTo blocks until bytes before end can be written without being overwritten by zeros.
+func (g *background) claimUpTo(end int64) {
 	if g == nil || !g.q.mayZero() || end <= g.readied.Load() {
 		return
 	}
@@ -115,13 +119,13 @@ func (g *background) pass(end int64) {
 	for g.zeroing {
 		g.idle.Wait()
 	}
-	g.reach(end)
+	g.advanceReadied(end)
 }
 
-// reach moves readied to an offset. It never goes back: what an append saw of it must stay true until it has written. The caller holds mu.
-func (g *background) reach(offset int64) { g.readied.Store(max(g.readied.Load(), offset)) }
+// advanceReadied never moves readied back, because appends rely on the value that they saw. The caller holds mu.
+func (g *background) advanceReadied(offset int64) { g.readied.Store(max(g.readied.Load(), offset)) }
 
-// hold ends the writing of zeros until release: a cut looks at what they go over.
+// hold pauses zeroing until release is called, so that a truncation can read the same bytes.
 func (g *background) hold() (release func()) {
 	if g == nil {
 		return func() {}
@@ -139,8 +143,8 @@ func (g *background) hold() (release func()) {
 	}
 }
 
-// take gives the segment that starts at start if it is made or just being made, else nil: then the caller makes it.
-func (g *background) take(start int64) *segment {
+// claimSegment returns the prepared segment at start, waiting if it is being created. It returns nil if there is none.
+func (g *background) claimSegment(start int64) *segment {
 	if g == nil {
 		return nil
 	}
@@ -155,12 +159,12 @@ func (g *background) take(start int64) *segment {
 		return nil
 	}
 	g.ready = nil
-	g.reach(start + s.readied)
+	g.advanceReadied(start + s.readied)
 	return s
 }
 
-// takeAny gives whatever is made, and calls off what is not.
-func (g *background) takeAny() *segment {
+// cancelSegment cancels a pending request and returns the prepared segment, if any.
+func (g *background) cancelSegment() *segment {
 	if g == nil {
 		return nil
 	}
@@ -220,7 +224,7 @@ func (g *background) commit() {
 	}
 }
 
-// makeAhead makes the segment that is wanted. A failure is no harm yet: the roll tries again and reports it.
+// makeAhead creates the requested segment. After a failure, roll tries again and reports the error.
 func (g *background) makeAhead() {
 	g.mu.Lock()
 	start := g.want
@@ -231,9 +235,9 @@ func (g *background) makeAhead() {
 	g.want, g.busy = -1, true
 	g.mu.Unlock()
 	var s *segment
-	err := g.q.settle() // as in roll: the names before it first
+	err := g.q.syncNewSegments() // as in roll, earlier names must be durable first
 	if err == nil {
-		s, err = g.q.make(start, true)
+		s, err = g.q.createSegment(start, true)
 	}
 	if err != nil {
 		g.q.opts.Logger.Warn("making a segment ahead", "file", g.q.pathOf(start), "err", err)
@@ -246,7 +250,7 @@ func (g *background) makeAhead() {
 	g.mu.Unlock()
 }
 
-// readyStart faults in the start of a segment made ahead.
+// readyStart faults in the first pages of a prepared segment.
 func (g *background) readyStart(s *segment) {
 	n := min(g.q.opts.Populate, g.q.opts.SegmentSize)
 	if n == 0 {
@@ -258,7 +262,7 @@ func (g *background) readyStart(s *segment) {
 	s.readied = n
 }
 
-// populate readies the pages that will be written next.
+// populate prepares the pages that will be written next.
 func (g *background) populate() {
 	if g.q.opts.Populate == 0 || !g.q.opts.Ahead {
 		return
@@ -267,8 +271,8 @@ func (g *background) populate() {
 	}
 }
 
-// populateSome faults pages in, in pieces as large as the kernel has them, which need few faults and few entries in page tables. Where these have to
-// come from far, it writes zeros for a while, which take small ones.
+// populateSome faults in one piece. That uses large pages, which save faults and page table entries. While large pages are
+// scarce it writes zeros instead, which uses small ones.
 func (g *background) populateSome() bool {
 	q := g.q
 	if g.scarce > 0 {
@@ -286,28 +290,28 @@ func (g *background) populateSome() bool {
 	from := max(end, min(g.readied.Load(), s.end()))
 	to := min(from+populatePiece, end+q.opts.Populate, s.end())
 	if from >= to || to < s.end() && to-from < g.populatePart() {
-		return false // the appends wake us again; following each of them would cost a call for each
+		return false // wait for the next wake-up instead of making a system call per append
 	}
 	begun := time.Now()
 	g.populateSegment(s, from-s.start, to-from)
 	slow := to-from == populatePiece && time.Since(begun) > slowPopulate
-	if slow && q.mayZero() && to-q.written.Load() < q.opts.Populate/2 { // and the appends use up what is ready
+	if slow && q.mayZero() && to-q.written.Load() < q.opts.Populate/2 { // the appends are catching up
 		g.scarce = scarceFor
 	}
 	g.mu.Lock()
-	g.reach(to)
+	g.advanceReadied(to)
 	g.mu.Unlock()
 	return true
 }
 
-// mayZero says whether zeros may be written ahead of the end: a full disk can be no surprise there.
+// mayZero reports whether the blocks after the end are reserved, so that zeroing cannot fill the disk.
 func (q *Queue) mayZero() bool {
 	return q.opts.Ahead && q.opts.Reserve != ReserveStep && q.opts.ZeroAhead+q.opts.Populate > 0
 }
 
-// zeroAhead writes zeros where the next appends will go: the next sync takes them to the device, before they are reached. And it writes them over the
-// segment that is made ahead, and is done with that when four fifths of the one before it are written: as another file's, these hold up no
-// sync of what is appended.
+// zeroAhead writes zeros where the next appends will go, so that the next sync flushes those blocks early. It also zeroes
+// the next segment, finishing when the current one is four fifths full. Zeros in that file do not delay syncs of the
+// current one.
 func (g *background) zeroAhead() {
 	ahead := g.q.opts.ZeroAhead
 	if !g.q.mayZero() || ahead == 0 {
@@ -319,8 +323,8 @@ func (g *background) zeroAhead() {
 	}
 }
 
-// zeroSome writes n bytes of zeros, less at the end of the segment, no more than ahead of the end, in whole pages that no append has
-// reached. What cannot be written is no harm: the appends do without.
+// zeroSome zeroes up to n bytes, in whole pages that no append has reached. It stays inside the segment and within ahead
+// bytes of the end. A failure only costs speed.
 func (g *background) zeroSome(ahead, n int64) bool {
 	q := g.q
 	g.mu.Lock()
@@ -342,7 +346,7 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err == nil {
-		g.reach(s.start + pos + n)
+		g.advanceReadied(s.start + pos + n)
 	} else {
 		g.scarce = 0
 	}
@@ -351,8 +355,8 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	return err == nil
 }
 
-// zeroReadySome writes a part of the segment made ahead, and sends it to the device: few at a time and without a flush of the device, for a sync of the log
-// waits there for its turn.
+// zeroReadySome zeroes a small part of the next segment and starts its writeback. It does not flush the device, because
+// that would delay syncs of the log.
 func (g *background) zeroReadySome() bool {
 	g.mu.Lock()
 	s := g.ready
@@ -382,12 +386,12 @@ func (g *background) zeroReadySome() bool {
 	return err == nil
 }
 
-// syncStarter is what a [File] has that can send bytes to the device without waiting for them there.
+// syncStarter is a [File] that can start writeback without waiting for it.
 type syncStarter interface {
 	StartSync(off, n int64) error
 }
 
-// syncZeros sends zeros of a segment made ahead to the device; the last ones with all that they changed.
+// syncZeros starts the writeback of zeros in the next segment. After the last part it syncs the whole file.
 func (g *background) syncZeros(s *segment, from, to int64) error {
 	h, err := s.acquire()
 	if err != nil {
@@ -400,7 +404,7 @@ func (g *background) syncZeros(s *segment, from, to int64) error {
 	return h.file.Sync()
 }
 
-// writeZeros writes n bytes of zeros to s from pos on.
+// writeZeros writes n zero bytes to s at pos.
 func (g *background) writeZeros(s *segment, pos, n int64) error {
 	h, err := s.acquire()
 	if err != nil {

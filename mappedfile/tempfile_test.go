@@ -11,8 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A process that is killed while it makes a segment leaves no file of a wrong length under a segment's name; what it was
-// making is removed by the next writer (R-E-002, R-E-008).
+// A kill during creation leaves no segment of the wrong length. The next writer removes the temporary file.
 func TestKilledWhileMakingASegment(t *testing.T) {
 	for step := range uint64(40) {
 		fsys := crashfs.New(memfs.New())
@@ -21,7 +20,7 @@ func TestKilledWhileMakingASegment(t *testing.T) {
 		for i := 0; err == nil && i < 20; i++ {
 			_, err = q.Append(make([]byte, 1024))
 		}
-		killed := fsys.Image(1) // all that was written is there, as after a kill
+		killed := fsys.Image(1) // keeps all writes, as a kill does
 		entries, _ := killed.ReadDir("log")
 		for _, e := range entries {
 			info, err := e.Info()
@@ -35,7 +34,7 @@ func TestKilledWhileMakingASegment(t *testing.T) {
 	}
 }
 
-// A segment can be made however long its directory's name is.
+// A long directory name does not prevent creating a segment.
 func TestSegmentInADirectoryWithALongName(t *testing.T) {
 	fsys, err := mappedfile.OpenDir(t.TempDir(), nil)
 	require.NoError(t, err)

@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// asidePrefix begins the names, in the root of the store, of files that are being made.
+// asidePrefix starts the names of temporary files in the store's root.
 const asidePrefix = "rocketstore.new."
 
-// asideName is where a file is made before it gets its name. It is not in the file's own directory, where RocketMQ takes
-// every name for that of a segment.
+// asideName returns the temporary name of a new file. It is in the store's root, because RocketMQ treats every file in a
+// segment directory as a segment.
 func asideName(name string) string {
-	const longest = 200 // a name may have 255 bytes
+	const longest = 200 // file names are limited to 255 bytes
 	flat := strings.ReplaceAll(name, "/", ".")
 	if len(flat) > longest {
 		h := fnv.New64a()
@@ -25,14 +25,14 @@ func asideName(name string) string {
 	return asidePrefix + flat
 }
 
-// RemoveAside removes files that a killed process was making. Only the writer may call it.
+// RemoveAside removes the temporary files that a killed process left. Only the store's writer may call it.
 func RemoveAside(fsys FS) error {
 	entries, err := fsys.ReadDir(".")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, e := range entries {
-		if e.IsDir() { // on a disk of its own it has its own
+		if e.IsDir() { // a folder on a separate disk holds its own temporary files
 			err = removeAside(fsys, e.Name())
 		} else {
 			err = removeOne(fsys, ".", e)
@@ -47,7 +47,7 @@ func RemoveAside(fsys FS) error {
 func removeAside(fsys FS, dir string) error {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
-		return nil // whoever needs the folder finds out
+		return nil // the code that needs the folder reports the error
 	}
 	for _, e := range entries {
 		if err := removeOne(fsys, dir, e); err != nil {

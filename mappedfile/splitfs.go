@@ -14,36 +14,36 @@ import (
 	"syscall"
 )
 
-// Folder is a folder in the root of a store whose files lie in other directories, each file in one of them.
+// Folder describes a top-level folder of a store whose files are spread over other directories.
 type Folder struct {
 	// Name is the folder's name in the store.
 	Name string
-	// Dirs are the directories. New files go to them in turn, but not to one whose disk is nearly full while another has room.
-	// A directory that is not there is made when the first file needs the folder.
+	// Dirs receive new files in turn. A nearly full disk is skipped while another has room. Missing directories are
+	// created with the first new file.
 	Dirs []string
-	// ReadOnly are directories with more files of the folder. They get no new ones.
+	// ReadOnly lists further directories that hold files but receive no new ones.
 	ReadOnly []string
 }
 
-// nearlyFull is how full a disk is that gets no new files while another has room, as in RocketMQ.
+// nearlyFull is the usage ratio at which a disk is skipped for new files, as in RocketMQ.
 const nearlyFull = 0.85
 
 // place is one directory of a [Folder].
 type place struct {
 	dir      string
 	readOnly bool
-	files    atomic.Pointer[osFS] // nil: the directory is not there yet
+	files    atomic.Pointer[osFS] // nil until the directory exists
 }
 
-// splitFS is a store directory with a folder that lies elsewhere. Other packages see one directory.
+// splitFS presents a store's root and a [Folder] as one directory tree.
 type splitFS struct {
 	*osFS  // the root
 	folder string
 	opts   DirOptions
-	places []*place // sorted by directory, which decides on the places of new files
+	places []*place // sorted by directory; the order decides where new files go
 }
 
-// openElsewhere adds the folder that the options name to the layer of the root.
+// openElsewhere combines root with the folder in o.Elsewhere.
 func openElsewhere(root *osFS, o *DirOptions) (FS, error) {
 	d := &splitFS{osFS: root, folder: o.Elsewhere.Name, opts: *o}
 	for _, dir := range o.Elsewhere.Dirs {
@@ -81,7 +81,7 @@ func (d *splitFS) Close() error {
 	return errors.Join(errs...)
 }
 
-// layers are the directories of the folder that are there.
+// layers returns the folder's existing directories.
 func (d *splitFS) layers() []*osFS {
 	all := make([]*osFS, 0, len(d.places))
 	for _, p := range d.places {
@@ -92,13 +92,13 @@ func (d *splitFS) layers() []*osFS {
 	return all
 }
 
-// within reports whether a name is the folder's or below it.
+// within reports whether name is the folder or a path inside it.
 func (d *splitFS) within(name string) bool {
 	name = path.Clean(name)
 	return name == d.folder || strings.HasPrefix(name, d.folder+"/")
 }
 
-// holder returns the layer that has a file, nil when none has it.
+// holder returns the layer that contains a file, or nil.
 func (d *splitFS) holder(name string) *osFS {
 	if !d.within(name) {
 		return d.osFS
@@ -116,7 +116,7 @@ func notThere(op, name string) error { return &fs.PathError{Op: op, Path: name, 
 func (d *splitFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	files := d.holder(name)
 	if files == nil && flag&os.O_CREATE != 0 {
-		if err := d.MkdirAll(d.folder, perm); err != nil { // a directory may have been added to others
+		if err := d.MkdirAll(d.folder, perm); err != nil { // the list may include a new directory
 			return nil, err
 		}
 		files = d.choose(name)
@@ -127,8 +127,8 @@ func (d *splitFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error
 	return files.OpenFile(name, flag, perm)
 }
 
-// choose returns the layer for a new file, by the rule of RocketMQ: the number of the segment decides, in the order of the
-// directories' names, without those whose disks are nearly full.
+// choose returns the layer for a new file. As in RocketMQ, the segment's number indexes the sorted directories whose disks
+// are not nearly full.
 func (d *splitFS) choose(name string) *osFS {
 	size := d.segmentSize()
 	var all, roomy []*osFS
@@ -156,7 +156,7 @@ func (d *splitFS) choose(name string) *osFS {
 	return roomy[number%int64(len(roomy))]
 }
 
-// segmentSize is the length in bytes of the longest segment that is there, 0 without one. All of a folder have one length.
+// segmentSize returns the length in bytes of the longest segment, or 0 if there is none.
 func (d *splitFS) segmentSize() (size int64) {
 	entries, err := d.ReadDir(d.folder)
 	if err != nil {
@@ -173,7 +173,7 @@ func (d *splitFS) segmentSize() (size int64) {
 	return size
 }
 
-// MkdirAll makes the directories of the folder too when it is the folder.
+// MkdirAll creates a directory. For the split folder, it creates the directories behind it.
 func (d *splitFS) MkdirAll(name string, perm fs.FileMode) error {
 	if !d.within(name) {
 		return d.osFS.MkdirAll(name, perm)
@@ -191,8 +191,7 @@ func (d *splitFS) MkdirAll(name string, perm fs.FileMode) error {
 	return nil
 }
 
-// Rename renames within one directory. To another one it returns an error as a file system does when the new name is on another
-// device.
+// Rename renames a file within one layer. Between layers it returns a cross-device error.
 func (d *splitFS) Rename(oldname, newname string) error {
 	from := d.holder(oldname)
 	switch {
@@ -207,7 +206,7 @@ func (d *splitFS) Rename(oldname, newname string) error {
 // locks are released together.
 type locks []io.Closer
 
-// Close releases all.
+// Close releases all locks.
 func (l locks) Close() error {
 	var errs []error
 	for _, lock := range l {
@@ -216,8 +215,7 @@ func (l locks) Close() error {
 	return errors.Join(errs...)
 }
 
-// Lock locks the directories of the folder too. Another store may name them, as a copy of this one does, and its writer would take
-// a lock in its own root only.
+// Lock also locks the folder's directories, because a copy of this store may point to them from another root.
 func (d *splitFS) Lock(name string) (io.Closer, error) {
 	root, err := d.osFS.Lock(name)
 	if err != nil {
@@ -245,7 +243,7 @@ func (d *splitFS) Remove(name string) error {
 	return files.Remove(name)
 }
 
-// ReadDir lists the folder as one, and the root with the folder in it.
+// ReadDir merges the folder's directories into one listing, and includes the folder when it lists the root.
 func (d *splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if !d.within(name) {
 		entries, err := d.osFS.ReadDir(name)
@@ -271,7 +269,7 @@ func (d *splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 				all = append(all, e)
 			} else if _, isSegment := ParseSegmentName(e.Name()); isSegment {
 				return nil, &CorruptError{File: path.Join(name, e.Name()), Err: fmt.Errorf(
-					"the file is there twice, in %s and in %s: move the wrong one away", other, files.root.Name())}
+					"the file exists in both %s and %s: move the wrong one away", other, files.root.Name())}
 			}
 			holders[e.Name()] = files.root.Name()
 		}
@@ -283,7 +281,7 @@ func (d *splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	return all, nil
 }
 
-// withFolder puts the folder into the entries of the root, in place of what has its name there.
+// withFolder adds the folder to the root's entries, replacing an entry of the same name.
 func (d *splitFS) withFolder(entries []fs.DirEntry) ([]fs.DirEntry, error) {
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == d.folder })
 	layers := d.layers()
@@ -298,13 +296,13 @@ func (d *splitFS) withFolder(entries []fs.DirEntry) ([]fs.DirEntry, error) {
 	return slices.Insert(entries, i, fs.FileInfoToDirEntry(folderInfo{info, d.folder})), nil
 }
 
-// folderInfo is the information on a directory under another name.
+// folderInfo describes a directory under another name.
 type folderInfo struct {
 	fs.FileInfo
 	name string
 }
 
-// Name is the name in the store.
+// Name returns the folder's name in the store.
 func (i folderInfo) Name() string { return i.name }
 
 func (d *splitFS) SyncDir(name string) error {
@@ -319,7 +317,7 @@ func (d *splitFS) SyncDir(name string) error {
 	return nil
 }
 
-// SyncAll makes everything on the file systems of all directories durable, where the system can.
+// SyncAll syncs the file systems of all directories, if the operating system supports that.
 func (d *splitFS) SyncAll() error {
 	err := d.osFS.SyncAll()
 	for _, files := range d.layers() {
@@ -330,7 +328,7 @@ func (d *splitFS) SyncAll() error {
 	return err
 }
 
-// FolderUsage is that of the disk with the most room when several hold the folder, as in RocketMQ.
+// FolderUsage returns the usage of the folder's emptiest disk, as RocketMQ does.
 func (d *splitFS) FolderUsage(name string) (Usage, error) {
 	if !d.within(name) {
 		return d.osFS.FolderUsage(name)
@@ -355,7 +353,7 @@ func (d *splitFS) FolderUsage(name string) (Usage, error) {
 	return d.Usage()
 }
 
-// Linked reports whether a file has another name, as one of a directory of which a snapshot was made.
+// Linked reports whether a file has another hard link, for example in a snapshot.
 func (d *splitFS) Linked(name string) bool {
 	files := d.holder(name)
 	return files != nil && files.Linked(name)

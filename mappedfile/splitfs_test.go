@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// openSplit opens a store whose folder log lies in directories of their own.
+// openSplit opens a store whose log folder is spread over separate directories.
 func openSplit(t *testing.T, root string, log *mappedfile.Folder) mappedfile.FS {
 	t.Helper()
 	log.Name = "log"
@@ -92,7 +92,7 @@ func TestLinksOutOfTheFolderAreRefused(t *testing.T) {
 	}
 }
 
-// Rules on disk use are about the disk that holds the folder, not that of the store's root.
+// Usage refers to the folder's disk, not the root's.
 func TestFolderUsageIsThatOfItsDisk(t *testing.T) {
 	log := golden.TempDir(t) // on another device than the root, where the machine has one
 	want, err := mappedfile.DiskUsage(openDir(t, log))

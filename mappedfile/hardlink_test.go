@@ -35,9 +35,9 @@ func TestWritingToASharedSegmentLeavesTheOtherNameAlone(t *testing.T) {
 		require.Equal(t, bytes.Repeat([]byte{1}, 8), v.Bytes())
 		require.NoError(t, q.SetEnd(4096+100))
 		require.NoError(t, q.WriteAt([]byte{9, 9}, 2)) // in place
-		_, err = q.Append(bytes.Repeat([]byte{3}, 50)) // behind the end
+		_, err = q.Append(bytes.Repeat([]byte{3}, 50)) // after the end
 		require.NoError(t, err)
-		require.Equal(t, byte(1), v.Bytes()[2]) // what was looked at before
+		require.Equal(t, byte(1), v.Bytes()[2]) // the earlier view is unchanged
 		v.Release()
 		v, err = q.View(0, 8)
 		require.NoError(t, err)
@@ -49,7 +49,7 @@ func TestWritingToASharedSegmentLeavesTheOtherNameAlone(t *testing.T) {
 		require.Equal(t, byte(9), read(t, other, first)[2])
 		require.Equal(t, byte(3), read(t, other, second)[100])
 
-		// Reading alone takes nothing out of the sharing; cutting does.
+		// Reading keeps the hard link; truncating breaks it.
 		third := filepath.Join(other, "third")
 		require.NoError(t, os.Link(filepath.Join(other, first), third))
 		kept := read(t, other, "third")

@@ -3,7 +3,6 @@ package mappedfile_test
 import (
 	"bytes"
 	"io/fs"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// R-E-010: the next segment lies ready under its own name, all zero, before it is needed.
+// The next segment exists under its final name, all zero, before it is needed.
 func TestSegmentAheadIsReadyBeforeItIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := crashfs.New(memfs.New())
@@ -31,14 +30,14 @@ func TestSegmentAheadIsReadyBeforeItIsNeeded(t *testing.T) {
 		require.NoError(t, q.Fill([]byte("b")))
 		require.NoError(t, q.Sync(0))
 		steps := fsys.Steps()
-		fsys.CrashAfter(steps) // the roll needs nothing of the disk
+		fsys.CrashAfter(steps) // the roll does no I/O
 		put(t, q, "next")
 		require.Equal(t, mappedfile.Stats{Segments: 2, Mapped: 2, MappedBytes: 2 * page, Syncs: 1, Made: 2, MadeAhead: 1}, q.Stats())
 		require.NoError(t, q.Abandon())
 	})
 }
 
-// writes tells of each WriteAt.
+// writes reports each WriteAt.
 type writes struct {
 	mappedfile.FS
 	tell func(name string, off int64, b []byte)
@@ -60,8 +59,8 @@ func (f *writesTo) WriteAt(b []byte, off int64) (int, error) {
 	return f.File.WriteAt(b, off)
 }
 
-// The blocks that the next appends go to have been written before and are on the device, so that a sync of them changes no
-// metadata; what was appended is not touched, and the last page of a segment is the last that is written (R-E-090).
+// The blocks for the next appends are zeroed and flushed in advance. Zeroing never touches appended bytes and stops at the
+// segment's end.
 func TestZerosAreWrittenAheadOfTheEndAndNeverOverWhatIsThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		zeroed := map[string][]int64{} // file -> pages
@@ -96,7 +95,7 @@ func TestZerosAreWrittenAheadOfTheEndAndNeverOverWhatIsThere(t *testing.T) {
 	})
 }
 
-// A segment that is taken while zeros are written over it has them before the first append, and none come later.
+// If a roll claims a segment during zeroing, the zeroing ends before the first append.
 func TestASegmentIsTakenBetweenItsZeros(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 64 * page
@@ -136,8 +135,7 @@ func TestASegmentIsTakenBetweenItsZeros(t *testing.T) {
 	})
 }
 
-// The end of a segment is not passed while zeros are on their way there: none come over what is written next, in the next segment or over what
-// was filled.
+// Fill waits for pending zeros, so that they cannot overwrite later writes in this segment or the next.
 func TestASegmentIsFilledWhenItsZerosAreThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 16 * page
@@ -176,7 +174,7 @@ func TestASegmentIsFilledWhenItsZerosAreThere(t *testing.T) {
 	})
 }
 
-// populates has mappings that call a function in place of faulting pages in.
+// populates has mappings that call a function instead of faulting pages in.
 type populates struct {
 	mappedfile.FS
 	in func(bytes int)
@@ -209,7 +207,7 @@ func (m *populatesMapping) Advise(_, n int, a mappedfile.Advice) error {
 	return nil
 }
 
-// The zeros of the segment made ahead come few at a time, however large a part of it the appends call for in the end.
+// The next segment is zeroed in small steps, even when a large part is due.
 func TestZerosOfTheNextSegmentComeFewAtATime(t *testing.T) {
 	const size, line = 4 << 20, 16 << 10
 	synctest.Test(t, func(t *testing.T) {
@@ -236,7 +234,8 @@ func TestZerosOfTheNextSegmentComeFewAtATime(t *testing.T) {
 	})
 }
 
-// What is ready never goes back: the last pages of a segment may come when an append goes on in the next one, and no zeros are written over it then.
+// The last pages of a segment may be prepared after appends have moved to the next one. That must not move the zeroing
+// position back.
 func TestTheNextSegmentIsBegunBesideTheLastPagesOfTheOneBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 16 * page
@@ -246,7 +245,7 @@ func TestTheNextSegmentIsBegunBesideTheLastPagesOfTheOneBefore(t *testing.T) {
 			switch zeros := bytes.Count(b, []byte{0}) == len(b); {
 			case name == seg(size) && !zeros:
 				appending = true
-				time.Sleep(time.Second) // the background comes to rest
+				time.Sleep(time.Second) // let the background finish
 				appending = false
 			case name == seg(size) && off < int64(len(line)):
 				over = over || appending
@@ -268,7 +267,7 @@ func TestTheNextSegmentIsBegunBesideTheLastPagesOfTheOneBefore(t *testing.T) {
 	})
 }
 
-// Pages are faulted in a part at a time, however quickly the appends go on behind each part.
+// Pages are faulted in by whole parts, however closely the appends follow.
 func TestPagesAreFaultedInAPartAtATime(t *testing.T) {
 	const size, ahead, line = 4 << 20, 1 << 20, 1000
 	synctest.Test(t, func(t *testing.T) {
@@ -290,7 +289,7 @@ func TestPagesAreFaultedInAPartAtATime(t *testing.T) {
 	})
 }
 
-// Where pages come slower than the appends need them, zeros are written ahead of a mapped end, and over nothing that was appended.
+// When faulting is slower than the appends, zeros are written instead, but never over appended bytes.
 func TestZerosAreWrittenWherePagesComeSlowly(t *testing.T) {
 	const size, chunk = 64 << 20, 100_000
 	for _, reserve := range []mappedfile.Reserve{mappedfile.ReserveWhole, mappedfile.ReserveStep} {
@@ -311,7 +310,7 @@ func TestZerosAreWrittenWherePagesComeSlowly(t *testing.T) {
 				time.Sleep(100 * time.Microsecond)
 			}
 			synctest.Wait()
-			if reserve == mappedfile.ReserveStep { // whose blocks may not be there
+			if reserve == mappedfile.ReserveStep { // its blocks may not be reserved
 				require.Zero(t, zeros)
 			} else {
 				require.Greater(t, zeros, 32<<20)
@@ -343,7 +342,7 @@ func TestUnusedSegmentAheadIsRemovedByCloseAndKeptByACrash(t *testing.T) {
 			require.Len(t, entries, want)
 			require.Zero(t, fsys.Mappings())
 
-			// What a crash left is used again.
+			// The file that a crash left is reused.
 			q = open(t, fsys, "log", mappedfile.Options{SegmentSize: page, Ahead: true})
 			require.NoError(t, q.SetEnd(3))
 			require.NoError(t, q.Fill([]byte("b")))
@@ -354,7 +353,7 @@ func TestUnusedSegmentAheadIsRemovedByCloseAndKeptByACrash(t *testing.T) {
 	}
 }
 
-// Also in a queue that was there before.
+// The same holds for an existing queue.
 func TestSegmentAheadIsMadeAfterReopening(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
@@ -373,7 +372,7 @@ func TestSegmentAheadIsMadeAfterReopening(t *testing.T) {
 	})
 }
 
-// A disk that is full in the background is no error until the segment is needed.
+// A full disk causes an error only when the segment is needed.
 func TestFailureToMakeASegmentAheadHarmsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := crashfs.New(memfs.New())
@@ -411,26 +410,25 @@ func TestFailedSyncOfTheDirectoryInTheBackgroundIsFinal(t *testing.T) {
 	})
 }
 
+// A goroutine that is still blocked when the bubble ends makes synctest fail the test.
 func TestNoGoroutineIsLeftAfterClose(t *testing.T) {
-	before := runtime.NumGoroutine()
-	for i := range 50 {
-		q := open(t, memfs.New(), "log", mappedfile.Options{SegmentSize: page, Ahead: true, Mode: mappedfile.Staged, Populate: page})
-		for range 5 {
-			put(t, q, strings.Repeat("x", page))
+	synctest.Test(t, func(t *testing.T) {
+		for i := range 50 {
+			q, err := mappedfile.Open(memfs.New(), "log", &mappedfile.Options{SegmentSize: page, Ahead: true, Mode: mappedfile.Staged, Populate: page})
+			require.NoError(t, err)
+			for range 5 {
+				put(t, q, strings.Repeat("x", page))
+			}
+			if i%2 == 0 {
+				require.NoError(t, q.Close())
+			} else {
+				require.NoError(t, q.Abandon())
+			}
 		}
-		if i%2 == 0 {
-			require.NoError(t, q.Close())
-		} else {
-			require.NoError(t, q.Abandon())
-		}
-		// Close waits for it, so it is gone now and not soon; its very last instructions may still run.
-		for runtime.NumGoroutine() > before {
-			runtime.Gosched()
-		}
-	}
+	})
 }
 
-// On a full disk the blocks of a segment made ahead are of use to others, and the queue does without it (R-E-010).
+// Dropping the prepared segment frees its blocks, and the queue keeps working.
 func TestSegmentAheadCanBeGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()

@@ -12,9 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// A look at what is behind the end of a new segment costs nothing for what was only reserved, and does not bring it into memory,
-// where the next look would find it: opening a store of some MiB took seconds (R-E-074).
-func TestALookBehindTheEndLeavesWhatIsReservedWhereItIs(t *testing.T) {
+// Scanning past the end must not pull reserved blocks into the page cache, or opening a small store takes seconds.
+func TestALookAfterTheEndLeavesWhatIsReservedWhereItIs(t *testing.T) {
 	const size = 64 << 20
 	dir := t.TempDir()
 	q := open(t, openDir(t, dir), "log", mappedfile.Options{SegmentSize: size, Reserve: mappedfile.ReserveWhole})
@@ -26,7 +25,7 @@ func TestALookBehindTheEndLeavesWhatIsReservedWhereItIs(t *testing.T) {
 		t.Log("this file system tells nothing of blocks that are reserved")
 		return
 	}
-	// Reading at the end, as a walk does, has the kernel read ahead, and mark where to read on.
+	// Reading at the end, as recovery does, triggers the kernel's read-ahead.
 	v, err := q.ViewSegment(0)
 	require.NoError(t, err)
 	require.Zero(t, v.Bytes()[8192])

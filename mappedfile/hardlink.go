@@ -9,18 +9,17 @@ import (
 	"strings"
 )
 
-// sharer is what an [FS] has that knows of files with several names: those of a directory and of a snapshot of it, made by hard
-// links. Linked says whether a file is such a one. Opening it for writing takes it out of the sharing first: its content is
-// copied, and the copy takes the name, so that what is written reaches no other name.
+// sharer is an [FS] that detects hard links, which snapshots use. It replaces a linked file with a private copy before
+// opening it for writing, so that writes never reach the snapshot.
 type sharer interface{ Linked(name string) bool }
 
-// linked says whether a file has another name.
+// linked reports whether a file has another hard link.
 func linked(fsys FS, name string) bool {
 	s, ok := fsys.(sharer)
 	return ok && s.Linked(name)
 }
 
-// acquireToWrite is acquire for a caller that writes: a file that is shared with a snapshot is taken out of that first.
+// acquireToWrite is like acquire, but first copies a file that is shared with a snapshot.
 func (s *segment) acquireToWrite() (*handle, error) {
 	h, err := s.acquire()
 	if err != nil || !h.shared {
@@ -35,17 +34,17 @@ func (s *segment) acquireToWrite() (*handle, error) {
 	if s.gone != nil {
 		return nil, s.gone
 	}
-	s.drop() // views of the old file go on to see what was there
+	s.drop() // existing views keep the old file
 	return s.open(os.O_RDWR, ReadWrite)
 }
 
-// Linked says whether a file has another name, as one of a directory of which a snapshot was made.
+// Linked reports whether a file has another hard link, for example in a snapshot.
 func (d *osFS) Linked(name string) bool {
 	info, err := d.root.Stat(d.path(name))
 	return err == nil && info.Mode().IsRegular() && links(info) > 1
 }
 
-// unshare copies a file that has another name, and gives the copy the name. It closes f, and opens the copy.
+// unshare replaces a hard-linked file with a copy. It closes f and opens the copy.
 func (d *osFS) unshare(name string, f *os.File, flag int) (_ *os.File, err error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -72,8 +71,8 @@ func (d *osFS) unshare(name string, f *os.File, flag int) (_ *os.File, err error
 	return d.openRegular(name, flag&^(os.O_CREATE|os.O_TRUNC|os.O_EXCL), 0)
 }
 
-// asideOf is where a copy of a file is made: in the root of the store, or, when the file is on another device, in the folder of
-// the root that holds it, since it could not be renamed otherwise.
+// asideOf returns the temporary name for a copy. It is in the store's root, unless the file is on another device. Then it
+// is in the file's top-level folder, so that the rename works.
 func (d *osFS) asideOf(name string, file fs.FileInfo) string {
 	aside := asideName(name)
 	root, err := d.root.Stat(".")
