@@ -29,7 +29,7 @@ func sum(b []byte) string {
 	return hex.EncodeToString(s[:])
 }
 
-// base is the physical offset that a segment's file name states.
+// base returns the physical offset in a segment's file name.
 func base(t testing.TB, file string) int64 {
 	t.Helper()
 	at, ok := mappedfile.ParseSegmentName(filepath.Base(file))
@@ -37,7 +37,7 @@ func base(t testing.TB, file string) int64 {
 	return at
 }
 
-// R-E-019 to R-E-023: what real brokers of three lines wrote is read field by field and written again byte for byte.
+// Records from real 3.1, 4.9 and 5.3 brokers decode field by field and encode to the same bytes.
 func TestEveryRecordOfEveryGoldenStore(t *testing.T) {
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestEveryRecordOfEveryGoldenStore(t *testing.T) {
 	}
 }
 
-// requireDamage checks that a record which the real scan lists as damaged is reported, and that the scan can go on.
+// requireDamage checks that a record which the real scan lists as damaged is reported, and that the scan can continue.
 func requireDamage(t *testing.T, want *golden.Record, more bool, s *commitlog.Scanner) {
 	t.Helper()
 	require.False(t, more)
@@ -89,7 +89,7 @@ func requireEnding(t *testing.T, segment golden.Segment, s *commitlog.Scanner, b
 	t.Helper()
 	require.False(t, s.Next(), "record at %d behind the last", s.Offset())
 	switch segment.Why {
-	case "blank record": // what is left is at least the header, which states how much it is (R-E-023)
+	case "blank record": // the header must fit, and it holds the remaining length
 		require.Equal(t, commitlog.EndBlank, s.Ending())
 		require.Equal(t, segment.End, s.Offset())
 		require.NoError(t, s.Err())
@@ -97,7 +97,7 @@ func requireEnding(t *testing.T, segment golden.Segment, s *commitlog.Scanner, b
 		require.True(t, commitlog.IsBlank(left))
 		require.Equal(t, left[:commitlog.BlankSize], commitlog.AppendBlank(nil, len(left)))
 	case "zero size":
-		if s.Ending() == commitlog.EndDamage { // the last record is torn, and the account counts it as one
+		if s.Ending() == commitlog.EndDamage { // the expected data counts the torn last record
 			require.False(t, s.Resume())
 			return
 		}

@@ -9,16 +9,17 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// PropertyCRCSize is the length in bytes of the property that 5.2.0 and later may end a record with: its name, 0x01, ten
+// PropertyCRCSize is the length in bytes of the optional last property of RocketMQ 5.2.0 and later: name, 0x01, ten
 // digits, 0x02.
 const PropertyCRCSize = len(message.PropertyCRC32) + 1 + propertyCRCDigits + 1
 
 const propertyCRCDigits = 10
 
-// PropertyCRC reads the __CRC32# property at the end of a whole record, and computes what it should be: the CRC-32 of all
-// bytes before it without the top bit. The record is sound when the two are equal; ok is false for a record that does
-// not end with that property. Its digits are stored least significant first; where they are no such number, stored is
-// 0xFFFFFFFF, which is never computed.
+// PropertyCRC returns the stored and the computed value of a record's __CRC32# property. They are equal in an intact
+// record. It returns false if the record does not end with that property.
+//
+// The value is the CRC-32 of all preceding bytes without its top bit, stored least significant digit first. For invalid
+// digits, stored is 0xFFFFFFFF, which never matches.
 func PropertyCRC(record []byte) (stored, computed uint32, ok bool) {
 	at := len(record) - PropertyCRCSize
 	if at < MinRecordSize || record[len(record)-1] != 0x02 {
@@ -28,7 +29,7 @@ func PropertyCRC(record []byte) (stored, computed uint32, ok bool) {
 	if string(property[:len(message.PropertyCRC32)]) != message.PropertyCRC32 || property[len(message.PropertyCRC32)] != 0x01 {
 		return 0, 0, false
 	}
-	// The property may be there without being one of its own: the end of another value, or behind the record's properties.
+	// The same bytes could be the end of another value, or lie after the properties.
 	if !endsProperties(record, at) {
 		return 0, 0, false
 	}
@@ -36,7 +37,7 @@ func PropertyCRC(record []byte) (stored, computed uint32, ok bool) {
 	return parseReversed(digits), propertyCRC(record[:at]), true
 }
 
-// endsProperties says whether at is where an item of the record's properties starts.
+// endsProperties reports whether one of the record's properties starts at position at.
 func endsProperties(record []byte, at int) bool {
 	r, err := Decode(record)
 	if err != nil || int(r.Size) != len(record) {
@@ -59,9 +60,8 @@ func parseReversed(digits []byte) uint32 {
 	return uint32(min(n, math.MaxUint32))
 }
 
-// AppendPropertyCRC ends a record with its __CRC32# property. The argument is the record up to there, with the queue
-// offset, physical offset and store time filled in, its size and properties length counting the [PropertyCRCSize] bytes
-// that come, and its other properties, if any, ended with 0x02.
+// AppendPropertyCRC appends the __CRC32# property to an otherwise complete record. The record's size and properties length
+// must already include [PropertyCRCSize]. Any other properties must end with 0x02.
 func AppendPropertyCRC(record []byte) []byte {
 	n := propertyCRC(record)
 	record = append(record, message.PropertyCRC32+"\x01"...)
@@ -75,14 +75,14 @@ func AppendPropertyCRC(record []byte) []byte {
 // reservedCRC is the property before its digits are known.
 const reservedCRC = message.PropertyCRC32 + "\x01" + "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00" + "\x02"
 
-// ReservePropertyCRC has the record that b holds from a byte on end with the __CRC32# property. [Log.Append] fills in its digits. An
-// error matches [ErrMessageIllegal]: the properties have no room for it.
+// ReservePropertyCRC adds a placeholder for the __CRC32# property to the record at b[from:]. [Log.Append] fills in the
+// digits. If the properties have no room, the error matches [ErrMessageIllegal].
 func ReservePropertyCRC(b []byte, from int) ([]byte, error) {
 	r, err := Decode(b[from:])
 	if err != nil {
 		return b, err
 	}
-	if _, _, ok := PropertyCRC(b[from:]); ok { // of a record that is stored again
+	if _, _, ok := PropertyCRC(b[from:]); ok { // a record that is stored again already has one
 		return append(b[:len(b)-PropertyCRCSize], reservedCRC...), nil
 	}
 	properties, lengthAt := len(r.Properties), len(b)-len(r.Properties)-2

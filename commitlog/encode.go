@@ -4,19 +4,21 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ErrMessageIllegal is the class of every [LimitError]: the message cannot be stored, and no byte of it was.
+// ErrMessageIllegal matches every [LimitError]. No part of the message was stored.
 var ErrMessageIllegal = errors.New("message illegal")
 
-// LimitError says which part of a message is beyond what the format or the store allows.
+// LimitError reports the part of a message that exceeds a limit of the format or the store.
 type LimitError struct {
 	What        string // "topic", "properties", "body", "record", "queue id", …
 	Size, Limit int64  // bytes
-	Text        string // instead of the sizes, where they mean nothing
+	Text        string // the reason, if it is not a size
 }
 
 func (e *LimitError) Error() string {
@@ -29,12 +31,14 @@ func (e *LimitError) Error() string {
 // Is makes a LimitError match ErrMessageIllegal.
 func (e *LimitError) Is(target error) bool { return target == ErrMessageIllegal }
 
-// recordAllowance is what a record may have beyond the body's limit where that limit is on the body.
+// recordAllowance is the extra size allowed for a record when the dialect limits only the body.
 const recordAllowance = 64 << 10
 
-// AppendMessage appends the record of a message to b. Queue offset, physical offset and store time are left for
-// [Log.Append] to fill in. Of the system flag the two host bits follow the hosts. The limits are the dialect's, with
-// maxMessageSize (bytes) in place of its default unless that is 0. Errors match ErrMessageIllegal, and b is then returned as it was.
+// AppendMessage appends a message's record to b. It sets the IPv6 bits of the system flag from the hosts. [Log.Append]
+// fills in the queue offset, physical offset and store time.
+//
+// The dialect's limits apply; a non-zero maxMessageSize (bytes) replaces its default size limit. On error, b is returned
+// unchanged and the error matches [ErrMessageIllegal].
 func AppendMessage(b []byte, m *message.Message, d *dialect.Dialect, maxMessageSize int32) ([]byte, error) {
 	r, size := recordOf(m, d)
 	if err := checkFormat(m, d); err != nil {
@@ -47,13 +51,13 @@ func AppendMessage(b []byte, m *message.Message, d *dialect.Dialect, maxMessageS
 	return appendTexts(r.appendHead(b, size), r.Magic, m.Topic, m.Properties), nil
 }
 
-// CheckSize reports whether a message is larger than maxMessageSize allows, in the same way as [AppendMessage].
+// CheckSize returns the error that [AppendMessage] would return for a message larger than maxMessageSize.
 func CheckSize(m *message.Message, d *dialect.Dialect, maxMessageSize int32) error {
 	_, size := recordOf(m, d)
 	return checkSize(m, size, d, maxMessageSize)
 }
 
-// recordOf returns the message's record without its texts and its CRC, and the size of the whole record in bytes.
+// recordOf returns the message's record without topic, properties and CRC, and the full record's size in bytes.
 func recordOf(m *message.Message, d *dialect.Dialect) (r Record, size int) {
 	r = Record{
 		Magic: MagicV1, QueueID: m.QueueID, Flag: m.Flag, BornTimestamp: m.BornTimestamp, BornHost: m.BornHost,
@@ -76,7 +80,7 @@ func recordOf(m *message.Message, d *dialect.Dialect) (r Record, size int) {
 // checkFormat checks the limits of the record's format.
 func checkFormat(m *message.Message, d *dialect.Dialect) error {
 	most := d.MaxTopicLength
-	if len(m.Topic) > len(retryPrefix) && m.Topic[:len(retryPrefix)] == retryPrefix {
+	if len(m.Topic) > len(systopic.RetryPrefix) && strings.HasPrefix(m.Topic, systopic.RetryPrefix) {
 		most = d.MaxRetryTopicLength
 	}
 	switch {
@@ -94,7 +98,7 @@ func checkFormat(m *message.Message, d *dialect.Dialect) error {
 	return nil
 }
 
-// checkSize checks the limit that the store has been given for messages.
+// checkSize checks the configured message size limit.
 func checkSize(m *message.Message, size int, d *dialect.Dialect, maxMessageSize int32) error {
 	limit := int64(maxMessageSize)
 	if limit == 0 {
@@ -105,10 +109,8 @@ func checkSize(m *message.Message, size int, d *dialect.Dialect, maxMessageSize 
 		return &LimitError{What: "record", Size: int64(size), Limit: limit}
 	case !d.LimitsWholeRecord && int64(len(m.Body)) > limit:
 		return &LimitError{What: "body", Size: int64(len(m.Body)), Limit: limit}
-	case int64(size) > min(limit+recordAllowance, math.MaxInt32): // the record has its size in 32 bits
+	case int64(size) > min(limit+recordAllowance, math.MaxInt32): // the size field has 32 bits
 		return &LimitError{What: "record", Size: int64(size), Limit: min(limit+recordAllowance, math.MaxInt32)}
 	}
 	return nil
 }
-
-const retryPrefix = "%RETRY%"

@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// Whole segments go from the oldest on, never the last one; what is held stays readable; then nothing goes any more (R-E-006, R-G-17).
+// Segments are deleted oldest first, except the last. Held records stay readable, and a second call deletes nothing.
 func TestDeleteBeforeKeepsTheLastSegmentAndHeldViews(t *testing.T) {
 	log, err := commitlog.Open(memfs.New(), &commitlog.Options{SegmentSize: 4096})
 	require.NoError(t, err)

@@ -66,7 +66,7 @@ func recordsIn(t *testing.T, fsys mappedfile.FS) int {
 	return strings.Count(string(b), "a body")
 }
 
-// Appends that wait for one sync are written by one write, which comes before it (R-E-030).
+// Appends that share a sync also share one write.
 func TestWaitersShareOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &countFS{FS: memfs.New()}
@@ -100,8 +100,8 @@ func TestWaitersShareOneWrite(t *testing.T) {
 	})
 }
 
-// What is answered without a sync is in the file by then, where the end of the process does not reach it: records that wait for
-// none, and those whose wait ended early (R-E-030, R-D-136).
+// A record acknowledged without a sync is already in the file, so it survives a kill. That includes records whose wait
+// ended early.
 func TestWhatIsAnsweredWithoutASyncIsInTheFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &countFS{FS: memfs.New(), answer: make(chan struct{})}
@@ -131,7 +131,7 @@ func TestWhatIsAnsweredWithoutASyncIsInTheFile(t *testing.T) {
 	})
 }
 
-// Each wait has a time of its own, whoever came before it (R-E-030).
+// Each waiter has its own timeout.
 func TestEachWaiterHasItsOwnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer := make(chan struct{})
@@ -158,7 +158,7 @@ func TestEachWaiterHasItsOwnTime(t *testing.T) {
 	})
 }
 
-// A write of gathered records that fails is told to all who wait for it, and to all later ones (R-E-030).
+// A failed write is returned to all its waiters and to all later appends.
 func TestFailedWriteOfGatheredRecordsIsFinal(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	l := openGathering(t, fsys)

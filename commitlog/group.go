@@ -9,36 +9,36 @@ import (
 	"time"
 )
 
-// group is group commit: whoever finds no sync under way has a goroutine of the group do one, for all that was written by then;
-// who comes meanwhile is served by it or by the next. All only wait, so that a device that hangs holds up nobody for longer than
-// its time. Nothing is allocated once there are as many waiters as ever wait at once.
+// group implements group commit. The first waiter starts a sync, which covers everything written by then. Later waiters
+// are served by that sync or the next. Syncs run in a separate goroutine, so waiters can time out on a hung device.
+// Waiters are reused, so the steady state allocates nothing.
 type group struct {
-	// sync makes everything written so far durable and says up to where.
+	// sync makes everything written so far durable and returns the end offset.
 	sync func() (int64, error)
-	// work is g.run as a value, made once: a go statement with it allocates nothing.
+	// work caches the method value g.run, so that starting the goroutine does not allocate.
 	work func()
 
 	durable  atomic.Int64  // first offset not known to be on the device; stored by the goroutine, never goes back
 	here     atomic.Int64  // len(waiting), stored under mu
-	crowd    int64         // of the goroutine: how many waited at the end of the last sync, those behind it too
-	served   []*waiter     // of the goroutine: whom the last sync answers
-	took     time.Duration // of the goroutine: the last sync's time
-	patience time.Duration // of the goroutine: how long it waits for the crowd
+	crowd    int64         // goroutine only: number of waiters, served or not, when the last sync ended
+	served   []*waiter     // goroutine only: waiters covered by the last sync
+	took     time.Duration // goroutine only: duration of the last sync
+	patience time.Duration // goroutine only: how long gather waits
 
 	mu      sync.Mutex
 	idle    *sync.Cond  // on mu: busy has become false
-	busy    bool        // guarded by mu: the goroutine is at work; it ends when nobody waits
+	busy    bool        // guarded by mu: the goroutine is running; it exits when nobody waits
 	waiting []*waiter   // guarded by mu
-	free    []*waiter   // guarded by mu: of those who have gone
-	alarm   *time.Timer // guarded by mu: one for all, since setting one for each costs each put
-	next    time.Time   // guarded by mu: when alarm goes off; zero: it is not set
+	free    []*waiter   // guarded by mu: waiters for reuse
+	alarm   *time.Timer // guarded by mu: shared, because a timer per waiter would slow every put
+	next    time.Time   // guarded by mu: when alarm fires; zero if it is not set
 }
 
 // waiter is one goroutine that waits for its bytes to be durable.
 type waiter struct {
 	upTo     int64
 	deadline time.Time
-	wake     chan error // one place, so that nobody who has gone is waited for
+	wake     chan error // buffered, so that sending never blocks
 }
 
 func newGroup(device func() (int64, error)) *group {
@@ -75,7 +75,7 @@ func (g *group) setWaiting(list []*waiter) {
 	g.here.Store(int64(len(list)))
 }
 
-// setAlarm has expire called then. The caller holds mu.
+// setAlarm schedules expire. The caller holds mu.
 func (g *group) setAlarm(then time.Time, in time.Duration) {
 	g.next = then
 	if g.alarm == nil {
@@ -85,8 +85,8 @@ func (g *group) setAlarm(then time.Time, in time.Duration) {
 	}
 }
 
-// expire answers those whose time is over, and sets the alarm for the first of the others. While puts come it goes off once in
-// their time.
+// expire fails the waiters past their deadline and sets the alarm for the next deadline. Under steady load it runs once
+// per timeout period.
 func (g *group) expire() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -107,15 +107,15 @@ func (g *group) expire() {
 	}
 }
 
-// done gives back a waiter that is on no list any more and whose answer, if it had one, was taken.
+// done recycles a waiter. The waiter must be off the list and its channel empty.
 func (g *group) done(w *waiter) {
 	g.mu.Lock()
 	g.free = append(g.free, w)
 	g.mu.Unlock()
 }
 
-// Wait returns when all before upTo is durable. It gives ErrSyncTimeout after the timeout and the context's error when
-// that ends first; the bytes stay written in both cases.
+// Wait blocks until the bytes before upTo are durable. It returns ErrSyncTimeout or the context's error if the wait ends
+// early; the bytes stay written.
 func (g *group) Wait(ctx context.Context, upTo int64, timeout time.Duration) error {
 	if g.durable.Load() >= upTo {
 		return nil
@@ -130,7 +130,7 @@ func (g *group) Wait(ctx context.Context, upTo int64, timeout time.Duration) err
 	}
 }
 
-// leave takes a waiter that gave up off the list. If it was answered in the meantime, that counts.
+// leave removes a waiter that gave up. A result that writeErr in the meantime takes precedence.
 func (g *group) leave(w *waiter, why error) error {
 	g.mu.Lock()
 	if i := slices.Index(g.waiting, w); i >= 0 {
@@ -142,8 +142,8 @@ func (g *group) leave(w *waiter, why error) error {
 	return <-w.wake
 }
 
-// Settle returns when no sync is under way.
-func (g *group) Settle() {
+// waitIdle blocks until no sync is running.
+func (g *group) waitIdle() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.busy {
@@ -155,16 +155,16 @@ func (g *group) Settle() {
 	}
 }
 
-// The bounds of how long a sync lets others run first. The yields count where time stands still, or nobody is there to run.
+// Limits for gather. The yield count ends the wait when the clock is frozen or no other goroutine can run.
 const (
 	leastPatience = 20 * time.Microsecond
 	mostPatience  = 500 * time.Microsecond
 	maxYields     = 1 << 12
 )
 
-// gather waits until as many are there as at the last sync. Those whom it answered are about to write again; a sync that
-// begins without them serves the few who came too late for the last one, and every put takes two syncs. It waits longer when
-// that pays, up to half the time of a sync, and less when those it waits for do not come.
+// gather delays a sync until as many writers wait as last time. The writers just served are about to write again; starting
+// without them would make every put wait for two syncs. The delay grows while it helps, up to half the duration of a sync,
+// and shrinks otherwise.
 func (g *group) gather() {
 	missing := g.crowd - g.here.Load()
 	if missing <= 0 {
@@ -188,7 +188,7 @@ func (g *group) gather() {
 	g.patience = max(g.patience, leastPatience)
 }
 
-// run syncs until nobody waits, and answers all whom a sync served.
+// run syncs and wakes the covered waiters until none are left.
 func (g *group) run() {
 	for {
 		g.gather()
@@ -199,7 +199,7 @@ func (g *group) run() {
 			g.durable.Store(durable)
 		}
 		g.split(durable, err != nil)
-		for _, w := range g.served { // without the lock, which each of them takes next
+		for _, w := range g.served { // outside the lock, which each waiter takes next
 			w.wake <- err
 		}
 		clear(g.served)
@@ -214,7 +214,7 @@ func (g *group) run() {
 	}
 }
 
-// split moves those whom a sync answers from the list to served.
+// split moves the waiters that a sync covered to served.
 func (g *group) split(durable int64, all bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 )
 
-// TestOneSyncServesAllWhoWriteAgain counts syncs: each serves all writers, not half of them. R-E-030.
+// Each sync must serve all writers, not half of them.
 func TestOneSyncServesAllWhoWriteAgain(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // yielding then has an order
 	const writers, puts = 16, 100

@@ -16,52 +16,52 @@ import (
 
 // Errors that callers branch on, besides those of package mappedfile.
 var (
-	// ErrSyncTimeout says that the record is stored but was not known to be durable in time. Java: FLUSH_DISK_TIMEOUT.
+	// ErrSyncTimeout means that the record is stored, but its sync did not finish in time. Java: FLUSH_DISK_TIMEOUT.
 	ErrSyncTimeout = errors.New("stored, but not synced in time")
-	// ErrNotAtEnd says that bytes of a replica do not start where the log ends.
+	// ErrNotAtEnd means that replicated bytes do not start at the end of the log.
 	ErrNotAtEnd = errors.New("offset is not the end of the log")
 )
 
-// Sequence hands out the queue offsets of one queue. [Log.Append] calls it with the append lock held, so in log order.
+// Sequence assigns the offsets of one queue. [Log.Append] calls it under the append lock, and therefore in log order.
 type Sequence interface {
-	// NextOffset is the offset that the next record gets.
+	// NextOffset returns the queue offset for the next record.
 	NextOffset() int64
-	// Advance moves it on by n, once the records are in the log.
+	// Advance adds n to the offset after the records are written.
 	Advance(n int64)
 }
 
-// Result says where an append went.
+// Result describes the records of one append.
 type Result struct {
 	PhysicalOffset int64 // of the first record
-	Size           int   // bytes, of all records together
+	Size           int   // total bytes
 	QueueOffset    int64 // of the first record
 	Records        int
-	StoreTimestamp int64 // ms, of all of them
+	StoreTimestamp int64 // ms, the same for all records
 }
 
-// Log is an append-only run of segments. Its methods may be called from many goroutines.
-// Lock order: appendMu before any lock of package mappedfile.
+// Log is an append-only sequence of segments. It is safe for concurrent use. Lock order: appendMu before any lock of
+// package mappedfile.
 type Log struct {
 	opts  Options // set by Open, read-only after it
 	queue *mappedfile.Queue
 	group *group
-	grown chan struct{} // one place: something was appended since it was last taken
-	// gathers: appends that wait leave their bytes in a buffer of the queue, which the sync that they wait for writes at once.
+	grown chan struct{} // capacity 1; signals new bytes
+	// gathers is set if waiting appends are buffered and written together just before their sync.
 	gathers bool
 
 	appendMu sync.Mutex // held by Append, Truncate and the roll to a new segment
 	lastTime int64      // guarded by appendMu: store time of the last record appended, 0 before the first
 	closed   bool       // guarded by appendMu
-	sealed   bool       // guarded by appendMu: nothing is appended any more
+	sealed   bool       // guarded by appendMu: appends are refused
 
-	foreign atomic.Bool  // AppendRaw was called: what is there was not all made here
-	began   atomic.Int64 // where the empty log was made to begin; readers that wait before it go on there
+	foreign atomic.Bool  // AppendRaw was called, so some records were encoded elsewhere
+	began   atomic.Int64 // offset passed to Begin; readers before it skip ahead
 
 	stop    context.CancelFunc
 	flusher sync.WaitGroup
 }
 
-// Open opens the log in fsys as it lies; it does not recover. Until [Log.SetEnd] the log ends where its last file ends.
+// Open opens the log without recovering it. Until [Log.SetEnd] is called, the log ends where its last file ends.
 func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
@@ -74,7 +74,7 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 	q, err := mappedfile.Open(fsys, opts.Dir, &mappedfile.Options{
 		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: opts.Reserve, Ahead: !opts.NoAhead, Populate: opts.Populate, ZeroAhead: opts.ZeroAhead,
 		Mode: opts.Write, Committed: l.signalGrown, Budget: opts.Budget, FileMode: opts.FileMode, DirMode: opts.DirMode, Logger: opts.Logger,
-		// Size and magic come last: 3.1.4's recovery accepts a record of which a killed process wrote all but the end.
+		// Write size and magic last, because 3.1.4's recovery would accept a record whose end is missing.
 		HeadLast: BlankSize,
 	})
 	if err != nil {
@@ -117,19 +117,19 @@ func (l *Log) flush(ctx context.Context) {
 	}
 }
 
-// Queue is the run of segments below the log, for recovery, retention and forensics.
+// Queue returns the underlying segments, for recovery, retention and inspection.
 func (l *Log) Queue() *mappedfile.Queue { return l.queue }
 
-// SegmentSize is the length of each segment in bytes.
+// SegmentSize returns the length of each segment in bytes.
 func (l *Log) SegmentSize() int64 { return l.opts.SegmentSize }
 
-// Bounds gives the offset of the first byte that the log still has, and the offset behind the last record.
+// Bounds returns the offset of the log's first byte and the offset after its last record.
 func (l *Log) Bounds() (start, end int64) { return l.queue.Bounds() }
 
-// Flushed is the offset up to which everything is durable.
+// Flushed returns the end of the durable bytes.
 func (l *Log) Flushed() int64 { return l.queue.Flushed() }
 
-// SetEnd tells a log that was opened where it ends; recovery found out. lastTime is the last record's store time, 0 if there is none.
+// SetEnd sets the end that recovery found. lastTime is the last record's store time, or 0 if there is no record.
 func (l *Log) SetEnd(end, lastTime int64) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -137,7 +137,7 @@ func (l *Log) SetEnd(end, lastTime int64) error {
 	return l.queue.SetEnd(end)
 }
 
-// Truncate cuts everything from end on, on disk as well. lastTime is as in SetEnd.
+// Truncate removes everything at and after end from the disk. lastTime is as in [Log.SetEnd].
 func (l *Log) Truncate(end, lastTime int64) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -145,7 +145,7 @@ func (l *Log) Truncate(end, lastTime int64) error {
 	return l.queue.TruncateAfter(end)
 }
 
-// Begin makes an empty log start at offset: where a replica's first bytes lie, or where an emptied log went on.
+// Begin makes an empty log start at offset, as a new replica or an emptied store requires.
 func (l *Log) Begin(offset int64) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -160,14 +160,15 @@ func (l *Log) begin(offset int64) error {
 	return nil
 }
 
-// Append writes one record, or several that follow one another in run, at the end of the log: all or none, in one
-// segment. Run is what [AppendMessage] made; its queue offsets, physical offsets and store times are filled in here, in
-// the caller's bytes, and birth times that are [BornWhenStored], and what [ReservePropertyCRC] left open. With seq nil the queue offsets stay as they are. Under [SyncGroup], and with wait, it returns after
-// the records are durable.
+// Append writes the records in run, encoded by [AppendMessage], to one segment: all of them or none. Under [SyncGroup]
+// with wait set, it returns once they are durable.
 //
-// A [LimitError] means that run cannot fit a segment. A full disk matches syscall.ENOSPC: nothing was written, and a
-// later append may succeed. ErrSyncTimeout and the context's error mean that the records are stored. After a failed sync
-// every append fails with its error.
+// Append modifies run. It fills in physical offsets, store times, [BornWhenStored] and a CRC reserved by
+// [ReservePropertyCRC]. It also assigns queue offsets, unless seq is nil.
+//
+// A [LimitError] means that run is too large for a segment. On a full disk the error matches syscall.ENOSPC, nothing is
+// written, and a later append may succeed. After [ErrSyncTimeout] or a context error, the records are stored. After a
+// failed sync, every append returns that sync's error.
 func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (Result, error) {
 	if int64(len(run))+BlankSize > l.opts.SegmentSize {
 		return Result{}, &LimitError{What: "record", Size: int64(len(run)), Limit: l.opts.SegmentSize - BlankSize}
@@ -176,10 +177,10 @@ func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (
 	res, err := l.append(run, seq)
 	l.appendMu.Unlock()
 	if err != nil {
-		l.signalGrown() // a blank may have moved the end over the border of a segment
+		l.signalGrown() // a blank may have moved the end to the next segment
 		return Result{}, err
 	}
-	if err := l.arrive(wait); err != nil {
+	if err := l.afterAppend(wait); err != nil {
 		return Result{}, err
 	}
 	if wait {
@@ -188,9 +189,8 @@ func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (
 	return res, err
 }
 
-// arrive is called behind each append: the dispatcher has work, and what nobody waits for has to be in the file, where the
-// death of the process does not reach it.
-func (l *Log) arrive(waits bool) error {
+// afterAppend wakes the dispatcher. It also writes buffered records that no caller waits for, so that they survive a kill.
+func (l *Log) afterAppend(waits bool) error {
 	switch {
 	case !l.gathers:
 		l.signalGrown()
@@ -227,14 +227,14 @@ func (l *Log) append(run []byte, seq Sequence) (Result, error) {
 	return res, nil
 }
 
-// Wait returns when everything before the offset upTo is durable, under [SyncGroup]; under another policy at once. The
-// errors are those of Append.
+// Wait blocks until the bytes before upTo are durable, under [SyncGroup]. Under other policies it returns at once. It
+// returns the same errors as [Log.Append].
 func (l *Log) Wait(ctx context.Context, upTo int64) error {
 	if l.opts.Sync != SyncGroup {
 		return nil
 	}
 	err := l.group.Wait(ctx, upTo, l.opts.SyncTimeout)
-	if err != nil && l.gathers { // who gives up has stored it all the same
+	if err != nil && l.gathers { // the record must be stored even if its caller gives up
 		if err := l.queue.Commit(); err != nil {
 			return err
 		}
@@ -242,7 +242,7 @@ func (l *Log) Wait(ctx context.Context, upTo int64) error {
 	return err
 }
 
-// refused says why nothing is appended, if so. The caller holds appendMu.
+// refused returns an error if the log accepts no appends. The caller holds appendMu.
 func (l *Log) refused() error {
 	switch {
 	case l.closed, l.sealed:
@@ -253,14 +253,14 @@ func (l *Log) refused() error {
 	return nil
 }
 
-// Hold runs f while nothing is appended. It is for whoever changes what a [Sequence] hands out.
+// Hold runs f while appends are blocked. Use it to change a [Sequence].
 func (l *Log) Hold(f func()) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	f()
 }
 
-// Seal refuses all appends from now on and gives the offset where the log then ends for good.
+// Seal refuses all further appends and returns the final end of the log.
 func (l *Log) Seal() int64 {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -268,10 +268,12 @@ func (l *Log) Seal() int64 {
 	return l.queue.Written()
 }
 
-// BornWhenStored as a BornTimestamp has [Log.Append] put the store time there. A clock costs as much as copying a small record.
+// BornWhenStored is a BornTimestamp that [Log.Append] replaces with the store time. It saves a clock read, which costs as
+// much as copying a small record.
 const BornWhenStored = math.MinInt64
 
-// stamp fills in what only the append lock can know, and counts the records of run. A negative queue offset is none.
+// stamp fills in offsets and times and returns the number of records in run. A negative queueOffset leaves the queue
+// offsets unchanged.
 func stamp(run []byte, offset, storeTime, queueOffset int64) int {
 	n := 0
 	for at := 0; at < len(run); n++ {
@@ -291,7 +293,7 @@ func stamp(run []byte, offset, storeTime, queueOffset int64) int {
 	return n
 }
 
-// storeTimePosition is where the store time lies in a record.
+// storeTimePosition returns the position of the store time in a record.
 func storeTimePosition(r []byte) int {
 	if message.SysFlag(binary.BigEndian.Uint32(r[posSysFlag:])).Has(message.FlagBornHostIPv6) {
 		return posStoreTimestamp + ipv6Extra
@@ -299,16 +301,16 @@ func storeTimePosition(r []byte) int {
 	return posStoreTimestamp
 }
 
-// AppendRaw appends bytes of another log as they are, at the offset where they lay there: a replica's feed, cut anywhere,
-// blanks included. It gives ErrNotAtEnd when offset is not the end of this log; an empty log begins at the first offset.
-// After another error the log may have taken the front of b: go on at the end of [Log.Bounds].
+// AppendRaw appends replicated bytes unchanged at their original offset. They may include blanks and may end inside a
+// record. An empty log starts at offset; otherwise offset must be the end, or the error is [ErrNotAtEnd]. After any other
+// error, part of b may be written: resume at the end of [Log.Bounds].
 func (l *Log) AppendRaw(ctx context.Context, offset int64, b []byte, wait bool) error {
-	l.foreign.Store(true) // before anybody can read them
+	l.foreign.Store(true) // before the bytes become readable
 	l.appendMu.Lock()
 	err := l.appendRaw(offset, b)
 	l.appendMu.Unlock()
-	if arrived := l.arrive(wait && err == nil); err == nil { // some of b may be there
-		err = arrived
+	if writeErr := l.afterAppend(wait && err == nil); err == nil { // part of b may be written
+		err = writeErr
 	}
 	if err != nil {
 		return err
@@ -338,12 +340,12 @@ func (l *Log) appendRaw(offset int64, b []byte) error {
 		}
 		b = b[n:]
 	}
-	l.lastTime = 0 // not known: the records are another clock's
+	l.lastTime = 0 // unknown, because another clock stamped the records
 	return nil
 }
 
-// Grown is signalled, with one place, when something was appended, and when staged bytes can be read. It is for the one
-// dispatcher.
+// Grown returns a channel that is signalled when bytes are appended or become readable. Signals coalesce, so it supports
+// only one receiver.
 func (l *Log) Grown() <-chan struct{} { return l.grown }
 
 func (l *Log) signalGrown() {
@@ -353,8 +355,8 @@ func (l *Log) signalGrown() {
 	}
 }
 
-// Sync makes everything that was appended before the call durable. It returns the end of the log and the store time of
-// its last record (0 if unknown) as they were then: what a checkpoint may claim.
+// Sync makes all earlier appends durable. For the checkpoint, it returns the end that it covered and the store time of the
+// last covered record (0 if unknown).
 func (l *Log) Sync() (end, storeTime int64, err error) {
 	l.appendMu.Lock()
 	end, storeTime = l.queue.Written(), l.lastTime
@@ -362,7 +364,7 @@ func (l *Log) Sync() (end, storeTime int64, err error) {
 	return end, storeTime, l.queue.Sync(0)
 }
 
-// Close syncs, stops the background and closes. A second call does nothing.
+// Close syncs the log, stops background work and closes the files. It is safe to call twice.
 func (l *Log) Close() error {
 	if !l.shut() {
 		return nil
@@ -394,6 +396,6 @@ func (l *Log) shut() bool {
 		l.stop()
 	}
 	l.flusher.Wait()
-	l.group.Settle()
+	l.group.waitIdle()
 	return true
 }

@@ -40,7 +40,7 @@ func openLog(t testing.TB, fsys mappedfile.FS, o commitlog.Options) *commitlog.L
 	return l
 }
 
-// Records roll to the next segment where size + 8 does not fit, behind a blank (R-E-023).
+// If a record plus 8 bytes does not fit, a blank ends the segment.
 func TestAppendRollsWhenARecordDoesNotFit(t *testing.T) {
 	l := openLog(t, memfs.New(), commitlog.Options{})
 	exact := make([]byte, 4096-8-commitlog.MinRecordSize-1)
@@ -61,8 +61,7 @@ func TestAppendRollsWhenARecordDoesNotFit(t *testing.T) {
 	require.Equal(t, 2, n)
 }
 
-// What is read together is what is read one by one, up to the first record that is damaged, not there or not where it says; what was not
-// given is not held (R-E-036).
+// ReadMany agrees with Read up to the first damaged, missing or misplaced record, and leaks no views.
 func TestRecordsAreReadTogetherUpToTheFirstThatCannotBe(t *testing.T) {
 	fsys := memfs.New()
 	l := openLog(t, fsys, commitlog.Options{})
@@ -77,7 +76,7 @@ func TestRecordsAreReadTogetherUpToTheFirstThatCannotBe(t *testing.T) {
 	damaged := slices.Clone(places)
 	require.NoError(t, l.Queue().WriteAt([]byte("?"), places[30].Offset+90))
 	lying := slices.Clone(places[:20])
-	lying[3].Size, lying[7].Size, lying[8].Size = -1, 1<<30, 0 // sizes are but what the queue says
+	lying[3].Size, lying[7].Size, lying[8].Size = -1, 1<<30, 0 // a queue's sizes may be wrong
 	const nothing, bodies, all = commitlog.TrustNothing, commitlog.TrustBodies, commitlog.TrustAll
 	behind := append(slices.Clone(places[:5]), commitlog.Place{Offset: end, Size: 100})
 	inside := []commitlog.Place{places[0], {Offset: places[1].Offset + 1, Size: places[1].Size}, places[2]}
@@ -129,7 +128,7 @@ func TestRecordsAreReadTogetherUpToTheFirstThatCannotBe(t *testing.T) {
 	require.Zero(t, fsys.Mappings(), "nobody holds a segment")
 }
 
-// A dispatch need not check again what was encoded a moment ago, but what another store has sent.
+// Dispatch may skip the CRC of local records, but not of replicated ones.
 func TestAReaderThatTrustsItsOwnChecksWhatCameFromElsewhere(t *testing.T) {
 	source := openLog(t, memfs.New(), commitlog.Options{})
 	res, err := source.Append(t.Context(), record(t, "its body"), nil, false)
@@ -154,7 +153,7 @@ func TestAReaderThatTrustsItsOwnChecksWhatCameFromElsewhere(t *testing.T) {
 	require.ErrorIs(t, err, commitlog.ErrCRC)
 }
 
-// A run of records is one whole: it moves to the next segment together (R-E-034, R-D-097).
+// The records of one append move to the next segment together.
 func TestBatchIsAppendedAsAWhole(t *testing.T) {
 	l := openLog(t, memfs.New(), commitlog.Options{})
 	_, err := l.Append(t.Context(), record(t, string(make([]byte, 3000))), nil, false)
@@ -172,8 +171,7 @@ func TestBatchIsAppendedAsAWhole(t *testing.T) {
 	require.Equal(t, []int64{7, 8}, offsets)
 }
 
-// Many goroutines append at once; every record is whole, in one order, without a gap (R-E-029), also for a reader that
-// follows (R-E-033).
+// Concurrent appends yield complete records in one order without gaps, also for a concurrent reader.
 func TestConcurrentAppendsAreWholeAndInOrder(t *testing.T) {
 	l := openLog(t, memfs.New(), commitlog.Options{SegmentSize: 16 << 10})
 	const writers, each = 8, 200
@@ -209,7 +207,7 @@ func TestConcurrentAppendsAreWholeAndInOrder(t *testing.T) {
 	group.Wait()
 }
 
-// Bytes of a replica are taken at the end only, cut anywhere, and read when they are whole (R-E-035).
+// Replicated bytes are accepted only at the end. They may be split anywhere; a record is readable once complete.
 func TestAppendRawTakesAReplicasFeed(t *testing.T) {
 	source := openLog(t, memfs.New(), commitlog.Options{})
 	for i := range 100 {
@@ -279,7 +277,7 @@ func (s slowMapping) SyncRange(off, n int) error {
 	return s.Mapping.SyncRange(off, n)
 }
 
-// One sync serves all who wait by then (R-E-030).
+// One sync serves all current waiters.
 func TestWaitersShareOneSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		syncs := 0
@@ -303,8 +301,7 @@ func TestWaitersShareOneSync(t *testing.T) {
 	})
 }
 
-// An append gives up after the time-out or with its context, whether it was the first or found a sync under way; its record is
-// stored all the same, and durable when the device has answered (R-E-030, R-D-136).
+// Any waiter can time out or be cancelled. Its record is still stored, and becomes durable when the sync ends.
 func TestWaiterGivesUpAndTheRecordStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		device := &hungFS{FS: memfs.New(), answer: make(chan struct{})}
@@ -341,7 +338,7 @@ func TestWaiterGivesUpAndTheRecordStays(t *testing.T) {
 	})
 }
 
-// hungFS answers no sync of a mapping before its channel is closed.
+// hungFS blocks every sync of a mapping until its channel is closed.
 type hungFS struct {
 	mappedfile.FS
 	answer chan struct{}
@@ -372,7 +369,7 @@ func (h hungMapping) SyncRange(off, n int) error {
 	return h.Mapping.SyncRange(off, n)
 }
 
-// A full disk is an error, nothing is written, and appends go on when there is room (R-E-038).
+// A full disk is an error, nothing is written, and appends continue when there is room.
 func TestFullDiskIsAnErrorAndPasses(t *testing.T) {
 	fsys := memfs.New()
 	fsys.Limit(3 * 4096)
@@ -396,7 +393,7 @@ func TestFullDiskIsAnErrorAndPasses(t *testing.T) {
 	require.Equal(t, stored+1, n)
 }
 
-// The first failed sync is final: later appends are refused with it, reads go on (design.md 4.5).
+// The first failed sync is final: later appends are refused with it, reads continue.
 func TestFailedSyncIsFinal(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	l := openLog(t, fsys, commitlog.Options{Sync: commitlog.SyncGroup, NoAhead: true})
@@ -414,7 +411,7 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	v.Release()
 }
 
-// The time of a record is the system's, to the millisecond, whenever it is asked for.
+// The store time always matches the system clock to the millisecond.
 func TestRecordsAreStampedWithTheSystemsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := openLog(t, memfs.New(), commitlog.Options{SegmentSize: 1 << 20, NoAhead: true})
@@ -427,7 +424,7 @@ func TestRecordsAreStampedWithTheSystemsTime(t *testing.T) {
 	})
 }
 
-// Nothing per message allocates, whatever the policy (R-E-091).
+// Nothing per message allocates, whatever the policy.
 func TestAppendDoesNotAllocate(t *testing.T) {
 	for _, policy := range []commitlog.SyncPolicy{commitlog.SyncInterval, commitlog.SyncGroup} {
 		l := openLog(t, memfs.New(), commitlog.Options{SegmentSize: 64 << 20, Sync: policy, NoAhead: true})
@@ -443,7 +440,7 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// Every limit has its own error, and nothing is written (R-E-025).
+// Every limit has its own error, and nothing is written.
 func TestLimitsAreRefused(t *testing.T) {
 	long := func(n int) string { return string(make([]byte, n)) }
 	v6, err := message.ParseHost("[fd00::1]:10911")

@@ -13,14 +13,14 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// given is a queue offset that is given and not counted.
+// given is a Sequence with a fixed queue offset.
 type given int64
 
 func (g given) NextOffset() int64 { return int64(g) }
 func (g given) Advance(int64)     {}
 
-// TestPuttingGoldenMessagesAgainGivesTheSameLog appends the messages of each cleanly stopped store anew, with the same times,
-// hosts and properties, and compares every byte but the filler of blanks (R-E-019, R-E-023).
+// TestPuttingGoldenMessagesAgainGivesTheSameLog appends the messages of each cleanly stopped store again, with the same times,
+// hosts and properties, and compares every byte but the filler of blanks.
 func TestPuttingGoldenMessagesAgainGivesTheSameLog(t *testing.T) {
 	for _, name := range golden.Names() {
 		exp := golden.Load(t, name)
@@ -106,7 +106,7 @@ func compareLogs(t *testing.T, java, ours *commitlog.Log) {
 		for scan.Next() {
 			continue
 		}
-		if scan.Ending() == commitlog.EndBlank { // the filler behind a blank's header means nothing
+		if scan.Ending() == commitlog.EndBlank { // the filler after a blank's header means nothing
 			n = int(scan.Offset()-s) + commitlog.BlankSize
 		}
 		require.Equal(t, want.Bytes()[:n], have.Bytes()[:n])

@@ -13,9 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Read is the record at a physical offset, together with the view that its slices lie in: release that when done with
-// them. Whatever fails magic, lengths, place or CRC is a [*mappedfile.CorruptError]; an offset outside of the log gives
-// mappedfile.ErrOutOfRange.
+// Read returns the record at a physical offset and the view that backs its slices. The caller must release the view. A
+// wrong magic, length, offset or CRC is a [*mappedfile.CorruptError]. An offset outside the log returns
+// [mappedfile.ErrOutOfRange].
 func (l *Log) Read(offset int64) (Record, mappedfile.View, error) {
 	v, err := l.queue.ViewFrom(offset)
 	if err != nil {
@@ -29,29 +29,28 @@ func (l *Log) Read(offset int64) (Record, mappedfile.View, error) {
 	return r, v, nil
 }
 
-// Place is where a record lies, as a consume queue says it.
+// Place is a record's location according to a consume queue.
 type Place struct {
 	Offset int64
 	Size   int32 // bytes; it may be wrong
 }
 
-// Trust is what a reader believes of records without a look.
+// Trust selects which checks a read skips.
 type Trust int
 
-// The degrees of trust.
+// The trust levels.
 const (
-	// TrustNothing: lengths, place and the body's CRC are checked.
+	// TrustNothing checks the lengths, the physical offset and the body's CRC.
 	TrustNothing Trust = iota
-	// TrustBodies leaves out the CRC: a body that was damaged is served as it is.
+	// TrustBodies skips the CRC, so a damaged body is served.
 	TrustBodies
-	// TrustAll leaves the log's bytes alone, as the Java store does: a record is where and as long as its place says, and
-	// nothing of it is decoded but PhysicalOffset and Size. Whatever lies there is served.
+	// TrustAll checks nothing, like the Java store. Only PhysicalOffset and Size are set, from the [Place].
 	TrustAll
 )
 
-// ReadMany is [Log.Read] for several records, with trust in them. It appends them to records, and to views what their slices
-// lie in, up to the first that cannot be read: Read says why. A view may be one that lies in an earlier one of the
-// same call, so keep or release them from a place on.
+// ReadMany appends the records at places to records, and their views to views. It stops before the first unreadable
+// record; [Log.Read] returns the reason. A view may depend on an earlier one, so releasing a view invalidates all later
+// views of the same call.
 func (l *Log) ReadMany(places []Place, trust Trust, records []Record, views []mappedfile.View) ([]Record, []mappedfile.View) {
 	first, before := len(views), len(records)
 	views = l.viewMany(places, views)
@@ -59,10 +58,10 @@ func (l *Log) ReadMany(places []Place, trust Trust, records []Record, views []ma
 	records = slices.Grow(records, n)[:before+n]
 	good := 0
 	if trust == TrustAll {
-		good = believe(places[:n], records[before:], views[first:])
+		good = fillUnchecked(places[:n], records[before:], views[first:])
 	} else {
 		_ = mappedfile.Guard("", func() error {
-			l.judgeMany(places[:n], trust, records[before:], views[first:], &good)
+			l.verifyMany(places[:n], trust, records[before:], views[first:], &good)
 			return nil
 		})
 	}
@@ -74,10 +73,10 @@ func (l *Log) ReadMany(places []Place, trust Trust, records []Record, views []ma
 	return records[:before+good], views[:first+good]
 }
 
-// viewMany appends a view from each place on, up to the first that there is none of. Those in one segment are parts of one.
+// viewMany appends a view for each place and stops at the first failure. Places in one segment share a reference.
 func (l *Log) viewMany(places []Place, views []mappedfile.View) []mappedfile.View {
 	var run mappedfile.View
-	start := int64(0) // of run
+	start := int64(0) // offset of run
 	for _, p := range places {
 		if at := p.Offset - start; at >= 0 && at < int64(len(run.Bytes())) {
 			views = append(views, run.From(int(at)))
@@ -93,8 +92,8 @@ func (l *Log) viewMany(places []Place, views []mappedfile.View) []mappedfile.Vie
 	return views
 }
 
-// believe makes the records of what their places say, and gives the number of those that the log is long enough for.
-func believe(places []Place, records []Record, views []mappedfile.View) int {
+// fillUnchecked fills records from their places alone and returns how many fit in the log.
+func fillUnchecked(places []Place, records []Record, views []mappedfile.View) int {
 	for i, p := range places {
 		if p.Size < MinRecordSize || int(p.Size) > len(views[i].Bytes()) {
 			return i
@@ -104,23 +103,23 @@ func believe(places []Place, records []Record, views []mappedfile.View) int {
 	return len(places)
 }
 
-// fetchAhead is how many bytes of the records that come next are asked for while one is checked, at most as many of one record:
-// the rest of a long one is read in one direction, which the processor sees by itself.
+// fetchAhead is the number of bytes of upcoming records to prefetch, and the limit per record. The processor prefetches
+// the rest of a long record by itself.
 const fetchAhead = 4 << 10
 
-// pagesAhead is how many records ahead the first byte is loaded, so that the processor knows the page when the rest is asked for:
-// it drops what it is asked for in pages that it does not know.
+// pagesAhead is how many records in advance one byte is loaded. That fills the TLB; the processor drops prefetches that
+// miss it.
 const pagesAhead = 8
 
-// judgeMany decodes records up to the first that cannot be believed, and counts them in good. The records of a queue lie some
-// KiB from each other, so the memory of those that come next is asked for before it is read.
-func (l *Log) judgeMany(places []Place, trust Trust, records []Record, views []mappedfile.View, good *int) {
+// verifyMany decodes records up to the first invalid one and counts them in good. It prefetches, because the records of
+// one queue are usually some KiB apart.
+func (l *Log) verifyMany(places []Place, trust Trust, records []Record, views []mappedfile.View, good *int) {
 	check := trust == TrustNothing && !l.opts.TrustCRC
 	var loaded byte
 	for _, v := range views[:min(pagesAhead, len(views))] {
 		loaded |= first(v.Bytes())
 	}
-	asked, ahead := 0, 0 // records asked for; bytes of those that were not checked yet
+	asked, ahead := 0, 0 // records prefetched; bytes prefetched but not yet checked
 	for i := range views {
 		if next := i + pagesAhead; next < len(views) {
 			loaded |= first(views[next].Bytes())
@@ -128,7 +127,7 @@ func (l *Log) judgeMany(places []Place, trust Trust, records []Record, views []m
 		for ; asked < len(views) && (asked <= i || ahead < fetchAhead); asked++ {
 			ahead += fetch(views[asked].Bytes(), places[asked].Size, check)
 		}
-		if judge(&records[i], views[i].Bytes(), places[i].Offset, check) != nil {
+		if verify(&records[i], views[i].Bytes(), places[i].Offset, check) != nil {
 			break
 		}
 		*good++
@@ -144,10 +143,10 @@ func first(b []byte) byte {
 	return b[0]
 }
 
-// fetchedOf is how many bytes are asked for of a record of a size, which may be wrong, that lies at the start of b.
+// fetchedOf returns how many bytes to prefetch for the record at the start of b. The size may be wrong.
 func fetchedOf(b []byte, size int32) int { return max(0, min(len(b), int(size), fetchAhead)) }
 
-// fetch asks for the bytes of a record, or only for its ends, where all but the body is, and gives their number.
+// fetch prefetches a record, or only the parts around its body, and returns the number of bytes.
 func fetch(b []byte, size int32, body bool) int {
 	const ends = 128
 	n := fetchedOf(b, size)
@@ -164,7 +163,7 @@ func fetch(b []byte, size int32, body bool) int {
 
 func (l *Log) decode(v mappedfile.View, offset int64) (r Record, err error) {
 	fault := mappedfile.Guard(v.File(), func() error {
-		err = judge(&r, v.Bytes(), offset, !l.opts.TrustCRC)
+		err = verify(&r, v.Bytes(), offset, !l.opts.TrustCRC)
 		return nil
 	})
 	if fault != nil {
@@ -176,9 +175,9 @@ func (l *Log) decode(v mappedfile.View, offset int64) (r Record, err error) {
 	return r, nil
 }
 
-// judge decodes the record at the start of b into r and says why it is not one that can be believed at offset; check says
-// whether its body's CRC counts.
-func judge(r *Record, b []byte, offset int64, check bool) error {
+// verify decodes the record at the start of b into r and checks that it belongs at offset. If check is set, it also checks
+// the body's CRC.
+func verify(r *Record, b []byte, offset int64, check bool) error {
 	wrongBody, err := r.decodeChecked(b, check)
 	if err != nil {
 		return err
@@ -189,7 +188,7 @@ func judge(r *Record, b []byte, offset int64, check bool) error {
 	return wrongBody
 }
 
-// Header is what [Log.Peek] reads of a record without its variable parts.
+// Header holds the fixed fields that [Log.Peek] reads.
 type Header struct {
 	Size           int32
 	QueueID        int32
@@ -200,11 +199,10 @@ type Header struct {
 	PreparedTransactionOffset int64
 }
 
-// preparedBehindStoreTime is how far behind the store time the prepared offset lies: the time itself, an IPv4 host and port,
-// and the count of reconsumes.
-const preparedBehindStoreTime = 8 + 8 + 4
+// storeTimeToPrepared is the distance between those two fields: the time, an IPv4 host with port, and the reconsume count.
+const storeTimeToPrepared = 8 + 8 + 4
 
-// Peek reads the fixed fields of the record at offset, which must say that it lies there. It checks no CRC.
+// Peek reads the fixed fields of the record at offset. It checks the record's physical offset, but no CRC.
 func (l *Log) Peek(offset int64) (Header, error) {
 	v, err := l.queue.ViewFrom(offset)
 	if err != nil {
@@ -227,7 +225,7 @@ func (l *Log) Peek(offset int64) (Header, error) {
 		h.SysFlag = message.SysFlag(binary.BigEndian.Uint32(b[posSysFlag:]))
 		at := storeTimePosition(b)
 		h.StoreTimestamp = int64(binary.BigEndian.Uint64(b[at:]))
-		if at += preparedBehindStoreTime; h.SysFlag.Has(message.FlagStoreHostIPv6) {
+		if at += storeTimeToPrepared; h.SysFlag.Has(message.FlagStoreHostIPv6) {
 			at += ipv6Extra
 		}
 		if len(b) >= at+8 {
@@ -241,40 +239,40 @@ func (l *Log) Peek(offset int64) (Header, error) {
 	return h, err
 }
 
-// Reader reads a log forward from a record's start, across segments, while others append. It is for one goroutine; Close
-// releases what it holds.
+// Reader reads a log forward across segments, while appends continue. It is not safe for concurrent use. Call Close when
+// done.
 type Reader struct {
 	log  *Log
 	scan Scanner
 	view mappedfile.View
 	at   int64 // where the next record starts
-	end  int64 // of the bytes in view
+	end  int64 // end of the bytes in view
 	held bool
-	one  [1]Record // of Next
-	// TrustCRC leaves out the check of bodies, for records that were checked before.
+	one  [1]Record // buffer for Next
+	// TrustCRC skips the body's CRC check, for records that were checked before.
 	TrustCRC bool
-	// TrustOwn leaves it out for what this process has appended, as long as all of it was made here and none came by [Log.AppendRaw].
+	// TrustOwn skips the CRC check for records that this process appended, unless [Log.AppendRaw] was ever called.
 	TrustOwn bool
-	// Gap is called when the log goes on behind a hole between segments; nil: holes are passed over in silence.
+	// Gap, if not nil, is called when the reader skips a gap between segments.
 	Gap func(from, to int64)
 }
 
-// NewReader makes a reader that starts at offset.
+// NewReader returns a reader that starts at offset.
 func (l *Log) NewReader(offset int64) *Reader {
 	return &Reader{log: l, at: offset}
 }
 
-// Offset is where the next record starts, or where the log ends.
+// Offset returns the start of the next record, or the end of the log.
 func (r *Reader) Offset() int64 { return r.at }
 
-// SeekTo makes offset, a record's start, the next place to read.
+// SeekTo moves the reader to offset, which must be the start of a record.
 func (r *Reader) SeekTo(offset int64) {
 	r.drop()
 	r.at = offset
 }
 
-// Next gives the next record, valid until the next call; nil at the end of the log. It can be called again when the log
-// has grown. Bytes that cannot be believed are a [*mappedfile.CorruptError], and the reader then stays where it is.
+// Next returns the next record, which is valid until the next call. At the end of the log it returns nil; call it again
+// after the log has grown. At invalid bytes it returns a [*mappedfile.CorruptError] and does not advance.
 func (r *Reader) Next() (*Record, error) {
 	n, err := r.Read(r.one[:])
 	if n == 0 {
@@ -283,8 +281,8 @@ func (r *Reader) Next() (*Record, error) {
 	return &r.one[0], nil
 }
 
-// Read is [Reader.Next] for as many records as dst has room for and the log has now, or fewer. It gives their number, 0 at the end of
-// the log or with an error. They are valid until the next call; [Reader.Guard] is for those who touch their slices.
+// Read is like [Reader.Next] for up to len(dst) records. It returns their number, which is 0 at the end of the log and on
+// error. The records are valid until the next call. Access their slices inside [Reader.Guard].
 func (r *Reader) Read(dst []Record) (n int, err error) {
 	for {
 		if !r.held || r.at >= r.end {
@@ -293,7 +291,7 @@ func (r *Reader) Read(dst []Record) (n int, err error) {
 			}
 		}
 		fault := r.Guard(func() error {
-			for n < len(dst) && r.scan.take(&dst[n]) {
+			for n < len(dst) && r.scan.nextInto(&dst[n]) {
 				n++
 			}
 			return nil
@@ -301,26 +299,25 @@ func (r *Reader) Read(dst []Record) (n int, err error) {
 		if n > 0 {
 			r.at = dst[n-1].PhysicalOffset + int64(dst[n-1].Size)
 		}
-		r.scan.next = r.at - r.scan.base // the scan goes on behind a record that has a wrong CRC only
+		r.scan.next = r.at - r.scan.base // rewind, because the scanner advances past a wrong CRC
 		if n > 0 {
-			return n, nil // what stopped it is met again by the next call
+			return n, nil // the next call handles the reason for the stop
 		}
 		if fault != nil {
 			return 0, fault
 		}
-		more, err := r.pass()
+		more, err := r.handleStop()
 		if err != nil || !more {
 			return 0, err
 		}
 	}
 }
 
-// Guard runs f, which may touch what the slices of the records at hand point to: a fault in the mapping is an error that matches
-// [mappedfile.ErrFault] then.
+// Guard runs f, which may access the slices of the current records. A fault in the mapping becomes [mappedfile.ErrFault].
 func (r *Reader) Guard(f func() error) error { return mappedfile.Guard(r.view.File(), f) }
 
-// pass goes on where the scan stopped without a record: at a blank, at the end of what is there, at damage.
-func (r *Reader) pass() (bool, error) {
+// handleStop handles a scan that stopped at a blank, at the end of the view or at damage. It reports whether to continue.
+func (r *Reader) handleStop() (bool, error) {
 	size := r.log.opts.SegmentSize
 	segmentEnd := r.at - r.at%size + size
 	_, logEnd := r.log.Bounds()
@@ -345,7 +342,7 @@ func (r *Reader) pass() (bool, error) {
 	return false, nil
 }
 
-// fill takes the bytes from the reader's place on, as far as they go in one segment.
+// fill views the bytes from the reader's position to the end of the segment or the log.
 func (r *Reader) fill() (bool, error) {
 	r.drop()
 	start, end := r.log.Bounds()
@@ -363,7 +360,7 @@ func (r *Reader) fill() (bool, error) {
 			r.Gap(r.at, next)
 		}
 		if r.at = next; r.at >= end {
-			return false, nil // the log goes on behind the gap
+			return false, nil // the log continues after the gap
 		}
 		v, err = r.log.queue.ViewFrom(r.at)
 	}
@@ -395,11 +392,11 @@ func (r *Reader) drop() {
 	}
 }
 
-// Close releases the reader's hold on the log.
+// Close releases the reader's view.
 func (r *Reader) Close() { r.drop() }
 
-// Records yields copies of the records from offset on to the end that the log has when it gets there. It ends with the error
-// at bytes that cannot be believed. [Reader] is for those who want no copies.
+// Records yields copies of the records from offset until it catches up with the end of the log. At invalid bytes it yields
+// an error and stops. Use a [Reader] to avoid the copies.
 func (l *Log) Records(offset int64) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		r := l.NewReader(offset)

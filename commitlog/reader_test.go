@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A reader gives records together as it gives them one by one, over the ends of segments, and stays at one that is damaged (R-E-033).
+// Read and Next return the same records across segments, and both stop at damage.
 func TestAReaderGivesRecordsTogether(t *testing.T) {
 	l := openLog(t, memfs.New(), commitlog.Options{})
 	var places []int64

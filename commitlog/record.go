@@ -16,7 +16,7 @@ const (
 	MagicBlank uint32 = 0xCBD43194 // fills the end of a segment
 )
 
-// BlankSize is the length of a blank's header, and what must be left of a segment behind each record.
+// BlankSize is the length of a blank's header. At least that many bytes of a segment must remain after each record.
 const BlankSize = 8
 
 // Positions of fields that are read or filled in without decoding the whole record.
@@ -81,7 +81,7 @@ type Record struct {
 	Properties                []byte
 }
 
-// Reasons why bytes are no record; [Decode] wraps them.
+// The reasons why a record is invalid. [Decode] wraps them.
 var (
 	ErrMagic = errors.New("no record: wrong magic")
 	ErrSize  = errors.New("no record: its lengths do not add up")
@@ -90,26 +90,26 @@ var (
 	ErrTorn  = errors.New("part of the record was never written")
 )
 
-// IsBlank says whether b starts with the header of a blank, which ends a segment.
+// IsBlank reports whether b starts with the header of a blank, which ends a segment.
 func IsBlank(b []byte) bool {
 	return len(b) >= BlankSize && binary.BigEndian.Uint32(b[posMagic:]) == MagicBlank
 }
 
-// AppendBlank appends the 8 header bytes of a blank that stands for left bytes.
+// AppendBlank appends the 8-byte header of a blank whose total length is left.
 func AppendBlank(b []byte, left int) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(left))
 	return binary.BigEndian.AppendUint32(b, MagicBlank)
 }
 
-// Decode reads the record at the start of b. Body, Topic and Properties alias b. It checks the magic and that the
-// lengths add up to Size, but neither the CRC ([Record.CheckBody]) nor the place. The errors match ErrMagic or ErrSize.
+// Decode reads the record at the start of b. Body, Topic and Properties alias b. It checks the magic and the lengths, but
+// not the CRC ([Record.CheckBody]) or the physical offset. Errors match [ErrMagic] or [ErrSize].
 func Decode(b []byte) (Record, error) {
 	var r Record
 	err := r.decode(b)
 	return r, err
 }
 
-// decode is Decode into r: a scan decodes millions into the same variable.
+// decode is like Decode, but reuses r.
 func (r *Record) decode(b []byte) error {
 	at, err := r.decodeHead(b)
 	if err != nil {
@@ -118,8 +118,8 @@ func (r *Record) decode(b []byte) error {
 	return r.decodeTail(b, at)
 }
 
-// decodeChecked is decode that says, if asked, what is wrong with the body too. That is asked before anything behind the body is
-// read, so that memory is read in one direction, as it is fetched ahead. Without an error each field of r is set.
+// decodeChecked is like decode, but optionally checks the body. It does so before reading the topic, to keep memory access
+// sequential. On success, every field of r is set.
 func (r *Record) decodeChecked(b []byte, check bool) (wrongBody, err error) {
 	at, err := r.decodeHead(b)
 	if err != nil {
@@ -131,7 +131,7 @@ func (r *Record) decodeChecked(b []byte, check bool) (wrongBody, err error) {
 	return wrongBody, r.decodeTail(b, at)
 }
 
-// decodeHead reads all up to the end of the body, and gives that.
+// decodeHead decodes up to the end of the body and returns that position.
 func (r *Record) decodeHead(b []byte) (int, error) {
 	if len(b) < BlankSize {
 		return 0, fmt.Errorf("%w: %d bytes left", ErrSize, len(b))
@@ -179,7 +179,7 @@ func (r *Record) decodeHead(b []byte) (int, error) {
 	return at + int(n), nil
 }
 
-// decodeTail reads topic and properties; at is where the body ends, which [Record.decodeHead] gave.
+// decodeTail decodes the topic and the properties, which start at position at.
 func (r *Record) decodeTail(b []byte, at int) error {
 	b = b[:r.Size:r.Size]
 	t := int(int8(b[at]))
@@ -224,13 +224,13 @@ func (r *Record) CheckBody() error {
 	return nil
 }
 
-// AppendTo appends the record's bytes with every field as it stands; the lengths, the record's size and the width of the
-// topic length come from the fields that they measure and from Magic. The host bits of SysFlag must fit the hosts.
+// AppendTo appends the encoded record to b. It computes the size and the length fields, and writes all other fields
+// unchanged. Magic selects the width of the topic length. The IPv6 bits of SysFlag must match the hosts.
 func (r *Record) AppendTo(b []byte) []byte {
 	return appendTexts(r.appendHead(b, r.EncodedSize()), r.Magic, r.Topic, r.Properties)
 }
 
-// appendHead appends what stands before the topic's length, with room for a record of so many bytes.
+// appendHead grows b for a record of the given size and appends everything before the topic's length.
 func (r *Record) appendHead(b []byte, size int) []byte {
 	b = slices.Grow(b, size)
 	h := b[len(b) : len(b)+posBornHost]
@@ -252,7 +252,7 @@ func (r *Record) appendHead(b []byte, size int) []byte {
 	return append(b, r.Body...)
 }
 
-// appendTexts appends topic and properties, each behind its length.
+// appendTexts appends the topic and the properties, each prefixed with its length.
 func appendTexts[T, P []byte | string | message.Properties](b []byte, magic uint32, topic T, properties P) []byte {
 	if magic == MagicV2 {
 		b = append(b, byte(len(topic)>>8))
@@ -262,7 +262,7 @@ func appendTexts[T, P []byte | string | message.Properties](b []byte, magic uint
 	return append(b, properties...)
 }
 
-// EncodedSize is the number of bytes that AppendTo appends.
+// EncodedSize returns the number of bytes that AppendTo appends.
 func (r *Record) EncodedSize() int {
 	width := 1
 	if r.Magic == MagicV2 {
@@ -282,7 +282,7 @@ func (r *Record) Message() *message.Message {
 	}
 }
 
-// Clone returns a copy whose slices are its own, in one allocation.
+// Clone returns a deep copy, using one allocation.
 func (r *Record) Clone() Record {
 	c := *r
 	b := make([]byte, 0, len(r.Body)+len(r.Topic)+len(r.Properties))
@@ -294,5 +294,5 @@ func (r *Record) Clone() Record {
 	return c
 }
 
-// ID is the record's offset message id.
+// ID returns the record's offset message id.
 func (r *Record) ID() string { return message.OffsetID(r.StoreHost, r.PhysicalOffset) }

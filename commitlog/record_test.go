@@ -42,7 +42,6 @@ C0A80102 00009C40
 554E49515F4B455901 4330413830313032303030303138423441414332303030303030303030303030 02
 5741495401 74727565 02 5441475301 54616741`
 
-// R-E-019, R-E-020.
 func TestDecodeReadsARecordOf497(t *testing.T) {
 	b := unhex(t, record497)
 	r, err := commitlog.Decode(b)
@@ -89,7 +88,6 @@ const (
 	ip6 = "[2001:db8::1]:10911"
 )
 
-// R-E-021, R-E-022.
 func TestRecordsOfBothVersionsAndAllHostsComeBack(t *testing.T) {
 	long := strings.Repeat("t", 132)
 	for _, tt := range []struct {
@@ -119,7 +117,6 @@ func TestRecordsOfBothVersionsAndAllHostsComeBack(t *testing.T) {
 	}
 }
 
-// R-E-017, R-E-067.
 func TestDecodeRejects(t *testing.T) {
 	v1, v2 := sample(t, commitlog.MagicV1, ip4, ip4, "T", "hello"), sample(t, commitlog.MagicV2, ip6, ip6, "T", "hello")
 	put32 := func(at int, v uint32) func(b []byte) []byte {
@@ -179,7 +176,7 @@ func TestDecodedPartsCannotGrowIntoEachOther(t *testing.T) {
 	require.Equal(t, append(unhex(t, record497), "behind"...), b)
 }
 
-// R-E-023: a blank of 3.1.4 with what is left of another record behind its header.
+// In 3.1.4, a blank's header is followed by the remains of another record.
 func TestBlankIsKnownByItsMagicAlone(t *testing.T) {
 	b := unhex(t, "00000254 CBD43194 69D31461 00000000 00000007")
 	require.True(t, commitlog.IsBlank(b))

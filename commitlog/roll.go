@@ -1,8 +1,10 @@
 package commitlog
 
-// LeaveFirstSegment fills the rest of the log's very first segment with a blank, so that the next record begins the second one. It
-// does nothing when the log has gone on from there. Store calls it before the first message behind missing queue offsets:
-// RocketMQ's consumers pass over the rest of the first segment when they meet a queue unit without a message.
+// LeaveFirstSegment ends the log's very first segment with a blank. It does nothing if the log is already past that
+// segment.
+//
+// The store calls it before it writes a message after missing queue offsets. When RocketMQ's consumers meet a unit without
+// a message, they skip the rest of the first segment.
 func (l *Log) LeaveFirstSegment() error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -12,7 +14,7 @@ func (l *Log) LeaveFirstSegment() error {
 	if l.queue.Written() >= l.opts.SegmentSize {
 		return nil
 	}
-	defer l.signalGrown() // the dispatch passes over the blank, whatever becomes of the next record
+	defer l.signalGrown() // dispatch must skip the blank even if no record follows
 	return l.endSegment()
 }
 

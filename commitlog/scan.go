@@ -11,22 +11,22 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Ending says why a [Scanner] stopped.
+// Ending is the reason why a [Scanner] stopped.
 type Ending int
 
 // The endings.
 const (
-	// EndOfSegment: fewer bytes are left than a blank's header has.
+	// EndOfSegment means that fewer than [BlankSize] bytes are left.
 	EndOfSegment Ending = iota
-	// EndBlank: a blank fills the rest; the log goes on in the next segment.
+	// EndBlank means that a blank fills the rest. The log continues in the next segment.
 	EndBlank
-	// EndZeros: zeros where a record would start; nothing was written here, or it was lost.
+	// EndZeros means zeros instead of a record: nothing was written there, or it was lost.
 	EndZeros
-	// EndDamage: bytes that cannot be believed; Err says which and why.
+	// EndDamage means invalid bytes. [Scanner.Err] has the details.
 	EndDamage
 )
 
-// windowSize is what a Scanner over a file reads at a time.
+// windowSize is the number of bytes that a Scanner reads from a file at a time.
 const windowSize = 256 << 10
 
 // Scanner walks the records of one segment in order. It is the only parser of commit log bytes: recovery, reading and
@@ -37,23 +37,22 @@ const windowSize = 256 << 10
 //	}
 //	if s.Ending() == commitlog.EndDamage { report(s.Err()) }
 type Scanner struct {
-	// CheckCRC makes a wrong body CRC damage. The record is whole then: Record gives it and Resume goes on behind it.
+	// CheckCRC treats a wrong body CRC as damage. Record still returns such a record, and Resume continues after it.
 	CheckCRC bool
-	// CheckTorn makes a record damage whose topic or properties, which no checksum covers, have zeros from one border of
-	// 512 bytes in the file to the next: what a power cut leaves of a sector that was not written. It is for what was written
-	// before an unclean stop; elsewhere a property may hold zeros.
+	// CheckTorn treats a zeroed 512-byte sector in the topic or properties as damage. A power cut can leave one, and no
+	// checksum covers those fields. Use it only after an unclean stop, because a property may legitimately hold zeros.
 	CheckTorn bool
 
 	file string
 	base int64 // physical offset of the segment's first byte
 	src  io.ReaderAt
-	size int64 // bytes of the segment to look at
+	size int64 // bytes to scan
 	step int64 // bytes to read from src at a time
 
-	win    []byte // bytes of the segment from winAt on
+	win    []byte // bytes of the segment, starting at winAt
 	winAt  int64
 	pos    int64 // where the current record starts, in the segment
-	next   int64 // where the next one does
+	next   int64 // where the next record starts
 	rec    Record
 	ending Ending
 	err    error
@@ -69,31 +68,31 @@ func NewBytesScanner(file string, base int64, b []byte) *Scanner {
 	return &Scanner{CheckCRC: true, file: file, base: base, size: int64(len(b)), win: b}
 }
 
-// reset makes the scanner start over on bytes that are in memory and lie at position at of their segment.
+// reset restarts the scanner on b, which begins at position at of its segment.
 func (s *Scanner) reset(file string, base, at int64, b []byte) {
 	*s = Scanner{file: file, base: base, size: at + int64(len(b)), win: b, winAt: at, next: at, pos: at}
 }
 
-// SeekTo makes physicalOffset the place of the next record.
+// SeekTo sets the physical offset of the next record.
 func (s *Scanner) SeekTo(physicalOffset int64) { s.next, s.err = physicalOffset-s.base, nil }
 
-// Record is the current record. Its slices are valid until the next call of Next or Resume.
+// Record returns the current record. Its slices are valid until the next call of Next or Resume.
 func (s *Scanner) Record() *Record { return &s.rec }
 
-// Offset is the physical offset of the current record or, after Next gave false, of the place where the scan stopped.
+// Offset returns the physical offset of the current record, or where the scan stopped.
 func (s *Scanner) Offset() int64 { return s.base + s.pos }
 
-// Ending says why Next gave false.
+// Ending returns the reason why Next returned false.
 func (s *Scanner) Ending() Ending { return s.ending }
 
-// Err is the [*mappedfile.CorruptError] of the damage, or the error of reading; else nil.
+// Err returns the [*mappedfile.CorruptError] or read error that stopped the scan, or nil.
 func (s *Scanner) Err() error { return s.err }
 
-// Next moves to the next record and says whether there is one that can be believed.
-func (s *Scanner) Next() bool { return s.take(&s.rec) }
+// Next advances to the next record and reports whether it is valid.
+func (s *Scanner) Next() bool { return s.nextInto(&s.rec) }
 
-// take is Next with room for the record, which is zero where its bytes cannot be decoded.
-func (s *Scanner) take(rec *Record) bool {
+// nextInto is like Next, but decodes into rec. It zeroes rec if decoding fails.
+func (s *Scanner) nextInto(rec *Record) bool {
 	s.pos = s.next
 	if s.err = nil; s.size-s.pos < BlankSize {
 		s.ending = EndOfSegment
@@ -134,7 +133,7 @@ func (s *Scanner) take(rec *Record) bool {
 	return true
 }
 
-// stop notes damage at the current position.
+// stop records damage at the current position.
 func (s *Scanner) stop(err error) bool {
 	s.ending = EndDamage
 	s.err = err
@@ -146,9 +145,9 @@ func (s *Scanner) stop(err error) bool {
 	return false
 }
 
-// Resume goes on behind damage or zeros: behind the record when only its CRC was wrong or a sector missing, else at the next place where a
-// record lies that says it lies there. It says whether Next should be called again. When reading fails on the way it does not;
-// Err is that error then.
+// Resume skips damage or zeros and reports whether to call Next again. After a wrong CRC or a torn sector it skips one
+// record. Otherwise it searches for the next record whose physical offset matches its position. After a read error it
+// returns false and sets Err.
 func (s *Scanner) Resume() bool {
 	if errors.Is(s.err, ErrCRC) || errors.Is(s.err, ErrTorn) {
 		return true
@@ -172,11 +171,11 @@ func (s *Scanner) Resume() bool {
 	}
 }
 
-// plausible says whether a whole record that states its own position starts at pos.
+// plausible reports whether a complete record with the matching physical offset starts at pos.
 func (s *Scanner) plausible(pos int64) (bool, error) {
 	b, err := s.bytes(pos, min(posSysFlag, s.size-pos))
 	if err != nil || len(b) < posSysFlag || int64(binary.BigEndian.Uint64(b[posPhysicalOffset:])) != s.base+pos {
-		return false, unread(err)
+		return false, onlyReadError(err)
 	}
 	keep := s.pos
 	s.pos = pos
@@ -185,11 +184,11 @@ func (s *Scanner) plausible(pos int64) (bool, error) {
 		_, err = Decode(b)
 	}
 	s.pos = keep
-	return err == nil, unread(err)
+	return err == nil, onlyReadError(err)
 }
 
-// unread is err when it is one of reading, and not of what was read.
-func unread(err error) error {
+// onlyReadError returns err if it is an I/O error, and nil if it describes invalid content.
+func onlyReadError(err error) error {
 	for _, wrong := range []error{ErrMagic, ErrSize, ErrPlace, ErrCRC, ErrTorn} {
 		if errors.Is(err, wrong) {
 			return nil
@@ -198,12 +197,12 @@ func unread(err error) error {
 	return err
 }
 
-// findMagic gives the first position from from on whose record would have the magic of a version there.
+// findMagic returns the first possible record start at or after from, judging only by the magic.
 func (s *Scanner) findMagic(from int64) (int64, bool, error) {
 	for at := from; at+MinRecordSize <= s.size; {
 		b, err := s.rest(at)
 		if err != nil {
-			return 0, false, unread(err)
+			return 0, false, onlyReadError(err)
 		}
 		for i := posMagic; ; i++ {
 			k := bytes.Index(b[i:], []byte{0xDA, 0xA3, 0x20})
@@ -219,11 +218,11 @@ func (s *Scanner) findMagic(from int64) (int64, bool, error) {
 	return 0, false, nil
 }
 
-// record is the bytes of the record at pos as its size field has it, once that size agrees with the body length: so a
-// damaged size never makes the window huge.
+// record returns the bytes of the current record. It compares the size with the body length first, so that a damaged size
+// cannot cause a huge allocation.
 func (s *Scanner) record() ([]byte, error) {
 	left := s.size - s.pos
-	if at := s.pos - s.winAt; at >= 0 && at+MinRecordSize <= int64(len(s.win)) { // mostly all of it is in the window
+	if at := s.pos - s.winAt; at >= 0 && at+MinRecordSize <= int64(len(s.win)) { // usually the record is in the window
 		b := s.win[at:]
 		if n := int64(int32(binary.BigEndian.Uint32(b))); n >= MinRecordSize && n <= int64(len(b)) {
 			return b[:n], nil
@@ -239,7 +238,7 @@ func (s *Scanner) record() ([]byte, error) {
 	}
 	size, magic := int64(int32(binary.BigEndian.Uint32(b))), binary.BigEndian.Uint32(b[posMagic:])
 	if size < MinRecordSize || size > left || magic != MagicV1 && magic != MagicV2 {
-		return b, nil // Decode says why
+		return b, nil // Decode reports the error
 	}
 	if s.src != nil {
 		if err := checkBodyLength(b, size); err != nil {
@@ -268,8 +267,8 @@ func checkBodyLength(head []byte, size int64) error {
 	return nil
 }
 
-// rest gives what the window holds from position pos on, at least a record's first eight bytes. So a search reads each
-// byte of a segment once, however many places it has to try.
+// rest returns the window from pos to its end, at least eight bytes. It lets a search read each byte of a segment only
+// once.
 func (s *Scanner) rest(pos int64) ([]byte, error) {
 	if at := pos - s.winAt; at >= 0 && at+BlankSize <= int64(len(s.win)) {
 		return s.win[at:], nil
@@ -277,7 +276,7 @@ func (s *Scanner) rest(pos int64) ([]byte, error) {
 	return s.bytes(pos, min(max(s.step, BlankSize), s.size-pos))
 }
 
-// bytes gives n bytes at position pos of the segment, reading a new window when they are not in the present one.
+// bytes returns n bytes at position pos of the segment, moving the window if needed.
 func (s *Scanner) bytes(pos, n int64) ([]byte, error) {
 	if at := pos - s.winAt; at >= 0 && at+n <= int64(len(s.win)) {
 		return s.win[at : at+n], nil
@@ -300,9 +299,9 @@ func (s *Scanner) bytes(pos, n int64) ([]byte, error) {
 	return nil, err
 }
 
-// Scan yields the records of one segment in order: size bytes of r, whose first byte has physical offset base. At bytes
-// that cannot be believed it yields a [*mappedfile.CorruptError] and stops. A blank or zeros end it without an error. The
-// record's slices are valid until the next one.
+// Scan yields the records in size bytes of r, a segment that starts at physical offset base. At invalid bytes it yields a
+// [*mappedfile.CorruptError] and stops. A blank or zeros end the scan without an error. A record's slices are valid until
+// the next iteration.
 func Scan(file string, base int64, r io.ReaderAt, size int64) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		s := NewScanner(file, base, r, size)

@@ -21,7 +21,7 @@ const (
 	segmentBase = 4096
 )
 
-// at is a record with that body that says it lies at offset, encoded.
+// at encodes a record with the given physical offset and body.
 func at(t testing.TB, offset int64, body string) []byte {
 	t.Helper()
 	r := sample(t, commitlog.MagicV1, ip4, ip4, "TopicTest", body)
@@ -29,7 +29,7 @@ func at(t testing.TB, offset int64, body string) []byte {
 	return r.AppendTo(nil)
 }
 
-// segment is n records in a row from segmentBase on, and where each one starts.
+// segment returns n consecutive records starting at segmentBase, and their offsets.
 func segment(t testing.TB, n int) (b []byte, starts []int64) {
 	t.Helper()
 	for i := range n {
@@ -39,7 +39,7 @@ func segment(t testing.TB, n int) (b []byte, starts []int64) {
 	return b, starts
 }
 
-// step is what a scanner said at one place.
+// step is a scanner's result at one position.
 type step struct {
 	offset int64
 	ok     bool
@@ -48,7 +48,7 @@ type step struct {
 	record string
 }
 
-// walk scans to the end, going on behind damage and zeros.
+// walk scans to the end, continuing after damage and zeros.
 func walk(s *commitlog.Scanner) []step {
 	var steps []step
 	for {
@@ -135,8 +135,8 @@ func TestScanNamesFileAndPlaceOfDamage(t *testing.T) {
 	require.Equal(t, starts[2], damage.Offset)
 }
 
-// R-E-067: the place that a record states is compared, so one left over from an earlier use of the file is not believed.
-func TestResumeGoesOnBehindDamage(t *testing.T) {
+// A stale record from an earlier use of the file is rejected because of its physical offset.
+func TestResumeContinuesBehindDamage(t *testing.T) {
 	b, starts := segment(t, 5)
 	end := int64(len(b))
 	stale := at(t, 99, "stale") // looks right, but belongs elsewhere
@@ -276,7 +276,7 @@ func TestFileThatEndsBeforeItsSizeIsDamage(t *testing.T) {
 	require.ErrorContains(t, s.Err(), "too early")
 }
 
-// zeroFile is a huge file of zeros behind some bytes; it counts what is read.
+// zeroFile is a huge file of zeros after some bytes; it counts what is read.
 type zeroFile struct {
 	head []byte
 	size int64
@@ -297,7 +297,6 @@ func (f *zeroFile) ReadAt(p []byte, off int64) (int, error) {
 	return int(n), nil
 }
 
-// R-E-017.
 func TestDamagedSizeMakesNoHugeWindow(t *testing.T) {
 	for name, harm := range map[string]func(b []byte){
 		"size only":            func(b []byte) { binary.BigEndian.PutUint32(b, 1<<30-1) },
@@ -319,7 +318,7 @@ func TestDamagedSizeMakesNoHugeWindow(t *testing.T) {
 	}
 }
 
-// A log that was cut and grew again may hold millions of old records that say they lie elsewhere.
+// A log that was truncated and grew again may hold millions of stale records.
 func TestSearchReadsEachByteOnce(t *testing.T) {
 	stale := at(t, 7, "left over")
 	f := &zeroFile{head: bytes.Repeat(stale, 4<<20/len(stale))}

@@ -5,12 +5,11 @@ import (
 	"fmt"
 )
 
-// sectorSize is the least that a disk writes as a whole.
+// sectorSize is the smallest unit that a disk writes atomically.
 const sectorSize = 512
 
-// checkTorn looks for sectors of topic and properties that were not written; at is the record's place in its file. The rest
-// of a record needs no such look: a missing sector that holds a piece of the header takes its magic or its lengths away,
-// and the body has its CRC. The error matches ErrTorn.
+// checkTorn returns ErrTorn if a sector of the topic or properties was not written. The record starts at position at of
+// its file. Elsewhere in a record, a missing sector breaks the magic, the lengths or the CRC.
 func (r *Record) checkTorn(at int64) error {
 	end := at + int64(r.Size)
 	properties := end - int64(len(r.Properties))
@@ -23,8 +22,8 @@ func (r *Record) checkTorn(at int64) error {
 	return nil
 }
 
-// missingSector gives the place of the first sector whose part of b, which lies at the position at of its file, is zero; -1
-// for none.
+// missingSector returns the position of the first sector whose overlap with b is all zero, or -1. The slice starts at
+// position at of its file.
 func missingSector(b []byte, at int64) int64 {
 	for from := at; len(b) > 0; {
 		n := min(sectorSize-from%sectorSize, int64(len(b)))

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ends scans a segment and gives the number of records, and why it ended.
+// ends scans a segment and returns the number of records, and why it ended.
 func ends(b []byte, torn bool) (n int, err error) {
 	s := commitlog.NewBytesScanner("commitlog/0", 0, b)
 	s.CheckTorn = torn
@@ -21,7 +21,7 @@ func ends(b []byte, torn bool) (n int, err error) {
 	return n, s.Err()
 }
 
-// A sector of topic or properties that a power cut left as zeros is damage, though no checksum covers it (R-E-077).
+// A sector of topic or properties that a power cut left as zeros is damage, though no checksum covers it.
 func TestScanFindsSectorsThatWereNotWritten(t *testing.T) {
 	const sector = 512
 	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("Topic"), Properties: []byte("KEYS\x01" + strings.Repeat("key ", 300) + "\x02")}
@@ -39,7 +39,7 @@ func TestScanFindsSectorsThatWereNotWritten(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 1, n)
 	}
-	// The end of the topic alone, in front of properties of no length.
+	// Only the end of the topic is missing, and the properties are empty.
 	long := commitlog.Record{Magic: commitlog.MagicV1, Body: make([]byte, sector-88-1-10), Topic: []byte("ten bytes here and more behind")}
 	long.BodyCRC = message.CRC(long.Body)
 	b := long.AppendTo(nil)
@@ -50,7 +50,7 @@ func TestScanFindsSectorsThatWereNotWritten(t *testing.T) {
 	require.ErrorIs(t, err, commitlog.ErrTorn)
 }
 
-// Zero bytes in a property are the producer's, unless a whole sector's part of it is zero.
+// Zero bytes in a property are valid unless they fill its whole part of a sector.
 func TestZeroBytesInAPropertyAreNoDamage(t *testing.T) {
 	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("Topic"), Properties: []byte("K\x01" + strings.Repeat("\x00", 300) + "\x02L\x01v\x00")}
 	n, err := ends(r.AppendTo(nil), true)
@@ -58,7 +58,7 @@ func TestZeroBytesInAPropertyAreNoDamage(t *testing.T) {
 	require.Equal(t, 1, n)
 }
 
-// Behind a torn record the scan goes on where its lengths say.
+// The scan uses a torn record's lengths to continue after it.
 func TestScanResumesBehindATornRecord(t *testing.T) {
 	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("Topic"), Properties: []byte("KEYS\x01" + strings.Repeat("key ", 300) + "\x02")}
 	b := r.AppendTo(nil)

@@ -185,8 +185,8 @@ func TestSkippedOffsetsAreFilled(t *testing.T) {
 	require.NoError(t, q.Append(19, nth(19)))
 }
 
-// An absurd queue offset behind units that are all before the log's start begins the queue anew instead of filling the disk.
-func TestDeadQueueBeginsAnewFarBehind(t *testing.T) {
+// An absurd queue offset after units that are all before the log's start begins the queue again instead of filling the disk.
+func TestDeadQueueBeginsAgainFarBehind(t *testing.T) {
 	fsys := memfs.New()
 	q := ensure(t, openTable(t, fsys, nil), "T", 0)
 	appendRange(t, q, 0, 7)
@@ -199,7 +199,7 @@ func TestDeadQueueBeginsAnewFarBehind(t *testing.T) {
 	require.Len(t, q.Segments(), 1)
 }
 
-// The zero file that a crash leaves behind is used when the first unit belongs in it, and gives way when it does not.
+// An all-zero file from a crash is reused if the first unit belongs in it, and removed otherwise.
 func TestAppendToAQueueThatHasOnlyAnEmptyFile(t *testing.T) {
 	for _, index := range []int64{0, 3, 5, 12} {
 		fsys := memfs.New()
@@ -245,8 +245,8 @@ func (f *tightFile) Allocate(off, n int64) error {
 	return f.File.Allocate(off, n)
 }
 
-// A full disk is an error, the queue stays as it was, and goes on when there is room.
-func TestFullDiskIsAnErrorAndAppendGoesOnLater(t *testing.T) {
+// A full disk is an error, the queue stays as it was, and continues when there is room.
+func TestFullDiskIsAnErrorAndAppendContinuesLater(t *testing.T) {
 	fsys := &tightFS{FS: memfs.New()}
 	table := openTable(t, fsys, &consumequeue.Options{SegmentSize: small})
 	q := ensure(t, table, "T", 0)

@@ -19,7 +19,7 @@ const (
 	crashSegment = 650 * consumequeue.UnitSize
 )
 
-// crashRun appends, cuts and syncs at random on a disk that lies as planted says, cuts the power now and then, and gives
+// crashRun appends, cuts and syncs at random on a disk that lies as planted says, cuts the power now and then, and returns
 // what is wrong with one of the disks that may be found: nil when all that was synced is there on each.
 func crashRun(seed uint64, plant func(*crashfs.FS)) error {
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -71,8 +71,8 @@ func crashRun(seed uint64, plant func(*crashfs.FS)) error {
 	return nil
 }
 
-// checkImage opens a disk after a power cut: what was synced is there, nothing lies behind what was appended, and the
-// queues go on from there.
+// checkImage opens a disk after a power cut: what was synced is there, nothing lies after what was appended, and the
+// queues continue from there.
 func checkImage(disk mappedfile.FS, first, durable, next [crashQueues]int64) error {
 	table, err := consumequeue.OpenTable(disk, root, &consumequeue.Options{SegmentSize: crashSegment})
 	if err != nil {
@@ -106,7 +106,7 @@ func checkImage(disk mappedfile.FS, first, durable, next [crashQueues]int64) err
 	return nil
 }
 
-// continueQueue cuts what was not synced, or cannot be believed, and appends.
+// continueQueue cuts what was not synced, or is invalid, and appends.
 func continueQueue(q *consumequeue.Queue, cut, from int64) error {
 	if err := q.TruncateAfter(cut); err != nil {
 		return err

@@ -1,6 +1,14 @@
 // Package consumequeue reads and writes the consume queues of a store. For each topic and queue id, a consume queue lists
 // the commit log records that belong to it, in queue order, in units of 20 bytes.
 //
+// An example, without error handling:
+//
+//	table, _ := consumequeue.OpenTable(fsys, "consumequeue", nil)
+//	defer table.Close()
+//	q, _ := table.Ensure("Orders", 0)
+//	unit, _ := q.Get(42)
+//	fmt.Println(unit.PhysicalOffset, unit.Size)
+//
 // The queues are kept in the directory consumequeue of a store:
 //
 //	consumequeue/<topic>/<queue id>/<name>

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrHole means that a queue offset is so far after the end of its queue that the units between are not filled.
-var ErrHole = errors.New("queue offset too far behind the end of the queue")
+var ErrHole = errors.New("queue offset too far past the end of the queue")
 
 // MismatchError means that the queue already has another unit at the offset. Nothing was written.
 type MismatchError struct {

@@ -29,7 +29,7 @@ func ExampleScan() {
 
 func ExampleScanBatch() {
 	file := consumequeue.BatchUnit{PhysicalOffset: 824, Size: 156, BaseOffset: 10, BatchSize: 3}.AppendTo(nil)
-	file = append(file, make([]byte, 46)...) // nothing written behind it
+	file = append(file, make([]byte, 46)...) // nothing written after it
 	for e, err := range consumequeue.ScanBatch("batchconsumequeue/T/0/00000000000000000000", 0, bytes.NewReader(file), int64(len(file))) {
 		fmt.Println(e.Index, e.BaseOffset, e.BatchSize, err)
 	}

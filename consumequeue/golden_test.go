@@ -20,7 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// scanFiles calls scan for each file of one queue's folder in order and gives all that it yields.
+// scanFiles calls scan for each file of one queue's folder in order and returns all that it yields.
 func scanFiles[E any](t *testing.T, dir string, scan func(file string, base int64, r *os.File, size int64) iter.Seq2[E, error]) (all []E) {
 	t.Helper()
 	files, err := os.ReadDir(dir)

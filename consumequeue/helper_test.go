@@ -39,7 +39,7 @@ func ensure(t testing.TB, table *consumequeue.Table, topic string, id int32) *co
 	return q
 }
 
-// nth is the unit that the tests put at a queue offset: records of 10 bytes, one behind the other.
+// nth is the unit that the tests put at a queue offset: records of 10 bytes, one after the other.
 func nth(index int64) consumequeue.Unit {
 	return consumequeue.Unit{PhysicalOffset: index * 10, Size: 10, TagsCode: -index}
 }
@@ -64,7 +64,7 @@ func requireUnits(t testing.TB, q *consumequeue.Queue, from, to int64) {
 	}
 }
 
-// readFile gives a file's bytes as they are on the simulated disk.
+// readFile returns a file's bytes as they are on the simulated disk.
 func readFile(t testing.TB, fsys mappedfile.FS, name string) []byte {
 	t.Helper()
 	return []byte(golden.ReadFile(t, fsys, name))
@@ -101,5 +101,5 @@ func names(t testing.TB, fsys mappedfile.FS, dir string) (all []string) {
 	return all
 }
 
-// pad gives units' bytes with zeros up to a length.
+// pad returns units' bytes with zeros up to a length.
 func pad(b []byte, length int) []byte { return append(b, make([]byte, length-len(b))...) }

@@ -153,7 +153,7 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 	requireUnits(t, q, 0, next+1)
 }
 
-// The next offset belongs to whoever hands them out.
+// The next offset is controlled by the writer that assigns offsets.
 func TestNextOffsetIsKeptForTheCaller(t *testing.T) {
 	q := ensure(t, openTable(t, memfs.New(), nil), "T", 0)
 	require.Zero(t, q.NextOffset())

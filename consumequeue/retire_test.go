@@ -10,8 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A retired queue leaves nothing on disk, and its queue offsets go on, in this process and, told so, in the next.
-func TestRetiredQueueGoesOnWhereItEnded(t *testing.T) {
+// A retired queue leaves no files. Its offsets continue in this process, and in the next one if it is resumed.
+func TestRetiredQueueContinuesWhereItEnded(t *testing.T) {
 	for _, end := range []int64{1, 5, 17} {
 		fsys := memfs.New()
 		table := openTable(t, fsys, nil)

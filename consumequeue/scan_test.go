@@ -113,22 +113,23 @@ func TestScanYieldsReadErrorsAsTheyAre(t *testing.T) {
 	require.ErrorIs(t, err, io.ErrClosedPipe)
 }
 
+// stopAfterFirst requires one valid item and then stops the scan. A scan that continues panics.
+func stopAfterFirst[T any](t *testing.T, scan iter.Seq2[T, error]) {
+	t.Helper()
+	for _, err := range scan {
+		require.NoError(t, err)
+		return
+	}
+	t.Fatal("the scan yielded nothing")
+}
+
 func TestScansStopWhenAsked(t *testing.T) {
 	b := units(unit(100, 50), unit(150, 7))
-	for _, err := range consumequeue.Scan(scanned, 0, bytes.NewReader(b), 40) {
-		require.NoError(t, err)
-		break
-	}
+	stopAfterFirst(t, consumequeue.Scan(scanned, 0, bytes.NewReader(b), 40))
 	b = consumequeue.BatchUnit{Size: 1, BatchSize: 1}.AppendTo(nil)
-	for _, err := range consumequeue.ScanBatch(scanned, 0, bytes.NewReader(append(b, b...)), 92) {
-		require.NoError(t, err)
-		break
-	}
+	stopAfterFirst(t, consumequeue.ScanBatch(scanned, 0, bytes.NewReader(append(b, b...)), 92))
 	b = consumequeue.ExtUnit{}.AppendTo(nil)
-	for _, err := range consumequeue.ScanExt(scanned, 0, bytes.NewReader(append(b, b...)), 40) {
-		require.NoError(t, err)
-		break
-	}
+	stopAfterFirst(t, consumequeue.ScanExt(scanned, 0, bytes.NewReader(append(b, b...)), 40))
 }
 
 func TestScanBatchYieldsUnitsAndStopsAtDamage(t *testing.T) {

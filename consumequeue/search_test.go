@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// The first offset is that of the first unit whose record the log still has; fillers and holes are passed over.
+// The first offset is that of the first unit whose record the log still has; fillers and holes are skipped.
 func TestMinFollowsTheLog(t *testing.T) {
 	q := ensure(t, openTable(t, memfs.New(), nil), "T", 0)
 	appendRange(t, q, 8, 17)
@@ -213,7 +213,7 @@ func TestFindEnd(t *testing.T) {
 	}
 }
 
-// Pages reach the disk in any order: units may lie behind zeros. The quick search sees that within two pages.
+// Pages reach the disk in any order: units may lie after zeros. The quick search sees that within two pages.
 func TestFindEndLooksBackFromStaleUnits(t *testing.T) {
 	const n = 1000
 	b := make([]byte, 0, n*consumequeue.UnitSize)

@@ -305,7 +305,7 @@ func CheckName(topic string, id int32) error {
 	case topic == "" || topic == "." || topic == ".." || strings.ContainsAny(topic, "/\x00"):
 		return fmt.Errorf("%w: topic %q cannot be the name of a folder", ErrName, topic)
 	case !utf8.ValidString(topic) || strings.ContainsFunc(topic, unicode.IsControl):
-		return fmt.Errorf("%w: topic %q has bytes that no topic has", ErrName, topic)
+		return fmt.Errorf("%w: topic %q contains invalid bytes", ErrName, topic)
 	case len(topic) > maxTopicLength:
 		return fmt.Errorf("%w: topic %.20q… of %d bytes cannot be the name of a folder, at most %d can", ErrName, topic, len(topic), maxTopicLength)
 	case id < 0:

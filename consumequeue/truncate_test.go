@@ -68,8 +68,8 @@ func TestTruncateAfterInAGapEndsBeforeIt(t *testing.T) {
 	appendRange(t, q, 5, 6)
 }
 
-// What lies behind an end that only memory knows is cut with the rest.
-func TestTruncateAfterZeroesUnitsBehindTheEnd(t *testing.T) {
+// What lies after an end that only memory knows is cut with the rest.
+func TestTruncateAfterZeroesUnitsAfterTheEnd(t *testing.T) {
 	fsys := memfs.New()
 	writeFile(t, fsys, segmentName(0), units(nth(0), nth(1), consumequeue.Unit{}, nth(3), nth(4)))
 	q := openTable(t, fsys, nil).Lookup("T", 0)

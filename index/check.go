@@ -6,13 +6,12 @@ import (
 	"iter"
 )
 
-// checkSlots is how many slots a check looks at together; for more of them it reads the entries once more. It bounds the
-// memory to 64 MiB whatever a file's size says.
+// checkSlots is the number of slots checked in one pass over the entries. It limits the memory to 64 MiB.
 const checkSlots = 1 << 24
 
-// Check yields a [*mappedfile.CorruptError] for each place where the file contradicts itself: the header, entries that cannot
-// be believed, chains that miss or add an entry, offsets that go back. It takes two passes and 4 bytes of memory a slot, more
-// passes when there are very many. An error of reading ends it.
+// Check yields a [*mappedfile.CorruptError] for each inconsistency: an invalid header or entry, a chain with a missing or
+// extra entry, or a decreasing offset. It needs 4 bytes per slot and two passes, or more for very many slots. A read error
+// ends it.
 func (d *Dump) Check() iter.Seq[error] {
 	return func(yield func(error) bool) {
 		if err := d.Header.Check(d.Shape); err != nil && !yield(d.corrupt(0, err)) {
@@ -29,15 +28,15 @@ func (d *Dump) Check() iter.Seq[error] {
 	}
 }
 
-// checker makes the chains of some slots anew while the entries of a file pass by.
+// checker rebuilds the chains of a range of slots from the entries.
 type checker struct {
 	d      *Dump
 	from   int64   // the first slot
-	newest []int32 // the newest entry of each
-	offset int64   // of the entry before
+	newest []int32 // the newest entry of each slot
+	offset int64   // physical offset of the previous entry
 }
 
-// entries yields what is wrong with the entries, and gives false when the caller has enough or reading failed.
+// entries yields the errors in the entries. It returns false if the caller stops or a read fails.
 func (c *checker) entries(yield func(error) bool) bool {
 	for e, err := range c.d.Entries() {
 		if e.Number == 0 {
@@ -47,7 +46,7 @@ func (c *checker) entries(yield func(error) bool) bool {
 		if err == nil {
 			err = c.entry(e)
 		} else if c.from > 0 {
-			continue // the first round said so
+			continue // reported in the first pass
 		}
 		if err != nil && !yield(err) {
 			return false
@@ -56,14 +55,14 @@ func (c *checker) entries(yield func(error) bool) bool {
 	return true
 }
 
-// entry says what is wrong with the next entry, and takes it into its chain.
+// entry checks the next entry and adds it to its chain.
 func (c *checker) entry(e Numbered) error {
 	pos := c.d.Shape.entryPos(e.Number)
 	if slot := int64(Slot(e.KeyHash, c.d.Shape.Slots)) - c.from; slot >= 0 && slot < int64(len(c.newest)) {
 		want := c.newest[slot]
 		c.newest[slot] = e.Number
 		if e.Previous != want {
-			return c.d.corrupt(pos, fmt.Errorf("%w: entry %d says that the one before it is %d, but it is %d", errChain, e.Number, e.Previous, want))
+			return c.d.corrupt(pos, fmt.Errorf("%w: entry %d links to entry %d, expected %d", errChain, e.Number, e.Previous, want))
 		}
 	}
 	before := c.offset
@@ -78,8 +77,8 @@ func (c *checker) entry(e Numbered) error {
 	return nil
 }
 
-// slots yields the slots that do not hold the newest entry of their chain, and gives false when the caller has enough or
-// reading failed.
+// slots yields an error for each slot that does not point to its chain's newest entry. It returns false if the caller
+// stops or a read fails.
 func (c *checker) slots(yield func(error) bool) bool {
 	more := true
 	from, to := c.d.Shape.slotPos(int32(c.from)), c.d.Shape.slotPos(int32(c.from))+int64(len(c.newest))*SlotSize

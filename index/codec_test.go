@@ -98,9 +98,9 @@ func TestEntryCheckNamesWhatCannotBe(t *testing.T) {
 	}{
 		{"offset", "entry 5: offset -1", index.Entry{PhysicalOffset: -1}},
 		{"time", "entry 5: time difference -3", index.Entry{TimeDiff: -3}},
-		{"circle", "entry 5 says that the one before it is 5", index.Entry{Previous: 5}},
-		{"forward", "entry 5 says that the one before it is 6", index.Entry{Previous: 6}},
-		{"negative", "entry 5 says that the one before it is -1", index.Entry{Previous: -1}},
+		{"circle", "entry 5 links to entry 5", index.Entry{Previous: 5}},
+		{"forward", "entry 5 links to entry 6", index.Entry{Previous: 6}},
+		{"negative", "entry 5 links to entry -1", index.Entry{Previous: -1}},
 	} {
 		t.Run(tt.name, func(t *testing.T) { require.ErrorContains(t, tt.e.Check(5), tt.want) })
 	}

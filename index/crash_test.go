@@ -50,7 +50,7 @@ type noted struct {
 	mark      *index.Mark
 }
 
-// run puts the log until the power fails and gives what was noted by then.
+// run puts the log until the power fails and returns what was noted by then.
 func run(t *testing.T, fsys mappedfile.FS, log []index.Keys, rng *rand.Rand) (last noted) {
 	t.Helper()
 	x, err := index.Open(fsys, "index", &index.Options{Slots: crashShape.Slots, Entries: crashShape.Entries})
@@ -82,7 +82,7 @@ const (
 	takeUpTorn             // but the last file is taken up where the note proves it
 )
 
-// recoverIndex makes the index whole again as recovery does, and gives its files.
+// recoverIndex makes the index whole again as recovery does, and returns its files.
 func recoverIndex(fsys mappedfile.FS, log []index.Keys, last noted, how kind) ([]index.FileInfo, error) {
 	x, err := index.Open(fsys, "index", &index.Options{Slots: crashShape.Slots, Entries: crashShape.Entries})
 	if err != nil {
@@ -132,7 +132,7 @@ func lost(t *testing.T, fsys, whole mappedfile.FS, log []index.Keys, last noted,
 	return ""
 }
 
-// losses cuts the power at many moments and gives what was lost first.
+// losses cuts the power at many moments and returns what was lost first.
 func losses(t *testing.T, how kind, prepare func(*crashfs.FS)) (found string, images int) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(*seed, 1))

@@ -1,6 +1,16 @@
 // Package index finds messages by topic and key. Its files are kept in the directory index. They all have the same size,
 // and each is a hash table on disk whose chains start with the newest entry.
 //
+// An example, without error handling:
+//
+//	x, _ := index.Open(fsys, "index", nil)
+//	defer x.Close()
+//	for hit := range x.Query("Orders", "order-7", 0, time.Now().UnixMilli()) {
+//		fmt.Println(hit.PhysicalOffset)
+//	}
+//
+// The layout of a file:
+//
 //	offset                    size       content
 //	0                         40         [Header]
 //	40                        4 × slots  number of the newest entry of each chain; 0: none

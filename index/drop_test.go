@@ -62,7 +62,7 @@ func TestDropAfterTimeRemovesWhatMayBeTorn(t *testing.T) {
 	}
 }
 
-// Nothing can be put into a file that another one follows, so those behind a dropped file go as well.
+// Nothing can be put into a file that another one follows, so those after a dropped file go as well.
 func TestAClockThatWentBackLosesNoKey(t *testing.T) {
 	fsys := memfs.New()
 	x := open(t, fsys, tiny, nil)
@@ -111,7 +111,7 @@ func TestDroppedFromIsTheLowestOfAllDrops(t *testing.T) {
 	require.Equal(t, int64(200), from)
 }
 
-// A header that cannot be believed says nothing of what was in the file.
+// A header that is invalid says nothing of what was in the file.
 func TestDamagedFilesAreDropped(t *testing.T) {
 	for place, want := range map[int]int64{0: 0, 1: 200, 3: 600} {
 		fsys, x := filled(t)

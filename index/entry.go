@@ -81,7 +81,7 @@ func (e Entry) Check(number int32) error {
 	case e.TimeDiff < 0:
 		return fmt.Errorf("%w %d: time difference %d", errEntry, number, e.TimeDiff)
 	case e.Previous < 0 || e.Previous >= number:
-		return fmt.Errorf("%w: entry %d says that the one before it is %d", errChain, number, e.Previous)
+		return fmt.Errorf("%w: entry %d links to entry %d", errChain, number, e.Previous)
 	}
 	return nil
 }

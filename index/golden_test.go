@@ -161,7 +161,7 @@ func openReadOnly(t *testing.T, store string, s index.Shape) *index.Index {
 	return x
 }
 
-// A query by hash alone gives both records; telling them apart is for whoever reads them.
+// A query by hash returns both records; the reader must compare the keys.
 func TestCollidingKeysAreBothFound(t *testing.T) {
 	c := golden.LoadCase(t, "index-hash-collision")
 	x := openReadOnly(t, c.Store, index.Shape{Slots: c.Given.Config.IndexSlots, Entries: c.Given.Config.IndexEntries})

@@ -74,7 +74,7 @@ func offsetsIn(tb testing.TB, x *index.Index, topic, key string, begin, end int6
 	return found
 }
 
-// answers asks for a key of topic T and gives offsets and errors apart.
+// answers asks for a key of topic T and returns offsets and errors apart.
 func answers(x *index.Index, key string) (found []int64, errs []error) {
 	for h, err := range x.Query("T", key, 0, 1<<62) {
 		if err != nil {

@@ -14,13 +14,12 @@ import (
 
 var errSize = errors.New("no index file has this size")
 
-// InferShape finds the shape of an index file from its bytes: size bytes of r. It is the one whose entry 1 and last entry
-// hold the offsets that the header states, and whose slots and chains agree with the entries; a few damaged entries do not hide
-// it. Most is decided by at most one pass over the file; the memory and the number of candidates looked at closely are bounded.
+// InferShape finds the shape of an index file from size bytes of r. In the right shape, the first and last entries match
+// the header, and slots and chains match the entries. A few damaged entries are tolerated. It takes about one pass and
+// bounded memory.
 //
-// Ok is false when the file does not tell: it holds no entry, its header is damaged, or too many entries are. The shape is then the default one if
-// the size fits it, and zero if not. The error is a [*mappedfile.CorruptError] that names file when no shape has this size, or
-// the error of reading.
+// Ok is false if the file is empty, ambiguous or too damaged. The result is then the default shape if the size fits, and
+// zero otherwise. The error is a read error, or a [*mappedfile.CorruptError] if no shape has this size.
 func InferShape(file string, r io.ReaderAt, size int64) (s Shape, ok bool, err error) {
 	if _, fits := shapeOf(smallestSlots(size), size); !fits {
 		return Shape{}, false, &mappedfile.CorruptError{File: file, Err: fmt.Errorf("%w: %d bytes", errSize, size)}
@@ -47,7 +46,7 @@ func InferShape(file string, r io.ReaderAt, size int64) (s Shape, ok bool, err e
 	return s, ok, nil
 }
 
-// smallestSlots is the smallest slot count with which a whole number of entries fills a file of that size.
+// smallestSlots returns the smallest slot count that leaves room for a whole number of entries.
 func smallestSlots(size int64) int64 {
 	for slots := int64(1); slots <= EntrySize/SlotSize; slots++ {
 		if (size-HeaderSize-slots*SlotSize)%EntrySize == 0 {
@@ -57,10 +56,9 @@ func smallestSlots(size int64) int64 {
 	return 0
 }
 
-// InferDir finds the shape of the index files in a directory: that of the newest file that tells. The size of that file
-// contradicts no other: [Open] compares. Ok is false when no file tells, and the shape is zero then unless the newest file has
-// the default size. A missing directory is an empty one. Errors are those of [InferShape] and of reading; a file that has an
-// impossible size or cannot be read is passed over while another one tells.
+// InferDir returns the shape of the newest index file whose shape can be inferred. [Open] checks the other files against
+// it. If there is no such file, ok is false, and the shape is zero unless the newest file has the default size. A missing
+// directory counts as empty. Errors from [InferShape] are returned only if no other file reveals the shape.
 func InferDir(fsys mappedfile.FS, dir string) (s Shape, ok bool, err error) {
 	l, err := list(fsys, dir)
 	if err != nil {
@@ -95,7 +93,7 @@ func inferFile(fsys mappedfile.FS, name string) (s Shape, ok bool, err error) {
 	return InferShape(name, f, size)
 }
 
-// prober tries shapes on one file. The first error of reading is kept in err; what is read after it is zero.
+// prober tries shapes on one file. It keeps the first read error in err; later reads return zeros.
 type prober struct {
 	r    io.ReaderAt
 	size int64
@@ -109,7 +107,7 @@ type prober struct {
 }
 
 const (
-	// probeWindow is what a search reads at a time, a multiple of what lies between two candidates.
+	// probeWindow is the number of bytes read at a time, a multiple of the distance between candidates.
 	probeWindow = 1 << 14 * EntrySize
 	// maxProbes bounds how many candidates a search looks at closely; a real file has a handful.
 	maxProbes = 1 << 13
@@ -117,7 +115,7 @@ const (
 	samples = 64
 )
 
-// tolerated is how many of so many entries may be damaged: one, and the next one of its chain, or an eighth.
+// tolerated returns how many of count entries may be wrong: one and its successor in the chain, or an eighth.
 func tolerated(count int) int { return min(max(2, count/8), count-1) }
 
 // search tries usual first, then every place where entry 1 or the last entry may lie. Such places are 20 bytes apart, since
@@ -140,7 +138,7 @@ func (p *prober) search(usual Shape) (Shape, bool) {
 		for ; len(b) >= EntrySize && p.err == nil; at, b = at+EntrySize, b[EntrySize:] {
 			e := decodeEntry(b)
 			if e.KeyHash == 0 {
-				continue // not believed, since a run of zeros would have it
+				continue // a run of zeros would match too
 			}
 			if e.PhysicalOffset == p.head.BeginOffset && e.TimeDiff >= 0 && e.Previous == 0 {
 				p.tryAt(at)
@@ -176,7 +174,7 @@ func (p *prober) try(s Shape) {
 	count := min(n, samples)
 	wrong := 0
 	for i := range count {
-		// The last entry comes first: with most wrong shapes it lies where nothing is.
+		// Check the last entry first, because most wrong shapes put it in unwritten space.
 		if !p.agrees(s, n-int32(int64(i)*int64(n)/int64(count))) {
 			if wrong++; wrong > p.wrong {
 				return

@@ -191,14 +191,14 @@ func (x *Index) TakeUp(p *Proof) error {
 	if err := f.reserve(); err != nil {
 		return err
 	}
-	if err := mappedfile.Guard(f.path, func() error { return f.takeUp(p) }); err != nil {
+	if err := mappedfile.Guard(f.path, func() error { return f.applyProof(p) }); err != nil {
 		return x.fail(err)
 	}
 	return nil
 }
 
-// takeUp changes the bytes that differ from the proof.
-func (f *file) takeUp(p *Proof) error {
+// applyProof changes the bytes that differ from the proof.
+func (f *file) applyProof(p *Proof) error {
 	f.dirty, f.dirtyFrom = true, f.shape.entryPos(p.Header.IndexCount)
 	f.dirtyTo = f.dirtyFrom
 	for from := f.dirtyFrom; from < f.shape.Size(); {

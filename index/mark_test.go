@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// markIn puts the first records of a log and gives the mark of then.
+// markIn puts the first records of a log and returns the resulting mark.
 func markIn(t *testing.T, fsys mappedfile.FS, log []index.Keys) *index.Mark {
 	t.Helper()
 	x := open(t, fsys, crashShape, nil)
@@ -26,7 +26,7 @@ func markIn(t *testing.T, fsys mappedfile.FS, log []index.Keys) *index.Mark {
 }
 
 // The entries that a mark counts are what they were when the hash says so: then the file is taken up there, whatever stands in
-// its slots, in its header and behind them, and holds the same bytes as one that was never interrupted.
+// its slots, in its header and after them, and holds the same bytes as one that was never interrupted.
 func TestAFileIsTakenUpWhereAMarkProvesIt(t *testing.T) {
 	log := randomLog(rand.New(rand.NewPCG(7, 7)), 120)
 	fsys, whole := memfs.New(), memfs.New()
@@ -42,7 +42,7 @@ func TestAFileIsTakenUpWhereAMarkProvesIt(t *testing.T) {
 			copy(b[index.HeaderSize+slot*index.SlotSize:], []byte{0, 0, 1, 9})
 		}
 	}
-	b[len(b)-1] = 9 // far behind the end nothing is looked for
+	b[len(b)-1] = 9 // far after the end nothing is looked for
 	require.NoError(t, fsys.WriteFile(name, b))
 
 	x := open(t, fsys, crashShape, nil)
@@ -135,8 +135,8 @@ func TestThereIsNoMarkOfAFullFile(t *testing.T) {
 	none(x)
 }
 
-// Taken over from a note, the state saves reading the file; of another file, or one that has grown, it is passed over.
-func TestAMarkGoesOnFromOneThatIsTakenOver(t *testing.T) {
+// Taken over from a note, the state saves reading the file; of another file, or one that has grown, it is skipped.
+func TestAMarkContinuesFromOneThatIsTakenOver(t *testing.T) {
 	log := randomLog(rand.New(rand.NewPCG(9, 9)), 100)
 	fsys := memfs.New()
 	m := markIn(t, fsys, log[:50])

@@ -124,7 +124,7 @@ func (x *Index) put(h Hashed) error {
 	if err := x.writable(); err != nil {
 		return err
 	}
-	if f := x.believed(); f != nil && h.PhysicalOffset <= f.head.EndOffset {
+	if f := x.lastValid(); f != nil && h.PhysicalOffset <= f.head.EndOffset {
 		if h.PhysicalOffset < f.head.EndOffset {
 			return nil
 		}
@@ -167,8 +167,8 @@ func (k *Keys) next() []byte {
 	return nil
 }
 
-// believed returns the newest file with a valid header, or nil.
-func (x *Index) believed() *file {
+// lastValid returns the newest file with a valid header, or nil.
+func (x *Index) lastValid() *file {
 	for _, f := range slices.Backward(x.files) {
 		if f.damaged == nil {
 			return f
@@ -276,7 +276,7 @@ func (x *Index) makeDir() error {
 // values of the previous file, from which the first entry's time difference is counted.
 func (x *Index) prepare(f *file) error {
 	f.head.IndexCount = 1
-	if last := x.believed(); last != nil {
+	if last := x.lastValid(); last != nil {
 		f.inherit(last.head)
 	}
 	if err := f.h.Truncate(f.shape.Size()); err != nil {

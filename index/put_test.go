@@ -131,7 +131,7 @@ func TestKeysOfOneRecordRollInTheMiddle(t *testing.T) {
 	}
 }
 
-// Index names of the Corrections table: by store time of the first message, so that making the index again gives the same.
+// A file is named after the store time of its first message, so that a rebuild produces the same names.
 func TestFileNamesFollowStoreTimesAndOnlyGrow(t *testing.T) {
 	fsys := memfs.New()
 	x := open(t, fsys, tiny, nil)
@@ -202,8 +202,8 @@ func TestReplayAddsNothingTwice(t *testing.T) {
 }
 
 // A kill between the slot and the header leaves a slot that names the entry to be written next. Java would close it to a
-// circle and lose the chain behind it.
-func TestPutGoesOnAfterAKillBeforeTheHeader(t *testing.T) {
+// circle and lose the chain after it.
+func TestPutContinuesAfterAKillBeforeTheHeader(t *testing.T) {
 	fsys := memfs.New()
 	x := open(t, fsys, small, nil)
 	put(t, x, 100, start, "a")
@@ -232,7 +232,7 @@ func TestPutGoesOnAfterAKillBeforeTheHeader(t *testing.T) {
 // wide is a shape whose slots and entries take many pages and several steps of reservation.
 var wide = index.Shape{Slots: 50_000, Entries: 200_000}
 
-// Blocks are there before a mapping is written, and a full disk is an error after which all goes on.
+// Blocks are there before a mapping is written, and a full disk is an error after which all continues.
 func TestFullDiskIsAnErrorAndNothingIsLost(t *testing.T) {
 	fsys := memfs.New()
 	x := open(t, fsys, wide, nil)
@@ -286,7 +286,7 @@ func TestBlocksAreReservedInFilesThatLieThere(t *testing.T) {
 	require.Empty(t, fsys.Unreserved())
 }
 
-// A failed sync is final for writing, and reading goes on.
+// A failed sync is final for writing, and reading continues.
 func TestFailedSyncIsFinal(t *testing.T) {
 	for _, tt := range []struct {
 		name string

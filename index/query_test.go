@@ -18,7 +18,7 @@ import (
 
 const hour = int64(3_600_000)
 
-// Newest file first; files outside of the range are passed over. 3.1.9 ends at the first file that begins after
+// Newest file first; files outside of the range are skipped. 3.1.9 ends at the first file that begins after
 // the range, so an older range finds nothing there.
 func TestQueryPassesOverFilesOutsideOfTheRange(t *testing.T) {
 	fsys := memfs.New()
@@ -34,7 +34,7 @@ func TestQueryPassesOverFilesOutsideOfTheRange(t *testing.T) {
 	require.Empty(t, offsetsIn(t, x, "T", "a", start+1, start))
 	require.Empty(t, offsetsIn(t, x, "U", "a", 0, 1<<62))
 
-	// A file that is passed over is not even looked at: its broken chain does not show.
+	// A file that is skipped is not even looked at: its broken chain does not show.
 	harm(t, fsys, names(t, fsys)[4], tiny, 2, index.Entry{Previous: 9})
 	require.Equal(t, []int64{150}, offsetsIn(t, x, "T", "a", start+25*hour, start+25*hour))
 }
@@ -108,10 +108,10 @@ func TestDamagedChainsAreFindingsAndQueriesEnd(t *testing.T) {
 		found      []int64
 		offset     int64
 	}{
-		{"circle of one", "entry 3 says that the one before it is 3", entry(shape, 3, 3), []int64{400, 300, 100}, 104},
-		{"circle of two", "entry 3 says that the one before it is 4", entry(shape, 3, 4), []int64{400, 300, 100}, 104},
-		{"out of range", "entry 3 says that the one before it is 2147483647", entry(shape, 3, 1<<31-1), []int64{400, 300, 100}, 104},
-		{"negative", "entry 4 says that the one before it is -7", entry(shape, 4, -7), []int64{400, 100}, 124},
+		{"circle of one", "entry 3 links to entry 3", entry(shape, 3, 3), []int64{400, 300, 100}, 104},
+		{"circle of two", "entry 3 links to entry 4", entry(shape, 3, 4), []int64{400, 300, 100}, 104},
+		{"out of range", "entry 3 links to entry 2147483647", entry(shape, 3, 1<<31-1), []int64{400, 300, 100}, 104},
+		{"negative", "entry 4 links to entry -7", entry(shape, 4, -7), []int64{400, 100}, 124},
 		{"slot out of range", "slot 0 begins with entry 99 of 4", slot(99), []int64{400, 100}, 40},
 		{"slot negative", "slot 0 begins with entry -1 of 4", slot(-1), []int64{400, 100}, 40},
 	} {
@@ -165,7 +165,7 @@ func requireCorrupt(t *testing.T, err error, file string, offset int64, text str
 	require.ErrorContains(t, err, text)
 }
 
-// A header that cannot be believed is a finding, but what the chains lead to is still found, and nothing is written there.
+// A header that is invalid is a finding, but what the chains lead to is still found, and nothing is written there.
 func TestDamagedHeaderIsAFindingAndTheFileIsReadOn(t *testing.T) {
 	for _, tt := range []struct {
 		want string
@@ -196,7 +196,7 @@ func TestDamagedHeaderIsAFindingAndTheFileIsReadOn(t *testing.T) {
 		require.Equal(t, int64(7), x.EndOffset())
 		require.Error(t, x.Files()[1].Damaged)
 
-		put(t, x, 10, start, "b") // goes to a new file, which follows the one that can be believed
+		put(t, x, 10, start, "b") // goes to a new file, which follows the one that is valid
 		require.NoError(t, x.Sync())
 		require.Equal(t, before, content(t, fsys)[1])
 		require.Equal(t, []int64{10}, func() []int64 { found, _ := answers(x, "b"); return found }())

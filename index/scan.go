@@ -10,31 +10,30 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Dump is an index file laid open for reading from the first byte to the last. It reads in windows and maps nothing, so that
-// it can look at what a living process writes or at an image of a disk; nothing in it changes the file.
+// Dump reads an index file sequentially and never changes it. It maps nothing, so it also works on a running store or a
+// disk image.
 type Dump struct {
-	File   string // as errors name it
+	File   string // the name used in errors
 	Shape  Shape
-	Header Header // as it is on disk, believable or not
+	Header Header // as stored, possibly invalid
 
 	r io.ReaderAt
 }
 
 // SlotValue is one slot in use.
 type SlotValue struct {
-	Slot   int32 // from 0 on
+	Slot   int32 // counted from 0
 	Newest int32 // number of the newest entry of its chain
 }
 
 // Numbered is an entry and its number.
 type Numbered struct {
-	Number int32 // from 1 on
+	Number int32 // counted from 1
 	Entry
 }
 
-// ScanFile reads the header of an index file of size bytes that has so many slots; its entries fill what is left. A size that
-// this cannot be is a [*mappedfile.CorruptError] naming file. A header that cannot be believed is not an error here:
-// [Header.Check] and [Dump.Check] say so.
+// ScanFile reads the header of an index file with the given size and slot count. An impossible size is a
+// [*mappedfile.CorruptError]. An invalid header is not an error here; [Header.Check] and [Dump.Check] report it.
 func ScanFile(file string, r io.ReaderAt, size int64, slots int32) (*Dump, error) {
 	s, ok := shapeOf(int64(slots), size)
 	if !ok {
@@ -65,11 +64,11 @@ func (d *Dump) corrupt(off int64, err error) error {
 	return &mappedfile.CorruptError{File: d.File, Offset: off, Err: err}
 }
 
-// dumpWindow is what a scan reads at a time, a multiple of both sizes.
+// dumpWindow is the number of bytes read at a time, a multiple of the slot and entry sizes.
 const dumpWindow = 1 << 12 * EntrySize
 
-// each calls f with the position and the bytes of every unit of some size between from and to, until f gives false. The
-// bytes are valid until the next.
+// each calls f for every item of the given size in [from, to), until f returns false. The bytes are valid only during the
+// call.
 func (d *Dump) each(from, to, size int64, f func(at int64, b []byte) bool) error {
 	return d.windows(from, to, func(at int64, b []byte) bool {
 		for ; len(b) > 0; at, b = at+size, b[size:] {
@@ -81,7 +80,7 @@ func (d *Dump) each(from, to, size int64, f func(at int64, b []byte) bool) error
 	})
 }
 
-// windows is each for many units at a time.
+// windows is like each, but passes many items at a time.
 func (d *Dump) windows(from, to int64, f func(at int64, b []byte) bool) error {
 	window := make([]byte, min(dumpWindow, max(to-from, 0)))
 	for at := from; at < to; {
@@ -97,8 +96,8 @@ func (d *Dump) windows(from, to int64, f func(at int64, b []byte) bool) error {
 	return nil
 }
 
-// Slots yields the slots in use in order. A value that can be no entry of the file comes with a [*mappedfile.CorruptError],
-// and the scan goes on. An error of reading ends it.
+// Slots yields the used slots in order. An invalid entry number comes with a [*mappedfile.CorruptError], and the scan
+// continues. A read error ends it.
 func (d *Dump) Slots() iter.Seq2[SlotValue, error] {
 	return func(yield func(SlotValue, error) bool) {
 		err := d.windows(HeaderSize, d.Shape.entryPos(0), func(at int64, b []byte) bool {
@@ -123,8 +122,8 @@ func (d *Dump) Slots() iter.Seq2[SlotValue, error] {
 	}
 }
 
-// Entries yields the entries that the header counts, in the order in which they were put, as far as the file has room for
-// them. One that cannot be believed comes with a [*mappedfile.CorruptError], and the scan goes on. An error of reading ends it.
+// Entries yields the entries that the header counts, in insertion order, up to the file's capacity. An invalid entry comes
+// with a [*mappedfile.CorruptError], and the scan continues. A read error ends it.
 func (d *Dump) Entries() iter.Seq2[Numbered, error] {
 	return func(yield func(Numbered, error) bool) {
 		for batch, err := range d.EntryBatches(entryBatch) {
@@ -147,8 +146,8 @@ func (d *Dump) Entries() iter.Seq2[Numbered, error] {
 // entryBatch is how many entries Entries decodes at a time.
 const entryBatch = 64
 
-// EntryBatches is Entries for those who go through millions: it yields up to n at a time. The error is that of the last
-// entry of a batch, or, with an empty batch, one of reading. A batch is valid until the next.
+// EntryBatches is a faster [Dump.Entries] that yields up to n entries at a time. An error refers to the batch's last
+// entry; with an empty batch it is a read error. A batch is valid until the next iteration.
 func (d *Dump) EntryBatches(n int) iter.Seq2[[]Numbered, error] {
 	return func(yield func([]Numbered, error) bool) {
 		batch := make([]Numbered, 0, max(n, 1))
@@ -177,5 +176,5 @@ func (d *Dump) EntryBatches(n int) iter.Seq2[[]Numbered, error] {
 	}
 }
 
-// last is the number of the last entry that the header counts and the file has room for.
+// last returns the number of the last entry, limited to the file's capacity.
 func (d *Dump) last() int32 { return min(d.Header.Keys(), d.Shape.Entries-1) }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,7 @@ func dump(t *testing.T, b []byte, slots int32) *index.Dump {
 	return d
 }
 
-func TestScanGoesOnBehindDamage(t *testing.T) {
+func TestScanContinuesBehindDamage(t *testing.T) {
 	shape := index.Shape{Slots: 3, Entries: 9}
 	b := filledFile(t, shape, nil, 0, 6)
 	at := 40 + 3*4 + 20*4
@@ -42,7 +43,7 @@ func TestScanGoesOnBehindDamage(t *testing.T) {
 	requireCorrupt(t, bad[1], "index/f", 44, "slot 1 begins with entry 70 of 6")
 }
 
-// Batches hold the same entries as Entries, and end with each that cannot be believed.
+// Batches hold the same entries as Entries, and end with each that is invalid.
 func TestEntryBatchesGiveWhatEntriesDo(t *testing.T) {
 	shape := index.Shape{Slots: 3, Entries: 9}
 	b := filledFile(t, shape, nil, 0, 7)
@@ -120,12 +121,19 @@ func TestScanRefusesASizeThatCannotBe(t *testing.T) {
 	d, err := index.ScanFile("index/f", bytes.NewReader(make([]byte, 300)), 8440, 100)
 	require.NoError(t, err)
 	d.Header.IndexCount = 9
-	for _, err := range d.Slots() {
-		requireCorrupt(t, err, "index/f", 40, "the file ends before 440")
+	requireCorrupt(t, onlyError(t, d.Slots()), "index/f", 40, "the file ends before 440")
+	requireCorrupt(t, onlyError(t, d.Entries()), "index/f", 460, "the file ends before 620")
+}
+
+// onlyError returns the error of a scan that must yield exactly once.
+func onlyError[T any](t *testing.T, scan iter.Seq2[T, error]) error {
+	t.Helper()
+	var errs []error
+	for _, err := range scan {
+		errs = append(errs, err)
 	}
-	for _, err := range d.Entries() {
-		requireCorrupt(t, err, "index/f", 460, "the file ends before 620")
-	}
+	require.Len(t, errs, 1)
+	return errs[0]
 }
 
 // What a check says of each kind of damage.
@@ -139,7 +147,7 @@ func TestCheckFindsEachContradiction(t *testing.T) {
 	}{
 		{"header", func(b []byte) { binary.BigEndian.PutUint32(b[36:], 200) }, "index count 200"},
 		{"entry", func(b []byte) { b[entryAt(3)+4] = 0x80 }, "entry 3: offset -"},
-		{"chain misses an entry", func(b []byte) { binary.BigEndian.PutUint32(b[entryAt(8)+16:], 0) }, "entry 8 says that the one before it is 0, but it is"},
+		{"chain misses an entry", func(b []byte) { binary.BigEndian.PutUint32(b[entryAt(8)+16:], 0) }, "entry 8 links to entry 0, expected"},
 		{"slot is stale", func(b []byte) { binary.BigEndian.PutUint32(b[40:], 1) }, "slot 0 begins with entry 1, the newest is"},
 		{"offset goes back", func(b []byte) { binary.BigEndian.PutUint64(b[entryAt(8)+4:], 0) }, "entry 8: offset 0 after 600"},
 		{"offset beyond the header", func(b []byte) { binary.BigEndian.PutUint64(b[24:], 100) }, "offset 700, the header ends at 100"},

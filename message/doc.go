@@ -2,5 +2,10 @@
 // [Properties] and their text form, the system flags, hosts, message ids, the rules for tags and keys, and the two hashes
 // of the format.
 //
+// An example, without error handling:
+//
+//	p, _ := message.NewProperties("KEYS", "order-7", "TAGS", "paid")
+//	m := &message.Message{Topic: "Orders", Body: []byte("hello"), Properties: p}
+//
 // Everything here is a value or a pure function; nothing needs a lock. docs/formats.md has the layouts.
 package message

@@ -34,7 +34,7 @@ func TestHashStringReplacesMalformedBytesAsJavaDoes(t *testing.T) {
 	}
 }
 
-func TestHashMoreGoesOnWithAHash(t *testing.T) {
+func TestHashMoreContinuesWithAHash(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := rapid.String().Draw(t, "a"), rapid.String().Draw(t, "b")
 		require.Equal(t, message.HashString(a+b), message.HashMore(message.HashString(a), b))

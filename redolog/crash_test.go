@@ -52,7 +52,7 @@ func (h *history) work(log *redolog.Log, rnd *rand.Rand) error {
 				return err
 			}
 			if h.next, h.durable = number, number; number == h.first {
-				h.first, h.next, h.durable = 0, 0, 0 // it begins anew
+				h.first, h.next, h.durable = 0, 0, 0 // it begins again
 			}
 		default:
 			if h.next > h.first+2*crashFile {
@@ -109,7 +109,7 @@ func (h *history) check(fsys mappedfile.FS) error {
 	return nil
 }
 
-// crash runs one workload into a power cut, with a bug planted if there is one, and gives the first thing that was wrong
+// crash runs one workload into a power cut, with a bug planted if there is one, and returns the first thing that was wrong
 // with what the disk may then hold.
 func crash(t *testing.T, seed uint64, plant func(*crashfs.FS)) error {
 	t.Helper()
@@ -135,7 +135,7 @@ func crash(t *testing.T, seed uint64, plant func(*crashfs.FS)) error {
 	return nil
 }
 
-// After any power cut what was synced is there, and appending the rest again gives the log back.
+// After any power cut what was synced is there, and appending the rest again restores the log.
 func TestSyncedUnitsOutliveAPowerCut(t *testing.T) {
 	for seed := range uint64(60) {
 		require.NoError(t, crash(t, seed, nil), "seed %d", seed)
@@ -171,7 +171,7 @@ func TestAppendWithoutRoomLeavesTheLogAsItWas(t *testing.T) {
 	require.Equal(t, span(0, perFile+1), indexes(t, reopen(t, fsys, log), 0))
 }
 
-// A failed sync is final: later appends are refused with its error, reading goes on.
+// A failed sync is final: later appends are refused with its error, reading continues.
 func TestFailedSyncIsFinal(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	log := filled(t, fsys, 5)

@@ -2,6 +2,13 @@
 // message, commit and rollback, in commit log order. Folding the units gives the open transactions, which is how they survive
 // a crash.
 //
+// An example, without error handling:
+//
+//	log, _ := redolog.Open(fsys, redolog.Dir, &redolog.Options{ReadOnly: true})
+//	defer log.Close()
+//	open, _ := log.OpenSet()
+//	fmt.Println(open.Len(), "open transactions")
+//
 // The log is kept in transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0. Its files have equal length, by default 2 000 000
 // units of 20 bytes, and are named by the 20-digit byte offset of their first byte. Retention deletes the first files, so the
 // log need not start at 0. [Unit] has the layout, which is the layout of a consume queue.

@@ -64,7 +64,7 @@ func FuzzOpenSet(f *testing.F) {
 	})
 }
 
-// FuzzLog opens a log over any bytes, looks at all of it and goes on writing.
+// FuzzLog opens a log over any bytes, looks at all of it and continues writing.
 func FuzzLog(f *testing.F) {
 	f.Add(unitBytes(3), unitBytes(perFile))
 	f.Add(unitBytes(perFile), append(unitBytes(2), 1, 2, 3))

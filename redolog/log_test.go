@@ -232,7 +232,7 @@ func TestClosedLogRefuses(t *testing.T) {
 	require.ErrorIs(t, err, mappedfile.ErrClosed)
 }
 
-func TestReplayPassesOverWhatCannotBeBelieved(t *testing.T) {
+func TestReplayPassesOverInvalidData(t *testing.T) {
 	fsys := memfs.New()
 	require.NoError(t, filled(t, fsys, 35).Close())
 	harm(t, fsys, 14, 8, 0xFF)

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/redolog"
 )
 
-// Any run of calls gives what a plain slice gives.
+// Any sequence of calls has the same results as a plain slice.
 func TestLogAgreesWithAModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fsys := memfs.New()
@@ -19,7 +19,7 @@ func TestLogAgreesWithAModel(t *testing.T) {
 		require.NoError(t, err)
 		var units []redolog.Unit
 		first := int64(0)
-		end := func() int64 { // a commit log offset behind all units
+		end := func() int64 { // a commit log offset after all units
 			if len(units) == 0 {
 				return 0
 			}

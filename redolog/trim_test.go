@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/redolog"
 )
 
-// What lies at or behind the cut goes, from the disk too, so that what comes then is not skipped.
+// Units at or after the cut are removed from the disk, so that new units are not skipped.
 func TestTruncateFromCutsWithTheCommitLog(t *testing.T) {
 	for _, keep := range []int64{35, 34, 30, 29, 20, 13, 10, 1, 0} {
 		fsys := memfs.New()
@@ -42,11 +42,11 @@ func TestTruncateFromCutsWithTheCommitLog(t *testing.T) {
 	}
 }
 
-// Cutting again changes nothing, and what lies behind the end unclaimed goes.
-func TestTruncateFromCleansBehindTheEnd(t *testing.T) {
+// A second truncation only removes stray bytes after the end.
+func TestTruncateFromCleansAfterTheEnd(t *testing.T) {
 	fsys := memfs.New()
 	require.NoError(t, filled(t, fsys, 13).Close())
-	harm(t, fsys, 14, 0, 1, 2, 3) // behind an empty slot
+	harm(t, fsys, 14, 0, 1, 2, 3) // after an empty slot
 	log := open(t, fsys, small())
 	for range 2 {
 		removed, err := log.TruncateFrom(1 << 40)

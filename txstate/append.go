@@ -10,11 +10,11 @@ const fillBlock = 4096 * RecordSize
 func (t *Table) Begin(number int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.begin(number)
+	return t.beginLocked(number)
 }
 
-// begin is Begin for a caller that holds mu.
-func (t *Table) begin(number int64) error {
+// beginLocked is Begin for a caller that holds mu.
+func (t *Table) beginLocked(number int64) error {
 	if number < 0 || number > maxNumber {
 		return notFound(number)
 	}
@@ -58,7 +58,7 @@ func (t *Table) Append(number int64, r Record) error {
 		return t.confirm(number, r)
 	}
 	if t.empty() && number != t.begun {
-		if err := t.begin(number); err != nil {
+		if err := t.beginLocked(number); err != nil {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func (t *Table) Fill(number int64, filler Record) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.empty() && number != t.begun {
-		if err := t.begin(number); err != nil {
+		if err := t.beginLocked(number); err != nil {
 			return err
 		}
 	}

@@ -158,7 +158,7 @@ func (h *history) again(table *txstate.Table, durable int64) error {
 	return nil
 }
 
-// crash runs one workload into a power cut, with a bug planted if there is one, and gives the first thing that was wrong
+// crash runs one workload into a power cut, with a bug planted if there is one, and returns the first thing that was wrong
 // with what the disk may then hold.
 func crash(t *testing.T, seed uint64, plant func(*crashfs.FS)) error {
 	t.Helper()
@@ -185,7 +185,7 @@ func crash(t *testing.T, seed uint64, plant func(*crashfs.FS)) error {
 }
 
 // After any power cut what was synced is there, with its old or its new state, and replaying
-// the rest gives the table back.
+// the rest restores the table.
 func TestSyncedRecordsOutliveAPowerCut(t *testing.T) {
 	for seed := range uint64(60) {
 		require.NoError(t, crash(t, seed, nil), "seed %d", seed)
@@ -205,7 +205,7 @@ func TestCrashSuiteSeesPlantedBugs(t *testing.T) {
 	}
 }
 
-// A file that cannot be made is an error, and the counter stays; later it goes on.
+// A file that cannot be made is an error, and the counter stays; later it continues.
 func TestAppendWithoutRoomLeavesTheTableAsItWas(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	table := filled(t, fsys, perFile)
@@ -220,7 +220,7 @@ func TestAppendWithoutRoomLeavesTheTableAsItWas(t *testing.T) {
 	require.Equal(t, int64(perFile+1), reopen(t, fsys, table).Next())
 }
 
-// A failed sync is final: later appends are refused with its error, reading goes on.
+// A failed sync is final: later appends are refused with its error, reading continues.
 func TestFailedSyncIsFinal(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	table := filled(t, fsys, 5)

@@ -1,6 +1,14 @@
 // Package txstate reads and writes the transaction state table of RocketMQ 3.1. The table has one fixed record for each prepared
 // message: where the message lies, which producer group sent it, and whether it was committed or rolled back.
 //
+// An example, without error handling:
+//
+//	table, _ := txstate.Open(fsys, txstate.Dir, &txstate.Options{ReadOnly: true})
+//	defer table.Close()
+//	for e := range table.All(0) {
+//		fmt.Println("open:", e.Number, e.CommitOffset)
+//	}
+//
 // The table is kept in transaction/statetable. Its files have equal length, by default 2 000 000 records of 24 bytes, and are
 // named by the 20-digit byte offset of their first byte. The number of a record is (file start + position) / 24. The prepared
 // message stores that number as its queue offset, so a number never changes: a rebuilt table puts each record where its message

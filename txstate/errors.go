@@ -10,9 +10,9 @@ var (
 	// ErrNotFound means that the table has no record with the number, or no open record for the commit log offset.
 	ErrNotFound = errors.New("no such transaction record")
 	// ErrOtherMessage means that the record belongs to another message.
-	ErrOtherMessage = errors.New("the record is another message's")
+	ErrOtherMessage = errors.New("the record belongs to another message")
 	// ErrOtherGroup means that the record belongs to the message, but another producer group sent it.
-	ErrOtherGroup = errors.New("the record is another producer group's")
+	ErrOtherGroup = errors.New("the record belongs to another producer group")
 	// ErrGap means that more slots than Options.MaxFill are empty before the record.
 	ErrGap = errors.New("too many numbers are missing before the record")
 )
@@ -24,5 +24,5 @@ type MismatchError struct {
 }
 
 func (e *MismatchError) Error() string {
-	return fmt.Sprintf("record %d is there already and differs: have %+v, want %+v", e.Number, e.Have, e.Want)
+	return fmt.Sprintf("record %d already exists and differs: have %+v, want %+v", e.Number, e.Have, e.Want)
 }

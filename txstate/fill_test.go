@@ -17,7 +17,7 @@ func get(t *testing.T, table *txstate.Table, number int64) txstate.Record {
 	return r
 }
 
-// The file that holds the smallest number is the first, and the slots before it can be believed.
+// The file that holds the smallest number is the first, and the slots before it are valid.
 func TestEmptyTableBeginsWithTheFileOfTheFirstNumber(t *testing.T) {
 	fsys := memfs.New()
 	table := open(t, fsys, small())

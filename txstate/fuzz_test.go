@@ -45,7 +45,7 @@ func FuzzScan(f *testing.F) {
 	})
 }
 
-// FuzzTable opens a table over any bytes, looks at all of it and goes on writing.
+// FuzzTable opens a table over any bytes, looks at all of it and continues writing.
 func FuzzTable(f *testing.F) {
 	f.Add(recordBytes(3), recordBytes(perFile))
 	f.Add(recordBytes(perFile), append(recordBytes(2), 1, 2, 3))

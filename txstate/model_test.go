@@ -142,7 +142,7 @@ func (m *model) check(t *rapid.T) {
 	require.Equal(t, len(wantOpen), count)
 }
 
-// Any run of calls gives what a plain map gives.
+// Any sequence of calls has the same results as a plain map.
 func TestTableAgreesWithAModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{fsys: memfs.New(), records: map[int64]txstate.Record{}}

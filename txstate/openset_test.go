@@ -126,7 +126,7 @@ func TestFindByOffset(t *testing.T) {
 	_, err = find(25)
 	require.ErrorIs(t, err, txstate.ErrNotFound)
 	require.NoError(t, table.Append(25, record(25)))
-	require.NoError(t, table.Append(26, record(2))) // a conflicting number was given anew
+	require.NoError(t, table.Append(26, record(2))) // a conflicting number was given again
 	for want, n := range map[int64]int64{25: 25, 2: 2} {
 		got, err := find(n)
 		require.NoError(t, err)

@@ -54,7 +54,7 @@ func (o *Options) withDefaults() (Options, error) {
 			out.SegmentSize, RecordSize))
 	}
 	if out.MaxFill < 0 {
-		errs = append(errs, fmt.Errorf("most slots to fill %d: negative", out.MaxFill))
+		errs = append(errs, fmt.Errorf("MaxFill %d is negative", out.MaxFill))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return Options{}, fmt.Errorf("transaction state table: %w", err)

@@ -52,7 +52,7 @@ func TestStatesHaveNames(t *testing.T) {
 	require.False(t, txstate.State(0).Valid())
 }
 
-// The original's seconds turn negative in 2038; read as unsigned they go on.
+// The original's seconds turn negative in 2038; read as unsigned they continue.
 func TestSecondsGoOnAfter2038(t *testing.T) {
 	const millis = 2_200_000_000_999
 	r := txstate.Record{StoredAt: txstate.SecondsOf(millis)}

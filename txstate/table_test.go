@@ -250,7 +250,7 @@ func TestAppendOfWhatIsThereChangesNothing(t *testing.T) {
 	mismatch, ok := errors.AsType[*txstate.MismatchError](err)
 	require.True(t, ok)
 	require.Equal(t, &txstate.MismatchError{Number: 4, Have: record(4), Want: record(5)}, mismatch)
-	require.ErrorContains(t, err, "record 4 is there already and differs")
+	require.ErrorContains(t, err, "record 4 already exists and differs")
 	other := record(4)
 	other.State = txstate.Committed // it is prepared, and Append does not resolve
 	require.ErrorAs(t, table.Append(4, other), &mismatch)

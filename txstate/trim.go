@@ -41,7 +41,7 @@ func (t *Table) RemoveAll() error {
 	if err := t.truncate(0); err != nil {
 		return err
 	}
-	return t.begin(0)
+	return t.beginLocked(0)
 }
 
 // truncate is TruncateAfter for a caller that holds mu.
@@ -52,7 +52,7 @@ func (t *Table) truncate(number int64) error {
 		if err := t.files.TruncateAfter(0); err != nil {
 			return fmt.Errorf("remove all transaction records: %w", err)
 		}
-		return t.begin(number)
+		return t.beginLocked(number)
 	}
 	if err := t.files.TruncateAfter(t.files.CutAt(number)); err != nil {
 		return fmt.Errorf("remove transaction records from %d on: %w", number, err)

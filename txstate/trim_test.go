@@ -11,15 +11,15 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// The walk covers the last three files and ends at the first record that cannot be believed; the rest goes.
+// The walk covers the last three files and ends at the first record that is invalid; the rest goes.
 func TestFindEndWalksTheLastThreeFiles(t *testing.T) {
 	for _, tt := range []struct {
-		name    string
-		number  int64
-		at      int64
-		b       byte
-		want    int64
-		believe bool // what is behind is found without the walk
+		name   string
+		number int64
+		at     int64
+		b      byte
+		want   int64
+		quick  bool // what is after is found without the walk
 	}{
 		{"an unknown state in the last file", 43, 23, 0, 43, true},
 		{"no size in the file before", 35, 11, 0, 35, true},
@@ -35,7 +35,7 @@ func TestFindEndWalksTheLastThreeFiles(t *testing.T) {
 			end, err := table.FindEnd(true)
 			require.NoError(t, err)
 			require.Equal(t, tt.want, end)
-			if tt.believe {
+			if tt.quick {
 				require.Equal(t, int64(45), table.Next())
 			} else {
 				require.Equal(t, tt.want, table.Next())
