@@ -2,6 +2,13 @@
 // the text form that RocketMQ's clients send to a topic of its own. It also builds the timeline of one message from its
 // records.
 //
+//	for record, err := range trace.Decode(m.Body) {
+//		if err != nil {
+//			return err
+//		}
+//		fmt.Println(record.Kind, record.Group, record.Success)
+//	}
+//
 // A trace message is an ordinary message to RMQ_SYS_TRACE_TOPIC or to a topic of the user's. Its KEYS are the ids and keys
 // of all messages that it describes. Its body is a sequence of records. Fields are separated by the byte 0x01, and each
 // record ends with 0x02:

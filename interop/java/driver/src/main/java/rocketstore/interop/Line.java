@@ -7,7 +7,7 @@ import java.util.Map;
 
 /** The real store of one release line, as far as the tests need it. Offsets are those of the store itself. */
 public interface Line {
-    /** One unit of a consume queue as the real queue gives it. */
+    /** One unit of a consume queue as the real queue returns it. */
     record Unit(long index, long offset, int size, long tagsCode) {
     }
 
@@ -15,7 +15,7 @@ public interface Line {
     record Got(String status, List<byte[]> records, long next) {
     }
 
-    /** What a put answered. The fields behind status count only when the message was stored. */
+    /** What a put answered. The fields after status count only when the message was stored. */
     record Put(String status, boolean ok, long offset, long queueOffset, int size, long storeTimestamp, String msgId) {
     }
 

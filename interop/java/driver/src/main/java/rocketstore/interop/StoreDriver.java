@@ -27,7 +27,7 @@ import java.util.Map;
  *
  * <pre>
  * open     settings{}            load and start: loaded, bounds and checkpoint as they were before the start
- * dump     logFileSize           every record by the real decoder, every queue with its units and what getMessage gives
+ * dump     logFileSize           every record by the real decoder, every queue with its units and what getMessage returns
  * at       offsets[]             the records at these physical offsets
  * query    keys[{topic,key}]     the physical offsets that the index finds for each
  * put      messages[], batch     puts them and waits until they are dispatched
@@ -185,7 +185,7 @@ public final class StoreDriver {
         return queues;
     }
 
-    /** The physical offsets that getMessage gives for each queue offset from min to max; -1 where it gives nothing. */
+    /** The physical offsets that getMessage returns for each queue offset from min to max; -1 where it returns nothing. */
     private JsonArray got(String topic, int id, long min, long max) throws Exception {
         JsonArray got = new JsonArray();
         for (long at = min; at < max; at++) {

@@ -101,7 +101,7 @@ public final class WireDriver {
         return String.join("\n", seen);
     }
 
-    /** Starts a consumer. A new one of 5.3 fails, and gives null, when the first name server that it tries is down. */
+    /** Starts a consumer. A new 5.3 consumer fails, and returns null, when the first name server that it tries is down. */
     private static DefaultMQPushConsumer start(String namesrv, String group, String topic, String prefix, int count, Set<String> seen,
             CountDownLatch enough) throws Exception {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);

@@ -20,7 +20,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
 /**
  * Asks the client's strategies for shares. The commands and answers are lines as in WireDriver.
  *
- * allocate STRATEGY SELF CLIENTS QUEUES   CLIENTS are parted by commas, QUEUES are broker:id, parted by commas; both are sorted here as
+ * allocate STRATEGY SELF CLIENTS QUEUES   CLIENTS are separated by commas, QUEUES are broker:id, separated by commas; both are sorted here as
  *                                         the client does it. Rows: the share, broker:id
  */
 public final class StrategyDriver {

@@ -182,7 +182,7 @@ public final class SystemDriver {
         CONSUMERS.put(w[1], c);
     }
 
-    /** Starts a consumer. A new one of 5.3 fails, and gives null, while it has not yet looked which name servers are there. */
+    /** Starts a consumer. A new 5.3 consumer fails, and returns null, until it has probed the name servers. */
     private static DefaultMQPushConsumer start(String[] w, ConcurrentLinkedQueue<String> seen) throws Exception {
         DefaultMQPushConsumer c = new DefaultMQPushConsumer(w[3]);
         c.setNamesrvAddr(w[2]);

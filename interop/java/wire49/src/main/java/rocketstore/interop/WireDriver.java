@@ -32,7 +32,7 @@ import org.apache.rocketmq.remoting.RPCHook;
  *                                consumes until COUNT different bodies with that prefix came
  * key ACCESS SECRET              signs what ext asks from then on; "key" alone does not. admin signs if conf/tools.yml has a key
  * admin WORDS…                   runs mqadmin in this process, if it is on the class path
- * ext NAMESRV METHOD ARGS…       calls a method of DefaultMQAdminExt and gives its result; "-" is an empty text
+ * ext NAMESRV METHOD ARGS…       calls a method of DefaultMQAdminExt and returns its result; "-" is an empty text
  */
 public final class WireDriver {
     private static DefaultMQProducer producer;
@@ -121,7 +121,7 @@ public final class WireDriver {
         return String.join("\n", seen);
     }
 
-    /** Starts a consumer. A new one of 5.3 fails, and gives null, when the first name server that it tries is down. */
+    /** Starts a consumer. A new 5.3 consumer fails, and returns null, when the first name server that it tries is down. */
     private static DefaultMQPushConsumer start(String namesrv, String group, String topic, String prefix, int count, Set<String> seen,
             CountDownLatch enough) throws Exception {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
