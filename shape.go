@@ -138,7 +138,7 @@ func chooseSize(what string, asked int64, shown derive.Size, noted, standard, le
 		return 0, &mappedfile.CorruptError{File: shown.File, Offset: shown.Bytes, Err: fmt.Errorf(
 			"the file has %d bytes, want %d or more and a multiple of %d; its real length is unknown: give %s", shown.Bytes, least, unit, what)}
 	case asked != 0 && shown.Bytes != 0 && asked != shown.Bytes:
-		return 0, &mappedfile.CorruptError{File: shown.File, Err: fmt.Errorf("the file has %d bytes, but %s %d was requested", shown.Bytes, what, asked)}
+		return 0, &mappedfile.CorruptError{File: shown.File, Err: fmt.Errorf("the file has %d bytes, %s %d asked for", shown.Bytes, what, asked)}
 	case asked != 0 && shown.Bytes == 0 && noted != 0 && asked != noted:
 		return 0, contradiction(what, noted, asked)
 	}
@@ -147,7 +147,7 @@ func chooseSize(what string, asked int64, shown derive.Size, noted, standard, le
 
 // contradiction returns the error for an option that contradicts the store's note.
 func contradiction(what string, noted, asked any) error {
-	return &mappedfile.CorruptError{File: config.MarkerFile, Err: fmt.Errorf("the store was made with %s %v, but %v was requested", what, noted, asked)}
+	return &mappedfile.CorruptError{File: config.MarkerFile, Err: fmt.Errorf("the store was made with %s %v, %v asked for", what, noted, asked)}
 }
 
 func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
@@ -160,7 +160,7 @@ func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
 		case c.asked != 0 && c.shown == 0 && c.noted != 0 && c.asked != c.noted:
 			return contradiction(c.what, c.noted, c.asked)
 		case c.asked != 0 && c.shown != 0 && c.asked != c.shown:
-			return &mappedfile.CorruptError{File: id.IndexFile, Err: fmt.Errorf("the file has %d, but %s %d was requested", c.shown, c.what, c.asked)}
+			return &mappedfile.CorruptError{File: id.IndexFile, Err: fmt.Errorf("the file has %d, %s %d asked for", c.shown, c.what, c.asked)}
 		}
 	}
 	s.shape.indexSlots = cmp.Or(id.IndexSlots, s.opts.IndexSlots, note.IndexSlots, index.DefaultSlots)

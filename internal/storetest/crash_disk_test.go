@@ -156,7 +156,7 @@ func whose() kind {
 		switch {
 		case strings.HasSuffix(f.Function, "mappedfile.(*background).run"):
 			return ahead
-		case strings.HasSuffix(f.Function, "rocketstore.(*Store).dispatch"):
+		case strings.HasSuffix(f.Function, "rocketstore.(*dispatcher).run"):
 			return dispatcher
 		}
 		if !more {
