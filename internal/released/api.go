@@ -119,10 +119,13 @@ func (l *loader) Import(name string) (*types.Package, error) {
 
 // exported lists the exported names of a package of the module.
 func exported(module string, pkg *types.Package) (lines []string) {
-	inModule := func(other *types.Package) string { return strings.TrimPrefix(other.Path(), path.Dir(module)+"/") }
+	inModule := func(other *types.Package) string {
+		// Callers know the types of derive by their aliases in recovery.
+		return strings.Replace(strings.TrimPrefix(other.Path(), path.Dir(module)+"/"), "/internal/derive", "/recovery", 1)
+	}
 	text := func(t types.Type) string {
 		return types.TypeString(unnamed(t), func(other *types.Package) string {
-			if other == pkg {
+			if inModule(other) == inModule(pkg) {
 				return ""
 			}
 			return inModule(other)
@@ -143,11 +146,12 @@ func exported(module string, pkg *types.Package) (lines []string) {
 		case *types.Func:
 			add("func", name, parameters(o.Signature().TypeParams(), text)+text(o.Type()))
 		case *types.TypeName:
-			if o.IsAlias() {
+			// An alias of an internal type makes the fields and methods of that type public.
+			named, _ := types.Unalias(o.Type()).(*types.Named)
+			if o.IsAlias() && (named == nil || !strings.HasPrefix(named.String(), module+"/internal/")) {
 				add("type", name, "= "+text(types.Unalias(o.Type())))
 				continue
 			}
-			named := o.Type().(*types.Named)
 			add("type", name, parameters(named.TypeParams(), text)+shape(named.Underlying(), text))
 			fields(named.Underlying(), func(field *types.Var, tag string) {
 				add("field", name+"."+field.Name(), strings.TrimSpace(text(field.Type())+" "+tag))
