@@ -17,7 +17,7 @@ func TestRecoveryDocNamesEveryKind(t *testing.T) {
 	doc, err := os.ReadFile(filepath.Join(root, "docs", "recovery.md"))
 	require.NoError(t, err)
 	named := 0
-	for _, file := range []string{"recovery/report.go", "mappedfile/notice.go", "config/file.go"} {
+	for _, file := range []string{"recovery/report.go", "mappedfile/notice.go", "config/load.go"} {
 		text, err := os.ReadFile(filepath.Join(root, file))
 		require.NoError(t, err)
 		for _, m := range kindName.FindAllStringSubmatch(string(text), -1) {

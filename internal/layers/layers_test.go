@@ -22,7 +22,9 @@ const module = "github.com/rocketstore/rocketstore"
 var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/invariant"}
-	network   = join(machinery, "message", "dialect", "config", "trace")
+	// leaves import nothing of the module, so every package may import them.
+	leaves  = []string{"advice", "internal/safefile", "internal/systopic"}
+	network = join(machinery, "message", "dialect", "config", "trace")
 )
 
 // layer is what one package may import besides the standard library.
@@ -43,17 +45,16 @@ const (
 	progress   = "github.com/schollz/progressbar/v3"
 	compress   = "github.com/klauspost/compress"
 	lz4        = "github.com/pierrec/lz4/v4"
-	xsync      = "golang.org/x/sync"
-	xtime      = "golang.org/x/time"
+	yaml       = "go.yaml.in/yaml/v3"
 )
 
 var (
 	below = []string{btree, xxhash}
-	above = []string{btree, xxhash, compress, lz4, xsync, xtime}
+	above = []string{btree, xxhash, compress, lz4}
 	// testOnly may be imported by test files, besides what their package may import.
 	testOnly = []string{
 		"github.com/stretchr/testify", "pgregory.net/rapid", "github.com/rogpeppe/go-internal",
-		"github.com/anishathalye/porcupine", "github.com/spf13/pflag", "github.com/chromedp/chromedp", "github.com/chromedp/cdproto",
+		"github.com/spf13/pflag", "github.com/chromedp/chromedp", "github.com/chromedp/cdproto",
 	}
 )
 
@@ -62,7 +63,9 @@ var table = map[string]layer{
 	"message":                  {},
 	"dialect":                  {},
 	"advice":                   {},
-	"config":                   {},
+	"internal/safefile":        {},
+	"internal/systopic":        {},
+	"config":                   {[]string{"internal/fastjson"}, nil},
 	"internal/invariant":       {},
 	"internal/prefetch":        {},
 	"internal/fastjson":        {},
@@ -77,20 +80,26 @@ var table = map[string]layer{
 	"consumequeue":             {[]string{"dialect", "mappedfile", "internal/invariant"}, below},
 	"txstate":                  {[]string{"dialect", "mappedfile", "internal/invariant", "internal/slots"}, below},
 	"redolog":                  {[]string{"dialect", "mappedfile", "internal/invariant", "internal/slots"}, below},
-	"recovery":                 {join(formats, "mappedfile", "dialect", "message"), below},
-	".":                        {join(formats, "recovery", "mappedfile", "message", "dialect", "config", "advice"), below},
-	"inspect":                  {join(formats, "recovery", "mappedfile", "message", "dialect", "config", "trace"), above},
+	"internal/moved":           {[]string{"mappedfile"}, nil},
+	"internal/derive":          {join(formats, "mappedfile", "dialect", "message"), below},
+	"recovery":                 {join(formats, "internal/derive", "mappedfile", "dialect", "message"), below},
+	".":                        {join(formats, "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
+	"inspect":                  {join(formats, "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
 	"repair":                   {join(formats, "inspect", "recovery", "mappedfile", "message", "dialect", "config"), above},
-	"report":                   {[]string{"inspect", "message", "advice"}, above},
+	"report":                   {[]string{"inspect", "message"}, above},
 	"internal/remoting":        {[]string{"message", "config", "internal/fastjson"}, above},
 	"internal/route":           {[]string{"message", "internal/fastjson"}, above},
 	"internal/client":          {[]string{"internal/remoting", "internal/route", "internal/fastjson", "message", "dialect"}, above},
 	"namesrv":                  {network, above},
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
-	"broker":                   {join(network, "."), above},
+	"broker":                   {join(network, ".", "recovery", "mappedfile"), join(above, yaml)},
+	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
+	"examples/eventlog":        {[]string{"public"}, nil},
+	"examples/workqueue":       {[]string{"public"}, nil},
+	"internal/storetest":       {nil, below},
 	"bench":                    {join(formats, ".", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public"}, join(above, cobra, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/properties"}, join(above, cobra, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/layers":          {},
@@ -162,7 +171,7 @@ func check(c imported) error {
 			return wrong
 		}
 		public := slices.Contains(allowed.module, "public") && !strings.HasPrefix(inside, "internal/")
-		if c.test || public || slices.Contains(allowed.module, inside) {
+		if c.test || public || slices.Contains(leaves, inside) || slices.Contains(allowed.module, inside) {
 			return nil
 		}
 		return wrong
