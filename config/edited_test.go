@@ -169,8 +169,8 @@ func TestLacksTableSeesAMistypedName(t *testing.T) {
 
 func TestAnEditedMarkerIsRead(t *testing.T) {
 	fsys := memfs.New()
-	write(t, fsys, config.MarkerFile, toUTF16(binary.LittleEndian, "\uFEFF{dialect:'5.3', // moved\r\n}"))
+	write(t, fsys, config.MarkerFile, toUTF16(binary.LittleEndian, "\uFEFF{dialect:'5.3', // moved\r\nsegmentSize:'4096',clean:{logEnd:7.0,fingerprint:'9'},}"))
 	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	require.NoError(t, err)
-	require.Equal(t, "5.3", marker.Dialect)
+	require.Equal(t, &config.Marker{Dialect: "5.3", SegmentSize: 4096, Clean: &config.CleanStop{LogEnd: 7, Fingerprint: 9}}, marker)
 }

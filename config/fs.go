@@ -67,14 +67,30 @@ func readJSON[F File](fsys FS[F], name string, limit int64, into any) (damaged, 
 	if err != nil {
 		return nil, err
 	}
-	if !json.Valid(b) {
-		var v value
-		if v, damaged = parse(b); damaged != nil {
-			return damaged, nil
-		}
-		b = format(&v)
+	if json.Unmarshal(b, into) == nil {
+		return nil, nil
 	}
-	return json.Unmarshal(b, into), nil
+	v, damaged := parse(b)
+	if damaged != nil {
+		return damaged, nil
+	}
+	normalizeIntegers(&v)
+	return json.Unmarshal(format(&v), into), nil
+}
+
+// normalizeIntegers rewrites members such as "2" and 2.0 as 2, for encoding/json.
+func normalizeIntegers(v *value) {
+	for i := range v.members {
+		m := &v.members[i]
+		switch m.name {
+		case "dialect", "boot", "fingerprint", "file", "sum": // strings of a Marker that can look like numbers
+			continue
+		}
+		if n, ok := parseInteger(m.value.text, 64); ok {
+			m.value = integer(n)
+		}
+		normalizeIntegers(&m.value)
+	}
 }
 
 // replaceFile writes a file atomically and durably, creating config/ if needed.
