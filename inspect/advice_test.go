@@ -10,8 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
-// R-E-095: a record whose place was damaged, with good ones behind it, is damage in the middle and no leftover of a cut, as for
-// plan and recover; it counts in the summary.
+// A record with a damaged physical offset that good records follow is damage, not a leftover of a cut.
 func TestTheAdviceForAWrongPlaceInTheMiddleIsThatOfDamage(t *testing.T) {
 	h := planted.New(t, golden.Unpack(t, store49))
 	h.Put64(log0, h.Record(normal, 3)+28, 99)
@@ -22,15 +21,15 @@ func TestTheAdviceForAWrongPlaceInTheMiddleIsThatOfDamage(t *testing.T) {
 			n++
 			means, todo := f.Advice()
 			require.NotContains(t, means, "left over")
-			require.Contains(t, todo, "recover --on-damage skip")
-			require.Contains(t, todo, "repair skip")
+			require.Contains(t, todo, "recover DIR --on-damage skip")
+			require.Contains(t, todo, "repair DIR skip")
 		}
 	}
 	require.Equal(t, 1, n)
 	require.EqualValues(t, 1, stats.PassedOver)
 }
 
-// What a checkpoint that cannot be used asks for is what docs/operating.md says.
+// An unusable checkpoint is rebuilt, not restored.
 func TestTheAdviceForACheckpointIsToMakeItAgain(t *testing.T) {
 	for name, do := range map[string]func(*harm){
 		"empty":  func(h *harm) { h.Cut("checkpoint", 0) },
@@ -45,7 +44,7 @@ func TestTheAdviceForACheckpointIsToMakeItAgain(t *testing.T) {
 				if f.File == "checkpoint" {
 					n++
 					_, todo := f.Advice()
-					require.Contains(t, todo, "rebuild checkpoint")
+					require.Contains(t, todo, "rebuild DIR --to NEW checkpoint")
 					require.NotContains(t, todo, "replica")
 				}
 			}
@@ -54,7 +53,7 @@ func TestTheAdviceForACheckpointIsToMakeItAgain(t *testing.T) {
 	}
 }
 
-// R-E-094: a store that was killed before anything was made from its log is no worse than one that was killed later.
+// A store that was killed before its first dispatch is healthy.
 func TestQueuesThatAKilledBrokerHasNotMadeAreNoFault(t *testing.T) {
 	h := planted.New(t, golden.Unpack(t, "rocketmq-4.9.7/abort"))
 	for _, name := range []string{"consumequeue", "index", "checkpoint", "config/consumerOffset.json", "config/delayOffset.json", "config/consumerOffset.json.bak", "config/delayOffset.json.bak"} {

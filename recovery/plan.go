@@ -143,6 +143,7 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 	}
 	pl.d.Unclean, pl.d.TruncatedAt, pl.d.LastRecord = p.Unclean, -1, -1
 	pl.warnOfNotices()
+	pl.warnOfRocksDBTransactions()
 	err := pl.decide(ctx)
 	if err == nil && pl.opts.Foresee && !replay {
 		err = pl.predictWarnings(ctx)

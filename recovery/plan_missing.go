@@ -43,11 +43,13 @@ func (p *planner) findMissing() error {
 	}
 	segments := p.Log.Queue().Segments()
 	last := segments[len(segments)-1]
-	text := fmt.Sprintf("the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
-		"name these directories with LogDirs; or open with OnDamage cut-and-keep to continue without these messages", p.w.end, why, p.missingText())
+	choice := "open with OnDamage cut-and-keep to continue without these messages"
 	if unsure {
-		text += fmt.Sprintf(", and with SegmentSize, since this one file of %d bytes does not show how long a whole one is (RocketMQ's default: %d)", last.Length, 1<<30)
+		choice = fmt.Sprintf("open with OnDamage cut-and-keep and SegmentSize %d to continue without these messages "+
+			"(that is RocketMQ's default: this one file of %d bytes does not show the broker's size)", 1<<30, last.Length)
 	}
+	text := fmt.Sprintf("the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
+		"name these directories with LogDirs; or %s", p.w.end, why, p.missingText(), choice)
 	p.d.Refused = &RefusedError{Kind: KindMissing, File: last.Name, Offset: p.w.end - last.Start, Text: text}
 	return nil
 }

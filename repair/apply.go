@@ -18,9 +18,9 @@ import (
 // chunk is how many bytes are copied at a time.
 const chunk = 1 << 20
 
-// begin makes the journal of a repair, with all that its steps need, durable. From then on the repair can be finished and
-// undone, whatever happens.
-func (j *Journal) begin(ctx context.Context, fsys mappedfile.FS) error {
+// stageAll durably writes the journal and the data of its steps. From then on the repair can be finished or undone
+// after any crash.
+func (j *Journal) stageAll(ctx context.Context, fsys mappedfile.FS) error {
 	if err := fsys.MkdirAll(j.Dir(), dirPerm); err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (j *Journal) begin(ctx context.Context, fsys mappedfile.FS) error {
 			return fmt.Errorf("%s: %w", j.Steps[i].File, err)
 		}
 	}
-	// The folder's own name must be there before the journal's.
+	// The folder must be durable before the journal in it.
 	if err := errors.Join(fsys.SyncDir(j.Dir()), fsys.SyncDir(recovery.LostAndFound), fsys.SyncDir(".")); err != nil {
 		return err
 	}
@@ -80,17 +80,25 @@ func (s *Step) copyIn(fsys mappedfile.FS, to string) (err error) {
 	return copyBytes(fsys, src, 0, size, to)
 }
 
-// copyOut copies a stretch of a file of the store.
+// copyOut copies a range of a store file. Bytes past the end of the file, which an earlier step pads, count as zeros.
 func copyOut(fsys mappedfile.FS, name string, off, n int64, to string) (err error) {
 	src, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, src.Close()) }()
-	return copyBytes(fsys, src, off, n, to)
+	size, err := src.Size()
+	if err != nil {
+		return err
+	}
+	present := min(n, max(size-off, 0))
+	if err := copyBytes(fsys, src, off, present, to); err != nil || present == n {
+		return err
+	}
+	return resize(fsys, to, n)
 }
 
-// copyBytes makes a file of n bytes of another one. Zeros become a hole where the file system has such.
+// copyBytes creates a file from n bytes of src. Zeros become holes where the file system supports them.
 func copyBytes(fsys mappedfile.FS, src io.ReaderAt, off, n int64, to string) (err error) {
 	dst, err := fsys.OpenFile(to, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {
@@ -116,11 +124,11 @@ func copyBytes(fsys mappedfile.FS, src io.ReaderAt, off, n int64, to string) (er
 	return dst.Sync()
 }
 
-// finish does all steps, those that were done before the crash too.
-func (j *Journal) finish(fsys mappedfile.FS) error {
+// applyAll applies all steps, including those that ran before a crash.
+func (j *Journal) applyAll(fsys mappedfile.FS) error {
 	for i := range j.Steps {
 		s := &j.Steps[i]
-		if err := j.do(fsys, s); err != nil {
+		if err := j.applyStep(fsys, s); err != nil {
 			return fmt.Errorf("step %d, %s %s: %w", i, s.Op, s.File, err)
 		}
 	}
@@ -131,7 +139,7 @@ func (j *Journal) finish(fsys mappedfile.FS) error {
 	return j.save(fsys, Done)
 }
 
-func (j *Journal) do(fsys mappedfile.FS, s *Step) error {
+func (j *Journal) applyStep(fsys mappedfile.FS, s *Step) error {
 	switch s.Op {
 	case Move:
 		return rename(fsys, s.File, s.To)
@@ -156,14 +164,14 @@ func (j *Journal) undo(fsys mappedfile.FS) error {
 	}
 	for i := len(j.Steps) - 1; i >= 0; i-- {
 		s := &j.Steps[i]
-		if err := j.takeBack(fsys, s); err != nil {
+		if err := j.revertStep(fsys, s); err != nil {
 			return fmt.Errorf("undo of step %d, %s %s: %w", i, s.Op, s.File, err)
 		}
 	}
 	return j.save(fsys, Undone)
 }
 
-func (j *Journal) takeBack(fsys mappedfile.FS, s *Step) error {
+func (j *Journal) revertStep(fsys mappedfile.FS, s *Step) error {
 	switch s.Op {
 	case Move:
 		return rename(fsys, s.To, s.File)
@@ -177,8 +185,8 @@ func (j *Journal) takeBack(fsys mappedfile.FS, s *Step) error {
 	return nil
 }
 
-// rename gives a file another name, durably. It does nothing when that was done before: the file is gone, or there is one
-// of the new name, in whose way no step leaves another.
+// rename renames a file durably. If the source is gone or the target exists, the rename has already happened and
+// nothing is done.
 func rename(fsys mappedfile.FS, from, to string) error {
 	if err := errors.Join(endMove(fsys, from, to), endMove(fsys, to, from)); err != nil {
 		return err
@@ -201,11 +209,11 @@ func rename(fsys mappedfile.FS, from, to string) error {
 	if err != nil {
 		return err
 	}
-	// The new name first: a crash between leaves two names rather than none.
+	// Sync the new name first, so that a crash leaves two names instead of none.
 	return errors.Join(fsys.SyncDir(path.Dir(to)), fsys.SyncDir(path.Dir(from)))
 }
 
-// makeDirs makes a folder and makes the names of all that lead to it durable.
+// makeDirs durably creates a folder and its parents.
 func makeDirs(fsys mappedfile.FS, dir string) error {
 	if err := fsys.MkdirAll(dir, dirPerm); err != nil {
 		return err
@@ -229,7 +237,7 @@ func exists(fsys mappedfile.FS, name string) (bool, error) {
 	return true, f.Close()
 }
 
-// overwrite writes the bytes of the file from, or zeros when it is "", where the step says.
+// overwrite fills the step's range with the content of the file from, or with zeros if from is "".
 func overwrite(fsys mappedfile.FS, s *Step, from string) (err error) {
 	dst, err := fsys.OpenFile(s.File, os.O_RDWR, 0)
 	if err != nil {

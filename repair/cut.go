@@ -12,21 +12,24 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-const nextOpen = "open the store for writing (storectl recover), which makes good for what was taken away, then check it again"
+const nextOpen = `run "storectl recover DIR" to rebuild what was removed, then "storectl check DIR"`
 
-// Cut ends the commit log at a physical offset, where a record begins or ends; below 0: where its first damage begins. What
-// the log has from there on is moved aside, and all that points there with it: queue units, redo units, index files, the
-// state table of 3.1, the checkpoint. The next opening then looks at the whole log.
+// Cut ends the commit log at a record boundary, or at the first damage if at is negative. It moves the rest of the
+// log into the journal, with everything that points there: queue units, redo units, index files, the state table and
+// the checkpoint. The next opening then reads the whole log.
 func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
+	if err := r.checkPlain(); err != nil {
+		return nil, err
+	}
 	segs, size, err := r.dir.Segments(func(inspect.Finding) {})
 	if err != nil {
 		return nil, err
 	}
 	if at < 0 {
-		if at, err = r.firstDamage(ctx); err != nil {
+		if at, err = r.firstDamage(ctx, segs, size); err != nil {
 			return nil, err
 		}
-	} else if err := r.border(ctx, segs, at); err != nil {
+	} else if err := r.checkBoundary(ctx, segs, at); err != nil {
 		return nil, err
 	}
 	p := &plan{Repair: r}
@@ -36,19 +39,24 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 			return nil, err
 		}
 	}
-	p.moveIf(recovery.CheckpointFile, "recovery then reads the whole log")
-	p.unclean()
+	p.moveAside(recovery.CheckpointFile, "recovery then reads the whole log")
+	p.markUnclean()
 	if p.err != nil {
 		return nil, p.err
 	}
 	return r.run(ctx, "cut", nextOpen, p.steps)
 }
 
-// firstDamage is where the first bytes of the log are that cannot be believed.
-func (r *Repair) firstDamage(ctx context.Context) (int64, error) {
-	damage, err := r.damage(ctx)
+// firstDamage returns the physical offset of the first damage in the log.
+func (r *Repair) firstDamage(ctx context.Context, segs []inspect.Segment, size int64) (int64, error) {
+	damage, err := r.findDamage(ctx)
 	if err != nil {
 		return 0, err
+	}
+	for i, s := range segs { // a segment that was cut between two records has no damaged bytes
+		if s.Length < size && i < len(segs)-1 && (len(damage) == 0 || s.End() <= damage[0].From) {
+			return r.goodEnd(ctx, s)
+		}
 	}
 	if len(damage) == 0 {
 		return 0, fmt.Errorf("the commit log is whole: %w", ErrNothing)
@@ -56,8 +64,8 @@ func (r *Repair) firstDamage(ctx context.Context) (int64, error) {
 	return damage[0].From, nil
 }
 
-// damage gives the stretches of the log that a check calls errors, in order.
-func (r *Repair) damage(ctx context.Context) ([]inspect.Finding, error) {
+// findDamage returns the damaged ranges of the log, in order.
+func (r *Repair) findDamage(ctx context.Context) ([]inspect.Finding, error) {
 	var found []inspect.Finding
 	for f, err := range r.dir.Check(ctx, inspect.CheckOptions{Max: -1}) {
 		if err != nil {
@@ -74,8 +82,8 @@ func (r *Repair) damage(ctx context.Context) ([]inspect.Finding, error) {
 	return found, nil
 }
 
-// border says whether a record begins or ends at a physical offset.
-func (r *Repair) border(ctx context.Context, segs []inspect.Segment, at int64) error {
+// checkBoundary returns an error unless a record begins or ends at a physical offset.
+func (r *Repair) checkBoundary(ctx context.Context, segs []inspect.Segment, at int64) error {
 	from := at
 	for _, s := range segs {
 		if s.Start <= at && at <= s.End() {
@@ -105,20 +113,20 @@ func (p *plan) cutLog(segs []inspect.Segment, size, at int64) {
 	for i, s := range segs {
 		switch {
 		case s.Start >= at && i > 0:
-			p.steps = append(p.steps, Step{Op: Move, File: s.File, Why: "it lies behind the new end of the log"})
-		case s.End() > at:
+			p.steps = append(p.steps, Step{Op: Move, File: s.File, Why: "past the new end of the log"})
+		case s.Start+max(s.Length, size) > at:
 			from := max(at-s.Start, 0)
-			p.zero(s.File, from, s.Length, "behind the new end of the log")
+			p.zero(s.File, from, s.Length, "past the new end of the log")
 			if s.Length < size {
-				p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: size, Why: "as long as the others"})
+				p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: size, Why: "padded to the segment size"})
 			}
 		}
 	}
 }
 
-// zero has zeros written from one offset of a file up to another, as far as other bytes are there.
+// zero adds a step that zeroes a range of a file, up to its last nonzero byte.
 func (p *plan) zero(file string, from, to int64, why string) {
-	end, err := lastByte(p.fsys, file, from, to)
+	end, err := nonzeroEnd(p.fsys, file, from, to)
 	if err != nil && p.err == nil {
 		p.err = err
 	}
@@ -127,8 +135,8 @@ func (p *plan) zero(file string, from, to int64, why string) {
 	}
 }
 
-// lastByte is behind the last byte of a stretch that is not zero; its start when all are.
-func lastByte(fsys mappedfile.FS, file string, from, to int64) (int64, error) {
+// nonzeroEnd returns the offset after the last nonzero byte of a range, or from if there is none.
+func nonzeroEnd(fsys mappedfile.FS, file string, from, to int64) (int64, error) {
 	f, err := fsys.OpenFile(file, os.O_RDONLY, 0)
 	if err != nil {
 		return from, err
@@ -150,8 +158,8 @@ func lastByte(fsys mappedfile.FS, file string, from, to int64) (int64, error) {
 	return from, nil
 }
 
-// moveIf moves a file aside if there is one.
-func (p *plan) moveIf(file, why string) {
+// moveAside adds a step that moves a file aside, if the file exists.
+func (p *plan) moveAside(file, why string) {
 	there, err := exists(p.fsys, file)
 	if err != nil && p.err == nil {
 		p.err = err
@@ -161,31 +169,31 @@ func (p *plan) moveIf(file, why string) {
 	}
 }
 
-// unclean makes the file that tells the next opening to look at everything.
-func (p *plan) unclean() {
+// markUnclean adds a step that creates the abort file, so that the next opening recovers the store.
+func (p *plan) markUnclean() {
 	there, err := exists(p.fsys, recovery.AbortFile)
 	if err != nil && p.err == nil {
 		p.err = err
 	}
 	if !there {
-		p.steps = append(p.steps, Step{Op: Place, File: recovery.AbortFile, content: []byte{}, Why: "the next opening looks at the whole store"})
+		p.steps = append(p.steps, Step{Op: Place, File: recovery.AbortFile, content: []byte{}, Why: "the next opening must recover the store"})
 	}
 }
 
-// cutIndex moves the index files aside that know of records from a physical offset on.
+// cutIndex moves aside the index files with entries at or after a physical offset.
 func (p *plan) cutIndex(ctx context.Context, at int64) error {
 	for x, err := range p.dir.IndexFiles(ctx, func(inspect.Finding) {}) {
 		if err != nil {
 			return err
 		}
 		if x.EndOffset >= at || x.BeginOffset >= at {
-			p.steps = append(p.steps, Step{Op: Move, File: x.File, Why: fmt.Sprintf("it knows of records up to %d", x.EndOffset)})
+			p.steps = append(p.steps, Step{Op: Move, File: x.File, Why: fmt.Sprintf("it indexes records up to %d", x.EndOffset)})
 		}
 	}
 	return ctx.Err()
 }
 
-// cutStates moves the state table of 3.1 aside: the engine makes it again, each record under its number.
+// cutStates moves the state table aside if the cut affects it. Recovery rebuilds it with the same numbers.
 func (p *plan) cutStates(ctx context.Context, at int64) error {
 	all, keep := []string{}, true
 	for s, err := range p.dir.StateTable(ctx, func(inspect.Finding) {}) {
@@ -197,7 +205,7 @@ func (p *plan) cutStates(ctx context.Context, at int64) error {
 		}
 		keep = keep && s.CommitOffset < at
 	}
-	// The end of a transaction may be what is cut, so a table is only right as long as the log had nothing of it there.
+	// The cut may remove only the end of a transaction. The redo log shows that.
 	last := int64(0)
 	for u, err := range p.dir.RedoLog(ctx, func(inspect.Finding) {}) {
 		if err != nil {
@@ -209,7 +217,7 @@ func (p *plan) cutStates(ctx context.Context, at int64) error {
 		return nil
 	}
 	for _, file := range all {
-		p.steps = append(p.steps, Step{Op: Move, File: file, Why: "it is made again from redo log and log"})
+		p.steps = append(p.steps, Step{Op: Move, File: file, Why: "recovery rebuilds it from the redo log"})
 	}
 	return nil
 }

@@ -1,16 +1,22 @@
-// Package repair changes what is wrong in a store directory, with a way back. Package inspect finds and never writes; what
-// writes is here, apart from it, and only on a store that nobody has open.
+// Package repair fixes a damaged store directory in steps that can be undone. No other process may have the store open.
+// Package inspect finds the damage and never writes.
 //
-// A repair is a row of steps that are decided before the first one is done: bytes are written over, files are moved aside
-// or put in place, a file gets another length. Its journal is a folder of its own, lost+found/repair.<number>:
+//	r, err := repair.Open(fsys)
+//	if err != nil {
+//		return err
+//	}
+//	defer r.Close()
+//	journal, err := r.Skip(ctx) // r.Undo() restores every byte
+//
+// All steps of a repair are planned first: overwrite bytes, move a file aside, add a file, resize a file. Each repair has a
+// journal folder, lost+found/repair.<number>:
 //
 //	journal.json   the steps and the state: begun, done, undoing, undone
-//	old.<n>        the bytes that step n writes over
-//	new.<n>        the bytes that it writes, or the file that it puts in place
-//	aside/…        files that were moved out of the way, under the paths that they had
+//	old.<n>        the bytes that step n overwrites
+//	new.<n>        the bytes or the file that step n writes
+//	aside/…        files that were moved aside, under their former paths
 //
-// The journal is durable before the first step, and each step before the next. A step can be done twice, and undone twice,
-// so a repair that a crash ended goes on where it was ([Repair.Finish]) or back ([Repair.Undo]); until then no other repair
-// begins. Undo brings every byte back that the repair changed, newest repair first, as long as nobody wrote to the store
-// in between; it does not look whether somebody did.
+// The journal is durable before the first step, and each step before the next. Steps can be repeated safely, so an interrupted
+// repair can be completed ([Repair.Finish]) or reverted ([Repair.Undo]). Until then no other repair starts. Undo reverts the
+// newest repair first, and refuses if the store has changed since.
 package repair

@@ -6,23 +6,22 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// writer is another process that writes to a store: it has one of its files open for writing, or mapped so. The zero value is none.
+// writer is another process that has a store file open or mapped for writing. The zero value means none.
 type writer struct {
-	pid  int    // -1: it belongs to another user and cannot be looked at
+	pid  int    // -1: a hidden process of another user
 	name string // of the program, "" if not known
 }
 
-// InUse returns the id of another process that has files of a store open or mapped for writing, 0 when there is none, and -1 for
-// a process that cannot be looked at. Readers do not count. See [CheckUnused].
+// InUse returns the id of another process that has store files open or mapped for writing. It returns 0 if there is
+// none, and -1 if the process is hidden. See also [CheckUnused].
 func InUse(dir string) (int, error) {
 	w, _, err := findWriter(dir, nil)
 	return w.pid, err
 }
 
-// CheckUnused returns an error that matches [mappedfile.ErrLocked] when another process has files of a store open or mapped for
-// writing. It is for whoever is about to write: RocketMQ 3.1 takes no lock, and later lines take theirs only after they have
-// mapped the files. Logs are the folders of the commit log that lie elsewhere. Sure is false when there may be such a process
-// all the same, since the system does not show those of other users.
+// CheckUnused returns an error that matches [mappedfile.ErrLocked] if another process has store files open or mapped
+// for writing. Call it before writing: RocketMQ 3.1 takes no lock, and later versions lock only after mapping the
+// files. logs names commit log directories outside the store. sure is false if the system may hide such a process.
 func CheckUnused(dir string, logs ...string) (sure bool, err error) {
 	w, sure, err := findWriter(dir, logs)
 	switch {

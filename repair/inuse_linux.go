@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// findWriter looks for another process that has files of a store open or mapped for writing. Sure is false when there may be one
-// all the same.
+// findWriter searches for another process that has store files open or mapped for writing. sure is false if one may
+// be hidden.
 func findWriter(dir string, logs []string) (w writer, sure bool, err error) {
 	s, err := findStoreFiles(dir, logs)
 	if err != nil || len(s.trees) == 0 {
@@ -24,10 +24,10 @@ func findWriter(dir string, logs []string) (w writer, sure bool, err error) {
 	}
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
-		return s.askKernel()
+		return s.probeLeases()
 	}
 	_, err = os.Stat("/proc/1")
-	hidden, own := err != nil, false // the system may be told to list no processes of other users
+	hidden, own := err != nil, false // hidepid hides the processes of other users
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil {
@@ -38,7 +38,7 @@ func findWriter(dir string, logs []string) (w writer, sure bool, err error) {
 		switch {
 		case errors.Is(err, fs.ErrPermission):
 			hidden = true
-		case err != nil || !writes: // an error is that the process has ended meanwhile
+		case err != nil || !writes: // an error means that the process has exited
 		case pid == os.Getpid():
 			own = true
 		default:
@@ -49,17 +49,17 @@ func findWriter(dir string, logs []string) (w writer, sure bool, err error) {
 	if !hidden {
 		return writer{}, true, nil
 	}
-	if own { // then the kernel's answer would be about this process
+	if own { // the lease test would detect this process
 		return writer{}, false, nil
 	}
-	return s.askKernel()
+	return s.probeLeases()
 }
 
-// storeFiles is what tells that an open file belongs to a store.
+// storeFiles recognizes the open files that belong to a store.
 type storeFiles struct {
 	trees []string // resolved paths of files and folders
-	// busy are files that every broker has mapped while it runs and that no other store shares by a hard link. In a container a broker
-	// sees them under other paths, so the numbers of device and inode in inodes count as well.
+	// busy lists files that a running broker always maps and that snapshots never hard-link. A broker in a container
+	// sees other paths, so these files are also matched by device and inode.
 	busy   []string
 	inodes map[string]bool
 }
@@ -110,7 +110,7 @@ func (s *storeFiles) add(file string) {
 	}
 }
 
-// has reports whether a file is one of the store.
+// has reports whether a path belongs to the store.
 func (s *storeFiles) has(file string) bool {
 	for _, tree := range s.trees {
 		if rest, ok := strings.CutPrefix(file, tree); ok && (rest == "" || rest[0] == '/') {
@@ -151,7 +151,7 @@ func (s *storeFiles) writtenBy(proc string) (bool, error) {
 	return false, nil
 }
 
-// openForWriting reads the flags of an open file.
+// openForWriting reports whether the flags in an fdinfo file allow writing.
 func openForWriting(fdinfo string) bool {
 	text, err := os.ReadFile(fdinfo)
 	if err != nil {
@@ -163,9 +163,9 @@ func openForWriting(fdinfo string) bool {
 	return err == nil && n&syscall.O_ACCMODE != syscall.O_RDONLY
 }
 
-// askKernel asks for a read lease of the busy files: the kernel grants none while anyone has the file open or mapped for writing, whoever
-// that is. Only a file's owner may ask.
-func (s *storeFiles) askKernel() (w writer, sure bool, err error) {
+// probeLeases requests read leases on the busy files. The kernel refuses a lease while any process has the file open
+// or mapped for writing. Only the file's owner may request one.
+func (s *storeFiles) probeLeases() (w writer, sure bool, err error) {
 	sure = true
 	for _, name := range s.busy {
 		written, err := leaseRefused(name)
@@ -183,7 +183,7 @@ func leaseRefused(name string) (written bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = f.Close() }() // which gives the lease back
+	defer func() { _ = f.Close() }() // also releases the lease
 	raw, err := f.SyscallConn()
 	if err != nil {
 		return false, err

@@ -2,5 +2,5 @@
 
 package repair
 
-// findWriter cannot tell here: only the lock guards the store.
+// findWriter cannot see other processes on this system. Only the lock guards the store.
 func findWriter(string, []string) (w writer, sure bool, err error) { return writer{}, false, nil }

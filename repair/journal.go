@@ -13,68 +13,69 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// State says how far a repair is.
+// State is the progress of a repair.
 type State string
 
 // The states of a journal.
 const (
 	Begun   State = "begun"   // some of the steps are done
-	Done    State = "done"    // all are
-	Undoing State = "undoing" // some are undone
+	Done    State = "done"    // all steps are done
+	Undoing State = "undoing" // some steps are undone
 	Undone  State = "undone"  // the store is as it was
 )
 
 // Op is what a step does.
 type Op string
 
-// The operations.
+// Values of [Op].
 const (
-	// Move gives File the name To, inside the journal's folder.
+	// Move renames File to To, inside the journal's folder.
 	Move Op = "move"
-	// Place puts a new file, which lies in the journal's folder as Bytes, at File.
+	// Place renames the new file Bytes from the journal's folder to File.
 	Place Op = "place"
-	// Patch writes over Length bytes of File from Offset on.
+	// Patch overwrites Length bytes of File at Offset.
 	Patch Op = "patch"
-	// Resize gives File the length NewSize in place of Size.
+	// Resize changes the length of File from Size to NewSize.
 	Resize Op = "resize"
 )
 
-// Step is one change of a repair. Names are paths in the store directory, but for Saved and Bytes, which are names in the
-// journal's folder.
+// Step is one change of a repair. File and To are paths in the store; Saved and Bytes are names in the journal's
+// folder.
 type Step struct {
 	Op      Op     `json:"op"`
 	File    string `json:"file"`
 	To      string `json:"to,omitempty"`
 	Offset  int64  `json:"offset,omitempty"`
 	Length  int64  `json:"length,omitempty"`
-	Saved   string `json:"saved,omitempty"` // the bytes that stood there
+	Saved   string `json:"saved,omitempty"` // the old bytes
 	Bytes   string `json:"bytes,omitempty"` // the new bytes; "": zeros
 	Size    int64  `json:"size,omitempty"`
 	NewSize int64  `json:"newSize,omitempty"`
-	// Why is for people.
+	// Why explains the step to the operator.
 	Why string `json:"why,omitempty"`
 
-	content []byte                          // of what Patch writes, nil: zeros; or of what Place puts there
-	source  func() (mappedfile.File, error) // in place of content
+	content []byte                          // what Patch or Place writes; nil makes Patch write zeros
+	source  func() (mappedfile.File, error) // if set, Place copies this file instead
 }
 
-// Journal is the account of one repair.
+// Journal records one repair.
 type Journal struct {
 	Number int    `json:"number"`
 	Kind   string `json:"kind"` // cut, skip, drop, restore, swap
 	State  State  `json:"state"`
 	Steps  []Step `json:"steps"`
-	// After is a hash of what the store was when the repair was done, "" in journals that do not say.
+	// After is a hash of the store right after the repair, or "" if unknown.
 	After string `json:"after,omitempty"`
-	// Next says what should be done when the repair is done, in words.
+	// Next tells the operator what to do next. In its commands, DIR stands for the store and NEW for a new directory.
 	Next string `json:"next,omitempty"`
 }
 
-// Dir is the journal's folder in the store directory.
+// Dir returns the journal's folder in the store.
 func (j *Journal) Dir() string {
 	return path.Join(recovery.LostAndFound, journalPrefix+strconv.Itoa(j.Number))
 }
@@ -84,13 +85,13 @@ const (
 	journalFile   = "journal.json"
 	filePerm      = 0o640
 	dirPerm       = 0o750
-	// maxJournal bounds what is read of a journal, bytes.
+	// maxJournal is the largest journal in bytes.
 	maxJournal = 256 << 20
 )
 
-// journals reads the journals of a store, the oldest first. A folder without one is what a crash left of a repair that
-// never began; its number is not used again.
-func journals(fsys mappedfile.FS) (all []*Journal, next int, err error) {
+// readJournals returns the journals of a store, oldest first, and the next free number. A folder without a journal
+// belongs to a repair that crashed before its first step; its number is not reused.
+func readJournals(fsys mappedfile.FS) (all []*Journal, next int, err error) {
 	entries, err := fsys.ReadDir(recovery.LostAndFound)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, err
@@ -128,7 +129,7 @@ func readJournal(fsys mappedfile.FS, name string) (j *Journal, err error) {
 		return nil, err
 	}
 	if size > maxJournal {
-		return nil, &mappedfile.CorruptError{File: name, Offset: maxJournal, Err: errors.New("no journal of a repair is so long")}
+		return nil, &mappedfile.CorruptError{File: name, Offset: maxJournal, Err: errors.New("too long for a repair journal")}
 	}
 	b := make([]byte, size)
 	if n, err := f.ReadAt(b, 0); err != nil && (!errors.Is(err, io.EOF) || n < len(b)) {
@@ -146,7 +147,7 @@ func readJournal(fsys mappedfile.FS, name string) (j *Journal, err error) {
 	return j, nil
 }
 
-// check says whether a step that was read is one that this package writes: a journal must not lead to other files.
+// check validates a step read from disk. A journal must not reach files outside the store.
 func (s *Step) check() error {
 	names := []string{s.File}
 	switch s.Op {
@@ -165,16 +166,16 @@ func (s *Step) check() error {
 	}
 	for _, n := range names {
 		if !fs.ValidPath(n) || n == "." {
-			return fmt.Errorf("%q is no name in a store", n)
+			return fmt.Errorf("%q is not a path inside the store", n)
 		}
 	}
 	if s.Offset < 0 || s.Length < 0 || s.Size < 0 || s.NewSize < 0 || s.Offset+s.Length < s.Offset {
-		return errors.New("an offset or a length is below 0")
+		return errors.New("negative offset or length")
 	}
 	return nil
 }
 
-// save writes the journal with a state, whole and durable.
+// save sets the state and replaces the journal file atomically.
 func (j *Journal) save(fsys mappedfile.FS, state State) error {
 	j.State = state
 	b, err := json.MarshalIndent(j, "", " ")
@@ -185,13 +186,10 @@ func (j *Journal) save(fsys mappedfile.FS, state State) error {
 	if len(b) >= maxJournal {
 		return fmt.Errorf("%s: a journal of %d steps has %d bytes, at most %d can be read again: repair less at once", name, len(j.Steps), len(b), maxJournal)
 	}
-	if err := writeFile(fsys, name+".tmp", append(b, '\n')); err != nil {
-		return err
-	}
-	return errors.Join(fsys.Rename(name+".tmp", name), fsys.SyncDir(j.Dir()))
+	return safefile.Replace(fsys, name, append(b, '\n'), filePerm)
 }
 
-// writeFile makes a file with that content and syncs it; its name is durable with its folder's.
+// writeFile creates and syncs a file. The caller syncs the folder.
 func writeFile(fsys mappedfile.FS, name string, b []byte) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// readFS lets package inspect, which reads through io/fs, look at the directory that is repaired.
+// readFS adapts the store to io/fs, which package inspect reads.
 type readFS struct{ mappedfile.FS }
 
 // Open implements fs.FS.
@@ -39,7 +39,7 @@ func (r readFS) Open(name string) (fs.File, error) {
 // ReadDir implements fs.ReadDirFS.
 func (r readFS) ReadDir(name string) ([]fs.DirEntry, error) { return r.FS.ReadDir(name) }
 
-// Stat implements fs.StatFS: what a folder says of an entry, links followed by opening it.
+// Stat implements fs.StatFS. It follows symbolic links.
 func (r readFS) Stat(name string) (fs.FileInfo, error) {
 	if name != "." {
 		entries, err := r.FS.ReadDir(path.Dir(name))
@@ -109,7 +109,7 @@ func (i fileInfo) Size() int64 { return i.size }
 // Mode implements fs.FileInfo.
 func (i fileInfo) Mode() fs.FileMode { return 0o444 }
 
-// ModTime implements fs.FileInfo; the file layer does not tell it.
+// ModTime implements fs.FileInfo. The time is unknown.
 func (i fileInfo) ModTime() time.Time { return time.Time{} }
 
 // IsDir implements fs.FileInfo.

@@ -10,35 +10,36 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 var (
-	// ErrUnfinished says that a repair, or an undo, was ended by a crash: [Repair.Finish] or [Repair.Undo] comes first.
+	// ErrUnfinished reports an interrupted repair or undo. Call [Repair.Finish] or [Repair.Undo] first.
 	ErrUnfinished = errors.New("an earlier repair is not finished: finish or undo it first")
-	// ErrNothing says that there is nothing to repair, to finish or to undo.
+	// ErrNothing reports that there is nothing to repair, finish or undo.
 	ErrNothing = errors.New("nothing to do")
-	// ErrNoBackup says that a file under config is damaged and has no good .bak.
+	// ErrNoBackup reports a damaged config file without a good .bak.
 	ErrNoBackup = errors.New("damaged, and no good .bak to restore it from")
 )
 
-// Repair is a store directory that is being repaired. It holds the writer's lock. One goroutine may use it at a time.
+// Repair is a store directory opened for repairs. It holds the writer's lock and is not safe for concurrent use.
 type Repair struct {
 	fsys mappedfile.FS
 	dir  *inspect.Dir
 	lock io.Closer
-	// DryRun makes every repair decide its steps and change nothing.
+	// DryRun makes repairs return their steps without applying them.
 	DryRun bool
-	// Force has Undo take a repair back after which the store was changed. What was derived from the log must be made again then.
+	// Force allows Undo after the store has changed. Queues, index and transactions must then be rebuilt.
 	Force bool
-	dry   bool // opened so
+	dry   bool // opened by OpenDry
 }
 
-var errDry = errors.New("opened for looking only")
+var errDry = errors.New("opened for a dry run only")
 
-// Open takes the lock of a store, so that no other writer has it open; it returns an error that matches
-// [mappedfile.ErrLocked] when one has, and [inspect.ErrNoStore] when there is no store. RocketMQ 3.1 takes no lock: see [InUse].
+// Open locks a store for repairs. The error matches [mappedfile.ErrLocked] if another writer holds the lock, and
+// [inspect.ErrNoStore] if there is no store. RocketMQ 3.1 takes no lock: see [CheckUnused].
 func Open(fsys mappedfile.FS) (*Repair, error) {
 	dir, err := inspect.Open(readFS{fsys})
 	if err != nil {
@@ -51,7 +52,8 @@ func Open(fsys mappedfile.FS) (*Repair, error) {
 	return &Repair{fsys: fsys, dir: dir, lock: lock}, nil
 }
 
-// OpenDry is [Open] for looking: DryRun is set and stays, and no lock file is made where there is none. Finish and Undo are refused.
+// OpenDry is like [Open] but changes nothing, and creates no lock file. Every repair is a dry run; Finish and Undo
+// fail.
 func OpenDry(fsys mappedfile.FS) (*Repair, error) {
 	f, err := fsys.OpenFile(recovery.LockFile, os.O_RDONLY, 0)
 	if err == nil {
@@ -74,7 +76,7 @@ func OpenDry(fsys mappedfile.FS) (*Repair, error) {
 	return &Repair{fsys: fsys, dir: dir, DryRun: true, dry: true}, nil
 }
 
-// Close gives the lock back.
+// Close releases the lock.
 func (r *Repair) Close() error {
 	if r.lock == nil {
 		return nil
@@ -84,15 +86,25 @@ func (r *Repair) Close() error {
 	return err
 }
 
-// Journals gives the journals of all repairs of the store, the oldest first.
+// Journals returns the journals of all repairs of the store, oldest first.
 func (r *Repair) Journals() ([]*Journal, error) {
-	all, _, err := journals(r.fsys)
+	all, _, err := readJournals(r.fsys)
 	return all, err
 }
 
-// run does a repair of that kind. It returns ErrNothing without steps and ErrUnfinished.
+// checkPlain refuses a DLedger log and RocksDB queues, which the steps of a repair would corrupt.
+func (r *Repair) checkPlain() error {
+	id, err := derive.IdentifyModes(r.fsys)
+	if err != nil {
+		return err
+	}
+	return recovery.CheckWritable(&derive.Identity{DLedger: id.DLedger, RocksDB: id.RocksDB})
+}
+
+// run journals and applies the steps. It returns ErrUnfinished after an interrupted repair, and ErrNothing without
+// steps.
 func (r *Repair) run(ctx context.Context, kind, next string, steps []Step) (*Journal, error) {
-	all, number, err := journals(r.fsys)
+	all, number, err := readJournals(r.fsys)
 	if err != nil {
 		return nil, err
 	}
@@ -108,25 +120,25 @@ func (r *Repair) run(ctx context.Context, kind, next string, steps []Step) (*Jou
 	if r.DryRun || r.dry {
 		return j, nil
 	}
-	if err := j.begin(ctx, r.fsys); err != nil {
+	if err := j.stageAll(ctx, r.fsys); err != nil {
 		return nil, err
 	}
-	return j, j.finish(r.fsys)
+	return j, j.applyAll(r.fsys)
 }
 
-// Finish does what a crash left undone of the last repair, or of its undoing. It returns ErrNothing when all are whole.
+// Finish completes an interrupted repair or undo. It returns [ErrNothing] if there is none.
 func (r *Repair) Finish() (*Journal, error) {
 	if r.dry {
 		return nil, errDry
 	}
-	all, _, err := journals(r.fsys)
+	all, _, err := readJournals(r.fsys)
 	if err != nil {
 		return nil, err
 	}
 	for _, j := range all {
 		switch j.State {
 		case Begun:
-			return j, j.finish(r.fsys)
+			return j, j.applyAll(r.fsys)
 		case Undoing:
 			return j, j.undo(r.fsys)
 		case Done, Undone:
@@ -135,13 +147,13 @@ func (r *Repair) Finish() (*Journal, error) {
 	return nil, ErrNothing
 }
 
-// Undo takes the last repair back that was not undone yet, be it whole or not. It returns ErrNothing when there is none, and an error
-// that matches [ErrOpened] when the store was changed since, unless Force is set.
+// Undo reverts the newest repair that is not undone yet, even an interrupted one. It returns [ErrNothing] if there
+// is none. If the store has changed since and Force is not set, the error matches [ErrOpened].
 func (r *Repair) Undo() (*Journal, error) {
 	if r.dry {
 		return nil, errDry
 	}
-	all, _, err := journals(r.fsys)
+	all, _, err := readJournals(r.fsys)
 	if err != nil {
 		return nil, err
 	}
@@ -149,8 +161,8 @@ func (r *Repair) Undo() (*Journal, error) {
 		if j.State == Undone {
 			continue
 		}
-		if err := j.unopened(r.fsys); errors.Is(err, ErrOpened) && r.Force {
-			if err := j.clearWay(r.fsys); err != nil {
+		if err := j.checkUnchanged(r.fsys); errors.Is(err, ErrOpened) && r.Force {
+			if err := j.moveNewerFiles(r.fsys); err != nil {
 				return nil, err
 			}
 		} else if err != nil {

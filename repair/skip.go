@@ -11,15 +11,19 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Skip passes over all damage in the middle of the commit log: records that count as rolled back take its place, or a blank
-// where no record follows in the file, and the queue units of what lay there become fillers. So every line of RocketMQ
-// reads on behind it. Damage at the end of the log stays: opening cuts it.
+// Skip makes the commit log readable past all damage in its middle, for every RocketMQ version. It replaces the
+// damage with rolled-back records, or with a blank if no record follows in the segment, and turns the lost queue
+// units into fillers. Segments that were cut short are padded. Damage at the end of the log stays, because opening
+// cuts it.
 func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
-	damage, err := r.damage(ctx)
+	if err := r.checkPlain(); err != nil {
+		return nil, err
+	}
+	damage, err := r.findDamage(ctx)
 	if err != nil {
 		return nil, err
 	}
-	segs, _, err := r.dir.Segments(func(inspect.Finding) {})
+	segs, size, err := r.dir.Segments(func(inspect.Finding) {})
 	if err != nil {
 		return nil, err
 	}
@@ -28,26 +32,32 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		return nil, err
 	}
 	p := &plan{Repair: r}
-	var holes []inspect.Finding
+	holes, err := p.padSegments(ctx, segs, size)
+	if err != nil {
+		return nil, err
+	}
 	for _, f := range damage {
 		i := slices.IndexFunc(segs, func(s inspect.Segment) bool { return s.File == f.File })
 		switch {
 		case i < 0 || f.To <= f.From || f.To >= segs[len(segs)-1].End(): // the end of the log
 			continue
+		case inHoles(holes, f.From): // the lost end of a short segment
+			continue
 		case f.To >= segs[i].End():
 			p.blank(segs[i], f)
 		case f.To-f.From < commitlog.MinRecordSize:
-			return nil, fmt.Errorf("%s: offset %d: %d bytes, no record that fills the hole is so short: cut there, or restore them", f.File, f.Offset, f.To-f.From)
+			return nil, fmt.Errorf(`%s: offset %d: %d damaged bytes are too few for a filler record: restore them, or run "storectl repair DIR cut"`,
+				f.File, f.Offset, f.To-f.From)
 		default:
 			p.fill(segs[i], f, times[f.From])
 		}
 		holes = append(holes, f)
 	}
-	if err := p.blankUnits(ctx, holes); err != nil {
+	if err := p.fillUnits(ctx, holes); err != nil {
 		return nil, err
 	}
 	if len(holes) > 0 {
-		p.unclean()
+		p.markUnclean()
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -55,7 +65,47 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	return r.run(ctx, "skip", nextOpen, p.steps)
 }
 
-// timesBefore gives, for each stretch of damage, the store time of the last good record before it.
+// inHoles reports whether a physical offset lies in one of the holes.
+func inHoles(holes []inspect.Finding, offset int64) bool {
+	return slices.ContainsFunc(holes, func(f inspect.Finding) bool { return f.From <= offset && offset < f.To })
+}
+
+// padSegments pads the short segments before the last one and ends each with a blank. It returns the lost ranges.
+func (p *plan) padSegments(ctx context.Context, segs []inspect.Segment, size int64) (holes []inspect.Finding, err error) {
+	for i, s := range segs {
+		if s.Length >= size || i == len(segs)-1 {
+			continue
+		}
+		hole := inspect.Finding{To: s.Start + size}
+		if hole.From, err = p.goodEnd(ctx, s); err != nil {
+			return nil, err
+		}
+		p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: size, Why: "padded to the segment size"})
+		s.Length = size
+		p.blank(s, hole)
+		holes = append(holes, hole)
+	}
+	return holes, nil
+}
+
+// goodEnd returns the physical offset after the last good record of a segment, or the start of the segment.
+func (r *Repair) goodEnd(ctx context.Context, s inspect.Segment) (int64, error) {
+	end := s.Start
+	if s.Length == 0 {
+		return end, nil
+	}
+	for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: s.Start, To: s.End()}, func(inspect.Finding) {}) {
+		if err != nil {
+			return 0, err
+		}
+		if rec.Damaged == "" {
+			end = rec.PhysicalOffset + int64(rec.Size)
+		}
+	}
+	return end, nil
+}
+
+// timesBefore returns, for each damaged range, the store time of the last good record before it.
 func (r *Repair) timesBefore(ctx context.Context, damage []inspect.Finding) (map[int64]int64, error) {
 	times := make(map[int64]int64, len(damage))
 	last, next := int64(0), 0
@@ -76,7 +126,7 @@ func (r *Repair) timesBefore(ctx context.Context, damage []inspect.Finding) (map
 	return times, nil
 }
 
-// fillPart is how many bytes one step fills, so that a hole as long as a segment needs no such memory.
+// fillPart is the number of bytes that one step fills.
 const fillPart = 4 << 20
 
 // fill puts records into a hole.
@@ -88,13 +138,13 @@ func (p *plan) fill(s inspect.Segment, f inspect.Finding, storeTime int64) {
 		}
 		p.steps = append(p.steps, Step{
 			Op: Patch, File: s.File, Offset: from - s.Start, Length: to - from, content: recovery.Fillers(from, to, storeTime),
-			Why: "records that count as rolled back in place of " + string(f.Kind),
+			Why: "rolled-back records replace the damage: " + string(f.Kind),
 		})
 		from = to
 	}
 }
 
-// blank ends a segment at damage behind which it has no record.
+// blank ends a segment at damage that no record follows.
 func (p *plan) blank(s inspect.Segment, f inspect.Finding) {
 	left := s.End() - f.From
 	if left < commitlog.BlankSize {
@@ -102,12 +152,12 @@ func (p *plan) blank(s inspect.Segment, f inspect.Finding) {
 	}
 	p.steps = append(p.steps, Step{
 		Op: Patch, File: s.File, Offset: f.From - s.Start, Length: commitlog.BlankSize, content: commitlog.AppendBlank(nil, int(left)),
-		Why: "the log goes on in the next file",
+		Why: "the log continues in the next file",
 	})
 }
 
-// blankUnits makes fillers of the units that point into holes.
-func (p *plan) blankUnits(ctx context.Context, holes []inspect.Finding) error {
+// fillUnits turns the units that point into holes into fillers.
+func (p *plan) fillUnits(ctx context.Context, holes []inspect.Finding) error {
 	if len(holes) == 0 {
 		return nil
 	}
@@ -116,12 +166,12 @@ func (p *plan) blankUnits(ctx context.Context, holes []inspect.Finding) error {
 		if err != nil {
 			return err
 		}
-		if u.Batch != nil || u.IsFiller() || !slices.ContainsFunc(holes, func(f inspect.Finding) bool { return f.From <= u.PhysicalOffset && u.PhysicalOffset < f.To }) {
+		if u.Batch != nil || u.IsFiller() || !inHoles(holes, u.PhysicalOffset) {
 			continue
 		}
 		p.steps = append(p.steps, Step{
 			Op: Patch, File: u.File, Offset: u.Offset, Length: consumequeue.UnitSize, content: filler,
-			Why: fmt.Sprintf("unit %d of %s/%d, its record at %d is passed over", u.Index, u.Topic, u.QueueID, u.PhysicalOffset),
+			Why: fmt.Sprintf("unit %d of %s/%d, its record at %d is skipped", u.Index, u.Topic, u.QueueID, u.PhysicalOffset),
 		})
 	}
 	return ctx.Err()

@@ -14,10 +14,13 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Swap puts what a rebuild made in another directory ([inspect.Dir.Rebuild]) in the place of what the store has: each of the
-// trees that are there, consume queues, index, state table, redo log, and the checkpoint. What a rebuild made of one queue
-// only takes the place of that queue. The other directory stays as it is.
+// Swap replaces the store's files with those that [inspect.Dir.Rebuild] wrote to made, which is only read. It
+// replaces each structure that made contains: queues, index, state table, redo log, checkpoint. A partial rebuild
+// replaces only its topic, queue or range. An interrupted rebuild is refused with [inspect.ErrInterrupted].
 func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error) {
+	if err := r.checkPlain(); err != nil {
+		return nil, err
+	}
 	p := &plan{Repair: r}
 	part, err := inspect.ReadRebuilt(readFS{made})
 	if err != nil {
@@ -34,29 +37,29 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		trees = []string{part.Tree()}
 	}
 	for _, tree := range trees {
-		fresh, err := files(made, tree)
+		fresh, err := listFiles(made, tree)
 		if err != nil {
 			return nil, err
 		}
 		if len(fresh) == 0 {
 			continue
 		}
-		old, err := files(r.fsys, tree)
+		old, err := listFiles(r.fsys, tree)
 		if err != nil {
 			return nil, err
 		}
 		for _, name := range old {
-			p.steps = append(p.steps, Step{Op: Move, File: name, Why: "made again"})
+			p.steps = append(p.steps, Step{Op: Move, File: name, Why: "rebuilt"})
 		}
 		for _, name := range fresh {
-			p.place(made, name, name, "made again")
+			p.place(made, name, name, "rebuilt")
 		}
 	}
 	if there, err := exists(made, recovery.CheckpointFile); err != nil {
 		return nil, err
 	} else if there {
-		p.moveIf(recovery.CheckpointFile, "made again")
-		p.place(made, recovery.CheckpointFile, recovery.CheckpointFile, "made again")
+		p.moveAside(recovery.CheckpointFile, "rebuilt")
+		p.place(made, recovery.CheckpointFile, recovery.CheckpointFile, "rebuilt")
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -64,10 +67,10 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 	return r.run(ctx, "swap", nextCheck, p.steps)
 }
 
-const nextCheck = "check the store again"
+const nextCheck = `run "storectl check DIR"`
 
-// files lists the regular files below a folder, none when it is not there.
-func files(fsys mappedfile.FS, dir string) ([]string, error) {
+// listFiles lists the regular files below a folder. A missing folder is empty.
+func listFiles(fsys mappedfile.FS, dir string) ([]string, error) {
 	entries, err := fsys.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -80,7 +83,7 @@ func files(fsys mappedfile.FS, dir string) ([]string, error) {
 		name := path.Join(dir, e.Name())
 		switch {
 		case e.IsDir():
-			below, err := files(fsys, name)
+			below, err := listFiles(fsys, name)
 			if err != nil {
 				return nil, err
 			}
@@ -92,8 +95,7 @@ func files(fsys mappedfile.FS, dir string) ([]string, error) {
 	return names, nil
 }
 
-// patchQueues puts the units that a rebuild made of a range of the log into the queues. Queue files that the store does not
-// have are taken over as they are.
+// patchQueues writes the units of a rebuilt log range into the queues. It copies missing queue files whole.
 func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart) error {
 	dir, err := inspect.Open(readFS{made})
 	if err != nil {
@@ -113,8 +115,8 @@ func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect
 		}
 		if size < u.Offset+consumequeue.UnitSize {
 			placed = u.File
-			p.moveIf(u.File, "too short")
-			p.place(made, u.File, u.File, "made again")
+			p.moveAside(u.File, "too short")
+			p.place(made, u.File, u.File, "rebuilt")
 			continue
 		}
 		p.patchUnit(u)
@@ -122,7 +124,7 @@ func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect
 	return errors.Join(ctx.Err(), p.err)
 }
 
-// patchUnit writes a unit; those in a row are one step.
+// patchUnit adds a unit to the plan. Consecutive units share a step.
 func (p *plan) patchUnit(u inspect.QueueUnit) {
 	if n := len(p.steps); n > 0 {
 		s := &p.steps[n-1]
@@ -132,10 +134,10 @@ func (p *plan) patchUnit(u inspect.QueueUnit) {
 			return
 		}
 	}
-	p.steps = append(p.steps, Step{Op: Patch, File: u.File, Offset: u.Offset, Length: consumequeue.UnitSize, content: u.AppendTo(nil), Why: "made again"})
+	p.steps = append(p.steps, Step{Op: Patch, File: u.File, Offset: u.Offset, Length: consumequeue.UnitSize, content: u.AppendTo(nil), Why: "rebuilt"})
 }
 
-// sizeOf is the length of a file, 0 when it is not there.
+// sizeOf returns the length of a file, or 0 if it is missing.
 func sizeOf(fsys mappedfile.FS, name string) (size int64, err error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {

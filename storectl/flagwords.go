@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// optionNames are the fields of options that errors and warnings of the packages name.
+// optionNames returns the option fields that library messages mention.
 func optionNames() []string {
 	return []string{
 		"OnDamage", "StartAnew", "SegmentSize", "QueueSegmentSize", "StateSegmentSize", "RedoSegmentSize", "IndexSlots", "IndexEntries",
@@ -17,30 +17,37 @@ func optionNames() []string {
 	}
 }
 
-// inFlags is a text of a package in which the fields of its options are what they are to the user of a verb: a flag of that verb,
-// one of recover, or plain words.
+var (
+	optionWord = regexp.MustCompile(`\b[A-Z][a-z]+(?:[A-Z][a-z]+)+\b`)
+	// recoveryChoice matches a way out of a refusal, such as "open with OnDamage skip and SegmentSize 4096".
+	recoveryChoice = regexp.MustCompile(`open with (StartAnew|OnDamage [a-z-]+)(?: and( SegmentSize \d+))?`)
+)
+
+// inFlags rewrites a library message for the user of a verb. Recovery choices become whole commands. Other option names become
+// flags of the verb, or plain words if the verb has no such flag.
 func inFlags(text string, verb *cobra.Command) string {
-	return optionWord().ReplaceAllStringFunc(text, func(word string) string {
+	text = recoveryChoice.ReplaceAllStringFunc(text, func(choice string) string {
+		command := recoveryChoice.ReplaceAllString(choice, `run "storectl recover DIR $1$2"`)
+		return optionWord.ReplaceAllStringFunc(command, func(word string) string { return "--" + kebab(word) })
+	})
+	return withPaths(optionWord.ReplaceAllStringFunc(text, func(word string) string {
 		if !slices.Contains(optionNames(), word) {
 			return word
 		}
 		name := kebab(word)
-		if word == "LogDirs" {
-			name = "commitlog"
-		}
 		switch {
+		case word == "LogDirs" && verb != nil && verb.Name() == "broker":
+			return "storePathCommitLog"
+		case word == "LogDirs":
+			return "--commitlog"
 		case verb != nil && verb.Flags().Lookup(name) != nil:
 			return "--" + name
-		case word == "OnDamage", word == "StartAnew", word == "LogDirs":
-			return "storectl recover --" + name
 		}
 		return strings.ReplaceAll(name, "-", " ")
-	})
+	}), verb)
 }
 
-func optionWord() *regexp.Regexp { return regexp.MustCompile(`\b[A-Z][a-z]+(?:[A-Z][a-z]+)+\b`) }
-
-// kebab is a Go name as flags are written.
+// kebab converts a Go name to the spelling of a flag.
 func kebab(name string) string {
 	var b strings.Builder
 	for i, c := range name {
@@ -52,7 +59,7 @@ func kebab(name string) string {
 	return strings.ToLower(b.String())
 }
 
-// inFlags is what recovery says, in the words of the verb that runs.
+// inFlags rewrites the warnings and the refusal of a recovery for the running verb.
 func (a *app) inFlags(warnings []warningRow, refused *warningRow) {
 	for i := range warnings {
 		warnings[i].Text = inFlags(warnings[i].Text, a.verb)

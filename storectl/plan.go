@@ -15,18 +15,18 @@ type planned struct {
 	Open        string       `json:"open"` // "ok" or "refuse"
 	Unclean     bool         `json:"unclean"`
 	Start       int64        `json:"start"`  // where the check of the log begins
-	Reason      string       `json:"reason"` // why there
+	Reason      string       `json:"reason"` // why it begins there
 	LogStart    int64        `json:"logStart"`
 	LogEnd      int64        `json:"logEnd"`
 	TruncatedAt *int64       `json:"truncatedAt"` // null: nothing is cut
 	CutBytes    int64        `json:"cutBytes"`
 	CutRecords  int64        `json:"cutRecords"`
 	Records     int64        `json:"records"`  // checked
-	Believed    int64        `json:"believed"` // bytes at the log's start that opening does not look at
+	Believed    int64        `json:"believed"` // bytes at the start of the log that opening does not read
 	Changes     []changeRow  `json:"changes"`
 	Lost        []lostRow    `json:"lost,omitempty"`
 	Warnings    []warningRow `json:"warnings"`
-	EstimateMs  int64        `json:"estimateMs"` // of the time that opening takes
+	EstimateMs  int64        `json:"estimateMs"` // how long opening takes
 	Error       *warningRow  `json:"error"`
 }
 
@@ -39,19 +39,16 @@ func (a *app) plan() *cobra.Command {
 	var w writing
 	cmd := &cobra.Command{
 		Use:   "plan DIR",
-		Short: "Say what opening a directory for writing would do, and do nothing",
-		Long: `Say what opening a directory for writing would do to it: where the check of the log begins and why,
-where the log would be cut, which files would change. It runs the code that opening runs, up to
-the first change, and changes nothing. Exit status 1: opening would be refused, or would cut, or messages are gone.
+		Short: "Show what recover would do, without changing anything",
+		Long: `Show what opening a store for writing would do: where the check of the log begins and why, where the log
+would be cut, and which files would change. Nothing is changed. The exit status is 1 if opening would be
+refused, would cut the log, or finds messages missing.
 
-A clean stop is believed, and a checkpoint after an unclean one: opening looks at the end of the log only,
-or, after a clean stop of its own, at none of it. Damage before that is not seen here; the line
-"believed" says which part that is. "storectl check" looks at everything.
+Opening trusts a clean stop and the checkpoint, so it reads only the end of the log, or none of it. The line
+"believed" names the part that is not read. Wrong queue units, duplicate queue offsets and holes in queues
+show only during the recovery itself. "storectl check DIR" reads everything and finds all of these.
 
-Opening may warn of more than this: units of queues that are wrong, queue offsets that two records have, and
-holes in queues show only when the log is put into the queues again. "storectl check" finds them as well.
-
-It takes no lock: beside a running writer it says what opening would do after that one's death.`,
+Plan takes no lock. Beside a running writer it shows what opening would do if that writer were killed.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := w.must(args[0]); err != nil {
@@ -104,15 +101,13 @@ func plannedOf(d *recovery.Decision, changes []recovery.Change, err error) *plan
 	return p
 }
 
-// What opening takes beside reading the log: files are made, synced and renamed; and what the replay takes, with what the
-// check takes longer when it keeps records for it, for each second of the plan: 1.3 in the median of eight openings of 300 MB of
-// 1 KiB bodies on a busy machine, killed stores with queues and index and without.
+// The cost of opening, beyond the check of the log.
 const (
-	fixedCost  = 50 * time.Millisecond
-	replayCost = 1.3
+	fixedCost  = 50 * time.Millisecond // creating, syncing and renaming files
+	replayCost = 1.3                   // replay time per unit of planning time; measured on 300 MB of 1 KiB messages
 )
 
-// estimate is about how long opening takes: it checks as long as the plan did, and replays what it has checked.
+// estimate returns roughly how long opening takes: the check, as long as in the plan, plus the replay.
 func estimate(d *recovery.Decision) time.Duration {
 	took := d.Planning + fixedCost
 	if !d.Trusted {
@@ -122,43 +117,31 @@ func estimate(d *recovery.Decision) time.Duration {
 }
 
 func (a *app) planned(p *planned) {
-	say := func(what, format string, args ...any) {
-		fmt.Fprintf(a.out, "%-12s %s\n", what, printable(fmt.Sprintf(format, args...)))
-	}
-	if p.Reason == "" { // it was not even looked at the log
-		say("refused", "%s", p.Error.Text)
+	if p.Reason == "" { // refused before the log was read
+		a.recoveryLine("refused", "%s", p.Error.Text)
 		return
 	}
-	stop := "clean"
-	if p.Unclean {
-		stop = "unclean"
-	}
-	say("last stop", "%s", stop)
-	say("check", "from %d: %s; %d records", p.Start, p.Reason, p.Records)
-	say("commit log", "%d to %d", p.LogStart, p.LogEnd)
+	a.printLastStop(p.Unclean)
+	a.recoveryLine("check", "from %d: %s; %d records", p.Start, p.Reason, p.Records)
+	a.recoveryLine("commit log", "%d to %d", p.LogStart, p.LogEnd)
 	if p.Believed > 0 {
-		say("believed", "%s", believed(p.LogStart, p.Believed, p.Unclean))
+		a.recoveryLine("believed", "%s", withPaths(believed(p.LogStart, p.Believed, p.Unclean), a.verb))
 	}
 	if p.TruncatedAt != nil {
-		say("cut", "at %d, %d bytes, %d whole records among them", *p.TruncatedAt, p.CutBytes, p.CutRecords)
+		a.recoveryLine("cut", "at %d, %d bytes, %d whole records among them", *p.TruncatedAt, p.CutBytes, p.CutRecords)
 	}
 	for _, c := range p.Changes {
-		say("change", "%s: %s", c.File, c.What)
+		a.recoveryLine("change", "%s: %s", c.File, c.What)
 	}
-	for _, l := range p.Lost {
-		say("lost", "%s/%d: %s, the next one is %d", l.Topic, l.QueueID, offsetsOf(l.FromOffset, l.ToOffset), l.NextReadable)
-	}
-	for _, w := range p.Warnings {
-		say("warning", "%s: %s: offset %d: %s", w.Kind, w.File, w.Offset, w.Text)
-	}
+	a.printLosses(p.Lost, p.Warnings)
 	if p.Error != nil {
-		say("refused", "%s", p.Error.Text)
+		a.recoveryLine("refused", "%s", p.Error.Text)
 		return
 	}
-	say("estimate", "opening takes about %v", time.Duration(p.EstimateMs)*time.Millisecond)
+	a.recoveryLine("estimate", "opening takes about %v", time.Duration(p.EstimateMs)*time.Millisecond)
 }
 
-// unseen is how many bytes at the log's start opening believes without a look.
+// unseen returns the number of bytes at the start of the log that opening does not read.
 func unseen(r *recovery.Report) int64 {
 	if r.Trusted {
 		return r.LogEnd - r.LogStart
@@ -166,16 +149,17 @@ func unseen(r *recovery.Report) int64 {
 	return r.Start - r.LogStart
 }
 
-// believed says why opening does not look at so many bytes from from on, and who does.
+// believed explains why opening does not read a range of the log.
 func believed(from, bytes int64, unclean bool) string {
 	why := "since the last stop was clean"
 	if unclean {
 		why = "since the checkpoint vouches for it"
 	}
-	return fmt.Sprintf("the log from %d to %d and what is made of it, %s: damage there does not show here; storectl check looks at everything", from, from+bytes, why)
+	return fmt.Sprintf("the log from %d to %d and its derived files, %s: damage there does not show here; "+
+		`"storectl check DIR" reads everything`, from, from+bytes, why)
 }
 
-// offsetsOf names queue offsets, the last one too.
+// offsetsOf formats an inclusive range of queue offsets.
 func offsetsOf(from, to int64) string {
 	if from == to {
 		return fmt.Sprintf("queue offset %d", from)

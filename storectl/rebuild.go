@@ -21,13 +21,15 @@ func (a *app) rebuild() *cobra.Command {
 	var queue *int32
 	cmd := &cobra.Command{
 		Use:   "rebuild DIR --to NEW [queues|index|states|redo|checkpoint|all]",
-		Short: "Make what is derived from the commit log anew from it, in another directory",
-		Long: `Make consume queues and index, and of a store of 3.1 the state table and the redo log, anew from the
-commit log of DIR, in the directory NEW, which is made and must be empty. DIR is only read. In the
-state table each record has the number that its message carries. The checkpoint, not part of all, says
-that everything is durable up to the last record. Queues can be made in part: of a range of the log, of a topic, of a
-queue. A store of 3.1 without its folder "transaction" may not be known as one ("help tx" says when): ask for "states" and
-"redo" by name then. See "diff" to compare NEW with DIR, and "swap" to put it in place.`,
+		Short: "Rebuild queues, index and transaction files from the commit log into another directory",
+		Long: `Rebuild consume queues and index from the commit log of DIR into the new or empty directory NEW. DIR is
+only read. Queues can be limited to a topic, a queue or a range of the log.
+
+For a 3.1 store, "all" includes the state table and the redo log, and transactions keep their numbers. If the
+store has lost its folder "transaction", it may not be recognized as 3.1: name "states" and "redo" then.
+"checkpoint" is not part of "all"; it declares everything up to the last record durable.
+
+Compare the result with "storectl diff DIR NEW" and install it with "storectl swap DIR --from NEW".`,
 		Args:      cobra.RangeArgs(1, 2),
 		ValidArgs: kinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -70,7 +72,7 @@ queue. A store of 3.1 without its folder "transaction" may not be known as one (
 		},
 	}
 	r.flags(cmd)
-	cmd.Flags().StringVar(&to, "to", "", "directory to make the files in")
+	cmd.Flags().StringVar(&to, "to", "", "new or empty directory for the rebuilt files")
 	cmd.Flags().StringVar(&o.Dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: as the directory shows)")
 	cmd.Flags().StringVar(&o.DelayLevels, "delay-levels", "", "messageDelayLevel of the broker (default: as the store's note or the waiting messages show)")
 	queue = partFlags(cmd, &o.RebuiltPart)

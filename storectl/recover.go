@@ -19,12 +19,12 @@ type outcome struct {
 	Open                string               `json:"open"` // "ok" or "refuse"
 	Unclean             bool                 `json:"unclean"`
 	Start               int64                `json:"start"`  // where the check of the log began
-	Reason              string               `json:"reason"` // why there
+	Reason              string               `json:"reason"` // why it began there
 	LogStart            int64                `json:"logStart"`
 	LogEnd              int64                `json:"logEnd"`
 	TruncatedAt         *int64               `json:"truncatedAt"` // null: nothing was cut
 	CutBytes            int64                `json:"cutBytes"`
-	Believed            int64                `json:"believed"` // bytes at the log's start that were not looked at
+	Believed            int64                `json:"believed"` // bytes at the start of the log that were not read
 	Replayed            int64                `json:"replayed"` // records
 	Queues              map[string]*queueRow `json:"queues"`
 	Lost                []lostRow            `json:"lost,omitempty"`
@@ -64,16 +64,17 @@ func (a *app) recover() *cobra.Command {
 	var count bool
 	cmd := &cobra.Command{
 		Use:   "recover DIR",
-		Short: "Open a directory for writing, so that it is recovered, and close it cleanly",
-		Long: `Open a directory for writing, so that what a crash left is put in order, close it cleanly and
-say what was found and done. When the log is damaged in the middle nothing is changed: the
-directory is not opened, the error says what is there, and the exit status is 1. So it is when the
-log ends before what the store had at its last clean stop, or is only a part of it. The status is 0
-when the directory was opened, whatever was cut or made again, unless messages are gone; the
-warnings say what.
+		Short: "Recover a store after a crash and close it cleanly",
+		Long: `Open a store for writing, recover it, close it cleanly, and report what was found and done.
 
-With --on-damage cut-and-keep the log is ended before the damage, with skip the good records behind it
-stay; what is taken away is kept in lost+found. With either, the store goes on without messages that are missing. Look with plan and the same flag first.`,
+The store is refused and left unchanged if the log is damaged in the middle, is shorter than at the last
+clean stop, or is only partly there. Then choose, after a preview with plan and the same flag:
+
+  --on-damage skip          keep the good records after the damage
+  --on-damage cut-and-keep  end the log before the damage
+
+Both save the removed bytes in lost+found, and both accept that messages are missing.
+The exit status is 1 if the store was refused or messages are missing, and otherwise 0.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := w.must(args[0]); err != nil {
@@ -101,12 +102,12 @@ stay; what is taken away is kept in lost+found. With either, the store goes on w
 	return cmd
 }
 
-// gone reports whether messages are lost. Those that a choice about damage gives up do not count: that was asked for.
+// gone reports whether messages were lost other than by an --on-damage choice.
 func gone(lost []lostRow, warnings []warningRow) bool {
 	return len(lost) > 0 && !slices.ContainsFunc(warnings, func(w warningRow) bool { return w.Kind == recovery.KindCut || w.Kind == recovery.KindSkipped })
 }
 
-// recoverStore opens and closes the store. A refusal is part of the outcome; an error means that it could not be tried.
+// recoverStore opens and closes the store. A refusal is part of the outcome, not an error.
 func (a *app) recoverStore(ctx context.Context, dir string, o *rocketstore.Options, count bool) (*outcome, error) {
 	out := &outcome{Open: "ok", Queues: map[string]*queueRow{}, Warnings: []warningRow{}, OpenTransactions: []int64{}}
 	s, err := a.open(ctx, dir, o)
@@ -148,7 +149,7 @@ func (out *outcome) report(r *recovery.Report) {
 	}
 }
 
-// content fills in the queues and, with count, what can be read.
+// content adds queues and open transactions and, if count is set, the number of readable messages.
 func (out *outcome) content(ctx context.Context, s *rocketstore.Store, count bool) error {
 	for q, err := range s.Queues(ctx) {
 		if err != nil {
@@ -190,42 +191,52 @@ func (out *outcome) content(ctx context.Context, s *rocketstore.Store, count boo
 
 // outcome prints what recovery did as text.
 func (a *app) outcome(out *outcome) {
-	say := func(what, format string, args ...any) {
-		fmt.Fprintf(a.out, "%-12s %s\n", what, printable(fmt.Sprintf(format, args...)))
-	}
 	if out.Error != nil {
-		say("refused", "%s", out.Error.Text)
+		a.recoveryLine("refused", "%s", out.Error.Text)
 		return
 	}
-	stop := "clean"
-	if out.Unclean {
-		stop = "unclean"
-	}
-	say("last stop", "%s", stop)
-	say("checked", "from %d: %s", out.Start, out.Reason)
-	say("commit log", "%d to %d, %d records replayed", out.LogStart, out.LogEnd, out.Replayed)
+	a.printLastStop(out.Unclean)
+	a.recoveryLine("checked", "from %d: %s", out.Start, out.Reason)
+	a.recoveryLine("commit log", "%d to %d, %d records replayed", out.LogStart, out.LogEnd, out.Replayed)
 	if out.Believed > 0 {
-		say("believed", "%s", believed(out.LogStart, out.Believed, out.Unclean))
+		a.recoveryLine("believed", "%s", withPaths(believed(out.LogStart, out.Believed, out.Unclean), a.verb))
 	}
 	if out.TruncatedAt != nil {
-		say("cut", "at %d, %d bytes", *out.TruncatedAt, out.CutBytes)
+		a.recoveryLine("cut", "at %d, %d bytes", *out.TruncatedAt, out.CutBytes)
 	}
 	if out.Messages != nil {
-		say("messages", "%d", *out.Messages)
+		a.recoveryLine("messages", "%d", *out.Messages)
 	}
-	say("open", "%d transactions", len(out.OpenTransactions))
-	for _, l := range out.Lost {
-		say("lost", "%s/%d: %s, the next one is %d", l.Topic, l.QueueID, offsetsOf(l.FromOffset, l.ToOffset), l.NextReadable)
-	}
-	for _, w := range out.Warnings {
-		say("warning", "%s: %s: offset %d: %s", w.Kind, w.File, w.Offset, w.Text)
-	}
+	a.recoveryLine("open", "%d transactions", len(out.OpenTransactions))
+	a.printLosses(out.Lost, out.Warnings)
 	for _, name := range slices.Sorted(maps.Keys(out.Queues)) {
 		q := out.Queues[name]
 		readable := ""
 		if q.Readable != nil {
 			readable = fmt.Sprintf(", %d readable", *q.Readable)
 		}
-		say("queue", "%s: %d to %d%s", name, q.Min, q.Max, readable)
+		a.recoveryLine("queue", "%s: %d to %d%s", name, q.Min, q.Max, readable)
+	}
+}
+
+// recoveryLine prints one labeled line of plan or recover.
+func (a *app) recoveryLine(label, format string, args ...any) {
+	fmt.Fprintf(a.out, "%-12s %s\n", label, printable(fmt.Sprintf(format, args...)))
+}
+
+func (a *app) printLastStop(unclean bool) {
+	stop := "clean"
+	if unclean {
+		stop = "unclean"
+	}
+	a.recoveryLine("last stop", "%s", stop)
+}
+
+func (a *app) printLosses(lost []lostRow, warnings []warningRow) {
+	for _, l := range lost {
+		a.recoveryLine("lost", "%s/%d: %s, the next one is %d", l.Topic, l.QueueID, offsetsOf(l.FromOffset, l.ToOffset), l.NextReadable)
+	}
+	for _, w := range warnings {
+		a.recoveryLine("warning", "%s: %s: offset %d: %s", w.Kind, w.File, w.Offset, w.Text)
 	}
 }

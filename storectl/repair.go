@@ -23,20 +23,19 @@ func (a *app) repair() *cobra.Command {
 	kinds := []string{"cut", "skip", "drop", "restore"}
 	cmd := &cobra.Command{
 		Use:   "repair DIR cut [OFFSET] | skip | drop | restore | --undo | --finish | --list",
-		Short: "Change what is wrong in a directory, with a journal that can take it back",
-		Long: `Change what is wrong in a directory. What is moved aside and what is written over goes into a journal,
-lost+found/repair.<number>, before anything changes; --undo brings every byte of it back. Undo comes before recover:
-when the directory was opened for writing since the repair, --undo refuses unless --force is given too, since queues,
-index and transactions then do not fit the log that comes back, and have to be made again (rebuild, or recover).
+		Short: "Repair a store, with a journal for undoing the repair",
+		Long: `Repair a store that no broker or other writer has open.
 
-  cut [OFFSET]  end the commit log at the first damage, or at OFFSET, where a record begins or ends; with all that
-                points behind it
-  skip          pass over the damage in the middle of the log: what follows can be read again
-  drop          drop queue and redo units that point behind the end of the log
-  restore       put the .bak of damaged or missing files under config in their place
+  skip          skip damage in the middle of the log, so that later records can be read
+  cut [OFFSET]  end the log at the first damage, or at the record boundary OFFSET, and drop what points past it
+  drop          drop queue and redo units that point past the end of the log
+  restore       replace damaged or missing files under config with their .bak
 
-The directory must not be open: neither by a broker, nor by another program that writes. A repair that a crash ended
-is gone on with by --finish or taken back by --undo. With --dry-run the steps are printed and nothing is changed.`,
+Everything that a repair removes or overwrites is first saved in a journal, lost+found/repair.<number>.
+--undo restores it, --finish completes an interrupted repair, and --dry-run only prints the steps.
+
+Undo comes before recover: once the store was opened for writing, --undo needs --force, and queues, index
+and transactions must then be rebuilt.`,
 		Args:      cobra.RangeArgs(1, 3),
 		ValidArgs: kinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,7 +57,7 @@ is gone on with by --finish or taken back by --undo. With --dry-run the steps ar
 			case len(args) == 3 && args[1] != "cut":
 				return fmt.Errorf("%s takes no offset", args[1])
 			}
-			return a.repairing(args[0], logDirs, dry || list, func(r *repair.Repair) (*repair.Journal, error) {
+			return a.repairing(cmd.Context(), args[0], logDirs, dry || list, func(r *repair.Repair) (*repair.Journal, error) {
 				switch {
 				case undo:
 					r.Force = force
@@ -74,15 +73,15 @@ is gone on with by --finish or taken back by --undo. With --dry-run the steps ar
 	}
 	logDirsFlag(cmd, &logDirs)
 	f := cmd.Flags()
-	f.BoolVar(&undo, "undo", false, "take the last repair back")
-	f.BoolVar(&force, "force", false, "with --undo: also when the directory was opened for writing since")
-	f.BoolVar(&finish, "finish", false, "do the rest of a repair that a crash ended")
+	f.BoolVar(&undo, "undo", false, "undo the last repair")
+	f.BoolVar(&force, "force", false, "with --undo: even if the store was opened for writing after the repair")
+	f.BoolVar(&finish, "finish", false, "complete an interrupted repair")
 	f.BoolVar(&list, "list", false, "list the repairs of the directory")
 	f.BoolVar(&dry, "dry-run", false, "print the steps and change nothing")
 	return cmd
 }
 
-// repairOf makes one repair; args is its name and, for a cut, an offset.
+// repairOf runs the repair that args names. A cut may have an offset.
 func repairOf(ctx context.Context, r *repair.Repair, args []string) (*repair.Journal, error) {
 	switch args[0] {
 	case "cut":
@@ -90,7 +89,7 @@ func repairOf(ctx context.Context, r *repair.Repair, args []string) (*repair.Jou
 		if len(args) == 2 {
 			var err error
 			if at, err = strconv.ParseInt(args[1], 10, 64); err != nil || at < 0 {
-				return nil, fmt.Errorf("%q is no physical offset", args[1])
+				return nil, fmt.Errorf("%q is not a physical offset", args[1])
 			}
 		}
 		return r.Cut(ctx, at)
@@ -108,11 +107,10 @@ func (a *app) swap() *cobra.Command {
 	var logDirs []string
 	cmd := &cobra.Command{
 		Use:   "swap DIR --from NEW",
-		Short: "Put what rebuild made in NEW in the place of what DIR has, with a journal that can take it back",
-		Long: `Put what rebuild made in the directory NEW in the place of what DIR has. What DIR had is moved into the
-journal, lost+found/repair.<number>; "storectl repair DIR --undo" brings it back. NEW is only read. What a rebuild made
-of one topic or queue takes the place of that only; of a range of the log, its units are written into the queues.
-The directory must not be open.`,
+		Short: "Replace files of a store with rebuilt ones, with a journal for undoing it",
+		Long: `Replace files of DIR with those that rebuild wrote to NEW. NEW is only read, and DIR must not be in use.
+The old files move to a journal, lost+found/repair.<number>; "storectl repair DIR --undo" restores them.
+A rebuild of one topic, queue or log range replaces only that part. An interrupted rebuild is refused.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if same, err := sameFolder(args[0], from); err != nil {
@@ -124,7 +122,7 @@ The directory must not be open.`,
 			if err != nil {
 				return err
 			}
-			return a.repairing(args[0], logDirs, dry, func(r *repair.Repair) (*repair.Journal, error) {
+			return a.repairing(cmd.Context(), args[0], logDirs, dry, func(r *repair.Repair) (*repair.Journal, error) {
 				return r.Swap(cmd.Context(), made)
 			})
 		},
@@ -136,7 +134,7 @@ The directory must not be open.`,
 	return cmd
 }
 
-// sameFolder says whether two names lead to one folder.
+// sameFolder reports whether two paths name the same folder.
 func sameFolder(one, other string) (bool, error) {
 	a, err := os.Stat(one)
 	if err != nil {
@@ -149,8 +147,8 @@ func sameFolder(one, other string) (bool, error) {
 	return os.SameFile(a, b), nil
 }
 
-// repairing opens a directory that nobody else has open, and prints the journal that f gives.
-func (a *app) repairing(dir string, logDirs []string, dry bool, f func(*repair.Repair) (*repair.Journal, error)) (err error) {
+// repairing opens an unused store, runs f and prints the journal that f returns.
+func (a *app) repairing(ctx context.Context, dir string, logDirs []string, dry bool, f func(*repair.Repair) (*repair.Journal, error)) (err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
@@ -181,8 +179,12 @@ func (a *app) repairing(dir string, logDirs []string, dry bool, f func(*repair.R
 		err = nil
 	}
 	if err != nil || j == nil {
-		return err
+		return withRepairAdvice(err)
 	}
+	if j.State == repair.Done {
+		j.Next = afterRepair(ctx, dir, o, j.Next)
+	}
+	j.Next = withPaths(j.Next, a.verb)
 	return a.journal(j, dry)
 }
 
@@ -233,8 +235,8 @@ func (a *app) journals(r *repair.Repair) error {
 // partFlags adds the flags that bound a rebuild.
 func partFlags(cmd *cobra.Command, p *inspect.RebuiltPart) *int32 {
 	f := cmd.Flags()
-	f.Int64Var(&p.From, "from", 0, "queues of the records from this physical offset on only")
-	f.Int64Var(&p.To, "until", 0, "queues of the records before this physical offset only; 0: to the end")
-	f.StringVar(&p.Topic, "topic", "", "queues of this topic only")
+	f.Int64Var(&p.From, "from", 0, "rebuild only the queue units of records from this physical offset on")
+	f.Int64Var(&p.To, "until", 0, "rebuild only the queue units of records before this physical offset (0: to the end)")
+	f.StringVar(&p.Topic, "topic", "", "rebuild only the queues of this topic")
 	return f.Int32("queue", -1, "with --topic: this queue only")
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -44,7 +45,10 @@ type Identity struct {
 
 // Identify examines a directory. It reads a bounded number of records and changes nothing.
 func Identify(fsys mappedfile.FS) (*Identity, error) {
-	id := &Identity{}
+	id, err := IdentifyModes(fsys)
+	if err != nil {
+		return nil, err
+	}
 	root, err := fsys.ReadDir(".")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -53,11 +57,7 @@ func Identify(fsys mappedfile.FS) (*Identity, error) {
 	for _, e := range root {
 		names[e.Name()] = true
 	}
-	if id.DLedger, err = dledgerFolder(fsys, root); err != nil {
-		return nil, err
-	}
 	id.Empty = !names[CommitLogDir] && !names[QueueDir] && !names["transaction"] && id.DLedger == ""
-	id.BatchQueues, id.RocksDB, id.RocksDBConfig = names[BatchQueueDir], isRocksDB(fsys, QueueDir), rocksDBConfig(fsys)
 	if id.CommitLog, err = segmentSize(fsys, CommitLogDir); err != nil {
 		return nil, err
 	}
@@ -75,6 +75,18 @@ func Identify(fsys mappedfile.FS) (*Identity, error) {
 		return nil, err
 	}
 	return id, id.findLine(fsys, names, signed)
+}
+
+// IdentifyModes sets only DLedger, RocksDB, RocksDBConfig and BatchQueues. Unlike [Identify], it reads no segment or index file.
+func IdentifyModes(fsys mappedfile.FS) (*Identity, error) {
+	root, err := fsys.ReadDir(".")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	id := &Identity{RocksDB: isRocksDB(fsys, QueueDir), RocksDBConfig: rocksDBConfig(fsys)}
+	id.BatchQueues = slices.ContainsFunc(root, func(e fs.DirEntry) bool { return e.Name() == BatchQueueDir })
+	id.DLedger, err = dledgerFolder(fsys, root)
+	return id, err
 }
 
 // dledgerFolder returns the DLedger folder in the store's root or log directory, or "".

@@ -15,18 +15,17 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// ErrOpened says that the store was changed since a repair was done. What was derived from the repaired log then does not fit what an
-// undo brings back.
-var ErrOpened = errors.New("the store was changed since this repair, as opening it for writing does, so queues, index and transactions would " +
-	"not fit what the undo brings back: undo comes before recover")
+// ErrOpened reports that the store changed after a repair. Files derived from the repaired log would not match the
+// log that an undo restores.
+var ErrOpened = errors.New("the store was changed since this repair, for example by opening it for writing, so queues, index and transactions would " +
+	"not match the restored files: undo comes before recover")
 
-// smallFile is up to which length the content of a file counts, bytes: the checkpoint and most files under config. Longer ones
-// count with their length.
+// smallFile is the largest file, in bytes, whose content is hashed. It covers the checkpoint and most config files.
 const smallFile = 64 << 10
 
-// unopened returns an error that matches ErrOpened when the store is not as the repair left it. Times of files do not count, so
-// that a copy of a store is like the store.
-func (j *Journal) unopened(fsys mappedfile.FS) error {
+// checkUnchanged returns an error that matches ErrOpened if the store changed after the repair. It ignores file times, so
+// it also works on a copy.
+func (j *Journal) checkUnchanged(fsys mappedfile.FS) error {
 	if j.State != Done || j.After == "" {
 		return nil
 	}
@@ -37,9 +36,9 @@ func (j *Journal) unopened(fsys mappedfile.FS) error {
 	return fmt.Errorf("%s: %w", j.Dir(), ErrOpened)
 }
 
-// clearWay moves files that were made since into the journal's folder, where they stand in the way of those that an undo brings back.
-func (j *Journal) clearWay(fsys mappedfile.FS) error {
-	placed := map[string]bool{} // their way the undo itself clears
+// moveNewerFiles moves newer files into the journal's folder if an undo needs their names.
+func (j *Journal) moveNewerFiles(fsys mappedfile.FS) error {
+	placed := map[string]bool{} // the undo removes these files itself
 	for _, s := range j.Steps {
 		placed[s.File] = placed[s.File] || s.Op == Place
 	}
@@ -61,8 +60,8 @@ func (j *Journal) clearWay(fsys mappedfile.FS) error {
 	return nil
 }
 
-// fingerprint is a hash of the names and lengths of all files of a store, and of what the small ones hold. Lost and found, the lock
-// and files that begin with a dot do not count.
+// fingerprint hashes the names and lengths of all store files and the content of the small ones. It ignores
+// lost+found, the lock and dot files.
 func fingerprint(fsys mappedfile.FS) (string, error) {
 	h := fnv.New128a()
 	err := fs.WalkDir(readFS{fsys}, ".", func(name string, e fs.DirEntry, err error) error {

@@ -8,11 +8,11 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// moving ends the name of a copy whose original is still there, or was just removed.
+// moving is the suffix of a copy during a move between disks.
 const moving = ".moving"
 
-// moveAcross moves a file to another disk of the store, where it cannot be renamed to. The copy gets its name last, when the
-// original is gone. After a crash before that, endMove goes on.
+// moveAcross moves a file to another disk, where a rename is impossible. The copy gets its final name only after the
+// original is removed. After a crash, endMove cleans up.
 func moveAcross(fsys mappedfile.FS, from, to string) error {
 	src, err := fsys.OpenFile(from, os.O_RDONLY, 0)
 	if err != nil {
@@ -37,8 +37,8 @@ func moveAcross(fsys mappedfile.FS, from, to string) error {
 	return endMove(fsys, from, to)
 }
 
-// endMove ends a move from one name to the other that a crash may have ended. While the original is there, the copy may not be
-// whole and is removed; else the copy gets its name.
+// endMove completes an interrupted move. If the original still exists, the copy may be partial and is removed.
+// Otherwise the copy gets its final name.
 func endMove(fsys mappedfile.FS, from, to string) error {
 	copied, err := exists(fsys, to+moving)
 	if err != nil || !copied {

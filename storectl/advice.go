@@ -1,0 +1,148 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
+)
+
+// Messages recommend whole commands in double quotes, with DIR for the store and NEW for a new directory. This file turns them
+// into commands that work as printed.
+
+var (
+	quotedCommand = regexp.MustCompile(`"storectl [^"]*"`)
+	shellSafe     = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+)
+
+// storeOf returns the store that a verb was called with and its --commitlog directories. dir is "" if there is no single store.
+func storeOf(verb *cobra.Command) (dir string, logDirs []string) {
+	if verb == nil {
+		return "", nil
+	}
+	logDirs, _ = verb.Flags().GetStringSlice("commitlog") // not every verb has these flags
+	if dir, _ = verb.Flags().GetString("store"); slices.Contains(strings.Fields(verb.Use), "DIR") {
+		dir = verb.Flags().Arg(0)
+	}
+	return dir, logDirs
+}
+
+// withPaths replaces DIR and NEW in the commands of a text, and repeats the --commitlog flags of the running verb.
+func withPaths(text string, verb *cobra.Command) string {
+	dir, logDirs := storeOf(verb)
+	if dir == "" {
+		return text
+	}
+	return quotedCommand.ReplaceAllStringFunc(text, func(command string) string {
+		words := strings.Fields(strings.Trim(command, `"`))
+		if !slices.Contains(words, "DIR") {
+			return command
+		}
+		for i, word := range words {
+			switch word {
+			case "DIR":
+				words[i] = shellPath(dir)
+			case "NEW":
+				words[i] = shellPath(unusedSibling(dir))
+			}
+		}
+		for _, log := range logDirs {
+			words = append(words, "--commitlog", shellPath(log))
+		}
+		return `"` + strings.Join(words, " ") + `"`
+	})
+}
+
+// unusedSibling returns a path beside dir that does not exist yet.
+func unusedSibling(dir string) string {
+	dir = filepath.Clean(dir)
+	if base := filepath.Base(dir); base == "." || base == ".." {
+		dir = filepath.Join(dir, "..", "store")
+	}
+	name := dir + ".new"
+	for n := 2; ; n++ {
+		if _, err := os.Lstat(name); err != nil {
+			return name
+		}
+		name = dir + ".new" + strconv.Itoa(n)
+	}
+}
+
+// shellPath quotes a path for a shell if necessary.
+func shellPath(name string) string {
+	if strings.HasPrefix(name, "-") {
+		name = "./" + name
+	}
+	if shellSafe.MatchString(filepath.ToSlash(name)) {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+// adviceFor fits the advice of a finding to the store that the verb runs on.
+func adviceFor(f inspect.Finding, verb *cobra.Command) string {
+	_, todo := f.Advice()
+	dir, logDirs := storeOf(verb)
+	recovers := strings.Contains(todo, `"storectl recover `)
+	if recovers || strings.Contains(todo, `"storectl swap `) {
+		switch id := modesOf(dir, logDirs); {
+		case id.DLedger != "" || id.RocksDB || recovers && id.RocksDBConfig != "":
+			todo = `this kind of store is not repaired in place: restore it from a replica, or make a plain copy with "storectl convert DIR --to NEW"`
+		case recovers && id.BatchQueues:
+			todo = "a store with batch queues is not recovered here: restore it from a replica, or keep a copy and let its broker recover it"
+		}
+	}
+	return strings.Replace(withPaths(todo, verb), " FILE OFFSET", fmt.Sprintf(" %s %d", shellPath(f.File), f.Offset), 1)
+}
+
+// modesOf returns the modes of a store. What cannot be opened as a directory counts as a plain store.
+func modesOf(dir string, logDirs []string) *derive.Identity {
+	if fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: logDirs}); err == nil {
+		if id, err := derive.IdentifyModes(fsys); err == nil {
+			return id
+		}
+	}
+	return &derive.Identity{}
+}
+
+// afterRepair returns what to do after a repair. It recommends recover only if recover would accept the store.
+func afterRepair(ctx context.Context, dir string, o *rocketstore.Options, next string) string {
+	if !strings.Contains(next, `"storectl recover `) {
+		return next
+	}
+	d, _, err := rocketstore.Plan(ctx, dir, o)
+	if err == nil {
+		err = recovery.CheckWritable(modesOf(dir, o.LogDirs))
+	}
+	switch {
+	case err == nil && d.Refused != nil:
+		return "another problem remains: " + inFlags(d.Refused.Error(), nil)
+	case refusal(err):
+		return "another problem remains: " + inFlags(err.Error(), nil) + `; run "storectl check DIR"`
+	}
+	return next
+}
+
+// withRepairAdvice adds the way out to an error of a repair.
+func withRepairAdvice(err error) error {
+	switch {
+	case errors.Is(err, repair.ErrUnfinished):
+		return fmt.Errorf(`%w, with "storectl repair DIR --finish" or "storectl repair DIR --undo"`, err)
+	case errors.Is(err, inspect.ErrInterrupted):
+		return fmt.Errorf(`%w: run "storectl rebuild DIR --to NEW", then "storectl swap DIR --from NEW"`, err)
+	}
+	return err
+}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// commandsIn returns the arguments of the commands that a text recommends, split as a shell would.
+func commandsIn(t *testing.T, text string) (commands [][]string) {
+	t.Helper()
+	require.NotRegexp(t, `storectl [a-z]`, quotedCommand.ReplaceAllString(text, ""), "a command outside of quotes")
+	word := regexp.MustCompile(`'[^']*'|\S+`)
+	for _, command := range quotedCommand.FindAllString(text, -1) {
+		args := word.FindAllString(strings.Trim(command, `"`), -1)[1:]
+		for i := range args {
+			args[i] = strings.Trim(args[i], "'")
+		}
+		commands = append(commands, args)
+	}
+	return commands
+}
+
+// mustWork runs a command, which may report findings but must neither fail nor refuse.
+func mustWork(t *testing.T, args ...string) string {
+	t.Helper()
+	status, out, errOut := call(t, args...)
+	require.NotEqual(t, statusTrouble, status, "%v: %s%s", args, out, errOut)
+	require.NotRegexp(t, `(?m)^refused`, out, args)
+	return out
+}
+
+// adviceOfCheck returns the entries of check's summary that recommend commands, in order.
+func adviceOfCheck(t *testing.T, dir string, flags ...string) []kindCount {
+	t.Helper()
+	_, out, errOut := call(t, append([]string{"check", dir, "--json"}, flags...)...)
+	var summary struct{ Kinds []kindCount }
+	out = strings.TrimSpace(out)
+	require.NoError(t, json.Unmarshal([]byte(out[strings.LastIndexByte(out, '\n')+1:]), &summary), errOut)
+	return slices.DeleteFunc(summary.Kinds, func(k kindCount) bool { return k.Severity == inspect.Info || commandsIn(t, k.Todo) == nil })
+}
+
+// followCheck does what check recommends first, again and again, until it recommends no repair.
+func followCheck(t *testing.T, dir string, flags ...string) {
+	t.Helper()
+	var done []string
+	for {
+		kinds := slices.DeleteFunc(adviceOfCheck(t, dir, flags...), func(k kindCount) bool {
+			args := commandsIn(t, k.Todo)[0]
+			return args[0] == "explain" && mustWork(t, args...) != ""
+		})
+		if len(kinds) == 0 {
+			return
+		}
+		done = append(done, fmt.Sprintf("%s: %s", kinds[0].Kind, kinds[0].Todo))
+		require.LessOrEqual(t, len(done), 3, "the advice does not help:\n%s", strings.Join(done, "\n"))
+		for _, args := range commandsIn(t, kinds[0].Todo) {
+			mustWork(t, args...)
+		}
+	}
+}
+
+// plantedStore unpacks a golden store into a folder of its own, which also receives the directories that advice creates.
+func plantedStore(t *testing.T, name string, do func(*planted.Harm)) string {
+	t.Helper()
+	dir := filepath.Join(golden.TempDir(t), "my store")
+	require.NoError(t, os.Rename(golden.Unpack(t, name), dir))
+	do(planted.New(t, dir))
+	return dir
+}
+
+func TestTheAdviceOfCheckRepairsEveryPlantedDamage(t *testing.T) {
+	for store, damages := range planted.All() {
+		for _, d := range damages {
+			t.Run(d.Name, func(t *testing.T) {
+				t.Parallel()
+				followCheck(t, plantedStore(t, store, d.Do))
+			})
+		}
+	}
+}
+
+func TestADeletedQueueFileNeedsNoBackup(t *testing.T) {
+	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove("consumequeue/GoldenNormal/1/00000000000000001000") })
+	_, out, _ := call(t, "check", dir)
+	require.NotContains(t, out, "backup")
+	followCheck(t, dir)
+	status, out, _ := call(t, "check", dir)
+	require.Equal(t, statusFine, status, out)
+}
+
+func flipBody(h *planted.Harm) { h.Xor(planted.Log0, h.Record(planted.Normal, 3)+90) }
+
+// Recover trusts a clean stop of this library, and a log elsewhere needs its flag in every command.
+func TestAdviceWorksAfterOurOwnStopWithTheLogElsewhere(t *testing.T) {
+	log := filepath.Join(golden.TempDir(t), "log")
+	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) {
+		mustWork(t, "recover", h.Dir)
+		flipBody(h)
+		require.NoError(t, os.Rename(h.Path("commitlog"), log))
+	})
+	followCheck(t, dir, "--commitlog", log)
+	status, out, _ := call(t, "check", dir, "--commitlog", log)
+	require.Equal(t, statusFine, status, out)
+}
+
+func TestTheCommandsAfterARepairWork(t *testing.T) {
+	for name, do := range map[string]func(*planted.Harm){
+		"damaged body":            flipBody,
+		"cut inside a record":     func(h *planted.Harm) { h.Cut(planted.Log1, 200_000) },
+		"cut between two records": func(h *planted.Harm) { h.Cut(planted.Log0, h.Record(planted.Normal, 3)) },
+		"cut inside a size field": func(h *planted.Harm) { h.Cut(planted.Log0, h.Record(planted.Normal, 3)+3) },
+		"cut to nothing":          func(h *planted.Harm) { h.Cut(planted.Log1, 0) },
+		"damaged, and last cut":   func(h *planted.Harm) { flipBody(h); h.Cut(planted.Log2, 30_000) },
+		"damaged, and last gone":  func(h *planted.Harm) { flipBody(h); h.Remove(planted.Log2) },
+	} {
+		for _, kind := range []string{"skip", "cut"} {
+			t.Run(name+", "+kind, func(t *testing.T) {
+				t.Parallel()
+				dir := plantedStore(t, planted.Store49, do)
+				h := planted.New(t, dir)
+				before := h.Read(planted.Log0) + h.Read(planted.Log1)
+				mustWork(t, "repair", dir, kind)
+				mustWork(t, "repair", dir, "--undo")
+				require.Equal(t, []byte(before), []byte(h.Read(planted.Log0)+h.Read(planted.Log1)))
+
+				commands := commandsIn(t, mustWork(t, "repair", dir, kind))
+				require.NotEmpty(t, commands)
+				for _, args := range commands {
+					mustWork(t, args...)
+				}
+				mustWork(t, "put", dir, "--topic", "T", "--body", "x")
+				require.Empty(t, adviceOfCheck(t, dir))
+			})
+		}
+	}
+}
+
+func TestEveryChoiceInARefusalWorks(t *testing.T) {
+	for kind, tt := range map[string]struct {
+		do      func(*planted.Harm)
+		choices int
+	}{
+		recovery.KindDamage:    {flipBody, 2},
+		recovery.KindMissing:   {func(h *planted.Harm) { h.Cut(planted.Log2, 30_000) }, 1},
+		recovery.KindEmptyLog:  {func(h *planted.Harm) { h.Remove("commitlog") }, 1},
+		recovery.KindPartOfLog: {func(h *planted.Harm) { h.Remove(planted.Log2); h.Write("abort", "") }, 1},
+	} {
+		for i := range tt.choices {
+			for _, verb := range [][]string{{"recover"}, {"put", "--topic", "T", "--body", "x"}} {
+				t.Run(fmt.Sprint(kind, ", ", verb[0], ", ", i), func(t *testing.T) {
+					t.Parallel()
+					args := slices.Concat(verb, []string{plantedStore(t, planted.Store49, tt.do)})
+					_, out, errOut := call(t, args...)
+					require.Contains(t, out+errOut, kind)
+					commands := commandsIn(t, out+errOut)
+					require.Len(t, commands, tt.choices)
+					mustWork(t, commands[i]...)
+					mustWork(t, args...)
+				})
+			}
+		}
+	}
+}
+
+func TestTheCommandsAfterAnInterruptedRebuildWork(t *testing.T) {
+	dir, made := plantedStore(t, planted.Store49, func(*planted.Harm) {}), golden.TempDir(t)
+	planted.New(t, made).Write(inspect.RebuiltFile, `{"unfinished":true}`)
+	_, _, errOut := call(t, "swap", dir, "--from", made)
+	commands := commandsIn(t, errOut)
+	require.Len(t, commands, 2)
+	for _, args := range commands {
+		mustWork(t, args...)
+	}
+}
