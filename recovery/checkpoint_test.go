@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// The checkpoints of all golden stores decode to what the real store says of them (R-E-061).
+// The checkpoints of all golden stores decode to the values that RocketMQ reads.
 func TestGoldenCheckpoints(t *testing.T) {
 	for _, name := range golden.Names() {
 		exp := golden.Load(t, name)
@@ -35,7 +35,7 @@ func TestGoldenCheckpoints(t *testing.T) {
 	}
 }
 
-// Writing keeps the bytes behind the known fields, and a short file is damage, not zero times (R-E-061, R-E-063).
+// Writing preserves the bytes after the known fields. A short file is reported as damaged.
 func TestCheckpointFile(t *testing.T) {
 	fsys := memfs.New()
 	c, damaged, err := recovery.ReadCheckpoint(fsys)
@@ -67,7 +67,7 @@ func TestCheckpointFile(t *testing.T) {
 	require.NoError(t, f.Close())
 }
 
-// The start after a crash lies 3 s before the checkpoint from 4.0 on, and not at all in 3.1 (formats.md 7).
+// The start after a crash lies 3 s before the checkpoint from 4.0 on, and not at all in 3.1.
 func TestCheckpointMinimum(t *testing.T) {
 	c := recovery.Checkpoint{Physic: 10_000, Logics: 9_000, Index: 1}
 	require.EqualValues(t, 9_000, c.Min(dialect.V31()))
@@ -75,7 +75,7 @@ func TestCheckpointMinimum(t *testing.T) {
 	require.Zero(t, recovery.Checkpoint{Physic: 10, Logics: 10}.Min(dialect.V53()))
 }
 
-// The abort file is there while a store is open; 5.x writes the process id into it (R-E-063).
+// The abort file is there while a store is open; 5.x writes the process id into it.
 func TestAbortFile(t *testing.T) {
 	for _, d := range []*dialect.Dialect{dialect.V31(), dialect.V49(), dialect.V53()} {
 		dir := t.TempDir()

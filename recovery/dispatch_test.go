@@ -43,21 +43,22 @@ func host(t *testing.T, s string) message.Host {
 
 const logSegment = 16 << 10
 
-// feed makes records such as a dispatch may come upon, in a log that it appends them to.
+// feed appends random records to a log.
 type feed struct {
 	rng  *rand.Rand
 	log  *commitlog.Log
 	at   int64
 	next map[string]int64 // queue offset of each queue
-	// once: no record has two places in one queue. Of those that have, what a second dispatch makes is not defined.
+	// once gives no record two offsets in one queue. Dispatching such a record twice is undefined.
 	once bool
 }
 
-// queueOffset is mostly the next one of a queue, sometimes one that was, one behind a hole, or one that cannot be.
+// queueOffset usually returns the queue's next offset, and sometimes a used one, one after a hole or an impossible
+// one.
 func (f *feed) queueOffset(queue string) int64 {
 	n, ok := f.next[queue]
 	if !ok {
-		n = f.rng.Int64N(2) * f.rng.Int64N(20) // of an old queue the first ones are gone
+		n = f.rng.Int64N(2) * f.rng.Int64N(20) // an old queue has lost its first records
 	}
 	switch f.rng.IntN(60) {
 	case 0:
@@ -109,7 +110,7 @@ func (f *feed) record(t *testing.T) commitlog.Record {
 	return r
 }
 
-// put appends n records, over the ends of segments.
+// put appends n records, crossing segment boundaries.
 func (f *feed) put(t *testing.T, n int) {
 	for range n {
 		r := f.record(t)
@@ -127,7 +128,7 @@ func (f *feed) put(t *testing.T, n int) {
 	}
 }
 
-// derived are queues and index on a disk of their own, and what was warned of.
+// derived holds queues and index on their own disk, and the warnings of their sinks.
 type derived struct {
 	fsys         *memfs.FS
 	queues       *consumequeue.Table
@@ -153,7 +154,7 @@ func newDerived(t *testing.T) *derived {
 	return d
 }
 
-// files gives all bytes below a directory.
+// files returns the content of all files below a directory.
 func files(t *testing.T, fsys mappedfile.FS, dir string) map[string]string {
 	all := map[string]string{}
 	entries, err := fsys.ReadDir(dir)
@@ -169,7 +170,7 @@ func files(t *testing.T, fsys mappedfile.FS, dir string) map[string]string {
 	return all
 }
 
-// same compares with what the sinks make of the log's records when each has taken one before it gets the next.
+// same compares files and warnings with those of a dispatch that goes record by record.
 func (d *derived) same(t *testing.T, log *commitlog.Log, warnings bool) {
 	t.Helper()
 	want := newDerived(t)
@@ -183,7 +184,7 @@ func (d *derived) same(t *testing.T, log *commitlog.Log, warnings bool) {
 	}
 	have := files(t, d.fsys, ".")
 	for name, b := range files(t, want.fsys, ".") {
-		if b != have[name] { // they are long
+		if b != have[name] { // too long for a diff
 			require.Fail(t, "other bytes", name)
 		}
 		delete(have, name)
@@ -198,9 +199,8 @@ func newFeed(t *testing.T) *feed {
 	return &feed{rng: random(t), log: log, next: map[string]int64{}}
 }
 
-// However many records a dispatch takes at a time, queues and index get the same bytes, and the same is warned of: queues that go on,
-// begin, have holes and repeated or absurd offsets, units of delayed messages and of light queues, records in none, and the ends of
-// segments of log, queues and index (R-E-042, R-E-043).
+// The batch size changes neither the bytes of queues and index nor the warnings. The records include holes, repeated
+// and impossible offsets, delayed messages, light queues and segment boundaries.
 func TestBatchesMakeWhatRecordsOneByOneMake(t *testing.T) {
 	for range 4 {
 		f, d := newFeed(t), newDerived(t)
@@ -252,8 +252,7 @@ func TestOneRecordIsDispatchedAtOnce(t *testing.T) {
 	}
 }
 
-// A dispatch that finds the disk full within a batch stands at the record that failed, which neither Offset nor OnApplied tell of, and with
-// more room goes on to the same end.
+// On a full disk the dispatch stops before the failed record. With more room it reaches the usual result.
 func TestBatchThatFailsIsTakenUpAgain(t *testing.T) {
 	f := newFeed(t)
 	f.once = true
@@ -314,8 +313,8 @@ func (e *eager) Apply(r *commitlog.Record) error {
 	return nil
 }
 
-// Sinks that follow each other and know no batches take each record before the next one, as state table and redo log must (R-B-23). After an
-// error of one the record comes again.
+// Consecutive plain sinks all receive a record before the next one, as state table and redo log require. A failed
+// record is repeated.
 func TestSinksWithoutBatchesTakeEachRecordInTurn(t *testing.T) {
 	f, d := newFeed(t), newDerived(t)
 	f.put(t, 300)

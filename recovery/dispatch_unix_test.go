@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// A segment that somebody cuts short while its records are dispatched gives an error, wherever that happens, and the process lives.
+// Truncating a segment during the dispatch causes an error, not a crash.
 func TestLogCutShortUnderADispatchIsAnError(t *testing.T) {
 	for _, during := range []string{"reading", "a sink", "telling"} {
 		dir := t.TempDir()

@@ -43,7 +43,7 @@ func load(t *testing.T, into mappedfile.FS, dir string) {
 	}))
 }
 
-// tree is the content of all files but those of repairs and the lock.
+// tree returns the content of all files except journals and the lock.
 func tree(t *testing.T, fsys mappedfile.FS, dir string, into map[string]string) map[string]string {
 	t.Helper()
 	entries, err := fsys.ReadDir(dir)
@@ -61,8 +61,7 @@ func tree(t *testing.T, fsys mappedfile.FS, dir string, into map[string]string) 
 	return into
 }
 
-// The power is cut at each step of a repair and of its undoing. Whatever the disk then holds, the repair can be finished and
-// undone, and the store is as before the repair, or as behind it; a repair that never began left nothing.
+// After a power cut at any step, a repair can be finished and undone. A repair that never began leaves no change.
 func TestAPowerCutAtAnyStepCanBeFinishedOrUndone(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	at := place(t, dir, "GoldenNormal", 3)
@@ -146,14 +145,14 @@ func TestAPowerCutWhileALogFileChangesTheDisk(t *testing.T) {
 	require.Greater(t, cuts, 20)
 }
 
-// small takes away what the power cut tests need not copy again and again, and damages a file under config.
+// small shrinks the store for the power cut tests and damages a config file.
 func small(t *testing.T, dir string) {
 	t.Helper()
 	require.NoError(t, os.RemoveAll(path.Join(dir, "index")))
 	require.NoError(t, os.WriteFile(path.Join(dir, "config/consumerOffset.json"), make([]byte, 10), 0o600))
 }
 
-// changes are the numbers of the steps that change something.
+// changes returns the numbers of the steps that write.
 func changes(c *crashfs.FS, from int) []int {
 	var all []int
 	for i, e := range c.Events() {
@@ -168,7 +167,7 @@ func changes(c *crashfs.FS, from int) []int {
 	return all
 }
 
-// powerCut does a repair and its undoing on a disk that fails at a step, and goes on with what the disk holds then.
+// powerCut runs a repair and its undo on a disk that fails at a step, then continues with what survived.
 func powerCut(t *testing.T, dir string, do func(*repair.Repair) error, disk func(mappedfile.FS) mappedfile.FS, step int, inRepair bool, before, behind map[string]string, seed uint64) {
 	t.Helper()
 	inner := memfs.New()

@@ -130,7 +130,7 @@ func TestAProcessThatWritesToALogElsewhereIsSeen(t *testing.T) {
 	})
 }
 
-// The kernel knows of the processes that cannot be looked at.
+// A lease also detects hidden processes.
 func TestTheKernelTellsWhetherAFileIsWritten(t *testing.T) {
 	for as, written := range map[string]bool{"write": true, "map": true, "read": false} {
 		t.Run(as, func(t *testing.T) {

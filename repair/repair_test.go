@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
@@ -20,7 +21,7 @@ const (
 	normal = "consumequeue/GoldenNormal/0/00000000000000000000"
 )
 
-// findings are the findings of a check from severity warning on, a line each.
+// findings returns the warnings and errors of a check, one per line.
 func findings(t testing.TB, dir string) []string {
 	t.Helper()
 	d, err := inspect.Open(os.DirFS(dir))
@@ -35,7 +36,7 @@ func findings(t testing.TB, dir string) []string {
 	return all
 }
 
-// content is what Snapshot says of the files of a store that matter: not those of repairs, nor the lock.
+// content returns a snapshot of a store without journals and the lock.
 func content(t testing.TB, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -82,7 +83,7 @@ func place(t testing.TB, dir, topic string, index int64) int64 {
 	return 0
 }
 
-// segment is the file of the log with a physical offset, and where in it that is.
+// segment returns the file and the file offset of a physical offset.
 func segment(t testing.TB, dir string, at int64) (string, int64) {
 	t.Helper()
 	d, err := inspect.Open(os.DirFS(dir))
@@ -98,7 +99,7 @@ func segment(t testing.TB, dir string, at int64) (string, int64) {
 	return "", 0
 }
 
-// stores are one of each line, with a topic that has four messages in its queue 0.
+// stores returns one store per line, each with a topic that has four messages in queue 0.
 func stores() map[string]string {
 	return map[string]string{"rocketmq-3.1.4/clean": "TopicAlpha", "rocketmq-4.9.7/clean": "GoldenNormal", "rocketmq-5.3.3/clean": "GoldenNormal"}
 }
@@ -142,7 +143,7 @@ func TestCutRefusesAPlaceInsideARecord(t *testing.T) {
 	require.Equal(t, before, content(t, dir))
 }
 
-func TestSkipMakesTheLogReadableBehindDamage(t *testing.T) {
+func TestSkipMakesTheLogReadableAfterDamage(t *testing.T) {
 	for name, topic := range stores() {
 		for what, harm := range map[string][]byte{"body": {1}, "magic": {0}, "zeros": make([]byte, 60)} {
 			t.Run(name+"/"+what, func(t *testing.T) {
@@ -165,7 +166,7 @@ func TestSkipMakesTheLogReadableBehindDamage(t *testing.T) {
 	}
 }
 
-func TestDropTakesUnitsBehindTheLogAway(t *testing.T) {
+func TestDropRemovesUnitsPastTheLog(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	const last = "consumequeue/GoldenNormal/0/00000000000000001000"
 	stale := []byte{0, 0, 0, 0, 0, 0x0F, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0}
@@ -225,7 +226,7 @@ func TestRestoreTakesTheBackupOfADamagedFile(t *testing.T) {
 	require.Equal(t, make([]byte, 40), now)
 }
 
-// rebuild makes structures again in a directory of their own.
+// rebuild rebuilds structures into a new directory.
 func rebuild(t *testing.T, dir string, o inspect.RebuildOptions) mappedfile.FS {
 	t.Helper()
 	d, err := inspect.Open(os.DirFS(dir))
@@ -333,4 +334,27 @@ func TestUndoIsRefusedWhenTheStoreWasOpenedSince(t *testing.T) {
 	_, err = r.Undo()
 	require.NoError(t, err)
 	require.Equal(t, before, content(t, dir), "also what had a new file in its way")
+}
+
+func TestRepairsRefuseDLedgerAndRocksDB(t *testing.T) {
+	for _, name := range []string{"dledger-mixed-4.9.7", "rocksdb-5.3.3"} {
+		r := open(t, golden.UnpackMode(t, name))
+		_, cut := r.Cut(t.Context(), 0)
+		_, skip := r.Skip(t.Context())
+		_, drop := r.Drop(t.Context())
+		_, swap := r.Swap(t.Context(), nil)
+		for _, err := range []error{cut, skip, drop, swap} {
+			require.ErrorContains(t, err, "storectl convert")
+		}
+	}
+}
+
+func TestRestoreReplacesAFileWithATypo(t *testing.T) {
+	const file, good = "config/consumerOffset.json", `{"offsetTable":{}}`
+	h := planted.New(t, golden.Unpack(t, planted.Store49))
+	h.Write(file, `{"offsetTable":{"T@g":{0:x1}}}`)
+	h.Write(file+".bak", good)
+	_, err := open(t, h.Dir).RestoreConfig(t.Context())
+	require.NoError(t, err)
+	require.JSONEq(t, good, h.Read(file))
 }

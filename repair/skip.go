@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -36,6 +37,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
+	blanked := slices.Clone(holes)
 	for _, f := range damage {
 		i := slices.IndexFunc(segs, func(s inspect.Segment) bool { return s.File == f.File })
 		switch {
@@ -45,6 +47,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 			continue
 		case f.To >= segs[i].End():
 			p.blank(segs[i], f)
+			blanked = append(blanked, f)
 		case f.To-f.From < commitlog.MinRecordSize:
 			return nil, fmt.Errorf(`%s: offset %d: %d damaged bytes are too few for a filler record: restore them, or run "storectl repair DIR cut"`,
 				f.File, f.Offset, f.To-f.From)
@@ -55,6 +58,12 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	}
 	if err := p.fillUnits(ctx, holes); err != nil {
 		return nil, err
+	}
+	if len(blanked) > 0 { // no filler record explains the index entries that point past a blank
+		first := slices.MinFunc(blanked, func(a, b inspect.Finding) int { return cmp.Compare(a.From, b.From) })
+		if err := p.cutIndex(ctx, first.From); err != nil {
+			return nil, err
+		}
 	}
 	if len(holes) > 0 {
 		p.markUnclean()
