@@ -97,6 +97,9 @@ func adviceFor(f inspect.Finding, verb *cobra.Command) string {
 	_, todo := f.Advice()
 	dir, logDirs := storeOf(verb)
 	recovers := strings.Contains(todo, `"storectl recover `)
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() && strings.Contains(todo, "stop the broker") {
+		return "unpack the archive and check the directory; an archive cannot be repaired"
+	}
 	if recovers || strings.Contains(todo, `"storectl swap `) {
 		switch id := modesOf(dir, logDirs); {
 		case id.DLedger != "" || id.RocksDB || recovers && id.RocksDBConfig != "":

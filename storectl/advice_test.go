@@ -2,7 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/inspect"
@@ -183,5 +186,50 @@ func TestTheCommandsAfterAnInterruptedRebuildWork(t *testing.T) {
 	require.Len(t, commands, 2)
 	for _, args := range commands {
 		mustWork(t, args...)
+	}
+}
+
+func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
+	verb := newApp(io.Discard, io.Discard).check()
+	require.NoError(t, verb.ParseFlags([]string{golden.ModeArchive("pop-5.3.3")}))
+	todo := adviceFor(inspect.Finding{Kind: inspect.WrongUnit}, verb)
+	require.Contains(t, todo, "unpack")
+	require.Empty(t, commandsIn(t, todo))
+}
+
+// Any message of the module that quotes a command on a store must give the verb the arguments and flags that it needs.
+func TestEveryQuotedCommandIsComplete(t *testing.T) {
+	sources, err := filepath.Glob("../*/*.go")
+	require.NoError(t, err)
+	root, err := filepath.Glob("../*.go")
+	require.NoError(t, err)
+	onStore, found := regexp.MustCompile(`"storectl ([a-z]+ DIR[^"\\$\n]*)\\?"`), 0
+	for _, source := range slices.DeleteFunc(append(sources, root...), func(s string) bool { return strings.HasSuffix(s, "_test.go") }) {
+		text, err := os.ReadFile(source)
+		require.NoError(t, err)
+		for _, m := range onStore.FindAllStringSubmatch(string(text), -1) {
+			program := &cobra.Command{}
+			for _, g := range newApp(io.Discard, io.Discard).groups() {
+				program.AddCommand(g.verbs...)
+			}
+			verb, args, err := program.Find(strings.Fields(m[1]))
+			require.NoError(t, err, source)
+			err = errors.Join(verb.ParseFlags(args), verb.ValidateArgs(verb.Flags().Args()), verb.ValidateRequiredFlags())
+			require.NoError(t, err, "%s: %s", source, m[0])
+			found++
+		}
+	}
+	require.Greater(t, found, 15)
+}
+
+func TestTheConvertCommandOfARefusalWorks(t *testing.T) {
+	for _, name := range []string{"dledger-mixed-4.9.7", "rocksdb-double-5.3.3"} {
+		dir := filepath.Join(golden.TempDir(t), "store")
+		require.NoError(t, os.Rename(golden.UnpackMode(t, name), dir))
+		_, out, _ := call(t, "recover", dir)
+		commands := commandsIn(t, out)
+		require.Equal(t, [][]string{{"convert", dir, "--to", dir + ".new"}}, commands)
+		mustWork(t, commands[0]...)
+		mustWork(t, "recover", dir+".new")
 	}
 }
