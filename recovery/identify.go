@@ -85,9 +85,9 @@ func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []strin
 	case kind&fs.ModeSymlink != 0 && (isFolder || isFile):
 		return checkLink(fsys, name, isFolder)
 	case isFolder && !kind.IsDir():
-		return &mappedfile.CorruptError{File: name, Err: fmt.Errorf("is no folder but %s", mappedfile.KindOf(kind))}
+		return &mappedfile.CorruptError{File: name, Err: fmt.Errorf("is not a folder but %s", mappedfile.KindOf(kind))}
 	case (isFile || isIndex) && !kind.IsRegular():
-		return &mappedfile.CorruptError{File: name, Err: fmt.Errorf("is no regular file but %s", mappedfile.KindOf(kind))}
+		return &mappedfile.CorruptError{File: name, Err: fmt.Errorf("is not a regular file but %s", mappedfile.KindOf(kind))}
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (p *planner) handleDamage(c *mappedfile.CorruptError) error {
 		return err
 	}
 	b := p.w.beyond
-	what := fmt.Sprintf("%v; behind it lie %d good records of %d bytes, at %d to %d", c.Err, b.Records, b.Bytes, b.First, b.Last)
+	what := fmt.Sprintf("%v; %d good records of %d bytes follow, at %d to %d", c.Err, b.Records, b.Bytes, b.First, b.Last)
 	if p.opts.OnDamage == CutAndKeep {
 		p.d.keep = b
 		p.d.warn(Warning{

@@ -47,7 +47,7 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 			}
 			from = min(from, f.Header.BeginOffset)
 		}
-		return max(from, p.d.LogStart), "begin of the index files that are made again"
+		return max(from, p.d.LogStart), "start of the index files that are rebuilt"
 	case keep > 0:
 		last := files[keep-1].Header
 		// A full file may have lost its successor, with keys from before the walk. It may also have filled up between two

@@ -41,7 +41,7 @@ func (p *planner) chooseStart() (int64, string, error) {
 		return segments[0].Start, "state table and redo log are compared with the whole log", nil
 	}
 	if p.changed {
-		return segments[0].Start, "queues, index or transactions are not as our own clean stop left them", nil
+		return segments[0].Start, "queues, index or transactions changed since the clean stop", nil
 	}
 	start, reason := p.verifyStart(segments)
 	if !p.Unclean {
@@ -72,7 +72,7 @@ func (p *planner) checkpointStart(segments []mappedfile.SegmentInfo) (int64, str
 			break
 		}
 		last = h.StoreTimestamp
-		start, reason = s.Start, fmt.Sprintf("last segment whose first record (%d) is not younger than the checkpoint (%d)", last, limit)
+		start, reason = s.Start, fmt.Sprintf("last segment whose first record (%d) is not newer than the checkpoint (%d)", last, limit)
 	}
 	if p.Hint != nil && p.Hint.Dispatched < start && p.Hint.Dispatched >= segments[0].Start {
 		start = p.Hint.Dispatched - p.Hint.Dispatched%p.Log.SegmentSize()

@@ -172,9 +172,9 @@ func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
 	case d.dropDerived && p.Index != nil && len(p.Index.Files()) > 0:
 		add(IndexDir, "its files are removed")
 	case d.indexFrom < d.LogEnd:
-		add(IndexDir, "made again from physical offset %d on", d.indexFrom)
+		add(IndexDir, "rebuilt from physical offset %d on", d.indexFrom)
 	case d.indexProof != nil && d.indexProof.Changed:
-		add(IndexDir, "ends again where our last checkpoint left it, at physical offset %d", d.indexProof.Header.EndOffset)
+		add(IndexDir, "cut back to the last checkpoint, at physical offset %d", d.indexProof.Header.EndOffset)
 	}
 	if p.Tx == nil {
 		return changes, err

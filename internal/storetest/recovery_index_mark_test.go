@@ -65,7 +65,7 @@ func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 			if tt.kept {
 				from = last
 			}
-			require.Contains(t, fmt.Sprint(changes), fmt.Sprintf("made again from physical offset %d on", from))
+			require.Contains(t, fmt.Sprint(changes), fmt.Sprintf("rebuilt from physical offset %d on", from))
 
 			s = open(t, dir, o)
 			for i := range all {
@@ -116,7 +116,7 @@ func TestThePlanTellsOfAnIndexThatEndsAgainWhereItWas(t *testing.T) {
 		before := golden.Snapshot(t, dir)
 		s = open(t, dir, o)
 		comparePlan(t, plan, changes, s, before, dir)
-		require.Equal(t, harm, strings.Contains(fmt.Sprint(changes), "ends again where our last checkpoint left it"))
+		require.Equal(t, harm, strings.Contains(fmt.Sprint(changes), "cut back to the last checkpoint"))
 		require.NoError(t, s.Close(t.Context()))
 		got, err := os.ReadFile(file)
 		require.NoError(t, err)

@@ -79,13 +79,13 @@ func TestStartOfTheWalk(t *testing.T) {
 			},
 		},
 		{
-			name: "derived files are not as we left them", clean: true, options: least, why: "not as our own clean stop left them",
+			name: "derived files are not as we left them", clean: true, options: least, why: "changed since the clean stop",
 			harm: func(t *testing.T, s *store) { remove(t, filepath.Join(s.dir, "index")) },
 		},
 		{name: "a kill", why: "the whole log is compared with queues and index"},
 		{
 			name: "a kill, less compared", options: least, noIndex: true, start: 2,
-			why: "last segment whose first record (1200000) is not younger than the checkpoint (1297000)",
+			why: "last segment whose first record (1200000) is not newer than the checkpoint (1297000)",
 		},
 		{
 			name: "a kill, and a checkpoint that claims more than our note", options: least, noIndex: true, start: 3,
@@ -116,7 +116,7 @@ func TestStartOfTheWalk(t *testing.T) {
 			},
 		},
 		{
-			name: "a kill, and index files that nothing vouches for", options: least, why: "begin of the index files that are made again",
+			name: "a kill, and index files that nothing vouches for", options: least, why: "start of the index files that are rebuilt",
 		},
 		{
 			name: "3.1, a clean stop", dialect: "3.1", clean: true, options: least, why: "state table and redo log are compared with the whole log",
