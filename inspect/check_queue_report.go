@@ -159,18 +159,22 @@ func (c *checkQueues) checkUnmatched(q *queueCheck, index int64) error {
 	case u.PhysicalOffset >= c.log.stats.LogEnd:
 		at(UnitBeyond, Warning, fmt.Sprintf("points to %d, but the log ends at %d", u.PhysicalOffset, c.log.stats.LogEnd))
 	default:
-		return c.reportStray(u, at)
+		return c.reportStray(q, u, at)
 	}
 	return err
 }
 
 // reportStray reports what a wrong unit points to.
-func (c *checkQueues) reportStray(u consumequeue.Unit, at func(Kind, Severity, string)) error {
+func (c *checkQueues) reportStray(q *queueCheck, u consumequeue.Unit, at func(Kind, Severity, string)) error {
 	rec, err := c.log.recordAt(u.PhysicalOffset)
 	switch {
 	case err != nil:
 	case rec == nil:
 		at(WrongUnit, Error, fmt.Sprintf("points to %d, where no record starts", u.PhysicalOffset))
+	case string(rec.Topic) == q.Topic && rec.QueueID == q.QueueID && rec.Size == u.Size &&
+		(rec.QueueOffset < 0 || rec.QueueOffset >= max(q.end, q.logEnd)):
+		// The record's header is at fault, so rebuilding the queue would not help.
+		at(WrongField, Error, fmt.Sprintf("points to the record at %d, which claims the impossible queue offset %d", u.PhysicalOffset, rec.QueueOffset))
 	default:
 		at(WrongUnit, Error, fmt.Sprintf("points to the record at %d, which is queue offset %d of %s/%d and has %d bytes",
 			u.PhysicalOffset, rec.QueueOffset, rec.Topic, rec.QueueID, rec.Size))
