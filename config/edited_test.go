@@ -142,7 +142,7 @@ func TestAFileCutAnywhereFallsBackAndIsKept(t *testing.T) {
 
 func TestAnUnchangedTableDoesNotUndoALaterEdit(t *testing.T) {
 	fsys, table := memfs.New(), new(config.DelayOffsets)
-	write(t, fsys, table.File(), oldOffsets)
+	write(t, fsys, table.File(), `{"offsetTable": {"1": 3}}`)
 	load(t, fsys, table)
 	const edited = `{offsetTable:{1:0}}`
 	write(t, fsys, table.File(), edited)

@@ -61,7 +61,8 @@ func loadWithBackup[F File](fsys FS[F], t Table) (*Notice, error) {
 	name := t.File()
 	content, err := loadFile(fsys, name, t)
 	if err == nil {
-		*t.savedSum() = sha256.Sum256(content)
+		v := t.encode() // the file itself may have another layout
+		*t.savedSum() = sha256.Sum256(format(&v))
 		return nil, nil
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
