@@ -50,6 +50,7 @@ type acl struct {
 	checked time.Time // when the file was last checked
 	changed time.Time // the modification time of the loaded file
 	size    int64
+	loads   int64 // since startup
 }
 
 // aclCheckInterval is the interval between checks of the file.
@@ -75,6 +76,7 @@ func (a *acl) read() error {
 		return fmt.Errorf("%s: %w", a.file, err)
 	}
 	a.current, a.changed, a.size = r, info.ModTime(), info.Size()
+	a.loads++
 	return nil
 }
 
@@ -153,7 +155,8 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 	f := req.Fields
 	switch req.Code {
 	case remoting.CreateTopic, remoting.DeleteTopicInBroker, remoting.UpdateBrokerConfig, remoting.CreateSubscriptionGroup,
-		remoting.DeleteSubscriptionGroup, remoting.CloneGroupOffset, remoting.CleanExpiredQueues, remoting.CleanUnusedTopic, remoting.DeleteExpiredLog:
+		remoting.DeleteSubscriptionGroup, remoting.CloneGroupOffset, remoting.CleanExpiredQueues, remoting.CleanUnusedTopic, remoting.DeleteExpiredLog,
+		remoting.CreateTopicList, remoting.CreateSubscriptionGroups, remoting.SetMessageRequestMode, remoting.UpdateGroupForbidden:
 		n.admin = true
 	case remoting.SendMessage, remoting.SendReplyMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessageV2:
 		if topic := f.Get(sendTopic.nameIn(req.Code)); topic != b.opts.TraceTopicName { // every account may send traces
@@ -164,10 +167,10 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 	case remoting.PullMessage, remoting.LitePullMessage, remoting.UpdateConsumerOffset, remoting.QueryConsumerOffset:
 		n.topic(f.Get("topic"), rightSub)
 		n.group(f.Get("consumerGroup"))
-	case remoting.InvokeResetOffset, remoting.InvokeConsumerStatus:
+	case remoting.InvokeResetOffset, remoting.InvokeConsumerStatus, remoting.QuerySubscription:
 		n.topic(f.Get("topic"), rightSub)
 		n.group(f.Get("group"))
-	case remoting.QueryMessage:
+	case remoting.QueryMessage, remoting.QueryConsumeQueue:
 		n.topic(f.Get("topic"), rightSub)
 	case remoting.ViewMessageByID:
 		n.message(b, f.Reader().Int64("offset"))
@@ -181,9 +184,31 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 		}
 	case remoting.GetConsumerListByGroup, remoting.GetConsumerRunningInfo:
 		n.group(f.Get("consumerGroup"))
+	case remoting.GetSubscriptionGroup, remoting.QueryTopicsByConsumer:
+		n.group(f.Get("group"))
+	case remoting.ResumeCheckHalfMessage:
+		n.admin = true
+		if _, offset, err := message.ParseOffsetID(f.Get("msgId")); err == nil {
+			n.message(b, offset)
+		}
 	case remoting.UnregisterClient:
 		if group := f.Get("consumerGroup"); group != "" {
 			n.group(group)
+		}
+	default:
+		n = bodyNeeds(req)
+		n.admin = accountOperation(req.Code) != nil
+	}
+	return n
+}
+
+// bodyNeeds returns the rights for requests that name their topics and groups in the body.
+func bodyNeeds(req *remoting.Command) (n needs) {
+	switch req.Code {
+	case remoting.QueryAssignment:
+		if a, err := readAssignment(req.Body); err == nil {
+			n.topic(a.topic, rightSub)
+			n.group(a.group)
 		}
 	case remoting.LockBatchQueues, remoting.UnlockBatchQueues:
 		if l, err := readLocks(req.Body); err == nil { // the handler refuses an invalid body
@@ -248,11 +273,16 @@ func (a *account) of(name string, group bool) right {
 
 // accountOf returns the account of an access key, nil if there is none. Free reports that the peer's address needs no rights.
 func (b *Broker) accountOf(c *remoting.Conn, accessKey string) (a *account, free bool) {
+	r := b.currentRules()
+	peer := peerAddr(c)
+	a = r.accounts[accessKey]
+	return a, r.white.has(peer) || a != nil && a.white.has(peer)
+}
+
+func (b *Broker) currentRules() *rules {
 	r, err := b.acl.rules(time.Now())
 	if err != nil {
 		b.opts.Logger.Error("cannot reload the access rules, keeping the previous ones", "file", b.acl.file, "err", err)
 	}
-	peer := peerAddr(c)
-	a = r.accounts[accessKey]
-	return a, r.white.has(peer) || a != nil && a.white.has(peer)
+	return r
 }

@@ -11,6 +11,7 @@ import (
 type addresses []addressPattern
 
 type addressPattern struct {
+	text  string
 	any   bool
 	exact netip.Addr
 	parts [4][][2]int // the inclusive ranges for each byte of an IPv4 address
@@ -38,6 +39,7 @@ func parseAddresses(text string) (all addresses, err error) {
 			if err != nil {
 				return nil, err
 			}
+			p.text = word
 			if all = append(all, p); len(all) > maxAddresses {
 				return nil, fmt.Errorf("more than %d addresses", maxAddresses)
 			}
@@ -76,6 +78,13 @@ func parseAddress(word string) (p addressPattern, err error) {
 		}
 	}
 	return p, nil
+}
+
+func (a addresses) texts() (list []string) {
+	for i := range a {
+		list = append(list, a[i].text)
+	}
+	return list
 }
 
 // has reports whether a pattern matches ip. Only * matches an invalid address.

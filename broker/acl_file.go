@@ -39,6 +39,7 @@ func parseYAML(text string) (*yaml.Node, error) {
 			return nil, errorAt(&document, "a second YAML document starts here: remove the ---")
 		default:
 			root = document.Content[0]
+			root.HeadComment, root.FootComment = document.HeadComment, document.FootComment
 		}
 	}
 }
@@ -112,7 +113,7 @@ func parseRules(text string) (*rules, error) {
 	if root.Kind != yaml.MappingNode {
 		return nil, errorAt(root, allowed)
 	}
-	r := &rules{}
+	r := &rules{accounts: map[string]*account{}}
 	for _, f := range yamlFields(root, map[*yaml.Node]bool{}) {
 		switch name := f.key.Value; {
 		case name == "globalWhiteRemoteAddresses":
@@ -214,7 +215,7 @@ func parseRights(list []string) (table map[string]right, err error) {
 
 func parseRight(text string) (right, error) {
 	switch strings.ReplaceAll(text, " ", "") {
-	case "", "DENY":
+	case "", "DENY", "Deny", "deny":
 		return 0, nil
 	case "PUB":
 		return rightPub, nil

@@ -12,12 +12,17 @@ import (
 // holdsForwarded reports whether a topic holds messages that were sent to other topics: retries, dead letters, delayed
 // messages and half messages.
 func holdsForwarded(topic string) bool {
-	return systopic.ReadByStore(topic) || topic == rocketstore.GiveUpTopicName || strings.HasPrefix(topic, systopic.RetryPrefix) || strings.HasPrefix(topic, systopic.DeadLetterPrefix)
+	return holdsParked(topic) || strings.HasPrefix(topic, systopic.RetryPrefix) || strings.HasPrefix(topic, systopic.DeadLetterPrefix)
+}
+
+// holdsParked reports whether a topic's messages name their destination in REAL_TOPIC.
+func holdsParked(topic string) bool {
+	return systopic.ReadByStore(topic) || topic == systopic.GiveUp || topic == systopic.Timer
 }
 
 // sentTo returns the topic to which a stored message was sent. Messages in the topics of holdsForwarded name it in a property.
 func sentTo(topic string, p message.Properties) string {
-	if systopic.ReadByStore(topic) || topic == rocketstore.GiveUpTopicName {
+	if holdsParked(topic) {
 		if sent, ok := p.Get(message.PropertyRealTopic); ok {
 			topic = sent // for a delayed retry, this is the retry topic
 		}

@@ -67,6 +67,44 @@ func adminOperation(code int32) operation {
 	case remoting.CleanExpiredQueues, remoting.CleanUnusedTopic, remoting.DeleteExpiredLog:
 		return (*Broker).clean
 	}
+	return toolOperation(code)
+}
+
+// toolOperation returns the handler of a request that only newer tools and clients send, or nil.
+func toolOperation(code int32) operation {
+	switch code {
+	case remoting.GetTopicConfig:
+		return (*Broker).topicConfig
+	case remoting.GetSubscriptionGroup:
+		return (*Broker).groupConfig
+	case remoting.CreateTopicList:
+		return (*Broker).createTopicList
+	case remoting.CreateSubscriptionGroups:
+		return (*Broker).createGroupList
+	case remoting.QueryCorrectionOffset:
+		return (*Broker).correctionOffsets
+	case remoting.QueryConsumeQueue:
+		return (*Broker).queueUnits
+	case remoting.ResumeCheckHalfMessage:
+		return (*Broker).resumeCheck
+	case remoting.GetAllProducers:
+		return (*Broker).allProducers
+	case remoting.QueryTopicsByConsumer:
+		return (*Broker).topicsOfGroup
+	case remoting.QuerySubscription:
+		return (*Broker).groupSubscription
+	case remoting.QueryAssignment:
+		return (*Broker).queryAssignment
+	case remoting.SetMessageRequestMode:
+		return (*Broker).setRequestMode
+	case remoting.GetBrokerHAStatus:
+		return (*Broker).replicationStatus
+	case remoting.UpdateGroupForbidden:
+		return (*Broker).groupForbidden
+	}
+	if accountOperation(code) != nil {
+		return (*Broker).manageAccounts
+	}
 	return nil
 }
 
@@ -78,8 +116,12 @@ func (b *Broker) audit(c *remoting.Conn, req *remoting.Command, what string, arg
 
 // appendQueue appends the JSON of a Java MessageQueue.
 func (b *Broker) appendQueue(text []byte, q queueName) []byte {
+	return appendBrokerQueue(text, brokerQueue{q, b.opts.Name})
+}
+
+func appendBrokerQueue(text []byte, q brokerQueue) []byte {
 	o := fastjson.OpenObject(text)
-	o.Text("brokerName", b.opts.Name)
+	o.Text("brokerName", q.broker)
 	o.Int("queueId", int64(q.id))
 	o.Text("topic", q.topic)
 	return o.Close()

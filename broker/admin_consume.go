@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ func (b *Broker) subscribes(group, topic string) bool {
 }
 
 // consumeState is a group's progress in one queue.
-type consumeState struct{ end, offset, consumed int64 }
+type consumeState struct{ end, offset, pulled, consumed int64 }
 
 // consumeStats serves 208.
 func (b *Broker) consumeStats(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
@@ -40,7 +41,10 @@ func (b *Broker) consumeStats(ctx context.Context, _ *remoting.Conn, req *remoti
 		return nil, err
 	}
 	topics := []string{topic}
-	if strings.TrimSpace(topic) == "" {
+	if list := splitList(req.Fields.Get("topicList")); len(list) > 0 {
+		slices.Sort(list)
+		topics = slices.Compact(list)
+	} else if strings.TrimSpace(topic) == "" {
 		topics = b.topicsOf(group)
 	}
 	var queues []queueName
@@ -70,7 +74,8 @@ func (b *Broker) consumeStates(ctx context.Context, group, topic string, n int32
 		offset, _ := b.store.ConsumerOffset(topic, group, id)
 		offset = min(max(offset, 0), end) // tools subtract it from the end, and a lag is never negative
 		q := queueName{topic, id}
-		queues, states = append(queues, q), append(states, consumeState{end, offset, b.storeTime(ctx, q, offset-1)})
+		pulled := min(max(b.flows.pullOffset(group, q), offset), end)
+		queues, states = append(queues, q), append(states, consumeState{end, offset, pulled, b.storeTime(ctx, q, offset-1)})
 	}
 	return queues, states, nil
 }
@@ -83,6 +88,7 @@ func (b *Broker) appendConsumeStats(text []byte, perSecond float64, queues []que
 		v.Int("brokerOffset", s.end)
 		v.Int("consumerOffset", s.offset)
 		v.Int("lastTimestamp", s.consumed)
+		v.Int("pullOffset", s.pulled)
 		return v.Close()
 	})
 	return o.Close()
@@ -176,5 +182,49 @@ func (b *Broker) allConsumerOffsets(_ context.Context, _ *remoting.Conn, req *re
 func (b *Broker) allDelayOffsets(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	o := fastjson.OpenObject(nil)
 	o.B = appendIntTable(o.Key("offsetTable"), b.store.DelayOffsets())
+	return withBody(req, o.Close())
+}
+
+// topicsOfGroup serves 343.
+func (b *Broker) topicsOfGroup(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	f := req.Fields.Reader()
+	group := f.Text("group")
+	if err := f.Err(); err != nil {
+		return nil, err
+	}
+	o := fastjson.OpenObject(nil)
+	o.Text("brokerAddr", b.advertisedAddr())
+	o.B = fastjson.AppendArray(o.Key("topicList"), b.topicsOf(group), fastjson.AppendString)
+	return withBody(req, o.Close())
+}
+
+// correctionOffsets serves 308. For each queue it returns the lowest valid offset of any group outside filterGroups, or
+// MaxInt64 if compareGroup is further behind.
+func (b *Broker) correctionOffsets(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	f := req.Fields.Reader()
+	topic, compare, ignored := f.Text("topic"), f.Text("compareGroup"), splitList(req.Fields.Get("filterGroups"))
+	if err := f.Err(); err != nil {
+		return nil, err
+	}
+	lowest := map[int32]int64{}
+	for _, p := range b.store.ConsumerOffsets() {
+		if p.Topic != topic || slices.Contains(ignored, p.Group) {
+			continue
+		}
+		first, _, err := b.bounds(ctx, topic, p.QueueID)
+		if err != nil {
+			return nil, err
+		}
+		if low, ok := lowest[p.QueueID]; p.Offset >= first && (!ok || p.Offset < low) {
+			lowest[p.QueueID] = p.Offset
+		}
+	}
+	for id, low := range lowest {
+		if offset, ok := b.store.ConsumerOffset(topic, compare, id); ok && offset < low {
+			lowest[id] = math.MaxInt64
+		}
+	}
+	o := fastjson.OpenObject(nil)
+	o.B = appendIntTable(o.Key("correctionOffsets"), lowest)
 	return withBody(req, o.Close())
 }

@@ -1,9 +1,8 @@
 package broker
 
 import (
-	"cmp"
 	"context"
-	"slices"
+	"errors"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -17,10 +16,9 @@ const (
 	maxRetries     = 1 << 20
 )
 
-// readGroup decodes the body of 200. An error matches fastjson.ErrSyntax.
-func readGroup(body []byte) (*config.Group, error) {
+// readGroup decodes a group's settings.
+func readGroup(r *fastjson.Reader) *config.Group {
 	g := config.NewGroup("")
-	r := fastjson.NewReader(string(body))
 	r.Object(func(key string) {
 		switch key {
 		case "groupName":
@@ -37,6 +35,10 @@ func readGroup(body []byte) (*config.Group, error) {
 			g.RetryQueues = r.Int32()
 		case "retryMaxTimes":
 			g.RetryMaxTimes = r.Int32()
+		case "consumeTimeoutMinute":
+			g.ConsumeTimeoutMinutes = r.Int32()
+		case "groupSysFlag":
+			g.SysFlag = r.Int32()
 		case "brokerId":
 			g.BrokerID = r.Int64()
 		case "whichBrokerWhenConsumeSlowly":
@@ -45,23 +47,53 @@ func readGroup(body []byte) (*config.Group, error) {
 			g.NotifyConsumerIDsChanged = r.Bool()
 		}
 	})
-	return g, r.End()
+	return g
 }
 
 // createGroup serves 200. It creates or updates a consumer group.
 func (b *Broker) createGroup(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	g, err := readGroup(req.Body)
-	if err != nil {
+	r := fastjson.NewReader(string(req.Body))
+	g := readGroup(r)
+	if err := r.End(); err != nil {
 		return nil, err
 	}
-	if !validGroup(g.Name) || g.RetryQueues < 0 || g.RetryQueues > maxRetryQueues || g.RetryMaxTimes < -1 || g.RetryMaxTimes > maxRetries {
-		return req.Refuse(remoting.SystemError, "group %q: %d retry queues, %d retries: want a name of 1 to %d letters, digits and %%, |, - or _, "+
-			"0 to %d queues and -1 to %d retries", g.Name, g.RetryQueues, g.RetryMaxTimes, maxGroupLength, maxRetryQueues, maxRetries), nil
-	}
-	if err := b.groups.put(g); err != nil {
+	return b.saveGroups(c, req, g)
+}
+
+// createGroupList serves 225.
+func (b *Broker) createGroupList(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	var list []*config.Group
+	r := fastjson.NewReader(string(req.Body))
+	r.Object(func(key string) {
+		if key == "groupConfigList" {
+			r.Array(func() {
+				g := readGroup(r)
+				if list = append(list, g); g.Name == "" {
+					r.Fail(errors.New("a group has no groupName"))
+				}
+			})
+		}
+	})
+	if err := r.End(); err != nil {
 		return nil, err
 	}
-	b.audit(c, req, "group saved", "group", g.Name, "enabled", g.ConsumeEnable, "retries", g.RetryMaxTimes)
+	return b.saveGroups(c, req, list...)
+}
+
+// saveGroups saves all groups, or none if one is invalid.
+func (b *Broker) saveGroups(c *remoting.Conn, req *remoting.Command, list ...*config.Group) (*remoting.Command, error) {
+	for _, g := range list {
+		if !validGroup(g.Name) || g.RetryQueues < 0 || g.RetryQueues > maxRetryQueues || g.RetryMaxTimes < -1 || g.RetryMaxTimes > maxRetries {
+			return req.Refuse(remoting.SystemError, "group %q: %d retry queues, %d retries: want a name of 1 to %d letters, digits and %%, |, - or _, "+
+				"0 to %d queues and -1 to %d retries", g.Name, g.RetryQueues, g.RetryMaxTimes, maxGroupLength, maxRetryQueues, maxRetries), nil
+		}
+	}
+	if err := b.groups.put(list); err != nil {
+		return nil, err
+	}
+	for _, g := range list {
+		b.audit(c, req, "group saved", "group", g.Name, "enabled", g.ConsumeEnable, "retries", g.RetryMaxTimes)
+	}
 	return req.Reply(remoting.Success), nil
 }
 
@@ -76,7 +108,7 @@ func (b *Broker) deleteGroup(_ context.Context, c *remoting.Conn, req *remoting.
 		return nil, err
 	}
 	b.flows.forget(func(k flowKey) bool { return k.group == name })
-	offsets := f.OptBool("removeOffset")
+	offsets := f.OptBool("removeOffset") || f.OptBool("cleanOffset") // 4.x, 5.x
 	if offsets {
 		b.store.ForgetConsumerOffsets(func(_, group string) bool { return group == name })
 	}
@@ -92,20 +124,43 @@ func (b *Broker) allGroups(_ context.Context, _ *remoting.Conn, req *remoting.Co
 	o.B = appendVersion(o.Key("dataVersion"), b.groups.header.Version)
 	table := fastjson.OpenObject(o.Key("subscriptionGroupTable"))
 	for name, g := range b.groups.entries.All() {
-		v := fastjson.OpenObject(table.Key(name))
-		v.Int("brokerId", g.BrokerID)
-		v.Bool("consumeBroadcastEnable", g.ConsumeBroadcastEnable)
-		v.Bool("consumeEnable", g.ConsumeEnable)
-		v.Bool("consumeFromMinEnable", g.ConsumeFromMinEnable)
-		v.Text("groupName", name)
-		v.Bool("notifyConsumerIdsChangedEnable", g.NotifyConsumerIDsChanged)
-		v.Int("retryMaxTimes", int64(g.RetryMaxTimes))
-		v.Int("retryQueueNums", int64(g.RetryQueues))
-		v.Int("whichBrokerWhenConsumeSlowly", g.WhichBrokerWhenConsumeSlowly)
-		table.B = v.Close()
+		table.B = appendGroup(table.Key(name), name, g)
 	}
 	o.B = table.Close()
 	return withBody(req, o.Close())
+}
+
+// groupConfig serves 352. As in RocketMQ, it creates a missing group if automatic creation is on.
+func (b *Broker) groupConfig(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	name := req.Fields.Get("group")
+	_, _, err := b.groups.find(name, !b.live().NoAutoGroups)
+	if err != nil {
+		return nil, err
+	}
+	b.groups.mu.RLock()
+	defer b.groups.mu.RUnlock()
+	g, ok := b.groups.entries.Get(name)
+	if !ok {
+		return req.Refuse(remoting.SubscriptionGroupNotExist, "subscription group [%s] does not exist", name), nil
+	}
+	return withBody(req, appendGroup(nil, name, g))
+}
+
+func appendGroup(text []byte, name string, g *config.Group) []byte {
+	v := fastjson.OpenObject(text)
+	v.Int("brokerId", g.BrokerID)
+	v.Bool("consumeBroadcastEnable", g.ConsumeBroadcastEnable)
+	v.Bool("consumeEnable", g.ConsumeEnable)
+	v.Bool("consumeFromMinEnable", g.ConsumeFromMinEnable)
+	v.Bool("consumeMessageOrderly", g.ConsumeMessageOrderly)
+	v.Int("consumeTimeoutMinute", int64(g.ConsumeTimeoutMinutes))
+	v.Text("groupName", name)
+	v.Int("groupSysFlag", int64(g.SysFlag))
+	v.Bool("notifyConsumerIdsChangedEnable", g.NotifyConsumerIDsChanged)
+	v.Int("retryMaxTimes", int64(g.RetryMaxTimes))
+	v.Int("retryQueueNums", int64(g.RetryQueues))
+	v.Int("whichBrokerWhenConsumeSlowly", g.WhichBrokerWhenConsumeSlowly)
+	return v.Close()
 }
 
 func appendVersion(text []byte, v *config.DataVersion) []byte {
@@ -115,90 +170,22 @@ func appendVersion(text []byte, v *config.DataVersion) []byte {
 	return o.Close()
 }
 
-// connection is one client of a group, as the tools see it.
-type connection struct {
-	member
-	addr string
-}
-
-func appendConnection(text []byte, c connection) []byte {
-	o := fastjson.OpenObject(text)
-	o.Text("clientAddr", c.addr)
-	o.Text("clientId", c.id)
-	o.Text("language", c.language.String())
-	o.Int("version", int64(c.version))
-	return o.Close()
-}
-
-func connectionsOf(members map[*remoting.Conn]*member) (list []connection) {
-	for c, m := range members {
-		list = append(list, connection{*m, c.RemoteAddr()})
-	}
-	slices.SortFunc(list, func(a, b connection) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.addr, b.addr)) })
-	return list
-}
-
-// consumerConnections serves 203.
-func (b *Broker) consumerConnections(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+// groupForbidden serves 353. It reports, and optionally sets, whether a group may read a topic.
+func (b *Broker) groupForbidden(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
-	name := f.Text("consumerGroup")
+	group, topic, readable := f.Text("group"), f.Text("topic"), f.OptBool("readable")
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	b.clients.mu.RLock()
-	defer b.clients.mu.RUnlock()
-	g := b.clients.consumers[name]
-	if g == nil {
-		return req.Refuse(remoting.ConsumerNotOnline, "the consumer group[%s] not online", name), nil
-	}
-	o := fastjson.OpenObject(nil)
-	o.B = fastjson.AppendArray(o.Key("connectionSet"), connectionsOf(g.members), appendConnection)
-	o.Text("consumeFromWhere", g.from)
-	o.Text("consumeType", g.kind)
-	o.Text("messageModel", g.model)
-	table := fastjson.OpenObject(o.Key("subscriptionTable"))
-	for topic, s := range g.subscriptions {
-		table.B = appendSubscription(table.Key(topic), topic, s)
-	}
-	o.B = table.Close()
-	return withBody(req, o.Close())
-}
-
-func appendSubscription(text []byte, topic string, s *subscription) []byte {
-	kind := "TAG"
-	if s.sql {
-		kind = "SQL92"
-	}
-	tags := []string{}
-	for tag := range strings.SplitSeq(s.expression, "||") {
-		if tag = strings.TrimSpace(tag); tag != "" && tag != "*" && !s.sql {
-			tags = append(tags, tag)
+	if req.Fields.Get("readable") != "" {
+		if err := b.groups.setMayPull(strings.Clone(group), strings.Clone(topic), readable); err != nil {
+			return nil, err
 		}
-	}
-	o := fastjson.OpenObject(text)
-	o.Bool("classFilterMode", false)
-	o.Text("expressionType", kind)
-	o.Text("subString", s.expression)
-	o.Int("subVersion", s.version)
-	o.B = fastjson.AppendArray(o.Key("tagsSet"), tags, fastjson.AppendString)
-	o.Text("topic", topic)
-	return o.Close()
-}
-
-// producerConnections serves 204.
-func (b *Broker) producerConnections(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	name := f.Text("producerGroup")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
-	b.clients.mu.RLock()
-	defer b.clients.mu.RUnlock()
-	members := b.clients.producers[name]
-	if len(members) == 0 {
-		return req.Refuse(remoting.SystemError, "the producer group[%s] not exist", name), nil
+		b.audit(c, req, "group permission changed", "group", group, "topic", topic, "readable", readable)
 	}
 	o := fastjson.OpenObject(nil)
-	o.B = fastjson.AppendArray(o.Key("connectionSet"), connectionsOf(members), appendConnection)
+	o.Text("group", group)
+	o.Bool("readable", b.groups.mayPull(group, topic))
+	o.Text("topic", topic)
 	return withBody(req, o.Close())
 }

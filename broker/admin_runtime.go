@@ -3,8 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
+	"math"
 	"strconv"
 	"time"
 
@@ -13,55 +12,96 @@ import (
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
-// runtimeInfo serves 28. The names are those that the tools of the original look for; times that mean a queue of
-// threads there are 0 here, where no request waits for one.
+// runtimeInfo serves 28, with the keys that mqadmin, the dashboard and the Prometheus exporter parse.
 func (b *Broker) runtimeInfo(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	put, got := b.meter.read()
-	s := b.Stats()
-	o := b.live()
+	m, s := b.meter.read(), b.Stats()
+	unsynced, undispatched := b.store.Backlog()
+	disk, _ := b.store.DiskSpace() // zeros where the system does not report it: the exporter requires the keys
+	ratio := strconv.FormatFloat(disk.Ratio(), 'f', 4, 64)
 	table := map[string]string{
-		"bootTimestamp":                         strconv.FormatInt(b.began.UnixMilli(), 10),
-		"startAcceptSendRequestTimeStamp":       "0",
-		"runtime":                               fmt.Sprintf("[ %s ]", time.Since(b.began).Round(time.Second)),
-		"brokerVersion":                         strconv.Itoa(int(remoting.Version)),
-		"brokerVersionDesc":                     "V4_9_7",
-		"putTps":                                put.rates(),
-		"getTransferedTps":                      got.rates(),
-		"getFoundTps":                           got.rates(),
-		"msgPutTotalYesterdayMorning":           strconv.FormatInt(put.yesterday, 10),
-		"msgPutTotalTodayMorning":               strconv.FormatInt(put.today, 10),
-		"msgPutTotalTodayNow":                   strconv.FormatInt(put.now, 10),
-		"msgGetTotalYesterdayMorning":           strconv.FormatInt(got.yesterday, 10),
-		"msgGetTotalTodayMorning":               strconv.FormatInt(got.today, 10),
-		"msgGetTotalTodayNow":                   strconv.FormatInt(got.now, 10),
-		"putMessageTimesTotal":                  strconv.FormatInt(s.Sent, 10),
-		"putMessageSizeTotal":                   strconv.FormatInt(s.SentBytes, 10),
-		"sendThreadPoolQueueSize":               strconv.FormatInt(s.Sends, 10),
-		"sendThreadPoolQueueCapacity":           strconv.FormatInt(o.MaxSends, 10),
-		"pullThreadPoolQueueSize":               "0",
-		"pullThreadPoolQueueCapacity":           strconv.FormatInt(o.MaxHeld, 10),
-		"queryThreadPoolQueueSize":              "0",
-		"sendThreadPoolQueueHeadWaitTimeMills":  "0",
-		"pullThreadPoolQueueHeadWaitTimeMills":  "0",
-		"queryThreadPoolQueueHeadWaitTimeMills": "0",
-		"pageCacheLockTimeMills":                "0",
-		"remainHowManyDataToFlush":              "0 bytes",
-		"earliestMessageTimeStamp":              strconv.FormatInt(b.firstStoreTime(s.LogStart), 10),
-		"commitLogMinOffset":                    strconv.FormatInt(s.LogStart, 10),
-		"commitLogMaxOffset":                    strconv.FormatInt(s.LogEnd, 10),
-		"dispatchBehindBytes":                   "0",
-		"connections":                           strconv.Itoa(s.Connections),
-		"heldPulls":                             strconv.FormatInt(s.Held, 10),
+		"runtime":                  fmt.Sprintf("[ %s ]", time.Since(b.began).Round(time.Second)),
+		"brokerActive":             strconv.FormatBool(b.opts.ID == 0),
+		"brokerVersionDesc":        "V4_9_7",
+		"putTps":                   m.put.rates(),
+		"getTransferedTps":         m.got.rates(), // 4.x's spelling
+		"getTransferredTps":        m.got.rates(),
+		"getFoundTps":              m.found.rates(),
+		"getMissTps":               m.missed.rates(),
+		"getTotalTps":              m.reads.rates(),
+		"putMessageDistributeTime": b.counters.putClasses.String(),
+		"putMessageAverageSize":    string(appendDouble(nil, float64(s.SentBytes)/float64(max(s.Sent, 1)))),
+		"putLatency99":             fmt.Sprintf("%.2f", s.Puts.Percentile(0.99).Seconds()*1000),
+		"putLatency999":            fmt.Sprintf("%.2f", s.Puts.Percentile(0.999).Seconds()*1000),
+		"remainHowManyDataToFlush": byteSize(unsynced),
+		"dispatchBehindBytes":      strconv.FormatInt(undispatched, 10),
+		"commitLogDirCapacity":     fmt.Sprintf("Total : %s, Free : %s.", byteSize(disk.Total), byteSize(disk.Total-disk.Used)),
+		"commitLogDiskRatio":       ratio,
+		"consumeQueueDiskRatio":    ratio,
 	}
-	if use, err := b.store.DiskUse(); err == nil {
-		text := strconv.FormatFloat(use, 'f', 4, 64)
-		table["commitLogDiskRatio"], table["consumeQueueDiskRatio"] = text, text
+	for name, n := range b.runtimeNumbers(&m, &s) {
+		table[name] = strconv.FormatInt(n, 10)
 	}
-	offsets := b.store.DelayOffsets()
-	for _, level := range slices.Sorted(maps.Keys(offsets)) {
-		table[fmt.Sprintf("scheduleMessageOffset_%d", level)] = fmt.Sprintf("%d,%d", offsets[level], b.scheduled(level))
+	for level, offset := range b.store.DelayOffsets() {
+		table[fmt.Sprintf("scheduleMessageOffset_%d", level)] = fmt.Sprintf("%d,%d", offset, b.scheduled(level))
 	}
 	return withBody(req, route.AppendTable(nil, table))
+}
+
+func (b *Broker) runtimeNumbers(m *meterReadings, s *Stats) map[string]int64 {
+	return map[string]int64{
+		"bootTimestamp":               b.began.UnixMilli(),
+		"brokerVersion":               int64(remoting.Version),
+		"totalMemKBytes":              b.opts.Memory >> 10,
+		"msgPutTotalYesterdayMorning": m.put.yesterday,
+		"msgPutTotalTodayMorning":     m.put.today,
+		"msgPutTotalTodayNow":         m.put.now,
+		"msgGetTotalYesterdayMorning": m.got.yesterday,
+		"msgGetTotalTodayMorning":     m.got.today,
+		"msgGetTotalTodayNow":         m.got.now,
+		"putMessageTimesTotal":        s.Sent,
+		"putMessageFailedTimes":       s.SendsRefused,
+		"putMessageSizeTotal":         s.SentBytes,
+		"putMessageEntireTimeMax":     b.counters.longestPut.millis.Load(),
+		"getMessageEntireTimeMax":     b.counters.longestGet.millis.Load(),
+		"sendThreadPoolQueueSize":     s.Sends,
+		"sendThreadPoolQueueCapacity": b.live().MaxSends,
+		"pullThreadPoolQueueCapacity": b.opts.MaxHeld,
+		"earliestMessageTimeStamp":    b.firstStoreTime(s.LogStart),
+		"commitLogMinOffset":          s.LogStart,
+		"commitLogMaxOffset":          s.LogEnd,
+		"connections":                 int64(s.Connections),
+		"heldPulls":                   s.Held,
+
+		// This broker has no thread pools, buffer pools or start delay. RocketMQ reports an unused pool as MaxInt32.
+		"remainTransientStoreBufferNumbs":       math.MaxInt32,
+		"startAcceptSendRequestTimeStamp":       0,
+		"pullThreadPoolQueueSize":               0,
+		"queryThreadPoolQueueSize":              0,
+		"queryThreadPoolQueueCapacity":          0,
+		"sendThreadPoolQueueHeadWaitTimeMills":  0,
+		"pullThreadPoolQueueHeadWaitTimeMills":  0,
+		"queryThreadPoolQueueHeadWaitTimeMills": 0,
+		"pageCacheLockTimeMills":                0,
+		"dispatchMaxBuffer":                     0,
+	}
+}
+
+// byteSize formats a size as the exporter parses it: "512 B", "1.5 GiB".
+func byteSize(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%d B", n)
+	}
+	size, units := float64(n)/1024, "KMGTPE"
+	for size >= 1024 {
+		size, units = size/1024, units[1:]
+	}
+	return fmt.Sprintf("%.1f %ciB", size, units[0])
+}
+
+// replicationStatus serves 907. This broker is a master without slaves.
+func (b *Broker) replicationStatus(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	_, end := b.store.Bounds()
+	return withBody(req, fmt.Appendf(nil, `{"haConnectionInfo":[],"inSyncSlaveNums":0,"master":true,"masterCommitLogMaxOffset":%d}`, end))
 }
 
 // firstStoreTime returns the store time of the log's first message in Unix milliseconds, or -1.

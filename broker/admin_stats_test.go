@@ -95,9 +95,9 @@ func TestTheProgressOfAllGroupsIsShown(t *testing.T) {
 		p.ask(remoting.UpdateConsumerOffset, queueFields("T", 0, remoting.Int("commitOffset", 1))...)
 		p.ask(remoting.UpdateConsumerOffset, queueFields("O", 0, remoting.Int("commitOffset", 0))...)
 		time.Sleep(30 * time.Second)
-		const of = `{"brokerName":"broker-a","queueId":%d,"topic":%q}:{"brokerOffset":%d,"consumerOffset":%d,"lastTimestamp":%d}`
-		o := `{"consumeTps":0.0,"offsetTable":{` + fmt.Sprintf(of, 0, "O", 1, 0, 0) + `}}`
-		both := `{"CG":[` + o + `,{"consumeTps":0.1,"offsetTable":{` + fmt.Sprintf(of, 0, "T", 3, 1, stored) + "," + fmt.Sprintf(of, 1, "T", 0, 0, 0) + `}}]}`
+		const of = `{"brokerName":"broker-a","queueId":%d,"topic":%q}:{"brokerOffset":%d,"consumerOffset":%d,"lastTimestamp":%d,"pullOffset":%d}`
+		o := `{"consumeTps":0.0,"offsetTable":{` + fmt.Sprintf(of, 0, "O", 1, 0, 0, 0) + `}}`
+		both := `{"CG":[` + o + `,{"consumeTps":0.1,"offsetTable":{` + fmt.Sprintf(of, 0, "T", 3, 1, stored, 3) + "," + fmt.Sprintf(of, 1, "T", 0, 0, 0, 0) + `}}]}`
 		all := p.body(remoting.GetBrokerConsumeStats, remoting.Bool("isOrder", false))
 		require.True(t, strings.HasPrefix(all, `{"brokerAddr":"127.0.0.1:10911","consumeStatsList":[{"CG":[`), all)
 		require.Contains(t, all, both)

@@ -88,7 +88,8 @@ func TestGroupsAreMadeChangedAndDeleted(t *testing.T) {
 		p.admin(remoting.Success, remoting.CreateSubscriptionGroup, `{"groupName":"CG","consumeEnable":false,"retryQueueNums":2,"retryMaxTimes":3}`)
 		require.Equal(t, remoting.NoPermission, p.pull(pulling{topic: "T"}).Code)
 		require.Contains(t, p.body(remoting.GetAllSubscriptionGroups), `"CG":{"brokerId":0,"consumeBroadcastEnable":true,"consumeEnable":false,`+
-			`"consumeFromMinEnable":true,"groupName":"CG","notifyConsumerIdsChangedEnable":true,"retryMaxTimes":3,"retryQueueNums":2,"whichBrokerWhenConsumeSlowly":1}`)
+			`"consumeFromMinEnable":true,"consumeMessageOrderly":false,"consumeTimeoutMinute":15,"groupName":"CG","groupSysFlag":0,`+
+			`"notifyConsumerIdsChangedEnable":true,"retryMaxTimes":3,"retryQueueNums":2,"whichBrokerWhenConsumeSlowly":1}`)
 		p.admin(remoting.Success, remoting.CreateSubscriptionGroup, `{"groupName":"CG"}`)
 		require.Equal(t, remoting.Success, p.pull(pulling{topic: "T"}).Code)
 		for _, body := range []string{`{"groupName":"a b"}`, `{}`, `[`, `{"groupName":"CG","retryQueueNums":100000}`} {
@@ -206,7 +207,7 @@ func TestProgressAndConnectionsAreShown(t *testing.T) {
 		p.beat(heartbeat("10.0.0.1@c", "CG", "CLUSTERING", 9, "T", "a || b"))
 		p.ask(remoting.UpdateConsumerOffset, queueFields("T", 0, remoting.Int("commitOffset", 2))...)
 		const queue = `{"brokerName":"broker-a","queueId":0,"topic":"T"}`
-		requireText(t, fmt.Sprintf(`{"consumeTps":0.0,"offsetTable":{%s:{"brokerOffset":3,"consumerOffset":2,"lastTimestamp":%d}}}`, queue, stored),
+		requireText(t, fmt.Sprintf(`{"consumeTps":0.0,"offsetTable":{%s:{"brokerOffset":3,"consumerOffset":2,"lastTimestamp":%d,"pullOffset":2}}}`, queue, stored),
 			p.body(remoting.GetConsumeStats, group))
 		requireText(t, `{"consumeTps":0.0,"offsetTable":{}}`, p.body(remoting.GetConsumeStats, group, remoting.String("topic", "TBW102"))) // not subscribed
 		requireText(t, `{"groupList":["CG"]}`, p.body(remoting.QueryTopicConsumeByWho, remoting.String("topic", "T")))
@@ -215,7 +216,7 @@ func TestProgressAndConnectionsAreShown(t *testing.T) {
 		requireText(t, `{"offsetTable":{"T@CG":{"0":2}}}`, p.body(remoting.GetAllConsumerOffset))
 		shown := p.body(remoting.GetConsumerConnections, group)
 		require.Contains(t, shown, `"clientId":"10.0.0.1@c","language":"JAVA","version":407}],"consumeFromWhere":"CONSUME_FROM_LAST_OFFSET",`+
-			`"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING","subscriptionTable":{"T":{"classFilterMode":false,"expressionType":"TAG",`+
+			`"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING","subscriptionTable":{"T":{"classFilterMode":false,"codeSet":[97,98],"expressionType":"TAG",`+
 			`"subString":"a || b","subVersion":9,"tagsSet":["a","b"],"topic":"T"}}`)
 		require.Contains(t, p.body(remoting.GetProducerConnections, remoting.String("producerGroup", "PG")), `"clientId":"10.0.0.1@c"`)
 		requireText(t, `{"offsetTable":{}}`, p.body(remoting.GetAllDelayOffset))

@@ -1,10 +1,12 @@
 package broker
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
@@ -28,30 +30,63 @@ func (b *Broker) isSystemTopic(name string) bool {
 // createTopic serves 17. It creates or updates a topic.
 func (b *Broker) createTopic(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
-	t := config.NewTopic(strings.Clone(f.Text("topic")))
-	t.ReadQueues, t.WriteQueues, t.Perm = f.Int32("readQueueNums"), f.Int32("writeQueueNums"), f.Int32("perm")
-	t.SysFlag, t.Order = f.OptInt32("topicSysFlag", 0), f.OptBool("order")
-	if kind := req.Fields.Get("topicFilterType"); kind == "MULTI_TAG" {
-		t.FilterType = kind
+	t := route.TopicConfig{
+		Name: strings.Clone(f.Text("topic")), ReadQueueNums: f.Int32("readQueueNums"), WriteQueueNums: f.Int32("writeQueueNums"),
+		Perm: f.Int32("perm"), SysFlag: f.OptInt32("topicSysFlag", 0), Order: f.OptBool("order"),
+		FilterType: req.Fields.Get("topicFilterType"), Attributes: parseAttributeChanges(req.Fields.Get("attributes")),
 	}
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	switch {
-	case !message.ValidTopic(t.Name) || len(t.Name) > maxTopicLength:
-		return req.Refuse(remoting.SystemError, "The specified topic %q is invalid: want 1 to %d letters, digits and %%, |, - or _", t.Name, maxTopicLength), nil
-	case b.isSystemTopic(t.Name):
-		return req.Refuse(remoting.SystemError, "The topic[%s] is conflict with system topic.", t.Name), nil
-	case t.ReadQueues < 0, t.WriteQueues < 0, t.ReadQueues > maxQueues, t.WriteQueues > maxQueues, t.Perm&^(permRead|permWrite|permInherit) != 0:
-		return req.Refuse(remoting.SystemError, "topic %s: %d read and %d write queues, perm %d: want 0 to %d queues and perm 0 to 7",
-			t.Name, t.ReadQueues, t.WriteQueues, t.Perm, maxQueues), nil
-	}
-	if err := b.topics.put(t); err != nil {
+	return b.saveTopics(c, req, t)
+}
+
+// createTopicList serves 18.
+func (b *Broker) createTopicList(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	list, err := route.ParseTopicConfigList(req.Body)
+	if err != nil {
 		return nil, err
 	}
-	b.audit(c, req, "topic saved", "topic", t.Name, "read", t.ReadQueues, "write", t.WriteQueues, "perm", t.Perm, "order", t.Order)
+	return b.saveTopics(c, req, list...)
+}
+
+// saveTopics saves all topics, or none if one is invalid.
+func (b *Broker) saveTopics(c *remoting.Conn, req *remoting.Command, list ...route.TopicConfig) (*remoting.Command, error) {
+	for _, t := range list {
+		switch read, write := t.ReadQueueNums, t.WriteQueueNums; {
+		case !message.ValidTopic(t.Name) || len(t.Name) > maxTopicLength:
+			return req.Refuse(remoting.SystemError, "The specified topic %q is invalid: want 1 to %d letters, digits and %%, |, - or _", t.Name, maxTopicLength), nil
+		case b.isSystemTopic(t.Name):
+			return req.Refuse(remoting.SystemError, "The topic[%s] is conflict with system topic.", t.Name), nil
+		case min(read, write) < 0, max(read, write) > maxQueues, t.Perm&^(permRead|permWrite|permInherit) != 0:
+			return req.Refuse(remoting.SystemError, "topic %s: %d read and %d write queues, perm %d: want 0 to %d queues and perm 0 to 7",
+				t.Name, read, write, t.Perm, maxQueues), nil
+		}
+		if err := attributeChanges(t.Attributes).checkForTopic(); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.topics.put(list); err != nil {
+		return nil, err
+	}
+	for _, t := range list {
+		b.audit(c, req, "topic saved", "topic", t.Name, "read", t.ReadQueueNums, "write", t.WriteQueueNums, "perm", t.Perm, "order", t.Order)
+	}
 	b.registrar.changed()
 	return req.Reply(remoting.Success), nil
+}
+
+// topicConfig serves 351.
+func (b *Broker) topicConfig(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	name := req.Fields.Get("topic")
+	b.topics.mu.RLock()
+	defer b.topics.mu.RUnlock()
+	c, ok := b.topics.entries.Get(name)
+	if !ok {
+		return req.Refuse(remoting.TopicNotExist, "topic[%s] not exist", name), nil
+	}
+	t := wireTopic(name, c, c.Perm)
+	return withBody(req, t.AppendJSON(nil))
 }
 
 // deleteTopic serves 215. The messages stay until they expire, and a new topic of the same name continues after them.
@@ -126,5 +161,50 @@ func (b *Broker) topicStats(ctx context.Context, _ *remoting.Conn, req *remoting
 		v.Int("minOffset", s.first)
 		return v.Close()
 	})
+	return withBody(req, o.Close())
+}
+
+// maxListedUnits limits a response to 321.
+const maxListedUnits = 10_000
+
+// queueUnits serves 321. It lists the units of a queue from an offset on.
+func (b *Broker) queueUnits(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	f := req.Fields.Reader()
+	get := rocketstore.GetRequest{Topic: f.Text("topic"), QueueID: f.Int32("queueId"), Offset: f.Int64("index"), Max: 1}
+	count := min(f.Int32("count"), maxListedUnits)
+	if err := f.Err(); err != nil {
+		return nil, err
+	}
+	first, end, err := b.bounds(ctx, get.Topic, get.QueueID)
+	if err != nil {
+		return nil, err
+	}
+	if get.Offset < first || get.Offset >= end {
+		return nil, fmt.Errorf("queue %d of %s has no offset %d: it starts at %d and ends at %d", get.QueueID, get.Topic, get.Offset, first, end)
+	}
+	var tagsCode int64
+	get.Filter = func(code int64) bool { // only the filter sees a unit's tags code
+		tagsCode = code
+		return true
+	}
+	var units [][]byte
+	for ; count > 0 && get.Offset < end; count-- {
+		res, err := b.store.Get(ctx, get)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range res.Records {
+			units = append(units, fmt.Appendf(nil, `{"physicOffset":%d,"physicSize":%d,"tagsCode":%d}`, r.PhysicalOffset, r.Size, tagsCode))
+		}
+		get.Offset = res.Next
+		res.Release()
+	}
+	o := fastjson.OpenObject(nil)
+	o.Int("maxQueueIndex", end)
+	o.Int("minQueueIndex", first)
+	o.B = fmt.Appendf(o.Key("queueData"), "[%s]", bytes.Join(units, []byte(",")))
+	if s, _, _ := b.clients.subscription(req.Fields.Get("consumerGroup"), get.Topic); s != nil {
+		o.B = appendSubscription(o.Key("subscriptionData"), get.Topic, s)
+	}
 	return withBody(req, o.Close())
 }

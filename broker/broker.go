@@ -116,16 +116,19 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	}
 	b.rules = b.store.Dialect()
 	b.logOpening(ctx)
-	if err := b.prepare(); err != nil {
+	if err := b.prepare(ctx); err != nil {
 		return nil, errors.Join(err, b.store.Close(ctx))
 	}
 	return b, nil
 }
 
 // prepare builds the parts that need the open store.
-func (b *Broker) prepare() error {
+func (b *Broker) prepare(ctx context.Context) error {
 	b.topics.attach(b.store)
 	b.groups.attach(b.store)
+	if err := b.adoptTopics(ctx); err != nil {
+		return err
+	}
 	if err := errors.Join(b.topics.addSystemTopics(&b.opts, b.rules), b.groups.create(systemGroups()), b.topics.save(), b.groups.save()); err != nil {
 		return err
 	}
@@ -202,18 +205,19 @@ func listen(ctx context.Context, o *Options) (listeners []net.Listener, err erro
 	if err != nil {
 		return nil, err
 	}
-	ports := []int{max(d.Port, 0)}
+	var lc net.ListenConfig
+	l, err := lc.Listen(ctx, "tcp", joinHostPort(d.BindAddress, max(d.Port, 0)))
+	if err != nil {
+		return nil, err
+	}
 	if d.VIP && d.Port > vipDistance {
-		ports = append(ports, d.Port-vipDistance)
-	}
-	for _, port := range ports {
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", joinHostPort(d.BindAddress, port))
-		if err != nil {
-			return nil, errors.Join(err, closeAll(listeners))
+		vip, err := lc.Listen(ctx, "tcp", joinHostPort(d.BindAddress, d.Port-vipDistance))
+		if err == nil {
+			return []net.Listener{l, vip}, nil
 		}
-		listeners = append(listeners, l)
+		d.Logger.Warn("cannot open the VIP port: clients 4.0 to 4.4 need vipChannelEnabled=false", "err", err)
 	}
-	return listeners, nil
+	return []net.Listener{l}, nil
 }
 
 func closeAll(listeners []net.Listener) error {
@@ -303,7 +307,8 @@ func (b *Broker) startTimers() {
 	b.tasks.Go(b.notifyLoop)
 	b.every(b.opts.ScanEvery, b.opts.ScanEvery, b.closeSilentClients)
 	b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.saveOffsets)
-	b.every(time.Second, time.Second, func() { b.meter.sample(time.Now(), b.counters.sent.Load(), b.counters.pulled.Load()) })
+	b.every(time.Second, time.Second, func() { b.meter.sample(time.Now(), &b.counters) })
+	b.every(time.Minute, time.Minute, b.counters.putClasses.endMinute)
 	b.every(flowInterval, flowInterval, func() { b.flows.sample(time.Now()) })
 }
 

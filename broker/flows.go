@@ -19,6 +19,9 @@ type flow struct {
 
 	// Samples, oldest first; guarded by flows.mu.
 	minute, hour, day []flowSample
+
+	pullMu      sync.Mutex
+	pullOffsets map[int32]int64 // by queue: where the last pull ended
 }
 
 type flowSample struct {
@@ -27,7 +30,7 @@ type flowSample struct {
 }
 
 func newFlow(now time.Time) *flow {
-	f, zero := &flow{}, flowSample{at: now}
+	f, zero := &flow{pullOffsets: map[int32]int64{}}, flowSample{at: now}
 	f.minute, f.hour, f.day = append(f.minute, zero), append(f.hour, zero), append(f.day, zero)
 	return f
 }
@@ -36,6 +39,12 @@ func (f *flow) add(messages, bytes int64) {
 	f.messages.Add(messages)
 	f.bytes.Add(bytes)
 	f.calls.Add(1)
+}
+
+func (f *flow) setPullOffset(queue int32, offset int64) {
+	f.pullMu.Lock()
+	defer f.pullMu.Unlock()
+	f.pullOffsets[queue] = offset
 }
 
 func (f *flow) now(at time.Time) flowSample {
@@ -132,11 +141,27 @@ func (s *flows) windows(f *flow, now time.Time) (minute, hour, day, last flowSam
 	return f.minute[0], f.hour[0], f.day[0], f.now(now)
 }
 
+// ofGroup returns the flow of a group's pulls, or nil.
+func (s *flows) ofGroup(topic, group string) *flow {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.byKey[flowKey{topic: topic, group: group}]
+}
+
+// pullOffset returns the offset after the last message that a group pulled from a queue, or 0.
+func (s *flows) pullOffset(group string, q queueName) int64 {
+	f := s.ofGroup(q.topic, group)
+	if f == nil {
+		return 0
+	}
+	f.pullMu.Lock()
+	defer f.pullMu.Unlock()
+	return f.pullOffsets[q.id]
+}
+
 // perSecond returns a group's pull rate on a topic over the last minute.
 func (s *flows) perSecond(topic, group string) float64 {
-	s.mu.RLock()
-	f := s.byKey[flowKey{topic: topic, group: group}]
-	s.mu.RUnlock()
+	f := s.ofGroup(topic, group)
 	if f == nil {
 		return 0
 	}

@@ -56,10 +56,10 @@ func FuzzReadStatus(f *testing.F) {
 
 // everyCode are the request codes that a broker serves, and some that it does not.
 func everyCode() (codes []int32) {
-	for code := range int32(400) {
+	for code := range int32(402) {
 		codes = append(codes, code)
 	}
-	return append(codes, -1, 361, 901, 200050, 1<<31-1)
+	return append(codes, -1, 901, 907, 3001, 3005, 3006, 200050, 1<<31-1)
 }
 
 // FuzzFrames throws bytes at a whole broker.

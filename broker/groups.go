@@ -17,11 +17,14 @@ type group struct {
 }
 
 // groups is config/subscriptionGroup.json in memory.
-type groups struct{ table[config.Group] }
+type groups struct {
+	table[config.Group]
+	forbidden *config.Map[string, *config.Map[string, int32]] // permission bits by group and topic; part of the file
+}
 
 func newGroups() *groups {
 	file := &config.SubscriptionGroups{}
-	return &groups{table[config.Group]{file: file, header: &file.Header, entries: &file.Table}}
+	return &groups{table[config.Group]{file: file, header: &file.Header, entries: &file.Table}, &file.Forbidden}
 }
 
 // maxGroupLength limits a group's name, in bytes, so that the name of its retry topic fits.
@@ -75,15 +78,17 @@ func (g *groups) create(names []string) error {
 	return err
 }
 
-// put creates or updates a group. An existing entry keeps the fields that this broker does not know.
-func (g *groups) put(c *config.Group) error {
+// put creates or updates groups. An existing entry keeps the fields that this broker does not know.
+func (g *groups) put(list []*config.Group) error {
 	_, err := g.update(func() bool {
-		g.addMissing(c.Name, c)
-		e, _ := g.entries.Get(c.Name)
-		e.ConsumeEnable, e.ConsumeFromMinEnable, e.ConsumeBroadcastEnable = c.ConsumeEnable, c.ConsumeFromMinEnable, c.ConsumeBroadcastEnable
-		e.RetryQueues, e.RetryMaxTimes, e.BrokerID = c.RetryQueues, c.RetryMaxTimes, c.BrokerID
-		e.WhichBrokerWhenConsumeSlowly, e.NotifyConsumerIDsChanged = c.WhichBrokerWhenConsumeSlowly, c.NotifyConsumerIDsChanged
-		e.ConsumeMessageOrderly = c.ConsumeMessageOrderly
+		for _, c := range list {
+			g.addMissing(c.Name, c)
+			e, _ := g.entries.Get(c.Name)
+			e.ConsumeEnable, e.ConsumeFromMinEnable, e.ConsumeBroadcastEnable = c.ConsumeEnable, c.ConsumeFromMinEnable, c.ConsumeBroadcastEnable
+			e.RetryQueues, e.RetryMaxTimes, e.BrokerID = c.RetryQueues, c.RetryMaxTimes, c.BrokerID
+			e.WhichBrokerWhenConsumeSlowly, e.NotifyConsumerIDsChanged = c.WhichBrokerWhenConsumeSlowly, c.NotifyConsumerIDsChanged
+			e.ConsumeMessageOrderly, e.ConsumeTimeoutMinutes, e.SysFlag = c.ConsumeMessageOrderly, c.ConsumeTimeoutMinutes, c.SysFlag
+		}
 		return true
 	})
 	return err
@@ -98,4 +103,43 @@ func (g *groups) names() (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// mayPull reports false if an administrator has forbidden the group to read the topic.
+func (g *groups) mayPull(name, topic string) bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if topics, ok := g.forbidden.Get(name); ok {
+		bits, _ := topics.Get(topic)
+		return bits&permRead == 0
+	}
+	return true
+}
+
+func (g *groups) setMayPull(name, topic string, allowed bool) error {
+	_, err := g.update(func() bool {
+		topics, ok := g.forbidden.Get(name)
+		if !ok {
+			topics = &config.Map[string, int32]{}
+			g.forbidden.Set(name, topics)
+		}
+		if allowed {
+			topics.Delete(topic)
+		} else {
+			topics.Set(topic, permRead)
+		}
+		if topics.Len() == 0 {
+			g.forbidden.Delete(name)
+		}
+		return true
+	})
+	return err
+}
+
+// remove deletes a group and its forbidden topics.
+func (g *groups) remove(name string) (existed bool, err error) {
+	g.mu.Lock()
+	g.forbidden.Delete(name)
+	g.mu.Unlock()
+	return g.table.remove(name)
 }

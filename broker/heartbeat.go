@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -97,11 +98,12 @@ func readConsumer(r *fastjson.Reader) *consumerData {
 		case "groupName":
 			c.group = r.Clone()
 		case "consumeType":
-			c.kind = r.Clone()
+			c.kind = readEnum(r, "CONSUME_ACTIVELY", "CONSUME_PASSIVELY", "CONSUME_POP")
 		case "messageModel":
-			c.model = r.Clone()
+			c.model = readEnum(r, "BROADCASTING", "CLUSTERING")
 		case "consumeFromWhere":
-			c.from = r.Clone()
+			c.from = readEnum(r, "CONSUME_FROM_LAST_OFFSET", "CONSUME_FROM_LAST_OFFSET_AND_FROM_MIN_WHEN_BOOT_FIRST",
+				"CONSUME_FROM_MIN_OFFSET", "CONSUME_FROM_MAX_OFFSET", "CONSUME_FROM_FIRST_OFFSET", "CONSUME_FROM_TIMESTAMP")
 		case "subscriptionDataSet":
 			r.Array(func() {
 				if topic, s := readSubscription(r); len(c.subscriptions) <= maxSubscriptions {
@@ -111,6 +113,15 @@ func readConsumer(r *fastjson.Reader) *consumerData {
 		}
 	})
 	return c
+}
+
+// readEnum reads a Java enum by name, or by ordinal as the C++ client sends it.
+func readEnum(r *fastjson.Reader, names ...string) string {
+	text := r.Clone()
+	if i, err := strconv.Atoi(text); err == nil && i >= 0 && i < len(names) {
+		return names[i]
+	}
+	return text
 }
 
 func readSubscription(r *fastjson.Reader) (topic string, s *subscription) {

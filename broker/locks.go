@@ -106,7 +106,7 @@ func (l *locks) of(group string) map[queueName]lock {
 
 // acquire locks or renews queues and returns those that the client now holds. The caller saves the locks before it
 // responds.
-func (l *locks) acquire(group, client string, queues []lockQueue, now time.Time) (got []lockQueue) {
+func (l *locks) acquire(group, client string, queues []brokerQueue, now time.Time) (got []brokerQueue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.of(group)
@@ -124,7 +124,7 @@ func (l *locks) acquire(group, client string, queues []lockQueue, now time.Time)
 }
 
 // release unlocks the given queues if the client holds them.
-func (l *locks) release(group, client string, queues []lockQueue) {
+func (l *locks) release(group, client string, queues []brokerQueue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.held[group]
@@ -151,8 +151,8 @@ func (l *locks) inUse(group string, now time.Time) bool {
 	return false
 }
 
-// lockQueue is a queue as a client names it.
-type lockQueue struct {
+// brokerQueue is a queue as a client names it.
+type brokerQueue struct {
 	queueName
 	broker string
 }
@@ -160,7 +160,7 @@ type lockQueue struct {
 // lockRequest is the body of 41 and 42.
 type lockRequest struct {
 	group, client string
-	queues        []lockQueue
+	queues        []brokerQueue
 }
 
 // Bounds of one request.
@@ -193,7 +193,7 @@ func readLocks(body []byte) (*lockRequest, error) {
 	return &l, nil
 }
 
-func readQueue(r *fastjson.Reader) (q lockQueue) {
+func readQueue(r *fastjson.Reader) (q brokerQueue) {
 	r.Object(func(key string) {
 		switch key {
 		case "topic":
@@ -213,7 +213,7 @@ func (b *Broker) lockQueues(_ context.Context, _ *remoting.Conn, req *remoting.C
 	if err != nil {
 		return nil, err
 	}
-	var known []lockQueue
+	var known []brokerQueue
 	_, ok, err := b.groups.find(l.group, !b.live().NoAutoGroups)
 	if err != nil {
 		return nil, err
@@ -223,25 +223,16 @@ func (b *Broker) lockQueues(_ context.Context, _ *remoting.Conn, req *remoting.C
 			known = append(known, q)
 		}
 	}
-	var got []lockQueue
+	var got []brokerQueue
 	if len(known) > 0 {
 		got = b.locks.acquire(strings.Clone(l.group), strings.Clone(l.client), known, time.Now())
 		if err := b.locks.save(b.store); err != nil { // a full disk must not keep the group from consuming
 			b.opts.Logger.Error("queue locks not written: another client may get them after a restart", "group", l.group, "err", err)
 		}
 	}
-	resp := req.Reply(remoting.Success)
-	body := append(resp.Body, `{"lockOKMQSet":[`...)
-	for i, q := range got {
-		if i > 0 {
-			body = append(body, ',')
-		}
-		body = fastjson.AppendString(append(body, `{"brokerName":`...), q.broker)
-		body = fmt.Appendf(body, `,"queueId":%d,"topic":`, q.id)
-		body = append(fastjson.AppendString(body, q.topic), '}')
-	}
-	resp.Body = append(body, "]}"...)
-	return resp, nil
+	o := fastjson.OpenObject(nil)
+	o.B = fastjson.AppendArray(o.Key("lockOKMQSet"), got, appendBrokerQueue)
+	return withBody(req, o.Close())
 }
 
 // unlockQueues serves 42.

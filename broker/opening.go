@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -80,7 +81,7 @@ func isKnownFile(name string) bool {
 	switch name {
 	case logFolder, recovery.QueueDir, recovery.IndexDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile,
 		"transaction", "lost+found", "config", "config/topics.json", "config/subscriptionGroup.json",
-		"config/consumerOffset.json", "config/lmqConsumerOffset.json", "config/delayOffset.json":
+		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json":
 		return true
 	}
 	return strings.HasPrefix(name, "config/rocketstore") || strings.HasSuffix(name, ".bak")

@@ -2,16 +2,20 @@ package broker_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -53,4 +57,20 @@ func TestTheLogNamesUnreadFilesAndCountsTimedMessages(t *testing.T) {
 	log := openingLog(t, broker.Options{Name: "broker-a", Dir: golden.Unpack(t, "rocketmq-5.3.3/timer")})
 	require.Regexp(t, `does not read.*timerwheel.*config/consumerFilter.json`, log)
 	require.Regexp(t, `will not deliver.* messages=4\n`, log)
+}
+
+func TestAStoreWithoutTopicSettingsOffersItsQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := small("4.9")
+		s, err := rocketstore.Open("", &o.Store)
+		require.NoError(t, err)
+		_, err = s.Put(t.Context(), &message.Message{Topic: "T", QueueID: 11, Body: []byte("imported")})
+		require.NoError(t, errors.Join(err, s.Close(t.Context())))
+		w := newWorld(t, o)
+		require.Equal(t, []string{"imported"}, bodies(t, w.peer().pull(pulling{topic: "T", queue: 11})))
+		w.peer().call(remoting.Success, remoting.DeleteTopicInBroker, "topic", "T")
+		w.stop()
+		w.start()
+		require.Equal(t, remoting.TopicNotExist, w.peer().pull(pulling{topic: "T"}).Code)
+	})
 }

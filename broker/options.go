@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // DefaultPort is the default for Options.Port.
@@ -33,7 +33,8 @@ type Options struct {
 	// listenPort.
 	BindAddress string
 	Port        int
-	// VIP makes Start also listen on Port-2, which clients 4.0 to 4.4 use. It needs a fixed Port.
+	// VIP makes Start also listen on Port-2, which clients 4.0 to 4.4 use. It needs a fixed Port. If Port-2 is
+	// taken, Start logs a warning and continues.
 	VIP bool
 	// AdvertisedIP is the IP address or host name that clients connect to. Default BindAddress, which then must not be
 	// 0.0.0.0. Java: brokerIP1. AdvertisedHA and HAPort are the address registered for slaves. Default AdvertisedIP and
@@ -169,6 +170,7 @@ func (o *Options) filled() (d Options, errs []error) {
 	d.fillIdentity()
 	d.fillTimes()
 	d.fillLimits()
+	d.Store.ConsumerOffsetsFile = cmp.Or(d.Store.ConsumerOffsetsFile, config.ConsumerOffsetsFile)
 	fillRatios(&d.Store.Retention)
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	d.Store.Logger = cmp.Or(d.Store.Logger, d.Logger)
@@ -229,10 +231,13 @@ func (o *Options) fillLimits() {
 	}
 }
 
+// brokerName matches the name of a broker or cluster, such as a full host name or room@broker.
+var brokerName = regexp.MustCompile(`^[\pL\w%|@-]+(\.[\pL\w%|@-]+)*$`)
+
 func (o *Options) check() (errs []error) {
 	for _, name := range []string{o.Cluster, o.Name} {
-		if !message.ValidTopic(name) || len(name) > 127 { // both are also topic names
-			errs = append(errs, fmt.Errorf("cluster or broker name %q: want 1 to 127 letters, digits and %%, |, - or _", name))
+		if !brokerName.MatchString(name) || len(name) > 127 { // both are also topic names
+			errs = append(errs, fmt.Errorf("cluster or broker name %q: want 1 to 127 letters, digits and %%, |, -, _, @ or inner dots", name))
 		}
 	}
 	if o.Port > 65535 {

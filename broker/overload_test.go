@@ -1,9 +1,12 @@
 package broker_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"runtime"
@@ -187,7 +190,12 @@ func TestTheVIPPortIsServedToo(t *testing.T) {
 		require.NoError(t, err)
 		o.Port = l.Addr().(*net.TCPAddr).Port
 		require.NoError(t, l.Close())
+		var log bytes.Buffer
+		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		b, err := broker.Start(t.Context(), &o)
+		if err == nil && strings.Contains(log.String(), "VIP port") {
+			err = errors.Join(errors.New("the VIP port is taken"), b.Shutdown(t.Context()))
+		}
 		if err != nil && try < 19 {
 			continue
 		}

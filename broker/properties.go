@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/properties"
 )
 
@@ -123,6 +124,7 @@ func storeSettings() []setting {
 			func(o *Options) string { return filepath.Join(o.Dir, logFolder) }),
 		directories("readOnlyCommitLogStorePaths", func(o *Options) *[]string { return &o.Store.ReadOnlyLogDirs },
 			func(*Options) string { return "" }),
+		lmqSetting(),
 		properties.Text("dialect", func(o *Options) *string { return &o.Store.Dialect }),
 		properties.Number("maxHashSlotNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexSlots }),
 		properties.Number("maxIndexNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexEntries }),
@@ -163,6 +165,19 @@ func storeSettings() []setting {
 		properties.Number("transactionCheckMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Checks.Max }),
 		properties.Number("tranStateTableMapedFileSize", 24, 1<<40, func(o *Options) *int64 { return &o.Store.StateSegmentSize }),
 		properties.Number("tranRedoLogMapedFileSize", 20, 1<<40, func(o *Options) *int64 { return &o.Store.RedoSegmentSize }))
+}
+
+// lmqSetting returns enableLmq, which selects the file that holds the progress of all groups.
+func lmqSetting() setting {
+	return setting{Name: "enableLmq", Get: func(o *Options) string {
+		return strconv.FormatBool(o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile)
+	}, Set: func(o *Options, v string) error {
+		on, err := parseSwitch(v)
+		if o.Store.ConsumerOffsetsFile = config.ConsumerOffsetsFile; on {
+			o.Store.ConsumerOffsetsFile = config.LMQOffsetsFile
+		}
+		return err
+	}}
 }
 
 // logFolder is the commit log's default directory within a store.

@@ -1,11 +1,14 @@
 package broker_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -29,4 +32,20 @@ func TestAHostNameIsAdvertisedAndItsAddressIsStored(t *testing.T) {
 	put, err := b.Store().Put(t.Context(), &message.Message{Topic: "T", Body: []byte("x")})
 	require.NoError(t, err)
 	require.Equal(t, "7F00000100002A9F", put.MessageID()[:16])
+}
+
+func TestEnableLmqSelectsTheOffsetsFile(t *testing.T) {
+	for text, want := range map[string]int64{"": 1, "enableLmq=false": 1, "enableLmq=TRUE": 2} {
+		o := small("4.9")
+		require.NoError(t, o.Store.FS.MkdirAll("config", 0o700))
+		for i, file := range []string{config.ConsumerOffsetsFile, config.LMQOffsetsFile} {
+			require.NoError(t, safefile.Replace(o.Store.FS, file, fmt.Appendf(nil, `{"offsetTable":{"T@G":{0:%d}}}`, i+1), 0o600))
+		}
+		_, err := o.SetProperties(text)
+		require.NoError(t, err)
+		inWorld(t, o, func(t *testing.T, w *world) {
+			got, _ := w.broker.Store().ConsumerOffset("T", "G", 0)
+			require.Equal(t, want, got, text)
+		})
+	}
 }

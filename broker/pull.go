@@ -75,6 +75,8 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 		return nil, refused(remoting.SubscriptionGroupNotExist, "subscription group [%s] does not exist", p.group)
 	case !g.enabled:
 		return nil, refused(remoting.NoPermission, "subscription group no permission, %s", p.group)
+	case !b.groups.mayPull(p.group, p.topic):
+		return nil, refused(remoting.NoPermission, "group %s is forbidden to read topic %s", p.group, p.topic)
 	case !exists:
 		return nil, refused(remoting.TopicNotExist, "topic[%s] not exist, apply first please!", p.topic)
 	case t.perm&permRead == 0:
@@ -143,7 +145,9 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 	if p.filter.codes != nil {
 		get.Filter = p.filter.matches
 	}
+	began := time.Now()
 	res, err := b.store.Get(ctx, get)
+	b.counters.countRead(len(res.Records) > 0, time.Since(began))
 	if errors.Is(err, rocketstore.ErrCorrupt) {
 		return b.skipDamage(ctx, req, get, res, err)
 	}
@@ -240,7 +244,9 @@ func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketsto
 		}
 		b.counters.pulled.Add(int64(n))
 		b.counters.pulledBytes.Add(int64(size))
-		b.flows.of(flowKey{topic: p.topic, group: p.group}).add(int64(n), int64(size))
+		flow := b.flows.of(flowKey{topic: p.topic, group: p.group})
+		flow.add(int64(n), int64(size))
+		flow.setPullOffset(p.queueID, next)
 		b.flows.pulled.add(int64(n), int64(size))
 		if b.opts.Hooks.Pulled != nil {
 			b.opts.Hooks.Pulled(p.group, p.topic, p.queueID, n)

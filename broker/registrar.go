@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -243,7 +244,13 @@ func (b *Broker) identity() remoting.Fields {
 // registration builds request 103.
 func (b *Broker) registration() (*remoting.Command, error) {
 	form := route.RegistrationForm{Version: remoting.Version, Compressed: b.opts.CompressRegistration}
-	body, err := b.topics.registration(b.live().Permission, b.rules).Append(nil, form)
+	all := b.topics.registration(b.live().Permission, b.rules)
+	if form.Compressed && !b.rules.NamesRegion { // 4.x name servers cannot read attributes in this form
+		for i := range all.Topics {
+			all.Topics[i].Attributes = nil
+		}
+	}
+	body, err := all.Append(nil, form)
 	if err != nil {
 		return nil, err
 	}
@@ -285,3 +292,24 @@ func (n *registrar) unregister(ctx context.Context) {
 }
 
 func (n *registrar) close() { n.client.Close() }
+
+// queuesOf returns a topic's queues from the first name server that knows the topic. Each server gets one second.
+func (n *registrar) queuesOf(ctx context.Context, topic string) (queues []route.QueueData, failed error) {
+	for _, s := range n.servers {
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		resp, err := n.client.Call(attempt, s.addr, remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", topic)))
+		cancel()
+		if err == nil && resp.Code != remoting.Success {
+			err = errors.New(resp.Remark)
+		}
+		var t *route.Topic
+		if err == nil {
+			t, err = route.ParseTopic(resp.Body)
+		}
+		if err == nil {
+			return t.Queues, nil
+		}
+		failed = fmt.Errorf("name server %s: %w", s.addr, err)
+	}
+	return nil, failed
+}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,10 @@ func (b *Broker) send(ctx context.Context, c *remoting.Conn, req *remoting.Comma
 	// Store the message even if the connection closes: a oneway sender may disconnect right away.
 	resp, err := b.sendChecked(context.WithoutCancel(ctx), c, req, s)
 	if err == nil {
-		b.counters.puts.Add(time.Since(began))
+		took := time.Since(began)
+		b.counters.puts.Add(took)
+		b.counters.putClasses.add(took)
+		b.counters.longestPut.add(took)
 		return resp, nil
 	}
 	b.counters.sendsRefused.Add(1)
@@ -199,13 +203,7 @@ func (b *Broker) sendOne(ctx context.Context, req *remoting.Command, s *sendRequ
 		return nil, err
 	}
 	b.countSent(m.Topic, 1, len(m.Body), int64(res.Size))
-	resp := b.sendReply(req, code, res.MessageID(), userQueue, res.QueueOffset)
-	if b.rules.NamesRegion {
-		if id, ok := m.Properties.Get(message.PropertyUniqueKey); ok {
-			resp.Fields = append(resp.Fields, remoting.String("transactionId", id))
-		}
-	}
-	return resp, nil
+	return b.sendReply(req, code, res.MessageID(), m.Properties, userQueue, res.QueueOffset), nil
 }
 
 // countSent counts stored messages, the bytes of their bodies and the bytes of their records.
@@ -253,12 +251,15 @@ func putCode(err error, lacksSlave bool) (int32, error) {
 	return 0, err
 }
 
-func (b *Broker) sendReply(req *remoting.Command, code int32, id string, queueID int32, queueOffset int64) *remoting.Command {
+func (b *Broker) sendReply(req *remoting.Command, code int32, id string, p message.Properties, queueID int32, queueOffset int64) *remoting.Command {
 	fields := make(remoting.Fields, 0, 6)
 	fields = append(fields, remoting.String("msgId", id), remoting.Int("queueId", int64(queueID)), remoting.Int("queueOffset", queueOffset))
 	resp := req.Reply(code, fields...)
-	if b.rules.NamesCluster { // 3.1 has these three fields only
+	if b.rules.NamesCluster {
 		resp.Fields = append(resp.Fields, remoting.String(propertyRegion, b.opts.Region), remoting.Bool(propertyTrace, !b.live().NoTrace))
 	}
+	unique, _ := p.Get(message.PropertyUniqueKey)
+	first, _, _ := strings.Cut(id, ",")
+	resp.Fields = append(resp.Fields, remoting.String("transactionId", cmp.Or(unique, first)))
 	return resp
 }

@@ -117,5 +117,5 @@ func (b *Broker) sendBatch(ctx context.Context, req *remoting.Command, s *sendRe
 		records += int64(results[i].Size)
 	}
 	b.countSent(common.Topic, int64(len(items)), len(req.Body), records)
-	return b.sendReply(req, code, strings.Join(ids, ","), common.QueueID, results[0].QueueOffset), nil
+	return b.sendReply(req, code, strings.Join(ids, ","), shared, common.QueueID, results[0].QueueOffset), nil
 }

@@ -78,7 +78,7 @@ func TestStoredPropertiesFollowTheLine(t *testing.T) {
 			}
 			require.Equal(t, want, string(got), dialect)
 			if dialect == "3.1" {
-				require.Len(t, resp.Fields, 3)
+				require.Len(t, resp.Fields, 4) // no region and no trace switch
 			}
 		})
 	}

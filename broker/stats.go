@@ -45,13 +45,17 @@ type Stats struct {
 type counters struct {
 	sent, sentBytes, sendsRefused, pulled, pulledBytes, busy, denied atomic.Int64
 
+	found, missed          atomic.Int64 // reads of a queue for a pull
+	longestPut, longestGet longest
+	putClasses             putClasses
+
 	puts     remoting.LatencyCounter
 	requests [maxCountedCode]atomic.Int64 // by code
 	others   atomic.Int64                 // unsupported codes
 }
 
 // maxCountedCode is above every code that is served.
-const maxCountedCode = 1024
+const maxCountedCode = 4096
 
 func (f *counters) count(code int32, served bool) {
 	if served && code >= 0 && code < maxCountedCode {
@@ -59,6 +63,15 @@ func (f *counters) count(code int32, served bool) {
 		return
 	}
 	f.others.Add(1)
+}
+
+func (f *counters) countRead(found bool, took time.Duration) {
+	if found {
+		f.found.Add(1)
+	} else {
+		f.missed.Add(1)
+	}
+	f.longestGet.add(took)
 }
 
 // byCode returns the request counts.

@@ -1,13 +1,17 @@
 package broker
 
 import (
+	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // Permissions of topics and of the broker.
@@ -135,16 +139,34 @@ func (t *topics) add(c *config.Topic) (found topic, made bool, err error) {
 	return found, made, err
 }
 
-// put creates or updates a topic. An existing entry keeps the fields that this broker does not know.
-func (t *topics) put(c *config.Topic) error {
+// put creates or updates topics, whose Attributes are changes. An existing entry keeps the fields that this broker does
+// not know.
+func (t *topics) put(list []route.TopicConfig) error {
 	_, err := t.update(func() bool {
-		t.addMissing(c.Name, c)
-		e, _ := t.entries.Get(c.Name)
-		e.ReadQueues, e.WriteQueues, e.Perm, e.FilterType = c.ReadQueues, c.WriteQueues, c.Perm, c.FilterType
-		e.SysFlag, e.Order = c.SysFlag, c.Order
+		for _, c := range list {
+			t.addMissing(c.Name, config.NewTopic(c.Name))
+			e, _ := t.entries.Get(c.Name)
+			e.ReadQueues, e.WriteQueues, e.Perm, e.SysFlag, e.Order = c.ReadQueueNums, c.WriteQueueNums, c.Perm, c.SysFlag, c.Order
+			if e.FilterType = "SINGLE_TAG"; c.FilterType == "MULTI_TAG" {
+				e.FilterType = "MULTI_TAG"
+			}
+			attributeChanges(c.Attributes).applyTo(&e.Attributes)
+		}
 		return true
 	})
 	return err
+}
+
+// wireTopic converts a topic to its form in requests and responses.
+func wireTopic(name string, c *config.Topic, perm int32) route.TopicConfig {
+	t := route.TopicConfig{
+		Name: name, ReadQueueNums: c.ReadQueues, WriteQueueNums: c.WriteQueues, Perm: perm, SysFlag: c.SysFlag,
+		FilterType: c.FilterType, Order: c.Order,
+	}
+	if c.Attributes.Len() > 0 {
+		t.Attributes = maps.Collect(c.Attributes.All())
+	}
+	return t
 }
 
 // touch advances the version, so that name servers read the topics again.
@@ -179,10 +201,7 @@ func (t *topics) registration(permission int32, rules *dialect.Dialect) *route.R
 				perm = c.Perm & permission
 			}
 		}
-		g.Topics = append(g.Topics, route.TopicConfig{
-			Name: name, ReadQueueNums: c.ReadQueues, WriteQueueNums: c.WriteQueues, Perm: perm, SysFlag: c.SysFlag,
-			FilterType: c.FilterType, Order: c.Order,
-		})
+		g.Topics = append(g.Topics, wireTopic(name, c, perm))
 	}
 	return g
 }
@@ -195,4 +214,35 @@ func (b *Broker) ensureTopic(name string, queues int32) (topic, error) {
 		b.registrar.changed()
 	}
 	return t, err
+}
+
+// clientDefaultQueues is the number of queues that clients request for a new topic.
+const clientDefaultQueues = 4
+
+// adoptTopics creates topics for the queues of a store that has no topic table, such as one made by an import.
+func (b *Broker) adoptTopics(ctx context.Context) error {
+	if b.topics.count() > 0 {
+		return nil
+	}
+	queues := map[string]int32{}
+	for q, err := range b.store.Queues(ctx) {
+		if err != nil {
+			return err
+		}
+		if message.ValidTopic(q.Topic) && q.QueueID < maxQueues && !b.isSystemTopic(q.Topic) && !strings.HasPrefix(q.Topic, systopic.LightQueuePrefix) {
+			queues[q.Topic] = max(queues[q.Topic], q.QueueID+1)
+		}
+	}
+	var list []*config.Topic
+	for _, name := range slices.Sorted(maps.Keys(queues)) {
+		if !holdsForwarded(name) {
+			queues[name] = max(queues[name], min(clientDefaultQueues, b.opts.DefaultTopicQueues))
+		}
+		list = append(list, plainTopic(name, queues[name]))
+	}
+	created, err := b.topics.createAll(list)
+	if created {
+		b.opts.Logger.Warn("the store had no topic settings: created readable and writable topics for its queues", "topics", len(list))
+	}
+	return err
 }

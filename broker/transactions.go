@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strconv"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -124,5 +126,30 @@ func (b *Broker) endTransaction(ctx context.Context, _ *remoting.Conn, req *remo
 	case err != nil:
 		return nil, err
 	}
+	return req.Reply(remoting.Success), nil
+}
+
+// resumeCheck serves 323. It reopens a transaction that was given up, so that its producers are checked again.
+func (b *Broker) resumeCheck(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	id := req.Fields.Get("msgId")
+	_, offset, err := message.ParseOffsetID(id)
+	if err != nil {
+		return nil, err
+	}
+	m, err := b.store.MessageAt(offset)
+	if err != nil {
+		return nil, err
+	}
+	text, _ := m.Properties.Get(message.PropertyRealQueueID)
+	queue, err := strconv.ParseInt(text, 10, 32)
+	if m.Topic != systopic.GiveUp || err != nil {
+		return nil, fmt.Errorf("message %s is not an abandoned transaction: want the offset id of a message in %s", id, systopic.GiveUp)
+	}
+	m.Topic, m.QueueID, m.SysFlag = sentTo(m.Topic, m.Properties), int32(queue), m.SysFlag.WithTransaction(message.FlagPrepared)
+	m.Properties = m.Properties.Delete(message.PropertyTransactionCheckTimes).Delete(message.PropertyPreparedQueueOffset)
+	if _, err := b.store.Put(ctx, m); err != nil {
+		return nil, err
+	}
+	b.audit(c, req, "transaction reopened", "topic", m.Topic, "offset", offset)
 	return req.Reply(remoting.Success), nil
 }

@@ -144,9 +144,13 @@ func (f *CertificateFiles) Config() (*tls.Config, error) {
 	if _, err := r.load(); err != nil {
 		return nil, err
 	}
+	return f.serverConfig(r.current)
+}
+
+func (f *CertificateFiles) serverConfig(certificate func() *tls.Certificate) (*tls.Config, error) {
 	c := &tls.Config{
 		MinVersion:     tls.VersionTLS12,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return r.current(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return certificate(), nil },
 	}
 	var err error
 	if c.ClientAuth, err = clientAuth(f.ClientAuth); err != nil {
@@ -213,11 +217,11 @@ func loadPool(file string) (*x509.CertPool, error) {
 type certReloader struct {
 	files CertificateFiles
 
-	mu     sync.Mutex
-	cert   *tls.Certificate
-	stamp  [2]fileStamp // of the files when they were last loaded or refused
-	looked time.Time
-	told   bool // that cert has expired
+	mu      sync.Mutex
+	cert    *tls.Certificate
+	stamp   [2]fileStamp // of the files when they were last loaded or refused
+	checked time.Time
+	logged  bool // that cert has expired
 }
 
 type fileStamp struct {
@@ -237,20 +241,20 @@ func stampOf(file string) fileStamp {
 func (r *certReloader) current() *tls.Certificate {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := time.Now(); now.Sub(r.looked) >= r.files.Every {
-		r.looked = now
+	if now := time.Now(); now.Sub(r.checked) >= r.files.Every {
+		r.checked = now
 		if stamp := r.stamps(); stamp != r.stamp {
 			r.reload(stamp)
 		}
-		r.tellExpired(now)
+		r.logExpired(now)
 	}
 	return r.cert
 }
 
-// tellExpired logs once that the certificate has expired: clients refuse it, and only they see why. The caller holds mu.
-func (r *certReloader) tellExpired(now time.Time) {
-	if end := r.cert.Leaf.NotAfter; !r.told && now.After(end) {
-		r.told = true
+// logExpired logs once that the certificate has expired: clients refuse it, and only they see why. The caller holds mu.
+func (r *certReloader) logExpired(now time.Time) {
+	if end := r.cert.Leaf.NotAfter; !r.logged && now.After(end) {
+		r.logged = true
 		r.files.Logger.Error("certificate has expired, clients will refuse it: replace the file", "file", r.files.CertFile, "expired", end)
 	}
 }
@@ -263,7 +267,7 @@ func (r *certReloader) reload(stamp [2]fileStamp) {
 		r.files.Logger.Warn("certificate not reloaded", "file", r.files.CertFile, "err", err)
 		return
 	}
-	r.cert, r.told = &cert, false
+	r.cert, r.logged = &cert, false
 	r.files.Logger.Info("certificate reloaded", "file", r.files.CertFile)
 }
 
@@ -274,20 +278,20 @@ func (r *certReloader) stamps() [2]fileStamp {
 func (r *certReloader) load() (*tls.Certificate, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.stamp, r.looked = r.stamps(), time.Now()
+	r.stamp, r.checked = r.stamps(), time.Now()
 	cert, err := tls.LoadX509KeyPair(r.files.CertFile, r.files.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("certificate: %w", err)
 	}
 	r.cert = &cert
-	r.tellExpired(r.looked)
+	r.logExpired(r.checked)
 	return r.cert, nil
 }
 
 // TLSSettings are the TLS settings of a server. The zero value means no TLS: connections that start a handshake are closed.
 type TLSSettings struct {
 	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Default: permissive if there is a certificate,
-	// otherwise disabled. Java: tls.server.mode.
+	// otherwise disabled. Without a certificate, the other modes generate a self-signed one. Java: tls.server.mode.
 	Mode string
 	// CertFile and KeyFile are PEM files. They are loaded again after a change. Java: tls.server.certPath,
 	// tls.server.keyPath.
@@ -300,21 +304,20 @@ type TLSSettings struct {
 }
 
 // Server returns the settings in the form that a [Server] needs. An error names the file or the mode.
-func (t *TLSSettings) Server(log *slog.Logger) (ServerTLS, error) {
-	config := t.Config
-	if config == nil && (t.CertFile != "" || t.KeyFile != "") {
-		files := CertificateFiles{
-			CertFile: t.CertFile, KeyFile: t.KeyFile, TrustFile: t.TrustFile, ClientAuth: t.ClientAuth, Logger: log,
-		}
-		var err error
-		if config, err = files.Config(); err != nil {
-			return ServerTLS{}, err
-		}
+func (t *TLSSettings) Server(log *slog.Logger) (s ServerTLS, err error) {
+	if s.Mode, err = ParseTLSMode(cmp.Or(t.Mode, "permissive")); err != nil {
+		return s, err
 	}
-	mode := cmp.Or(t.Mode, "permissive")
-	if config == nil && t.Mode == "" {
-		mode = "disabled"
+	files := CertificateFiles{CertFile: t.CertFile, KeyFile: t.KeyFile, TrustFile: t.TrustFile, ClientAuth: t.ClientAuth, Logger: log}
+	switch {
+	case t.Config != nil:
+		s.Config = t.Config
+	case t.CertFile != "" || t.KeyFile != "":
+		s.Config, err = files.Config()
+	case t.Mode == "":
+		s.Mode = TLSDisabled
+	case s.Mode != TLSDisabled:
+		s.Config, err = files.selfSigned()
 	}
-	m, err := ParseTLSMode(mode)
-	return ServerTLS{Mode: m, Config: config}, err
+	return s, err
 }

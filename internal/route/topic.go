@@ -156,3 +156,14 @@ func parseTopicText(s string) (TopicConfig, error) {
 	}
 	return t, nil
 }
+
+// ParseTopicConfigList reads the body of request 18. An error matches fastjson.ErrSyntax.
+func ParseTopicConfigList(b []byte) (list []TopicConfig, err error) {
+	r := fastjson.NewReader(string(b))
+	r.Object(func(key string) {
+		if key == "topicConfigList" {
+			r.Array(func() { list = append(list, readTopicConfig(r, "")) })
+		}
+	})
+	return list, r.End()
+}

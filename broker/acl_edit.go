@@ -1,0 +1,139 @@
+package broker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
+)
+
+// plainAccount is an account as plain_acl.yml and the tools of 4.9 spell it.
+type plainAccount struct {
+	AccessKey          string   `json:"accessKey" yaml:"accessKey,omitempty"`
+	SecretKey          string   `json:"secretKey" yaml:"secretKey,omitempty"`
+	WhiteRemoteAddress string   `json:"whiteRemoteAddress" yaml:"whiteRemoteAddress,omitempty"`
+	Admin              bool     `json:"admin" yaml:"admin,omitempty"`
+	DefaultTopicPerm   string   `json:"defaultTopicPerm" yaml:"defaultTopicPerm,omitempty"`
+	DefaultGroupPerm   string   `json:"defaultGroupPerm" yaml:"defaultGroupPerm,omitempty"`
+	TopicPerms         []string `json:"topicPerms" yaml:"topicPerms,omitempty"`
+	GroupPerms         []string `json:"groupPerms" yaml:"groupPerms,omitempty"`
+}
+
+func (a *account) plain() plainAccount {
+	list := func(table map[string]right) (items []string) {
+		for _, name := range slices.Sorted(maps.Keys(table)) {
+			items = append(items, name+"="+table[name].String())
+		}
+		return items
+	}
+	return plainAccount{
+		a.accessKey, a.secretKey, strings.Join(a.white.texts(), ","), a.admin,
+		a.defaultTopic.String(), a.defaultGroup.String(), list(a.topics), list(a.groups),
+	}
+}
+
+// plainRules is the comparable form of rules, and the response to 54.
+type plainRules struct {
+	White    []string       `json:"globalWhiteAddrs"`
+	Accounts []plainAccount `json:"plainAccessConfigs"`
+}
+
+func (r *rules) plain() plainRules {
+	p := plainRules{White: r.white.texts()}
+	for _, key := range slices.Sorted(maps.Keys(r.accounts)) {
+		p.Accounts = append(p.Accounts, r.accounts[key].plain())
+	}
+	return p
+}
+
+// edit applies a change to the file as it is now, saves it and puts it into force. It saves only a text that reads back
+// as exactly the changed rules.
+func (a *acl) edit(change func(*rules) error) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	text, err := os.ReadFile(a.file)
+	if err != nil {
+		return err
+	}
+	r, err := parseRules(string(text))
+	if err != nil {
+		return fmt.Errorf("%s: %w", a.file, err)
+	}
+	before := r.plain()
+	if err := change(r); err != nil {
+		return err
+	}
+	if text, err = rewriteRules(string(text), before, r.plain()); err != nil {
+		return err
+	}
+	if saved, err := parseRules(string(text)); err != nil || !reflect.DeepEqual(saved.plain(), r.plain()) {
+		return errors.Join(fmt.Errorf("cannot make this change to %s safely: check the values, or edit the file by hand", a.file), err)
+	}
+	if err := safefile.WriteFileWithBackup(a.file, text, 0o600); err != nil {
+		return err
+	}
+	return a.read()
+}
+
+// rewriteRules replaces the parts of a file that differ between before and after. The rest keeps its comments.
+func rewriteRules(text string, before, after plainRules) ([]byte, error) {
+	root, err := parseYAML(text)
+	if err == nil && !slices.Equal(before.White, after.White) {
+		err = yamlValue(root, "globalWhiteRemoteAddresses").Encode(after.White)
+	}
+	if err != nil {
+		return nil, err
+	}
+	find := func(p plainRules, key string) *plainAccount {
+		i, ok := slices.BinarySearchFunc(p.Accounts, key, func(a plainAccount, key string) int { return cmp.Compare(a.AccessKey, key) })
+		if !ok {
+			return nil
+		}
+		return &p.Accounts[i]
+	}
+	list := yamlValue(root, "accounts")
+	items := yamlItems(list)
+	for _, a := range after.Accounts {
+		if find(before, a.AccessKey) == nil {
+			item := &yaml.Node{Kind: yaml.MappingNode}
+			yamlValue(item, "accessKey").Value = a.AccessKey
+			items = append(items, item)
+		}
+	}
+	*list = yaml.Node{Kind: yaml.SequenceNode}
+	for _, item := range items {
+		key, comment := yamlValue(item, "accessKey").Value, item.HeadComment
+		a := find(after, key)
+		if a == nil {
+			continue
+		}
+		if !reflect.DeepEqual(a, find(before, key)) {
+			if err := item.Encode(a); err != nil {
+				return nil, err
+			}
+			item.HeadComment = comment
+		}
+		list.Content = append(list.Content, item)
+	}
+	return yaml.Marshal(root)
+}
+
+// yamlValue returns the value of a mapping's field. It adds a missing field as an empty list.
+func yamlValue(mapping *yaml.Node, name string) *yaml.Node {
+	for _, f := range slices.Backward(yamlFields(mapping, map[*yaml.Node]bool{})) {
+		if f.key.Value == name {
+			return f.value
+		}
+	}
+	value := &yaml.Node{Kind: yaml.SequenceNode}
+	mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name}, value)
+	return value
+}
