@@ -148,6 +148,9 @@ func (c *checker) run(ctx context.Context) error {
 		return err
 	}
 	c.checkEmptyLog()
+	if err := c.out.handleError(ctx, c.dir.checkModes(ctx, c.out.report)); err != nil {
+		return err
+	}
 	if err := c.out.handleError(ctx, checkCheckpoint(c.dir, c.out, c.log, c.rules)); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -75,7 +76,16 @@ func (c *checkQueues) reportAbsent(indexed bool) {
 	if !c.dir.exists(queueDir) && (indexed || c.checkpointCoversQueues()) {
 		severity = Warning
 	}
+	var topics config.Topics
+	_ = c.dir.loadTable(&topics, func(Finding) {}) // the config check reports errors
 	for _, topic := range slices.Sorted(maps.Keys(c.absent)) {
+		if _, listed := topics.Table.Get(topic); !listed && topics.Table.Len() > 0 && needsTopicEntry(topic) && len(c.byTopic[topic]) == 0 && len(c.byTopic) > 0 {
+			c.out.report(Finding{
+				Kind: DeletedTopic, Severity: Info, File: path.Join(queueDir, topic),
+				Text: fmt.Sprintf("the log has records of %s, but the topic has neither queues nor settings", topic),
+			})
+			continue
+		}
 		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
 			a := c.absent[topic][id]
 			c.out.report(Finding{

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"io/fs"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -13,7 +12,6 @@ func checkRoot(d *Dir, out *reporter) error {
 	if err != nil {
 		return err
 	}
-	known := rootNames()
 	for _, e := range entries {
 		f := Finding{Kind: BadFile, Severity: Error, File: e.name}
 		switch e.name {
@@ -31,7 +29,7 @@ func checkRoot(d *Dir, out *reporter) error {
 			}
 			f.Expected, f.Text = "a file", "is "+notRegular(e.info)
 		default:
-			if _, ok := known[e.name]; !ok && !strings.HasPrefix(e.name, "dledger-") {
+			if !d.knownInRoot(e.name) {
 				out.report(Finding{Kind: ForeignFile, Severity: Info, File: e.name, Text: "no RocketMQ version uses this name in a store"})
 			}
 			continue

@@ -102,7 +102,7 @@ func Diff(ctx context.Context, a, b *Dir, o DiffOptions, report func(Finding)) (
 	}
 	d := &differ{a: a, b: b, o: o, report: report, seen: make(map[storeFinding]bool), out: &DiffResult{At: time.Now().UnixMilli(), Different: [][2]Fingerprint{}, Compared: []string{}, Files: []FileDiff{}}}
 	places := true
-	if a.exists(commitLogDir) && b.exists(commitLogDir) {
+	if a.hasLog() && b.hasLog() {
 		if err := d.compare(ctx, messages(d.damageReporter)); err != nil {
 			return nil, err
 		}
@@ -370,7 +370,7 @@ func messages(report func(*Dir) func(Finding)) structure {
 			}
 		}
 		return nil
-	}, func(d *Dir) bool { return d.exists(commitLogDir) }}
+	}, func(d *Dir) bool { return d.hasLog() }}
 }
 
 // withoutCRC strips the trailing CRC property, which depends on the record's physical offset.
@@ -444,7 +444,7 @@ func indexEntries(places bool) structure {
 
 // hasTransactions returns a test for whether to compare a store's 3.1 transactions. With inLog, a log is enough.
 func hasTransactions(inLog bool) func(*Dir) bool {
-	return func(d *Dir) bool { return d.exists(transactionDir) || inLog && d.exists(commitLogDir) }
+	return func(d *Dir) bool { return d.exists(transactionDir) || inLog && d.hasLog() }
 }
 
 func stateRecords(places, inLog bool) structure {

@@ -7,8 +7,10 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/dledger"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -35,6 +37,10 @@ type Dir struct {
 	lineOf func() (*recovery.Identity, error)
 	// keepsStates finds on first use whether the store has, or should have, a state table, though its folder is not there.
 	keepsStates func() bool
+	// ledger opens the DLedger log on first use. It returns nil if there is none.
+	ledger func() (*ledgerLog, error)
+	// logFolders are the folders beside commitlog that hold segments of the log.
+	logFolders []string
 	// followed, if not nil, is told of each symbolic link that leads somewhere.
 	followed func(name string)
 }
@@ -46,14 +52,23 @@ func Open(fsys fs.FS) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range entries {
-		if slices.Contains([]string{commitLogDir, queueDir, extDir, batchQueueDir, indexDir, transactionDir, recovery.CheckpointFile, configDir}, e.Name()) {
-			d := &Dir{fsys: fsys}
-			d.lineOf, d.keepsStates = sync.OnceValues(d.findLine), sync.OnceValue(d.findKeepsStates)
-			return d, nil
-		}
+	d := &Dir{fsys: fsys}
+	if !slices.ContainsFunc(entries, marksStore) {
+		return nil, ErrNoStore
 	}
-	return nil, ErrNoStore
+	d.lineOf, d.keepsStates = sync.OnceValues(d.findLine), sync.OnceValue(d.findKeepsStates)
+	d.ledger, d.logFolders = sync.OnceValues(d.findLedger), d.findLogFolders(entries)
+	d.fsys = newPlainView(d.withFS(fsys))
+	return d, nil
+}
+
+// marksStore reports whether a top-level entry shows that its directory is a store.
+func marksStore(e fs.DirEntry) bool {
+	switch e.Name() {
+	case commitLogDir, queueDir, extDir, batchQueueDir, indexDir, transactionDir, recovery.CheckpointFile, configDir:
+		return true
+	}
+	return e.IsDir() && strings.HasPrefix(e.Name(), dledger.FolderPrefix)
 }
 
 // Clean says whether the store was stopped in order: there is no file abort. Else a broker is working on it, or was killed.

@@ -109,7 +109,7 @@ func (x *explainer) explain() error {
 	queue := path.Base(path.Dir(dir)) + "/" + path.Base(dir)
 	top, _, _ := strings.Cut(x.File, "/")
 	switch {
-	case top == commitLogDir && segment:
+	case x.dir.inLogFolder(x.File) && segment:
 		return x.log(Segment{x.File, start, x.f.size})
 	case top == queueDir && segment:
 		return x.unit(consumequeue.UnitSize, start, "queue "+queue, x.queueUnit)

@@ -12,7 +12,13 @@ import (
 
 // log explains a byte of the commit log.
 func (x *explainer) log(seg Segment) error {
-	l := &logFile{seg, x.f, commitlog.NewScanner(seg.File, seg.Start, x.f, seg.Length)}
+	l, err := x.dir.newLogFile(seg, x.f)
+	if err != nil {
+		return err
+	}
+	if done, err := x.explainLedger(l); done || err != nil {
+		return err
+	}
 	from := int64(0)    // end of the last record before the byte
 	damage := int64(-1) // start of the last damaged record before the byte
 	for {

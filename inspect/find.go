@@ -106,7 +106,12 @@ func (s *search) emit(r LogRecord, err error) error {
 
 // byOffset reads the record that an offset message id points to.
 func (s *search) byOffset() error {
-	host, off, err := message.ParseOffsetID(s.filter.ID)
+	id, err := s.dir.currentID(s.filter.ID)
+	if err != nil && !s.yield(LogRecord{}, err) {
+		return errStop
+	}
+	s.filter.ID = id
+	host, off, err := message.ParseOffsetID(id)
 	if err != nil || off < 0 {
 		return nil //nolint:nilerr // the id is a unique key or empty
 	}

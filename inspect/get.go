@@ -5,6 +5,9 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/dledger"
+	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // ByKey gives the records of a topic that have a key: a word of KEYS, or the unique key. It follows the index files and
@@ -20,6 +23,19 @@ func (d *Dir) ByKey(ctx context.Context, topic, key string, report func(Finding)
 // them. Without one all topics that have queues are tried in the index; then the log is read as in [Dir.ByKey].
 func (d *Dir) ByID(ctx context.Context, id, topic string, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return d.Find(ctx, Filter{Topic: topic, ID: id}, FindOptions{}, report)
+}
+
+// currentID translates an offset message id from before a conversion. It returns any other id unchanged.
+func (d *Dir) currentID(id string) (string, error) {
+	host, old, err := message.ParseOffsetID(id)
+	if err != nil {
+		return id, nil //nolint:nilerr // the id is a unique key
+	}
+	now, err := moved.Resolve(d.mapped(), old)
+	if now != old {
+		id = message.OffsetID(host, now)
+	}
+	return id, err
 }
 
 // maxHits bounds how many places the index may lead to before reading the whole log is the better way.
@@ -107,6 +123,9 @@ func (d *Dir) FromTime(ctx context.Context, ms int64, f Filter, report func(Find
 		r := LogRange{}
 		for _, seg := range segs {
 			first, ok, err := d.recordIn(seg, seg.Start, func(Finding) {})
+			if err == nil && !ok {
+				first, ok, err = d.recordIn(seg, seg.Start+dledger.HeaderSize, func(Finding) {})
+			}
 			if err != nil || !ok || first.Damaged != "" {
 				continue // the record before tells
 			}

@@ -5,12 +5,10 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/txstate"
 )
@@ -34,6 +32,8 @@ type Identity struct {
 	Index      IndexSummary   `json:"index"`
 	// Transactions is what the state table and the redo log of 3.1 hold; nil when they are not there.
 	Transactions *TransactionSummary `json:"transactions"`
+	// Modes lists the parts that are in another form or place than usual, such as a DLedger log.
+	Modes []Recognised `json:"modes,omitempty"`
 	// Recognised is what is there of kinds that are known but not read here.
 	Recognised []Recognised `json:"recognised"`
 	// Other are names in the root of the directory that no line of RocketMQ has.
@@ -213,17 +213,8 @@ func (s *survey) record(r *LogRecord) {
 	}
 	l.LastStoreTime = r.StoreTimestamp
 	s.queue(r.Topic, r.QueueID).Records++
-	switch {
-	case s.later == "5.3":
-	case r.Magic == commitlog.MagicV2:
-		s.later, s.why = "5.3", "the record at "+strconv.FormatInt(r.PhysicalOffset, 10)+" is of version 2"
-	case s.later != "":
-	case r.BornHost.Is6() || r.StoreHost.Is6():
-		s.later, s.why = "4.9", "the record at "+strconv.FormatInt(r.PhysicalOffset, 10)+" has an IPv6 host"
-	case message.Lookup(r.Properties, message.PropertyUniqueKey) != nil:
-		s.later, s.why = "4.9", "the record at "+strconv.FormatInt(r.PhysicalOffset, 10)+" has UNIQ_KEY"
-	case message.Lookup(r.Properties, message.PropertyCluster) != nil:
-		s.later, s.why = "4.9", "the record at "+strconv.FormatInt(r.PhysicalOffset, 10)+" has CLUSTER"
+	if line, why := derive.LineOf(&r.Record, s.later); line != "" {
+		s.later, s.why = line, why
 	}
 }
 

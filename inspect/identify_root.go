@@ -3,7 +3,6 @@ package inspect
 import (
 	"context"
 	"path"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -19,6 +18,7 @@ func rootNames() map[string]string {
 	return map[string]string{
 		commitLogDir: "", queueDir: "", extDir: "", batchQueueDir: "", indexDir: "", transactionDir: "", configDir: "",
 		recovery.CheckpointFile: "", recovery.AbortFile: "", "abort.bak": "", recovery.LockFile: "", "lost+found": "",
+		popStateDir: "", messageStateDir: "",
 		"timerwheel":              "timer wheel",
 		"timerlog":                "timer log",
 		"compaction":              "compacted topics",
@@ -35,10 +35,6 @@ func configNames() map[string]string {
 		"timercheck":               "checkpoint of the timer wheel",
 		"timermetrics":             "counters of the timer wheel",
 		"tieredStoreMetadata.json": "metadata of tiered storage",
-		"topics":                   "topics in RocksDB",
-		"subscriptionGroups":       "subscription groups in RocksDB",
-		"consumerOffsets":          "consumer offsets in RocksDB",
-		"rdb":                      "settings in RocksDB",
 	}
 }
 
@@ -50,14 +46,10 @@ func (s *survey) root(ctx context.Context) error {
 	}
 	known := rootNames()
 	for _, e := range entries {
-		what, ok := known[e.name]
-		switch {
-		case strings.HasPrefix(e.name, "dledger-") && e.info.IsDir():
-			what = "DLedger log"
-		case !ok:
+		if !s.dir.knownInRoot(e.name) {
 			s.id.Other = append(s.id.Other, e.name)
 		}
-		if what != "" {
+		if what := known[e.name]; what != "" {
 			s.id.Recognised = append(s.id.Recognised, Recognised{what, e.name})
 		}
 	}
@@ -79,10 +71,10 @@ func (s *survey) config(ctx context.Context) error {
 			s.id.Recognised = append(s.id.Recognised, Recognised{what, path.Join(configDir, e.name)})
 		}
 	}
-	for _, dir := range []string{queueDir} {
-		if inside, err := s.dir.list(dir); err == nil && isRocksDB(inside) {
-			s.id.Recognised = append(s.id.Recognised, Recognised{"queues in RocksDB", dir})
-		}
+	layout, _ := s.dir.Layout() // reading the log reports the error
+	s.id.Modes = layout.parts()
+	if inside, err := s.dir.list(queueDir); err == nil && isRocksDB(inside) && !hasFolder(inside) {
+		s.id.Recognised = append(s.id.Recognised, Recognised{"queues in RocksDB", queueDir})
 	}
 	return nil
 }

@@ -19,6 +19,8 @@ const (
 	MissingUnits Kind = "records without queue unit"
 	// MissingQueue: records of the log whose queue has no files.
 	MissingQueue Kind = "queue without files"
+	// DeletedTopic means that the log still has records of a topic that was deleted.
+	DeletedTopic Kind = "deleted topic"
 	// QueueBehind: the last records of a queue have no unit.
 	QueueBehind Kind = "queue behind the log"
 	// OffsetTwice: two records of the log claim one queue offset.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -12,11 +13,16 @@ import (
 // findLine says which line wrote the directory, from a sample of what it holds and from the note that this module's own
 // store leaves in it, as opening does.
 func (d *Dir) findLine() (*recovery.Identity, error) {
-	id, err := recovery.Identify(d.mapped())
+	_, usesRocksDB := d.fsys.(*plainView)
+	d = d.stored()
+	id, err := derive.Identify(d.mapped())
 	if err != nil { // an index file or checkpoint that is none must not hide what all the rest shows
-		if id, err = recovery.Identify(withoutSome{d.mapped()}); err != nil {
+		if id, err = derive.Identify(withoutSome{d.mapped()}); err != nil {
 			return nil, err
 		}
+	}
+	if usesRocksDB && id.Line != dialect.V53().Name {
+		id.Line, id.Why, id.Certain = dialect.V53().Name, "queues or settings are in RocksDB", true
 	}
 	note := d.note()
 	if _, err := dialect.Parse(note.Dialect); err != nil {
@@ -41,7 +47,7 @@ func (d *Dir) lineAnyway() (*recovery.Identity, error) {
 	if err == nil {
 		return id, nil
 	}
-	id, again := recovery.Identify(patientFS{d.mapped()})
+	id, again := derive.Identify(patientFS{d.stored().mapped()})
 	if again != nil {
 		id = &recovery.Identity{Line: dialect.V49().Name} // as when nothing tells otherwise
 	}

@@ -201,11 +201,18 @@ func (w *logWalk) stopped(l *logFile) (more, ok bool) {
 			w.report(f)
 		}
 	case commitlog.EndZeros:
+		if l.s.stopped { // the end of a DLedger log
+			return false, true
+		}
 		if w.open == nil {
 			w.open = &Finding{Kind: Zeros, Severity: Error, File: l.seg.File, Offset: l.pos(), From: l.s.Offset(), Text: "zeros; "}
 		}
 		if l.resume() {
 			return true, true
+		}
+		if l.s.ledger != nil && w.open.From < l.s.end && l.s.end <= l.seg.End() { // the last entries have lost their records
+			w.open.To, w.open.Text = l.s.end, "zeros instead of the record of a DLedger entry"
+			w.close()
 		}
 		return false, w.unread(l)
 	case commitlog.EndDamage:

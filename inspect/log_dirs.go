@@ -3,6 +3,7 @@ package inspect
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -112,10 +113,19 @@ func (s splitFS) root() ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == commitLogDir })
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == commitLogDir || s.isLogDir(e.Name()) })
 	entries = append(entries, fs.FileInfoToDirEntry(info))
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	return entries, nil
+}
+
+// isLogDir reports whether a top-level name is one of the log's directories.
+func (s splitFS) isLogDir(name string) bool {
+	info, err := fs.Stat(s.FS, name)
+	return err == nil && slices.ContainsFunc(s.log, func(dir fs.FS) bool {
+		other, err := fs.Stat(dir, ".")
+		return err == nil && os.SameFile(info, other)
+	})
 }
 
 // logInfo is a directory under the name of the log's folder.

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/dledger"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -14,7 +16,7 @@ import (
 type logFile struct {
 	seg Segment
 	f   *file
-	s   *commitlog.Scanner
+	s   logScanner
 }
 
 func (d *Dir) openLog(seg Segment) (*logFile, error) {
@@ -22,7 +24,31 @@ func (d *Dir) openLog(seg Segment) (*logFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &logFile{seg, f, commitlog.NewScanner(seg.File, seg.Start, f, seg.Length)}, nil
+	l, err := d.newLogFile(seg, f)
+	if err != nil {
+		f.close()
+	}
+	return l, err
+}
+
+func (d *Dir) newLogFile(seg Segment, f *file) (*logFile, error) {
+	l := &logFile{seg, f, logScanner{Scanner: commitlog.NewScanner(seg.File, seg.Start, f, seg.Length), next: seg.Start}}
+	ledger, err := d.ledger()
+	if ledger == nil || path.Dir(seg.File) != ledger.data {
+		return l, err
+	}
+	l.s.ledger = ledger
+	return l, l.refreshEnd()
+}
+
+// refreshEnd finds the current end of a DLedger log and drops the buffered bytes, which may be older.
+func (l *logFile) refreshEnd() (err error) {
+	if l.seg.End() > l.s.ledger.Last().End() {
+		err = l.s.ledger.Refresh()
+	}
+	l.s.Scanner = commitlog.NewScanner(l.seg.File, l.seg.Start, l.f, l.seg.Length)
+	l.s.end, l.s.headers = l.s.ledger.Last().End(), dledger.NewReader(l.f, l.seg.Start, l.seg.Length)
+	return err
 }
 
 // pos is where the scanner stands, in bytes from the start of the file.
@@ -43,7 +69,7 @@ func (l *logFile) seekFrom(off int64) {
 
 // resume looks for the next record behind the place where the scanner stopped. It does not read holes of sparse files.
 func (l *logFile) resume() bool {
-	if l.s.Ending() != commitlog.EndZeros {
+	if l.s.Ending() != commitlog.EndZeros || l.s.ledger != nil {
 		return l.s.Resume()
 	}
 	data, known := nextData(l.f, l.pos())
@@ -64,7 +90,7 @@ func (l *logFile) resume() bool {
 // checkBlank compares the length that the blank at the present place states with what is left of the file.
 func (l *logFile) checkBlank() (Finding, bool) {
 	var b [commitlog.BlankSize]byte
-	if _, err := l.f.ReadAt(b[:], l.pos()); err != nil {
+	if _, err := l.f.ReadAt(b[:], l.pos()); err != nil || l.s.stopped { // the scanner has checked an end mark
 		return Finding{}, false
 	}
 	says, left := int64(int32(binary.BigEndian.Uint32(b[:]))), l.seg.Length-l.pos()
@@ -164,8 +190,17 @@ func (d *Dir) recordIn(seg Segment, off int64, report func(Finding)) (LogRecord,
 
 // recordAt gives the record at a physical offset in the file. Its slices are valid until the next call.
 func (l *logFile) recordAt(off int64, report func(Finding)) (LogRecord, bool, error) {
+	if l.s.ledger != nil && off >= l.s.end {
+		if err := l.refreshEnd(); err != nil {
+			return LogRecord{}, false, err
+		}
+	}
 	l.s.SeekTo(off)
-	if l.s.Next() {
+	found := l.s.Next()
+	if l.s.Offset() != off { // off is the header of a DLedger entry
+		return LogRecord{}, false, nil
+	}
+	if found {
 		r := LogRecord{File: l.seg.File, Record: *l.s.Record()}
 		if f, bad := l.checkPropertyCRC(); bad {
 			r.Damaged = DamagedCRC

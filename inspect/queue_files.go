@@ -9,7 +9,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -35,6 +34,9 @@ func (f QueueFilter) match(topic string, id int32) bool {
 	return (f.Topic == "" || f.Topic == topic) && (f.Queue == nil || *f.Queue == id)
 }
 
+// sizeSample is how many segments of other topics queueTree lists to infer the segment size.
+const sizeSample = 16
+
 // queueTree lists the queues under one of the three trees, by topic and queue id, and gives the size that all their
 // files were made with. Foreign names and what is wrong with the files of the chosen queues are reported. With an error it gives
 // the queues of the folders that could be listed.
@@ -44,8 +46,7 @@ func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]Que
 		return nil, 0, err
 	}
 	if isRocksDB(topics) {
-		report(Finding{Kind: NotRead, Severity: Warning, File: root, Text: "a RocksDB database, not files of queue units"})
-		return nil, 0, nil
+		topics = d.withoutDatabase(root, topics, report)
 	}
 	var queues []QueueFiles
 	var all []Segment
@@ -58,6 +59,9 @@ func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]Que
 		}
 		if !topic.info.IsDir() {
 			report(foreign(dir, "the folder of a topic is expected here"))
+			continue
+		}
+		if q.Topic != "" && q.Topic != topic.name && len(all) >= sizeSample {
 			continue
 		}
 		silent := func(f Finding) {
@@ -75,6 +79,9 @@ func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]Que
 				queues = append(queues, files)
 			}
 		}
+	}
+	if root == queueDir && d.queuesInRocksDB() { // the segments of the view have no common size
+		return queues, 0, errors.Join(failed...)
 	}
 	size := inferSize(all)
 	for _, files := range queues {
@@ -127,19 +134,6 @@ func (d *Dir) topicQueues(dir, topic string, report func(Finding)) ([]QueueFiles
 func queueID(name string) (int32, bool) {
 	id, err := strconv.ParseInt(name, 10, 32)
 	return int32(id), err == nil && id >= 0 && strconv.FormatInt(id, 10) == name
-}
-
-// isRocksDB says whether a folder is a RocksDB database (formats.md 5.7).
-func isRocksDB(entries []entry) bool {
-	for _, e := range entries {
-		if e.info.IsDir() {
-			continue
-		}
-		if e.name == "CURRENT" || strings.HasPrefix(e.name, "MANIFEST-") || strings.HasSuffix(e.name, ".sst") {
-			return true
-		}
-	}
-	return false
 }
 
 // zeroFile says whether a file is all zeros.

@@ -19,8 +19,15 @@ type Segment struct {
 // End is the address behind the segment's last byte.
 func (s Segment) End() int64 { return s.Start + s.Length }
 
-// segmentsIn lists the segments of one folder in order; the other names in it are findings.
+// segmentsIn lists the segments of a folder in order and reports other names. commitLogDir stands for the whole log.
 func (d *Dir) segmentsIn(dir string, report func(Finding)) ([]Segment, error) {
+	if dir == commitLogDir {
+		return d.logSegments(report)
+	}
+	return d.listSegments(dir, report)
+}
+
+func (d *Dir) listSegments(dir string, report func(Finding)) ([]Segment, error) {
 	entries, err := d.list(dir)
 	if err != nil {
 		return nil, err

@@ -38,7 +38,7 @@ func (d *Dir) kinds(s *Sizes) []sizedFiles {
 	}
 	tree := func(root string) func() ([]Segment, error) {
 		return func() ([]Segment, error) {
-			queues, _, err := d.queueTree(root, QueueFilter{}, silent)
+			queues, _, err := d.stored().queueTree(root, QueueFilter{}, silent)
 			var all []Segment
 			for _, q := range queues {
 				all = append(all, q.Segments...)

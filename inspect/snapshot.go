@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,7 +57,7 @@ type Snapshot struct {
 // Files that are full and are not written any more are shared, the others copied, as far as something is in them; of
 // what was being written at that moment what is not whole is left out. The file abort is copied, lock is not.
 func (d *Dir) Snapshot(ctx context.Context, to SnapshotTarget, report func(Finding)) (*Snapshot, error) {
-	s := &snapshotter{dir: d, to: to, report: report, out: &Snapshot{At: time.Now().UnixMilli(), Clean: !d.exists(recovery.AbortFile)}}
+	s := &snapshotter{dir: d.stored(), to: to, report: report, out: &Snapshot{At: time.Now().UnixMilli(), Clean: !d.exists(recovery.AbortFile)}}
 	for _, part := range []func(context.Context) error{s.config, s.derived, s.log, s.cut} {
 		if err := part(ctx); err != nil {
 			return nil, err
@@ -95,6 +97,9 @@ func (s *snapshotter) derived(ctx context.Context) error {
 	entries, err := s.dir.list(".")
 	if err != nil {
 		return err
+	}
+	if ledger, _ := s.dir.ledger(); ledger != nil && path.Dir(ledger.dir) == commitLogDir {
+		entries = append(entries, entry{name: ledger.dir})
 	}
 	links, err := s.foreignLinks()
 	if err != nil {
@@ -151,6 +156,15 @@ func (s *snapshotter) tree(ctx context.Context, name string) error {
 	}
 	if len(entries) == 0 {
 		return s.to.Mkdir(name)
+	}
+	if slices.Contains(s.dir.allLogFolders(), name) {
+		return nil // the log is copied last
+	}
+	if isRocksDB(entries) {
+		if err := s.copyDatabase(name); err != nil {
+			return err
+		}
+		entries = slices.DeleteFunc(entries, isDatabaseFile)
 	}
 	last := s.lastWritten(name, entries)
 	for _, e := range entries {
@@ -269,7 +283,16 @@ func (s *snapshotter) log(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	last := s.lastWritten(commitLogDir, entries)
+	last, final := int64(-1), int64(math.MaxInt64)
+	for _, seg := range segs {
+		if !s.dir.zeroFile(seg) {
+			last = seg.Start
+		}
+	}
+	if ledger, _ := s.dir.ledger(); ledger != nil {
+		ledger.reportMissing(segs, s.report)
+		final = ledger.CommittedEnd // DLedger may overwrite what is not committed
+	}
 	if len(segs) > 0 {
 		s.out.LogEnd = segs[0].Start
 	}
@@ -278,7 +301,11 @@ func (s *snapshotter) log(ctx context.Context) error {
 			return err
 		}
 		if seg.Start < last {
-			if err := s.share(seg.File, seg.Length); err != nil {
+			transfer := s.share
+			if seg.End() > final {
+				transfer = s.copy
+			}
+			if err := transfer(seg.File, seg.Length); err != nil {
 				return err
 			}
 			s.out.LogEnd = seg.End()

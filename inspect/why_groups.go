@@ -50,11 +50,17 @@ func (w *tracer) checkGroups(ctx context.Context, r *LogRecord) error {
 	if err != nil {
 		return err
 	}
+	waiting, err := w.dir.Waiting(ctx)
+	if err != nil {
+		return err
+	}
 	read := false
 	for _, group := range groups {
 		next, ok := w.offsets.At(topic, group, r.QueueID)
 		what := "group offset of " + group
-		switch {
+		switch due, popped := waiting.Popped[PoppedMessage{group, topic, r.QueueID, r.QueueOffset}]; {
+		case popped:
+			err = w.step(what, StepWaiting, w.offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s", next, timeText(due))
 		case !ok && w.q.Group == "":
 		case !ok:
 			return w.step(what, StepBroken, w.offsets.File(), 0, "none stored for queue %d: the group does not read this queue or has not finished a message in it", r.QueueID)

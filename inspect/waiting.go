@@ -1,0 +1,228 @@
+package inspect
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/rocksdb"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// A 5.x broker notes pops and acknowledgements as records in the revive topic. They wait in the timer first.
+const (
+	reviveTopicPrefix = systopic.SystemPrefix + "REVIVE_LOG_"
+	reviveGroup       = "CID_RMQ_SYS_REVIVE_GROUP"
+)
+
+// Waiting is what a RocketMQ 5 broker has yet to deliver, apart from what the group offsets show.
+type Waiting struct {
+	// Timers counts the timed messages that are neither delivered nor recalled.
+	Timers int
+	// Popped holds the messages that a group has popped and not acknowledged, with the time (ms) when they come back.
+	Popped map[PoppedMessage]int64
+	// TimersInRocksDB is true if the timer keeps its state in rocksdbstore, as 5.5.0 can.
+	TimersInRocksDB bool
+	// RocksDBTransactions counts the open transactions in rocksdbstore.
+	RocksDBTransactions int
+}
+
+// PoppedMessage names a message that a group has popped.
+type PoppedMessage struct {
+	Group       string `json:"groupId"`
+	Topic       string `json:"topicId"`
+	QueueID     int32  `json:"queueId"`
+	QueueOffset int64  `json:"offset"`
+}
+
+// Waiting reads the state of the timer and of POP consumption. Its memory grows with the number of waiting messages.
+func (d *Dir) Waiting(ctx context.Context) (*Waiting, error) {
+	s := &waitingScan{
+		Waiting: Waiting{Popped: make(map[PoppedMessage]int64)},
+		timers:  make(map[string]bool), pops: make(map[pop]int64), acked: make(map[pop]bool),
+	}
+	var err error
+	if s.progress, err = d.timerProgress(0); err != nil {
+		return nil, err
+	}
+	err = errors.Join(d.eachPair(popStateDir, "popState", s.addPopState), d.eachPair(messageStateDir, "timer", s.addTimerState),
+		d.eachPair(messageStateDir, "trans", s.addTransaction))
+	if err == nil {
+		err = s.scanQueues(ctx, d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, waits := range s.timers {
+		if waits {
+			s.Timers++
+		}
+	}
+	for p, due := range s.pops {
+		if !s.acked[p] {
+			s.Popped[p.PoppedMessage] = max(s.Popped[p.PoppedMessage], due)
+		}
+	}
+	return &s.Waiting, nil
+}
+
+type waitingScan struct {
+	Waiting
+	progress timerProgress
+	timers   map[string]bool // by unique key; false once recalled
+	pops     map[pop]int64   // the time of coming back, ms
+	acked    map[pop]bool
+}
+
+// pop is one delivery of a message.
+type pop struct {
+	PoppedMessage
+	time, startOffset int64
+}
+
+// eachPair visits a family of the database in dir, if there is one. Visit reports whether it understood the pair.
+func (d *Dir) eachPair(dir, family string, visit func(rocksdb.Pair) bool) error {
+	if !d.hasDatabase(dir) {
+		return nil
+	}
+	db, err := d.openDatabase(dir)
+	if err != nil {
+		return err
+	}
+	for p, err := range db.Scan(family, nil, nil) {
+		if err != nil {
+			return err
+		}
+		if !visit(p) {
+			return badPair(dir, p)
+		}
+	}
+	return nil
+}
+
+func (s *waitingScan) addPopState(p rocksdb.Pair) bool {
+	var m PoppedMessage
+	if len(p.Key) < 8 || json.Unmarshal(p.Value, &m) != nil {
+		return false
+	}
+	s.Popped[m] = int64(binary.BigEndian.Uint64(p.Key))
+	return true
+}
+
+func (s *waitingScan) addTimerState(p rocksdb.Pair) bool {
+	switch {
+	case len(p.Value) != 8:
+		s.TimersInRocksDB = true
+	case string(p.Key) == "timeline_checkpoint":
+		s.progress.readTime = int64(binary.BigEndian.Uint64(p.Value))
+	case string(p.Key) == "sys_topic_scan_offset_checkpoint":
+		s.progress.enqueued = int64(binary.BigEndian.Uint64(p.Value))
+	}
+	return true
+}
+
+func (s *waitingScan) addTransaction(p rocksdb.Pair) bool {
+	if string(p.Key) != "lastOffsetPy" {
+		s.RocksDBTransactions++
+	}
+	return true
+}
+
+// scanQueues reads the unprocessed records of the timer topic and the revive topic.
+func (s *waitingScan) scanQueues(ctx context.Context, d *Dir) error {
+	topics, err := d.topics()
+	topics = slices.DeleteFunc(topics, func(t string) bool { return t != systopic.Timer && !strings.HasPrefix(t, reviveTopicPrefix) })
+	if err != nil || len(topics) == 0 {
+		return err
+	}
+	var offsets config.ConsumerOffsets
+	if err := d.loadTable(&offsets, func(Finding) {}); err != nil {
+		return err
+	}
+	log := recordReader{dir: d}
+	defer log.close()
+	for _, topic := range topics {
+		for u, err := range d.Queues(ctx, QueueFilter{Topic: topic}, func(Finding) {}) {
+			if err != nil {
+				return err
+			}
+			if last, ok := offsets.At(topic, reviveGroup, u.QueueID); u.IsFiller() || ok && u.Index <= last {
+				continue // the revive group stores the last processed offset, not the next one
+			}
+			r, err := log.at(u.PhysicalOffset)
+			if err != nil {
+				return err
+			}
+			if r != nil {
+				s.addRecord(r)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *waitingScan) addRecord(r *commitlog.Record) {
+	_, pending := s.progress.pending(r)
+	switch recalled := message.Lookup(r.Properties, propertyTimerRecall); {
+	case string(r.Topic) != systopic.Timer:
+		s.addRevive(r)
+	case !pending:
+	case bytes.HasPrefix(message.Lookup(r.Properties, message.PropertyRealTopic), []byte(reviveTopicPrefix)):
+		s.addRevive(r)
+	case recalled != nil: // "topic+key", or only the key
+		s.timers[string(recalled[bytes.IndexByte(recalled, '+')+1:])] = false
+	default:
+		key := cmp.Or(string(message.Lookup(r.Properties, message.PropertyUniqueKey)), r.ID())
+		if _, seen := s.timers[key]; !seen { // a long delay stores the message several times
+			s.timers[key] = true
+		}
+	}
+}
+
+// reviveBody is the body of a record that notes a pop (tag ck) or acknowledgements (tags ack and bAck).
+type reviveBody struct {
+	Topic        string  `json:"t"`
+	Group        string  `json:"c"`
+	QueueID      int32   `json:"q"`
+	StartOffset  int64   `json:"so"`
+	PopTime      int64   `json:"pt"`
+	Invisible    int64   `json:"it"`
+	Count        uint8   `json:"n"`
+	Distances    []int64 `json:"d"` // from StartOffset
+	AckedBits    int64   `json:"bm"`
+	AckedOffset  int64   `json:"ao"`
+	AckedOffsets []int64 `json:"aol"`
+}
+
+func (s *waitingScan) addRevive(r *commitlog.Record) {
+	var b reviveBody
+	if json.Unmarshal(r.Body, &b) != nil {
+		return
+	}
+	at := func(offset int64) pop {
+		return pop{PoppedMessage{b.Group, b.Topic, b.QueueID, offset}, b.PopTime, b.StartOffset}
+	}
+	if string(message.Lookup(r.Properties, message.PropertyTags)) != "ck" {
+		for _, offset := range append(b.AckedOffsets, b.AckedOffset) {
+			s.acked[at(offset)] = true
+		}
+		return
+	}
+	for i := range int(b.Count) {
+		distance := int64(i)
+		if i < len(b.Distances) {
+			distance = b.Distances[i]
+		}
+		if b.AckedBits>>i&1 == 0 {
+			s.pops[at(b.StartOffset+distance)] = b.PopTime + b.Invisible
+		}
+	}
+}
