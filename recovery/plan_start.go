@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -27,7 +28,8 @@ func (p *planner) trusted() bool {
 		return false
 	}
 	p.changed = Fingerprint(p.Queues, p.Index, p.Tx)^GapsFingerprint(p.Log) != h.Fingerprint
-	return !p.changed
+	short := func(w Warning) bool { return w.Kind == mappedfile.ShortSegment || w.Kind == mappedfile.EmptySegment }
+	return !p.changed && !slices.ContainsFunc(p.d.Warnings, short) // only a full recovery pads files
 }
 
 // chooseStart returns the offset where the walk begins, and the reason.

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -94,6 +95,7 @@ func shellPath(name string) string {
 
 // adviceFor fits the advice of a finding to the store that the verb runs on.
 func adviceFor(f inspect.Finding, verb *cobra.Command) string {
+	const skip = `--on-damage skip"`
 	_, todo := f.Advice()
 	dir, logDirs := storeOf(verb)
 	recovers := strings.Contains(todo, `"storectl recover `)
@@ -106,6 +108,8 @@ func adviceFor(f inspect.Finding, verb *cobra.Command) string {
 			todo = `this kind of store is not repaired in place: restore it from a replica, or make a plain copy with "storectl convert DIR --to NEW"`
 		case recovers && id.BatchQueues:
 			todo = "a store with batch queues is not recovered here: restore it from a replica, or keep a copy and let its broker recover it"
+		case strings.Contains(todo, skip) && lacksSegmentSize(verb.Context(), dir, logDirs):
+			todo = strings.Replace(todo, skip, `--on-damage skip --segment-size 1073741824" (RocketMQ's default; use the broker's size)`, 1)
 		}
 	}
 	return strings.Replace(withPaths(todo, verb), " FILE OFFSET", fmt.Sprintf(" %s %d", shellPath(f.File), f.Offset), 1)
@@ -119,6 +123,23 @@ func modesOf(dir string, logDirs []string) *derive.Identity {
 		}
 	}
 	return &derive.Identity{}
+}
+
+// lacksSegmentSize reports whether recover needs --segment-size because the only log file was cut short.
+func lacksSegmentSize(ctx context.Context, dir string, logDirs []string) bool {
+	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: logDirs})
+	if err != nil {
+		return false
+	}
+	id, err := derive.Identify(fsys)
+	if err != nil || !id.CommitLog.Alone {
+		return false
+	}
+	d, _, err := rocketstore.Plan(ctx, dir, &rocketstore.Options{LogDirs: logDirs, Recovery: recovery.Options{OnDamage: recovery.Skip}})
+	if err != nil {
+		return id.CommitLog.Bytes < commitlog.MinSegmentSize
+	}
+	return d.Refused != nil && d.Refused.Kind == recovery.KindMissing
 }
 
 // afterRepair returns what to do after a repair. It recommends recover only if recover would accept the store.

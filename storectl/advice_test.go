@@ -233,3 +233,19 @@ func TestTheConvertCommandOfARefusalWorks(t *testing.T) {
 		mustWork(t, "recover", dir+".new")
 	}
 }
+
+func TestAdviceNamesTheSegmentSizeIfTheOnlyLogFileWasCut(t *testing.T) {
+	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) {
+		h.Remove(planted.Log1)
+		h.Remove(planted.Log2)
+		h.Cut(planted.Log0, h.Record(planted.Normal, 20)+50)
+	})
+	_, refused, _ := call(t, "recover", dir)
+	for _, text := range []string{refused, adviceOfCheck(t, dir)[0].Todo} {
+		commands := commandsIn(t, text)
+		last := commands[len(commands)-1]
+		require.Equal(t, "recover", last[0])
+		last[0] = "plan" // decides the same, without padding the file to 1 GiB
+		mustWork(t, last...)
+	}
+}
