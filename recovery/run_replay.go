@@ -105,8 +105,13 @@ func (r *runner) syncAndCheckpoint(ctx context.Context, live *Dispatcher) error 
 	if r.Index != nil {
 		c.Index = r.Index.FullThrough()
 	}
-	r.Checkpoint = c
-	return WriteCheckpoint(r.FS, c, filePerm)
+	switch err := WriteCheckpoint(r.FS, c, filePerm); {
+	case err == nil:
+		r.Checkpoint = c
+	case !errors.Is(err, syscall.ENOSPC): // the store must open on a full disk; the old checkpoint claims nothing unsynced
+		return err
+	}
+	return nil
 }
 
 // fillVoids turns the units that planVoids found into fillers, unless the replay has repaired them.

@@ -100,7 +100,7 @@ func (a *app) checked(f inspect.Finding, all bool, kinds map[advised]*kindCount)
 	at := advised{f.Kind, todo}
 	k := kinds[at]
 	if k == nil {
-		k = &kindCount{Kind: f.Kind, Severity: f.Severity, Means: means, Todo: todo}
+		k = &kindCount{Kind: f.Kind, Severity: f.Severity, Means: means, Todo: adviceFor(f, a.verb)}
 		kinds[at] = k
 	}
 	k.Count++

@@ -28,7 +28,7 @@ func TestPlanAndRecoverSayWhatTheyDoNotLookAt(t *testing.T) {
 	b[89]++ // in the first body
 	require.NoError(t, os.WriteFile(log, b, 0o600))
 
-	const believed = `(?m)^believed +the log from 0 to \d+ and what is made of it, since the last stop was clean: damage there does not show here; storectl check looks at everything$`
+	const believed = `(?m)^believed +the log from 0 to \d+ and its derived files, since the last stop was clean: damage there does not show here; "storectl check .+" reads everything$`
 	status, out, _ := call(t, "plan", dir)
 	require.Equal(t, statusFine, status)
 	require.Regexp(t, believed, out)
