@@ -260,6 +260,10 @@ func (c *checkIndex) hasKeyHash(r *LogRecord, stored int32) bool {
 	if sameHash(stored, message.HashMore(base, message.Lookup(r.Properties, message.PropertyUniqueKey))) {
 		return true
 	}
+	// 5.5 also indexes the tag, as "topic#T#tag".
+	if tag := message.Lookup(r.Properties, message.PropertyTags); len(tag) > 0 && sameHash(stored, message.HashMore(message.HashMore(base, "T#"), tag)) {
+		return true
+	}
 	for k := range message.Keys(string(message.Lookup(r.Properties, message.PropertyKeys))) {
 		if sameHash(stored, message.HashMore(base, k)) {
 			return true
