@@ -49,7 +49,7 @@ func (a *app) groups() []group {
 			a.identify(), a.check(), a.explain(), a.stat(), a.top(), a.diff(), a.queues(), a.index(), a.tx(), a.plan(), a.report(), a.serve(),
 		}},
 		{"find", "Find messages:", []*cobra.Command{a.cat(), a.get(), a.why(), a.trace(), a.tail()}},
-		{"take", "Take messages out, and in again:", []*cobra.Command{a.export(), a.importRecords(), a.carve(), a.snapshot()}},
+		{"take", "Take messages out, and in again:", []*cobra.Command{a.export(), a.importRecords(), a.carve(), a.snapshot(), a.convert()}},
 		{"mend", "Make files anew, and mend:", []*cobra.Command{a.rebuild(), a.swap(), a.repair(), a.recover(), a.expire()}},
 		{"run", "Run and use brokers:", []*cobra.Command{a.namesrv(), a.broker(), a.put(), a.send(), a.consume(), a.demo(), a.bench()}},
 	}

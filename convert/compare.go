@@ -1,0 +1,91 @@
+package convert
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect"
+)
+
+// compareQueues lists the queues in which the source has a message that the result lacks at the same offset.
+func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Table) {
+	var firsts []inspect.QueueUnit
+	missing := make(map[queueID]int)
+	for u, err := range c.source.Queues(ctx, inspect.QueueFilter{}, ignore) {
+		if err != nil || u.Batch != nil || u.IsFiller() || u.PhysicalOffset < c.logStart || u.PhysicalOffset >= c.keepBefore {
+			continue // surveyQueues has reported the error
+		}
+		if q := queues.Lookup(u.Topic, u.QueueID); q != nil {
+			got, err := q.Get(u.Index)
+			if err == nil && got.Size == u.Size && (c.report.Moved || got.PhysicalOffset == u.PhysicalOffset) {
+				continue
+			}
+		}
+		id := queueID{u.Topic, u.QueueID}
+		if missing[id]++; missing[id] == 1 {
+			firsts = append(firsts, u)
+		}
+	}
+	for _, u := range firsts {
+		c.lostf("units of %s/%d without a usable record: %d, the first at queue offset %d",
+			u.Topic, u.QueueID, missing[queueID{u.Topic, u.QueueID}], u.Index)
+	}
+}
+
+// compare reads the result back, compares its records with the source, and checks the other files against its log.
+func (c *conversion) compare(ctx context.Context) error {
+	result, err := inspect.Open(os.DirFS(c.dir))
+	if err != nil {
+		return err
+	}
+	if err := c.compareLogs(ctx, result); err != nil {
+		return err
+	}
+	for f, err := range result.Check(ctx, inspect.CheckOptions{}) {
+		if err != nil {
+			return err
+		}
+		if f.Severity == inspect.Error {
+			c.lostf("the result fails a check: %s", f)
+		}
+	}
+	return nil
+}
+
+var errDiffers = errors.New("the result differs from the source; if a broker is writing to the source, stop it")
+
+func (c *conversion) compareLogs(ctx context.Context, result *inspect.Dir) error {
+	next, stop := iter.Pull2(result.Log(ctx, inspect.LogRange{}, ignore))
+	defer stop()
+	var wantBytes, gotBytes []byte
+	var compared int64
+	for want, err := range c.source.Log(ctx, inspect.LogRange{}, ignore) {
+		if err != nil {
+			return err
+		}
+		if !c.keeps(&want) {
+			continue
+		}
+		got, err, ok := next()
+		if err != nil {
+			return err
+		}
+		if c.report.Moved {
+			got.PhysicalOffset, got.PreparedTransactionOffset = want.PhysicalOffset, want.PreparedTransactionOffset
+		}
+		wantBytes, gotBytes = want.AppendTo(wantBytes[:0]), encode(gotBytes, &got.Record)
+		if !ok || got.Damaged != "" || !bytes.Equal(wantBytes, gotBytes) {
+			return fmt.Errorf("record at %d: %w", want.PhysicalOffset, errDiffers)
+		}
+		compared++
+	}
+	if _, _, more := next(); more || compared != c.report.Records {
+		return errDiffers
+	}
+	return nil
+}

@@ -1,0 +1,161 @@
+// Package convert turns a store of any 4.x or 5.x broker mode into a plain store: one commit log folder, queue files and
+// JSON settings. Real RocketMQ and this module both open the result. The source is only read.
+//
+//	source, err := inspect.Open(os.DirFS("store"))
+//	...
+//	report, err := convert.Store(ctx, source, "plain", nil)
+//
+// Queue offsets never change. Physical offsets change if the log has DLedger entries or records are left out. The new log
+// then starts after the end of the old one, and a table under config keeps old message ids valid for this module.
+package convert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Options configure [Store]. The zero value, and nil, mean the defaults.
+type Options struct {
+	// Dialect is the line that will open the result, "4.9" or "5.3". Default: the line that wrote the source.
+	Dialect string
+	// DropUncommitted leaves out the DLedger entries after the saved committed index. That index is up to three seconds
+	// old, so acknowledged messages may be among them. Default: keep them.
+	DropUncommitted bool
+	// QueueSegmentSize is the length of the new queue segments in bytes. Default: as in the source, or 6,000,000.
+	QueueSegmentSize int64
+	// DelayLevels is messageDelayLevel. It matters only for delayed messages that have no queue unit in the source.
+	DelayLevels string
+}
+
+// Report describes a finished conversion.
+type Report struct {
+	Dialect string `json:"dialect"`
+	Records int64  `json:"records"`
+	Queues  int    `json:"queues"`
+	// Moved is true if the records have new physical offsets.
+	Moved bool `json:"moved"`
+	// Lost lists what the source has and the result lacks. It is empty after a complete conversion.
+	Lost []string `json:"lost"`
+	// Notes explain the choices that were made, and the settings that a broker needs.
+	Notes []string `json:"notes"`
+}
+
+// Store converts source into the new directory dir and compares the two. Stop the source's broker first. The directory
+// appears only when it is complete and durable; until then its name ends in ".partial".
+func Store(ctx context.Context, source *inspect.Dir, dir string, o *Options) (*Report, error) {
+	dir = filepath.Clean(dir)
+	if _, err := os.Lstat(dir); err == nil {
+		return nil, fmt.Errorf("%s: %w: a conversion creates a new directory", dir, fs.ErrExist)
+	}
+	c := &conversion{source: source, dir: dir + ".partial", report: Report{Lost: []string{}, Notes: []string{}}}
+	if o != nil {
+		c.opts = *o
+	}
+	deriver, release, err := source.Deriver(c.opts.DelayLevels, func(f inspect.Finding) { c.notef("%s", f.Text) })
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	c.deriver = deriver
+	if err := c.plan(ctx); err != nil {
+		return nil, err
+	}
+	if err := os.Mkdir(c.dir, dirMode); errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("%w: remove it if an interrupted conversion left it", err)
+	} else if err != nil {
+		return nil, err
+	}
+	if err = c.write(ctx); err == nil {
+		err = os.Rename(c.dir, dir)
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(c.dir))
+	}
+	parent, err := mappedfile.OpenDir(filepath.Dir(dir), nil)
+	if err != nil {
+		return nil, err
+	}
+	return &c.report, errors.Join(parent.SyncDir("."), closeFS(parent))
+}
+
+const (
+	dirMode  = 0o750
+	fileMode = 0o640
+)
+
+// conversion is one run of Store.
+type conversion struct {
+	source  *inspect.Dir
+	opts    Options
+	deriver *derive.Deriver
+	report  Report
+
+	// Set by plan.
+	rules            *dialect.Dialect // of the result
+	layout           inspect.Layout
+	sizes            inspect.Sizes
+	logStart, logEnd int64 // of the source's segments
+	keepBefore       int64 // records from this physical offset on are dropped on request
+	queues           map[queueID]*sourceQueue
+
+	dir    string
+	target mappedfile.FS
+}
+
+func (c *conversion) write(ctx context.Context) (err error) {
+	if c.target, err = mappedfile.OpenDir(c.dir, nil); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, closeFS(c.target)) }()
+	for _, step := range []func(context.Context) error{c.writeMessages, c.writeSettings, c.copyState, c.compare} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return fs.WalkDir(os.DirFS(c.dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && e.IsDir() {
+			err = c.target.SyncDir(name)
+		}
+		return err
+	})
+}
+
+func closeFS(fsys mappedfile.FS) error {
+	if closer, ok := fsys.(io.Closer); ok {
+		return closer.Close()
+	}
+	return nil
+}
+
+func (c *conversion) targetIs5() bool { return c.report.Dialect == "5.3" }
+
+// maxLost limits Report.Lost, since a ruined log has millions of findings.
+const maxLost = 1000
+
+func (c *conversion) lostf(format string, args ...any) {
+	switch text := fmt.Sprintf(format, args...); {
+	case len(c.report.Lost) > maxLost || slices.Contains(c.report.Lost, text):
+	case len(c.report.Lost) == maxLost:
+		c.report.Lost = append(c.report.Lost, "more than can be listed; run storectl check on the source")
+	default:
+		c.report.Lost = append(c.report.Lost, text)
+	}
+}
+
+func (c *conversion) notef(format string, args ...any) {
+	c.report.Notes = append(c.report.Notes, fmt.Sprintf(format, args...))
+}
+
+// ignore is for the second and later passes over the source. The first pass reports the findings.
+func ignore(inspect.Finding) {}

@@ -1,0 +1,113 @@
+package convert
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// output is a new file that is written from start to end.
+type output struct {
+	*bufio.Writer
+	file mappedfile.File
+}
+
+func create(fsys mappedfile.FS, name string) (*output, error) {
+	if err := fsys.MkdirAll(path.Dir(name), dirMode); err != nil {
+		return nil, err
+	}
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, fileMode)
+	if err != nil {
+		return nil, err
+	}
+	return &output{bufio.NewWriterSize(io.NewOffsetWriter(f, 0), 64<<10), f}, nil
+}
+
+// close makes the file durable. It accepts nil.
+func (o *output) close() error {
+	if o == nil {
+		return nil
+	}
+	return errors.Join(o.Flush(), o.file.Sync(), o.file.Close())
+}
+
+// logWriter writes the new commit log. Unlike an append to a [commitlog.Log], it keeps store times and queue offsets.
+type logWriter struct {
+	fsys        mappedfile.FS
+	segmentSize int64
+	next, limit int64 // physical offsets of the next record and of the segment's end
+	segment     *output
+	table       *output // of moved records; nil if the records keep their offsets
+	tableSize   int64
+	buf         []byte
+}
+
+// append writes r, and updates the physical offsets in r.
+func (w *logWriter) append(r *commitlog.Record) error {
+	room := int64(r.Size) + commitlog.BlankSize
+	if room > w.segmentSize {
+		return fmt.Errorf("%d bytes do not fit into a segment of %d", r.Size, w.segmentSize)
+	}
+	if w.table != nil && w.next+room > w.limit || w.table == nil && r.PhysicalOffset >= w.limit {
+		if err := w.roll(); err != nil {
+			return err
+		}
+	}
+	if w.table != nil {
+		if err := w.move(r); err != nil {
+			return err
+		}
+	}
+	w.buf = encode(w.buf, r)
+	w.next += int64(len(w.buf))
+	_, err := w.segment.Write(w.buf)
+	return err
+}
+
+// encode overwrites buf with the record. It renews the CRC property, which covers the physical offsets.
+func encode(buf []byte, r *commitlog.Record) []byte {
+	buf = r.AppendTo(buf[:0])
+	if _, _, ok := commitlog.PropertyCRC(buf); ok {
+		buf = commitlog.AppendPropertyCRC(buf[:len(buf)-commitlog.PropertyCRCSize])
+	}
+	return buf
+}
+
+func (w *logWriter) move(r *commitlog.Record) (err error) {
+	w.buf = moved.AppendRow(w.buf[:0], r.PhysicalOffset, w.next)
+	r.PhysicalOffset, w.tableSize = w.next, w.tableSize+moved.RowSize
+	if _, err = w.table.Write(w.buf); err != nil || r.PreparedTransactionOffset == 0 && r.SysFlag.Transaction() != message.FlagCommit {
+		return err
+	}
+	if err = w.table.Flush(); err == nil {
+		r.PreparedTransactionOffset, err = moved.Search(w.table.file, w.tableSize, r.PreparedTransactionOffset)
+	}
+	return err
+}
+
+// roll closes the current segment with a blank and starts the next one.
+func (w *logWriter) roll() (err error) {
+	if left := w.limit - w.next; left >= commitlog.BlankSize {
+		_, err = w.segment.Write(commitlog.AppendBlank(nil, int(left)))
+	}
+	err = errors.Join(err, w.segment.close())
+	if w.segment = nil; err != nil {
+		return err
+	}
+	w.next, w.limit = w.limit, w.limit+w.segmentSize
+	if w.segment, err = create(w.fsys, path.Join(recovery.CommitLogDir, mappedfile.SegmentName(w.next))); err != nil {
+		return err
+	}
+	return w.segment.file.Truncate(w.segmentSize)
+}
+
+func (w *logWriter) close() error { return errors.Join(w.segment.close(), w.table.close()) }

@@ -1,0 +1,130 @@
+package convert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// maxMappedQueues limits the queue segments that are open at a time.
+const maxMappedQueues = 8192
+
+// writeMessages writes the log, the queues, the index and the checkpoint.
+func (c *conversion) writeMessages(ctx context.Context) (err error) {
+	log := &logWriter{fsys: c.target, segmentSize: c.sizes.CommitLog, next: c.logStart}
+	defer func() { err = errors.Join(err, log.close()) }()
+	if c.report.Moved {
+		log.next = roundUp(c.logEnd, log.segmentSize)
+		if log.table, err = create(c.target, moved.File); err != nil {
+			return err
+		}
+	}
+	log.limit = log.next
+	if err := log.roll(); err != nil {
+		return err
+	}
+	queues, err := consumequeue.OpenTable(c.target, recovery.QueueDir, &consumequeue.Options{
+		SegmentSize: cmp.Or(c.opts.QueueSegmentSize, c.sizes.Queue), MaxHole: derive.MaxHole, Budget: mappedfile.FitBudget(maxMappedQueues, nil),
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, queues.Close()) }()
+	if c.sizes.Queue != queues.SegmentSize() {
+		c.sizes.Queue = queues.SegmentSize()
+		c.notef("a real broker needs mappedFileSizeConsumeQueue=%d for the new queue files (see --queue-segment-size)", c.sizes.Queue)
+	}
+	keys, err := index.Open(c.target, recovery.IndexDir, &index.Options{Slots: c.sizes.IndexSlots, Entries: c.sizes.IndexEntries, Dialect: c.rules})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, keys.Close()) }()
+	if err := c.copyRecords(ctx, log, queues, recovery.NewIndexSink(keys, c.deriver, 0)); err != nil {
+		return err
+	}
+	if err := c.keepExpiredQueues(queues); err != nil {
+		return err
+	}
+	c.compareQueues(ctx, queues)
+	return queues.Sync(0)
+}
+
+func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *consumequeue.Table, keys recovery.Sink) error {
+	var record commitlog.Record
+	var derived derive.Derived
+	var lastTime int64
+	place := func(p derive.Placement) error { return c.appendUnit(queues, p, record.PhysicalOffset) }
+	for r, err := range c.source.Log(ctx, inspect.LogRange{}, ignore) {
+		if err != nil {
+			return err
+		}
+		if !c.keeps(&r) {
+			continue
+		}
+		record, lastTime = r.Record, max(lastTime, r.StoreTimestamp)
+		c.deriver.Derive(&record, &derived) // before the move: stored delivery times are matched by the old offset
+		if err = log.append(&record); err == nil {
+			err = cmp.Or(derived.Units(&record, place), keys.Apply(&record))
+		}
+		if err != nil {
+			return fmt.Errorf("record at %d: %w", r.PhysicalOffset, err)
+		}
+	}
+	if err := keys.Sync(ctx); err != nil {
+		return err
+	}
+	return recovery.WriteCheckpoint(c.target, recovery.Checkpoint{Physic: lastTime, Logics: lastTime, Index: lastTime}, fileMode)
+}
+
+// appendUnit appends the unit of a source record that is now at newOffset.
+func (c *conversion) appendUnit(queues *consumequeue.Table, p derive.Placement, newOffset int64) (err error) {
+	source := c.queue(p.Topic, p.QueueID)
+	if source.batch || p.Unit.PhysicalOffset < source.deletedBefore {
+		return nil
+	}
+	q := queues.LookupBytes(p.Topic, p.QueueID)
+	if q == nil {
+		if q, err = queues.Ensure(string(p.Topic), p.QueueID); err != nil && !errors.Is(err, consumequeue.ErrName) {
+			return err
+		}
+	}
+	if err != nil || !derive.InRange(p.QueueOffset) || p.QueueOffset < source.newEnd ||
+		source.newEnd > 0 && !c.deriver.Believes(p, source.newEnd, source.lastPlaced) {
+		c.lostf("the record at %d is copied but not queued: offset %d of %s/%d is taken or impossible",
+			p.Unit.PhysicalOffset, p.QueueOffset, p.Topic, p.QueueID)
+		return nil
+	}
+	source.newEnd, source.lastPlaced = p.QueueOffset+1, p.Unit.End()
+	p.Unit.PhysicalOffset = newOffset
+	return q.Append(p.QueueOffset, p.Unit)
+}
+
+// keepExpiredQueues copies the last unit of each queue whose records have all expired, so that its offsets continue.
+func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
+	for id, source := range c.queues {
+		if source.newEnd == 0 && source.end > 0 && !source.batch && source.last.PhysicalOffset < c.logStart {
+			q, err := queues.Ensure(id.topic, id.id)
+			if err == nil {
+				err = q.Append(source.end-1, source.last)
+			}
+			if err != nil {
+				return err
+			}
+			source.newEnd = source.end
+		}
+		if source.newEnd > 0 {
+			c.report.Queues++
+		}
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package convert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+const configDir = "config"
+
+// writeSettings copies the files under config and adapts them to the result.
+func (c *conversion) writeSettings(ctx context.Context) error {
+	entries, err := fs.ReadDir(c.source.FS(), configDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := c.target.MkdirAll(configDir, dirMode); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := c.copySetting(ctx, path.Join(configDir, e.Name()), e.IsDir()); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(c.adaptTopics(), c.adaptOffsets()); err != nil {
+		return err
+	}
+	c.load(&config.SubscriptionGroups{})
+	if !c.targetIs5() {
+		c.reportMember("config/subscriptionGroup.json", "forbiddenTable.", "the topics that single groups may not read")
+		c.reportMember("config/topicQueueMapping.json", "topicQueueMappingInfoMap.", "the mappings of static topics")
+	}
+	marker := &config.Marker{
+		Dialect: c.rules.Name, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
+		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: c.opts.DelayLevels,
+	}
+	if old, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS())); err == nil {
+		marker.DelayLevels = cmp.Or(marker.DelayLevels, old.DelayLevels)
+	}
+	return config.SaveMarker[mappedfile.File](c.target, marker)
+}
+
+func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) error {
+	switch {
+	case strings.HasPrefix(name, config.MarkerFile), strings.HasPrefix(name, "config/timer") && !c.targetIs5():
+	case slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool { return db.Path == name }):
+	case name == moved.File && c.report.Moved:
+		c.lostf("the offset message ids from before the previous conversion")
+	case isDir:
+		c.lostf("%s: unknown folder of settings", name)
+	default:
+		err := c.copyTree(ctx, name)
+		if !errors.Is(err, errUnreadable) {
+			return err
+		}
+		c.lostf("%v", err)
+	}
+	return nil
+}
+
+// load reads a table of the result and reports whether that worked.
+func (c *conversion) load(t config.Table) bool {
+	notice, err := config.Load[mappedfile.File](c.target, t)
+	if err != nil {
+		c.lostf("settings that cannot be read: %v", err)
+	} else if notice != nil {
+		c.lostf("the latest changes to %s: %s", t.File(), notice.Text)
+	}
+	return err == nil
+}
+
+// reportMember lists a setting that only 5.x knows, if a file has values under the given path.
+func (c *conversion) reportMember(file, prefix, what string) {
+	b, _ := fs.ReadFile(c.source.FS(), file) // copySetting has reported the error
+	values, _ := config.Values(file, b)
+	for name := range values {
+		if strings.HasPrefix(name, prefix) {
+			c.lostf("%s: 4.9 ignores %s", file, what)
+		}
+	}
+}
+
+// adaptTopics rewrites topics of 5.x in the form of 4.9, if the result is for 4.9.
+func (c *conversion) adaptTopics() error {
+	var topics config.Topics
+	if !c.load(&topics) || c.targetIs5() || c.deriver.Dialect.Name == c.rules.Name || topics.Table.Len() == 0 {
+		return nil
+	}
+	plain := config.Topics{Header: config.Header{Line: c.rules.Name, Version: topics.Version}}
+	for name, t := range topics.Table.All() {
+		for key, value := range t.Attributes.All() {
+			c.lostf("attribute %s=%s of topic %s: 4.9 has no topic attributes", key, value, name)
+		}
+		plain.Table.Set(name, &config.Topic{
+			Name: name, ReadQueues: t.ReadQueues, WriteQueues: t.WriteQueues, Perm: t.Perm, FilterType: t.FilterType, SysFlag: t.SysFlag, Order: t.Order,
+		})
+	}
+	return config.Save[mappedfile.File](c.target, &plain)
+}
+
+// adaptOffsets lowers the progress in queues that have become shorter. Otherwise readers would skip the next messages.
+func (c *conversion) adaptOffsets() (err error) {
+	var groups config.ConsumerOffsets
+	if c.load(&groups) {
+		changed := false
+		for key, offsets := range groups.Table.All() {
+			topic, group := config.SplitKey(key)
+			changed = c.lowerOffsets("group "+group, topic, offsets, 0) || changed
+		}
+		if changed {
+			err = config.Save[mappedfile.File](c.target, &groups)
+		}
+	}
+	var delays config.DelayOffsets
+	if err == nil && c.load(&delays) && c.lowerOffsets("delayed delivery", systopic.Schedule, &delays.Table, 1) {
+		err = config.Save[mappedfile.File](c.target, &delays)
+	}
+	return err
+}
+
+// lowerOffsets reports whether it changed an offset. firstKey is the key of queue 0.
+func (c *conversion) lowerOffsets(reader, topic string, offsets *config.Offsets, firstKey int32) (changed bool) {
+	for key, offset := range offsets.All() {
+		if q := c.queues[queueID{topic, key - firstKey}]; q != nil && !q.batch && q.newEnd < min(q.end, offset) {
+			c.notef("%s continues at the new end of %s/%d, offset %d instead of %d", reader, topic, key-firstKey, q.newEnd, offset)
+			offsets.Set(key, q.newEnd)
+			changed = true
+		}
+	}
+	return changed
+}

@@ -1,0 +1,179 @@
+package convert
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/internal/rocksdb"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+const timerLogDir = "timerlog"
+
+// copyState handles everything in the source's root apart from log, queues, index and settings.
+func (c *conversion) copyState(ctx context.Context) error {
+	waiting, err := c.source.Waiting(ctx)
+	if err != nil {
+		c.lostf("the state of timers and POP consumers could not be read: %v", err)
+		waiting = &inspect.Waiting{}
+	}
+	c.reportWaiting(waiting)
+	entries, err := fs.ReadDir(c.source.FS(), ".")
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !c.shouldCopy(e.Name(), waiting) {
+			continue
+		}
+		if err := c.copyTree(ctx, e.Name()); err != nil {
+			return err
+		}
+	}
+	if c.layout.DLedger != "" || len(c.layout.LogFolders) > 0 || c.layout.RocksDBQueues {
+		c.notef("start the broker without its settings for DLedger, RocksDB or several log directories")
+	}
+	return nil
+}
+
+func (c *conversion) reportWaiting(w *inspect.Waiting) {
+	report, fate := c.lostf, "4.9 never delivers them"
+	if c.targetIs5() {
+		report, fate = c.notef, "only a real 5.x broker delivers them"
+	}
+	if w.Timers > 0 {
+		report("messages that wait in the timer: %d; %s", w.Timers, fate)
+	}
+	if len(w.Popped) > 0 {
+		report("messages that POP consumers have not acknowledged: %d; %s again", len(w.Popped), fate)
+	}
+	if w.TimersInRocksDB && c.targetIs5() {
+		c.lostf("the timer's progress in rocksdbstore: a broker may deliver timed messages a second time")
+	}
+	if w.RocksDBTransactions > 0 {
+		c.lostf("open transactions in rocksdbstore: %d; no broker will ask their producers for the outcome", w.RocksDBTransactions)
+	}
+}
+
+// shouldCopy reports whether a top-level name is copied as it is. It lists what is left out, where that matters.
+func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
+	switch strings.TrimSuffix(name, ".bak") {
+	case recovery.CommitLogDir, recovery.QueueDir, recovery.ExtensionDir, recovery.IndexDir, configDir, c.layout.DLedger,
+		recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile, "lost+found", "rocksdbstore":
+	case "timerwheel", timerLogDir:
+		return c.targetIs5()
+	case "kvStore":
+		if c.targetIs5() && len(waiting.Popped) > 0 {
+			c.notef("the POP state stays in kvStore; keep popConsumerKVServiceEnable=true until those messages are acknowledged")
+			return true
+		}
+	case "epochFileCheckpoint", "brokerIdentity":
+		c.notef("%s is left out: the result is for a broker without enableControllerMode", name)
+	case recovery.BatchQueueDir, "compaction", "tiered_index_file":
+		if c.targetIs5() && !c.report.Moved {
+			return true
+		}
+		if c.holdsData(name) {
+			c.lostf("%s: these files need 5.x and unchanged physical offsets", name)
+		}
+	default:
+		if slices.Contains(c.layout.LogFolders, name) {
+			break
+		}
+		report := c.notef
+		if c.holdsData(name) {
+			report = c.lostf
+		}
+		report("%s is left out: it is not part of a plain store", name)
+	}
+	return false
+}
+
+// holdsData reports whether a folder may have segments or a database at any depth.
+func (c *conversion) holdsData(dir string) (found bool) {
+	err := fs.WalkDir(c.source.FS(), dir, func(name string, _ fs.DirEntry, err error) error {
+		_, isSegment := mappedfile.ParseSegmentName(path.Base(name))
+		found = found || isSegment || rocksdb.Marks(path.Base(name))
+		return err
+	})
+	return found || err != nil
+}
+
+var errUnreadable = errors.New("cannot be read")
+
+// copyTree copies a file, or the files under a folder.
+func (c *conversion) copyTree(ctx context.Context, root string) error {
+	return fs.WalkDir(c.source.FS(), root, func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			return fmt.Errorf("%s %w: %w", name, errUnreadable, err)
+		case e.Type().IsRegular():
+			return c.copyFile(name)
+		case !e.IsDir():
+			c.lostf("%s is left out: it is not a regular file", name)
+		}
+		return nil
+	})
+}
+
+// A unit of the timer log starts with its size, and holds the physical offset of its record.
+const (
+	timerUnitSize = 52
+	timerOffsetAt = 28
+)
+
+// copyFile copies a file and leaves holes for zeros.
+func (c *conversion) copyFile(name string) error {
+	from, err := c.source.FS().Open(name)
+	if err != nil {
+		return fmt.Errorf("%s %w: %w", name, errUnreadable, err)
+	}
+	defer func() { _ = from.Close() }() // the file was only read
+	to, err := create(c.target, name)
+	if err != nil {
+		return err
+	}
+	var chunk bytes.Buffer
+	for at := int64(0); ; at += int64(chunk.Len()) {
+		chunk.Reset()
+		if n, err := chunk.ReadFrom(io.LimitReader(from, 1024*timerUnitSize)); n == 0 || err != nil {
+			return errors.Join(err, to.file.Truncate(at), to.close())
+		}
+		b := chunk.Bytes()
+		if c.report.Moved && path.Dir(name) == timerLogDir {
+			err = c.moveTimerUnits(b)
+		}
+		if err == nil && bytes.Count(b, []byte{0}) < len(b) {
+			_, err = to.file.WriteAt(b, at)
+		}
+		if err != nil {
+			return errors.Join(err, to.close())
+		}
+	}
+}
+
+func (c *conversion) moveTimerUnits(b []byte) error {
+	be := binary.BigEndian
+	for ; len(b) >= timerUnitSize && be.Uint32(b) == timerUnitSize && be.Uint32(b[12:]) != commitlog.MagicBlank; b = b[timerUnitSize:] {
+		now, err := moved.Resolve(c.target, int64(be.Uint64(b[timerOffsetAt:])))
+		if err != nil {
+			return err
+		}
+		be.PutUint64(b[timerOffsetAt:], uint64(now))
+	}
+	return nil
+}
