@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
@@ -62,7 +63,9 @@ func Store(ctx context.Context, source *inspect.Dir, dir string, o *Options) (*R
 	if o != nil {
 		c.opts = *o
 	}
-	deriver, release, err := source.Deriver(c.opts.DelayLevels, func(f inspect.Finding) { c.notef("%s", f.Text) })
+	deriver, release, err := source.Deriver(c.opts.DelayLevels, func(f inspect.Finding) {
+		c.notef("%s: missing delivery times are computed with the default levels; if the broker had others, use --delay-levels", f.File)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -111,6 +114,8 @@ type conversion struct {
 
 	dir    string
 	target mappedfile.FS
+	// clean tells the first opening that all records are dispatched. Otherwise it would queue deleted topics again.
+	clean config.CleanStop
 }
 
 func (c *conversion) write(ctx context.Context) (err error) {

@@ -16,7 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/convert"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
@@ -224,4 +226,27 @@ func TestFailedConversionLeavesNothing(t *testing.T) {
 	left, err := os.ReadDir(parent)
 	require.NoError(t, err)
 	require.Empty(t, left)
+}
+
+func TestTopicThatWasCreatedAgainServesOnlyItsNewMessages(t *testing.T) {
+	var log, units []byte
+	for i, offset := range []int64{0, 1, 2, 0, 1} {
+		r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), Flag: int32(i), QueueOffset: offset, PhysicalOffset: int64(len(log))}
+		r.Size, r.BornTimestamp, r.StoreTimestamp = int32(r.EncodedSize()), 1.7e12, 1.7e12
+		if log = r.AppendTo(log); i >= 3 {
+			units = consumequeue.Unit{PhysicalOffset: r.PhysicalOffset, Size: r.Size}.AppendTo(units)
+		}
+	}
+	source := t.TempDir()
+	for dir, b := range map[string][]byte{"commitlog": log, "consumequeue/T/0": units} {
+		require.NoError(t, os.MkdirAll(filepath.Join(source, dir), 0o750))
+		require.NoError(t, os.WriteFile(filepath.Join(source, dir, mappedfile.SegmentName(0)), append(b, make([]byte, 20480-len(b))...), 0o600))
+	}
+	dir, report := run(t, source, convert.Options{})
+	require.Empty(t, report.Lost)
+	got, err := openStore(t, dir).Get(t.Context(), rocketstore.GetRequest{Topic: "T"})
+	require.NoError(t, err)
+	defer got.Release()
+	require.Len(t, got.Records, 2)
+	require.EqualValues(t, 3, got.Records[0].Flag)
 }

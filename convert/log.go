@@ -45,6 +45,7 @@ type logWriter struct {
 	fsys        mappedfile.FS
 	segmentSize int64
 	next, limit int64 // physical offsets of the next record and of the segment's end
+	last        int64 // physical offset of the last record, or -1
 	segment     *output
 	table       *output // of moved records; nil if the records keep their offsets
 	tableSize   int64
@@ -68,7 +69,7 @@ func (w *logWriter) append(r *commitlog.Record) error {
 		}
 	}
 	w.buf = encode(w.buf, r)
-	w.next += int64(len(w.buf))
+	w.last, w.next = w.next, w.next+int64(len(w.buf))
 	_, err := w.segment.Write(w.buf)
 	return err
 }

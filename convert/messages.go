@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/inspect"
@@ -21,7 +22,7 @@ const maxMappedQueues = 8192
 
 // writeMessages writes the log, the queues, the index and the checkpoint.
 func (c *conversion) writeMessages(ctx context.Context) (err error) {
-	log := &logWriter{fsys: c.target, segmentSize: c.sizes.CommitLog, next: c.logStart}
+	log := &logWriter{fsys: c.target, segmentSize: c.sizes.CommitLog, next: c.logStart, last: -1}
 	defer func() { err = errors.Join(err, log.close()) }()
 	if c.report.Moved {
 		log.next = roundUp(c.logEnd, log.segmentSize)
@@ -56,6 +57,9 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 		return err
 	}
 	c.compareQueues(ctx, queues)
+	c.clean = config.CleanStop{
+		LogEnd: log.next, Dispatched: log.next, LastRecord: log.last, Fingerprint: recovery.Fingerprint(queues, keys, nil),
+	}
 	return queues.Sync(0)
 }
 

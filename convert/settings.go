@@ -42,7 +42,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	}
 	marker := &config.Marker{
 		Dialect: c.rules.Name, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
-		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: c.opts.DelayLevels,
+		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: c.opts.DelayLevels, Clean: &c.clean,
 	}
 	if old, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS())); err == nil {
 		marker.DelayLevels = cmp.Or(marker.DelayLevels, old.DelayLevels)

@@ -42,7 +42,10 @@ func (c *conversion) copyState(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.layout.DLedger != "" || len(c.layout.LogFolders) > 0 || c.layout.RocksDBQueues {
+	inRocksDB := slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool {
+		return db.Path == recovery.QueueDir || path.Dir(db.Path) == configDir
+	})
+	if c.layout.DLedger != "" || len(c.layout.LogFolders) > 0 || inRocksDB {
 		c.notef("start the broker without its settings for DLedger, RocksDB or several log directories")
 	}
 	return nil

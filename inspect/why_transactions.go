@@ -155,6 +155,11 @@ func (w *tracer) followTimer(r *LogRecord, delivered bool) error {
 	if err != nil {
 		return err
 	}
+	for i := range w.copies {
+		if recall := &w.copies[i]; !delivered && message.Lookup(recall.Properties, propertyTimerRecall) != nil {
+			return w.stepAt(r, "timer", StepBroken, "%s: the producer recalled it with the record at %d", describeRecord(&r.Record), recall.PhysicalOffset)
+		}
+	}
 	due, pending := progress.pending(&r.Record)
 	if pending && !delivered {
 		return w.stepAt(r, "timer", StepWaiting, "%s, due %s: only RocketMQ 5 delivers timer messages", describeRecord(&r.Record), timeText(due))

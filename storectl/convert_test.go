@@ -66,3 +66,10 @@ func TestConvertExitStatus(t *testing.T) {
 		require.Equal(t, tt.status, status, tt.args)
 	}
 }
+
+func TestWhyKnowsPoppedAndRecalledMessages(t *testing.T) {
+	_, out, _ := call(t, "why", golden.UnpackMode(t, "pop-kv-5.3.3"), "AmberTasks", "0", "5")
+	require.Contains(t, out, "not acknowledged")
+	_, out, _ = call(t, "why", golden.UnpackMode(t, "timer-waiting-5.3.3"), "rmq_sys_wheel_timer", "0", "3")
+	require.Contains(t, out, "recalled")
+}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Case is a store directory that was built to ask one question, with the answer.
+// Case is a store directory that was built to test one situation, with the expected outcome.
 type Case struct {
 	ID    string
 	Title string

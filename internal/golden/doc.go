@@ -1,8 +1,8 @@
-// Package golden gives tests the store directories that real RocketMQ brokers and earlier releases of this module wrote
-// (testdata/stores) and the damaged ones that were built for one question each (testdata/cases), with a typed
-// view of what is known of each.
+// Package golden provides test stores and their expected contents. Real brokers and earlier releases of this module wrote
+// those in testdata/stores and testdata/modes. The stores in testdata/cases were damaged on purpose, each to test one
+// situation.
 //
-// It is imported by tests only. Everything it hands out lies in a temporary directory of the test, except what
-// [Load] gives, which is only read. Two forms of expected.json exist, that of the 3.1.4 stores and that of 4.9.7 and
-// 5.3.3; [Expected] is the same view of both.
+// Only tests import this package. Each store is a copy in a temporary directory of the test.
+// expected.json has one form for 3.1.4 and another for later versions;
+// [Expected] reads both.
 package golden

@@ -31,18 +31,18 @@ type Record struct {
 	RecordMD5                 string            // of all StoreSize bytes; "" for 3.1.4
 
 	CRCWrong bool // the body does not match BodyCRC
-	// DecodedBytes is not 0 where the fields add up to another length than StoreSize: a torn record that 3.1.4 takes.
+	// DecodedBytes is the sum of the fields if that differs from StoreSize, as in a torn record that 3.1.4 accepts.
 	DecodedBytes int32
 	// PlainLength and PlainMD5 are of the body after decompression; 0 and "" for a body that is not compressed.
 	PlainLength int32
 	PlainMD5    string
 }
 
-// Whole says whether the record is undamaged.
+// Whole reports whether the record is undamaged.
 func (r *Record) Whole() bool { return !r.CRCWrong && !r.Torn() }
 
-// Torn says whether the record's lengths do not add up to its size, since what follows its body was lost: all that is
-// sure of it is that it is damaged. A record that is neither torn nor whole has a wrong CRC only.
+// Torn reports whether the record's lengths do not add up, because the bytes after its body were lost.
+// A record that is neither torn nor whole has only a wrong CRC.
 func (r *Record) Torn() bool { return r.DecodedBytes != 0 || r.Topic == "" }
 
 // Blank is a filler at the end of a commit log file.
@@ -51,10 +51,10 @@ type Blank struct {
 	Size           int32 // as its size field says: all that was left of the file
 }
 
-// Segment is what a plain scan of one commit log file came to. It checks no CRC, so it goes past damage.
+// Segment is the result of scanning one commit log file. The scan checks no CRC, so it continues past damage.
 type Segment struct {
 	File string // commitlog/<20 digits>
-	End  int64  // physical offset behind the last record
+	End  int64  // physical offset after the last record
 	Why  string // "blank record", "zero size" or, for a file that was cut short, another text
 }
 
@@ -148,10 +148,10 @@ type Checkpoint struct {
 	MasterFlushedOffset, ConfirmOffset               int64
 }
 
-// OpenTransaction is a prepared message that nothing ended.
+// OpenTransaction is a prepared message without a commit or rollback.
 type OpenTransaction struct{ PhysicalOffset, Number int64 }
 
-// Derived is what follows from the commit log of a 3.1.4 store alone, by rules that 3.1.4 itself breaks at times.
+// Derived is what the commit log of a 3.1.4 store implies. 3.1.4 itself sometimes computes something else.
 type Derived struct {
 	LogEnd           int64
 	OpenTransactions []OpenTransaction
@@ -159,11 +159,11 @@ type Derived struct {
 	Queues           []Queue // without tags codes
 }
 
-// QueueRange is what the real store says of a queue after loading.
+// QueueRange holds a queue's bounds as the real store reports them after loading.
 type QueueRange struct {
 	Topic    string
 	QueueID  int32
-	Min, Max int64 // queue offsets; Max is behind the last
+	Min, Max int64 // queue offsets; Max is exclusive
 	Batch    bool
 }
 
@@ -173,9 +173,9 @@ type KeyQuery struct {
 	PhysicalOffsets []int64
 }
 
-// AfterLoad is what the real store says after load and recovery of a copy, its faults included.
+// AfterLoad is the state of the real store after it has recovered a copy, including the effects of its bugs.
 type AfterLoad struct {
-	Loaded bool // false: it refused; the rest is empty then
+	Loaded bool // false if the store refused to load; the other fields are then empty
 	// MinOffset and MaxOffset bound the commit log.
 	MinOffset, MaxOffset int64
 	Queues               []QueueRange
@@ -186,7 +186,7 @@ type AfterLoad struct {
 	StateTable      []StateRecord
 }
 
-// Config is how the store's files were shaped. What a version does not have is 0.
+// Config holds the store's file sizes and limits. A setting that the version lacks is 0.
 type Config struct {
 	CommitLogFileSize, QueueFileSize                       int64 // bytes
 	QueueExtFileSize, BatchQueueFileSize, TimerLogFileSize int64 // bytes
@@ -204,14 +204,14 @@ type FileInfo struct {
 	MD5  string
 }
 
-// Expected is all that is known of a store. Each part is decoded when it is first asked for.
+// Expected holds the expected contents of a store. Each part is decoded on first use.
 type Expected struct {
 	tb            testing.TB
 	name, version string
-	raw           map[string]json.RawMessage // members of the whole
+	raw           map[string]json.RawMessage // top-level members
 	parts         map[string]json.RawMessage // members of "raw" or "onDisk"
 	mu            sync.Mutex
-	loaded        map[string]bool // guarded by mu, like what follows
+	loaded        map[string]bool // guarded by mu, like the fields below
 	config        Config
 	abort         bool
 	files         []FileInfo
@@ -229,7 +229,7 @@ type Expected struct {
 	afterLoad     AfterLoad
 }
 
-// Name is the name as [Names] gives it.
+// Name returns the store's name, as in [Names].
 func (e *Expected) Name() string { return e.name }
 
 // Version is "3.1.4", "4.9.7" or "5.3.3".
@@ -238,12 +238,12 @@ func (e *Expected) Version() string { return e.version }
 // Line is the line of the version, as package dialect names it: "3.1", "4.9" or "5.3".
 func (e *Expected) Line() string { return e.version[:3] }
 
-// Config is how the files were shaped.
+// Config returns the store's file sizes and limits.
 func (e *Expected) Config() Config {
 	return e.config
 }
 
-// Abort says whether the file abort is there.
+// Abort reports whether the abort file exists.
 func (e *Expected) Abort() bool {
 	e.need("abort", e.loadAbort)
 	return e.abort
@@ -255,7 +255,7 @@ func (e *Expected) Files() []FileInfo {
 	return e.files
 }
 
-// Records are the commit log's records in log order, those behind damage included as far as a plain scan sees them.
+// Records returns the records in log order, including those that a plain scan finds after damage.
 func (e *Expected) Records() []Record {
 	e.need("log", e.loadLog)
 	return e.records
@@ -321,7 +321,7 @@ func (e *Expected) Derived() *Derived {
 	return e.derived
 }
 
-// AfterLoad is what the real store says once it has loaded a copy.
+// AfterLoad returns the state of the real store after it has loaded a copy.
 func (e *Expected) AfterLoad() AfterLoad {
 	e.need("afterLoad", e.loadAfterLoad)
 	return e.afterLoad

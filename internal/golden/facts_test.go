@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// The tests of this file show what docs/formats.md says of files that no other package's tests show.
+// These tests verify the statements in docs/formats.md that no other package's tests cover.
 
 func bytesOf(t *testing.T, store, file string) []byte {
 	t.Helper()
@@ -170,7 +170,7 @@ func TestUnitsPointAtQueuedRecordsWithTheirTagsCode(t *testing.T) {
 	seen, delayed := 0, 0
 	for _, name := range golden.Names("3.1.4", "4.9.7", "5.3.3") {
 		if strings.Contains(name, "abort") || strings.Contains(name, "torn") || strings.Contains(name, "rebuilt") || strings.Contains(name, "continued") {
-			continue // units of records that are damaged or gone, and units made anew in recovery
+			continue // units of damaged or missing records, and units that recovery rebuilt
 		}
 		e := golden.Load(t, name)
 		records := byOffset(e)

@@ -35,10 +35,10 @@ func Load(tb testing.TB, name string) *Expected {
 	return e
 }
 
-// old says whether the account has the form of the 3.1.4 stores.
+// old reports whether expected.json has the form of the 3.1.4 stores.
 func (e *Expected) old() bool { return e.version == "3.1.4" }
 
-// need decodes a part that was not asked for before.
+// need decodes a part on first use.
 func (e *Expected) need(part string, load func() error) {
 	e.tb.Helper()
 	e.mu.Lock()
@@ -66,7 +66,7 @@ func readExpected(name string) (map[string]json.RawMessage, error) {
 
 var errNoObject = errors.New("not a JSON object")
 
-// split parts an object into its members without looking into them: the accounts are large, and a test needs a few parts.
+// split returns the members of an object without decoding them. The files are large, and a test needs only a few parts.
 func split(b []byte) (map[string]json.RawMessage, error) {
 	members := make(map[string]json.RawMessage)
 	depth, quoted := 0, false
@@ -105,7 +105,7 @@ func split(b []byte) (map[string]json.RawMessage, error) {
 	return nil, errNoObject
 }
 
-// part decodes a member of "raw" or "onDisk". Where it says sameAs it is that of another store of the version.
+// part decodes a member of "raw" or "onDisk". A member with sameAs refers to another store of the same version.
 func (e *Expected) part(member string, into any) error {
 	data, ok := e.parts[member]
 	if !ok {
@@ -258,7 +258,7 @@ func unitsOf(rows [][]int64) []Unit {
 	return units
 }
 
-// splitQueue parts "topic-id".
+// splitQueue splits "topic-id".
 func splitQueue(s string) (topic string, id int32, err error) {
 	i := strings.LastIndexByte(s, '-')
 	if i < 0 {

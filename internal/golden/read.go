@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// ReadFile gives all bytes of a file.
+// ReadFile returns the contents of a file.
 func ReadFile(t testing.TB, fsys mappedfile.FS, name string) string {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)

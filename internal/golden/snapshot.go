@@ -65,8 +65,8 @@ func hashFile(path string) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// Copy copies a directory into a temporary directory of the test, file times kept and zeros as holes, and gives the path
-// of the copy.
+// Copy copies a directory into a temporary directory of the test and returns the path of the copy.
+// It keeps file times and leaves holes for zeros.
 func Copy(tb testing.TB, dir string) string {
 	tb.Helper()
 	to := filepath.Join(TempDir(tb), filepath.Base(dir))

@@ -10,12 +10,12 @@ import (
 
 const (
 	memoryDisk     = "/dev/shm"
-	enoughOnMemory = 2 << 30 // bytes; a full one would end the tests by a fault
+	enoughOnMemory = 2 << 30 // bytes; a full file system would crash the tests
 )
 
-// TempDir is a temporary directory of the test as [testing.TB.TempDir] gives it, but on the machine's file system in memory
-// where there is one with room: most tests are about what is in the files, and on some disks the making of a thousand files
-// takes longer than all else. When TMPDIR is set, it is there.
+// TempDir is like [testing.TB.TempDir], but prefers an in-memory file system with enough room.
+// On some disks, creating a thousand files takes longer than the rest of a test.
+// If TMPDIR is set, TempDir uses it.
 func TempDir(tb testing.TB) string {
 	tb.Helper()
 	if os.Getenv("TMPDIR") != "" || !roomInMemory() {

@@ -51,7 +51,7 @@ func root() string {
 }
 
 // Names lists the stores that have an expected.json, as Unpack and Load take them: "rocketmq-4.9.7/clean". With versions
-// ("4.9.7", "5.3.3", "3.1.4") only the stores of those. It is sorted.
+// ("4.9.7", "5.3.3", "3.1.4"), it lists only their stores. The list is sorted.
 func Names(versions ...string) []string {
 	found, err := filepath.Glob(filepath.Join(root(), "stores", "*", "*"+expectedSuffix))
 	if err != nil || len(found) == 0 {
@@ -81,7 +81,7 @@ func Releases() []string {
 	return found
 }
 
-// Unpack unpacks a store into a temporary directory of the test and gives the path of its folder "store". File times are
+// Unpack unpacks a store into a temporary directory of the test and returns the path of its folder "store". File times are
 // those in the archive, and zeros are left as holes. Names are those of [Names]; an archive of what a real reopening
 // changed is "rocketmq-4.9.7/abort.reopened".
 func Unpack(tb testing.TB, name string) string {
