@@ -52,7 +52,9 @@ func TestTopicAttributesSurviveUpdatesAndRestarts(t *testing.T) {
 			update(remoting.Success, "+message.type=FIFO")
 			update(remoting.Success, "")
 			w.stop()
+			w.opts.Store.Dialect = ""
 			w.start()
+			require.Equal(t, dialect, w.broker.Store().Dialect().Name) // attributes alone do not make it a 5.x store
 			p := w.peer()
 			one := p.call(remoting.Success, remoting.GetTopicConfig, "topic", "T")
 			require.Contains(t, one, `{"attributes":{"message.type":"FIFO"},"order":false,"perm":6,"readQueueNums":2,`)

@@ -25,7 +25,7 @@ type nameServer struct {
 	kick  chan struct{} // a token requests an immediate registration
 	tried chan struct{} // closed after the first attempt
 
-	sending chan struct{} // holds a token while a registration is under way
+	sending chan struct{} // holds a token while a registration is in progress
 
 	mu    sync.Mutex
 	known *config.DataVersion // the last registered version of the topics; nil while unregistered

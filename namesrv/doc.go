@@ -1,6 +1,12 @@
 // Package namesrv is a name server: brokers register with it, and clients ask it for the brokers of a topic. It works with
 // real RocketMQ brokers and clients of the lines 3.1 to 5.3 and with the Go client.
 //
+//	s, err := namesrv.New(nil)
+//	if err != nil {
+//		return err
+//	}
+//	return s.Serve(ctx, listener)
+//
 // A [Server] keeps five tables in memory, under one lock: topics (the queues of a topic by broker), brokers (the addresses
 // of a broker name by id), clusters, live brokers (by address: last report, data version, connection), and filter servers.
 // After a restart the brokers' next reports fill them again. Only the key-value configuration is on disk, as one JSON file
