@@ -158,7 +158,7 @@ func (c *checker) run(ctx context.Context) error {
 		return err
 	}
 	if c.queues.byTopic[systopic.Timer] != nil {
-		if err := c.out.handleError(ctx, checkTimers(ctx, c.dir, c.log, c.out.report)); err != nil {
+		if err := c.out.handleError(ctx, checkTimers(ctx, c.dir, c.out.report)); err != nil {
 			return err
 		}
 	}
@@ -178,7 +178,7 @@ func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
 
 // createParts detects which line wrote the store and sets up the parts with its rules.
 func (c *checker) createParts(ctx context.Context) error {
-	id, err := c.dir.lineAnyway()
+	id, err := c.dir.lineBestEffort()
 	if err != nil {
 		if err := cmp.Or(ctx.Err(), c.out.deliverError(err)); err != nil {
 			return err

@@ -115,7 +115,7 @@ func (c *checkQueues) extendBounds(q *queueCheck, index int64, units []consumequ
 
 // markUnlisted records which topics could not be listed, so that their queues are not reported as missing.
 func (c *checkQueues) markUnlisted(err error) {
-	for _, err := range apart(err) {
+	for _, err := range splitErrors(err) {
 		at, ok := errors.AsType[*fs.PathError](err)
 		if !ok {
 			c.notRead = true

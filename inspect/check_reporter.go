@@ -112,7 +112,7 @@ func (r *reporter) handleError(ctx context.Context, err error) error {
 
 // deliverError delivers each distinct error once, because every record of an unreadable queue hits the same one.
 func (r *reporter) deliverError(err error) error {
-	for _, err := range apart(err) {
+	for _, err := range splitErrors(err) {
 		if r.stopped || r.errorsSeen[err.Error()] {
 			continue
 		}

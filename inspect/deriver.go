@@ -11,7 +11,7 @@ func (d *Dir) Deriver(delayLevels string, report func(Finding)) (deriver *recove
 	if view, ok := d.fsys.(*plainView); ok {
 		d = d.withFS(&plainView{FS: view.FS, queues: view.flushed, flushed: view.flushed})
 	}
-	id, _ := d.lineAnyway()
+	id, _ := d.lineBestEffort()
 	deriver = &recovery.Deriver{}
 	if deriver.Dialect, err = dialect.Parse(id.Line); err != nil {
 		return nil, nil, err

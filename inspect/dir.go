@@ -26,27 +26,27 @@ const (
 	configDir      = "config"
 )
 
-// ErrNoStore says that a directory holds nothing that a store has.
+// ErrNoStore means that a directory contains none of a store's files.
 var ErrNoStore = errors.New("not a store directory: none of commitlog, consumequeue, index, transaction, checkpoint and config is there")
 
-// Dir is a store directory that is looked at. It holds nothing open between calls.
+// Dir is a read-only view of a store directory. It keeps no file open between calls.
 type Dir struct {
 	fsys fs.FS
 
-	// lineOf finds on first use which line of RocketMQ wrote the store.
+	// lineOf detects, on first use, which line of RocketMQ wrote the store.
 	lineOf func() (*recovery.Identity, error)
-	// keepsStates finds on first use whether the store has, or should have, a state table, though its folder is not there.
+	// keepsStates detects, on first use, whether the store should have a state table although its folder is missing.
 	keepsStates func() bool
 	// ledger opens the DLedger log on first use. It returns nil if there is none.
 	ledger func() (*ledgerLog, error)
 	// logFolders are the folders beside commitlog that hold segments of the log.
 	logFolders []string
-	// followed, if not nil, is told of each symbolic link that leads somewhere.
+	// followed, if not nil, is called for each symbolic link that list resolves.
 	followed func(name string)
 }
 
-// Open looks whether fsys, rooted at the store directory, is a store at all. It returns [ErrNoStore] or the error of
-// reading the directory. There is nothing to close.
+// Open returns a Dir for fsys, whose root must be the store directory. It fails with [ErrNoStore] or a read error. A
+// Dir needs no closing.
 func Open(fsys fs.FS) (*Dir, error) {
 	entries, err := fs.ReadDir(fsys, ".")
 	if err != nil {
@@ -71,17 +71,17 @@ func marksStore(e fs.DirEntry) bool {
 	return e.IsDir() && strings.HasPrefix(e.Name(), dledger.FolderPrefix)
 }
 
-// Clean says whether the store was stopped in order: there is no file abort. Else a broker is working on it, or was killed.
+// Clean reports whether the store was stopped cleanly. If not, a broker is running on it or was killed.
 func (d *Dir) Clean() bool { return !d.exists(recovery.AbortFile) }
 
-// entry is one name in a folder, links followed.
+// entry is a folder entry with symbolic links resolved.
 type entry struct {
 	name string
 	info fs.FileInfo
 }
 
-// list gives the entries of a folder by name; none when the folder is not there. An entry that goes away meanwhile is
-// left out.
+// list returns the entries of a folder sorted by name, or none if the folder is missing. It skips entries that
+// disappear meanwhile.
 func (d *Dir) list(dir string) ([]entry, error) {
 	names, err := fs.ReadDir(d.fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -94,8 +94,8 @@ func (d *Dir) list(dir string) ([]entry, error) {
 	for _, n := range names {
 		info, err := n.Info()
 		if err == nil && info.Mode().Type() == fs.ModeSymlink {
-			if behind, err := fs.Stat(d.fsys, path.Join(dir, n.Name())); err == nil {
-				info = behind // else it leads nowhere, or in a circle
+			if target, err := fs.Stat(d.fsys, path.Join(dir, n.Name())); err == nil {
+				info = target // a broken link keeps its own info
 				if d.followed != nil {
 					d.followed(path.Join(dir, n.Name()))
 				}
@@ -112,34 +112,34 @@ func (d *Dir) list(dir string) ([]entry, error) {
 	return entries, nil
 }
 
-// notRegular says what stands in the place of a file.
+// notRegular describes what was found instead of a regular file.
 func notRegular(info fs.FileInfo) string {
 	switch {
 	case info.IsDir():
-		return "no regular file, but a folder"
+		return "a folder instead of a regular file"
 	case info.Mode().Type() == fs.ModeSymlink:
-		return "no regular file, but a link that leads to none"
+		return "a broken link instead of a regular file"
 	}
-	return "no regular file"
+	return "not a regular file"
 }
 
-// exists says whether there is something of that name.
+// exists reports whether a file or folder exists.
 func (d *Dir) exists(name string) bool {
 	_, err := fs.Stat(d.fsys, name)
 	return err == nil
 }
 
-// file is an open file that can be read at any place.
+// file is an open file with random access.
 type file struct {
 	io.ReaderAt
 	closer io.Closer
 	size   int64
 }
 
-// close closes the file. What fails then does not matter: it was only read.
+// close ignores errors, because the file was only read.
 func (f *file) close() { _ = f.closer.Close() }
 
-// open opens a regular file. It never blocks on pipes and devices: those are an error.
+// open opens a regular file. It rejects pipes and devices, which could block.
 func (d *Dir) open(name string) (*file, error) {
 	info, err := fs.Stat(d.fsys, name)
 	if err != nil {
@@ -159,13 +159,12 @@ func (d *Dir) open(name string) (*file, error) {
 	return &file{s, s, info.Size()}, nil
 }
 
-// mapped is the directory as the module's own file layer.
+// mapped returns the directory as a mappedfile.FS.
 func (d *Dir) mapped() mappedfile.FS { return readFS{mappedfile.IOFS(d.fsys), d} }
 
 func errNotRegular(name string) error { return fmt.Errorf("%s: not a regular file", name) }
 
-// readFS is the store directory for packages that want the module's own file layer. Unlike that of mappedfile.IOFS its
-// files are read with bounded memory.
+// readFS is like mappedfile.IOFS, but reads sequential files with bounded memory.
 type readFS struct {
 	mappedfile.FS
 	dir *Dir
@@ -188,7 +187,7 @@ func (r readFS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.Fi
 	return readFile{f, open}, nil
 }
 
-// readFile reads through its second half.
+// readFile redirects the reads of a mappedfile.File to open.
 type readFile struct {
 	mappedfile.File
 	open *file
@@ -200,22 +199,22 @@ func (f readFile) ReadAt(b []byte, off int64) (int, error) { return f.open.ReadA
 // Close implements io.Closer.
 func (f readFile) Close() error { return errors.Join(f.File.Close(), f.open.closer.Close()) }
 
-// patientFS takes what cannot be read for what is not there, so that the rest can be looked at.
-type patientFS struct{ mappedfile.FS }
+// lenientFS treats unreadable files as missing, so that the caller continues with the rest.
+type lenientFS struct{ mappedfile.FS }
 
 // OpenFile opens a file for reading.
-func (p patientFS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
+func (p lenientFS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
 	f, err := p.FS.OpenFile(name, flag, perm)
-	return f, notThere(name, err)
+	return f, asNotExist(name, err)
 }
 
 // ReadDir lists a folder.
-func (p patientFS) ReadDir(name string) ([]fs.DirEntry, error) {
+func (p lenientFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	entries, err := p.FS.ReadDir(name)
-	return entries, notThere(name, err)
+	return entries, asNotExist(name, err)
 }
 
-func notThere(name string, err error) error {
+func asNotExist(name string, err error) error {
 	if err != nil {
 		return &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}

@@ -56,7 +56,7 @@ func ExampleDir_Log() {
 	}
 	// Output:
 	// commitlog/00000000000000000000 0 body
-	// finding: error: commitlog/00000000000000000000: offset 101: no record: wrong magic 00a320a7; 101 bytes passed over, the log goes on at 202
+	// finding: error: commitlog/00000000000000000000: offset 101: no record: wrong magic 00a320a7; 101 bytes skipped, the log goes on at 202
 	// commitlog/00000000000000000000 202 body
 	// commitlog/00000000000000004096 4096 hello
 }

@@ -94,7 +94,7 @@ func (f Finding) String() string {
 // unreadable converts read errors to findings. Where is the path to use if an error names none.
 func unreadable(where string, err error) []Finding {
 	var all []Finding
-	for _, err := range apart(err) {
+	for _, err := range splitErrors(err) {
 		f := Finding{Kind: Unreadable, Severity: Error, File: where, Text: err.Error()}
 		if at, ok := errors.AsType[*fs.PathError](err); ok && fs.ValidPath(at.Path) {
 			f.File = at.Path

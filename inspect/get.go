@@ -10,17 +10,17 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ByKey gives the records of a topic that have a key: a word of KEYS, or the unique key. It follows the index files and
-// compares the record's own topic and keys, so that records whose key only has the same hash are left out. Where no index
-// file leads to one, the whole log is read. Records come in log order; what is damaged on the way is reported.
+// ByKey yields the records of a topic that have a key, either in KEYS or as the unique key. It uses the index and
+// filters out hash collisions. If the index has no hit, it scans the whole log. Records come in log order, and
+// damage is reported.
 //
-// An error means that something could not be read; the caller can go on.
+// An error means that something could not be read. The caller may continue.
 func (d *Dir) ByKey(ctx context.Context, topic, key string, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return d.Find(ctx, Filter{Topic: topic, Key: key}, FindOptions{}, report)
 }
 
-// ByID gives the record with an offset message id, or the records with a unique key (UNIQ_KEY). A topic, if not "", limits
-// them. Without one all topics that have queues are tried in the index; then the log is read as in [Dir.ByKey].
+// ByID yields the record with an offset message id, or the records with a unique key (UNIQ_KEY). An empty topic
+// means any topic. It searches like [Dir.ByKey].
 func (d *Dir) ByID(ctx context.Context, id, topic string, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return d.Find(ctx, Filter{Topic: topic, ID: id}, FindOptions{}, report)
 }
@@ -38,10 +38,10 @@ func (d *Dir) currentID(id string) (string, error) {
 	return id, err
 }
 
-// maxHits bounds how many places the index may lead to before reading the whole log is the better way.
+// maxHits is the number of index hits above which a search scans the log instead.
 const maxHits = 1 << 20
 
-// topics are the names of the folders of topics, those of batch queues as well.
+// topics returns the topics that have a consume queue or a batch queue.
 func (d *Dir) topics() ([]string, error) {
 	var names []string
 	for _, root := range []string{queueDir, batchQueueDir} {
@@ -58,8 +58,7 @@ func (d *Dir) topics() ([]string, error) {
 	return names, nil
 }
 
-// UnitAt reads the unit of a consume queue at a queue offset; false when the queue has no file with that place. A unit that
-// is zero was never written.
+// UnitAt returns the unit at a queue offset, or false if no segment covers it. A zero unit was never written.
 func (d *Dir) UnitAt(topic string, queueID int32, queueOffset int64) (QueueUnit, bool, error) {
 	u := QueueUnit{Topic: topic, QueueID: queueID, Index: queueOffset}
 	queues, _, err := d.queueTree(queueDir, QueueFilter{Topic: topic, Queue: &queueID}, func(Finding) {})
@@ -88,8 +87,7 @@ func (d *Dir) UnitAt(topic string, queueID int32, queueOffset int64) (QueueUnit,
 	return u, false, nil
 }
 
-// ByPlace gives the record at an offset of a queue: the one that the queue's unit leads to, or, where that leads to none of
-// the queue, the one that the log has for it. The log is read as far as o says.
+// ByPlace yields the record at a queue offset. If the unit is missing or wrong, it scans the log as far as o allows.
 func (d *Dir) ByPlace(ctx context.Context, topic string, queueID int32, queueOffset int64, o FindOptions, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return func(yield func(LogRecord, error) bool) {
 		u, ok, err := d.UnitAt(topic, queueID, queueOffset)
@@ -111,8 +109,8 @@ func (d *Dir) ByPlace(ctx context.Context, topic string, queueID int32, queueOff
 	}
 }
 
-// FromTime gives the records that f takes and that were stored at a time (ms) or later. It begins to read at the last file of
-// the log whose first record is older.
+// FromTime yields the records that match f and were stored at or after ms. It starts at the last segment whose first
+// record is older.
 func (d *Dir) FromTime(ctx context.Context, ms int64, f Filter, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return func(yield func(LogRecord, error) bool) {
 		segs, _, err := d.Segments(report)
@@ -127,7 +125,7 @@ func (d *Dir) FromTime(ctx context.Context, ms int64, f Filter, report func(Find
 				first, ok, err = d.recordIn(seg, seg.Start+dledger.HeaderSize, func(Finding) {})
 			}
 			if err != nil || !ok || first.Damaged != "" {
-				continue // the record before tells
+				continue // an earlier segment is a safe start
 			}
 			if first.StoreTimestamp >= ms {
 				break

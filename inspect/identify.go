@@ -13,30 +13,29 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// Identity is what a store directory is: which line of RocketMQ wrote it and why that is believed, whether it was stopped
-// cleanly, how large its files are and what they hold.
+// Identity summarizes a store: which line of RocketMQ wrote it, whether it stopped cleanly, and what its files hold.
 type Identity struct {
 	// Line is "3.1", "4.x" or "5.x".
 	Line string `json:"line"`
-	// Dialect is the name of the dialect that stands for the line: "3.1", "4.9" or "5.3".
+	// Dialect is the line's dialect: "3.1", "4.9" or "5.3".
 	Dialect string `json:"dialect"`
-	// Why is what shows the line.
+	// Why is the evidence for the line.
 	Why string `json:"why"`
-	// Clean is false when the file abort is there: a broker runs on the directory, or did not stop in order.
+	// Clean is false if the abort file exists, which means that a broker is running or was killed.
 	Clean bool  `json:"clean"`
 	Sizes Sizes `json:"sizes"`
-	// Checkpoint is what the file of that name holds; nil when it is missing or damaged.
+	// Checkpoint is nil if the file is missing or damaged.
 	Checkpoint *Checkpoint    `json:"checkpoint"`
 	CommitLog  LogSummary     `json:"commitLog"`
 	Queues     []QueueSummary `json:"queues"`
 	Index      IndexSummary   `json:"index"`
-	// Transactions is what the state table and the redo log of 3.1 hold; nil when they are not there.
+	// Transactions is nil unless the store has 3.1 transaction files.
 	Transactions *TransactionSummary `json:"transactions"`
 	// Modes lists the parts that are in another form or place than usual, such as a DLedger log.
 	Modes []Recognised `json:"modes,omitempty"`
-	// Recognised is what is there of kinds that are known but not read here.
+	// Recognised lists data of known kinds that Identify does not read.
 	Recognised []Recognised `json:"recognised"`
-	// Other are names in the root of the directory that no line of RocketMQ has.
+	// Other lists the top-level names that no RocketMQ version uses.
 	Other    []string  `json:"other"`
 	Findings []Finding `json:"findings"`
 }
@@ -50,35 +49,34 @@ type Checkpoint struct {
 	ConfirmOffset int64 `json:"confirmOffset"`
 }
 
-// LogSummary is what the commit log holds.
+// LogSummary summarizes the commit log.
 type LogSummary struct {
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"` // of all files
-	// Start is the physical offset of the first file's first byte, End the one behind the last record.
+	// Start is the physical offset of the first segment. End is the end of the last record.
 	Start   int64 `json:"start"`
 	End     int64 `json:"end"`
 	Records int64 `json:"records"` // damaged ones included
-	Damaged int64 `json:"damaged"` // of them, those with a wrong CRC
-	// FirstStoreTime and LastStoreTime are of the first and the last undamaged record, in ms; 0 without one.
+	Damaged int64 `json:"damaged"` // records with a wrong CRC
+	// FirstStoreTime and LastStoreTime are the store times in ms of the first and last intact record, or 0.
 	FirstStoreTime int64 `json:"firstStoreTime"`
 	LastStoreTime  int64 `json:"lastStoreTime"`
 }
 
-// QueueSummary is what there is of one queue in the log and in its own files.
+// QueueSummary summarizes the records and units of one queue.
 type QueueSummary struct {
 	Topic   string `json:"topic"`
 	QueueID int32  `json:"queueId"`
-	// Records is the number of undamaged records of the commit log that belong to the queue, those of 3.1 transactions
-	// that are not queued (prepared, rolled back) included.
+	// Records counts the queue's intact records, including prepared and rolled-back 3.1 records, which have no unit.
 	Records int64 `json:"records"`
-	Batch   bool  `json:"batch,omitempty"` // the units are those of a batch queue
+	Batch   bool  `json:"batch,omitempty"` // true for a batch queue
 	Units   int64 `json:"units"`           // on disk, without fillers
-	// Min and Max are the first queue offset on disk and the one behind the last.
+	// The queue offsets on disk are [Min, Max).
 	Min int64 `json:"min"`
 	Max int64 `json:"max"`
 }
 
-// IndexSummary is what the index files hold.
+// IndexSummary summarizes the index files.
 type IndexSummary struct {
 	Files   int   `json:"files"`
 	Bytes   int64 `json:"bytes"`
@@ -88,57 +86,54 @@ type IndexSummary struct {
 	LastStoreTime  int64 `json:"lastStoreTime"`
 }
 
-// TransactionSummary is what the transaction files of 3.1 hold.
+// TransactionSummary summarizes the 3.1 transaction files.
 type TransactionSummary struct {
 	Records   int64 `json:"records"`  // of the state table
-	Prepared  int64 `json:"prepared"` // of them, those not ended
+	Prepared  int64 `json:"prepared"` // records of open transactions
 	RedoUnits int64 `json:"redoUnits"`
 }
 
-// Identify looks at the whole directory: it reads the commit log, the queues, and the headers of the index files.
-// Everything that cannot be believed or not be read is in the findings of the result. The error is that of ctx, or of the
-// directory itself.
+// Identify reads the commit log, the queues and the index headers, and summarizes them. Damage and read errors
+// become findings in the result. Identify fails only if ctx ends or the directory cannot be listed.
 func (d *Dir) Identify(ctx context.Context) (*Identity, error) {
-	s := &survey{dir: d, id: &Identity{Recognised: []Recognised{}, Other: []string{}, Findings: []Finding{}}, queues: make(map[string]map[int32]*QueueSummary), told: make(map[Finding]bool)}
-	for _, look := range []func(context.Context) error{s.root, s.log, s.units, s.index, s.transactions, s.line} {
-		if err := look(ctx); err != nil {
-			return nil, err
-		}
+	s := &survey{dir: d, id: &Identity{Recognised: []Recognised{}, Other: []string{}, Findings: []Finding{}}, queues: make(map[string]map[int32]*QueueSummary), seen: make(map[Finding]bool)}
+	if err := runSteps(ctx, s.root, s.log, s.units, s.index, s.transactions, s.line); err != nil {
+		return nil, err
 	}
 	s.sort()
-	s.id.Sizes, _ = d.Sizes() // what could not be read is in the findings
+	s.id.Sizes, _ = d.Sizes() // read errors are already findings
 	return s.id, nil
 }
 
-// survey puts an Identity together.
+// survey builds an Identity.
 type survey struct {
 	dir    *Dir
 	id     *Identity
 	queues map[string]map[int32]*QueueSummary
-	later  string // what in the log shows 4.x or 5.x that a sample may have missed: "4.9" or "5.3"
+	later  string // "4.9" or "5.3" if any record shows that line; a sample may miss it
 	why    string
-	told   map[Finding]bool // the findings
+	seen   map[Finding]bool // findings already recorded
 }
 
-// maxFindings bounds how many findings an Identity holds, since a file of rubbish may have millions.
+// maxFindings limits the findings kept in memory, because a file of garbage can cause millions.
 const maxFindings = 10_000
 
 func (s *survey) report(f Finding) {
-	if s.told[f] {
-		return // two looks at one file find the same
+	if s.seen[f] {
+		return // several steps read the same file
 	}
 	switch n := len(s.id.Findings); {
 	case n < maxFindings:
 		s.id.Findings = append(s.id.Findings, f)
-		s.told[f] = true
+		s.seen[f] = true
 	case n == maxFindings:
 		f = Finding{Kind: More, Severity: Error, File: f.File, Text: "there are more findings than are kept here"}
 		s.id.Findings = append(s.id.Findings, f)
 	}
 }
 
-// failed notes an error of reading as a finding, so that the rest is looked at; it passes the end of ctx on.
-func (s *survey) failed(ctx context.Context, where string, err error) error {
+// handleError records a read error as a finding. It returns only the error of ctx.
+func (s *survey) handleError(ctx context.Context, where string, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -148,7 +143,7 @@ func (s *survey) failed(ctx context.Context, where string, err error) error {
 	return nil
 }
 
-// queue is the summary of a queue, made when it is new.
+// queue returns the summary of a queue, creating it if needed.
 func (s *survey) queue(topic []byte, id int32) *QueueSummary {
 	ids := s.queues[string(topic)]
 	if ids == nil {
@@ -178,7 +173,7 @@ func (s *survey) sort() {
 func (s *survey) log(ctx context.Context) error {
 	segs, _, err := s.dir.Segments(func(Finding) {})
 	if err != nil {
-		return s.failed(ctx, commitLogDir, err)
+		return s.handleError(ctx, commitLogDir, err)
 	}
 	l := &s.id.CommitLog
 	l.Files = len(segs)
@@ -190,7 +185,7 @@ func (s *survey) log(ctx context.Context) error {
 	}
 	for r, err := range s.dir.Log(ctx, LogRange{}, s.report) {
 		if err != nil {
-			if err := s.failed(ctx, commitLogDir, err); err != nil {
+			if err := s.handleError(ctx, commitLogDir, err); err != nil {
 				return err
 			}
 			continue
@@ -222,7 +217,7 @@ func (s *survey) record(r *LogRecord) {
 func (s *survey) units(ctx context.Context) error {
 	for u, err := range s.dir.Queues(ctx, QueueFilter{}, s.report) {
 		if err != nil {
-			if err := s.failed(ctx, queueDir, err); err != nil {
+			if err := s.handleError(ctx, queueDir, err); err != nil {
 				return err
 			}
 			continue
@@ -231,7 +226,7 @@ func (s *survey) units(ctx context.Context) error {
 	}
 	for _, err := range s.dir.Extensions(ctx, QueueFilter{}, s.report) {
 		if err != nil {
-			if err := s.failed(ctx, extDir, err); err != nil {
+			if err := s.handleError(ctx, extDir, err); err != nil {
 				return err
 			}
 		}
@@ -261,7 +256,7 @@ func (s *survey) index(ctx context.Context) error {
 	x := &s.id.Index
 	for f, err := range s.dir.IndexFiles(ctx, s.report) {
 		if err != nil {
-			if err := s.failed(ctx, indexDir, err); err != nil {
+			if err := s.handleError(ctx, indexDir, err); err != nil {
 				return err
 			}
 			continue
@@ -286,7 +281,7 @@ func (s *survey) transactions(ctx context.Context) error {
 	s.id.Transactions = t
 	for r, err := range s.dir.StateTable(ctx, s.report) {
 		if err != nil {
-			if err := s.failed(ctx, transactionDir, err); err != nil {
+			if err := s.handleError(ctx, transactionDir, err); err != nil {
 				return err
 			}
 			continue
@@ -298,7 +293,7 @@ func (s *survey) transactions(ctx context.Context) error {
 	}
 	for _, err := range s.dir.RedoLog(ctx, s.report) {
 		if err != nil {
-			if err := s.failed(ctx, transactionDir, err); err != nil {
+			if err := s.handleError(ctx, transactionDir, err); err != nil {
 				return err
 			}
 			continue
@@ -308,12 +303,12 @@ func (s *survey) transactions(ctx context.Context) error {
 	return nil
 }
 
-// line says which line wrote the directory. What the whole log shows counts where a sample of it showed less.
+// line sets the line that wrote the store. Evidence from the whole log overrides the sample.
 func (s *survey) line(ctx context.Context) error {
 	id, err := s.dir.lineOf()
 	if err != nil {
-		id = &recovery.Identity{Line: dialect.V49().Name, Why: "it could not be looked at"}
-		if err := s.failed(ctx, ".", err); err != nil {
+		id = &recovery.Identity{Line: dialect.V49().Name, Why: "the evidence could not be read"}
+		if err := s.handleError(ctx, ".", err); err != nil {
 			return err
 		}
 	}

@@ -7,13 +7,13 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Recognised is something of a kind that is known but not read here.
+// Recognised names a known kind of data in a store.
 type Recognised struct {
 	What string `json:"what"`
 	Path string `json:"path"` // inside the store directory
 }
 
-// rootNames are names in the root of a store directory that have a meaning, and what is not read of them.
+// rootNames maps the known top-level names to a description, or to "" if this package reads them.
 func rootNames() map[string]string {
 	return map[string]string{
 		commitLogDir: "", queueDir: "", extDir: "", batchQueueDir: "", indexDir: "", transactionDir: "", configDir: "",
@@ -29,7 +29,7 @@ func rootNames() map[string]string {
 	}
 }
 
-// configNames are names under config that are not read, by kind.
+// configNames maps the known names under config that Identify does not read to a description.
 func configNames() map[string]string {
 	return map[string]string{
 		"timercheck":               "checkpoint of the timer wheel",
@@ -38,7 +38,7 @@ func configNames() map[string]string {
 	}
 }
 
-// root looks at the names in the directory, at abort and at the checkpoint.
+// root examines the top-level names, the abort file and the checkpoint.
 func (s *survey) root(ctx context.Context) error {
 	entries, err := s.dir.list(".")
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *survey) root(ctx context.Context) error {
 func (s *survey) config(ctx context.Context) error {
 	entries, err := s.dir.list(configDir)
 	if err != nil {
-		return s.failed(ctx, configDir, err)
+		return s.handleError(ctx, configDir, err)
 	}
 	known := configNames()
 	for _, e := range entries {
@@ -85,7 +85,7 @@ func (s *survey) checkpoint(ctx context.Context) error {
 	}
 	c, damaged, err := recovery.ReadCheckpoint(s.dir.mapped())
 	if err != nil {
-		return s.failed(ctx, recovery.CheckpointFile, err)
+		return s.handleError(ctx, recovery.CheckpointFile, err)
 	}
 	if find, ok := corruption(damaged, BadFile); ok {
 		s.report(find)

@@ -10,14 +10,13 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// findLine says which line wrote the directory, from a sample of what it holds and from the note that this module's own
-// store leaves in it, as opening does.
+// findLine detects which line wrote the store. Like opening, it uses a sample of the files and the store's note.
 func (d *Dir) findLine() (*recovery.Identity, error) {
 	_, usesRocksDB := d.fsys.(*plainView)
 	d = d.stored()
 	id, err := derive.Identify(d.mapped())
-	if err != nil { // an index file or checkpoint that is none must not hide what all the rest shows
-		if id, err = derive.Identify(withoutSome{d.mapped()}); err != nil {
+	if err != nil { // a broken index file or checkpoint must not hide the other evidence
+		if id, err = derive.Identify(noIndexFS{d.mapped()}); err != nil {
 			return nil, err
 		}
 	}
@@ -26,13 +25,13 @@ func (d *Dir) findLine() (*recovery.Identity, error) {
 	}
 	note := d.note()
 	if _, err := dialect.Parse(note.Dialect); err != nil {
-		return id, nil //nolint:nilerr // it says nothing that is known
+		return id, nil //nolint:nilerr // the note names no known dialect
 	}
 	id.Weigh(note.Dialect, note.TransactionEngine == stateTableEngine)
 	return id, nil
 }
 
-// note is what this module's own store noted of the directory. What cannot be read of the note is as if there were none.
+// note returns rocketstore's own note about the store, or an empty note if it cannot be read.
 func (d *Dir) note() *config.Marker {
 	note, err := config.LoadMarker[mappedfile.File](d.mapped())
 	if err != nil {
@@ -41,24 +40,24 @@ func (d *Dir) note() *config.Marker {
 	return note
 }
 
-// lineAnyway is the line by what can be read, with the error of what cannot.
-func (d *Dir) lineAnyway() (*recovery.Identity, error) {
+// lineBestEffort always returns a line, detected from the readable files, together with any read error.
+func (d *Dir) lineBestEffort() (*recovery.Identity, error) {
 	id, err := d.lineOf()
 	if err == nil {
 		return id, nil
 	}
-	id, again := derive.Identify(patientFS{d.stored().mapped()})
+	id, again := derive.Identify(lenientFS{d.stored().mapped()})
 	if again != nil {
-		id = &recovery.Identity{Line: dialect.V49().Name} // as when nothing tells otherwise
+		id = &recovery.Identity{Line: dialect.V49().Name} // the default
 	}
 	return id, err
 }
 
-// withoutSome is a directory as if it had no index and no checkpoint.
-type withoutSome struct{ mappedfile.FS }
+// noIndexFS hides the index and the checkpoint.
+type noIndexFS struct{ mappedfile.FS }
 
 // ReadDir lists a directory.
-func (w withoutSome) ReadDir(name string) ([]fs.DirEntry, error) {
+func (w noIndexFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if name == recovery.IndexDir {
 		return nil, fs.ErrNotExist
 	}
@@ -66,14 +65,14 @@ func (w withoutSome) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 // OpenFile opens a file.
-func (w withoutSome) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
+func (w noIndexFS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
 	if name == recovery.CheckpointFile {
 		return nil, fs.ErrNotExist
 	}
 	return w.FS.OpenFile(name, flag, perm)
 }
 
-// lineName is what a dialect's line is called.
+// lineName returns the display name of a dialect's line.
 func lineName(name string) string {
 	switch name {
 	case dialect.V49().Name:

@@ -11,31 +11,31 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// DamagedCRC is [LogRecord.Damaged] of a record whose body does not match its CRC, or that as a whole does not match the
-// CRC in its last property (__CRC32#, 5.2.0 and later).
+// DamagedCRC is the value of [LogRecord.Damaged] for a record that fails its body CRC or its __CRC32# property
+// (5.2.0 and later).
 const DamagedCRC = "crc"
 
 // LogRecord is one record of the commit log.
 type LogRecord struct {
-	// File is the segment that holds it, "commitlog/<20 digits>".
+	// File is the record's segment, such as "commitlog/00000000000000000000".
 	File string
 	// Record's slices are valid until the next step of the iteration.
 	commitlog.Record
-	// Damaged is "" for a record that can be believed, else [DamagedCRC]. A damaged record is all there by its size, but
-	// any of its fields may be wrong; where its lengths do not add up either, what could not be read is empty.
+	// Damaged is "" for an intact record and [DamagedCRC] otherwise. Any field of a damaged record may be wrong. Fields
+	// that could not be decoded are empty.
 	Damaged string
 }
 
 // LogRange bounds a walk over the commit log. The zero value is the whole log.
 type LogRange struct {
-	// From is the physical offset from which on records are given; a record that starts before it is not.
+	// From is the lowest physical offset at which a record may start.
 	From int64
-	// To is the physical offset from which on records are not given any more; 0: no bound.
+	// To is the exclusive upper bound for a record's start. 0 means no bound.
 	To int64
 }
 
-// Segments gives the files of the commit log in order and the size that they were made with, 0 when there is no file.
-// What is wrong with names, lengths and neighbours is reported, names that are no segment's as well.
+// Segments returns the commit log's segments in order, and the segment size, or 0 without segments. It reports
+// foreign files, wrong lengths, gaps and overlaps.
 func (d *Dir) Segments(report func(Finding)) ([]Segment, int64, error) {
 	segs, err := d.segmentsIn(commitLogDir, report)
 	if err != nil {
@@ -46,7 +46,7 @@ func (d *Dir) Segments(report func(Finding)) ([]Segment, int64, error) {
 	return segs, size, nil
 }
 
-// unused says whether a commit log file holds no record and no blank: it was made ahead, or never came to be used.
+// unused reports whether a segment holds neither a record nor a blank, like a preallocated one.
 func (d *Dir) unused(seg Segment) bool {
 	l, err := d.openLog(seg)
 	if err != nil {
@@ -56,12 +56,11 @@ func (d *Dir) unused(seg Segment) bool {
 	return !l.s.Next() && l.s.Ending() == commitlog.EndZeros && !l.resume()
 }
 
-// Log walks the records of the commit log in log order, over all files, and goes on behind damage: a record whose body
-// CRC alone is wrong is given with Damaged set, everything that cannot be believed is reported as a [Finding], and the
-// next record is looked for behind it. Records behind damage or behind zeros may be left over from before an earlier
-// cut; they are given all the same. The end of the log is where only zeros are left.
+// Log yields the records of the commit log in order, until only zeros remain. It reports damage as a [Finding] and
+// continues with the next record. A record that fails only its CRC is yielded with Damaged set. Records after damage
+// or zeros are yielded too, although they may be stale data from before a truncation.
 //
-// An error means that a file could not be read; the walk can go on with the next one. It ends when ctx does.
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Log(ctx context.Context, r LogRange, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return func(yield func(LogRecord, error) bool) {
 		var none LogRecord
@@ -74,7 +73,7 @@ func (d *Dir) Log(ctx context.Context, r LogRange, report func(Finding)) iter.Se
 	}
 }
 
-// walkLog is Log for those who go through millions of records: the record is the same variable each time, nil with an error.
+// walkLog is Log without a copy per record. It reuses one LogRecord, and passes nil with an error.
 func (d *Dir) walkLog(ctx context.Context, r LogRange, report func(Finding), yield func(*LogRecord, error) bool) {
 	segs, _, err := d.Segments(report)
 	if err != nil {
@@ -103,12 +102,12 @@ type logWalk struct {
 	limits LogRange
 	report func(Finding)
 	yield  func(*LogRecord, error) bool
-	rec    LogRecord // what yield gets
-	// open is a stretch without a record, zeros or damage, whose end is not known yet.
+	rec    LogRecord // reused for each yield
+	// open is the current range of zeros or damage. Its end is not known yet.
 	open *Finding
 }
 
-// segment walks one file and says whether to go on.
+// segment walks one segment and reports whether to continue.
 func (w *logWalk) segment(ctx context.Context, d *Dir, seg Segment) bool {
 	l, err := d.openLog(seg)
 	if err != nil {
@@ -125,24 +124,24 @@ func (w *logWalk) segment(ctx context.Context, d *Dir, seg Segment) bool {
 		switch {
 		case l.s.Offset() >= w.limits.To:
 			if found {
-				w.follows(l.s.Offset())
+				w.endGapAt(l.s.Offset())
 			}
 			return false
 		case found:
-			if !w.found(l) {
+			if !w.yieldCurrent(l) {
 				return false
 			}
 		default:
-			if more, ok := w.stopped(l); !ok || !more {
+			if more, ok := w.handleStop(l); !ok || !more {
 				return ok
 			}
 		}
 	}
 }
 
-// found deals with the record at which the scanner stands.
-func (w *logWalk) found(l *logFile) bool {
-	if hasPropertyCRC(l.s.Record()) { // to make and clear a finding for each record takes time
+// yieldCurrent verifies and yields the scanner's current record.
+func (w *logWalk) yieldCurrent(l *logFile) bool {
+	if hasPropertyCRC(l.s.Record()) { // avoids building a Finding for every record
 		if f, bad := l.checkPropertyCRC(); bad {
 			return w.badCRC(l, f)
 		}
@@ -150,18 +149,18 @@ func (w *logWalk) found(l *logFile) bool {
 	return w.record(l, l.s.Record(), "")
 }
 
-// badCRC reports a record that does not match one of its CRCs, and gives it.
+// badCRC reports and yields a record that fails a CRC.
 func (w *logWalk) badCRC(l *logFile, f Finding) bool {
-	w.follows(f.From)
+	w.endGapAt(f.From)
 	f.To = f.From + int64(l.s.Record().Size)
 	w.open = &f
 	w.close()
 	return w.record(l, l.s.Record(), DamagedCRC)
 }
 
-// record gives one record to the caller.
+// record yields one record.
 func (w *logWalk) record(l *logFile, r *commitlog.Record, damaged string) bool {
-	w.follows(l.s.Offset())
+	w.endGapAt(l.s.Offset())
 	if l.s.Offset() < w.limits.From {
 		return true
 	}
@@ -169,21 +168,21 @@ func (w *logWalk) record(l *logFile, r *commitlog.Record, damaged string) bool {
 	return w.yield(&w.rec, nil)
 }
 
-// logGoesOn is how a finding says that records follow what was passed over.
+// logGoesOn appears in a finding's text if records follow the damage.
 const logGoesOn = "the log goes on at"
 
-// follows notes that the log goes on at a physical offset, so that the open stretch ends there.
-func (w *logWalk) follows(off int64) {
+// endGapAt ends and reports the open range, because valid data follows at off.
+func (w *logWalk) endGapAt(off int64) {
 	if w.open == nil {
 		return
 	}
 	f := w.open
 	f.To = off
-	f.Text += fmt.Sprintf("%d bytes passed over, %s %d", f.To-f.From, logGoesOn, f.To)
+	f.Text += fmt.Sprintf("%d bytes skipped, %s %d", f.To-f.From, logGoesOn, f.To)
 	w.close()
 }
 
-// close reports the open stretch, which now has its end.
+// close reports the open range.
 func (w *logWalk) close() {
 	if w.open.To > w.limits.From {
 		w.report(*w.open)
@@ -191,12 +190,12 @@ func (w *logWalk) close() {
 	w.open = nil
 }
 
-// stopped deals with the place where the scanner stopped. More says whether the scan goes on in this file, ok whether
-// the walk goes on at all.
-func (w *logWalk) stopped(l *logFile) (more, ok bool) {
+// handleStop handles the position where the scanner stopped. More reports whether to continue in this segment, and
+// ok whether to continue at all.
+func (w *logWalk) handleStop(l *logFile) (more, ok bool) {
 	switch l.s.Ending() {
 	case commitlog.EndBlank:
-		w.follows(l.s.Offset())
+		w.endGapAt(l.s.Offset())
 		if f, bad := l.checkBlank(); bad {
 			w.report(f)
 		}
@@ -214,16 +213,16 @@ func (w *logWalk) stopped(l *logFile) (more, ok bool) {
 			w.open.To, w.open.Text = l.s.end, "zeros instead of the record of a DLedger entry"
 			w.close()
 		}
-		return false, w.unread(l)
+		return false, w.yieldReadError(l)
 	case commitlog.EndDamage:
-		return w.damage(l)
+		return w.skipDamage(l)
 	case commitlog.EndOfSegment:
 	}
 	return false, true
 }
 
-// damage reports bytes that cannot be believed and looks for the next record.
-func (w *logWalk) damage(l *logFile) (more, ok bool) {
+// skipDamage reports invalid bytes and searches for the next record.
+func (w *logWalk) skipDamage(l *logFile) (more, ok bool) {
 	f, err := l.finding()
 	if err != nil {
 		return false, w.yield(nil, err)
@@ -232,7 +231,7 @@ func (w *logWalk) damage(l *logFile) (more, ok bool) {
 		ok = w.badCRC(l, f)
 		return ok && l.s.Resume(), ok
 	}
-	w.follows(f.From)
+	w.endGapAt(f.From)
 	if r, torn := l.torn(); torn {
 		f.Text += "; " + r.CheckBody().Error()
 		if !w.record(l, &r, DamagedCRC) {
@@ -245,13 +244,13 @@ func (w *logWalk) damage(l *logFile) (more, ok bool) {
 		return true, true
 	}
 	f.To = l.seg.End()
-	f.Text += "; no record behind it in this file"
+	f.Text += "; no record follows in this file"
 	w.close()
-	return false, w.unread(l)
+	return false, w.yieldReadError(l)
 }
 
-// unread gives the error of reading that ended a search for the next record, if one did, and says whether to go on.
-func (w *logWalk) unread(l *logFile) bool {
+// yieldReadError yields the scanner's read error, if any, and reports whether to continue.
+func (w *logWalk) yieldReadError(l *logFile) bool {
 	err := l.s.Err()
 	if err == nil || errors.Is(err, mappedfile.ErrCorrupt) {
 		return true

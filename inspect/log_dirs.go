@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// WithLog returns the store directory fsys with a commit log whose files lie in other directories, each file in one of them.
+// WithLog returns a view of the store fsys whose commitlog folder combines the segments in dirs.
 func WithLog(fsys fs.FS, dirs ...fs.FS) fs.FS {
 	if len(dirs) == 0 {
 		return fsys
@@ -19,14 +19,14 @@ func WithLog(fsys fs.FS, dirs ...fs.FS) fs.FS {
 	return splitFS{fsys, dirs}
 }
 
-// splitFS puts the directories of a log into the store's folder commitlog.
+// splitFS presents several log directories as the folder commitlog.
 type splitFS struct {
 	fs.FS
 	log []fs.FS
 }
 
-// holder returns the directory that has a file, and the file's name there.
-func (s splitFS) holder(name string) (fs.FS, string) {
+// resolve returns the file system that holds a file, and the file's name in it.
+func (s splitFS) resolve(name string) (fs.FS, string) {
 	if name == commitLogDir {
 		return s.log[0], "."
 	}
@@ -44,13 +44,13 @@ func (s splitFS) holder(name string) (fs.FS, string) {
 
 // Open opens a file or folder.
 func (s splitFS) Open(name string) (fs.File, error) {
-	d, base := s.holder(name)
+	d, base := s.resolve(name)
 	return d.Open(base)
 }
 
 // Stat follows symbolic links.
 func (s splitFS) Stat(name string) (fs.FileInfo, error) {
-	d, base := s.holder(name)
+	d, base := s.resolve(name)
 	info, err := fs.Stat(d, base)
 	if err == nil && name == commitLogDir {
 		info = logInfo{info}
@@ -58,18 +58,18 @@ func (s splitFS) Stat(name string) (fs.FileInfo, error) {
 	return info, err
 }
 
-// Lstat does not follow them.
+// Lstat does not follow symbolic links.
 func (s splitFS) Lstat(name string) (fs.FileInfo, error) {
 	if name == commitLogDir {
 		return s.Stat(name)
 	}
-	d, base := s.holder(name)
+	d, base := s.resolve(name)
 	return fs.Lstat(d, base)
 }
 
 // ReadLink returns where a symbolic link leads.
 func (s splitFS) ReadLink(name string) (string, error) {
-	d, base := s.holder(name)
+	d, base := s.resolve(name)
 	return fs.ReadLink(d, base)
 }
 
@@ -79,7 +79,7 @@ func (s splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 		return s.root()
 	}
 	if name != commitLogDir {
-		d, base := s.holder(name)
+		d, base := s.resolve(name)
 		return fs.ReadDir(d, base)
 	}
 	var all []fs.DirEntry
@@ -128,8 +128,8 @@ func (s splitFS) isLogDir(name string) bool {
 	})
 }
 
-// logInfo is a directory under the name of the log's folder.
+// logInfo renames a directory to commitlog.
 type logInfo struct{ fs.FileInfo }
 
-// Name is the folder's name.
+// Name implements fs.FileInfo.
 func (logInfo) Name() string { return commitLogDir }

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// logFile is one commit log file that is being scanned.
+// logFile is an open segment with its scanner.
 type logFile struct {
 	seg Segment
 	f   *file
@@ -51,11 +51,10 @@ func (l *logFile) refreshEnd() (err error) {
 	return err
 }
 
-// pos is where the scanner stands, in bytes from the start of the file.
+// pos returns the scanner's offset in the file.
 func (l *logFile) pos() int64 { return l.s.Offset() - l.seg.Start }
 
-// seekFrom lets the scan begin at a physical offset if a record starts there, else at the start of the file, since only
-// a walk finds the next record.
+// seekFrom moves the scanner to off if a record starts there, and to the start of the segment otherwise.
 func (l *logFile) seekFrom(off int64) {
 	if off <= l.seg.Start {
 		return
@@ -67,7 +66,7 @@ func (l *logFile) seekFrom(off int64) {
 	l.s.SeekTo(off)
 }
 
-// resume looks for the next record behind the place where the scanner stopped. It does not read holes of sparse files.
+// resume searches for the next record after the scanner has stopped. It skips holes of sparse files.
 func (l *logFile) resume() bool {
 	if l.s.Ending() != commitlog.EndZeros || l.s.ledger != nil {
 		return l.s.Resume()
@@ -87,7 +86,7 @@ func (l *logFile) resume() bool {
 	return l.s.Resume()
 }
 
-// checkBlank compares the length that the blank at the present place states with what is left of the file.
+// checkBlank compares the length in the current blank with the rest of the file.
 func (l *logFile) checkBlank() (Finding, bool) {
 	var b [commitlog.BlankSize]byte
 	if _, err := l.f.ReadAt(b[:], l.pos()); err != nil || l.s.stopped { // the scanner has checked an end mark
@@ -96,11 +95,11 @@ func (l *logFile) checkBlank() (Finding, bool) {
 	says, left := int64(int32(binary.BigEndian.Uint32(b[:]))), l.seg.Length-l.pos()
 	return Finding{
 		Kind: BadBlank, Severity: Warning, File: l.seg.File, Offset: l.pos(),
-		Text: fmt.Sprintf("it says %d, %d bytes are left", says, left),
+		Text: fmt.Sprintf("the blank states %d bytes, but %d are left", says, left),
 	}, says != left
 }
 
-// finding is the damage at which the scanner stopped; an error if it was no damage but reading failed.
+// finding describes the damage that stopped the scanner. It returns an error if a read failed instead.
 func (l *logFile) finding() (Finding, error) {
 	err := l.s.Err()
 	corrupt, ok := errors.AsType[*mappedfile.CorruptError](err)
@@ -121,13 +120,13 @@ func (l *logFile) finding() (Finding, error) {
 	return f, nil
 }
 
-// hasPropertyCRC says whether a CRC of the whole record is its last property.
+// hasPropertyCRC reports whether the record's last property is a CRC of the whole record.
 func hasPropertyCRC(r *commitlog.Record) bool {
 	at := len(r.Properties) - commitlog.PropertyCRCSize
 	return at >= 0 && string(r.Properties[at:at+len(message.PropertyCRC32)]) == message.PropertyCRC32
 }
 
-// checkPropertyCRC checks the present record against the CRC in its last property, if it has that.
+// checkPropertyCRC verifies the current record's CRC property, if it has one.
 func (l *logFile) checkPropertyCRC() (Finding, bool) {
 	r := l.s.Record()
 	if !hasPropertyCRC(r) {
@@ -143,14 +142,14 @@ func (l *logFile) checkPropertyCRC() (Finding, bool) {
 // maxTorn bounds the size of a record that torn reads.
 const maxTorn = 16 << 20
 
-// torn gives what can be read of a record that is all there by its size and states its own place, but whose body does
-// not match its CRC and whose lengths do not add up: what a crash leaves that wrote a record's pages in part.
+// torn decodes as much as possible of a record that a crash wrote only in part. Such a record has a valid size and
+// physical offset, but a wrong CRC and inconsistent lengths.
 func (l *logFile) torn() (commitlog.Record, bool) {
 	var head [commitlog.BlankSize]byte
 	if _, err := l.f.ReadAt(head[:], l.pos()); err != nil {
 		return commitlog.Record{}, false
 	}
-	r, err := commitlog.Decode(head[:]) // too short, but it tells size and magic
+	r, err := commitlog.Decode(head[:]) // fails, but decodes size and magic
 	size := int64(r.Size)
 	if !errors.Is(err, commitlog.ErrSize) || size < commitlog.MinRecordSize || size > min(l.seg.Length-l.pos(), maxTorn) {
 		return commitlog.Record{}, false
@@ -163,8 +162,8 @@ func (l *logFile) torn() (commitlog.Record, bool) {
 	return r, errors.Is(err, commitlog.ErrSize) && r.PhysicalOffset == l.s.Offset() && r.CheckBody() != nil
 }
 
-// RecordAt gives the record that starts at a physical offset, or false when none does. Damage there is reported; a record
-// that only fails its CRC is given with Damaged set.
+// RecordAt returns the record that starts at a physical offset, or false if there is none. It reports a record that
+// fails its CRC and returns it with Damaged set.
 func (d *Dir) RecordAt(off int64, report func(Finding)) (LogRecord, bool, error) {
 	segs, err := d.segmentsIn(commitLogDir, func(Finding) {})
 	if err != nil {
@@ -188,7 +187,7 @@ func (d *Dir) recordIn(seg Segment, off int64, report func(Finding)) (LogRecord,
 	return l.recordAt(off, report)
 }
 
-// recordAt gives the record at a physical offset in the file. Its slices are valid until the next call.
+// recordAt is RecordAt within this segment. The record is valid until the next call.
 func (l *logFile) recordAt(off int64, report func(Finding)) (LogRecord, bool, error) {
 	if l.s.ledger != nil && off >= l.s.end {
 		if err := l.refreshEnd(); err != nil {
@@ -220,7 +219,7 @@ func (l *logFile) recordAt(off int64, report func(Finding)) (LogRecord, bool, er
 		r, ok = l.torn()
 	}
 	if !ok {
-		return LogRecord{}, false, nil // most offsets are inside a record, so this is no finding
+		return LogRecord{}, false, nil // not a finding: the offset is probably inside a record
 	}
 	report(f)
 	return LogRecord{File: l.seg.File, Record: r, Damaged: DamagedCRC}, true, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// QueueFiles is one queue's files.
+// QueueFiles lists the segments of one queue.
 type QueueFiles struct {
 	Topic    string
 	QueueID  int32
@@ -21,10 +21,10 @@ type QueueFiles struct {
 	Segments []Segment
 }
 
-// name is how texts call the queue.
+// name returns "topic/id".
 func (q QueueFiles) name() string { return q.Topic + "/" + strconv.FormatInt(int64(q.QueueID), 10) }
 
-// QueueFilter chooses queues. The zero value takes all.
+// QueueFilter selects queues. The zero value selects all.
 type QueueFilter struct {
 	Topic string // "": any
 	Queue *int32 // nil: any
@@ -37,9 +37,8 @@ func (f QueueFilter) match(topic string, id int32) bool {
 // sizeSample is how many segments of other topics queueTree lists to infer the segment size.
 const sizeSample = 16
 
-// queueTree lists the queues under one of the three trees, by topic and queue id, and gives the size that all their
-// files were made with. Foreign names and what is wrong with the files of the chosen queues are reported. With an error it gives
-// the queues of the folders that could be listed.
+// queueTree lists the selected queues under root by topic and queue id, and returns their segment size. It reports
+// foreign names and problems with their segments. On error it still returns the queues that it could list.
 func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]QueueFiles, int64, error) {
 	topics, err := d.list(root)
 	if err != nil {
@@ -54,7 +53,7 @@ func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]Que
 	for _, topic := range topics {
 		dir := path.Join(root, topic.name)
 		if !fs.ValidPath(topic.name) {
-			report(foreign(dir, "no topic has this name; it came from a damaged record, and no other message is in it: it can be moved away"))
+			report(foreign(dir, "not a valid topic name: a damaged record created this folder; it holds no other message and can be moved away"))
 			continue
 		}
 		if !topic.info.IsDir() {
@@ -71,7 +70,7 @@ func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]Que
 		}
 		found, err := d.topicQueues(dir, topic.name, silent)
 		if err != nil {
-			failed = append(failed, apart(err)...)
+			failed = append(failed, splitErrors(err)...)
 		}
 		for _, files := range found {
 			all = append(all, files.Segments...)
@@ -90,8 +89,8 @@ func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]Que
 	return queues, size, errors.Join(failed...)
 }
 
-// apart gives the errors that were joined into one. Others have several causes too, but a text of their own.
-func apart(err error) []error {
+// splitErrors undoes errors.Join. It keeps a multi-error that has its own text in one piece.
+func splitErrors(err error) []error {
 	j, ok := err.(interface{ Unwrap() []error })
 	if !ok || err.Error() != errors.Join(j.Unwrap()...).Error() {
 		return []error{err}
@@ -99,7 +98,7 @@ func apart(err error) []error {
 	return j.Unwrap()
 }
 
-// topicQueues lists the queues of one topic by id. With an error it gives those whose folders could be listed.
+// topicQueues lists a topic's queues by id. On error it still returns the queues that it could list.
 func (d *Dir) topicQueues(dir, topic string, report func(Finding)) ([]QueueFiles, error) {
 	ids, err := d.list(dir)
 	if err != nil {
@@ -113,7 +112,7 @@ func (d *Dir) topicQueues(dir, topic string, report func(Finding)) ([]QueueFiles
 		_, segment := mappedfile.ParseSegmentName(e.name)
 		switch {
 		case segment && e.info.Mode().IsRegular():
-			report(foreign(name, fmt.Sprintf("a queue file in the place of a queue's folder; RocketMQ 3.1 makes such a one as queue %s of the empty topic, from a torn record", topic)))
+			report(foreign(name, fmt.Sprintf("a queue file instead of a queue's folder; RocketMQ 3.1 creates it from a torn record, as queue %s of the empty topic", topic)))
 			continue
 		case !ok || !e.info.IsDir():
 			report(foreign(name, "a folder named by a queue id is expected here"))
@@ -130,13 +129,13 @@ func (d *Dir) topicQueues(dir, topic string, report func(Finding)) ([]QueueFiles
 	return queues, errors.Join(failed...)
 }
 
-// queueID reads the name of a queue's folder: a decimal number as Java prints it.
+// queueID parses the name of a queue's folder, a decimal number as Java prints it.
 func queueID(name string) (int32, bool) {
 	id, err := strconv.ParseInt(name, 10, 32)
 	return int32(id), err == nil && id >= 0 && strconv.FormatInt(id, 10) == name
 }
 
-// zeroFile says whether a file is all zeros.
+// zeroFile reports whether a file is all zeros.
 func (d *Dir) zeroFile(seg Segment) bool {
 	f, err := d.open(seg.File)
 	if err != nil {
@@ -153,7 +152,7 @@ func (d *Dir) QueueFiles(q QueueFilter) ([]QueueFiles, error) {
 	return queues, err
 }
 
-// Files lists regular files of the store by their paths, at most so many.
+// Files returns the paths of the store's regular files. Most limits their number.
 func (d *Dir) Files(ctx context.Context, most int) ([]string, error) {
 	var names []string
 	err := fs.WalkDir(d.fsys, ".", func(name string, e fs.DirEntry, err error) error {
@@ -165,7 +164,7 @@ func (d *Dir) Files(ctx context.Context, most int) ([]string, error) {
 		case err == nil && e.Type().IsRegular():
 			names = append(names, name)
 		}
-		return nil // what cannot be listed is left out
+		return nil // skip folders that cannot be listed
 	})
 	return names, err
 }

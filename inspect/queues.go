@@ -7,26 +7,24 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 )
 
-// QueueUnit is one unit of a consume queue, raw as on disk.
+// QueueUnit is one unit of a consume queue, as stored.
 type QueueUnit struct {
 	Topic   string
 	QueueID int32
-	// Index is the number of the unit by its place. In a consume queue that is the queue offset; in a batch queue it is
-	// not, see Batch.BaseOffset.
+	// Index is the unit's position. It equals the queue offset except in a batch queue; see Batch.BaseOffset.
 	Index int64
 	consumequeue.Unit
-	// Batch is the whole unit when it is one of a batch queue, else nil.
+	// Batch is the complete unit of a batch queue, or nil.
 	Batch *consumequeue.BatchUnit
 
 	File   string // path inside the store directory
 	Offset int64  // of the unit in File, bytes
 }
 
-// Queues walks the units of the consume queues and of the batch queues, by topic and queue id: all that are on disk,
-// fillers included, as well as units left over behind the end of the log. Units that are zero are none; zeros with units
-// behind them are reported and passed over, as are units that cannot be one.
+// Queues yields the units of all consume queues and batch queues, by topic and queue id. It includes fillers and
+// stale units that point past the log. It reports and skips invalid units, and zeros between units.
 //
-// An error means that a file could not be read; the walk can go on with the next one. It ends when ctx does.
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Queues(ctx context.Context, q QueueFilter, report func(Finding)) iter.Seq2[QueueUnit, error] {
 	return func(yield func(QueueUnit, error) bool) {
 		queues, _, err := d.queueTree(queueDir, q, report)
@@ -42,7 +40,7 @@ func (d *Dir) Queues(ctx context.Context, q QueueFilter, report func(Finding)) i
 	}
 }
 
-// batchQueues is the part of Queues about batch queues.
+// batchQueues yields the units of the batch queues.
 func (d *Dir) batchQueues(ctx context.Context, q QueueFilter, report func(Finding), yield func(QueueUnit, error) bool) {
 	queues, _, err := d.queueTree(batchQueueDir, q, report)
 	if err != nil && !yield(QueueUnit{}, err) {
@@ -55,7 +53,7 @@ func (d *Dir) batchQueues(ctx context.Context, q QueueFilter, report func(Findin
 	}
 }
 
-// walkQueue walks the units of one consume queue and says whether the caller wants more.
+// walkQueue yields the units of one consume queue and reports whether to continue.
 func (d *Dir) walkQueue(ctx context.Context, files QueueFiles, report func(Finding), yield func(QueueUnit, error) bool) bool {
 	w := unitWalk[consumequeue.Entry]{
 		dir: d, of: files.name(), size: consumequeue.UnitSize, scan: consumequeue.Scan, report: report,
@@ -87,10 +85,10 @@ type ExtUnit struct {
 	File                  string // path inside the store directory
 }
 
-// Extensions walks the units of the queues' extensions (consumequeue_ext), by topic and queue id. What cannot be believed
-// is reported and ends its file, since the units have no fixed size.
+// Extensions yields the units in consumequeue_ext, by topic and queue id. It reports an invalid unit and skips the
+// rest of that file, because these units vary in size.
 //
-// An error means that a file could not be read; the walk can go on with the next one. It ends when ctx does.
+// An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Extensions(ctx context.Context, q QueueFilter, report func(Finding)) iter.Seq2[ExtUnit, error] {
 	return func(yield func(ExtUnit, error) bool) {
 		queues, _, err := d.queueTree(extDir, q, report)
@@ -119,7 +117,7 @@ func (d *Dir) extFile(q QueueFiles, seg Segment, report func(Finding), yield fun
 	defer f.close()
 	for e, err := range consumequeue.ScanExt(seg.File, seg.Start, f, seg.Length) {
 		if find, ok := corruption(err, BadUnit); ok {
-			find.Text += "; nothing behind it in this file is read"
+			find.Text += "; the rest of this file is skipped"
 			report(find)
 			return true
 		}

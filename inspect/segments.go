@@ -9,14 +9,14 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Segment is one file of a run of files that are named by the byte offset at which they start.
+// Segment is one file of a log or queue. Its name is the byte offset at which it starts.
 type Segment struct {
 	File   string // path inside the store directory
-	Start  int64  // what the name says
-	Length int64  // bytes, as the file is
+	Start  int64  // from the file name
+	Length int64  // actual size in bytes
 }
 
-// End is the address behind the segment's last byte.
+// End returns the offset just past the segment's last byte.
 func (s Segment) End() int64 { return s.Start + s.Length }
 
 // segmentsIn lists the segments of a folder in order and reports other names. commitLogDir stands for the whole log.
@@ -53,12 +53,12 @@ func foreign(name, text string) Finding {
 	return Finding{Kind: ForeignFile, Severity: Warning, File: name, Text: text}
 }
 
-// maxCandidates bounds how many lengths inferSize weighs against all files.
+// maxCandidates limits the lengths that inferSize tries.
 const maxCandidates = 16
 
-// inferSize gives the file size that a run of segments was most likely made with, 0 when no file has a length: the
-// length of some file that goes with most names (a name is a multiple of the size), then the most frequent one, then
-// the greatest, since a file may be too short but hardly too long.
+// inferSize returns the most likely segment size, or 0 if all files are empty. It picks the file length that divides
+// the most names. Ties go to the most frequent length and then to the largest, because damage usually shortens a
+// file.
 func inferSize(segs []Segment) int64 {
 	count := make(map[int64]int)
 	for _, s := range segs {
@@ -88,8 +88,8 @@ func inferSize(segs []Segment) int64 {
 	return best
 }
 
-// checkRun reports what is wrong with the names and lengths of one run of files. Size is what they should have; unused
-// says whether nothing was written to a file, so that a short one in front of it counts as the last.
+// checkRun reports wrong lengths, gaps and overlaps among the segments of one log or queue. A short segment counts
+// as the last if only unused ones follow it.
 func checkRun(segs []Segment, size int64, unused func(Segment) bool, report func(Finding)) {
 	last := len(segs) - 1
 	if last > 0 && slices.ContainsFunc(segs[:last], func(s Segment) bool { return s.Length < size }) {
@@ -112,7 +112,7 @@ func checkRun(segs []Segment, size int64, unused func(Segment) bool, report func
 		case s.Start < before.End():
 			report(Finding{
 				Kind: Overlap, Severity: Error, File: s.File, From: s.Start, To: before.End(),
-				Text: fmt.Sprintf("%s reaches to %d", before.File, before.End()),
+				Text: fmt.Sprintf("%s extends to %d", before.File, before.End()),
 			})
 		}
 	}
@@ -122,7 +122,7 @@ func checkLength(s Segment, size int64, last bool, report func(Finding)) {
 	f := Finding{Severity: Error, File: s.File}
 	switch {
 	case size > 0 && s.Start%size != 0:
-		f.Kind, f.Text = WrongSize, fmt.Sprintf("the name %d is no multiple of the file size %d", s.Start, size)
+		f.Kind, f.Text = WrongSize, fmt.Sprintf("the name %d is not a multiple of the file size %d", s.Start, size)
 	case s.Length == size:
 		return
 	case last && s.Length == 0:

@@ -36,7 +36,7 @@ func (d *Dir) loadTable(t config.Table, report func(Finding)) error {
 		report(Finding{Kind: BackupInUse, Severity: Warning, File: notice.File, Text: notice.Text})
 	}
 	var failed []error
-	for _, err := range apart(err) {
+	for _, err := range splitErrors(err) {
 		if damage, ok := errors.AsType[*config.DamageError](err); ok {
 			report(Finding{Kind: BadFile, Severity: Error, File: damage.File, Offset: damage.Offset, Text: damage.Err.Error()})
 		} else {

@@ -11,8 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Sizes are the lengths in bytes that the files of each kind were made with, and the shape of the index. What no file
-// shows is 0.
+// Sizes holds the segment sizes in bytes and the shape of the index. A field is 0 if no file reveals it.
 type Sizes struct {
 	CommitLog    int64 `json:"commitLogFile"`
 	Queue        int64 `json:"consumeQueueFile"`
@@ -24,13 +23,13 @@ type Sizes struct {
 	IndexEntries int32 `json:"indexEntries"`
 }
 
-// sizedFiles is one kind of files and the size of them in a Sizes.
+// sizedFiles links a field of Sizes to the files that it describes.
 type sizedFiles struct {
 	size  *int64
 	files func() ([]Segment, error)
 }
 
-// kinds are the kinds of files of s that are runs of segments.
+// kinds returns the segment size fields of s with their files.
 func (d *Dir) kinds(s *Sizes) []sizedFiles {
 	silent := func(Finding) {}
 	folder := func(dir string) func() ([]Segment, error) {
@@ -56,8 +55,8 @@ func (d *Dir) kinds(s *Sizes) []sizedFiles {
 	}
 }
 
-// Sizes infers the file sizes from names and lengths, and the shape of the index from its chains. The sizes come even
-// with an error, which joins what could not be read.
+// Sizes infers the segment sizes from file names and lengths, and the index shape from its chains. On read errors it
+// still returns the sizes that it found.
 func (d *Dir) Sizes() (Sizes, error) {
 	var s Sizes
 	var errs []error
@@ -74,8 +73,8 @@ func (d *Dir) Sizes() (Sizes, error) {
 	return s, errors.Join(errs...)
 }
 
-// Require compares the sizes that somebody asks for with the files. A field that is 0 is not asked for. The error joins a
-// [*mappedfile.CorruptError] for each contradiction; each names a file, its size and the size asked for.
+// Require verifies that the files have the wanted sizes. It ignores zero fields. The error joins one
+// [*mappedfile.CorruptError] per mismatch, with the file and both sizes.
 func (d *Dir) Require(want Sizes) error {
 	var errs []error
 	want.Queue += (consumequeue.UnitSize - want.Queue%consumequeue.UnitSize) % consumequeue.UnitSize // as RocketMQ does
@@ -85,15 +84,16 @@ func (d *Dir) Require(want Sizes) error {
 		}
 		files, err := k.files()
 		errs = append(errs, err)
-		if s, bad := odd(files, *k.size, k.size == &want.CommitLog); bad {
+		if s, bad := findOtherSize(files, *k.size, k.size == &want.CommitLog); bad {
 			errs = append(errs, contradiction(s.File, "%d bytes, %d asked for", s.Length, *k.size))
 		}
 	}
 	return errors.Join(append(errs, d.requireIndex(want))...)
 }
 
-// odd finds a file that was not made with a size. Where mayBeShort is set, the last one may be too short.
-func odd(files []Segment, size int64, mayBeShort bool) (Segment, bool) {
+// findOtherSize returns a segment that was created with a different size. With mayBeShort, it accepts a short last
+// segment.
+func findOtherSize(files []Segment, size int64, mayBeShort bool) (Segment, bool) {
 	inferred := inferSize(files)
 	if inferred == size {
 		return Segment{}, false

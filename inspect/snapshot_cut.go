@@ -1,15 +1,145 @@
 package inspect
 
-import "io/fs"
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"strings"
 
-// foreignLinks are the links in the root whose names no line of RocketMQ has: they may lead anywhere, to the whole disk.
-func (s *snapshotter) foreignLinks() (map[string]bool, error) {
-	names, err := fs.ReadDir(s.dir.fsys, ".")
-	links := make(map[string]bool)
-	for _, n := range names {
-		if n.Type() == fs.ModeSymlink && !s.dir.knownInRoot(n.Name()) {
-			links[n.Name()] = true
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
+)
+
+// cut removes incomplete units and pointers past the log from the copies. It leaves a cleanly stopped store
+// unchanged.
+func (s *snapshotter) cut(ctx context.Context) error {
+	if s.out.Clean {
+		return nil
+	}
+	for _, name := range s.units {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := s.cutUnits(name); err != nil {
+			return err
 		}
 	}
-	return links, err
+	for _, name := range s.index {
+		if err := s.cutIndex(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cutUnits clears the units that are incomplete or point past the log.
+func (s *snapshotter) cutUnits(name string) (err error) {
+	f, err := s.to.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size := consumequeue.UnitSize
+	if strings.HasPrefix(name, batchQueueDir+"/") {
+		size = consumequeue.BatchUnitSize
+	}
+	buf := make([]byte, 512*size)
+	hole := int64(-1) // start of the current zeroed range after a unit
+	for pos := int64(0); ; pos += int64(len(buf)) {
+		n, err := f.ReadAt(buf, pos)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		for at := 0; at+size <= n; at += size {
+			u, err := consumequeue.Decode(buf[at:])
+			if err != nil {
+				return err
+			}
+			zero, here := u == (consumequeue.Unit{}), pos+int64(at)
+			switch {
+			case zero && hole < 0 && here > 0:
+				hole = here
+			case !zero && hole >= 0:
+				if err := s.recopy(name, f, hole, here); err != nil {
+					return err
+				}
+				hole = -1
+			}
+			if zero || u.IsFiller() || u.Size > 0 && u.PhysicalOffset >= 0 && u.PhysicalOffset < s.out.LogEnd {
+				continue
+			}
+			if _, err := f.WriteAt(make([]byte, size), here); err != nil {
+				return err
+			}
+		}
+		if n < len(buf) {
+			return nil
+		}
+	}
+}
+
+// recopy copies a zeroed range between two units again. The broker may have written it just after the first copy
+// passed.
+func (s *snapshotter) recopy(name string, to SnapshotFile, from, end int64) error {
+	const maxHole = 1 << 20
+	if end-from > maxHole {
+		return nil
+	}
+	f, err := s.dir.open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	b := make([]byte, end-from)
+	n, err := f.ReadAt(b, from)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	_, err = to.WriteAt(b[:n], from)
+	return err
+}
+
+// cutIndex rewinds each slot to the newest entry that the header counts.
+func (s *snapshotter) cutIndex(name string) (err error) {
+	f, err := s.to.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	source, err := s.dir.open(name)
+	if err != nil {
+		return nil //nolint:nilerr // it was removed meanwhile; recovery looks at the copy
+	}
+	defer source.close()
+	x, err := newIndexFile(name, &file{ReaderAt: f, closer: f, size: source.size}, s.dir.indexShape(), func(Finding) {})
+	if err != nil || x == nil || x.dump == nil {
+		return nil //nolint:nilerr // an invalid index file stays as copied
+	}
+	count := max(x.IndexCount, 1)
+	for v, err := range x.dump.Slots() {
+		if err != nil {
+			break
+		}
+		n := v.Newest
+		for n >= count && n < x.Shape.Entries {
+			e, err := x.entry(n)
+			if err != nil || e.Previous >= n {
+				n = 0
+				break
+			}
+			n = e.Previous
+		}
+		if n == v.Newest || n < 0 {
+			continue
+		}
+		b := []byte{byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}
+		if _, err := f.WriteAt(b, index.HeaderSize+int64(v.Slot)*index.SlotSize); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -115,7 +115,7 @@ const (
 // Stat needs a few hundred bytes for each of up to 65536 topics, queues, hours and tags, and 4 bytes per slot of one
 // countIndex file.
 func (d *Dir) Stat(ctx context.Context, o StatOptions, report func(Finding)) (*Stat, error) {
-	id, unread := d.lineAnyway()
+	id, unread := d.lineBestEffort()
 	s := &statCounter{
 		dir: d, o: o, report: report,
 		out: &Stat{

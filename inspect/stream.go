@@ -7,20 +7,20 @@ import (
 	"sync"
 )
 
-// keepBack is how many bytes behind the read position a streamReader still has. It is more than a scan's window, since
-// the next window starts at the record that did not fit into the last one.
+// keepBack is how many already read bytes a streamReader keeps. It exceeds a scan's window, because consecutive
+// windows overlap.
 const keepBack = 4 << 20
 
-// streamReader reads at any place of a file that can only be read from its start on, such as one in a zip archive. Going
-// back by up to keepBack bytes is free; further back the file is opened again.
+// streamReader provides random access to a sequential file, such as a zip member. Seeking back by more than keepBack
+// reopens the file.
 type streamReader struct {
 	mu   sync.Mutex
 	open func() (fs.File, error)
 	f    fs.File
 	size int64
-	pos  int64 // bytes read of f so far
+	pos  int64 // bytes read from f so far
 	back []byte
-	err  error // of reading; what came before it is not believed any more
+	err  error // the first read error; it also invalidates the kept bytes
 }
 
 // ReadAt implements io.ReaderAt.
@@ -61,7 +61,7 @@ func (s *streamReader) readAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// rewind starts at the beginning again.
+// rewind reopens the file.
 func (s *streamReader) rewind() error {
 	f, err := s.open()
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *streamReader) rewind() error {
 	return err
 }
 
-// skipTo reads on until off has been passed.
+// skipTo reads up to off.
 func (s *streamReader) skipTo(off int64) error {
 	var buf [32 << 10]byte
 	for s.pos < off {
@@ -83,7 +83,7 @@ func (s *streamReader) skipTo(off int64) error {
 	return nil
 }
 
-// read reads on and remembers what it read.
+// read reads the next bytes and keeps a copy.
 func (s *streamReader) read(p []byte) (int, error) {
 	n, err := s.f.Read(p)
 	s.pos += int64(n)
@@ -96,16 +96,16 @@ func (s *streamReader) read(p []byte) (int, error) {
 		err = io.ErrNoProgress
 	}
 	if n > 0 && errors.Is(err, io.EOF) {
-		err = nil // the next call says so again
+		err = nil // the next call returns io.EOF again
 	}
 	if err == nil && n > 0 && s.pos == s.size {
-		err = s.atEnd()
+		err = s.verifyEnd()
 	}
 	return n, err
 }
 
-// atEnd reads on behind the last byte, since an archive says only there that what it gave was wrong.
-func (s *streamReader) atEnd() error {
+// verifyEnd reads past the last byte, because a zip reader reports a wrong checksum only there.
+func (s *streamReader) verifyEnd() error {
 	var more [1]byte
 	if _, err := s.f.Read(more[:]); err != nil && !errors.Is(err, io.EOF) {
 		return err

@@ -11,34 +11,34 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// unitWalk is a walk over one run of files that hold units of a fixed size: a consume queue, a batch queue, the state
-// table, the redo log. U is what the format's scan yields.
+// unitWalk iterates over segments of fixed-size units: a consume queue, a batch queue, the state table or the redo
+// log. U is the type that the format's scan yields.
 type unitWalk[U any] struct {
 	dir    *Dir
-	of     string // what the units belong to, for texts
+	of     string // name of the structure in findings
 	size   int64  // bytes of a unit
 	scan   func(file string, base int64, r io.ReaderAt, size int64) iter.Seq2[U, error]
 	report func(Finding)
-	// many and yieldMany, if set, are in place of scan, for many units at a time; errors of reading go to yield all the same.
+	// many and yieldMany, if set, replace scan and process units in batches. Read errors still go to yield.
 	many      func(file string, base int64, r io.ReaderAt, size int64, n int) iter.Seq2[[]U, error]
 	yieldMany func(place, []U) bool
-	// yield gets each unit with its number by its place, or an error of reading. False: no more is wanted.
+	// yield receives each unit with its position, or a read error. It returns false to stop.
 	yield func(place, U, error) bool
-	// open is a stretch without a unit, zeros or impossible ones, whose end is not known yet.
+	// open is the current range of zeros or invalid units. Its end is not known yet.
 	open *Finding
 }
 
-// place is where a unit lies.
+// place is the position of a unit.
 type place struct {
-	index  int64 // number of the unit in the run
+	index  int64 // counted across all segments
 	file   string
 	offset int64 // bytes from the start of file
 }
 
-// errStop says that the caller of an iterator wants no more.
+// errStop means that the caller stopped the iteration.
 var errStop = errors.New("stop")
 
-// walk says whether the caller wants more.
+// walk visits all segments and reports whether to continue.
 func (w *unitWalk[U]) walk(ctx context.Context, segs []Segment) bool {
 	for _, seg := range segs {
 		err := ctx.Err()
@@ -70,18 +70,18 @@ func (w *unitWalk[U]) segment(ctx context.Context, seg Segment) error {
 				return err
 			}
 			find.Offset = pos
-			w.impossible(find, (seg.Start+pos)/w.size)
+			w.addInvalid(find, (seg.Start+pos)/w.size)
 			pos += w.size
 			continue
 		}
-		if pos, err = w.zeros(f, seg, pos); err != nil {
+		if pos, err = w.skipZeros(f, seg, pos); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// units gives the units from pos on, up to the first that is zero or impossible, and the position behind them.
+// units yields the units from pos up to the first zero or invalid one, and returns that position.
 func (w *unitWalk[U]) units(ctx context.Context, f *file, seg Segment, pos int64) (int64, error) {
 	rest := seg.Length - pos
 	at := place{(seg.Start + pos) / w.size, seg.File, pos}
@@ -96,7 +96,7 @@ func (w *unitWalk[U]) units(ctx context.Context, f *file, seg Segment, pos int64
 		if n++; n%4096 == 0 && ctx.Err() != nil {
 			return at.offset, ctx.Err()
 		}
-		w.follows(at.index)
+		w.endGapAt(at.index)
 		if !w.yield(at, u, nil) {
 			return at.offset, errStop
 		}
@@ -106,15 +106,15 @@ func (w *unitWalk[U]) units(ctx context.Context, f *file, seg Segment, pos int64
 	return at.offset, ctx.Err()
 }
 
-// unitsAtOnce is units for many at a time.
+// unitsAtOnce is like units but yields batches.
 func (w *unitWalk[U]) unitsAtOnce(ctx context.Context, f *file, seg Segment, at place) (int64, error) {
 	rest := seg.Length - at.offset
 	for many, err := range w.many(seg.File, seg.Start+at.offset, io.NewSectionReader(f, at.offset, rest), rest, 512) {
 		if err != nil && len(many) > 0 {
-			many = many[:len(many)-1] // the last is the impossible one
+			many = many[:len(many)-1] // the last unit is the invalid one
 		}
 		if len(many) > 0 {
-			w.follows(at.index)
+			w.endGapAt(at.index)
 			if !w.yieldMany(at, many) {
 				return at.offset, errStop
 			}
@@ -128,13 +128,13 @@ func (w *unitWalk[U]) unitsAtOnce(ctx context.Context, f *file, seg Segment, at 
 	return at.offset, ctx.Err()
 }
 
-// zeros deals with zeros at pos and gives the position of the next unit, or the end of the file.
-func (w *unitWalk[U]) zeros(f *file, seg Segment, pos int64) (int64, error) {
+// skipZeros returns the position of the next unit after the zeros at pos, or the end of the file.
+func (w *unitWalk[U]) skipZeros(f *file, seg Segment, pos int64) (int64, error) {
 	if seg.Length-pos < w.size {
 		return seg.Length, nil
 	}
 	if w.open == nil || w.open.Kind != Zeros {
-		w.follows((seg.Start + pos) / w.size)
+		w.endGapAt((seg.Start + pos) / w.size)
 		w.open = &Finding{
 			Kind: Zeros, Severity: Error, File: seg.File, Offset: pos, From: (seg.Start + pos) / w.size,
 			Text: "zeros where units should be",
@@ -144,19 +144,19 @@ func (w *unitWalk[U]) zeros(f *file, seg Segment, pos int64) (int64, error) {
 	return min(at-(at-pos)%w.size, seg.Length), err
 }
 
-// impossible notes a unit that cannot be one, together with its neighbours of that sort.
-func (w *unitWalk[U]) impossible(f Finding, index int64) {
+// addInvalid records an invalid unit. Adjacent invalid units share one finding.
+func (w *unitWalk[U]) addInvalid(f Finding, index int64) {
 	if w.open != nil && w.open.Kind == BadUnit && w.open.To == index {
 		w.open.To++
 		return
 	}
-	w.follows(index)
+	w.endGapAt(index)
 	f.From, f.To = index, index+1
 	w.open = &f
 }
 
-// follows notes that the run goes on at an index, so that the open stretch ends there.
-func (w *unitWalk[U]) follows(index int64) {
+// endGapAt ends and reports the open range at index.
+func (w *unitWalk[U]) endGapAt(index int64) {
 	if w.open == nil {
 		return
 	}
@@ -166,18 +166,18 @@ func (w *unitWalk[U]) follows(index int64) {
 	w.close()
 }
 
-// close reports the open stretch, which now has its end.
+// close reports the open range.
 func (w *unitWalk[U]) close() {
 	if w.open.To-w.open.From == 1 {
-		w.open.Text += fmt.Sprintf("; unit %d of %s is passed over", w.open.From, w.of)
+		w.open.Text += fmt.Sprintf("; unit %d of %s is skipped", w.open.From, w.of)
 	} else {
-		w.open.Text += fmt.Sprintf("; units %d to %d of %s are passed over", w.open.From, w.open.To-1, w.of)
+		w.open.Text += fmt.Sprintf("; units %d to %d of %s are skipped", w.open.From, w.open.To-1, w.of)
 	}
 	w.report(*w.open)
 	w.open = nil
 }
 
-// corruption makes a finding of a CorruptError.
+// corruption converts a CorruptError to a finding.
 func corruption(err error, kind Kind) (Finding, bool) {
 	c, ok := errors.AsType[*mappedfile.CorruptError](err)
 	if !ok {

@@ -50,7 +50,7 @@ func (d *Dir) Waiting(ctx context.Context) (*Waiting, error) {
 		timers:  make(map[string]bool), pops: make(map[pop]int64), acked: make(map[pop]bool),
 	}
 	var err error
-	if s.progress, err = d.timerProgress(0); err != nil {
+	if s.progress, err = d.timerProgress(); err != nil {
 		return nil, err
 	}
 	err = errors.Join(d.eachPair(popStateDir, "popState", s.addPopState), d.eachPair(messageStateDir, "timer", s.addTimerState),

@@ -151,7 +151,7 @@ func (w *tracer) findOp(ctx context.Context, h *LogRecord, t *foldedHalf) (*LogR
 
 // followTimer traces a record in the 5.x timer topic.
 func (w *tracer) followTimer(r *LogRecord, delivered bool) error {
-	progress, err := w.dir.timerProgress(0)
+	progress, err := w.dir.timerProgress()
 	if err != nil {
 		return err
 	}
