@@ -189,3 +189,35 @@ func FuzzBlock(f *testing.F) {
 		}
 	})
 }
+
+// RocksDB itself wrote testdata/layers with the operations below. The first three rounds are tables of many small
+// blocks (ZSTD, LZ4, Snappy). The last round is a write-ahead log of more than one block.
+func TestScanMergesTablesOfManyBlocksWithTheLog(t *testing.T) {
+	const keys = 1500
+	model := make(map[int]string)
+	for round := range 4 {
+		for i := round * 100; i < keys; i += round + 1 {
+			model[i] = strings.Repeat(string(rune('0'+round)), i%150)
+		}
+		for i := round * 100; i < keys; i += round + 7 {
+			delete(model, i)
+		}
+		for i := range 100 { // a range deletion
+			delete(model, 900-round*290+i)
+		}
+	}
+	db, err := Open(mappedfile.IOFS(os.DirFS("testdata")), "layers")
+	require.NoError(t, err)
+	key := func(i int) []byte { return fmt.Appendf(nil, "key%05d", i) }
+	for from := 0; from < keys; from += 7 {
+		want := [][2]string{}
+		for i := from; i < from+120; i++ {
+			if value, ok := model[i]; ok {
+				want = append(want, [2]string{hex.EncodeToString(key(i)), hex.EncodeToString([]byte(value))})
+			}
+		}
+		got, err := pairs(db, DefaultFamily, key(from), key(from+120))
+		require.NoError(t, err)
+		require.Equal(t, want, got, from)
+	}
+}
