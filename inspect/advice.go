@@ -15,6 +15,9 @@ func (k Kind) Advice() (means, todo string) {
 
 // Advice is like [Kind.Advice] but also considers the file. Derived files can be rebuilt; the log cannot.
 func (f Finding) Advice() (means, todo string) {
+	if f.Kind == NotRead && f.Severity != Info {
+		return "this part of the store could not be checked", "correct the cause that the finding names, or restore the folder from a backup"
+	}
 	means, todo = f.Kind.Advice()
 	switch top, _, _ := strings.Cut(f.File, "/"); top {
 	case commitLogDir:

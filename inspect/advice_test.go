@@ -64,3 +64,15 @@ func TestQueuesThatAKilledBrokerHasNotMadeAreNoFault(t *testing.T) {
 	h.Remove("abort")
 	require.Positive(t, kinds(check(t, open(t, h.Dir), inspect.CheckOptions{}))[inspect.MissingQueue])
 }
+
+func TestUnreadableRocksDBQueuesAreAnErrorWithAdvice(t *testing.T) {
+	h := planted.New(t, golden.UnpackMode(t, "rocksdb-5.3.3"))
+	h.Remove("consumequeue/MANIFEST-000005")
+	var todo string
+	for f := range open(t, h.Dir).Check(t.Context(), inspect.CheckOptions{}) {
+		if f.Kind == inspect.NotRead && f.Severity == inspect.Error {
+			_, todo = f.Advice()
+		}
+	}
+	require.Contains(t, todo, "restore the folder")
+}
