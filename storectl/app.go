@@ -22,13 +22,13 @@ const (
 	statusTrouble
 )
 
-// app is one run of the program: where it prints to, and what it came upon.
+// app holds the output streams and the exit status of one run.
 type app struct {
 	out    *bufio.Writer
 	errOut io.Writer
 	json   bool           // print JSON lines
-	status int            // grows
-	verb   *cobra.Command // the one that runs
+	status int            // the highest exit status so far
+	verb   *cobra.Command // the running command
 	shown  map[inspect.Finding]bool
 }
 
@@ -36,47 +36,49 @@ func newApp(stdout, stderr io.Writer) *app {
 	return &app{out: bufio.NewWriterSize(stdout, 64<<10), errOut: stderr}
 }
 
-// group is a sort of verbs in the help.
+// group is a section of verbs in the help.
 type group struct {
 	id, title string
 	verbs     []*cobra.Command
 }
 
-// groups are the commands, one file each, in the order of the help. A new one is a word here.
+// groups returns all verbs in the order of the help. Register a new verb here.
 func (a *app) groups() []group {
 	return []group{
-		{"look", "Look at a store, and change nothing:", []*cobra.Command{
+		{"look", "Inspect a store without changing it:", []*cobra.Command{
 			a.identify(), a.check(), a.explain(), a.stat(), a.top(), a.diff(), a.queues(), a.index(), a.tx(), a.plan(), a.report(), a.serve(),
 		}},
 		{"find", "Find messages:", []*cobra.Command{a.cat(), a.get(), a.why(), a.trace(), a.tail()}},
-		{"take", "Take messages out, and in again:", []*cobra.Command{a.export(), a.importRecords(), a.carve(), a.snapshot(), a.convert()}},
-		{"mend", "Make files anew, and mend:", []*cobra.Command{a.rebuild(), a.swap(), a.repair(), a.recover(), a.expire()}},
-		{"run", "Run and use brokers:", []*cobra.Command{a.namesrv(), a.broker(), a.put(), a.send(), a.consume(), a.demo(), a.bench()}},
+		{"take", "Export, import and back up:", []*cobra.Command{a.export(), a.importRecords(), a.carve(), a.snapshot(), a.convert()}},
+		{"repair", "Repair and clean up:", []*cobra.Command{a.rebuild(), a.swap(), a.repair(), a.recover(), a.expire()}},
+		{"run", "Run and use brokers:", []*cobra.Command{a.dev(), a.namesrv(), a.broker(), a.put(), a.send(), a.consume(), a.demo(), a.bench()}},
 	}
 }
 
-// run runs the program and gives its exit status.
+// run runs the program and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	a := newApp(stdout, stderr)
 	root := &cobra.Command{
 		Use:   "storectl",
-		Short: "Look at store directories of RocketMQ and work on them",
-		Long: `Look at store directories of RocketMQ and work on them.
+		Short: "Inspect, repair and serve RocketMQ store directories",
+		Long: `Inspect, repair and serve RocketMQ store directories.
 
-The exit status is 0 when all is well, 1 when there are findings or what was asked
-for is not there, 2 when the call is wrong or the directory or a file of it could not
-be looked at. Findings go to the standard error, with --json as lines {"finding":{…}};
-the offset in a finding is that in the file it names.
+DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only verbs also accept a
+zip or tar archive of it, except plan and expire --dry-run. If the commit log is elsewhere, name it
+with --commitlog. A store remembers that place once it has been opened for writing.
 
-DIR is the broker's storePathRootDir, the folder that holds commitlog; for the verbs
-that only read, except plan and expire --dry-run, a zip or tar archive of it will do.
-A commit log in other directories is named with --commitlog (storePathCommitLog) once;
-a store that was opened for writing remembers them.`,
+The exit status is 0 on success, 1 if there are findings or nothing matched, and 2 if the command is
+wrong or a file could not be read. Findings go to standard error. Each names a file and an offset in
+that file.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
+		Version:       version(),
 	}
 	root.PersistentFlags().BoolVar(&a.json, "json", false, "print JSON, one object per line")
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { a.verb = cmd }
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		a.verb = cmd
+		a.warnOfFutureStart(cmd)
+	}
 	root.SetArgs(args)
 	root.SetOut(a.out)
 	root.SetErr(stderr)
@@ -84,24 +86,28 @@ a store that was opened for writing remembers them.`,
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, verb := range g.verbs {
 			verb.GroupID = g.id
+			explainArguments(verb)
 		}
 		root.AddCommand(g.verbs...)
 	}
-	err := root.ExecuteContext(ctx)
+	verb, err := root.ExecuteContextC(ctx)
+	if err != nil && verb == root {
+		err = suggestVerb(err)
+	}
 	if err = errors.Join(err, a.out.Flush()); err != nil {
 		a.trouble(err)
 	}
 	return a.status
 }
 
-// finding prints a finding.
+// finding prints a finding once and raises the exit status.
 func (a *app) finding(f inspect.Finding) {
 	a.found(f)
 	if a.shown == nil {
 		a.shown = make(map[inspect.Finding]bool)
 	}
 	if a.shown[f] {
-		return // a verb that looks twice finds the same
+		return // a verb may read the same file twice
 	}
 	if len(a.shown) < maxShown {
 		a.shown[f] = true
@@ -109,10 +115,10 @@ func (a *app) finding(f inspect.Finding) {
 	a.show(f)
 }
 
-// maxShown bounds the findings that are known to have been printed.
+// maxShown bounds the number of findings remembered as printed.
 const maxShown = 1 << 12
 
-// show prints a finding that changes no exit status.
+// show prints a finding without changing the exit status.
 func (a *app) show(f inspect.Finding) {
 	if a.json {
 		a.note(struct {
@@ -123,7 +129,7 @@ func (a *app) show(f inspect.Finding) {
 	fmt.Fprintln(a.errOut, printable(f.String()))
 }
 
-// found notes that there was a finding. What could not be read is trouble: nothing is known about it.
+// found raises the exit status for a finding: to 2 for an unreadable file, otherwise to 1.
 func (a *app) found(f inspect.Finding) {
 	if f.Kind == inspect.Unreadable {
 		a.status = statusTrouble
@@ -131,19 +137,19 @@ func (a *app) found(f inspect.Finding) {
 	a.status = max(a.status, statusFindings)
 }
 
-// trouble prints an error: something could not be done or looked at.
+// trouble prints an error and sets the exit status to 2.
 func (a *app) trouble(err error) {
 	a.status = statusTrouble
 	a.complain(err)
 }
 
-// missing notes that what was asked for is not there.
+// missing prints an error and raises the exit status to 1.
 func (a *app) missing(err error) {
 	a.status = max(a.status, statusFindings)
 	a.complain(err)
 }
 
-// remark prints what the user should know and what changes no exit status.
+// remark prints a hint without changing the exit status.
 func (a *app) remark(text string) {
 	if a.json {
 		a.note(map[string]map[string]string{"remark": {"text": text}})
@@ -159,7 +165,7 @@ type problem struct {
 	Text   string `json:"text"`
 }
 
-// stopped is the text of an error, in which the end of the program's context is what the user did.
+// stopped returns the text of an error, with plain words for a cancellation by Ctrl-C.
 func stopped(err error) string {
 	if !errors.Is(err, context.Canceled) {
 		return err.Error()
@@ -167,12 +173,12 @@ func stopped(err error) string {
 	return strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped before the end")
 }
 
-// complain prints an error on the standard error.
+// complain prints an error without changing the exit status.
 func (a *app) complain(err error) {
 	p := problem{Text: inFlags(stopped(err), a.verb)}
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		p.Text = "disk full: " + strings.TrimPrefix(p.Text, "disk full: ") +
-			"\nfree some space on that disk; the verb expire deletes the oldest messages of a store"
+			"\nfree some space on that disk; storectl expire deletes the oldest messages of a store"
 	}
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
 		p.File, p.Offset = c.File, c.Offset

@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/bench"
 )
 
-// benchFlags are those of bench.
 type benchFlags struct {
 	options bench.Options
 	each    time.Duration
@@ -26,36 +25,36 @@ func (a *app) bench() *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench DIR [--each 300ms] [--html FILE]",
-		Short: "Measure a disk and say which settings suit it",
-		Long: `Measure the disk that DIR is on, and this machine, and say which settings suit them.
+		Short: "Measure a disk and recommend settings for it",
+		Long: `Measure this machine and the disk that holds DIR, and recommend settings.
 
-DIR must exist; what is written goes into folders of its own in it, which are removed again. At most
-about 2 GB are there at a time, more with --each. The figures are those of a busy machine when it is
-busy; --each makes them steadier. --html writes one page with plots, for people to keep.
+DIR must exist. The benchmark writes to temporary folders in DIR and removes them afterwards. It
+needs about 2 GB, or more with a longer --each. Other load on the machine affects the figures; a
+longer --each makes them steadier.
 
-With --json the lines are {"result":{…}}, {"advice":{…}} and {"host":{…}}; times are in ns.`,
+With --json the lines are {"result":{…}}, {"advice":{…}} and {"host":{…}}. Times are in ns.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.runBench(cmd.Context(), args[0], &f) },
 	}
-	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "for how long each case is driven")
-	cmd.Flags().Int64Var(&f.options.SegmentSize, "segment-size", 64<<20, "length of the files in bytes")
+	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "how long each case runs")
+	cmd.Flags().Int64Var(&f.options.SegmentSize, "segment-size", 64<<20, "segment size in bytes")
 	cmd.Flags().IntSliceVar(&f.options.Pages, "pages", nil, "pages of 4096 bytes that a ranged sync covers (default 1,4,16,64,256)")
 	cmd.Flags().BoolVar(&f.options.Wide, "wide", false, "more body sizes, writers and queues")
-	cmd.Flags().StringVar(&f.html, "html", "", "write the report as a page to this file")
-	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "no progress bar")
+	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
+	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the progress bar")
 	return cmd
 }
 
 func (f *benchFlags) validate(dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return errors.Join(fmt.Errorf("%s is no directory to measure in", dir), err)
+		return errors.Join(fmt.Errorf("%s is not a directory", dir), err)
 	}
 	if f.each <= 0 || f.options.SegmentSize < 1<<20 {
-		return fmt.Errorf("--each is %v and --segment-size %d: want more than 0, and at least %d", f.each, f.options.SegmentSize, 1<<20)
+		return fmt.Errorf("--each is %v and --segment-size is %d: they must be positive and at least %d, respectively", f.each, f.options.SegmentSize, 1<<20)
 	}
 	for _, n := range f.options.Pages {
 		if n <= 0 || n > 1<<16 {
-			return fmt.Errorf("--pages has %d, want 1 to %d", n, 1<<16)
+			return fmt.Errorf("--pages has %d: each value must be from 1 to %d", n, 1<<16)
 		}
 	}
 	return nil
@@ -74,7 +73,7 @@ func (a *app) runBench(ctx context.Context, dir string, f *benchFlags) error {
 	r := bench.Runner{
 		Dir: dir, Each: f.each,
 		Before: func(c *bench.Case) { bar.Describe(fmt.Sprintf("%-60.60s", c.Name)) },
-		After:  func(*bench.Result) { _ = bar.Add(1) }, // it only draws
+		After:  func(*bench.Result) { _ = bar.Add(1) }, // a drawing error does not matter
 	}
 	report, err := r.Run(ctx, &f.options)
 	_ = bar.Finish()
@@ -92,7 +91,7 @@ func writePage(name string, r *bench.Report) error {
 	return errors.Join(r.WriteHTML(f), f.Close())
 }
 
-// benchReport prints where, what and the advice.
+// benchReport prints the host, the results and the advice.
 func (a *app) benchReport(r *bench.Report) error {
 	if a.json {
 		if err := a.line(map[string]any{"host": r.Host, "began": r.Began, "segmentSize": r.Segment}); err != nil {

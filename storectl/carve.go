@@ -25,15 +25,15 @@ func (a *app) carve() *cobra.Command {
 	var topic, body, export string
 	cmd := &cobra.Command{
 		Use:   "carve FILE…",
-		Short: "Find messages in damaged files, disk images, or what is left of deleted files",
-		Long: `Find messages in any files: damaged segments, an image of a disk or the disk itself, what is left of deleted
-files. A record is taken wherever it lies if it has the magic, its lengths add up and its body matches its CRC;
-OFFSET is where in the log it says that it lay.
+		Short: "Recover messages from damaged files and disk images",
+		Long: `Search any file for records: damaged segments, a disk image, or a disk with deleted files. A record
+counts if its magic code, lengths and body CRC are valid. AT is its position in FILE, and OFFSET is
+its original physical offset. FILE is not changed.
 
-With --export lines or raw the records are written as by "storectl export", for import. With --damaged those
-whose body does not match its CRC are listed as well; they are never exported. Nothing is written to FILE.
+--export writes the records in a format that "storectl import" reads. --damaged also lists records
+with a wrong body CRC; those are never exported.
 
-The exit status is 1 when nothing was found, or records were only found damaged.`,
+The exit status is 1 if no record was found, or if some were damaged.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if export != "" && export != "lines" && export != "raw" {
@@ -59,13 +59,13 @@ The exit status is 1 when nothing was found, or records were only found damaged.
 	f := cmd.Flags()
 	f.StringVar(&topic, "topic", "", "only records of this topic")
 	f.StringVar(&export, "export", "", "write the records for import: lines or raw")
-	f.BoolVar(&o.Damaged, "damaged", false, "list records whose body does not match its CRC as well")
+	f.BoolVar(&o.Damaged, "damaged", false, "also list records with a wrong body CRC")
 	f.Int64Var(&o.MaxRecord, "max-record", 16<<20, "largest record in bytes")
 	bodyFlag(cmd, &body)
 	return cmd
 }
 
-// carving is one run over several files.
+// carving holds the state of a search through several files.
 type carving struct {
 	app    *app
 	table  *records
@@ -75,18 +75,17 @@ type carving struct {
 	total  inspect.CarveStats
 }
 
-// file carves one file.
 func (c *carving) file(cmd *cobra.Command, name string) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 
-	if info, err := f.Stat(); err == nil && info.IsDir() { // file systems differ in what a seek says of one
+	if info, err := f.Stat(); err == nil && info.IsDir() { // seeking in a directory does not fail everywhere
 		return fmt.Errorf("%s is a directory", name)
 	}
-	// The length of a disk is not in what stat says.
+	// Stat does not report the size of a block device.
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
@@ -128,7 +127,7 @@ func (c *carving) print(r *inspect.Carved) error {
 	return c.table.row(nil, append([]any{r.Offset}, c.table.cells(&rec)...)...)
 }
 
-// end says what was found in all.
+// end prints the totals.
 func (c *carving) end() error {
 	a, t := c.app, c.total
 	if t.Records == 0 {
@@ -143,6 +142,6 @@ func (c *carving) end() error {
 		}{t})
 		return nil
 	}
-	fmt.Fprintf(a.errOut, "%d bytes looked at: %d records, %d damaged ones, %d places that look like one and are none\n", t.Bytes, t.Records, t.Damaged, t.Nearly)
+	fmt.Fprintf(a.errOut, "%d bytes searched: %d records, %d damaged, %d false matches\n", t.Bytes, t.Records, t.Damaged, t.Nearly)
 	return nil
 }

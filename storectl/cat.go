@@ -15,16 +15,13 @@ func (a *app) cat() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cat DIR",
 		Short: "List the records of the commit log in log order",
-		Long: `List the records of the commit log in log order, over all its files.
+		Long: `List the records of the commit log in log order.
 
-Damage does not end the list: a record whose body does not match its CRC is listed
-with "damaged":"crc", anything else that cannot be believed is a finding, and the
-next record is looked for behind it. Records that lie behind damage may be left over
-from before an earlier cut.
+The list continues after damage. A record with a wrong body CRC is marked "damaged":"crc". Other
+damage is reported as a finding. Records after damage may be leftovers from before an earlier cut.
 
-With --cursor FILE a list that was stopped, by --limit or Ctrl-C, goes on where it
-ended; on a store that a broker works on the next call gives what came meanwhile.
-Of such a store a line on the standard error says when it was looked at.`,
+With --cursor FILE, the next call continues where this one stopped, and lists only new records. If a
+broker may be running on the store, standard error shows when the store was read.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.prepare(cmd); err != nil {

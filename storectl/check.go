@@ -18,18 +18,18 @@ func (a *app) check() *cobra.Command {
 	var cursor string
 	cmd := &cobra.Command{
 		Use:   "check DIR",
-		Short: "Compare everything in a directory with its commit log, and say what is wrong where",
-		Long: `Compare everything in a directory with its commit log, in one pass over the log: consume queues, batch
-queues and extensions, the index, the checkpoint, the files under config, and the transactions of 3.1 and 4.x.
-Damage does not end it, and nothing is changed; a store that a broker works on can be checked.
+		Short: "Check a store against its commit log and report what is wrong",
+		Long: `Check a store against its commit log in one pass: consume queues, batch queues, extensions, index,
+checkpoint, config files and transactions. The check changes nothing and continues after damage. It
+can run beside a broker.
 
-Each finding says in which file and at which offset, what should be there and what is; the summary says what its
-kind means and what to do. What a killed or running broker leaves (queues behind the log, files made ahead) is of
-severity "info", and left out without --all. The exit status is 1 from severity "warning" on.
+Each finding names a file, an offset, and the expected and actual content. The summary explains each
+kind of finding and what to do. Normal traces of a killed or running broker have severity "info" and
+are listed only with --all. Warnings and errors make the exit status 1.
 
-With --cursor FILE a check that is stopped (Ctrl-C, or killed) goes on when it is called again, at the end of the last
-file of the log that was compared or later; what was found before is counted and not printed again. The file is removed
-when the check is through. A store with the transactions of 3.1, or with batch queues, is checked from its start.`,
+With --cursor FILE, an interrupted check resumes after the last completed segment. Earlier findings
+are counted but not printed again. FILE is removed when the check completes. A store with 3.1
+transactions or batch queues is always checked from the start.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.with(args[0], func(d *inspect.Dir) error {
@@ -37,7 +37,7 @@ when the check is through. A store with the transactions of 3.1, or with batch q
 				o.Stats = stats
 				bar := a.progress()
 				o.Progress = bar.update
-				place := &checkCursor{file: cursor}
+				place := &checkCursor{file: cursorFile(cursor)}
 				if err := place.open(&o); err != nil {
 					return err
 				}
@@ -47,7 +47,7 @@ when the check is through. A store with the transactions of 3.1, or with batch q
 					bar.clear()
 					switch {
 					case err != nil && cmd.Context().Err() != nil:
-						continue // close says so
+						continue // place.close reports the cancellation
 					case err != nil:
 						a.trouble(err)
 						continue
@@ -67,14 +67,14 @@ when the check is through. A store with the transactions of 3.1, or with batch q
 	}
 	r.flags(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&all, "all", false, "print findings of severity info as well")
-	f.IntVar(&o.Max, "max", 100, "findings of one kind in one file that are printed; -1: all")
-	f.StringVar(&cursor, "cursor", "", "file to note in how far the check came when it is stopped, and to go on from")
-	f.StringVar(&o.DelayLevels, "delay-levels", "", "messageDelayLevel of the broker, by which delivery times are computed")
+	f.BoolVar(&all, "all", false, "also print findings of severity info")
+	f.IntVar(&o.Max, "max", 100, "maximum findings printed per kind and file (-1: all)")
+	f.StringVar(&cursor, "cursor", "", "file that records progress, so that an interrupted check can resume")
+	f.StringVar(&o.DelayLevels, "delay-levels", "", "the broker's messageDelayLevel, used to compute delivery times")
 	return cmd
 }
 
-// kindCount is how often a kind was found.
+// kindCount counts the findings of one kind.
 type kindCount struct {
 	Kind     inspect.Kind     `json:"kind"`
 	Severity inspect.Severity `json:"severity"` // the worst
@@ -83,7 +83,7 @@ type kindCount struct {
 	Todo     string           `json:"todo"`
 }
 
-// advised is what findings are counted by: what to do may differ within a kind.
+// advised groups findings in the summary. The advice can differ within a kind.
 type advised struct {
 	kind inspect.Kind
 	todo string
@@ -97,6 +97,7 @@ func rank(s inspect.Severity) int {
 // checked prints and counts a finding.
 func (a *app) checked(f inspect.Finding, all bool, kinds map[advised]*kindCount) error {
 	means, todo := f.Advice()
+	todo = inFlags(todo, a.verb)
 	at := advised{f.Kind, todo}
 	k := kinds[at]
 	if k == nil {
@@ -124,10 +125,10 @@ func (a *app) checked(f inspect.Finding, all bool, kinds map[advised]*kindCount)
 	return nil
 }
 
-// maxKinds bounds the summary, which has to fit a screen.
+// maxKinds keeps the summary within one screen.
 const maxKinds = 8
 
-// summary prints what was looked at, and each kind of finding with what to do.
+// summary prints what was checked, and each kind of finding with its advice.
 func (a *app) summary(s *inspect.CheckStats, kinds map[advised]*kindCount, at time.Time) error {
 	list := make([]*kindCount, 0, len(kinds))
 	for _, k := range kinds {
@@ -140,7 +141,7 @@ func (a *app) summary(s *inspect.CheckStats, kinds map[advised]*kindCount, at ti
 		return a.line(struct {
 			Summary *inspect.CheckStats `json:"summary"`
 			Kinds   []*kindCount        `json:"kinds"`
-			At      int64               `json:"at"` // moment of looking, ms
+			At      int64               `json:"at"` // when the check began, ms
 		}{s, list, at.UnixMilli()})
 	}
 	say := func(what, format string, args ...any) {
@@ -153,7 +154,7 @@ func (a *app) summary(s *inspect.CheckStats, kinds map[advised]*kindCount, at ti
 	say("store", "line %s, %s", s.Line, stopped)
 	damaged := fmt.Sprintf("%d damaged", s.Damaged)
 	if s.PassedOver > 0 {
-		damaged = fmt.Sprintf("places where damage is passed over: %d", s.PassedOver)
+		damaged = fmt.Sprintf("damaged ranges skipped: %d", s.PassedOver)
 		if s.Damaged > 0 {
 			damaged = fmt.Sprintf("%d damaged, %s", s.Damaged, damaged)
 		}
@@ -182,9 +183,9 @@ func (a *app) summary(s *inspect.CheckStats, kinds map[advised]*kindCount, at ti
 	switch {
 	case a.status != statusTrouble:
 	case verdict == "healthy":
-		verdict = "not known, since not all could be read"
+		verdict = "unknown, because some files could not be read"
 	default:
-		verdict += ", and not all could be read"
+		verdict += ", and some files could not be read"
 	}
 	say("verdict", "%s: %d errors, %d warnings, %d infos", verdict, n[inspect.Error], n[inspect.Warning], n[inspect.Info])
 	return nil

@@ -7,16 +7,17 @@ import (
 	"syscall"
 )
 
-// ficlone is FICLONE of ioctl_ficlone(2): one file takes over the blocks of another, and either copies what it changes.
+// ficlone is FICLONE of ioctl_ficlone(2), which makes a copy-on-write clone.
 const ficlone = 0x40049409
 
-// cloneFile makes a file that shares the blocks of another. It returns errors.ErrUnsupported where the file system cannot.
+// cloneFile creates a file that shares the blocks of another. It returns errors.ErrUnsupported if the file system
+// cannot clone.
 func cloneFile(from, to string) error {
 	source, err := os.Open(from)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = source.Close() }() // it was only read
+	defer func() { _ = source.Close() }() // read-only
 	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
 	if err != nil {
 		return err

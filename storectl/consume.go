@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -16,9 +17,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumer"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/producer"
 )
 
-// consuming is the verb consume.
+// consuming holds the flags and the state of the consume verb.
 type consuming struct {
 	*app
 	network  network
@@ -29,13 +31,13 @@ type consuming struct {
 	count    int
 	lagEvery time.Duration
 	logLevel string
-	options  consumer.Options // as the flags have it
+	options  consumer.Options // built from the flags
 	seen     int
 	rows     *table
 	said     quieted
 
 	mu      sync.Mutex      // guards printed
-	printed map[place]int64 // by queue, the offset behind the last message that was printed
+	printed map[place]int64 // by queue, the offset after the last printed message
 }
 
 // place is a queue of the topic.
@@ -44,31 +46,34 @@ type place struct {
 	queue  int32
 }
 
-// asks gives the progress of all queues of a topic, as the brokers have it now.
-type asks func(ctx context.Context, topic string) ([]consumer.Progress, error)
+// progressFunc fetches the progress of all queues of a topic from the brokers.
+type progressFunc func(ctx context.Context, topic string) ([]consumer.Progress, error)
 
-// viewGroup is the group under which queues are read for nobody: no offset is stored for it. The original's tools use it too.
+// viewGroup is the group used without --group, as in RocketMQ's tools. No offsets are stored for it.
 const viewGroup = "TOOLS_CONSUMER"
 
-// closeTime is what the goodbye may take.
+// closeTime bounds the shutdown.
 const closeTime = 10 * time.Second
 
 func (a *app) consume() *cobra.Command {
 	c := &consuming{app: a, printed: map[place]int64{}}
 	cmd := &cobra.Command{
 		Use:   "consume -t TOPIC [-g GROUP]",
-		Short: "Print the messages of a topic as they come",
-		Long: `Print the messages of a topic as they come, until Ctrl-C or SIGTERM, or --count of them. With --group it is a member of that
-group: it gets its share of the queues, and what it has printed counts as consumed. Without, it reads all queues and leaves
-no offset behind. --from says where to begin: at the end (last), at the first message there is (first), or at a time such as
-2026-01-31T08:00:00Z or milliseconds since 1970; a group that has an offset goes on there. A new group begins a queue of which
-the broker still has everything at its first message, whatever --from says: so brokers answer the question for its offset.
+		Short: "Print the messages of a topic as they arrive",
+		Long: `Print the messages of a topic as they arrive, until Ctrl-C, SIGTERM or --count messages.
 
-A group waits for a topic that is not there yet and for name servers that do not answer, and says so; without a group that is
-an error. A message about trouble that comes again and again is printed at growing intervals.
+Without --group, consume reads all queues and stores no offsets. With --group, it joins that group,
+receives its share of the queues, and marks printed messages as consumed.
 
-Now and then, and at the end, the standard error says how many messages of the topic, in all its queues, are not consumed yet
-(lag): what lies between the last one printed, else the group's offset, and the end that the brokers tell.`,
+--from sets the start: last, first, or a time such as "2h ago". A group with a stored offset
+continues there. Brokers may start a new group at the first message of a queue from which nothing
+has been deleted, regardless of --from.
+
+A group waits for a missing topic or an unreachable name server, and reports that at growing
+intervals. Without a group, both are errors. A refusal by the access rules always ends the command.
+
+The lag goes to standard error, periodically and at exit. It counts the unconsumed messages in all
+queues of the topic.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context()) },
 	}
@@ -76,12 +81,12 @@ Now and then, and at the end, the standard error says how many messages of the t
 	f := cmd.Flags()
 	f.StringVarP(&c.topic, "topic", "t", "", "the topic")
 	f.StringVarP(&c.group, "group", "g", "", "consume as a member of this group")
-	f.StringVar(&c.tags, "tag", "*", `the tags to take, "a || b"`)
-	f.StringVar(&c.from, "from", "last", "first, last or a time")
-	f.IntVar(&c.count, "count", 0, "stop after so many messages; 0: do not stop")
-	f.DurationVar(&c.lagEvery, "lag-every", 10*time.Second, "how often the lag is told; 0: at the end only")
+	f.StringVar(&c.tags, "tag", "*", `tags to receive, such as "a || b"`)
+	f.StringVar(&c.from, "from", "last", "where to start: first, last, or a time ("+timeForms+")")
+	f.IntVar(&c.count, "count", 0, "stop after this many messages (0: no limit)")
+	f.DurationVar(&c.lagEvery, "lag-every", 10*time.Second, "interval between lag reports (0: only at exit)")
 	f.StringVar(&c.logLevel, "log-level", "error", "debug, info, warn or error")
-	_ = cmd.MarkFlagRequired("topic") // it is there
+	_ = cmd.MarkFlagRequired("topic") // fails only for an unknown flag
 	return cmd
 }
 
@@ -98,12 +103,13 @@ func (c *consuming) run(ctx context.Context) error {
 	return c.join(ctx)
 }
 
-// prepare makes the options of the flags.
+// prepare builds the consumer options from the flags.
 func (c *consuming) prepare() (err error) {
 	o := &c.options
 	if o.From, o.Since, err = parseFrom(c.from); err != nil {
 		return err
 	}
+	c.warnIfFuture("from", o.Since)
 	if o.Logger, err = newLogger(c.errOut, c.logLevel, "text"); err != nil {
 		return err
 	}
@@ -125,7 +131,7 @@ func parseFrom(text string) (consumer.From, time.Time, error) {
 	}
 	var at moment
 	if err := at.Set(text); err != nil {
-		return 0, time.Time{}, fmt.Errorf("--from %q: first, last, or %w", text, err)
+		return 0, time.Time{}, fmt.Errorf("--from %q is not first, last or a valid time: %w", text, err)
 	}
 	return consumer.FromTime, time.UnixMilli(int64(at)), nil
 }
@@ -143,6 +149,11 @@ func (c *consuming) join(ctx context.Context) (err error) {
 	}()
 	told := c.tell(ctx, member.TopicProgress)
 	for m, err := range member.Messages(ctx) {
+		if accessDenied(err) {
+			cancel()
+			<-told
+			return notPermitted(err)
+		}
 		if err != nil {
 			c.grumble(err)
 			continue
@@ -151,14 +162,14 @@ func (c *consuming) join(ctx context.Context) (err error) {
 			return err
 		}
 		if c.seen == c.count {
-			cancel() // and the loop goes on once more, so that this one counts
+			cancel() // the loop must continue once more to acknowledge this message
 		}
 	}
 	<-told
 	return c.lastLag(ctx, member.TopicProgress)
 }
 
-// view reads all queues for nobody.
+// view reads all queues without storing offsets.
 func (c *consuming) view(ctx context.Context) (err error) {
 	o := &c.options
 	p, err := consumer.StartPull(ctx, &consumer.PullOptions{
@@ -180,20 +191,24 @@ func (c *consuming) view(ctx context.Context) (err error) {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
 	told := c.tell(inner, p.TopicProgress)
-	if err := c.poll(ctx, p); err != nil {
-		return err
-	}
+	err = c.poll(ctx, p)
 	cancel()
 	<-told
+	if err != nil {
+		return err
+	}
 	return c.lastLag(ctx, p.TopicProgress)
 }
 
-// poll prints what a puller gives, until ctx ends or it is enough.
+// poll prints messages until ctx ends or --count is reached.
 func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 	for c.count == 0 || c.seen < c.count {
 		list, err := p.Poll(ctx)
 		if ctx.Err() != nil {
 			break
+		}
+		if accessDenied(err) {
+			return notPermitted(err)
 		}
 		if err != nil {
 			c.grumble(err)
@@ -211,7 +226,20 @@ func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 	return nil
 }
 
-// goodbye gives what ends here some time, also after a signal.
+// accessDenied reports whether a broker's access rules refused a request. No response code identifies that case, so it
+// looks for the words of our broker, of RocketMQ 4.x and of RocketMQ 5.x.
+func accessDenied(err error) bool {
+	refused, ok := errors.AsType[*producer.BrokerError](err)
+	return ok && slices.ContainsFunc([]string{"not permitted", "AclException", "has no permission"}, func(words string) bool {
+		return strings.Contains(refused.Remark, words)
+	})
+}
+
+func notPermitted(err error) error {
+	return fmt.Errorf("%w\nconsuming is not permitted: check --access-key, the secret key, and the account's rights to the topic and the group", err)
+}
+
+// goodbye calls end with a timeout of its own, so that it also works after a signal.
 func (c *consuming) goodbye(ctx context.Context, end func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
 	defer cancel()
@@ -232,7 +260,7 @@ type consumed struct {
 	Bytes      []byte            `json:"bytes,omitempty"`
 }
 
-// print prints a message, and lets it be seen at once.
+// print prints a message and flushes the output.
 func (c *consuming) print(m *message.Received) error {
 	c.seen++
 	c.passed(m)
@@ -250,7 +278,7 @@ func (c *consuming) print(m *message.Received) error {
 	return errors.Join(err, c.out.Flush())
 }
 
-// passed remembers that a message is printed. One that comes again comes from a queue of the retry topic.
+// passed records that a message was printed. It ignores redelivered messages, whose offsets belong to the retry topic.
 func (c *consuming) passed(m *message.Received) {
 	c.said.forget()
 	if _, again := m.Properties.Get(message.PropertyRetryTopic); again {
@@ -262,8 +290,8 @@ func (c *consuming) passed(m *message.Received) {
 	c.printed[at] = max(c.printed[at], m.QueueOffset+1)
 }
 
-// tell prints the lag now and then, until ctx ends; then it closes the channel.
-func (c *consuming) tell(ctx context.Context, ask asks) <-chan struct{} {
+// tell prints the lag periodically. It closes the returned channel after ctx ends.
+func (c *consuming) tell(ctx context.Context, ask progressFunc) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -287,15 +315,15 @@ func (c *consuming) tell(ctx context.Context, ask asks) <-chan struct{} {
 }
 
 // lastLag prints the lag at the end, also after a signal.
-func (c *consuming) lastLag(ctx context.Context, ask asks) error {
+func (c *consuming) lastLag(ctx context.Context, ask progressFunc) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
 	defer cancel()
-	c.said.forget() // the last word is said again
+	c.said.forget() // print the final state even if it is a repeat
 	return c.lag(ctx, ask)
 }
 
-// lag prints on the standard error how much is not consumed. That brokers do not tell it is no error: they may be down.
-func (c *consuming) lag(ctx context.Context, ask asks) error {
+// lag prints the number of unconsumed messages. A broker that does not answer is reported, but is not an error.
+func (c *consuming) lag(ctx context.Context, ask progressFunc) error {
 	list, err := ask(ctx, c.topic)
 	if ctx.Err() != nil && err != nil {
 		return ctx.Err()
@@ -319,7 +347,7 @@ func (c *consuming) lag(ctx context.Context, ask asks) error {
 	return err
 }
 
-// grumble complains of what went wrong, unless that was said not long ago.
+// grumble prints an error unless the same error was printed recently.
 func (c *consuming) grumble(err error) {
 	if c.said.due(stopped(err), time.Now()) {
 		c.complain(err)

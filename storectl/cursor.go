@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,61 +11,90 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
-// checkCursor keeps how far a check came in a file.
-type checkCursor struct {
-	file string // "": none is kept
-	err  error  // the first of writing it
+// cursorFile is the path of a JSON file in which a verb records its progress. With an empty path, nothing is recorded.
+type cursorFile string
+
+// load decodes the file into state and reports whether it did. It refuses other JSON files, which save would overwrite.
+func (f cursorFile) load(state any) (bool, error) {
+	if f == "" {
+		return false, nil
+	}
+	b, err := os.ReadFile(string(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("cursor: %w", err)
+	}
+	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(b, []byte("\ufeff"))))
+	d.DisallowUnknownFields()
+	if err := d.Decode(state); err != nil {
+		return false, f.invalid(err)
+	}
+	return true, nil
 }
 
-// open takes up what an earlier check noted, if there is something.
+func (f cursorFile) invalid(cause error) error {
+	return fmt.Errorf("%s is not a cursor of this verb (%w): name a new file to start from the beginning", f, cause)
+}
+
+// save replaces the file atomically and durably.
+func (f cursorFile) save(state any) error {
+	if f == "" {
+		return nil
+	}
+	b, err := json.Marshal(state)
+	if err != nil {
+		return err
+	}
+	return safefile.WriteFile(string(f), append(b, '\n'), 0o600)
+}
+
+// resumable adds to the error of an interrupted verb how to resume.
+func (f cursorFile) resumable(err error) error {
+	if f == "" {
+		return err
+	}
+	return fmt.Errorf("%w; run the same command to resume (%s)", err, f)
+}
+
+// logCursor is the cursor of cat, export and tail.
+type logCursor struct {
+	Next int64 `json:"next"` // physical offset of the first unread byte
+}
+
+// checkCursor connects a check to its cursor file.
+type checkCursor struct {
+	file cursorFile
+	err  error // the first error from saving
+}
+
+// open makes the check resume from the file and save its progress there.
 func (c *checkCursor) open(o *inspect.CheckOptions) error {
 	if c.file == "" {
 		return nil
 	}
-	o.Save = c.save
-	b, err := os.ReadFile(c.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	o.Save = func(s *inspect.CheckState) { c.err = cmp.Or(c.err, c.file.save(s)) }
+	var state inspect.CheckState
+	found, err := c.file.load(&state)
+	if found {
+		o.Resume = &state
 	}
-	if err != nil {
-		return err
-	}
-	s := &inspect.CheckState{}
-	if err := json.Unmarshal(b, s); err != nil {
-		return fmt.Errorf("%s: no note of a check: %w", c.file, err)
-	}
-	o.Resume = s
-	return nil
+	return err
 }
 
-// save replaces the note in one step, so that a kill leaves the old or the new one.
-func (c *checkCursor) save(s *inspect.CheckState) {
-	b, err := json.Marshal(s)
-	if err == nil {
-		err = os.WriteFile(c.file+".tmp", append(b, '\n'), 0o600)
-	}
-	if err == nil {
-		err = os.Rename(c.file+".tmp", c.file)
-	}
-	if c.err == nil {
-		c.err = err
-	}
-}
-
-// close removes the note of a check that is through. Of one that was stopped it gives the error, and where to go on.
+// close removes the file after a complete check. After an interrupted check it returns the context's error.
 func (c *checkCursor) close(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		if c.file != "" && c.err == nil {
-			err = fmt.Errorf("%w; the same call goes on with it (%s)", err, c.file)
-		}
-		return errors.Join(err, c.err)
+	switch {
+	case ctx.Err() != nil && c.err == nil:
+		return c.file.resumable(ctx.Err())
+	case ctx.Err() != nil || c.file == "":
+		return errors.Join(ctx.Err(), c.err)
 	}
-	if c.file == "" {
-		return nil
-	}
-	if err := os.Remove(c.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(string(c.file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return c.err

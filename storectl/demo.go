@@ -17,12 +17,12 @@ func (a *app) demo() *cobra.Command {
 	var dialect string
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show the main job in a temporary directory: put, read, crash, recover, look",
-		Long: `Show the main job in one go: make a store in a temporary directory, put messages on several
-topics, read them back by queue, key, id and time, begin a transaction, stop as a crash would,
-recover, commit the transaction, look at the directory, and send and consume through a name server and
-a broker of its own. The directory stays, so that the
-other verbs can be tried on it.`,
+		Short: "Run a short tour in a temporary directory: put, read, crash, recover",
+		Long: `Run a short tour. It creates a store in a temporary directory, puts messages, and reads them by
+queue, key, id and time. It then starts a transaction, simulates a crash, recovers, and commits.
+Finally it sends and consumes through its own name server and broker.
+
+The directory is kept so that you can try the other verbs on it.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := os.MkdirTemp("", "rocketstore-demo-")
@@ -59,7 +59,7 @@ func (d *demo) run(ctx context.Context) error {
 	return nil
 }
 
-// title begins a step, in plain words.
+// title prints the heading of the next step.
 func (d *demo) title(format string, args ...any) {
 	d.step++
 	fmt.Fprintf(d.out, "\n%d. %s\n", d.step, fmt.Sprintf(format, args...))
@@ -80,7 +80,7 @@ func demoMessage(i int) (*message.Message, error) {
 	return &message.Message{Topic: topics[i%3], QueueID: int32(i / 3 % 2), Body: fmt.Appendf(nil, "message number %d", i), Properties: p}, err
 }
 
-// write makes the store, fills it, reads it in every way and stops it uncleanly.
+// write creates the store, fills and reads it, and abandons it as a crash would.
 func (d *demo) write(ctx context.Context) (err error) {
 	d.title("A new store, dialect %s, in %s", d.opts.Dialect, d.dir)
 	s, err := rocketstore.OpenContext(ctx, d.dir, &d.opts)
@@ -106,7 +106,7 @@ func (d *demo) write(ctx context.Context) (err error) {
 	if err := d.prepare(ctx, s); err != nil {
 		return err
 	}
-	d.title("The process dies: nothing is synced or closed, the file abort stays")
+	d.title("The process dies: nothing is synced or closed, and the abort file remains")
 	return nil
 }
 
@@ -137,13 +137,13 @@ func (d *demo) read(ctx context.Context, s *rocketstore.Store, last rocketstore.
 	if err != nil {
 		return err
 	}
-	d.say("after the last message's time, queue Shipping/0 goes on at offset %d", offset)
+	d.say("after the last message's time, queue Shipping/0 continues at offset %d", offset)
 	return nil
 }
 
 // prepare leaves a transaction open.
 func (d *demo) prepare(ctx context.Context, s *rocketstore.Store) error {
-	d.title("A transaction is begun: the message is stored, but no consumer sees it")
+	d.title("A transaction starts: the message is stored, but no consumer sees it")
 	p, err := message.NewProperties(message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, demoGroup)
 	if err != nil {
 		return err
@@ -158,7 +158,7 @@ func (d *demo) prepare(ctx context.Context, s *rocketstore.Store) error {
 
 // recover opens the store again, ends the transaction and closes cleanly.
 func (d *demo) recover(ctx context.Context) (err error) {
-	d.title("The store is opened again: recovery finds the end of the log and makes the rest agree with it")
+	d.title("The store is reopened: recovery finds the end of the log and updates the queues and the index")
 	s, err := rocketstore.OpenContext(ctx, d.dir, &d.opts)
 	if err != nil {
 		return err
@@ -198,7 +198,7 @@ func (d *demo) commit(ctx context.Context, s *rocketstore.Store) error {
 	return nil
 }
 
-// look shows what identify has to say.
+// look prints the output of the identify verb.
 func (d *demo) look(ctx context.Context) error {
 	d.title("The directory, as storectl identify shows it")
 	dir, err := inspect.Open(os.DirFS(d.dir))
@@ -213,9 +213,9 @@ func (d *demo) look(ctx context.Context) error {
 	return nil
 }
 
-// stay leaves the path.
+// stay suggests commands to try on the directory.
 func (d *demo) stay(context.Context) error {
-	d.title("The first directory stays, so that you can go on")
+	d.title("The store is kept, so you can try these commands")
 	for _, verb := range []string{"identify", "cat", "queues", "index", "recover"} {
 		fmt.Fprintf(d.out, "   go run ./storectl %s %s\n", verb, d.dir)
 	}

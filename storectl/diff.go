@@ -14,17 +14,18 @@ func (a *app) diff() *cobra.Command {
 	var o inspect.DiffOptions
 	cmd := &cobra.Command{
 		Use:   "diff DIR1 DIR2",
-		Short: "Compare two stores by content: a replica, a backup, what rebuild made",
-		Long: `Compare two stores by content, each structure that both have: the messages by queue and queue offset, the units of
-the queues, the entries of the index, state table and redo log of 3.1. Where a message lies in the log, when it was
-stored and by which host do not count, so that a store may be compared with one that "import" made; in a replica
-or what "rebuild" made the places must be the same.
+		Short: "Compare the contents of two stores",
+		Long: `Compare the contents of two stores, such as a store and its replica, backup or rebuilt files.
 
-The files under config and the checkpoint are compared value by value, if both stores have them; the progress of
-consumers and the checkpoint, which move all the time, and files that only one store has do not count as differences.
+diff compares every structure that both stores have: messages, queue units, index entries, and the
+state table and redo log of 3.1. Messages are matched by queue and queue offset. Their physical
+offset, store time and store host are ignored, so an imported store equals its source. In a replica
+or in rebuilt files, the physical offsets must match.
 
-Fingerprints (xxhash) of all queues are compared first, then those that differ item by item. Each difference is a
-finding with its file and offset; the exit status is then 1.`,
+Config files and the checkpoint are compared value by value. Consumer progress, the checkpoint, and
+files that only one store has are shown but do not count as differences.
+
+Each difference is a finding with a file and an offset, and makes the exit status 1.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return first.with(args[0], func(d1 *inspect.Dir) error {
@@ -45,11 +46,11 @@ finding with its file and offset; the exit status is then 1.`,
 		},
 	}
 	logDirsFlag(cmd, &first.logDirs)
-	cmd.Flags().IntVar(&o.Max, "max", 100, "differences of one sort that are printed; -1: all")
+	cmd.Flags().IntVar(&o.Max, "max", 100, "maximum differences printed per kind (-1: all)")
 	return cmd
 }
 
-// difference prints a finding; one of severity info is no difference that counts.
+// difference prints a finding. Severity info does not change the exit status.
 func (a *app) difference(f inspect.Finding) {
 	if f.Severity != inspect.Info {
 		a.found(f)
@@ -84,13 +85,13 @@ func (a *app) diffText(d *inspect.DiffResult) error {
 	return nil
 }
 
-// countOf says how a file differs.
+// countOf describes how a file differs.
 func countOf(f inspect.FileDiff) string {
 	switch {
 	case f.Only != "":
 		return "only in the " + f.Only
 	case f.Count == 0:
-		return "other bytes"
+		return "the bytes differ"
 	case f.Count == 1:
 		return "1 value differs"
 	}

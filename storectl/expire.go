@@ -10,14 +10,14 @@ import (
 	"github.com/rocketstore/rocketstore"
 )
 
-// expired is what expire prints as JSON.
+// expired is the JSON output of expire.
 type expired struct {
 	DryRun   bool         `json:"dryRun"`
-	LogStart int64        `json:"logStart"` // physical offset where the log begins then
-	Bytes    int64        `json:"bytes"`    // length of all files
-	Messages int64        `json:"messages"` // queue offsets that cannot be read any more
-	Files    []expiredRow `json:"files"`    // in the order in which they go
-	Queues   []string     `json:"queues"`   // folders that go wholly
+	LogStart int64        `json:"logStart"` // physical offset of the log's new start
+	Bytes    int64        `json:"bytes"`    // total size of the files
+	Messages int64        `json:"messages"` // queue offsets that are no longer readable
+	Files    []expiredRow `json:"files"`    // in order of deletion
+	Queues   []string     `json:"queues"`   // queue folders that are removed entirely
 }
 
 type expiredRow struct {
@@ -31,17 +31,15 @@ func (a *app) expire() *cobra.Command {
 	var queues bool
 	cmd := &cobra.Command{
 		Use:   "expire DIR [--older-than 72h] [--max-bytes N] [--dry-run]",
-		Short: "Delete the oldest commit log files, and what hangs on them",
-		Long: `Delete the oldest commit log files, up to the first that is neither older than --older-than, by its
-modification time, nor too much for --max-bytes; the last one always stays. Files of consume
-queues, index, state table and redo log that are only about deleted messages go with them. Without
-either flag only the rest follows a log whose first files are gone already.
+		Short: "Delete the oldest segments and the files that depend on them",
+		Long: `Delete the oldest segments of the commit log while they are older than --older-than or the log
+exceeds --max-bytes. A segment's age is that of its last record. The last segment is always kept.
 
-With --queues, queues that have no message left are removed wholly. rocketstore lets them go on at
-their old offset; a real broker begins them at 0 again.
+Queue, index, state table and redo log files that refer only to deleted messages are deleted too.
+Without either flag, expire deletes only such files.
 
-With --dry-run nothing is changed: the list is what would go, and the directory is opened for
-reading.`,
+--queues also removes queues that have no messages left. rocketstore continues such a queue at its
+old offset, but RocketMQ restarts it at 0.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := w.must(args[0]); err != nil {
@@ -61,16 +59,16 @@ reading.`,
 	}
 	w.flags(cmd)
 	f := cmd.Flags()
-	f.DurationVar(&o.OlderThan, "older-than", 0, "delete files that were last changed so long ago, as in 72h")
-	f.Int64Var(&o.MaxBytes, "max-bytes", 0, "delete until all commit log files together have no more bytes than this")
-	f.BoolVar(&o.DryRun, "dry-run", false, "change nothing and list what would go")
+	f.Var((*age)(&o.OlderThan), "older-than", "delete segments whose last record is older than this, such as 72h or 3d")
+	f.Int64Var(&o.MaxBytes, "max-bytes", 0, "delete segments until the commit log has at most this many bytes")
+	f.BoolVar(&o.DryRun, "dry-run", false, "list the files without deleting them")
 	f.BoolVar(&queues, "queues", false, "remove queues that have no message left")
 	return cmd
 }
 
 func (a *app) expireStore(ctx context.Context, dir string, opts *rocketstore.Options, o rocketstore.ExpireOptions) (done rocketstore.Expired, err error) {
 	if o.OlderThan < 0 || o.MaxBytes < 0 {
-		return done, errors.New("--older-than and --max-bytes want what is not negative")
+		return done, errors.New("--older-than and --max-bytes must not be negative")
 	}
 	s, err := a.open(ctx, dir, opts)
 	if err != nil {

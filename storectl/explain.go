@@ -16,18 +16,18 @@ func (a *app) explain() *cobra.Command {
 	var r reading
 	cmd := &cobra.Command{
 		Use:   "explain DIR FILE OFFSET",
-		Short: "Say what the byte at a place of a file belongs to, decoded",
-		Long: `Say which record, unit, slot or entry the byte at an offset of a file belongs to, and which of its fields,
-with all fields in hex and decoded. FILE is the path inside DIR, as findings name it; OFFSET is decimal, or
-hexadecimal with 0x. The line with the byte is marked with ">".
+		Short: "Decode the record and field at an offset of a file",
+		Long: `Decode the record, unit, slot or entry at an offset of a file, and show each field in hex and as a
+value. The line that holds the offset is marked with ">". FILE is a path inside DIR, as findings
+print it. OFFSET is decimal, or hexadecimal with 0x.
 
-It knows the files of the commit log, of queues, batch queues and extensions, of the index, of the transactions of
-3.1, of the timer of 5.x, the checkpoint, and those under config.`,
+explain reads the commit log, queues, batch queues, extensions, the index, 3.1 transaction files,
+5.x timer files, the checkpoint and config files.`,
 		Args: cobra.ExactArgs(3),
 		RunE: func(_ *cobra.Command, args []string) error {
 			offset, err := strconv.ParseInt(args[2], 0, 64)
 			if err != nil {
-				return fmt.Errorf("OFFSET %s: want a number", args[2])
+				return fmt.Errorf("OFFSET %s is not a number", args[2])
 			}
 			return r.with(args[0], func(d *inspect.Dir) error {
 				x, err := d.Explain(filepath.ToSlash(args[1]), offset)
@@ -46,7 +46,6 @@ It knows the files of the commit log, of queues, batch queues and extensions, of
 	return cmd
 }
 
-// bytesPerLine is how many bytes a line of hex has.
 const bytesPerLine = 16
 
 // explained prints an explanation as text.
@@ -78,7 +77,7 @@ func (a *app) field(x *inspect.Explanation, i int) {
 	a.hexLines(x, f.Offset, f.Bytes, f.Name, f.Value)
 }
 
-// hexLines prints bytes that lie at an offset of the file, and marks the line with the byte that was asked for.
+// hexLines prints the bytes at an offset of the file and marks the line with the requested byte.
 func (a *app) hexLines(x *inspect.Explanation, offset int64, b []byte, name, value string) {
 	for at := 0; at < len(b); at += bytesPerLine {
 		line := b[at:min(at+bytesPerLine, len(b))]
@@ -99,7 +98,7 @@ func (a *app) hexLines(x *inspect.Explanation, offset int64, b []byte, name, val
 	}
 }
 
-// spaced is b in hex with blanks between the bytes.
+// spaced returns b in hex, with spaces between the bytes.
 func spaced(b []byte) string {
 	words := make([]string, len(b))
 	for i := range b {
@@ -108,7 +107,7 @@ func spaced(b []byte) string {
 	return strings.Join(words, " ")
 }
 
-// ascii is b with a dot for what is no letter.
+// ascii returns b with a dot for each character that is not printable ASCII.
 func ascii(b []byte) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {

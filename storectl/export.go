@@ -8,22 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/transfer"
 )
 
-// exported is a record on its way from one store to another.
-type exported struct {
-	Topic          string `json:"topic"`
-	QueueID        int32  `json:"queueId"`
-	QueueOffset    int64  `json:"queueOffset"`
-	PhysicalOffset int64  `json:"physicalOffset"`
-	StoreTimestamp int64  `json:"storeTimestamp"` // ms
-	Record         []byte `json:"record"`         // as in the log; base64 in JSON
-}
-
-// How export writes bodies and records.
 var (
-	errExportBody   = errors.New("--body: want stored, plain or redacted")
-	errExportFormat = errors.New("--format: want lines or raw")
+	errExportBody   = errors.New("--body must be stored, plain or redacted")
+	errExportFormat = errors.New("--format must be lines or raw")
 )
 
 func (a *app) export() *cobra.Command {
@@ -32,16 +22,17 @@ func (a *app) export() *cobra.Command {
 	var body, format string
 	cmd := &cobra.Command{
 		Use:   "export DIR",
-		Short: "Write the records of the commit log as JSON lines that lose nothing, for import",
-		Long: `Write the records of the commit log as JSON lines that lose nothing: each holds a whole record in base64, and in
-plain its topic, queue, offsets and store time. With --format raw the records stand one behind the other as in
-the log. "storectl import" makes a store of either again. Damaged records are
-left out; they are findings.
+		Short: "Write records in a lossless format that import reads",
+		Long: `Write the records of the commit log as JSON lines for "storectl import". Each line holds the whole
+record in base64. It also shows the topic, queue, offsets, store time, tags and keys as plain
+fields. --format raw writes only the records' bytes. Damaged records are skipped and reported as
+findings.
 
---body plain unpacks compressed bodies, --body redacted puts "redacted: SIZE bytes, xxh64 HASH" in the place of
-each; the records' lengths and CRCs fit. Properties stay as they are.
+--body plain decompresses bodies. --body redacted replaces each body with "redacted: SIZE bytes,
+xxh64 HASH". Both update the lengths and CRCs and keep the properties.
 
-To go on after a stop, say --cursor FILE each time, or --from the last line's physicalOffset, plus 1.`,
+To resume after an interruption, pass the same --cursor FILE each time. Alternatively, set --from to
+the last line's physicalOffset plus 1.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.prepare(cmd); err != nil {
@@ -68,7 +59,7 @@ To go on after a stop, say --cursor FILE each time, or --from the last line's ph
 	}
 	r.flags(cmd)
 	s.flags(cmd)
-	cmd.Flags().StringVar(&body, "body", "stored", "bodies: stored, plain (unpacked) or redacted (size and hash)")
+	cmd.Flags().StringVar(&body, "body", "stored", "form of the bodies: stored, plain (decompressed) or redacted (size and hash)")
 	cmd.Flags().StringVar(&format, "format", "lines", "lines (JSON) or raw (the records' bytes)")
 	return cmd
 }
@@ -91,8 +82,6 @@ func (a *app) exportRecord(r *inspect.LogRecord, body, format string) error {
 		_, err := a.out.Write(b)
 		return err
 	}
-	return a.line(exported{
-		Topic: string(r.Topic), QueueID: r.QueueID, QueueOffset: r.QueueOffset, PhysicalOffset: r.PhysicalOffset,
-		StoreTimestamp: r.StoreTimestamp, Record: b,
-	})
+	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
+	return writeJSON(a.out, transfer.NewLine(&r.Record, b), func(rune) bool { return false })
 }

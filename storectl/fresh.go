@@ -13,20 +13,20 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// freshStore is a directory in which a store may have to be made.
+// freshStore records the state of a directory before a store is created in it, so that the creation can be undone.
 type freshStore struct {
 	dir  string
-	made []string // folders that are not there yet, the innermost first
-	held bool     // it holds something already
-	logs []string // directories of the log that are not there yet
+	made []string // folders that did not exist, innermost first
+	held bool     // the directory was not empty
+	logs []string // log directories that did not exist
 }
 
-// whatIsLeft are the names that a store may have in its root though it holds nothing yet.
+// whatIsLeft returns the names that an empty store may have in its root.
 func whatIsLeft() []string {
 	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, "config", recovery.LostAndFound}
 }
 
-// freshAt looks at a directory. One that holds files, but no store, is an error: it is likely to be another one than was meant.
+// freshAt examines a directory. It refuses one that has files but no store, because the path is probably a mistake.
 func freshAt(dir string, logDirs []string) (*freshStore, error) {
 	n := &freshStore{dir: filepath.Clean(dir)}
 	for _, d := range logDirs {
@@ -52,20 +52,20 @@ func freshAt(dir string, logDirs []string) (*freshStore, error) {
 	}
 	id, err := recovery.Identify(fsys)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		return n, nil // there is a store; opening it says what is wrong
+		return n, nil // opening the store reports the damage
 	}
 	if err != nil || !id.Empty {
 		return n, err
 	}
 	for _, e := range entries {
 		if !slices.Contains(whatIsLeft(), e.Name()) {
-			return nil, fmt.Errorf("%s: holds no store, but other files (%s): give an empty directory, or one that is not there", dir, e.Name())
+			return nil, withStoreHint(dir, fmt.Errorf("%s holds other files (%s) but no store: give an empty or new directory", dir, e.Name()))
 		}
 	}
 	return n, nil
 }
 
-// undo removes what opening a store made in a directory that held nothing. The store must be closed.
+// undo removes the store if the directory was empty or missing before. The store must be closed.
 func (n *freshStore) undo() error {
 	if n.held {
 		return nil
@@ -77,6 +77,12 @@ func (n *freshStore) undo() error {
 	for _, dir := range n.logs {
 		errs = append(errs, os.RemoveAll(dir))
 	}
+	return errors.Join(append(errs, n.removeFolders())...)
+}
+
+// removeFolders removes the folders that did not exist before. They must be empty.
+func (n *freshStore) removeFolders() error {
+	var errs []error
 	for _, dir := range n.made {
 		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)

@@ -13,14 +13,14 @@ import (
 )
 
 var (
-	errGet      = errors.New("say what to get: --topic T --key K, or --id MSGID [--topic T], or --offset N, or --topic T --queue Q --queue-offset N, or --time T [--topic T [--queue Q]]")
+	errGet      = errors.New("choose one of: --topic T --key K; --id MSGID [--topic T]; --offset N; --topic T --queue Q --queue-offset N; --time T [--topic T [--queue Q]]")
 	errNoRecord = errors.New("no such record")
 )
 
-// defaultScan bounds how much of the log is read where no index leads anywhere.
+// defaultScan bounds the bytes of the log that are searched when the index has no match.
 const defaultScan = 8 << 30
 
-// getting is what get looks for.
+// getting holds the flags of get.
 type getting struct {
 	find        inspect.FindOptions
 	topic       string
@@ -39,16 +39,15 @@ func (a *app) get() *cobra.Command {
 	var body string
 	cmd := &cobra.Command{
 		Use:   "get DIR --topic T --key K | --id MSGID | --offset N | --topic T --queue Q --queue-offset N | --time T",
-		Short: "Print the records with a key or a message id, or at an offset, a place of a queue or a time",
-		Long: `Print the records with a key, with a message id, at a physical offset or at an offset of a queue, or the first
-one that was stored at a time or later.
+		Short: "Find records by key, message id, offset or time",
+		Long: `Find records by key, message id, physical offset or queue offset. With --time, print the first
+record stored at or after that time.
 
-A key is looked for in the index files, and what they lead to is compared with the
-record itself. Where they lead to nothing the last --scan bytes of the log are read, and
-a line on the standard error says how far that was. The message id is that of the broker
-(store host and physical offset) or that of a client of 4.x and later (UNIQ_KEY). A place
-of a queue is looked for in the queue's units first. The exit status is 1 when there is no
-such record.`,
+get uses the index and the queues, and verifies each match against the record. If they have no
+match, it searches the last --scan bytes of the log and reports that range on standard error. MSGID
+is the broker's id (store host and physical offset) or the client's id (UNIQ_KEY).
+
+The exit status is 1 if no record matches.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			what, err := g.what(cmd)
@@ -63,7 +62,7 @@ such record.`,
 				g.find.Looked = &inspect.Looked{}
 				began := time.Now()
 				err = a.print(cmd.Context(), p, a.search(cmd, d, &g, what), &g)
-				if !a.json || !g.find.Looked.Scanned() { // which says it else
+				if !a.json || !g.find.Looked.Scanned() { // the report of a scan already has the time
 					a.seen(d, began)
 				}
 				return err
@@ -72,20 +71,20 @@ such record.`,
 	}
 	r.flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&g.topic, "topic", "", "topic of the key, the id, the queue or the time")
+	f.StringVar(&g.topic, "topic", "", "topic to search")
 	f.StringVar(&g.key, "key", "", "key: a word of KEYS, or UNIQ_KEY")
 	f.StringVar(&g.id, "id", "", "message id")
 	f.Int64Var(&g.offset, "offset", 0, "physical offset")
 	f.Int32Var(&g.queue, "queue", 0, "queue id")
 	f.Int64Var(&g.queueOffset, "queue-offset", 0, "offset in the queue")
-	f.Var((*moment)(&g.time), "time", "store time: ms since 1970, or as 2006-01-02T15:04:05Z")
-	f.Int64Var(&g.limit, "limit", 0, "stop after so many records; 0: with --time 1, else all")
-	f.Int64Var(&g.find.MaxScan, "scan", defaultScan, "bytes of the log that are read where no index leads to the record, the last ones; 0: all")
+	f.Var((*moment)(&g.time), "time", "store time: "+timeForms)
+	f.Int64Var(&g.limit, "limit", 0, "stop after this many records (0: one with --time, otherwise all)")
+	f.Int64Var(&g.find.MaxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
 	bodyFlag(cmd, &body)
 	return cmd
 }
 
-// what says by which flag to look.
+// what validates the flags and returns the name of the flag to search by.
 func (g *getting) what(cmd *cobra.Command) (string, error) {
 	var by []string
 	for _, name := range []string{"key", "id", "offset", "queue-offset", "time"} {
@@ -113,13 +112,19 @@ func (g *getting) what(cmd *cobra.Command) (string, error) {
 			g.limit = 1
 		}
 	}
-	if !ok {
+	switch {
+	case ok:
+	case g.topic == "" && (by[0] == "key" || by[0] == "queue-offset"):
+		return "", fmt.Errorf("--%s needs --topic\n%w", by[0], errGet)
+	case by[0] == "queue-offset":
+		return "", fmt.Errorf("--queue-offset needs --queue\n%w", errGet)
+	default:
 		return "", errGet
 	}
 	return by[0], nil
 }
 
-// search looks for the records.
+// search yields the matching records.
 func (a *app) search(cmd *cobra.Command, d *inspect.Dir, g *getting, by string) iter.Seq2[inspect.LogRecord, error] {
 	f := inspect.Filter{Topic: g.topic, Key: g.key, ID: g.id}
 	switch by {
@@ -136,7 +141,7 @@ func (a *app) search(cmd *cobra.Command, d *inspect.Dir, g *getting, by string) 
 	return d.Find(cmd.Context(), f, g.find, a.finding)
 }
 
-// at is the record at a physical offset, if there is one.
+// at yields the record at a physical offset, if there is one.
 func (a *app) at(d *inspect.Dir, offset int64) iter.Seq2[inspect.LogRecord, error] {
 	return func(yield func(inspect.LogRecord, error) bool) {
 		if r, ok, err := d.RecordAt(offset, a.finding); ok || err != nil {
@@ -145,7 +150,7 @@ func (a *app) at(d *inspect.Dir, offset int64) iter.Seq2[inspect.LogRecord, erro
 	}
 }
 
-// print prints what was found, and how far the log was read for it.
+// print prints the matches and the range of the log that was searched.
 func (a *app) print(ctx context.Context, p *records, found iter.Seq2[inspect.LogRecord, error], g *getting) error {
 	n := int64(0)
 	for r, err := range found {
@@ -176,7 +181,7 @@ func (a *app) print(ctx context.Context, p *records, found iter.Seq2[inspect.Log
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if n == 0 && a.status < statusTrouble { // else it is not known
+	if n == 0 && a.status < statusTrouble { // after a read error, the record may still exist
 		a.missing(errNoRecord)
 	}
 	return nil

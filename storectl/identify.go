@@ -12,11 +12,11 @@ func (a *app) identify() *cobra.Command {
 	var r reading
 	cmd := &cobra.Command{
 		Use:   "identify DIR",
-		Short: "Say which line of RocketMQ wrote a directory, and what is in it",
-		Long: `Say which line of RocketMQ wrote a directory and what shows it, whether it was stopped
-cleanly, how large its files are, and what the log, the queues and the index hold.
+		Short: "Show which RocketMQ version wrote a store, and what it holds",
+		Long: `Show which release line of RocketMQ wrote a store, and the evidence for that. Also show whether it
+was stopped cleanly, its file sizes, and what the log, the queues and the index hold.
 
-With --json it is one object, its findings included.`,
+With --json the result is one object that includes the findings.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.with(args[0], func(d *inspect.Dir) error {
@@ -42,16 +42,16 @@ With --json it is one object, its findings included.`,
 	return cmd
 }
 
-// identity prints what a directory is as text.
+// identity prints the result as text.
 func (a *app) identity(id *inspect.Identity) {
 	say := func(what, format string, args ...any) {
 		fmt.Fprintf(a.out, "%-12s %s\n", what, printable(fmt.Sprintf(format, args...)))
 	}
 	say("line", "%s: %s", id.Line, id.Why)
 	if id.Clean {
-		say("stopped", "cleanly (there is no file abort)")
+		say("stopped", "cleanly (there is no abort file)")
 	} else {
-		say("stopped", "not cleanly, or still running (the file abort is there)")
+		say("stopped", "not cleanly, or still running (the abort file exists)")
 	}
 	l := id.CommitLog
 	say("commit log", "%d files of %d bytes, offsets %d to %d, %d records (%d damaged)", l.Files, id.Sizes.CommitLog, l.Start, l.End, l.Records, l.Damaged)
@@ -83,6 +83,6 @@ func (a *app) identity(id *inspect.Identity) {
 	}
 	t := a.table(column{"TOPIC", 32}, column{"QUEUE", -5}, column{"RECORDS", -10}, column{"UNITS", -10}, column{"MIN", -10}, column{"MAX", -10})
 	for _, q := range id.Queues {
-		_ = t.row(nil, q.Topic, q.QueueID, q.Records, q.Units, q.Min, q.Max) // what fails here fails again on Flush
+		_ = t.row(nil, q.Topic, q.QueueID, q.Records, q.Units, q.Min, q.Max) // Flush reports write errors
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -16,63 +17,52 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// importHelp is what the help of import says of brokers.
-const importHelp = `
-
-With --namesrv the records are sent to brokers instead: "storectl import -n HOST:PORT [FILE]". Topic, queue id, tags, keys,
-all other properties, the unique key, the flag, the born time and the body stay (a compressed body is packed anew); a record
-without a unique key gets its old message id as one. A broker gives what is its own: queue offset, place in the log and the
-message id made of it, store time and host, the born host, and the count of tries but in %RETRY% topics. Messages of one queue
-keep their order. Left out and counted: what belongs to the broker's own topics, prepared messages and rollbacks of 3.1,
-replies, batches of 5.x; and of a message that was delayed or part of a transaction the marks of that, since it is done. --delayed
-sends those under the schedule topic to their own topic with their delay level anew: choose those that still waited.
-
-It stops at the first record that no broker takes, and names it. With --cursor FILE the next call with the same input goes
-on behind what was sent; one that was killed may send up to 256 records again. With --keep-going such records are named and
-passed over, and the exit status is 1.`
-
-// importSend are the flags of an import into brokers.
+// importSend holds the flags of an import into brokers.
 type importSend struct {
 	network
-	broker, group, cursor        string
-	rate                         float64
-	timeout                      time.Duration
-	anyQueue, keepGoing, delayed bool
-	queues                       int32
+	broker, group                        string
+	cursor                               cursorFile
+	rate                                 float64
+	timeout                              time.Duration
+	anyQueue, keepGoing, delayed, stream bool
+	queues                               int32
 }
 
 func (s *importSend) flags(cmd *cobra.Command) {
 	s.network.flags(cmd)
 	f := cmd.Flags()
 	n := f.Lookup("namesrv")
-	n.Usage, n.DefValue, s.namesrv = "send the records to the brokers that these name servers know, HOST:PORT;…", "", ""
+	n.Usage, n.DefValue, s.namesrv = "send to the brokers of these name servers, HOST:PORT;…", "", ""
 	f.StringVar(&s.broker, "broker", "", "send to the broker of this name (default: the first one that has the queue)")
 	f.StringVarP(&s.group, "group", "g", "storectl", "the producer group")
-	f.StringVar(&s.cursor, "cursor", "", "file that keeps what was sent: the next call with it goes on there")
-	f.Float64Var(&s.rate, "rate", 0, "messages a second at most; 0 is no limit")
-	f.DurationVar(&s.timeout, "timeout", 3*time.Second, "time budget of one send")
-	f.BoolVar(&s.anyQueue, "any-queue", false, "send what has a queue id that the topic lacks to another queue of it")
-	f.BoolVar(&s.keepGoing, "keep-going", false, "pass over records that no broker takes")
-	f.BoolVar(&s.delayed, "delayed", false, "send what lies under the schedule topic too, with its delay anew")
-	f.Int32Var(&s.queues, "queues", 8, "queues of a topic that is not there yet, as far as the broker allows")
+	f.StringVar((*string)(&s.cursor), "cursor", "", "file that records what was sent, so that the next call can resume")
+	f.BoolVar(&s.stream, "stream", false, "send records as they are read, without sorting them in a temporary file")
+	f.Float64Var(&s.rate, "rate", 0, "maximum messages per second (0: no limit)")
+	f.DurationVar(&s.timeout, "timeout", 3*time.Second, "timeout of one send")
+	f.BoolVar(&s.anyQueue, "any-queue", false, "use another queue if the topic lacks a message's queue")
+	f.BoolVar(&s.keepGoing, "keep-going", false, "skip records that no broker accepts")
+	f.BoolVar(&s.delayed, "delayed", false, "also send the records of the schedule topic, restarting their delay")
+	f.Int32Var(&s.queues, "queues", 8, "number of queues for a new topic, up to the broker's limit")
 }
 
-// check says which flags do not go together: those of a new store and those of brokers.
+// check refuses a mix of flags for a new store and flags for brokers.
 func (s *importSend) check(cmd *cobra.Command) error {
 	f := cmd.Flags()
-	wrong, why := []string{"broker", "group", "cursor", "rate", "timeout", "any-queue", "keep-going", "delayed", "queues", "access-key", "secret-key"}, "is for brokers, and wants --namesrv"
+	wrong, why := []string{
+		"broker", "group", "cursor", "stream", "rate", "timeout", "any-queue", "keep-going", "delayed", "queues", "access-key", "secret-key",
+	}, "is for brokers and needs --namesrv"
 	if f.Changed("namesrv") {
 		wrong, why = []string{
 			"segment-size", "queue-segment-size", "state-segment-size", "redo-segment-size", "index-slots", "index-entries", "max-message-size", "dialect",
-		}, "is for a new store, and does not go with --namesrv"
+		}, "is for a new store and cannot be used with --namesrv"
 	}
 	for _, name := range wrong {
 		if f.Changed(name) {
@@ -80,7 +70,7 @@ func (s *importSend) check(cmd *cobra.Command) error {
 		}
 	}
 	if s.rate < 0 || s.queues < 1 {
-		return errors.New("--rate is not negative, --queues at least 1")
+		return errors.New("--rate must not be negative, and --queues must be at least 1")
 	}
 	return nil
 }
@@ -91,24 +81,37 @@ type brokerImport struct {
 	app     *app
 	p       *producer.Producer
 	began   time.Time
-	paced   atomic.Int64 // sends that were let through
+	paced   atomic.Int64 // sends started
 	done    importCursor
-	skipped map[string]int64 // records that are left out, by why
-	unsafe  atomic.Int64     // stored, but not as safe as the broker is set up to make it
+	skipped map[string]int64 // skipped records, by reason
+	unsafe  atomic.Int64     // messages stored without a confirmed flush or replication
 
 	mu     sync.Mutex // guards failed and the program's output
 	failed int64
 }
 
-// toBrokers sends what in holds.
+// toBrokers sends an export to brokers.
 func (a *app) toBrokers(ctx context.Context, s *importSend, in io.Reader) (err error) {
 	i := &brokerImport{importSend: s, app: a, skipped: make(map[string]int64)}
 	if err := i.done.load(s.cursor); err != nil {
 		return err
 	}
+	records := transfer.Read(in)
+	if i.done.Sorted > 0 || !s.stream && !i.done.countsInInputOrder() {
+		spool, spoolErr := transfer.NewSpool(ctx, in, "")
+		if spoolErr != nil {
+			return errors.Join(spoolErr, errNothingImported)
+		}
+		defer func() { err = errors.Join(err, spool.Close()) }()
+		if err := i.done.matchSorted(spool); err != nil {
+			return err
+		}
+		a.reportDuplicates(spool)
+		records = spool.All()
+	}
 	i.p, err = producer.New(&producer.Options{
 		Group: s.group, ClientOptions: s.options(), SendTimeout: s.timeout, RetrySameQueue: true, KeepBorn: true,
-		MaxMessageSize: inspect.MaxPlainBody, DefaultTopicQueues: s.queues,
+		MaxMessageSize: transfer.MaxRecord, DefaultTopicQueues: s.queues,
 	})
 	if err != nil {
 		return err
@@ -122,12 +125,11 @@ func (a *app) toBrokers(ctx context.Context, s *importSend, in io.Reader) (err e
 		err = errors.Join(err, i.p.Shutdown(end))
 	}()
 	i.began = time.Now()
-	err = i.run(ctx, in)
+	err = i.run(ctx, records)
 	return errors.Join(err, i.end())
 }
 
-// An import reads so many records, or so many bytes of them, before it sends them: those of one queue in order, queues side by
-// side.
+// Records are sent in chunks, limited by count and by bytes. Up to importQueues queues are sent concurrently.
 const (
 	importChunk      = 256
 	importChunkBytes = 16 << 20
@@ -136,31 +138,31 @@ const (
 
 // outgoing is a record on its way to a broker.
 type outgoing struct {
-	number int64 // in the input, from 0
+	number int64 // in sending order, from 0
 	name   string
 	queue  int32
 	msg    *message.Message
 }
 
 // run reads the input and sends it, a chunk at a time.
-func (i *brokerImport) run(ctx context.Context, in io.Reader) error {
+func (i *brokerImport) run(ctx context.Context, records iter.Seq2[*transfer.Record, error]) error {
 	var chunk []outgoing
 	n, size := int64(0), 0
-	for b, err := range exportedRecords(in) {
+	for r, err := range records {
 		var o *outgoing
-		if err == nil {
-			err = i.done.see(n, b)
+		if err == nil && n == 0 {
+			err = i.done.matchFirst(r)
 		}
-		if err == nil && n >= i.done.Records {
-			o, err = i.take(n, b)
+		if err == nil && !i.done.has(n) {
+			o, err = i.prepare(n, r)
 		}
 		if err != nil {
-			return errors.Join(i.send(ctx, chunk, n), fmt.Errorf("record %d: %w", n+1, err))
+			return errors.Join(i.send(ctx, chunk, n), err)
 		}
 		n++
 		if o != nil {
 			chunk = append(chunk, *o)
-			size += len(b)
+			size += int(r.Size)
 		}
 		if len(chunk) == importChunk || size >= importChunkBytes {
 			if err := i.send(ctx, chunk, n); err != nil {
@@ -170,34 +172,27 @@ func (i *brokerImport) run(ctx context.Context, in io.Reader) error {
 		}
 	}
 	if n < i.done.Records {
-		return fmt.Errorf("%s: %d records are sent, the input has %d: it is not the one that the cursor is of", i.cursor, i.done.Records, n)
+		return fmt.Errorf("%d records were sent, but the input has only %d: %w", i.done.Records, n, errOtherInput)
 	}
 	return i.send(ctx, chunk, n)
 }
 
-// take makes a message of a record; nil when it is left out, or was sent before.
-func (i *brokerImport) take(n int64, b []byte) (*outgoing, error) {
-	r, err := commitlog.Decode(b)
-	if err == nil {
-		err = r.CheckBody()
-	}
-	if err != nil || i.done.has(n) {
-		return nil, err
-	}
-	o := &outgoing{number: n, name: fmt.Sprintf("record %d (%s/%d/%d at %d)", n+1, r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset)}
+// prepare converts record n to a message. It returns nil for a record that is skipped.
+func (i *brokerImport) prepare(n int64, r *transfer.Record) (o *outgoing, err error) {
+	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s/%d/%d at %d)", r.Number+1, r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset)}
 	why := ""
-	if o.msg, o.queue, why = i.message(&r); why != "" {
+	if o.msg, o.queue, why = i.message(&r.Record); why != "" {
 		i.skipped[why]++
 		return nil, nil
 	}
-	if o.msg.Body, err = inspect.PlainBody(&r); err != nil {
+	if o.msg.Body, err = inspect.PlainBody(&r.Record); err != nil {
 		return nil, i.refuse(o, err)
 	}
-	o.msg.Body = slices.Clone(o.msg.Body) // the record is valid until the next only
+	o.msg.Body = slices.Clone(o.msg.Body) // the next record reuses the buffer
 	return o, nil
 }
 
-// refuse notes that a record cannot be sent, and gives the error that ends the import, if it does.
+// refuse handles a record that cannot be sent. It returns an error unless --keep-going is set.
 func (i *brokerImport) refuse(o *outgoing, err error) error {
 	err = fmt.Errorf("%s: %w", o.name, err)
 	if !i.keepGoing {
@@ -210,7 +205,7 @@ func (i *brokerImport) refuse(o *outgoing, err error) error {
 	return nil
 }
 
-// send sends the messages of a chunk, and notes that all of the input before record next is dealt with.
+// send sends a chunk and advances the cursor to record next.
 func (i *brokerImport) send(ctx context.Context, chunk []outgoing, next int64) error {
 	byQueue := make(map[string][]*outgoing)
 	for k := range chunk {
@@ -230,7 +225,7 @@ func (i *brokerImport) send(ctx context.Context, chunk []outgoing, next int64) e
 	all.Wait()
 	close(failed)
 	var err error
-	for e := range failed { // one is enough, as with Ctrl-C all have the same
+	for e := range failed { // keep one error: after Ctrl-C they are all the same
 		err = cmp.Or(err, e)
 	}
 	if err == nil {
@@ -245,7 +240,7 @@ func (i *brokerImport) inOrder(ctx context.Context, queue []*outgoing) error {
 		if err := pace(ctx, i.began, int(i.paced.Add(1)-1), i.rate); err != nil {
 			return err
 		}
-		// What is under way ends: it would be sent again else.
+		// Finish a started send even after Ctrl-C, or the next call would repeat it.
 		r, err := i.p.SendSelect(context.WithoutCancel(ctx), o.msg, i.choose, o.queue)
 		if err != nil {
 			if err := i.refuse(o, err); err != nil {
@@ -261,7 +256,7 @@ func (i *brokerImport) inOrder(ctx context.Context, queue []*outgoing) error {
 	return nil
 }
 
-// choose is the selector: the queue of that id, of the broker that was named or else of the first that has it.
+// choose selects the queue whose id is arg, on the named broker or on the first broker that has it.
 func (i *brokerImport) choose(queues []producer.Queue, m *message.Message, arg any) (producer.Queue, error) {
 	var brokers []producer.Queue
 	for _, q := range queues {
@@ -275,14 +270,14 @@ func (i *brokerImport) choose(queues []producer.Queue, m *message.Message, arg a
 	}
 	switch {
 	case len(brokers) == 0:
-		return producer.Queue{}, fmt.Errorf("topic %s has no queue that can be written at broker %s", m.Topic, cmp.Or(i.broker, "(any)"))
+		return producer.Queue{}, fmt.Errorf("topic %s has no writable queue on broker %s", m.Topic, cmp.Or(i.broker, "(any)"))
 	case i.anyQueue:
 		return brokers[int(max(arg.(int32), 0))%len(brokers)], nil
 	}
-	return producer.Queue{}, fmt.Errorf("topic %s has no queue %d, only %d: make the topic with more, or say --any-queue", m.Topic, arg, len(brokers))
+	return producer.Queue{}, fmt.Errorf("topic %s has no queue %d, only %d queues: add queues to the topic, or use --any-queue", m.Topic, arg, len(brokers))
 }
 
-// end prints what was done.
+// end prints the totals.
 func (i *brokerImport) end() error {
 	a := i.app
 	stats, took, left := i.p.Stats(), time.Since(i.began), int64(0)
@@ -290,7 +285,7 @@ func (i *brokerImport) end() error {
 		left += n
 	}
 	if n := i.unsafe.Load(); n > 0 {
-		a.missing(fmt.Errorf("%d messages are stored, but not known to be as safe as the broker is to make them (disk or slave too slow)", n))
+		a.missing(fmt.Errorf("%d messages were stored, but the broker could not confirm their flush or replication in time", n))
 	}
 	err := a.table(column{"SENT", -9}, column{"FAILED", -7}, column{"LEFT OUT", -9}, column{"SECONDS", -8}).row(struct {
 		Sent    int64            `json:"sent"`
@@ -308,7 +303,7 @@ func (i *brokerImport) end() error {
 	return nil
 }
 
-// Why a record is left out.
+// The reasons for skipping a record. They are keys in the JSON output.
 const (
 	ofSystem   = "a topic of the broker's own"
 	ofPrepared = "a transaction that is not committed"
@@ -316,15 +311,7 @@ const (
 	ofBatch    = "batches of 5.x"
 )
 
-// ownTopics are the topics that only a broker writes to.
-func ownTopics() []string {
-	return []string{
-		recovery.ScheduleTopic, rocketstore.HalfTopicName, rocketstore.OpTopicName, rocketstore.GiveUpTopicName, "SELF_TEST_TOPIC",
-		"OFFSET_MOVED_EVENT", "TBW102",
-	}
-}
-
-// doneMarks are properties that would make a broker do again what was done to the message, or that it makes itself.
+// doneMarks returns the properties that a broker sets itself, or that would make it repeat a delay or a transaction.
 func doneMarks() []string {
 	return []string{
 		message.PropertyDelay, message.PropertyTransactionPrepared, message.PropertyRealTopic, message.PropertyRealQueueID,
@@ -334,12 +321,12 @@ func doneMarks() []string {
 	}
 }
 
-// message is a record as a producer sends it, without its body, and the queue for it; or why it is left out.
+// message returns the message, without its body, and the queue for a record. A non-empty why is the reason to skip it.
 func (i *brokerImport) message(r *commitlog.Record) (m *message.Message, queue int32, why string) {
 	m = &message.Message{Topic: string(r.Topic), Flag: r.Flag, BornTimestamp: r.BornTimestamp, Properties: message.Properties(r.Properties)}
 	queue = r.QueueID
 	level := m.Property(message.PropertyDelay)
-	if m.Topic == recovery.ScheduleTopic && i.delayed {
+	if m.Topic == systopic.Schedule && i.delayed {
 		id, err := strconv.ParseInt(m.Property(message.PropertyRealQueueID), 10, 32)
 		if topic := m.Property(message.PropertyRealTopic); topic != "" && err == nil {
 			m.Topic, queue = topic, int32(id)
@@ -348,7 +335,7 @@ func (i *brokerImport) message(r *commitlog.Record) (m *message.Message, queue i
 		level = ""
 	}
 	switch {
-	case slices.Contains(ownTopics(), m.Topic), strings.HasPrefix(m.Topic, "rmq_sys_"):
+	case systopic.BrokerOnly(m.Topic), m.Topic == systopic.AutoCreate, strings.HasPrefix(m.Topic, systopic.SystemPrefix):
 		return m, queue, ofSystem
 	case !r.SysFlag.Queued():
 		return m, queue, ofPrepared
@@ -360,14 +347,14 @@ func (i *brokerImport) message(r *commitlog.Record) (m *message.Message, queue i
 	for _, name := range doneMarks() {
 		m.Properties = m.Properties.Delete(name)
 	}
-	set := func(name, value string) { m.Properties, _ = m.Properties.Set(name, value) } // values without 0x01 and 0x02
+	set := func(name, value string) { m.Properties, _ = m.Properties.Set(name, value) } // these values hold no separators
 	if level != "" {
 		set(message.PropertyDelay, level)
 	}
 	if m.Property(message.PropertyUniqueKey) == "" {
 		set(message.PropertyUniqueKey, r.ID())
 	}
-	if strings.HasPrefix(m.Topic, "%RETRY%") {
+	if strings.HasPrefix(m.Topic, systopic.RetryPrefix) {
 		set(message.PropertyReconsumeTime, strconv.Itoa(int(r.ReconsumeTimes)))
 	}
 	return m, queue, ""

@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-// indexRow is the header of an index file in JSON; behind these keys comes "slots", the slots in use as [slot, newest
-// entry], which may be millions and are therefore never held together.
+// indexRow is the header of an index file in JSON. The key "slots" follows these keys. It can have millions of
+// elements, so it is streamed.
 type indexRow struct {
 	File           string `json:"file"`
 	BeginTimestamp int64  `json:"beginTimestamp"`
@@ -36,11 +36,11 @@ func (a *app) index() *cobra.Command {
 	var r reading
 	cmd := &cobra.Command{
 		Use:   "index DIR",
-		Short: "List the index files: header and slots, then entry by entry",
-		Long: `List the index files, each as a row for its header and a row for each entry.
+		Short: "List the headers and entries of the index files",
+		Long: `List each index file: one row for its header, then one row per entry.
 
-With --json the header's row has "slots", the slots in use as [slot, newest entry]; the
-rows of entries have "entry", their number.`,
+With --json, the header has "slots", the used slots as [slot, newest entry]. Each entry has "entry",
+its number.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.with(args[0], func(d *inspect.Dir) error {
@@ -91,7 +91,7 @@ func (a *app) indexHeader(x *inspect.IndexFile) error {
 	if err != nil {
 		return err
 	}
-	// A write that fails makes all later ones fail, and so the last.
+	// Write errors are sticky, so only the last write is checked.
 	_, _ = a.out.Write(bytes.TrimSuffix(row, []byte("}")))
 	_, _ = a.out.WriteString(`,"slots":[`)
 	comma := ""

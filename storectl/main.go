@@ -1,20 +1,17 @@
-// Storectl looks at store directories of RocketMQ and works on them.
+// Storectl inspects, repairs and serves RocketMQ store directories.
 //
-//	go run ./storectl VERB DIR [flags]
+//	storectl check /data/store
+//	storectl get /data/store --topic Orders --key 4711
 //
-// Each verb is a thin file of this folder over a package that does the work: the reading verbs over inspect, which never
-// writes. With --json a verb prints one JSON object per line, else a table.
+// Run "storectl help" for all verbs, and see docs/storectl.md for common tasks.
 //
-// Findings (damage, foreign files, gaps, …) never stand between the rows on the standard output: they go to the standard
-// error, a line each. With --json such a line is an object whose one key is "finding":
+// A verb prints a table, or with --json one object per line. Verbs that list rows print findings, such as damage and
+// gaps, on standard error. In JSON a finding has the single key "finding", which no row has:
 //
-//	{"finding":{"kind":"gap","severity":"error","file":"commitlog/…","offset":0,"fromOffset":4096,"toOffset":8192,"text":"…"}}
+//	{"finding":{"kind":"gap","severity":"error","file":"commitlog/…","offset":0,"text":"…"}}
 //
-// No row has that key, so the two can be told apart where both streams are merged (2>&1). The verb identify, whose result
-// is one object, has its findings inside it.
-//
-// The exit status is 0 when all is well, 1 when there are findings or what was asked for is not there, and 2 when the
-// directory or a file of it could not be looked at.
+// The exit status is 0 on success, 1 if there are findings or nothing matched, and 2 if the command is wrong or a file
+// could not be read.
 package main
 
 import (
@@ -25,7 +22,7 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C ends what does not come to its end
+	context.AfterFunc(ctx, stop) // a second Ctrl-C kills the process
 	status := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(status)

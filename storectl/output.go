@@ -3,36 +3,68 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
-// line prints v as one line of JSON on the standard output.
-func (a *app) line(v any) error {
-	e := json.NewEncoder(a.out)
+// line prints v as one line of JSON on standard output.
+func (a *app) line(v any) error { return writeJSON(a.out, v, unicode.IsPrint) }
+
+// note prints v as one line of JSON on standard error.
+func (a *app) note(v any) {
+	_ = writeJSON(a.errOut, v, unicode.IsPrint) // there is nowhere left to report an error
+}
+
+// writeJSON writes v as one line. It escapes each character from U+007F up unless keep accepts it.
+func writeJSON(w io.Writer, v any, keep func(rune) bool) error {
+	e := json.NewEncoder(jsonEscaper{w, keep})
 	e.SetEscapeHTML(false)
 	return e.Encode(v)
 }
 
-// note prints v as one line of JSON on the standard error.
-func (a *app) note(v any) {
-	e := json.NewEncoder(a.errOut)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // there is nowhere to tell that to
+// jsonEscaper rewrites characters of JSON text as \uXXXX. Package json leaves DEL, C1 controls and direction overrides
+// raw, and terminals act on them.
+type jsonEscaper struct {
+	w    io.Writer
+	keep func(rune) bool
 }
 
-// table prints rows as they come: JSON lines, or columns of a given width under a heading. It holds nothing back, so a
-// cell that is too wide moves the rest of its row.
+// Write implements io.Writer. The text must consist of whole characters.
+func (e jsonEscaper) Write(text []byte) (int, error) {
+	if !slices.ContainsFunc(text, func(c byte) bool { return c >= unicode.MaxASCII }) {
+		return e.w.Write(text)
+	}
+	escaped := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		if r < unicode.MaxASCII || e.keep(r) {
+			escaped = utf8.AppendRune(escaped, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		}
+	}
+	if _, err := e.w.Write(escaped); err != nil {
+		return 0, err
+	}
+	return len(text), nil
+}
+
+// table prints rows as JSON lines, or as fixed-width columns under a heading. It does not buffer rows, so a cell that
+// is too wide shifts the rest of its row.
 type table struct {
 	app     *app
 	columns []column
 	begun   bool
 }
 
-// column has a heading and a width; negative: the cells stand to the right.
+// column has a heading and a width. A negative width aligns the cells to the right.
 type column struct {
 	head  string
 	width int
@@ -40,7 +72,7 @@ type column struct {
 
 func (a *app) table(columns ...column) *table { return &table{app: a, columns: columns} }
 
-// row prints one row: v in JSON, else the cells.
+// row prints v with --json, and the cells otherwise.
 func (t *table) row(v any, cells ...any) error {
 	if t.app.json {
 		return t.app.line(v)
@@ -61,7 +93,7 @@ func (t *table) row(v any, cells ...any) error {
 func (t *table) print(cells []any) error {
 	var b strings.Builder
 	for i, cell := range cells {
-		text := printable(fmt.Sprint(cell))
+		text := cellText(fmt.Sprint(cell))
 		if i > 0 {
 			b.WriteByte(' ')
 		}
@@ -75,7 +107,15 @@ func (t *table) print(cells []any) error {
 	return err
 }
 
-// printable is s with what a terminal would act on written as Go writes it in a string.
+// cellText is like printable, but always doubles backslashes. A line break then differs from the two characters \n.
+func cellText(s string) string {
+	if escaped := printable(s); escaped != s {
+		return escaped
+	}
+	return strings.ReplaceAll(s, `\`, `\\`)
+}
+
+// printable returns s, escaped as in a Go string if it has characters that a terminal could act on.
 func printable(s string) string {
 	if strings.IndexFunc(s, func(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }) < 0 {
 		return s
@@ -84,7 +124,7 @@ func printable(s string) string {
 	return strings.ReplaceAll(q[1:len(q)-1], `\"`, `"`)
 }
 
-// clock is a time in ms for people, in UTC.
+// clock formats a time in ms as UTC.
 func clock(ms int64) string {
 	if ms == 0 {
 		return "-"

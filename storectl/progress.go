@@ -7,14 +7,14 @@ import (
 	"github.com/schollz/progressbar/v3"
 )
 
-// progress is a line on a terminal that says how far something is, how fast it goes and how long it still takes.
+// progress is a progress bar with rate and remaining time.
 type progress struct {
 	app *app
 	on  bool
 	bar *progressbar.ProgressBar // nil until there is something to show
 }
 
-// progress makes one that shows nothing unless the standard error is a terminal.
+// progress returns a bar that is visible only if standard error is a terminal.
 func (a *app) progress() *progress {
 	p := &progress{app: a}
 	if f, ok := a.errOut.(*os.File); ok {
@@ -24,7 +24,7 @@ func (a *app) progress() *progress {
 	return p
 }
 
-// update shows how many bytes of all are done.
+// update shows that done of total bytes are complete.
 func (p *progress) update(done, total int64) {
 	if !p.on || total <= 0 {
 		return
@@ -38,17 +38,17 @@ func (p *progress) update(done, total int64) {
 	if p.bar.GetMax64() != total {
 		p.bar.ChangeMax64(total)
 	}
-	_ = p.bar.Set64(min(done, total)) // a terminal that is gone shows nothing
+	_ = p.bar.Set64(min(done, total)) // a drawing error does not matter
 }
 
-// clear takes the line away, for other lines; the next update shows it again.
+// clear hides the bar until the next update, so that other lines can be printed.
 func (p *progress) clear() {
 	if p.bar != nil {
 		_ = p.bar.Clear()
 	}
 }
 
-// again begins a new count, of something else.
+// again resets the bar for the next phase.
 func (p *progress) again() {
 	p.clear()
 	p.bar = nil

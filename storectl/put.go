@@ -16,10 +16,11 @@ func (a *app) put() *cobra.Command {
 	var body, key, tag string
 	cmd := &cobra.Command{
 		Use:   "put DIR --topic T --body B",
-		Short: "Append one message to a store, which is made if it is not there",
-		Long: `Append one message to a store. Without --body its body is empty. A directory that is not there, or empty,
-becomes a store, unless the message is not taken; one with other files in it is refused. The log of a new store takes
-1 GiB at once unless --segment-size says less.`,
+		Short: "Append one message to a store, creating the store if needed",
+		Long: `Append one message to a store. Without --body, the body is empty.
+
+A missing or empty directory becomes a new store, unless the message is rejected. A directory with
+other files is refused. A new store allocates 1 GiB for its log unless --segment-size is smaller.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			m.Body, w.opts.HoldDelayed = []byte(body), true
@@ -48,20 +49,20 @@ becomes a store, unless the message is not taken; one with other files in it is 
 	f.StringVar(&m.Topic, "topic", "", "topic of the message")
 	f.Int32Var(&m.QueueID, "queue", 0, "queue id")
 	f.StringVar(&body, "body", "", "body of the message")
-	f.StringVar(&key, "key", "", "its keys, parted by spaces")
-	f.StringVar(&tag, "tag", "", "its tag")
+	f.StringVar(&key, "key", "", "message keys, separated by spaces")
+	f.StringVar(&tag, "tag", "", "message tag")
 	_ = cmd.MarkFlagRequired("topic")
 	return cmd
 }
 
-// putOne puts a message and leaves nothing behind when it could not, in a directory that held nothing before.
+// putOne puts a message. On failure it removes the store if it created one.
 func (a *app) putOne(ctx context.Context, dir string, o *rocketstore.Options, m *message.Message) (r rocketstore.PutResult, err error) {
 	fresh, err := freshAt(dir, o.LogDirs)
 	if err != nil {
 		return r, err
 	}
 	defer func() {
-		if err != nil && !errors.Is(err, rocketstore.ErrLocked) { // else another has begun there meanwhile
+		if err != nil && !errors.Is(err, rocketstore.ErrLocked) { // a locked store belongs to another process
 			err = errors.Join(err, fresh.undo())
 		}
 	}()

@@ -31,7 +31,7 @@ type extRow struct {
 	Topic     string `json:"topic"`
 	QueueID   int32  `json:"queueId"`
 	ExtOffset int64  `json:"extOffset"`
-	End       bool   `json:"end,omitempty"` // the mark that ends a file; there is nothing more then
+	End       bool   `json:"end,omitempty"` // the end-of-file mark, which has no other fields
 	Size      int16  `json:"size"`
 	TagsCode  int64  `json:"tagsCode"`
 	StoreTime int64  `json:"storeTime"`
@@ -45,13 +45,13 @@ func (a *app) queues() *cobra.Command {
 	var ext bool
 	cmd := &cobra.Command{
 		Use:   "queues DIR",
-		Short: "List the units of the consume queues, raw as on disk",
-		Long: `List the units of the consume queues and of the batch queues, by topic and queue id,
-raw as on disk: fillers (size 2147483647) and units behind the end of the log as well.
-A unit that is zero is none; zeros with units behind them are a finding.
+		Short: "List the units of the consume queues as they are on disk",
+		Long: `List the units of the consume queues and batch queues as they are on disk, by topic and queue id.
+The list includes fillers (size 2147483647) and units that point past the end of the log. Zeroed
+units are skipped; they are a finding if other units follow them.
 
-With --ext list the units of consumequeue_ext instead; a tags code of a queue's unit of
--9223372036854775808 + extOffset leads there.`,
+--ext lists the units of consumequeue_ext instead. A queue unit refers to one of them with the tags
+code -9223372036854775808 + extOffset.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("queue") {
@@ -85,15 +85,15 @@ func (a *app) units(cmd *cobra.Command, d *inspect.Dir, filter inspect.QueueFilt
 		if b := u.Batch; b != nil {
 			row = batchRow{plain, b.StoreTime, b.BaseOffset, b.BatchSize}
 		}
-		if err := t.row(row, u.Topic, u.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode, remark(&u)); err != nil {
+		if err := t.row(row, u.Topic, u.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode, describeUnit(&u)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// remark says in the table what is special about a unit.
-func remark(u *inspect.QueueUnit) string {
+// describeUnit returns the table's note for a special unit.
+func describeUnit(u *inspect.QueueUnit) string {
 	switch {
 	case u.Batch != nil:
 		return "base " + itoa(u.Batch.BaseOffset) + ", " + itoa(int64(u.Batch.BatchSize)) + " messages, stored " + clock(u.Batch.StoreTime)

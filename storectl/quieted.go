@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// quieted keeps what is said again and again from being said each time. Many goroutines may use it.
+// quieted limits how often the same text is printed. It is safe for concurrent use.
 type quieted struct {
 	mu   sync.Mutex
 	said map[string]saying // by text
 }
 
-// saying is when a text may be said again, and how long it then rests.
+// saying holds when a text may be printed next, and its current interval.
 type saying struct {
 	next time.Time
 	rest time.Duration
@@ -20,11 +20,11 @@ type saying struct {
 const (
 	firstRest = 30 * time.Second
 	longRest  = 30 * time.Minute
-	// maxSaid bounds the texts that are known: they may hold ports and numbers that never come again.
+	// maxSaid bounds the remembered texts, which may contain ports and numbers that never recur.
 	maxSaid = 64
 )
 
-// due says whether a text is to be said now: at first, and then at intervals that double from firstRest to longRest.
+// due reports whether to print a text now: the first time, then at intervals that double from firstRest to longRest.
 func (q *quieted) due(text string, now time.Time) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -41,7 +41,7 @@ func (q *quieted) due(text string, now time.Time) bool {
 	return true
 }
 
-// forget has everything said again: things went well meanwhile.
+// forget resets all intervals.
 func (q *quieted) forget() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -43,14 +43,14 @@ type recordRow struct {
 type records struct {
 	*table
 	dir  *inspect.Dir
-	body string // how bodies are printed, "": not
+	body string // the value of --body; empty omits bodies
 }
 
 var errBody = errors.New(`--body must be "text", "base64", "plain", "plain-base64" or "redacted"`)
 
-// bodyFlag adds the flag that says how bodies are printed.
+// bodyFlag adds --body.
 func bodyFlag(cmd *cobra.Command, body *string) {
-	cmd.Flags().StringVar(body, "body", "", `print the body: as stored, "text" or "base64"; unpacked, "plain" or "plain-base64"; or "redacted" to size and hash`)
+	cmd.Flags().StringVar(body, "body", "", "print bodies: text or base64 (as stored), plain or plain-base64 (decompressed), redacted (size and hash)")
 }
 
 func (a *app) records(d *inspect.Dir, body string) (*records, error) {
@@ -72,7 +72,7 @@ func (p *records) print(r *inspect.LogRecord) error {
 	return p.row(nil, p.cells(r)...)
 }
 
-// properties are a record's, by the rule of the line that wrote the store if that is known.
+// properties parses a record's properties by the rules of the release line that wrote the store, if it is known.
 func (p *records) properties(r *inspect.LogRecord) map[string]string {
 	if p.dir == nil {
 		return message.Properties(r.Properties).Map()
@@ -80,7 +80,7 @@ func (p *records) properties(r *inspect.LogRecord) map[string]string {
 	return p.dir.Properties(r.Properties)
 }
 
-// cells are a record's columns.
+// cells returns a record's table row.
 func (p *records) cells(r *inspect.LogRecord) []any {
 	properties := p.properties(r)
 	keys := properties[message.PropertyKeys]
@@ -97,7 +97,7 @@ func (p *records) cells(r *inspect.LogRecord) []any {
 	return cells
 }
 
-// json is a record's row.
+// json returns a record's JSON row.
 func (p *records) json(r *inspect.LogRecord) recordRow {
 	sum := md5.Sum(r.Body)
 	row := recordRow{
@@ -115,7 +115,7 @@ func (p *records) json(r *inspect.LogRecord) recordRow {
 	return row
 }
 
-// bodyOf is a record's body in the form that was asked for.
+// bodyOf returns a record's body in the form chosen by --body.
 func (p *records) bodyOf(r *inspect.LogRecord) string {
 	b := r.Body
 	switch p.body {
@@ -137,7 +137,7 @@ func (p *records) bodyOf(r *inspect.LogRecord) string {
 	return string(b)
 }
 
-// state says in a word what is special about a record.
+// state returns a record's STATE column.
 func state(r *inspect.LogRecord) string {
 	switch {
 	case r.Damaged != "":

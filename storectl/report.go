@@ -20,10 +20,10 @@ func (a *app) report() *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "report DIR -o PAGE.html",
-		Short: "Write one HTML page about a directory: findings, segments, topics, lag, index, open transactions",
-		Long: `Write one HTML page about a directory, which loads nothing from elsewhere: findings, segments by time and who fills
-them, topics, hours, holes, lag of the groups, fill of the index and open transactions. It holds no message bodies,
-but names of topics, groups and files. The exit status is that of check.`,
+		Short: "Write an HTML report about a store",
+		Long: `Write a self-contained HTML page about a store: findings, segments, topics, hours, holes, consumer
+lag, index usage and open transactions. The page contains the names of topics, groups and files, but
+no message bodies. The exit status is the same as for check.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.with(args[0], func(d *inspect.Dir) error {
@@ -42,7 +42,7 @@ but names of topics, groups and files. The exit status is that of check.`,
 		},
 	}
 	r.flags(cmd)
-	cmd.Flags().StringVarP(&to, "output", "o", "", "file to write; - is the standard output")
+	cmd.Flags().StringVarP(&to, "output", "o", "", "file to write, or - for standard output")
 	_ = cmd.MarkFlagRequired("output")
 	return cmd
 }
@@ -66,10 +66,10 @@ func (a *app) serve() *cobra.Command {
 	var addr string
 	cmd := &cobra.Command{
 		Use:   "serve DIR",
-		Short: "Show a directory in a browser: the page of report, live, with records, queues, transactions and bytes",
-		Long: `Show a directory in a browser, on loopback only: the page of report, made again when it is asked for and older than
-half a minute, and from there on records with their bodies, queues, open transactions and annotated bytes. Nothing is
-changed; a store that a broker works on can be looked at. It ends with Ctrl-C.`,
+		Short: "Browse a store in a web browser",
+		Long: `Serve a store's report on a loopback address until Ctrl-C. The report links to records with their
+bodies, queues, open transactions and annotated bytes. A request refreshes it if it is older than 30
+seconds. serve changes nothing and can run beside a broker.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.with(args[0], func(d *inspect.Dir) error {
@@ -82,11 +82,11 @@ changed; a store that a broker works on can be looked at. It ends with Ctrl-C.`,
 		},
 	}
 	r.flags(cmd)
-	cmd.Flags().StringVar(&addr, "listen", "127.0.0.1:8810", "address on loopback, port 0 for any")
+	cmd.Flags().StringVar(&addr, "listen", "127.0.0.1:8810", "loopback address to listen on (port 0: any free port)")
 	return cmd
 }
 
-// serving answers until ctx ends.
+// serving serves HTTP until ctx ends.
 func (a *app) serving(ctx context.Context, s *http.Server, addr string) error {
 	l, err := report.Listen(ctx, addr)
 	if err != nil {

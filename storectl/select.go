@@ -2,15 +2,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// selection is which records of the log a verb is about, and where it goes on after it was stopped.
+// selection holds the flags that choose records from the log.
 type selection struct {
 	filter      inspect.Filter
 	limits      inspect.LogRange
@@ -26,30 +20,28 @@ type selection struct {
 	transaction string
 	properties  []string
 	limit       int64
-	cursor      string
+	cursor      cursorFile
 }
 
-// flags adds the flags of a selection.
 func (s *selection) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&s.filter.Topic, "topic", "", "only records of this topic")
 	f.Int32Var(&s.queue, "queue", 0, "only records of this queue id")
-	f.Int64Var(&s.limits.From, "from", 0, "only records that start at this physical offset or behind it")
+	f.Int64Var(&s.limits.From, "from", 0, "only records that start at or after this physical offset")
 	f.Int64Var(&s.limits.To, "to", 0, "only records that start before this physical offset")
-	f.Int64Var(&s.filter.FromQueueOffset, "from-queue-offset", 0, "only records with this queue offset or a higher one")
-	f.Int64Var(&s.filter.ToQueueOffset, "to-queue-offset", 0, "only records with a lower queue offset than this")
+	f.Int64Var(&s.filter.FromQueueOffset, "from-queue-offset", 0, "only records at or after this queue offset")
+	f.Int64Var(&s.filter.ToQueueOffset, "to-queue-offset", 0, "only records before this queue offset")
 	f.StringVar(&s.filter.Key, "key", "", "only records with this key: a word of KEYS, or UNIQ_KEY")
 	f.StringVar(&s.filter.Tag, "tag", "", "only records with this tag")
 	f.StringVar(&s.filter.ID, "id", "", "only records with this message id, the broker's or the client's (UNIQ_KEY)")
 	f.StringArrayVar(&s.properties, "property", nil, "only records with this property: NAME or NAME=VALUE; may be given more than once")
-	f.Var((*moment)(&s.filter.Since), "since", "only records stored at this time or later: ms since 1970, or as 2006-01-02T15:04:05Z")
-	f.Var((*moment)(&s.filter.Until), "until", "only records stored at this time or earlier")
-	f.StringVar(&s.transaction, "transaction", "", "only records that are this to a transaction: none, prepared, commit or rollback")
-	f.Int64Var(&s.limit, "limit", 0, "stop after so many records; 0: no limit")
-	f.StringVar(&s.cursor, "cursor", "", "file that keeps how far the log was read: the next call with it goes on there")
+	timeRangeFlags(cmd, &s.filter)
+	f.StringVar(&s.transaction, "transaction", "", "only records with this transaction type: none, prepared, commit or rollback")
+	f.Int64Var(&s.limit, "limit", 0, "stop after this many records (0: no limit)")
+	f.StringVar((*string)(&s.cursor), "cursor", "", "file that records the position in the log, so that the next call can resume")
 }
 
-// prepare makes the filter of the flags, and reads the cursor.
+// prepare builds the filter from the flags and reads the cursor.
 func (s *selection) prepare(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("queue") {
 		s.filter.Queue = &s.queue
@@ -62,36 +54,24 @@ func (s *selection) prepare(cmd *cobra.Command) error {
 		s.filter.Properties[name] = value
 	}
 	var err error
-	if s.filter.Transaction, err = transactionFlag(s.transaction); err != nil || s.cursor == "" {
+	if s.filter.Transaction, err = transactionFlag(s.transaction); err != nil {
 		return err
 	}
-	b, err := os.ReadFile(s.cursor)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	var c logCursor
+	found, err := s.cursor.load(&c)
+	if found {
+		s.limits.From = max(s.limits.From, c.Next)
 	}
-	var c cursor
-	if err == nil {
-		err = json.Unmarshal(b, &c)
-	}
-	if err != nil {
-		return fmt.Errorf("cursor %s: %w", s.cursor, err)
-	}
-	s.limits.From = max(s.limits.From, c.Next)
-	return nil
+	return err
 }
 
-// cursor is the content of a cursor file.
-type cursor struct {
-	Next int64 `json:"next"` // physical offset of the first byte that was not read
-}
-
-// each gives the chosen records to f. Records that were given are behind the cursor once f and flush did not fail.
+// each calls f for each selected record. It advances the cursor only after the output has been flushed.
 func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*inspect.LogRecord) error) error {
 	next, n := s.limits.From, int64(0)
 	var failed error
 	for r, err := range d.Log(ctx, s.limits, a.finding) {
 		if ctx.Err() != nil {
-			failed = s.stop(ctx)
+			failed = s.cursor.resumable(ctx.Err())
 			break
 		}
 		if err != nil {
@@ -111,60 +91,11 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 	if (failed == nil || ctx.Err() != nil) && s.cursor != "" {
 		err := a.out.Flush()
 		if err == nil {
-			err = s.keep(next)
+			err = s.cursor.save(logCursor{next})
 		}
 		failed = errors.Join(failed, err)
 	}
 	return failed
-}
-
-// stop is the error of a walk that Ctrl-C ended.
-func (s *selection) stop(ctx context.Context) error {
-	if s.cursor != "" {
-		return fmt.Errorf("%w; the same call goes on there (%s)", ctx.Err(), s.cursor)
-	}
-	return ctx.Err()
-}
-
-// keep writes the cursor; a stop leaves the old one or the new one.
-func (s *selection) keep(next int64) error {
-	b, err := json.Marshal(cursor{next})
-	if err != nil {
-		return err
-	}
-	return writeAside(s.cursor, b)
-}
-
-// writeAside makes b the content of a file in one step.
-func writeAside(file string, b []byte) error {
-	aside := filepath.Join(filepath.Dir(file), "."+filepath.Base(file)+".tmp")
-	if err := os.WriteFile(aside, append(b, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(aside, file)
-}
-
-// moment is a time in ms since 1970 as a flag.
-type moment int64
-
-// String implements pflag.Value.
-func (m *moment) String() string { return strconv.FormatInt(int64(*m), 10) }
-
-// Type implements pflag.Value.
-func (m *moment) Type() string { return "time" }
-
-// Set implements pflag.Value.
-func (m *moment) Set(s string) error {
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-		*m = moment(n)
-		return nil
-	}
-	t, err := time.Parse(time.RFC3339, s)
-	if err != nil {
-		return errors.New("want ms since 1970, or a time as 2006-01-02T15:04:05Z")
-	}
-	*m = moment(t.UnixMilli())
-	return nil
 }
 
 func transactionFlag(s string) (*message.SysFlag, error) {
@@ -180,7 +111,7 @@ func transactionFlag(s string) (*message.SysFlag, error) {
 	case "rollback":
 		t = message.FlagRollback
 	default:
-		return nil, fmt.Errorf("--transaction %s: want none, prepared, commit or rollback", s)
+		return nil, fmt.Errorf("--transaction %s: must be none, prepared, commit or rollback", s)
 	}
 	return &t, nil
 }

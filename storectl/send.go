@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-// network are the flags of the verbs that talk to brokers.
+// network holds the flags of the verbs that connect to brokers.
 type network struct {
 	namesrv, accessKey, secretKey string
 }
@@ -27,7 +27,7 @@ func (n *network) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVarP(&n.namesrv, "namesrv", "n", "127.0.0.1:9876", "the name servers, HOST:PORT;…")
 	f.StringVar(&n.accessKey, "access-key", "", "account to sign requests with")
-	f.StringVar(&n.secretKey, "secret-key", "", "its secret; better in the environment as ROCKETSTORE_SECRET_KEY")
+	f.StringVar(&n.secretKey, "secret-key", "", "the account's secret key (prefer the environment variable ROCKETSTORE_SECRET_KEY)")
 }
 
 func (n *network) options() producer.ClientOptions {
@@ -42,7 +42,7 @@ func (n *network) options() producer.ClientOptions {
 	return o
 }
 
-// sending are the flags of send.
+// sending holds the flags of send.
 type sending struct {
 	network
 	topic, key, tag, group, file string
@@ -57,17 +57,18 @@ func (a *app) send() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "send -t TOPIC [BODY]",
 		Short: "Send messages to brokers",
-		Long: `Send a message to a broker of the topic and print where it is. With --file each line of a file is a message (- is the
-standard input); with --count the message is sent so many times. Several are sent side by side, at most --rate a second,
-with a bar that shows how far it is; then a line says how many were stored and how long that took. The exit status is 2
-when one was not.`,
+		Long: `Send a message to a broker of the topic and print where it was stored.
+
+With --file, each line of the file is a message. --count repeats each message. Several messages are
+sent concurrently, and a summary shows how many were stored and how long that took. The exit status
+is 2 if any message was not stored.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (s.file == "") == (len(args) == 0) {
-				return errors.New("either a BODY or --file is wanted")
+				return errors.New("give either a BODY or --file")
 			}
 			if s.count < 1 || s.rate < 0 {
-				return errors.New("--count is at least 1, --rate not negative")
+				return errors.New("--count must be at least 1, and --rate must not be negative")
 			}
 			return a.sendAll(cmd.Context(), &s, cmd.InOrStdin(), args)
 		},
@@ -76,21 +77,21 @@ when one was not.`,
 	network.flags(cmd)
 	f := cmd.Flags()
 	f.StringVarP(&s.topic, "topic", "t", "", "topic of the messages")
-	f.StringVarP(&s.key, "key", "k", "", "their key")
-	f.StringVar(&s.tag, "tag", "", "their tag")
+	f.StringVarP(&s.key, "key", "k", "", "message key")
+	f.StringVar(&s.tag, "tag", "", "message tag")
 	f.StringVarP(&s.group, "group", "g", "storectl", "the producer group")
-	f.StringVar(&s.file, "file", "", "send each line of this file")
+	f.StringVar(&s.file, "file", "", "send each line of this file, or of standard input for -")
 	f.IntVar(&s.delay, "delay", 0, "delay level")
-	f.IntVar(&s.count, "count", 1, "how often each message is sent")
-	f.Float64Var(&s.rate, "rate", 0, "messages a second at most; 0 is no limit")
-	f.DurationVar(&s.timeout, "timeout", 3*time.Second, "time budget of one send")
-	f.BoolVar(&s.trace, "trace", false, "leave a trace of each send")
-	f.BoolVar(&s.quiet, "quiet", false, "no bar")
+	f.IntVar(&s.count, "count", 1, "number of times to send each message")
+	f.Float64Var(&s.rate, "rate", 0, "maximum messages per second (0: no limit)")
+	f.DurationVar(&s.timeout, "timeout", 3*time.Second, "timeout of one send")
+	f.BoolVar(&s.trace, "trace", false, "record a message trace for each send")
+	f.BoolVar(&s.quiet, "quiet", false, "hide the progress bar")
 	_ = cmd.MarkFlagRequired("topic")
 	return cmd
 }
 
-// message makes one of a body.
+// message builds a message from a body and the flags.
 func (s *sending) message(body string) (*message.Message, error) {
 	m := &message.Message{Topic: s.topic, Body: []byte(body)}
 	var keys []string
@@ -101,7 +102,7 @@ func (s *sending) message(body string) (*message.Message, error) {
 	return m, errors.Join(m.SetTag(s.tag), m.SetKeys(keys...))
 }
 
-// bodies yields the body of each message, as often as it is wanted.
+// bodies yields each body --count times.
 func (s *sending) bodies(stdin io.Reader, args []string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		if s.file == "" {
@@ -119,7 +120,7 @@ func (s *sending) bodies(stdin io.Reader, args []string) iter.Seq2[string, error
 				yield("", err)
 				return
 			}
-			defer func() { _ = f.Close() }() // it was only read
+			defer func() { _ = f.Close() }() // read-only
 			in = f
 		}
 		lines := bufio.NewScanner(in)
@@ -164,7 +165,7 @@ func (a *app) sendAll(ctx context.Context, s *sending, stdin io.Reader, args []s
 	return a.sendMany(ctx, p, s, s.bodies(stdin, args))
 }
 
-// sentRow prints where one message is.
+// sentRow prints where a message was stored.
 func (a *app) sentRow(r producer.Result) error {
 	return a.table(column{"STATUS", 20}, column{"BROKER", 12}, column{"QUEUE", -6}, column{"QOFFSET", -9}, column{"ID", 33}, column{"OFFSET ID", 32}).row(struct {
 		Status      string `json:"status"`
@@ -177,10 +178,10 @@ func (a *app) sentRow(r producer.Result) error {
 		r.Status, r.Queue.BrokerName, r.Queue.QueueID, r.QueueOffset, r.MessageID, r.OffsetID)
 }
 
-// maxSending is how many sends are under way at most.
+// maxSending bounds the sends in flight.
 const maxSending = 256
 
-// sendMany sends what comes, side by side, and prints one line at the end.
+// sendMany sends the bodies concurrently and prints a summary.
 func (a *app) sendMany(ctx context.Context, p *producer.Producer, s *sending, bodies iter.Seq2[string, error]) error {
 	bar := a.sendBar(s)
 	slots := make(chan struct{}, maxSending)
@@ -212,7 +213,7 @@ func (a *app) sendMany(ctx context.Context, p *producer.Producer, s *sending, bo
 			if err != nil {
 				fail(err)
 			}
-			_ = bar.Add(1) // a terminal that is gone stops no message
+			_ = bar.Add(1) // a drawing error does not matter
 			<-slots
 		})
 		if err != nil {
@@ -221,7 +222,7 @@ func (a *app) sendMany(ctx context.Context, p *producer.Producer, s *sending, bo
 			break
 		}
 	}
-	for range maxSending { // all have called back
+	for range maxSending { // wait for all callbacks
 		slots <- struct{}{}
 	}
 	_ = bar.Finish()
@@ -249,7 +250,12 @@ func pace(ctx context.Context, began time.Time, n int, rate float64) error {
 	if rate <= 0 {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(time.Until(began.Add(time.Duration(float64(n) / rate * float64(time.Second)))))
+	return sleep(ctx, time.Until(began.Add(time.Duration(float64(n)/rate*float64(time.Second)))))
+}
+
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -259,7 +265,7 @@ func pace(ctx context.Context, began time.Time, n int, rate float64) error {
 	}
 }
 
-// sendBar is the bar on the standard error; of a file it is not known how long it will be.
+// sendBar returns the progress bar. With --file the total is unknown.
 func (a *app) sendBar(s *sending) *progressbar.ProgressBar {
 	total := int64(s.count)
 	if s.file != "" {

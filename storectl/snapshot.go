@@ -15,8 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// errSnapshotTo says where a snapshot may be made.
-var errSnapshotTo = errors.New("it is there already: a snapshot makes a new directory")
+var errSnapshotTo = errors.New("already exists: a snapshot needs a new directory")
 
 func (a *app) snapshot() *cobra.Command {
 	var r reading
@@ -24,18 +23,18 @@ func (a *app) snapshot() *cobra.Command {
 	ways := []string{"auto", "clone", "link", "copy"}
 	cmd := &cobra.Command{
 		Use:   "snapshot DIR --to NEW",
-		Short: "Make a backup of a store, also while a broker works on it",
-		Long: `Make a backup of a store in the directory NEW, also while a broker works on DIR. Files that are full are clones
-(where the file system can) or hard links, so that they take no room; what is still being written is copied up to
-the last record. Nothing in the backup points behind the end of its log; what the queues do not have yet is dispatched
-when the backup is opened. The folder appears under its name when it is complete.
+		Short: "Back up a store, even while a broker runs on it",
+		Long: `Back up a store into the directory NEW, even while a broker runs on DIR. Full files are cloned if
+the file system supports it, or else hard-linked, so they take no extra space. Files in use are
+copied up to the last record. Opening the backup adds any missing queue units. NEW appears only when
+the backup is complete.
 
-A hard link is one file with two names. rocketstore takes a file out of that before it writes to it, in either
-directory. The original does not: give it a backup made with --share clone or copy.`,
+rocketstore breaks a hard link before it writes to the file, but RocketMQ does not. If RocketMQ will
+open the backup, use --share clone or --share copy.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains(ways, share) {
-				return fmt.Errorf("--share %s: want auto, clone, link or copy", share)
+				return fmt.Errorf("--share %s: must be auto, clone, link or copy", share)
 			}
 			if _, err := os.Lstat(to); err == nil {
 				return fmt.Errorf("%s: %w", to, errSnapshotTo)
@@ -62,26 +61,26 @@ directory. The original does not: give it a backup made with --share clone or co
 		},
 	}
 	r.flags(cmd)
-	cmd.Flags().StringVar(&to, "to", "", "directory to make")
+	cmd.Flags().StringVar(&to, "to", "", "directory to create")
 	cmd.Flags().StringVar(&share, "share", "auto", "how full files are shared: auto, clone, link or copy")
 	_ = cmd.MarkFlagRequired("to")
 	return cmd
 }
 
-// snapshotDir is the directory of a snapshot that is being made.
+// snapshotDir is the directory of a snapshot in progress.
 type snapshotDir struct {
 	from, to string
-	logs     []string // directories of the commit log that are not in from
+	logs     []string // commit log directories outside from
 	share    string
 }
 
-// path is where a file is made, after the folders above it.
+// path returns a file's path in the snapshot and creates its parent folders.
 func (s *snapshotDir) path(name string) (string, error) {
 	p := filepath.Join(s.to, filepath.FromSlash(name))
 	return p, os.MkdirAll(filepath.Dir(p), 0o750)
 }
 
-// source is the path of a file of the store.
+// source returns a file's path in the store.
 func (s *snapshotDir) source(name string) string {
 	if base, ok := strings.CutPrefix(name, recovery.CommitLogDir+"/"); ok {
 		for _, dir := range s.logs {
@@ -103,7 +102,7 @@ func (s *snapshotDir) Share(name string) error {
 	if s.share == "copy" {
 		return errors.ErrUnsupported
 	}
-	// Where a name of the store is a link, the file behind it is meant.
+	// Share the target of a symbolic link, not the link.
 	source, err := filepath.EvalSymlinks(s.source(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -158,7 +157,7 @@ func (s *snapshotDir) Mkdir(name string) error {
 	return os.MkdirAll(filepath.Join(s.to, filepath.FromSlash(name)), 0o750)
 }
 
-// finish makes the names durable, and gives the folder its own.
+// finish syncs all folders and renames the snapshot to its final name.
 func (s *snapshotDir) finish(name string) error {
 	err := filepath.WalkDir(s.to, func(p string, e fs.DirEntry, err error) error {
 		if err == nil && e.IsDir() {
@@ -175,7 +174,7 @@ func (s *snapshotDir) finish(name string) error {
 	return err
 }
 
-// syncedFile is durable when it is closed.
+// syncedFile syncs on Close.
 type syncedFile struct{ *os.File }
 
 // Close implements io.Closer.

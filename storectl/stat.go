@@ -11,12 +11,11 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-// statFlags are what stat and top have in common.
+// statFlags adds the flags that stat and top share.
 func statFlags(cmd *cobra.Command, o *inspect.StatOptions) {
 	f := cmd.Flags()
 	f.StringVar(&o.Filter.Topic, "topic", "", "only records of this topic")
-	f.Var((*moment)(&o.Filter.Since), "since", "only records stored at this time or later: ms since 1970, or as 2006-01-02T15:04:05Z")
-	f.Var((*moment)(&o.Filter.Until), "until", "only records stored at this time or earlier")
+	timeRangeFlags(cmd, &o.Filter)
 }
 
 // stats reads the store.
@@ -36,13 +35,13 @@ func (a *app) stat() *cobra.Command {
 	var o inspect.StatOptions
 	cmd := &cobra.Command{
 		Use:   "stat DIR",
-		Short: "Say what fills a store: log, queues, index, and who has how much of it",
-		Long: `Say what fills a store: what the bytes of the log's files are used for, what the queues hold, how full the index
-is, the largest topics, tags and hours, and the groups that are furthest behind. "storectl top" lists each in full.
-The whole log is read once.
+		Short: "Show what uses the space in a store",
+		Long: `Show what uses the space in the log, the queues and the index. Also show the largest topics, tags
+and hours, and the groups with the most lag. "storectl top" lists each of these in full. stat reads
+the whole log once.
 
-Blanks fill the ends of log files, slack is what lies behind the last record, zeros and damaged bytes are stretches
-without a record that have one behind them. The lag is by the offsets that the groups have stored.`,
+Blanks pad the ends of segments. Slack is the unused space after the last record. Zeros and damaged
+bytes are ranges between records. Lag is based on the groups' stored offsets.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.with(args[0], func(d *inspect.Dir) error {
@@ -62,7 +61,7 @@ without a record that have one behind them. The lag is by the offsets that the g
 	return cmd
 }
 
-// statTop is how many of each sort stat prints.
+// statTop is the number of rows in each table of stat.
 const statTop = 5
 
 func (a *app) statText(s *inspect.Stat) error {
@@ -104,7 +103,7 @@ func bySize(shares []inspect.Share) []inspect.Share {
 	return sorted
 }
 
-// shares prints the first n shares; 0: all.
+// shares prints the first n shares, or all if n is 0.
 func (a *app) shares(head string, shares []inspect.Share, n int, all int64) error {
 	t := a.table(column{head, 36}, column{"RECORDS", -10}, column{"BYTES", -14}, column{"BODIES", -14}, column{"%", -5})
 	for i, s := range shares {
@@ -120,7 +119,7 @@ func (a *app) shares(head string, shares []inspect.Share, n int, all int64) erro
 	return nil
 }
 
-// lags prints the first n lags; 0: all.
+// lags prints the first n lags, or all if n is 0.
 func (a *app) lags(lags []inspect.GroupLag, n int) error {
 	t := a.table(column{"GROUP", 28}, column{"TOPIC", 32}, column{"QUEUE", -5}, column{"OFFSET", -10}, column{"END", -10}, column{"LAG", -10})
 	for i, l := range lags {
@@ -143,13 +142,13 @@ func (a *app) top() *cobra.Command {
 	sorts := []string{"topic", "queue", "hour", "size", "tag", "lag", "index"}
 	cmd := &cobra.Command{
 		Use:   "top DIR [--by topic|queue|hour|size|tag|lag|index]",
-		Short: "List who fills the disk, the largest first",
-		Long: `List who fills the disk, the largest first: topics, queues, hours of the store time, classes of body size, or tags;
-or how far groups are behind (lag), or how full the index files are (index). The whole log is read once.`,
+		Short: "Rank topics, queues, hours or tags by the space they use",
+		Long: `Rank topics, queues, hours, body sizes or tags by the space they use. --by lag ranks consumer groups
+by lag, and --by index shows how full the index files are. top reads the whole log once.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains(sorts, by) {
-				return fmt.Errorf("--by %s: want %s", by, strings.Join(sorts, ", "))
+				return fmt.Errorf("--by %s: must be one of %s", by, strings.Join(sorts, ", "))
 			}
 			o.LogOnly = by != "index"
 			return r.with(args[0], func(d *inspect.Dir) error {
@@ -164,7 +163,7 @@ or how far groups are behind (lag), or how full the index files are (index). The
 	r.flags(cmd)
 	statFlags(cmd, &o)
 	cmd.Flags().StringVar(&by, "by", "topic", strings.Join(sorts, ", "))
-	cmd.Flags().IntVarP(&n, "number", "n", 20, "how many; 0: all")
+	cmd.Flags().IntVarP(&n, "number", "n", 20, "number of rows (0: all)")
 	return cmd
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-// reading is what the reading verbs have in common: where the commit log lies and the sizes that the files should have.
+// reading holds the flags that the read-only verbs share: the log's directories and the expected file sizes.
 type reading struct {
 	logDirs []string
 	sizes   inspect.Sizes
@@ -22,10 +22,9 @@ type reading struct {
 // logDirsFlag adds the flag that names the directories of the commit log.
 func logDirsFlag(cmd *cobra.Command, dirs *[]string) {
 	cmd.Flags().StringSliceVar(dirs, "commitlog", nil,
-		"directory of the commit log, when it is not in DIR (storePathCommitLog); several with commas, or the flag again")
+		"commit log directories outside DIR, separated by commas (storePathCommitLog)")
 }
 
-// flags adds the flags that say what the files should be.
 func (r *reading) flags(cmd *cobra.Command) {
 	logDirsFlag(cmd, &r.logDirs)
 	f := cmd.Flags()
@@ -35,8 +34,7 @@ func (r *reading) flags(cmd *cobra.Command) {
 	f.Int32Var(&r.sizes.IndexEntries, "index-entries", 0, "fail unless the index files have room for this many entries")
 }
 
-// seen says when a store was looked at, if a broker may be working on it: what it does later is not in what is printed. It goes to the
-// standard error.
+// seen prints when a store was read, if a broker may be running on it. Later changes are not in the output.
 func (a *app) seen(d *inspect.Dir, at time.Time) {
 	switch {
 	case d.Clean():
@@ -47,7 +45,7 @@ func (a *app) seen(d *inspect.Dir, at time.Time) {
 	}
 }
 
-// with opens a store directory, or a zip or tar archive of one, for reading and gives it to f.
+// with opens a store directory, or a zip or tar archive of one, and calls f with it.
 func (r *reading) with(name string, f func(*inspect.Dir) error) (err error) {
 	info, err := os.Stat(name)
 	if err != nil {
@@ -65,12 +63,12 @@ func (r *reading) with(name string, f func(*inspect.Dir) error) (err error) {
 		}
 		defer func() { err = errors.Join(err, archive.Close()) }()
 		if fsys, err = inspect.OpenArchive(archive, info.Size()); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return withStoreHint(name, fmt.Errorf("%s: %w", name, err))
 		}
 	}
 	d, err := inspect.Open(withLogs(fsys, logs))
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return withStoreHint(name, fmt.Errorf("%s: %w", name, err))
 	}
 	if err := d.Require(r.sizes); err != nil {
 		return err
@@ -78,7 +76,7 @@ func (r *reading) with(name string, f func(*inspect.Dir) error) (err error) {
 	return f(d)
 }
 
-// logs are the directories of a store's commit log that are not in the store.
+// logs returns the commit log directories outside the store.
 func (r *reading) logs(name string) ([]string, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // an archive
 		return r.logDirs, nil

@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-// errTailEnd ends a tail that does not follow.
+// errTailEnd stops a tail without --follow.
 var errTailEnd = errors.New("the end of the log")
 
 func (a *app) tail() *cobra.Command {
@@ -21,11 +21,12 @@ func (a *app) tail() *cobra.Command {
 	var last int
 	cmd := &cobra.Command{
 		Use:   "tail DIR [-f]",
-		Short: "Print the last records, and with -f those that come, without a consumer group",
-		Long: `Print the last records of the log, and with -f go on with those that a broker stores, until Ctrl-C. It needs no
-consumer group and no network, and the broker does not notice. What is half written is waited for; damage is a finding
-once whole records lie behind it. With --from it begins at a physical offset instead; with --cursor where the last call
-with it ended.`,
+		Short: "Print the last records of the log, and follow new ones with -f",
+		Long: `Print the last records of the log. With -f, keep printing new records until Ctrl-C. tail reads the
+files directly, so it needs no consumer group or network.
+
+tail waits for a partly written record. It reports damage once complete records follow it. --from
+starts at a physical offset, and --cursor starts where the previous call ended.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.prepare(cmd); err != nil {
@@ -53,13 +54,13 @@ with it ended.`,
 	r.flags(cmd)
 	s.flags(cmd)
 	f := cmd.Flags()
-	f.BoolVarP(&follow, "follow", "f", false, "go on with what comes")
-	f.IntVarP(&last, "number", "n", 10, "how many of the last records to begin with")
+	f.BoolVarP(&follow, "follow", "f", false, "keep printing new records")
+	f.IntVarP(&last, "number", "n", 10, "number of records to start with")
 	bodyFlag(cmd, &body)
 	return cmd
 }
 
-// lastRecords is where the last n chosen records begin. It reads the log from its start only when it must.
+// lastRecords returns the physical offset where the last n matching records start. It searches from the last segment.
 func (a *app) lastRecords(ctx context.Context, d *inspect.Dir, f *inspect.Filter, n int) (int64, error) {
 	segs, _, err := d.Segments(func(inspect.Finding) {})
 	if err != nil || n <= 0 || len(segs) == 0 {
@@ -86,8 +87,24 @@ func (a *app) lastRecords(ctx context.Context, d *inspect.Dir, f *inspect.Filter
 	}
 }
 
-// follow prints records until the tail ends.
-func (a *app) follow(ctx context.Context, d *inspect.Dir, s *selection, o inspect.TailOptions, p *records) error {
+// tailInterval is the pause at the end of the log, and the interval at which the cursor is saved.
+const tailInterval = 200 * time.Millisecond
+
+// follow prints records until the tail ends. Saving the cursor syncs the disk, so it is not done for every record.
+func (a *app) follow(ctx context.Context, d *inspect.Dir, s *selection, o inspect.TailOptions, p *records) (err error) {
+	var printed, saved logCursor
+	var savedAt time.Time
+	save := func() error {
+		if printed == saved {
+			return nil
+		}
+		saved, savedAt = printed, time.Now()
+		return s.cursor.save(printed)
+	}
+	defer func() { err = errors.Join(err, save()) }()
+	if o.Wait == nil {
+		o.Wait = func(ctx context.Context) error { return errors.Join(save(), sleep(ctx, tailInterval)) }
+	}
 	n := int64(0)
 	for r, err := range d.Tail(ctx, o, a.finding) {
 		switch {
@@ -100,11 +117,13 @@ func (a *app) follow(ctx context.Context, d *inspect.Dir, s *selection, o inspec
 		if d.Match(&s.filter, &r) {
 			err = p.print(&r)
 			if n++; err == nil {
-				err = a.out.Flush() // what comes is seen at once
+				err = a.out.Flush()
 			}
 		}
-		if err == nil && s.cursor != "" {
-			err = s.keep(r.PhysicalOffset + int64(r.Size))
+		if err == nil {
+			if printed.Next = r.PhysicalOffset + int64(r.Size); time.Since(savedAt) >= tailInterval {
+				err = save()
+			}
 		}
 		if err != nil {
 			return err

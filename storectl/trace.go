@@ -20,20 +20,20 @@ func (a *app) trace() *cobra.Command {
 	var since time.Duration
 	cmd := &cobra.Command{
 		Use:   "trace [DIR] MSGID",
-		Short: "Show the way of a message, from the trace that its producer and consumers left at the brokers",
-		Long: `Ask the brokers for the trace messages of a message, and print what they tell in the order of time: when it was sent,
-how its transaction ended, and each call of a consumer's listener. MSGID is the unique id, which send prints. Only clients
-that trace leave something to be found. The exit status is 1 when nothing is.
+		Short: "Show when a message was sent, stored and consumed",
+		Long: `Fetch a message's trace from the brokers and print it in time order: the send, the end of its
+transaction, and each delivery. MSGID is the unique id that send prints. Only clients with tracing
+enabled leave a trace. The exit status is 1 if there is none.
 
-With DIR, a store directory, no broker is asked: the trace messages in it and the records of the message itself tell, in all
-topics that it passed, and how its transaction ended.`,
+With DIR, trace reads that store instead of asking brokers. It then also shows the message's own
+records in every topic that it passed through.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return a.traceStore(cmd, &r, args[0], args[1], topic)
 			}
 			begin := int64(0)
-			if since > 0 {
+			if since != 0 {
 				begin = time.Now().Add(-since).UnixMilli()
 			}
 			t, err := findTrace(cmd.Context(), n.options(), topic, args[0], limit, begin)
@@ -47,12 +47,12 @@ topics that it passed, and how its transaction ended.`,
 	logDirsFlag(cmd, &r.logDirs)
 	f := cmd.Flags()
 	f.StringVar(&topic, "topic", trace.Topic, "the topic of trace messages")
-	f.IntVar(&limit, "limit", 64, "trace messages of each broker at most")
-	f.DurationVar(&since, "since", 0, "look at those of the last 24h, 30m, … only")
+	f.IntVar(&limit, "limit", 64, "maximum trace messages per broker")
+	f.Var((*age)(&since), "since", "only traces of this recent period, such as 24h, or since a time")
 	return cmd
 }
 
-// findTrace asks the brokers.
+// findTrace queries the brokers for a message's trace.
 func findTrace(ctx context.Context, o producer.ClientOptions, topic, id string, limit int, begin int64) (*trace.Timeline, error) {
 	c, err := producer.NewClient(&o)
 	if err != nil {
@@ -68,7 +68,7 @@ func findTrace(ctx context.Context, o producer.ClientOptions, topic, id string, 
 	var records []trace.Context
 	for _, m := range messages {
 		for r, err := range trace.Decode(m.Body) {
-			if err == nil { // one record that cannot be read hides no other
+			if err == nil { // an unreadable record must not hide the others
 				records = append(records, r)
 			}
 		}
@@ -101,7 +101,7 @@ func (a *app) showTrace(t *trace.Timeline, topic string) error {
 	return nil
 }
 
-// traceRow is one record in JSON.
+// traceRow returns the JSON row of a trace record.
 func traceRow(c *trace.Context) any {
 	b := &c.Beans[0]
 	return struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-// traceStore prints what a store directory knows of a message.
+// traceStore prints a message's history from a store directory.
 func (a *app) traceStore(cmd *cobra.Command, r *reading, dir, id, topic string) error {
 	return r.with(dir, func(d *inspect.Dir) error {
 		defer a.seen(d, time.Now())
@@ -18,7 +18,7 @@ func (a *app) traceStore(cmd *cobra.Command, r *reading, dir, id, topic string) 
 			return err
 		}
 		if len(events) == 0 {
-			a.missing(fmt.Errorf("the store knows nothing of message %s", id))
+			a.missing(fmt.Errorf("message %s was not found in the store", id))
 			return nil
 		}
 		t := a.table(column{"TIME", 24}, column{"EVENT", 20}, column{"WHAT", 0})

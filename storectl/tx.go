@@ -40,24 +40,22 @@ func (a *app) tx() *cobra.Command {
 	var open, redo bool
 	cmd := &cobra.Command{
 		Use:   "tx DIR",
-		Short: "List the transactions: state table and redo log of 3.1, open half messages of 4.x and 5.x",
-		Long: `List the records of the transaction state table of 3.1, with what their prepared messages say:
-group, topic and message id, and the age in seconds. The state is 4 prepared (open), 8 committed,
-12 rolled back. Records that 3.1 gave another number than their message carries, open ones without
-a message and those that do not fit theirs are findings. Where there is no state table, what the redo log has as
-open is a finding each; without a redo log, what the commit log has.
+		Short: "List the transactions of a store",
+		Long: `List the transactions of a store with their group, topic, message id and age.
 
-A store of 3.1 that lost its folder "transaction" is known by config/rocketstore.json, by the index or by the first
-records of the log, or by a prepared message among the first 1000 records of the log's first or last file. One whose prepared
-messages all lie elsewhere is taken for a store of 4.x here, by diff and by rebuild of all; "rebuild DIR states" and
-"rebuild DIR redo" make them all the same, and check reads the whole log and reports what is missing.
+For 4.3 and later, tx lists the open half messages by queue offset. A half message is open if no op
+message after the stored progress ends it. Copies of one message are listed once.
 
-Of a store with half messages (4.3 and later) the open ones are listed, by their queue offset:
-what no op message ends from the stored progress on, copies of one message once. A store of 3.1 that 4.3 or
-later went on with has both: the state table comes first, then the half messages, with the state "half".
+For 3.1, tx lists the state table. The states are 4 (prepared), 8 (committed) and 12 (rolled back).
+A record that does not match its message, or is open without one, is a finding. If the state table
+is missing, each open transaction in the redo log or commit log is a finding. --redo lists the redo
+log instead, and reports stale or mismatched units. A store upgraded from 3.1 shows its state table
+first, then its half messages with the state "half".
 
-With --redo list the units of the redo log instead; one that is left over from before a cut of the
-log, or is not its record's, is a finding.`,
+A 3.1 store that lost its "transaction" folder is recognized by config/rocketstore.json, the index,
+or the first 1000 records of the first and last segment. If these show nothing, tx, diff and a full
+rebuild treat it as 4.x. check still reports the missing files, and rebuild creates them if you ask
+for "states" or "redo".`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.with(args[0], func(d *inspect.Dir) error {

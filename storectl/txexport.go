@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// txExported is an open transaction on its way into another store.
+// txExported is the result of exporting one open transaction.
 type txExported struct {
 	PhysicalOffset int64  `json:"physicalOffset"` // in the source
 	Group          string `json:"group"`
@@ -22,11 +22,11 @@ type txExported struct {
 	QueueID        int32  `json:"queueId"`
 	MsgID          string `json:"msgId"`
 	Result         string `json:"result"`
-	HalfOffset     int64  `json:"halfOffset"`      // physical, of the half message; -1: there is none
-	HalfQueue      int64  `json:"halfQueueOffset"` // its queue offset
+	HalfOffset     int64  `json:"halfOffset"`      // physical offset of the half message, or -1
+	HalfQueue      int64  `json:"halfQueueOffset"` // queue offset of the half message, or -1
 }
 
-// The results.
+// The values of txExported.Result.
 const (
 	txWould   = "would be exported"
 	txDone    = "exported"
@@ -39,19 +39,18 @@ func (a *app) txExport() *cobra.Command {
 	var half, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "export --half DIR OUT [--dry-run]",
-		Short: "Store the open transactions of a 3.1 directory as half messages of a 4.3 or later one",
-		Long: `Store the open transactions of DIR, a directory of 3.1, as half messages in OUT, a store of 4.3 or
-later that is made if it is not there. Open is what the log says: each prepared message that no
-later record commits or rolls back. DIR is only read and stays as it is: do not let a broker serve
-both afterwards, or the producers are asked twice.
+		Short: "Copy the open transactions of a 3.1 store into a newer store",
+		Long: `Copy the open transactions of the 3.1 store DIR into OUT as half messages. OUT is a store of 4.3 or
+later, and is created if needed. A transaction is open if no later record commits it or rolls it
+back. DIR is not changed. Do not serve both stores afterwards, or producers are asked twice.
 
-A message without UNIQ_KEY gets its old message id for one, so that a second run finds what is
-there already. One without a producer group is left out, since a real broker stops checking at it;
-the exit status is 1 then. With --dry-run nothing is written.`,
+A message without UNIQ_KEY gets its old message id as one, so a second run adds no duplicates. A
+message without a producer group would block RocketMQ's transaction checks. It is skipped, and the
+exit status is 1.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !half {
-				return errors.New("say --half: half messages are what can be made")
+				return errors.New("missing --half: transactions can only be exported as half messages")
 			}
 			rows, err := a.moveTransactions(cmd.Context(), args[0], args[1], &w, dryRun)
 			t := a.table(column{"OFFSET", -14}, column{"GROUP", 20}, column{"TOPIC", 20}, column{"QUEUE", -5}, column{"MSGID", 32},
@@ -68,7 +67,7 @@ the exit status is 1 then. With --dry-run nothing is written.`,
 		},
 	}
 	w.flags(cmd)
-	cmd.Flags().BoolVar(&half, "half", false, "make half messages")
+	cmd.Flags().BoolVar(&half, "half", false, "export as half messages (required)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "write nothing and list what would be exported")
 	return cmd
 }
@@ -81,7 +80,7 @@ func (a *app) moveTransactions(ctx context.Context, from, to string, w *writing,
 	if d, _, err := rocketstore.Plan(ctx, from, &rocketstore.Options{LogDirs: w.opts.LogDirs}); err != nil {
 		return nil, err
 	} else if d.Refused != nil {
-		a.missing(fmt.Errorf("what lies behind the damage is left out: %w", d.Refused))
+		a.missing(fmt.Errorf("records after the damage are skipped: %w", d.Refused))
 	}
 	source, err := rocketstore.OpenContext(ctx, from, &rocketstore.Options{ReadOnly: true, LogDirs: w.opts.LogDirs})
 	if err != nil {
@@ -89,7 +88,7 @@ func (a *app) moveTransactions(ctx context.Context, from, to string, w *writing,
 	}
 	defer func() { err = errors.Join(err, source.Close(ctx)) }()
 	if _, ok := source.StateTableInfo(); !ok {
-		return nil, fmt.Errorf("%s: no store of 3.1: it has no transaction state table", from)
+		return nil, fmt.Errorf("%s is not a 3.1 store: it has no transaction state table", from)
 	}
 	open, err := openInLog(ctx, source)
 	if err != nil {
@@ -112,7 +111,7 @@ func (a *app) moveTransactions(ctx context.Context, from, to string, w *writing,
 	return rows, nil
 }
 
-// openInLog gives the physical offsets of the prepared messages that nothing ends, in log order.
+// openInLog returns the physical offsets of the unresolved prepared messages, in log order.
 func openInLog(ctx context.Context, s *rocketstore.Store) ([]int64, error) {
 	open := make(map[int64]struct{})
 	start, _ := s.Bounds()
@@ -134,14 +133,14 @@ func openInLog(ctx context.Context, s *rocketstore.Store) ([]int64, error) {
 	return slices.Sorted(maps.Keys(open)), nil
 }
 
-// openTarget opens the store that the half messages go to; for a dry run only to look, and nil when it is not there.
+// openTarget opens the target store. A dry run opens it read-only, and returns nil if it does not exist.
 func (a *app) openTarget(ctx context.Context, dir string, w *writing, dryRun bool) (*rocketstore.Store, error) {
 	opts := w.opts
-	opts.ReadOnly, opts.HoldDelayed, opts.LogDirs = dryRun, true, nil // the log directories are those of the source
+	opts.ReadOnly, opts.HoldDelayed, opts.LogDirs = dryRun, true, nil // --commitlog refers to the source
 	if _, err := os.Stat(dir); dryRun && errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
-	// Looked at first: opening for writing would recover a store that is refused, and it may be the source.
+	// Check read-only first. Opening for writing would run recovery on a store that may be the source.
 	if look, err := rocketstore.OpenContext(ctx, dir, &rocketstore.Options{ReadOnly: true}); err == nil {
 		if err := errors.Join(refuseStateTable(dir, look), look.Close(ctx)); err != nil {
 			return nil, err
@@ -151,7 +150,7 @@ func (a *app) openTarget(ctx context.Context, dir string, w *writing, dryRun boo
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseStateTable(dir, s); err != nil { // a new one, asked for so
+	if err := refuseStateTable(dir, s); err != nil { // a new store with --dialect 3.1
 		return nil, errors.Join(err, s.Close(ctx))
 	}
 	return s, nil
@@ -164,7 +163,7 @@ func refuseStateTable(dir string, s *rocketstore.Store) error {
 	return nil
 }
 
-// moveTransaction puts one transaction into the target, unless it is there.
+// moveTransaction puts one transaction into the target, unless the target already has it.
 func moveTransaction(ctx context.Context, source, target *rocketstore.Store, offset int64, dryRun bool) (txExported, error) {
 	m, err := source.MessageAt(offset)
 	if err != nil {

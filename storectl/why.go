@@ -11,21 +11,21 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
-var errWhy = errors.New("say which message: TOPIC QUEUE OFFSET, or MSGID")
+var errWhy = errors.New("name the message after DIR: either TOPIC QUEUE OFFSET, or MSGID")
 
 func (a *app) why() *cobra.Command {
 	var r reading
 	var q inspect.WhyRequest
 	cmd := &cobra.Command{
 		Use:   "why DIR TOPIC QUEUE OFFSET | why DIR MSGID",
-		Short: "Follow a message to its consumers, and say where it stops",
-		Long: `Follow a message from its record to its consumers: prepared or half message and how the transaction ended, delay,
-record, queue unit, tags code, the settings of topic and group, the stored offset of the group, what consumers sent
-back. Each step says ok, waiting or broken, and the file and offset that show it; the first that is not ok is
-where the message stops. MSGID is the broker's id or the client's (UNIQ_KEY).
+		Short: "Find out why a message has not reached its consumers",
+		Long: `Follow a message from its record to its consumers: transaction, delay, queue unit, tags code, topic
+and group settings, the group's offset, and retries. Each step is ok, waiting or broken, and names
+the file and offset that show it. The message stops at the first step that is not ok. MSGID is the
+broker's id or the client's id (UNIQ_KEY).
 
-What subscriptions filter by stands in no file: compare the tag with what the group subscribes to. The exit status is 0
-when every group that is known has the message, 1 when it stops somewhere.`,
+Subscriptions are not stored, so compare the tag with the group's subscription yourself. The exit
+status is 0 if every known group has received the message, and 1 otherwise.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 && len(args) != 4 {
 				return errWhy
@@ -58,8 +58,8 @@ when every group that is known has the message, 1 when it stops somewhere.`,
 	f := cmd.Flags()
 	f.StringVar(&q.Group, "group", "", "consumer group that waits for the message (default: all with a stored offset)")
 	f.StringVar(&q.DelayLevels, "delay-levels", "", "messageDelayLevel of the broker")
-	f.Int64Var(&q.MaxScan, "scan", defaultScan, "bytes of the log that are read where no index leads to the message, the last ones; 0: all")
-	f.Var((*moment)(&q.Now), "now", "time by which delays are judged (default: that of this machine)")
+	f.Int64Var(&q.MaxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
+	f.Var((*moment)(&q.Now), "now", "time at which to evaluate delays (default: now)")
 	return cmd
 }
 
@@ -67,11 +67,11 @@ when every group that is known has the message, 1 when it stops somewhere.`,
 func placeArgs(args []string, q *inspect.WhyRequest) error {
 	queue, err := strconv.ParseInt(args[1], 10, 32)
 	if err != nil || queue < 0 {
-		return fmt.Errorf("QUEUE %s: want a number", args[1])
+		return fmt.Errorf("QUEUE %s must be a number, 0 or more", args[1])
 	}
 	offset, err := strconv.ParseInt(args[2], 10, 64)
 	if err != nil || offset < 0 {
-		return fmt.Errorf("OFFSET %s: want a number", args[2])
+		return fmt.Errorf("OFFSET %s must be a number, 0 or more", args[2])
 	}
 	q.Topic, q.QueueID, q.QueueOffset = args[0], int32(queue), offset
 	return nil

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,27 +16,27 @@ import (
 	"github.com/rocketstore/rocketstore/repair"
 )
 
-// writing is what the verbs that write have in common: how the store is opened.
+// writing holds the store options that the writing verbs share.
 type writing struct {
 	opts rocketstore.Options
 }
 
-// flags adds the flags that shape a new store, and must not contradict an old one.
+// flags adds the flags that configure a new store. For an existing store they must match its files.
 func (w *writing) flags(cmd *cobra.Command) {
 	logDirsFlag(cmd, &w.opts.LogDirs)
 	f := cmd.Flags()
-	f.Int64Var(&w.opts.SegmentSize, "segment-size", 0, "length of a commit log file in bytes")
-	f.Int64Var(&w.opts.QueueSegmentSize, "queue-segment-size", 0, "length of a consume queue file in bytes")
-	f.Int64Var(&w.opts.StateSegmentSize, "state-segment-size", 0, "length of a transaction state table file in bytes (3.1)")
-	f.Int64Var(&w.opts.RedoSegmentSize, "redo-segment-size", 0, "length of a transaction redo log file in bytes (3.1)")
+	f.Int64Var(&w.opts.SegmentSize, "segment-size", 0, "size of a commit log segment in bytes")
+	f.Int64Var(&w.opts.QueueSegmentSize, "queue-segment-size", 0, "size of a consume queue segment in bytes")
+	f.Int64Var(&w.opts.StateSegmentSize, "state-segment-size", 0, "size of a transaction state table segment in bytes (3.1)")
+	f.Int64Var(&w.opts.RedoSegmentSize, "redo-segment-size", 0, "size of a transaction redo log segment in bytes (3.1)")
 	f.Int32Var(&w.opts.IndexSlots, "index-slots", 0, "slots of an index file")
 	f.Int32Var(&w.opts.IndexEntries, "index-entries", 0, "entries of an index file")
-	f.Int32Var(&w.opts.MaxMessageSize, "max-message-size", 0, "limit of new messages in bytes")
-	f.StringVar(&w.opts.Recovery.DelayLevels, "delay-levels", "", "messageDelayLevel of the broker (default: as the store's note or the waiting messages show)")
-	f.StringVar(&w.opts.Dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: as the directory shows; a new one 4.9)")
+	f.Int32Var(&w.opts.MaxMessageSize, "max-message-size", 0, "maximum size of a new message in bytes")
+	f.StringVar(&w.opts.Recovery.DelayLevels, "delay-levels", "", "the broker's messageDelayLevel (default: detected from the store)")
+	f.StringVar(&w.opts.Dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: detected from the store, or 4.9 for a new one)")
 }
 
-// watch shows on a terminal how far the opening of a store is; clear takes that away.
+// watch shows the progress of recovery on a terminal. The caller clears the bar.
 func (a *app) watch(o *rocketstore.Options) *progress {
 	bar := a.progress()
 	phase := ""
@@ -51,7 +50,7 @@ func (a *app) watch(o *rocketstore.Options) *progress {
 	return bar
 }
 
-// unused returns an error when another process writes to the files of a store, and says so when it cannot tell.
+// unused returns an error if another process writes to the store. It prints a hint if it cannot be sure.
 func (a *app) unused(dir string, o *rocketstore.Options) error {
 	logs, err := rocketstore.FindLog(dir, o)
 	if err != nil {
@@ -59,12 +58,12 @@ func (a *app) unused(dir string, o *rocketstore.Options) error {
 	}
 	sure, err := repair.CheckUnused(dir, logs...)
 	if err == nil && !sure {
-		a.remark(dir + ": the processes of other users cannot be looked at: make sure that none of them has this store open")
+		a.remark(dir + ": cannot inspect other users' processes; make sure that none of them has this store open")
 	}
 	return err
 }
 
-// open opens a store that no other process writes to, and shows meanwhile how far that is.
+// open opens a store and shows the progress of recovery. It refuses to write to a store that is in use.
 func (a *app) open(ctx context.Context, dir string, o *rocketstore.Options) (*rocketstore.Store, error) {
 	if !o.ReadOnly {
 		if err := a.unused(dir, o); err != nil {
@@ -76,58 +75,58 @@ func (a *app) open(ctx context.Context, dir string, o *rocketstore.Options) (*ro
 	return rocketstore.OpenContext(ctx, dir, o)
 }
 
-// choiceFlags adds the flags that decide about what is refused else.
+// choiceFlags adds the flags that override a refusal to open a store.
 func (w *writing) choiceFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.Var((*onDamage)(&w.opts.Recovery.OnDamage), "on-damage",
-		"with damage in the middle of the log: refuse; cut-and-keep, to end the log there; or skip, to keep the good records behind it")
-	f.BoolVar(&w.opts.Recovery.StartAnew, "start-anew", false, "when the log is empty, drop queues, index and transactions that are not")
+		"what to do about damage inside the log: skip (keep the later records), cut-and-keep (end the log there) or refuse")
+	f.BoolVar(&w.opts.Recovery.StartAnew, "start-anew", false, "if the log is empty, discard the remaining queues, index and transactions")
 }
 
-// onDamage is a flag's value.
+// onDamage is the value of --on-damage.
 type onDamage recovery.OnDamage
 
 func onDamageNames() []string { return []string{"refuse", "cut-and-keep", "skip"} }
 
-// String names the choice.
+// String implements pflag.Value.
 func (o *onDamage) String() string { return onDamageNames()[*o] }
 
-// Type is what the help calls the value.
+// Type implements pflag.Value.
 func (o *onDamage) Type() string { return "choice" }
 
-// Set takes the name of a choice.
+// Set implements pflag.Value.
 func (o *onDamage) Set(s string) error {
 	i := slices.Index(onDamageNames(), s)
 	if i < 0 {
-		return fmt.Errorf("want one of %s", strings.Join(onDamageNames(), ", "))
+		return errors.New("must be skip, cut-and-keep or refuse")
 	}
 	*o = onDamage(i)
 	return nil
 }
 
-// must says why dir is no store directory, if so: a verb that mends does not make one.
+// must returns an error unless dir holds a store. It keeps repairing verbs from creating one.
 func (w *writing) must(dir string) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
 	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: w.opts.LogDirs})
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		return nil // the log is not where it should be; opening says so
+		return nil // opening the store reports the missing log
 	}
 	if err != nil {
-		return err
+		return withStoreHint(dir, err)
 	}
 	id, err := recovery.Identify(fsys)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		return nil // there is a store; opening it says what is wrong
+		return nil // opening the store reports the damage
 	}
 	if err == nil && id.Empty {
-		err = fmt.Errorf("%s: %w", dir, errors.New("no store: there is neither a commit log nor a queue"))
+		err = withStoreHint(dir, fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir))
 	}
 	return err
 }
 
-// refusal says whether a store was not opened because of what is in its files.
+// refusal reports whether opening failed because of the store's content.
 func refusal(err error) bool {
 	var refused *recovery.RefusedError
 	return errors.As(err, &refused) || errors.Is(err, mappedfile.ErrCorrupt) && !errors.Is(err, fs.ErrPermission)

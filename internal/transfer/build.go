@@ -1,0 +1,146 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Result describes what [Build] wrote.
+type Result struct {
+	Records    int64
+	Readable   int64 // messages for consumers; the other records serve transactions and delays
+	Renumbered int64 // messages whose queue offset changed
+	End        int64 // physical offset after the last record
+	Latest     int64 // the latest store time, ms
+}
+
+// batchSize is the number of bytes appended to the store at a time.
+const batchSize = 1 << 20
+
+// Build writes the records into an empty store, whose commit log has segments of segmentSize bytes.
+// A message keeps its queue offset if consumers can reach it there. Otherwise it gets the next offset of its queue.
+func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, records *Spool) (Result, error) {
+	b := &builder{
+		store: store, segmentSize: segmentSize, first: records.first,
+		queues: make(map[queueKey]*queueEnd), prepared: make(map[int64]int64),
+	}
+	for r, err := range records.All() {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return b.Result, err
+		}
+		if err := b.add(ctx, r); err != nil {
+			return b.Result, fmt.Errorf("record %d: %w", r.Number+1, err)
+		}
+	}
+	return b.Result, b.flush(ctx)
+}
+
+type builder struct {
+	Result
+	store       *rocketstore.Store
+	segmentSize int64
+	batch       []byte // not yet appended; it ends at End
+	first       map[queueKey]int64
+	queues      map[queueKey]*queueEnd
+	prepared    map[int64]int64 // the new physical offset of each prepared message of 3.1, by its old one
+	rules       recovery.Deriver
+}
+
+// queueEnd holds the offsets after the last message of a queue.
+type queueEnd struct{ offset, physical int64 }
+
+func (b *builder) add(ctx context.Context, r *Record) error {
+	need := int64(r.Size) + commitlog.BlankSize
+	if need > b.segmentSize {
+		return fmt.Errorf("%d bytes do not fit into a segment of %d bytes: raise SegmentSize", r.Size, b.segmentSize)
+	}
+	if left := b.segmentSize - b.End%b.segmentSize; need > left {
+		if err := b.padSegment(ctx, left); err != nil {
+			return err
+		}
+	}
+	switch r.SysFlag.Transaction() {
+	case message.FlagPrepared:
+		b.prepared[r.PhysicalOffset] = b.End
+	case message.FlagCommit, message.FlagRollback:
+		if at, ok := b.prepared[r.PreparedTransactionOffset]; ok {
+			r.PreparedTransactionOffset = at
+		}
+	}
+	r.PhysicalOffset = b.End
+	if r.SysFlag.Queued() {
+		if err := b.assignQueueOffset(r); err != nil {
+			return err
+		}
+	}
+	b.batch = r.AppendTo(b.batch)
+	b.End += int64(r.Size)
+	b.Records++
+	b.Latest = max(b.Latest, r.StoreTimestamp)
+	if len(b.batch) >= batchSize {
+		return b.flush(ctx)
+	}
+	return nil
+}
+
+var errHalfOffset = errors.New("this half message needs a new queue offset, but op messages refer to its old one: " +
+	"import all transactions of one store, or remove the lines of " + systopic.Half + " and " + systopic.Op)
+
+func (b *builder) assignQueueOffset(r *Record) error {
+	key := queueOf(r)
+	end := b.queues[key]
+	if end == nil {
+		if err := consumequeue.CheckName(key.topic, key.id); err != nil {
+			return fmt.Errorf(`%w; correct "topic" or "queueId" in its line`, err)
+		}
+		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
+		b.queues[key] = end
+	}
+	place := recovery.Placement{QueueOffset: r.QueueOffset, Unit: consumequeue.Unit{PhysicalOffset: r.PhysicalOffset}}
+	usable := r.keepsOffset() && r.QueueOffset > end.offset && b.rules.Believes(place, end.offset, end.physical)
+	if r.QueueOffset != end.offset && !usable {
+		if _, hasOps := b.first[queueKey{topic: systopic.Op}]; hasOps && key.topic == systopic.Half {
+			return errHalfOffset
+		}
+		r.QueueOffset = end.offset
+		b.Renumbered++
+	}
+	end.offset, end.physical = r.QueueOffset+1, r.PhysicalOffset+int64(r.Size)
+	if !systopic.ReadByStore(key.topic) && key.topic != systopic.Timer {
+		b.Readable++
+	}
+	return nil
+}
+
+// padSegment fills the rest of a segment with a blank.
+func (b *builder) padSegment(ctx context.Context, left int64) error {
+	end := b.End + left
+	b.batch = commitlog.AppendBlank(b.batch, int(left))
+	for b.End += commitlog.BlankSize; b.End < end; {
+		n := min(end-b.End, batchSize)
+		b.batch = append(b.batch, make([]byte, n)...)
+		b.End += n
+		if err := b.flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *builder) flush(ctx context.Context) error {
+	if len(b.batch) == 0 {
+		return nil
+	}
+	err := b.store.AppendRaw(ctx, b.End-int64(len(b.batch)), b.batch)
+	b.batch = b.batch[:0]
+	return err
+}

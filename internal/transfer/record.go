@@ -1,0 +1,54 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+)
+
+// MaxRecord is the size in bytes of the largest record that can be imported. It allows for a body of 64 MiB, which is
+// 16 times RocketMQ's default limit.
+const MaxRecord = 64<<20 + 128<<10
+
+// ErrTooLarge reports a record above [MaxRecord].
+var ErrTooLarge = errors.New("the message exceeds the import limit of 64 MiB")
+
+// Record is a record of an export, with the edits of its line applied.
+type Record struct {
+	commitlog.Record
+	// Number is the record's position in the input, from 0.
+	Number int64
+
+	moved  bool // an edit changed the topic or queue, so QueueOffset means nothing
+	hasCRC bool // the last property is the CRC of the whole record (5.x)
+}
+
+// AppendTo appends the record's bytes to b. It recomputes the CRC of the whole record if the record has one.
+func (r *Record) AppendTo(b []byte) []byte {
+	start := len(b)
+	b = r.Record.AppendTo(b)
+	if r.hasCRC {
+		b = append(b[:start], commitlog.AppendPropertyCRC(b[start:len(b)-commitlog.PropertyCRCSize])...)
+	}
+	return b
+}
+
+// decodeChecked decodes a record and verifies its checksums. The result aliases b.
+func decodeChecked(b []byte) (r Record, err error) {
+	if len(b) > MaxRecord {
+		return r, ErrTooLarge
+	}
+	if r.Record, err = commitlog.Decode(b); err != nil {
+		return r, err
+	}
+	if int(r.Size) != len(b) {
+		return r, fmt.Errorf("%w: size %d, but there are %d bytes", commitlog.ErrSize, r.Size, len(b))
+	}
+	stored, computed, hasCRC := commitlog.PropertyCRC(b)
+	if hasCRC && stored != computed {
+		return r, fmt.Errorf("the record's CRC does not match: %08x computed, %08x stored", computed, stored)
+	}
+	r.hasCRC = hasCRC
+	return r, r.CheckBody()
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// version describes this build. In a checkout, Go derives the module version from the commit.
+func version() string {
+	module := ""
+	if info, ok := debug.ReadBuildInfo(); ok {
+		module = info.Main.Version
+	}
+	return fmt.Sprintf("%s %s %s/%s", cmp.Or(module, "(devel)"), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+}
+
+// suggestVerb puts cobra's list of similar verbs on one line. Without such a list, it points to the help.
+func suggestVerb(err error) error {
+	text, similar, ok := strings.Cut(err.Error(), "Did you mean this?")
+	text = strings.TrimSuffix(strings.TrimSpace(text), ` for "storectl"`)
+	if !ok {
+		return fmt.Errorf(`%s; "storectl help" lists the verbs and flags`, text)
+	}
+	return fmt.Errorf(`%s; did you mean "%s"?`, text, strings.Join(strings.Fields(similar), `" or "`))
+}
+
+// explainArguments makes a verb and its subcommands name the arguments that are missing.
+func explainArguments(verb *cobra.Command) {
+	for _, sub := range verb.Commands() {
+		explainArguments(sub)
+	}
+	validate := verb.Args
+	if validate == nil {
+		return
+	}
+	verb.Args = func(cmd *cobra.Command, args []string) error {
+		err := validate(cmd, args)
+		if err == nil {
+			return nil
+		}
+		if names := requiredArguments(cmd); len(args) < len(names) {
+			err = errors.New("missing " + strings.Join(names[len(args):], " "))
+		} else {
+			for n := len(args) - 1; n >= 0; n-- {
+				if validate(cmd, args[:n]) == nil {
+					err = fmt.Errorf("unexpected argument %q (put quotes around values with spaces)", args[n])
+					break
+				}
+			}
+		}
+		return fmt.Errorf("%w\nusage: %s", err, cmd.UseLine())
+	}
+}
+
+// requiredArguments returns the upper-case words at the start of a verb's usage line.
+func requiredArguments(cmd *cobra.Command) (names []string) {
+	for _, word := range strings.Fields(cmd.Use)[1:] {
+		if 'A' <= word[0] && word[0] <= 'Z' {
+			names = append(names, strings.TrimSuffix(word, "…"))
+			continue
+		}
+		flag := cmd.Flags().Lookup(strings.TrimPrefix(word, "--"))
+		optional, isSwitch := word[0] == '[' && strings.HasSuffix(word, "]"), flag != nil && flag.NoOptDefVal != ""
+		if !optional && !isSwitch {
+			break
+		}
+	}
+	return names
+}
+
+// withStoreHint adds the right directory to an error about a path that is inside a store, or just above one.
+func withStoreHint(path string, err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	candidates := []string{filepath.Join(path, "store")}
+	for range 4 { // the depth of consumequeue/TOPIC/QUEUE/FILE
+		path = filepath.Join(path, "..")
+		candidates = append(candidates, path)
+	}
+	for _, dir := range candidates {
+		if exists(filepath.Join(dir, recovery.CommitLogDir)) {
+			return fmt.Errorf("%w\ngive the folder that holds commitlog: %s", err, dir)
+		}
+	}
+	return err
+}
