@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -97,10 +98,15 @@ func (c *consuming) run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	c.rows = c.table(column{"queue", 24}, column{"offset", -8}, column{"stored", 24}, column{"tag", 10}, column{"key", 16}, column{"body", 0})
+	consume := c.join
 	if c.group == "" {
-		return c.view(ctx)
+		consume = c.view
 	}
-	return c.join(ctx)
+	err := consume(ctx)
+	if accessDenied(err) {
+		return fmt.Errorf("%w\nnot permitted: check --access-key, the secret key, and the account's rights to the topic and the group", err)
+	}
+	return err
 }
 
 // prepare builds the consumer options from the flags.
@@ -152,7 +158,7 @@ func (c *consuming) join(ctx context.Context) (err error) {
 		if accessDenied(err) {
 			cancel()
 			<-told
-			return notPermitted(err)
+			return err
 		}
 		if err != nil {
 			c.grumble(err)
@@ -208,7 +214,7 @@ func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 			break
 		}
 		if accessDenied(err) {
-			return notPermitted(err)
+			return err
 		}
 		if err != nil {
 			c.grumble(err)
@@ -230,13 +236,10 @@ func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 // looks for the words of our broker, of RocketMQ 4.x and of RocketMQ 5.x.
 func accessDenied(err error) bool {
 	refused, ok := errors.AsType[*producer.BrokerError](err)
-	return ok && slices.ContainsFunc([]string{"not permitted", "AclException", "has no permission"}, func(words string) bool {
+	phrases := []string{"not permitted", remoting.ErrSignature.Error(), "AclException", "has no permission"}
+	return ok && slices.ContainsFunc(phrases, func(words string) bool {
 		return strings.Contains(refused.Remark, words)
 	})
-}
-
-func notPermitted(err error) error {
-	return fmt.Errorf("%w\nconsuming is not permitted: check --access-key, the secret key, and the account's rights to the topic and the group", err)
 }
 
 // goodbye calls end with a timeout of its own, so that it also works after a signal.

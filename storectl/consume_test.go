@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
+	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
 
 // exchanged starts a name server and a broker and sends so many messages m0, m1, … to topic T. It gives the name server's address.
@@ -158,8 +159,8 @@ func TestConsumeSaysWhatIsWrong(t *testing.T) {
 		{`required flag(s) "topic" not set`, nil},
 		{`--from "noon"`, []string{"-t", "T", "--from", "noon"}},
 		{"must not be negative", []string{"-t", "T", "--count", "-1"}},
-		{"subscription expression", []string{"-t", "T", "-g", "G", "--tag", "||"}},
-		{"no name server", []string{"-t", "T", "-n", "127.0.0.1:1"}},
+		{"subscription expression", []string{"-t", "T", "-g", "G", "--tag", "||", "-n", brokenServer(t)}},
+		{"no name server", []string{"-t", "T", "-n", brokenServer(t)}},
 	} {
 		status, _, log := consumeVerb(t, tt.args...)
 		require.Equal(t, statusTrouble, status, tt.want)
@@ -175,4 +176,16 @@ func consumeVerb(t *testing.T, args ...string) (status int, out, log string) {
 	stderr := &guarded{}
 	status = run(ctx, append([]string{"consume"}, args...), &stdout, stderr)
 	return status, stdout.String(), stderr.String()
+}
+
+func TestConsumeStopsWhenItIsNotPermitted(t *testing.T) {
+	rules := tempFile(t, "accounts:\n- accessKey: writer1\n  secretKey: secret123\n  defaultTopicPerm: PUB\n  defaultGroupPerm: SUB\n")
+	mq := rocketstoretest.StartWith(t, &rocketstoretest.Options{Broker: broker.Options{ACL: true, ACLFile: rules}})
+	for _, account := range []string{"--access-key writer1 --secret-key secret123", "--access-key writer1 --secret-key mistyped", ""} {
+		for _, mode := range []string{"-g G", "--from first", "--from last"} {
+			status, _, log := consumeVerb(t, strings.Fields("-t broker-a -n "+mq.NameServerAddr()+" "+account+" "+mode)...)
+			require.Equal(t, statusTrouble, status, "%s %s: %s", account, mode, log)
+			require.Contains(t, log, "not permitted")
+		}
+	}
 }

@@ -26,5 +26,5 @@ func TestAStoppedCheckGoesOnFromItsCursor(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 	require.NoError(t, os.WriteFile(cursor, []byte("x"), 0o600))
 	require.Equal(t, statusTrouble, run(t.Context(), []string{"check", dir, "--cursor", cursor}, &stdout, &stderr))
-	require.Contains(t, stderr.String(), "no note of a check")
+	require.Contains(t, stderr.String(), "not a cursor of this verb")
 }

@@ -165,7 +165,7 @@ func TestAnImportIntoABrokerThatIsStoppedGoesOnFromItsCursor(t *testing.T) {
 	require.Zero(t, again[0].Sent)
 	status, _, errOut := call(t, "import", "-n", ns, exportOf(t, source(t, 701), "--from", "100"), "--cursor", cursor)
 	require.Equal(t, statusTrouble, status)
-	require.Contains(t, errOut, "of another input")
+	require.Contains(t, errOut, "belongs to another input")
 }
 
 func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
@@ -175,7 +175,7 @@ func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
 	status, out, errOut := call(t, "import", "-n", ns, input, "--queues", "2", "--json", "--keep-going")
 	require.Equal(t, statusFindings, status, errOut)
 	require.Contains(t, errOut, "record 3 (T/2/0 at ")
-	require.Contains(t, errOut, "topic T has no queue 2, only 2: make the topic with more, or say --any-queue")
+	require.Contains(t, errOut, "topic T has no queue 2, only 2 queues: add queues to the topic, or use --any-queue")
 	require.Contains(t, errOut, "record 4 (T/3/0 at ")
 	var row importedRow
 	require.NoError(t, json.Unmarshal([]byte(out), &row))
@@ -189,7 +189,7 @@ func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
 	require.Regexp(t, `(?m)^ +4 +0 +0 `, out)
 	status, _, errOut = call(t, "import", "-n", ns, input, "--broker", "other")
 	require.Equal(t, statusTrouble, status)
-	require.Contains(t, errOut, "no queue that can be written at broker other")
+	require.Contains(t, errOut, "no writable queue on broker other")
 	torn := filepath.Join(golden.TempDir(t), "torn")
 	require.NoError(t, os.WriteFile(torn, []byte(`{"topic":"T","record":"AAAA"}`), 0o600))
 	status, _, errOut = call(t, "import", "-n", ns, torn)
@@ -199,13 +199,13 @@ func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
 
 func TestImportSaysWhichFlagsDoNotGoTogether(t *testing.T) {
 	for want, args := range map[string][]string{
-		"say the DIR of a new store":            {"import"},
-		"with --namesrv there is no DIR":        {"import", "-n", "127.0.0.1:1", "a", "b"},
-		"--rate is for brokers":                 {"import", "--rate", "1", "a"},
-		"--segment-size is for a new store":     {"import", "-n", "127.0.0.1:1", "--segment-size", "5", "a"},
-		"no name server":                        {"import", "-n", "127.0.0.1:1", "--timeout", "1s", exportOf(t, source(t, 1))},
-		"cursor":                                {"import", "-n", "127.0.0.1:1", "--cursor", os.Args[0]},
-		"--rate is not negative, --queues at l": {"import", "-n", "127.0.0.1:1", "--queues", "0"},
+		"missing DIR":                       {"import"},
+		"with --namesrv there is no DIR":    {"import", "-n", brokenServer(t), "a", "b"},
+		"--rate is for brokers":             {"import", "--rate", "1", "a"},
+		"--segment-size is for a new store": {"import", "-n", brokenServer(t), "--segment-size", "5", "a"},
+		"no name server":                    {"import", "-n", brokenServer(t), "--timeout", "1s", exportOf(t, source(t, 1))},
+		"cursor":                            {"import", "-n", brokenServer(t), "--cursor", os.Args[0]},
+		"--queues must be at least 1":       {"import", "-n", brokenServer(t), "--queues", "0"},
 	} {
 		status, _, errOut := call(t, args...)
 		require.Equal(t, statusTrouble, status, want)

@@ -116,3 +116,20 @@ func TestALogThatCannotBeReadIsTroubleToIdentify(t *testing.T) {
 		require.Equal(t, statusTrouble, run(t.Context(), []string{"identify", archive, flag}, io.Discard, &stderr), stderr.String())
 	}
 }
+
+func TestJSONEscapesWhatATerminalWouldActOn(t *testing.T) {
+	var out, errOut bytes.Buffer
+	a := newApp(&out, &errOut)
+	const text = "键<\x7f\u009b\u202e\U000e0001"
+	a.note(text)
+	require.NoError(t, errors.Join(a.line(text), a.out.Flush()))
+	require.Equal(t, `"键<\u007f\u009b\u202e\udb40\udc01"`+"\n", out.String())
+	require.Equal(t, out.String(), errOut.String())
+}
+
+func TestTablesTellALineBreakFromItsEscape(t *testing.T) {
+	var out bytes.Buffer
+	a := newApp(&out, io.Discard)
+	require.NoError(t, errors.Join(a.table(column{"A", 0}, column{"B", 0}).row(nil, "\n", `\n`), a.out.Flush()))
+	require.Equal(t, "A B\n"+`\n \\n`+"\n", out.String())
+}

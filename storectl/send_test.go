@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -102,17 +103,31 @@ func TestSendTakesLinesCountsAndARate(t *testing.T) {
 
 func TestSendSaysWhatIsWrong(t *testing.T) {
 	for want, args := range map[string][]string{
-		"either a BODY or --file":  {"send", "-t", "T"},
-		"--count is at least 1":    {"send", "-t", "T", "--count", "0", "x"},
-		"required flag(s)":         {"send", "x"},
-		"no name server":           {"send", "-n", "127.0.0.1:1", "-t", "T", "--timeout", "1s", "x"},
-		"other characters than":    {"send", "-t", "a b", "x"},
-		"no such file":             {"send", "-t", "T", "--file", filepath.Join(golden.TempDir(t), "none")},
-		"missing port":             {"trace", "-n", "x", "ID"},
-		"property's name and valu": {"send", "-t", "T", "-k", "a b", "x"},
+		"either a BODY or --file":    {"send", "-n", brokenServer(t), "-t", "T"},
+		"--count must be at least 1": {"send", "-n", brokenServer(t), "-t", "T", "--count", "0", "x"},
+		"required flag(s)":           {"send", "x"},
+		"no name server":             {"send", "-n", brokenServer(t), "-t", "T", "--timeout", "1s", "x"},
+		"other characters than":      {"send", "-n", brokenServer(t), "-t", "a b", "x"},
+		"no such file":               {"send", "-n", brokenServer(t), "-t", "T", "--file", filepath.Join(golden.TempDir(t), "none")},
+		"missing port":               {"trace", "-n", "x", "ID"},
+		"property's name and valu":   {"send", "-n", brokenServer(t), "-t", "T", "-k", "a b", "x"},
 	} {
 		status, _, errOut := call(t, args...)
 		require.Equal(t, statusTrouble, status, want)
 		require.Contains(t, errOut, want)
 	}
+}
+
+// brokenServer returns the address of a listener that closes every connection at once.
+func brokenServer(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			_ = c.Close()
+		}
+	}()
+	return l.Addr().String()
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Result describes what [Build] wrote.
@@ -52,7 +52,6 @@ type builder struct {
 	first       map[queueKey]int64
 	queues      map[queueKey]*queueEnd
 	prepared    map[int64]int64 // the new physical offset of each prepared message of 3.1, by its old one
-	rules       recovery.Deriver
 }
 
 // queueEnd holds the offsets after the last message of a queue.
@@ -105,8 +104,7 @@ func (b *builder) assignQueueOffset(r *Record) error {
 		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
 		b.queues[key] = end
 	}
-	place := recovery.Placement{QueueOffset: r.QueueOffset, Unit: consumequeue.Unit{PhysicalOffset: r.PhysicalOffset}}
-	usable := r.keepsOffset() && r.QueueOffset > end.offset && b.rules.Believes(place, end.offset, end.physical)
+	usable := r.keepsOffset() && r.QueueOffset > end.offset && derive.HoleFits(r.QueueOffset-end.offset, end.physical, r.PhysicalOffset)
 	if r.QueueOffset != end.offset && !usable {
 		if _, hasOps := b.first[queueKey{topic: systopic.Op}]; hasOps && key.topic == systopic.Half {
 			return errHalfOffset

@@ -15,7 +15,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/internal/derive"
 )
 
 // Spool holds the records of an export in a temporary file. The input consists of runs, in which the physical offsets
@@ -43,7 +43,7 @@ func queueOf(r *Record) queueKey { return queueKey{string(r.Topic), r.QueueID} }
 
 // keepsOffset reports whether the record brings a usable queue offset.
 func (r *Record) keepsOffset() bool {
-	return r.SysFlag.Queued() && !r.moved && recovery.InRange(r.QueueOffset)
+	return r.SysFlag.Queued() && !r.moved && derive.InRange(r.QueueOffset)
 }
 
 // run is a range of the spool file, with the sort keys of its first record.

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/golden"
+)
+
+func tempFile(t *testing.T, content ...string) string {
+	t.Helper()
+	name := filepath.Join(golden.TempDir(t), "file")
+	require.NoError(t, os.WriteFile(name, []byte(strings.Join(content, "")), 0o600))
+	return name
+}
+
+func exportedLines(t *testing.T, dir string) []string {
+	t.Helper()
+	status, out, errOut := call(t, "export", dir)
+	require.Zero(t, status, errOut)
+	return slices.Collect(strings.Lines(out))
+}
+
+// importSmall imports lines into a new store with small files.
+func importSmall(t *testing.T, lines []string, more ...string) (dir string, status int, errOut string) {
+	t.Helper()
+	dir = filepath.Join(golden.TempDir(t), "new")
+	sizes := strings.Fields("--segment-size 262144 --queue-segment-size 1000 --index-slots 100 --index-entries 400")
+	status, _, errOut = call(t, slices.Concat([]string{"import", dir, tempFile(t, lines...)}, sizes, more)...)
+	return dir, status, errOut
+}
+
+func TestImportRestoresTheOrderOfRealStores(t *testing.T) {
+	for name, dialect := range map[string]string{"rocketmq-3.1.4/clean": "3.1", "rocketmq-4.9.7/clean": "4.9", "rocketmq-5.3.3/lmq": "5.3"} {
+		from := golden.Unpack(t, name)
+		lines := exportedLines(t, from)
+		slices.Sort(lines)
+		to, status, errOut := importSmall(t, append(lines, lines[:3]...), "--dialect", dialect)
+		require.Zero(t, status, errOut)
+		require.Contains(t, errOut, "repeated records that were skipped: 3")
+		require.Equal(t, logOf(t, from), logOf(t, to), name)
+	}
+}
+
+func TestAnEditedLineIsFoundWhereItSays(t *testing.T) {
+	lines := exportedLines(t, golden.Unpack(t, "rocketmq-5.3.3/crc"))
+	lines[5] = strings.TrimSuffix(lines[5], "}\n") + `,"topic":"Orders","queueId":11,"tags":"paid","keys":"a b"}`
+	dir, status, errOut := importSmall(t, lines, "--dialect", "5.3")
+	require.Zero(t, status, errOut)
+	status, out, _ := call(t, "check", dir)
+	require.Zero(t, status, out)
+	_, out, _ = call(t, "get", dir, "--topic", "Orders", "--key", "b")
+	require.Regexp(t, `Orders +11 +0 \S+ paid +a b`, out)
+	stored, computed, ok := commitlog.PropertyCRC(recordsOf(t, dir, "Orders")[0].AppendTo(nil))
+	require.True(t, ok)
+	require.Equal(t, computed, stored)
+}
+
+func TestAFailedImportLeavesNothingBehind(t *testing.T) {
+	lines := exportedLines(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
+	dir, status, errOut := importSmall(t, []string{lines[0], "{"})
+	require.Equal(t, statusTrouble, status)
+	require.Contains(t, errOut, "file: record 2: line 2: ")
+	require.NoDirExists(t, dir)
+	dir, status, errOut = importSmall(t, lines, "--segment-size", "4096")
+	require.Equal(t, statusTrouble, status)
+	require.Contains(t, errOut, "raise --segment-size")
+	require.NoDirExists(t, dir)
+}
+
+func TestImportSendsJoinedPartsInStoredOrder(t *testing.T) {
+	from, to := source(t, 24), filepath.Join(golden.TempDir(t), "to")
+	lines, cursor := exportedLines(t, from), filepath.Join(golden.TempDir(t), "cursor")
+	ns := startBroker(t, "--store", to)
+	status, _, errOut := call(t, "import", "-n", ns, "--cursor", cursor, tempFile(t, slices.Concat(lines[9:16], lines[:9])...))
+	require.Zero(t, status, errOut)
+	_, _, errOut = call(t, "import", "-n", ns, "--cursor", cursor, tempFile(t, slices.Concat(lines[:3], lines[4:])...))
+	require.Contains(t, errOut, errOtherInput.Error())
+	status, _, errOut = call(t, "import", "-n", ns, "--cursor", cursor, tempFile(t, lines...))
+	require.Zero(t, status, errOut)
+	require.EqualValues(t, 24, compareSent(t, recordsOf(t, from, "T"), recordsOf(t, to, "T")))
+}
+
+func TestReleasedCursorsStillWork(t *testing.T) {
+	from, to := source(t, 4), filepath.Join(golden.TempDir(t), "to")
+	records, lines := recordsOf(t, from), exportedLines(t, from)
+	_, out, _ := call(t, "export", from, "--cursor", tempFile(t, fmt.Sprintf(`{"next":%d}`, records[3].PhysicalOffset)))
+	require.Equal(t, lines[3], out)
+
+	slices.Reverse(lines) // a cursor without "sorted" counts in input order
+	cursor := tempFile(t, `{"records":2,"sent":[3],"first":"`+hashOf(records[3].AppendTo(nil))+`"}`)
+	status, _, errOut := call(t, "import", "-n", startBroker(t, "--store", to), "--cursor", cursor, tempFile(t, lines...))
+	require.Zero(t, status, errOut)
+	sent := recordsOf(t, to, "T")
+	require.Len(t, sent, 1)
+	require.Equal(t, records[1].Body, sent[0].Body)
+
+	status, _, errOut = call(t, "export", from, "--cursor", cursor)
+	require.Equal(t, statusTrouble, status)
+	require.Contains(t, errOut, "not a cursor of this verb")
+}
+
+func TestAStreamingImportSendsTheRecordsBeforeAnError(t *testing.T) {
+	input := tempFile(t, append(exportedLines(t, source(t, 2)), "{")...)
+	sent, _, status := rows[importedRow](t, "import", "-n", startBroker(t), "--stream", input)
+	require.Equal(t, statusTrouble, status)
+	require.EqualValues(t, 2, sent[0].Sent)
+}

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTimesAreReadAsPeopleWriteThem(t *testing.T) {
+	want := time.Date(2026, 11, 29, 20, 35, 0, 0, time.FixedZone("", 8*3600))
+	now := want.Add(48 * time.Hour)
+	for _, text := range []string{
+		itoa(want.Unix()), itoa(want.Unix()) + ".000", itoa(want.UnixMilli()), "2026-11-29T12:35:00Z", "2026-11-29t13:35:00.000+01:00",
+		"2026-11-29 20:35", " 2026-11-29 20:35:00,000 ", "2026-11-29T20:35", "2026-11-29 12:35:00 +0000",
+		"48h ago", "2 days ago", "1d 23h 60min ago",
+	} {
+		got, err := parseTime(text, now)
+		require.NoError(t, err, text)
+		require.Equal(t, want.UnixMilli(), got.UnixMilli(), text)
+	}
+	for _, text := range []string{"20261129", "202611292035", "3600", "-1", "1999-12-31", "20000d ago"} {
+		_, err := parseTime(text, now)
+		require.ErrorContains(t, err, "before the year 2000", text)
+	}
+	for _, text := range []string{"", "01/02/2026", "2026-13-01", "ago", "-2h ago", "NaN", "1e30d ago", "2 months ago"} {
+		_, err := parseTime(text, now)
+		require.ErrorContains(t, err, timeForms, text)
+	}
+}
+
+func TestAnAgeIsADurationOrATime(t *testing.T) {
+	for _, text := range []string{"72h", "3d", "3 days ago"} {
+		var a age
+		require.NoError(t, a.Set(text))
+		require.Equal(t, age(72*time.Hour), a)
+	}
+	require.ErrorContains(t, new(age).Set("72"), "such as 72h")
+}
