@@ -97,7 +97,6 @@ func rank(s inspect.Severity) int {
 // checked prints and counts a finding.
 func (a *app) checked(f inspect.Finding, all bool, kinds map[advised]*kindCount) error {
 	means, todo := f.Advice()
-	todo = inFlags(todo, a.verb)
 	at := advised{f.Kind, todo}
 	k := kinds[at]
 	if k == nil {

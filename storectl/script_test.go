@@ -2,8 +2,11 @@ package main
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -11,17 +14,17 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// TestScripts runs testdata/script. Three commands are added to those of testscript:
+// TestScripts runs testdata/script, with these additional commands:
 //
 //	store NAME | case NAME    puts a fresh copy of a golden store, or of a case, into $STORE
-//	shorten FILE BYTES        cuts a file to a length
-//	storectl STATUS ARGS…     runs the program and expects an exit status
+//	shorten FILE BYTES        truncates a file
+//	storectl STATUS ARGS…     runs the program and expects an exit status; stdout shows the store's path as $STORE
 //
-// "go test ./storectl -update" writes the golden output in the scripts anew.
+// "go test ./storectl -update" rewrites the expected output in the scripts.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata/script",
-		WorkdirRoot:   golden.TempDir(t), // where the stores are: no file can be linked or cloned from one file system to another
+		WorkdirRoot:   golden.TempDir(t), // links and clones need the same file system as the stores
 		UpdateScripts: *update,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"store": func(ts *testscript.TestScript, _ bool, args []string) {
@@ -38,10 +41,10 @@ func TestScripts(t *testing.T) {
 			"storectl": func(ts *testscript.TestScript, _ bool, args []string) {
 				want, err := strconv.Atoi(args[0])
 				ts.Check(err)
-				var stderr bytes.Buffer
-				got := run(t.Context(), args[1:], ts.Stdout(), &stderr)
-				_, err = ts.Stderr().Write([]byte(withoutLooked(stderr.String()))) // the moment of looking differs each time
-				ts.Check(err)
+				var stdout, stderr bytes.Buffer
+				got := run(t.Context(), args[1:], &stdout, &stderr)
+				fmt.Fprint(ts.Stdout(), strings.ReplaceAll(stdout.String(), cmp.Or(ts.Getenv("STORE"), "$STORE"), "$STORE"))
+				fmt.Fprint(ts.Stderr(), withoutLooked(stderr.String())) // that time differs on every run
 				if got != want {
 					ts.Fatalf("exit status %d, want %d", got, want)
 				}

@@ -111,7 +111,7 @@ func TestAStoppedListGoesOnFromItsCursor(t *testing.T) {
 			var problems bytes.Buffer
 			status = run(newCountdown(t.Context(), 40), []string{verb, dir, "--json", "--cursor", cursor}, &all, &problems)
 			if status != statusFine {
-				require.Contains(t, problems.String(), "stopped before the end; the same call goes on there ("+cursor+")")
+				require.Contains(t, problems.String(), "stopped before the end; run the same command to resume ("+cursor+")")
 			}
 		}
 		require.Greater(t, stops, 2)
@@ -119,8 +119,7 @@ func TestAStoppedListGoesOnFromItsCursor(t *testing.T) {
 	}
 }
 
-// An import that was stopped leaves a store that is closed in order, and says what it holds.
-func TestAStoppedImportLeavesASoundStore(t *testing.T) {
+func TestAStoppedImportCanSimplyBeRepeated(t *testing.T) {
 	dir, to := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	_, out, _ := call(t, "export", dir)
 	ctx, stop := context.WithCancel(t.Context())
@@ -133,9 +132,11 @@ func TestAStoppedImportLeavesASoundStore(t *testing.T) {
 	w.opts.SegmentSize = 65536
 	var text, problems bytes.Buffer
 	a := newApp(&text, &problems)
-	err = a.newStore(ctx, to, w, &stopAfter{f, 200_000, stop})
+	err = a.newStore(ctx, to, &w.opts, &stopAfter{f, 200_000, stop})
 	require.ErrorIs(t, err, context.Canceled)
-	require.ErrorContains(t, err, "holds the ")
+	require.ErrorIs(t, err, errNothingImported)
+	require.NoDirExists(t, to)
+	require.NoError(t, a.newStore(t.Context(), to, &w.opts, strings.NewReader(out)))
 	status, verdict, errOut := call(t, "check", to)
 	require.Zero(t, status, verdict+errOut)
 	require.Contains(t, verdict, "stopped cleanly")

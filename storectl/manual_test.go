@@ -1,0 +1,132 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/golden"
+)
+
+// TestManualShowsWhatCommandsPrint runs the commands in docs/storectl.md and compares their output. A comment before a
+// block, <!-- store NAME --> or <!-- case NAME -->, puts a fresh copy of that store at ./store. With -update the test
+// rewrites the output in the page.
+func TestManualShowsWhatCommandsPrint(t *testing.T) {
+	name, err := filepath.Abs(filepath.Join("..", "docs", "storectl.md"))
+	require.NoError(t, err)
+	text, err := os.ReadFile(name)
+	require.NoError(t, err)
+	t.Chdir(golden.TempDir(t))
+	var got []string
+	lines := strings.Split(string(text), "\n")
+	commands := 0
+	for i := 0; i < len(lines); i++ {
+		got = append(got, lines[i])
+		if comment, ok := strings.CutPrefix(lines[i], "<!-- "); ok {
+			kind, store, _ := strings.Cut(strings.TrimSuffix(comment, " -->"), " ")
+			fresh(t, kind, store)
+		}
+		if lines[i] != "```console" {
+			continue
+		}
+		for i++; lines[i] != "```"; i++ {
+			command, ok := strings.CutPrefix(lines[i], "$ storectl ")
+			if !ok {
+				continue // output of the previous command
+			}
+			commands++
+			got = append(got, lines[i])
+			got = append(got, transcript(t, command)...)
+		}
+		got = append(got, lines[i])
+	}
+	require.Greater(t, commands, 10)
+	if *update {
+		require.NoError(t, os.WriteFile(name, []byte(strings.Join(got, "\n")), 0o600))
+		return
+	}
+	require.Equal(t, lines, got)
+}
+
+// fresh puts a copy of a golden store or of a case at ./store.
+func fresh(t *testing.T, kind, name string) {
+	t.Helper()
+	require.NoError(t, os.RemoveAll("store"))
+	require.NoError(t, os.RemoveAll("new"))
+	var dir string
+	switch kind {
+	case "store":
+		dir = golden.Unpack(t, name)
+	case "case":
+		dir = golden.LoadCase(t, name).Store
+	default:
+		t.Fatalf("comment %q", kind)
+	}
+	require.NoError(t, os.CopyFS("store", os.DirFS(dir)))
+}
+
+// transcript returns what a command prints, and its exit status unless that is 0. The command may end with "> FILE", "|
+// head -N" or "| tail -N".
+func transcript(t *testing.T, command string) (lines []string) {
+	t.Helper()
+	command, filter, piped := strings.Cut(command, " | ")
+	command, file, redirected := strings.Cut(command, " > ")
+	status, out, errOut := call(t, strings.Fields(command)...)
+	require.NotEqual(t, statusTrouble, status, errOut)
+	if redirected {
+		require.NoError(t, os.WriteFile(file, []byte(out), 0o600))
+		out = ""
+	}
+	if piped {
+		out, status = headOrTail(t, filter, out), statusFine
+	}
+	text := regexp.MustCompile(`looked at [\d-]+T[\d:]+`).ReplaceAllString(errOut+out, "looked at 2026-11-30T09:00:00")
+	for line := range strings.Lines(regexp.MustCompile(`T09:00:00\.\d+`).ReplaceAllString(text, "T09:00:00.000")) {
+		lines = append(lines, wrap(strings.TrimRight(line, " \n"))...)
+	}
+	if status != statusFine {
+		lines = append(lines, fmt.Sprintf("(exit status %d)", status))
+	}
+	return lines
+}
+
+func headOrTail(t *testing.T, filter, text string) string {
+	t.Helper()
+	name, count, _ := strings.Cut(filter, " -")
+	n, err := strconv.Atoi(count)
+	require.NoError(t, err)
+	lines := slices.Collect(strings.Lines(text))
+	if name == "head" {
+		return strings.Join(lines[:n], "")
+	}
+	require.Equal(t, "tail", name)
+	return strings.Join(lines[len(lines)-n:], "")
+}
+
+// wrap breaks a line between words to fit the page.
+func wrap(line string) []string {
+	const width, indent = 120, 16
+	if len(line) > width && line != strings.ToUpper(line) { // a table heading stays whole
+		if at := strings.LastIndexByte(line[:width+1], ' '); at > indent {
+			return append([]string{strings.TrimRight(line[:at], " ")}, wrap(strings.Repeat(" ", indent)+line[at+1:])...)
+		}
+	}
+	return []string{line}
+}
+
+func TestManualNamesEveryVerb(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join("..", "docs", "storectl.md"))
+	require.NoError(t, err)
+	for _, g := range newApp(nil, nil).groups() {
+		for _, cmd := range g.verbs {
+			require.Regexp(t, "`"+cmd.Name()+"[ `]", string(text), "the verb %s", cmd.Name())
+		}
+	}
+}
