@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// The matrix is run in a directory, which is left as it was; figures, advice and a page come out (R-E-086, R-E-087, R-E-090).
+// The benchmark prints figures and advice, writes a page, and leaves the directory unchanged.
 func TestBenchMeasuresAndAdvises(t *testing.T) {
 	dir, page := golden.TempDir(t), filepath.Join(golden.TempDir(t), "report.html")
 	var out, errOut bytes.Buffer

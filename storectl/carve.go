@@ -48,12 +48,12 @@ The exit status is 1 if no record was found, or if some were damaged.`,
 			for _, name := range args {
 				if err := c.file(cmd, name); err != nil {
 					if cmd.Context().Err() != nil {
-						return errors.Join(c.end(), err)
+						return errors.Join(c.printTotals(), err)
 					}
 					a.trouble(err)
 				}
 			}
-			return c.end()
+			return c.printTotals()
 		},
 	}
 	f := cmd.Flags()
@@ -127,8 +127,8 @@ func (c *carving) print(r *inspect.Carved) error {
 	return c.table.row(nil, append([]any{r.Offset}, c.table.cells(&rec)...)...)
 }
 
-// end prints the totals.
-func (c *carving) end() error {
+// printTotals prints the totals.
+func (c *carving) printTotals() error {
 	a, t := c.app, c.total
 	if t.Records == 0 {
 		a.missing(errNothingCarved)

@@ -42,7 +42,7 @@ transactions or batch queues is always checked from the start.`,
 					return err
 				}
 				began := time.Now()
-				kinds := make(map[advised]*kindCount)
+				kinds := make(map[adviceKey]*kindCount)
 				for f, err := range d.Check(cmd.Context(), o) {
 					bar.clear()
 					switch {
@@ -52,7 +52,7 @@ transactions or batch queues is always checked from the start.`,
 						a.trouble(err)
 						continue
 					}
-					if err := a.checked(f, all, kinds); err != nil {
+					if err := a.countFinding(f, all, kinds); err != nil {
 						return err
 					}
 				}
@@ -61,7 +61,7 @@ transactions or batch queues is always checked from the start.`,
 					return err
 				}
 				a.seen(d, began)
-				return a.summary(stats, kinds, began)
+				return a.printSummary(stats, kinds, began)
 			})
 		},
 	}
@@ -83,8 +83,8 @@ type kindCount struct {
 	Todo     string           `json:"todo"`
 }
 
-// advised groups findings in the summary. The advice can differ within a kind.
-type advised struct {
+// adviceKey groups findings in the summary. The advice can differ within a kind.
+type adviceKey struct {
 	kind inspect.Kind
 	todo string
 }
@@ -94,10 +94,10 @@ func rank(s inspect.Severity) int {
 	return slices.Index([]inspect.Severity{inspect.Info, inspect.Warning, inspect.Error}, s)
 }
 
-// checked prints and counts a finding.
-func (a *app) checked(f inspect.Finding, all bool, kinds map[advised]*kindCount) error {
+// countFinding prints and counts a finding.
+func (a *app) countFinding(f inspect.Finding, all bool, kinds map[adviceKey]*kindCount) error {
 	means, todo := f.Advice()
-	at := advised{f.Kind, todo}
+	at := adviceKey{f.Kind, todo}
 	k := kinds[at]
 	if k == nil {
 		k = &kindCount{Kind: f.Kind, Severity: f.Severity, Means: means, Todo: adviceFor(f, a.verb)}
@@ -127,8 +127,8 @@ func (a *app) checked(f inspect.Finding, all bool, kinds map[advised]*kindCount)
 // maxKinds keeps the summary within one screen.
 const maxKinds = 8
 
-// summary prints what was checked, and each kind of finding with its advice.
-func (a *app) summary(s *inspect.CheckStats, kinds map[advised]*kindCount, at time.Time) error {
+// printSummary prints what was checked, and each kind of finding with its advice.
+func (a *app) printSummary(s *inspect.CheckStats, kinds map[adviceKey]*kindCount, at time.Time) error {
 	list := make([]*kindCount, 0, len(kinds))
 	for _, k := range kinds {
 		list = append(list, k)

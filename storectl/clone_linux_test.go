@@ -13,8 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// cloningDisk mounts a small file system whose files can share blocks. It needs root, a loop device and one of two programs; where
-// they are missing there is none.
+// cloningDisk mounts a small file system that supports clones. It returns false without root, a loop device or mkfs.
 func cloningDisk(t *testing.T) (string, bool) {
 	t.Helper()
 	work := t.TempDir()
@@ -38,7 +37,7 @@ func cloningDisk(t *testing.T) (string, bool) {
 	return "", false
 }
 
-// room is how many bytes are free on the file system of dir, when all is on the disk.
+// room syncs the file system of dir and returns its free bytes.
 func room(t *testing.T, dir string) int64 {
 	t.Helper()
 	syscall.Sync()
@@ -47,12 +46,11 @@ func room(t *testing.T, dir string) int64 {
 	return int64(s.Bfree) * s.Bsize
 }
 
-// On a file system that can, a snapshot's full files are clones: they take no room, are whole, and what is written to one of the
-// two does not reach the other.
+// Cloned files take no space and are complete. A write to one copy does not change the other.
 func TestASnapshotOfClonesTakesNoRoom(t *testing.T) {
 	disk, ok := cloningDisk(t)
 	if !ok {
-		return // said why
+		return // cloningDisk logged the reason
 	}
 	dir, to := filepath.Join(disk, "store"), filepath.Join(disk, "copy")
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 2 << 20, QueueSegmentSize: 20_000})
@@ -69,7 +67,7 @@ func TestASnapshotOfClonesTakesNoRoom(t *testing.T) {
 		require.Less(t, before-room(t, disk), int64(6<<20), "five files of 2 MiB are shared")
 		for name := range original {
 			if name == "lock" {
-				continue // of nobody in the copy
+				continue
 			}
 			info, err := os.Stat(filepath.Join(to, name))
 			require.NoError(t, err)

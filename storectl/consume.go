@@ -35,7 +35,7 @@ type consuming struct {
 	options  consumer.Options // built from the flags
 	seen     int
 	rows     *table
-	said     quieted
+	recent   throttle
 
 	mu      sync.Mutex      // guards printed
 	printed map[place]int64 // by queue, the offset after the last printed message
@@ -98,9 +98,9 @@ func (c *consuming) run(ctx context.Context) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	c.rows = c.table(column{"queue", 24}, column{"offset", -8}, column{"stored", 24}, column{"tag", 10}, column{"key", 16}, column{"body", 0})
-	consume := c.join
+	consume := c.consumeInGroup
 	if c.group == "" {
-		consume = c.view
+		consume = c.consumeWithoutGroup
 	}
 	err := consume(ctx)
 	if accessDenied(err) {
@@ -142,8 +142,8 @@ func parseFrom(text string) (consumer.From, time.Time, error) {
 	return consumer.FromTime, time.UnixMilli(int64(at)), nil
 }
 
-// join consumes as a member of a group.
-func (c *consuming) join(ctx context.Context) (err error) {
+// consumeInGroup consumes as a member of a group.
+func (c *consuming) consumeInGroup(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	member, err := consumer.Start(ctx, &c.options)
@@ -151,17 +151,17 @@ func (c *consuming) join(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() {
-		err = errors.Join(err, c.goodbye(ctx, member.Close))
+		err = errors.Join(err, c.shutDown(ctx, member.Close))
 	}()
-	told := c.tell(ctx, member.TopicProgress)
+	lagDone := c.reportLag(ctx, member.TopicProgress)
 	for m, err := range member.Messages(ctx) {
 		if accessDenied(err) {
 			cancel()
-			<-told
+			<-lagDone
 			return err
 		}
 		if err != nil {
-			c.grumble(err)
+			c.printThrottled(err)
 			continue
 		}
 		if err := c.print(m); err != nil {
@@ -171,12 +171,12 @@ func (c *consuming) join(ctx context.Context) (err error) {
 			cancel() // the loop must continue once more to acknowledge this message
 		}
 	}
-	<-told
-	return c.lastLag(ctx, member.TopicProgress)
+	<-lagDone
+	return c.printFinalLag(ctx, member.TopicProgress)
 }
 
-// view reads all queues without storing offsets.
-func (c *consuming) view(ctx context.Context) (err error) {
+// consumeWithoutGroup reads all queues without storing offsets.
+func (c *consuming) consumeWithoutGroup(ctx context.Context) (err error) {
 	o := &c.options
 	p, err := consumer.StartPull(ctx, &consumer.PullOptions{
 		ClientOptions: o.ClientOptions, Group: viewGroup, From: o.From, Since: o.Since, Fresh: true, NoSave: true, Logger: o.Logger,
@@ -185,7 +185,7 @@ func (c *consuming) view(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() {
-		err = errors.Join(err, c.goodbye(ctx, p.Close))
+		err = errors.Join(err, c.shutDown(ctx, p.Close))
 	}()
 	queues, err := p.Queues(ctx, c.topic)
 	if err == nil {
@@ -196,14 +196,14 @@ func (c *consuming) view(ctx context.Context) (err error) {
 	}
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
-	told := c.tell(inner, p.TopicProgress)
+	lagDone := c.reportLag(inner, p.TopicProgress)
 	err = c.poll(ctx, p)
 	cancel()
-	<-told
+	<-lagDone
 	if err != nil {
 		return err
 	}
-	return c.lastLag(ctx, p.TopicProgress)
+	return c.printFinalLag(ctx, p.TopicProgress)
 }
 
 // poll prints messages until ctx ends or --count is reached.
@@ -217,7 +217,7 @@ func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 			return err
 		}
 		if err != nil {
-			c.grumble(err)
+			c.printThrottled(err)
 			continue
 		}
 		for _, m := range list {
@@ -242,8 +242,8 @@ func accessDenied(err error) bool {
 	})
 }
 
-// goodbye calls end with a timeout of its own, so that it also works after a signal.
-func (c *consuming) goodbye(ctx context.Context, end func(context.Context) error) error {
+// shutDown calls end with a timeout of its own, so that it also works after a signal.
+func (c *consuming) shutDown(ctx context.Context, end func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
 	defer cancel()
 	return end(ctx)
@@ -266,7 +266,7 @@ type consumed struct {
 // print prints a message and flushes the output.
 func (c *consuming) print(m *message.Received) error {
 	c.seen++
-	c.passed(m)
+	c.markPrinted(m)
 	v := consumed{
 		Topic: m.Topic, Broker: m.BrokerName, Queue: m.QueueID, Offset: m.QueueOffset, ID: m.ID(), Stored: clock(m.StoreTimestamp),
 		Tries: m.ReconsumeTimes, Properties: m.Properties.Map(),
@@ -281,9 +281,9 @@ func (c *consuming) print(m *message.Received) error {
 	return errors.Join(err, c.out.Flush())
 }
 
-// passed records that a message was printed. It ignores redelivered messages, whose offsets belong to the retry topic.
-func (c *consuming) passed(m *message.Received) {
-	c.said.forget()
+// markPrinted records that a message was printed. It ignores redelivered messages, whose offsets belong to the retry topic.
+func (c *consuming) markPrinted(m *message.Received) {
+	c.recent.forget()
 	if _, again := m.Properties.Get(message.PropertyRetryTopic); again {
 		return
 	}
@@ -293,8 +293,8 @@ func (c *consuming) passed(m *message.Received) {
 	c.printed[at] = max(c.printed[at], m.QueueOffset+1)
 }
 
-// tell prints the lag periodically. It closes the returned channel after ctx ends.
-func (c *consuming) tell(ctx context.Context, ask progressFunc) <-chan struct{} {
+// reportLag prints the lag periodically. It closes the returned channel after ctx ends.
+func (c *consuming) reportLag(ctx context.Context, ask progressFunc) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -306,7 +306,7 @@ func (c *consuming) tell(ctx context.Context, ask progressFunc) <-chan struct{} 
 		for {
 			select {
 			case <-ticker.C:
-				if err := c.lag(ctx, ask); err != nil {
+				if err := c.printLag(ctx, ask); err != nil {
 					return
 				}
 			case <-ctx.Done():
@@ -317,22 +317,22 @@ func (c *consuming) tell(ctx context.Context, ask progressFunc) <-chan struct{} 
 	return done
 }
 
-// lastLag prints the lag at the end, also after a signal.
-func (c *consuming) lastLag(ctx context.Context, ask progressFunc) error {
+// printFinalLag prints the lag at the end, also after a signal.
+func (c *consuming) printFinalLag(ctx context.Context, ask progressFunc) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
 	defer cancel()
-	c.said.forget() // print the final state even if it is a repeat
-	return c.lag(ctx, ask)
+	c.recent.forget() // print the final state even if it is a repeat
+	return c.printLag(ctx, ask)
 }
 
-// lag prints the number of unconsumed messages. A broker that does not answer is reported, but is not an error.
-func (c *consuming) lag(ctx context.Context, ask progressFunc) error {
+// printLag prints the number of unconsumed messages. A broker that does not answer is reported, but is not an error.
+func (c *consuming) printLag(ctx context.Context, ask progressFunc) error {
 	list, err := ask(ctx, c.topic)
 	if ctx.Err() != nil && err != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		c.grumble(fmt.Errorf("lag not known: %w", err))
+		c.printThrottled(fmt.Errorf("lag not known: %w", err))
 		return nil
 	}
 	var lag int64
@@ -350,9 +350,9 @@ func (c *consuming) lag(ctx context.Context, ask progressFunc) error {
 	return err
 }
 
-// grumble prints an error unless the same error was printed recently.
-func (c *consuming) grumble(err error) {
-	if c.said.due(stopped(err), time.Now()) {
+// printThrottled prints an error unless the same error was printed recently.
+func (c *consuming) printThrottled(err error) {
+	if c.recent.due(stopped(err), time.Now()) {
 		c.complain(err)
 	}
 }

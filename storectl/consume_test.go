@@ -21,7 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
 
-// exchanged starts a name server and a broker and sends so many messages m0, m1, … to topic T. It gives the name server's address.
+// exchanged starts the servers, sends n messages m0, m1, … to topic T, and returns the name server's address.
 func exchanged(t *testing.T, n int) string {
 	t.Helper()
 	names := startNamesrv(t)
@@ -44,7 +44,7 @@ func exchanged(t *testing.T, n int) string {
 	return names.namesrv
 }
 
-func TestConsumePrintsATopic(t *testing.T) { // R-G-28, R-G-29
+func TestConsumePrintsATopic(t *testing.T) {
 	addr := exchanged(t, 6)
 	status, out, log := consumeVerb(t, "-n", addr, "-t", "T", "--from", "first", "--count", "6", "--json")
 	require.Equal(t, statusFine, status, log)
@@ -69,7 +69,7 @@ func TestConsumePrintsATopic(t *testing.T) { // R-G-28, R-G-29
 	require.Equal(t, 1+2, strings.Count(out, "\n"), "the group goes on where it was: %s", out)
 }
 
-func TestTheLastLagIsWhatWasNotPrinted(t *testing.T) { // R-G-28
+func TestTheLastLagIsWhatWasNotPrinted(t *testing.T) {
 	addr := exchanged(t, 9)
 	for i, args := range [][]string{{"-g", "G1"}, {"-g", "G2"}, nil, {"-g", "G4"}} {
 		n := i + 1
@@ -80,7 +80,7 @@ func TestTheLastLagIsWhatWasNotPrinted(t *testing.T) { // R-G-28
 	}
 }
 
-func TestWithoutAGroupLastIsTheEnd(t *testing.T) { // R-G-28
+func TestWithoutAGroupLastIsTheEnd(t *testing.T) {
 	addr := exchanged(t, 3)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -112,7 +112,7 @@ func TestAGroupThatWaitsForItsTopicSaysSoOnce(t *testing.T) {
 }
 
 func TestWhatIsSaidAgainIsSaidAtGrowingIntervals(t *testing.T) {
-	var q quieted
+	var q throttle
 	now := time.UnixMilli(0)
 	var times []int
 	for second := range 600 {
@@ -128,7 +128,7 @@ func TestWhatIsSaidAgainIsSaidAtGrowingIntervals(t *testing.T) {
 	for i := range 1000 {
 		require.True(t, q.due(strconv.Itoa(i), now))
 	}
-	require.LessOrEqual(t, len(q.said), maxSaid)
+	require.LessOrEqual(t, len(q.recent), maxRecent)
 }
 
 func TestConsumeStopsAtASignalAndTellsTheLag(t *testing.T) {

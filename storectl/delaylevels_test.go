@@ -18,7 +18,7 @@ import (
 
 const ownLevels = "1s 5s 1d"
 
-// waitingStore makes a store of a broker whose level 3 is a day, in which two messages wait; our note is not there.
+// waitingStore creates a store without our note, in which two messages wait at level 3. That level is one day.
 func waitingStore(t *testing.T) (dir string, due []int64) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "store")
@@ -48,8 +48,8 @@ func dueIn(t *testing.T, dir string) (due []int64) {
 	return due
 }
 
-// No verb moves the time at which a waiting message is delivered, though it does not know the broker's delay levels. With
-// --delay-levels each can make the units again that are missing, and refuses levels that are not those of the store.
+// No verb changes a waiting message's delivery time, even without knowing the delay levels. With --delay-levels, each
+// verb can rebuild missing units, and refuses levels that contradict the store.
 func TestVerbsKeepDeliveryTimes(t *testing.T) {
 	for name, args := range map[string]func(dir string) []string{
 		"recover": func(dir string) []string { return []string{"recover", dir} },
@@ -84,7 +84,7 @@ func TestVerbsKeepDeliveryTimes(t *testing.T) {
 	}
 }
 
-// When only the defaults are left to tell a delivery time, the verb says so.
+// A verb warns when it must compute a delivery time from the default levels.
 func TestGuessedDeliveryTimesAreToldOf(t *testing.T) {
 	for _, verb := range []string{"plan", "recover", "rebuild"} {
 		dir, _ := waitingStore(t)

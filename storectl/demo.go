@@ -51,7 +51,7 @@ type demo struct {
 }
 
 func (d *demo) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{d.write, d.recover, d.look, d.serve, d.stay} {
+	for _, step := range []func(context.Context) error{d.write, d.recover, d.showIdentity, d.serve, d.suggestCommands} {
 		if err := step(ctx); err != nil {
 			return errors.Join(fmt.Errorf("the demonstration failed in %s", d.dir), err)
 		}
@@ -198,8 +198,8 @@ func (d *demo) commit(ctx context.Context, s *rocketstore.Store) error {
 	return nil
 }
 
-// look prints the output of the identify verb.
-func (d *demo) look(ctx context.Context) error {
+// showIdentity prints the output of the identify verb.
+func (d *demo) showIdentity(ctx context.Context) error {
 	d.title("The directory, as storectl identify shows it")
 	dir, err := inspect.Open(os.DirFS(d.dir))
 	if err != nil {
@@ -213,8 +213,8 @@ func (d *demo) look(ctx context.Context) error {
 	return nil
 }
 
-// stay suggests commands to try on the directory.
-func (d *demo) stay(context.Context) error {
+// suggestCommands suggests commands to try on the directory.
+func (d *demo) suggestCommands(context.Context) error {
 	d.title("The store is kept, so you can try these commands")
 	for _, verb := range []string{"identify", "cat", "queues", "index", "recover"} {
 		fmt.Fprintf(d.out, "   go run ./storectl %s %s\n", verb, d.dir)

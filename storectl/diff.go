@@ -30,7 +30,7 @@ Each difference is a finding with a file and an offset, and makes the exit statu
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return first.with(args[0], func(d1 *inspect.Dir) error {
 				return second.with(args[1], func(d2 *inspect.Dir) error {
-					result, err := inspect.Diff(cmd.Context(), d1, d2, o, a.difference)
+					result, err := inspect.Diff(cmd.Context(), d1, d2, o, a.printDifference)
 					if err != nil {
 						return err
 					}
@@ -50,8 +50,8 @@ Each difference is a finding with a file and an offset, and makes the exit statu
 	return cmd
 }
 
-// difference prints a finding. Severity info does not change the exit status.
-func (a *app) difference(f inspect.Finding) {
+// printDifference prints a finding. Severity info does not change the exit status.
+func (a *app) printDifference(f inspect.Finding) {
 	if f.Severity != inspect.Info {
 		a.found(f)
 	}
@@ -78,15 +78,15 @@ func (a *app) diffText(d *inspect.DiffResult) error {
 		verdict = fmt.Sprintf("%d differences", d.Findings)
 	}
 	for _, f := range d.Files {
-		what := countOf(f)
+		what := describeFileDiff(f)
 		fmt.Fprintf(a.out, "%s: %s\n", printable(f.File), what)
 	}
 	fmt.Fprintf(a.out, "%s: %d queues and structures equal, %d different; compared: %s\n", verdict, d.Equal, len(d.Different), strings.Join(d.Compared, ", "))
 	return nil
 }
 
-// countOf describes how a file differs.
-func countOf(f inspect.FileDiff) string {
+// describeFileDiff describes how a file differs.
+func describeFileDiff(f inspect.FileDiff) string {
 	switch {
 	case f.Only != "":
 		return "only in the " + f.Only

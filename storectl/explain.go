@@ -37,7 +37,7 @@ explain reads the commit log, queues, batch queues, extensions, the index, 3.1 t
 				if a.json {
 					return a.line(x)
 				}
-				a.explained(x)
+				a.printExplanation(x)
 				return nil
 			})
 		},
@@ -48,14 +48,14 @@ explain reads the commit log, queues, batch queues, extensions, the index, 3.1 t
 
 const bytesPerLine = 16
 
-// explained prints an explanation as text.
-func (a *app) explained(x *inspect.Explanation) {
+// printExplanation prints an explanation as text.
+func (a *app) printExplanation(x *inspect.Explanation) {
 	fmt.Fprintf(a.out, "%s, offset %d: %s, bytes %d to %d\n", printable(x.File), x.Offset, printable(x.What), x.Start, x.Start+x.Size-1)
 	for _, note := range x.Notes {
 		fmt.Fprintln(a.out, "  "+printable(note))
 	}
 	for i, f := range x.Fields {
-		a.field(x, i)
+		a.printField(x, i)
 		if i == x.Field && len(x.Around) > 0 {
 			fmt.Fprintf(a.out, "  %10s  …\n", "")
 			a.hexLines(x, x.AroundOffset, x.Around, "", "")
@@ -68,8 +68,8 @@ func (a *app) explained(x *inspect.Explanation) {
 	}
 }
 
-// field prints the first bytes of a field, with its name and value.
-func (a *app) field(x *inspect.Explanation, i int) {
+// printField prints the first bytes of a field, with its name and value.
+func (a *app) printField(x *inspect.Explanation, i int) {
 	f := x.Fields[i]
 	if len(f.Bytes) == 0 {
 		fmt.Fprintf(a.out, "  %10d  %-*s  %-30s %s\n", f.Offset, 3*bytesPerLine-1, "", printable(f.Name), printable(f.Value))

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// R-E-101: what is exported and imported is the same but for its places, in a store that is whole; the source is untouched.
+// Only physical offsets change. The new store is healthy, and the source is untouched.
 func TestExportAndImportKeepAllButThePlaces(t *testing.T) {
 	for name, dialect := range map[string]string{"rocketmq-3.1.4/clean": "3.1", "rocketmq-4.9.7/clean": "4.9", "rocketmq-5.3.3/crc": "5.3", "rocketmq-4.9.7/ipv6": "4.9"} {
 		t.Run(name, func(t *testing.T) {
@@ -34,7 +34,7 @@ func TestExportAndImportKeepAllButThePlaces(t *testing.T) {
 	}
 }
 
-// logOf is all records of a store without what their places decide.
+// logOf returns all records of a store, without the fields that depend on physical offsets.
 func logOf(t *testing.T, dir string) (all []commitlog.Record) {
 	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)

@@ -20,8 +20,8 @@ var (
 // defaultScan bounds the bytes of the log that are searched when the index has no match.
 const defaultScan = 8 << 30
 
-// getting holds the flags of get.
-type getting struct {
+// getFlags holds the flags of get.
+type getFlags struct {
 	find        inspect.FindOptions
 	topic       string
 	key         string
@@ -35,7 +35,7 @@ type getting struct {
 
 func (a *app) get() *cobra.Command {
 	var r reading
-	var g getting
+	var g getFlags
 	var body string
 	cmd := &cobra.Command{
 		Use:   "get DIR --topic T --key K | --id MSGID | --offset N | --topic T --queue Q --queue-offset N | --time T",
@@ -50,7 +50,7 @@ is the broker's id (store host and physical offset) or the client's id (UNIQ_KEY
 The exit status is 1 if no record matches.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			what, err := g.what(cmd)
+			what, err := g.searchFlag(cmd)
 			if err != nil {
 				return err
 			}
@@ -84,8 +84,8 @@ The exit status is 1 if no record matches.`,
 	return cmd
 }
 
-// what validates the flags and returns the name of the flag to search by.
-func (g *getting) what(cmd *cobra.Command) (string, error) {
+// searchFlag validates the flags and returns the name of the flag to search by.
+func (g *getFlags) searchFlag(cmd *cobra.Command) (string, error) {
 	var by []string
 	for _, name := range []string{"key", "id", "offset", "queue-offset", "time"} {
 		if cmd.Flags().Changed(name) {
@@ -125,11 +125,11 @@ func (g *getting) what(cmd *cobra.Command) (string, error) {
 }
 
 // search yields the matching records.
-func (a *app) search(cmd *cobra.Command, d *inspect.Dir, g *getting, by string) iter.Seq2[inspect.LogRecord, error] {
+func (a *app) search(cmd *cobra.Command, d *inspect.Dir, g *getFlags, by string) iter.Seq2[inspect.LogRecord, error] {
 	f := inspect.Filter{Topic: g.topic, Key: g.key, ID: g.id}
 	switch by {
 	case "offset":
-		return a.at(d, g.offset)
+		return a.recordAt(d, g.offset)
 	case "queue-offset":
 		return d.ByPlace(cmd.Context(), g.topic, g.queue, g.queueOffset, g.find, a.finding)
 	case "time":
@@ -141,8 +141,8 @@ func (a *app) search(cmd *cobra.Command, d *inspect.Dir, g *getting, by string) 
 	return d.Find(cmd.Context(), f, g.find, a.finding)
 }
 
-// at yields the record at a physical offset, if there is one.
-func (a *app) at(d *inspect.Dir, offset int64) iter.Seq2[inspect.LogRecord, error] {
+// recordAt yields the record at a physical offset, if there is one.
+func (a *app) recordAt(d *inspect.Dir, offset int64) iter.Seq2[inspect.LogRecord, error] {
 	return func(yield func(inspect.LogRecord, error) bool) {
 		if r, ok, err := d.RecordAt(offset, a.finding); ok || err != nil {
 			yield(r, err)
@@ -151,7 +151,7 @@ func (a *app) at(d *inspect.Dir, offset int64) iter.Seq2[inspect.LogRecord, erro
 }
 
 // print prints the matches and the range of the log that was searched.
-func (a *app) print(ctx context.Context, p *records, found iter.Seq2[inspect.LogRecord, error], g *getting) error {
+func (a *app) print(ctx context.Context, p *records, found iter.Seq2[inspect.LogRecord, error], g *getFlags) error {
 	n := int64(0)
 	for r, err := range found {
 		if ctx.Err() != nil {

@@ -20,7 +20,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden output of the scripts anew")
 
-// rows runs a verb with --json and gives the lines of its standard output.
+// rows runs a verb with --json and decodes its standard output.
 func rows[T any](t *testing.T, args ...string) (rows []T, findings string, status int) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
@@ -38,13 +38,13 @@ func rows[T any](t *testing.T, args ...string) (rows []T, findings string, statu
 	}
 }
 
-// withoutLooked is a standard error without the line that says when a store was looked at.
+// withoutLooked removes the line with the time at which a store was read.
 func withoutLooked(text string) string {
 	return regexp.MustCompile(`(?m)^({"looked":{"at":[0-9]+}}|looked at .*: not stopped cleanly, or running)\n`).ReplaceAllString(text, "")
 }
 
-// TestVerbsPrintWhatGoldenStoresHold compares the JSON of the verbs with what the real programs read, for all golden stores
-// (R-E-092, R-E-093), and proves that no verb changes a byte or a time (R-E-014).
+// TestVerbsPrintWhatGoldenStoresHold compares the verbs' JSON with what RocketMQ read from each golden store. It also
+// checks that no verb changes a file's content or time.
 func TestVerbsPrintWhatGoldenStoresHold(t *testing.T) {
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
@@ -170,8 +170,7 @@ func compareIndex(t *testing.T, dir string, want *golden.Expected) {
 	require.Equal(t, statusFine, status)
 }
 
-// Of a store that a broker may be working on each verb that looks says when it looked, in text and in JSON; of one that was stopped
-// in order it need not.
+// If a broker may be running, each read-only verb prints when it read the store, in text and in JSON.
 func TestALiveStoreIsLookedAtAtAMoment(t *testing.T) {
 	live, stopped := golden.Unpack(t, "rocketmq-4.9.7/abort"), golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, args := range [][]string{

@@ -10,8 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
 
 func tempFile(t *testing.T, content ...string) string {
@@ -109,7 +111,21 @@ func TestReleasedCursorsStillWork(t *testing.T) {
 
 func TestAStreamingImportSendsTheRecordsBeforeAnError(t *testing.T) {
 	input := tempFile(t, append(exportedLines(t, source(t, 2)), "{")...)
-	sent, _, status := rows[importedRow](t, "import", "-n", startBroker(t), "--stream", input)
+	status, out, _ := call(t, "import", "-n", startBroker(t), "--json", "--stream", input)
 	require.Equal(t, statusTrouble, status)
-	require.EqualValues(t, 2, sent[0].Sent)
+	require.Contains(t, out, `"sent":2,`)
+}
+
+func TestAConsumerReceivesEverythingThatWasImported(t *testing.T) {
+	lines := exportedLines(t, source(t, 12))
+	lines[4] = strings.Replace(lines[4], `"queueId":0`, `"queueId":11`, 1)
+	dir, status, errOut := importSmall(t, slices.Concat(lines[9:], lines[:9]))
+	require.Zero(t, status, errOut)
+	status, out, _ := call(t, "check", dir)
+	require.Zero(t, status, out)
+	mq := rocketstoretest.StartWith(t, &rocketstoretest.Options{Broker: broker.Options{Dir: dir}})
+	status, out, errOut = consumeVerb(t, "-n", mq.NameServerAddr(), "-t", "T", "--from", "first", "--count", "12", "--json")
+	require.Zero(t, status, errOut)
+	require.Equal(t, 12, strings.Count(out, "\n"))
+	require.Contains(t, out, `"queue":11,`)
 }

@@ -30,7 +30,7 @@ func holding(t *testing.T, file string, flag int) string {
 	return strconv.Itoa(cmd.Process.Pid)
 }
 
-// writingCalls are calls of all verbs that write to a store that is there.
+// writingCalls returns a command for each verb that writes to an existing store.
 func writingCalls(t *testing.T, dir string) [][]string {
 	t.Helper()
 	made, old := filepath.Join(golden.TempDir(t), "made"), golden.Unpack(t, "rocketmq-3.1.4/mid-transaction")
@@ -64,7 +64,7 @@ func TestVerbsThatWriteRefuseAStoreInUse(t *testing.T) {
 	require.Equal(t, statusFine, status, errOut)
 }
 
-// Who only reads, as cat, tail -f and a backup do, is in nobody's way.
+// A reader, such as tail -f or a backup, does not block writing verbs.
 func TestReadersDoNotKeepAStoreFromBeingWritten(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	holding(t, filepath.Join(dir, "commitlog", "00000000000000000000"), os.O_RDONLY)

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// storeWithLogs makes a store of seven log files that lie in two directories.
+// storeWithLogs creates a store with seven segments in two directories.
 func storeWithLogs(t *testing.T) (dir string, logs []string) {
 	t.Helper()
 	disk := golden.TempDir(t)
@@ -29,7 +29,7 @@ func storeWithLogs(t *testing.T) (dir string, logs []string) {
 	return dir, logs
 }
 
-// Each verb that takes a store finds a log that lies elsewhere: by the flag, and by the store's note.
+// Each verb finds a log outside the store, through the flag or through the store's note.
 func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
 	dir, logs := storeWithLogs(t)
 	for _, log := range logs {

@@ -42,7 +42,7 @@ func TestTableMovesARowWhoseCellIsTooWide(t *testing.T) {
 	require.Equal(t, "NAME   N\na      1\nmuch too wide  22 x\n", out.String())
 }
 
-// fullDisk takes some bytes and then none.
+// fullDisk is a writer that fails after a number of bytes.
 type fullDisk struct{ left int }
 
 var errFull = errors.New("no space left on device")

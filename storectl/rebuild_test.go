@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// noteOf is the store's own note, without what it says of the last stop.
+// noteOf returns the store's note without its record of the last shutdown.
 func noteOf(t *testing.T, dir string) config.Marker {
 	t.Helper()
 	fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: true})
@@ -25,7 +25,7 @@ func noteOf(t *testing.T, dir string) config.Marker {
 	return *note
 }
 
-// No file shows the sizes that a store without keys, or one that lost a kind of files, was made with: its note does.
+// If a store has no files of some kind, only its note records their size.
 func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		for name, lost := range map[string]string{"all files are there": "", "no queues": "consumequeue", "no index": "index", "no transactions": "transaction"} {
@@ -51,7 +51,7 @@ func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 	}
 }
 
-// What a rebuild had made when it was stopped lacks records: swap refuses it and says what to do.
+// An interrupted rebuild is incomplete, so swap refuses it and says what to do.
 func TestSwapRefusesTheResultOfAnInterruptedRebuild(t *testing.T) {
 	dir, made := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	before := golden.Snapshot(t, dir)

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// A file that fits no size is a refusal with the file's name, not trouble, and nothing is changed (R-E-008).
+// A file of the wrong size causes a refusal that names the file, with exit status 1. Nothing is changed.
 func TestRecoverRefusesAFileOfNoSize(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	files, err := filepath.Glob(filepath.Join(dir, "index", "*"))

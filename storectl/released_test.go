@@ -41,8 +41,8 @@ func interfaceOf(verb *cobra.Command) []string {
 	return lines
 }
 
-// releasedCalls are calls whose exit status scripts may look at, by the store that they work on. STORE is a fresh copy of it, NEW
-// a folder that is not there.
+// releasedCalls lists, by golden store, commands whose exit status scripts may rely on. STORE is a fresh copy of the
+// store, and NEW is a path that does not exist.
 var releasedCalls = map[string][]string{
 	"rocketmq-4.9.7/clean": {
 		"help", "no-such-verb", "check", "check STORE", "check STORE --json", "check STORE --no-such-flag", "check NEW",

@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// startBroker starts a broker that is registered with a name server, and gives the name server's address.
+// startBroker starts a name server and a broker, and returns the name server's address.
 func startBroker(t *testing.T, more ...string) (namesrv string) {
 	t.Helper()
 	names := startNamesrv(t)
@@ -42,7 +42,7 @@ func startBroker(t *testing.T, more ...string) (namesrv string) {
 	return names.namesrv
 }
 
-// call runs the program and gives what it printed.
+// call runs the program and returns its exit status and output.
 func call(t *testing.T, args ...string) (status int, out, errOut string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -107,7 +107,7 @@ func TestSendSaysWhatIsWrong(t *testing.T) {
 		"--count must be at least 1": {"send", "-n", brokenServer(t), "-t", "T", "--count", "0", "x"},
 		"required flag(s)":           {"send", "x"},
 		"no name server":             {"send", "-n", brokenServer(t), "-t", "T", "--timeout", "1s", "x"},
-		"other characters than":      {"send", "-n", brokenServer(t), "-t", "a b", "x"},
+		"may contain only letters":   {"send", "-n", brokenServer(t), "-t", "a b", "x"},
 		"no such file":               {"send", "-n", brokenServer(t), "-t", "T", "--file", filepath.Join(golden.TempDir(t), "none")},
 		"missing port":               {"trace", "-n", "x", "ID"},
 		"property's name and valu":   {"send", "-n", brokenServer(t), "-t", "T", "-k", "a b", "x"},

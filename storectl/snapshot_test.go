@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// contents is what every file of a directory holds.
+// contents returns the content of every file in a directory.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := make(map[string]string)
@@ -37,8 +37,8 @@ func contents(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// Snapshots of a store that is written to meanwhile open, hold every message that was acknowledged before, and nothing that was
-// done to one reaches the original or the next one.
+// A snapshot of a busy store opens and holds every message acknowledged before it. Changing it affects neither the
+// source nor later snapshots.
 func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
 	for _, share := range []string{"link", "copy", "auto"} {
 		t.Run(share, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// lines gives what is written to it, line by line.
+// lines is a writer that passes on its input line by line.
 type lines struct {
 	ch   chan string
 	rest []byte

@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// The table and the redo log are listed as the real ones hold them, for all stores of 3.1.4, and an export leaves each as it
-// is: what it writes are half messages that can be committed, with the message's own bytes (R-B-64, R-B-69, R-B-70).
+// For each store of 3.1.4, the listed state table and redo log match RocketMQ's. An export leaves the store unchanged
+// and writes half messages that can be committed.
 func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 	for _, name := range golden.Names("3.1.4") {
 		t.Run(filepath.Base(name), func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 	}
 }
 
-// A store of 3.1 that 4.x went on with has both a state table and half messages, and both are listed.
+// A store upgraded from 3.1 to 4.x has a state table and half messages. Both are listed.
 func TestTransactionsOfAStoreThatWasMovedAreListedFromBoth(t *testing.T) {
 	old, dir := golden.Unpack(t, "rocketmq-3.1.4/mid-transaction"), golden.Unpack(t, "rocketmq-4.9.7/clean")
 	halves, _, _ := rows[txRow](t, "tx", dir)
@@ -119,13 +119,14 @@ func commitExported(t *testing.T, out string, moved []txExported, want *golden.E
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A 3.1 store whose folder transaction is gone is told as one: the open ones are listed, and rebuild makes both files again.
+// A 3.1 store without its transaction folder is recognized: tx lists the open transactions, and rebuild restores the
+// files.
 func TestALostTransactionFolderIsToldAndMadeAgain(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-3.1.4/mid-transaction")
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "transaction")))
 	status, out, errOut := call(t, "tx", dir, "--open")
 	require.Equal(t, statusFindings, status)
-	require.Contains(t, out+errOut, "is open by the log, and there is neither a state table nor a redo log")
+	require.Contains(t, out+errOut, "is open according to the log, but there is neither a state table nor a redo log")
 	require.NotContains(t, errOut, "not stopped cleanly")
 	status, _, _ = call(t, "check", dir)
 	require.Equal(t, statusFindings, status)

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 )
 
-// How far recovery is stands on a line of its own while it runs, begins anew with each phase, and is taken away (R-E-079).
+// The progress bar of recovery restarts with each phase and is cleared at the end.
 func TestProgressOfRecoveryIsShown(t *testing.T) {
 	var stderr bytes.Buffer
 	a := newApp(&bytes.Buffer{}, &stderr)

@@ -77,7 +77,12 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 	var b []byte
 	var end, physical int64
 	for r, err := range Read(in) {
-		if err = cmp.Or(ctx.Err(), err); err != nil {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		default:
+		}
+		if err != nil {
 			return err
 		}
 		b = append(binary.BigEndian.AppendUint64(b[:0], uint64(r.Number)), 0)
@@ -97,7 +102,7 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 			s.first[queueOf(r)] = r.QueueOffset
 		}
 	}
-	return w.Flush()
+	return cmp.Or(ctx.Err(), w.Flush()) // Ctrl-C also ends the writer of a pipe, which looks like the end of the input
 }
 
 // mixesStores reports whether the records cannot come from one log. In one log, no two records share a physical offset,

@@ -126,7 +126,7 @@ func (a *app) toBrokers(ctx context.Context, s *importSend, in io.Reader) (err e
 	}()
 	i.began = time.Now()
 	err = i.run(ctx, records)
-	return errors.Join(err, i.end())
+	return errors.Join(err, i.printTotals())
 }
 
 // Records are sent in chunks, limited by count and by bytes. Up to importQueues queues are sent concurrently.
@@ -219,7 +219,7 @@ func (i *brokerImport) send(ctx context.Context, chunk []outgoing, next int64) e
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			failed <- i.inOrder(ctx, queue)
+			failed <- i.sendInOrder(ctx, queue)
 		})
 	}
 	all.Wait()
@@ -234,14 +234,14 @@ func (i *brokerImport) send(ctx context.Context, chunk []outgoing, next int64) e
 	return errors.Join(err, i.done.save(i.cursor))
 }
 
-// inOrder sends the messages of one queue one by one, up to the first that fails.
-func (i *brokerImport) inOrder(ctx context.Context, queue []*outgoing) error {
+// sendInOrder sends the messages of one queue one by one, up to the first that fails.
+func (i *brokerImport) sendInOrder(ctx context.Context, queue []*outgoing) error {
 	for _, o := range queue {
 		if err := pace(ctx, i.began, int(i.paced.Add(1)-1), i.rate); err != nil {
 			return err
 		}
 		// Finish a started send even after Ctrl-C, or the next call would repeat it.
-		r, err := i.p.SendSelect(context.WithoutCancel(ctx), o.msg, i.choose, o.queue)
+		r, err := i.p.SendSelect(context.WithoutCancel(ctx), o.msg, i.selectQueue, o.queue)
 		if err != nil {
 			if err := i.refuse(o, err); err != nil {
 				return err
@@ -256,8 +256,8 @@ func (i *brokerImport) inOrder(ctx context.Context, queue []*outgoing) error {
 	return nil
 }
 
-// choose selects the queue whose id is arg, on the named broker or on the first broker that has it.
-func (i *brokerImport) choose(queues []producer.Queue, m *message.Message, arg any) (producer.Queue, error) {
+// selectQueue selects the queue whose id is arg, on the named broker or on the first broker that has it.
+func (i *brokerImport) selectQueue(queues []producer.Queue, m *message.Message, arg any) (producer.Queue, error) {
 	var brokers []producer.Queue
 	for _, q := range queues {
 		if i.broker != "" && q.BrokerName != i.broker {
@@ -277,8 +277,8 @@ func (i *brokerImport) choose(queues []producer.Queue, m *message.Message, arg a
 	return producer.Queue{}, fmt.Errorf("topic %s has no queue %d, only %d queues: add queues to the topic, or use --any-queue", m.Topic, arg, len(brokers))
 }
 
-// end prints the totals.
-func (i *brokerImport) end() error {
+// printTotals prints the totals.
+func (i *brokerImport) printTotals() error {
 	a := i.app
 	stats, took, left := i.p.Stats(), time.Since(i.began), int64(0)
 	for _, n := range i.skipped {

@@ -11,15 +11,15 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// A file in the place of the log's folder: nothing is known, and no verb says that all is well or that something is not there.
+// If commitlog is a file, no verb may report a healthy store or a missing record.
 func TestAFileInThePlaceOfTheLogIsNoHealthyStore(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "commitlog"), []byte("x"), 0o600))
 	status, out, errOut := call(t, "check", dir)
 	require.Equal(t, statusTrouble, status)
-	require.Contains(t, out, "error: commitlog: offset 0: damaged file: is no folder but a file\n")
-	require.Contains(t, out, "verdict       not healthy, and not all could be read: 1 errors")
+	require.Contains(t, out, "error: commitlog: offset 0: damaged file: is a file instead of a folder\n")
+	require.Contains(t, out, "verdict       not healthy, and some files could not be read: 1 errors")
 	require.Contains(t, errOut, "not a directory")
 	status, out, errOut = call(t, "get", dir, "--offset", "0")
 	require.Equal(t, statusTrouble, status)
@@ -31,19 +31,19 @@ func TestAFileInThePlaceOfTheLogIsNoHealthyStore(t *testing.T) {
 	require.Equal(t, 1, strings.Count(errOut, "open commitlog"), errOut)
 }
 
-// A log that is gone is the first thing to know: opening would throw away what points to it.
+// A missing log must be reported, because opening would discard everything that points to it.
 func TestALogThatIsGoneIsAnErrorOfItsOwn(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/mid-transaction", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/clean"} {
 		dir := golden.Unpack(t, name)
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
 		status, out, _ := call(t, "check", dir)
 		require.Equal(t, statusFindings, status)
-		require.Regexp(t, `(?m)^error: commitlog: offset 0: empty commit log: no record in the log, though queues, index or redo log know of records up to \d+$`, out)
+		require.Regexp(t, `(?m)^error: commitlog: offset 0: empty commit log: the log is empty, but queues, index or redo log refer to records up to \d+$`, out)
 		require.Contains(t, out, "to do: start no broker; bring the log back")
 	}
 }
 
-// What only looks makes no file, not even that of the lock.
+// Read-only verbs create no file, not even the lock file.
 func TestARepairThatIsOnlyTriedMakesNoFile(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-3.1.4/abort")
 	require.NoFileExists(t, filepath.Join(dir, "lock"))
@@ -58,7 +58,7 @@ func TestARepairThatIsOnlyTriedMakesNoFile(t *testing.T) {
 	require.Contains(t, errOut, "--dry-run goes with")
 }
 
-// Without the stored progress the half messages are listed all the same, and the file is a finding.
+// If the stored progress is unreadable, the half messages are still listed and the file is a finding.
 func TestTransactionsAreListedWithoutTheStoredProgress(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	want, _, _ := rows[txRow](t, "tx", dir)
@@ -74,7 +74,7 @@ func TestTransactionsAreListedWithoutTheStoredProgress(t *testing.T) {
 	require.Equal(t, 1, strings.Count(out, "consumerOffset.json: offset 0"), out)
 }
 
-// Damage in one of two stores is told once, and in which it is.
+// Damage in one of two stores is reported once and names the store.
 func TestADiffSaysInWhichStoreTheDamageIs(t *testing.T) {
 	good, bad := golden.Unpack(t, "rocketmq-4.9.7/abort"), golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")
 	_, _, errOut := call(t, "diff", good, bad)
@@ -83,7 +83,7 @@ func TestADiffSaysInWhichStoreTheDamageIs(t *testing.T) {
 	require.Equal(t, 1, strings.Count(errOut, "in the first: body CRC does not match"), errOut)
 }
 
-// Links to folders above do not make a snapshot run for ever, nor what they lead to part of it twice.
+// Links to parent folders must not make a snapshot loop or copy files twice.
 func TestASnapshotFollowsNoLoop(t *testing.T) {
 	dir, to := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "to")
 	for _, folder := range []string{"", "consumequeue", "config"} {
@@ -101,7 +101,7 @@ func TestASnapshotFollowsNoLoop(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(to, "c"))
 }
 
-// What stands in the place of another thing, or is a link that leads nowhere, is a finding with its name, and the rest is looked at.
+// A file of the wrong type or a broken link is a finding, and the check continues.
 func TestWhatIsInAnothersPlaceIsAFinding(t *testing.T) {
 	const queue = "consumequeue/GoldenTiny/0/00000000000000000000"
 	for _, tt := range []struct {
@@ -114,8 +114,8 @@ func TestWhatIsInAnothersPlaceIsAFinding(t *testing.T) {
 		{"a folder for a segment", "commitlog/00000000000000524288", "no regular file, but a folder", func(f string) error { return os.Mkdir(f, 0o750) }},
 		{"a folder for the checkpoint", "checkpoint", "error: checkpoint: offset 0: damaged file: is no regular file, but a folder", func(f string) error { return os.Mkdir(f, 0o750) }},
 		{"a link for the checkpoint", "checkpoint", "error: checkpoint: offset 0: damaged file: is no regular file, but a link that leads to none", func(f string) error { return os.Symlink("checkpoint", f) }},
-		{"a file for the index", "index", "error: index: offset 0: damaged file: is no folder but a file", func(f string) error { return os.WriteFile(f, nil, 0o600) }},
-		{"a link for the queues", "consumequeue", "error: consumequeue: offset 0: damaged file: is no folder but a link that leads to none", func(f string) error { return os.Symlink("nowhere", f) }},
+		{"a file for the index", "index", "error: index: offset 0: damaged file: is a file instead of a folder", func(f string) error { return os.WriteFile(f, nil, 0o600) }},
+		{"a link for the queues", "consumequeue", "error: consumequeue: offset 0: damaged file: is a broken link instead of a folder", func(f string) error { return os.Symlink("nowhere", f) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -131,7 +131,7 @@ func TestWhatIsInAnothersPlaceIsAFinding(t *testing.T) {
 	}
 }
 
-// Index files whose contents changed places are told by where they begin.
+// Swapped index files are recognized by their first offsets.
 func TestIndexFilesThatWereExchangedAreFound(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	first, second := filepath.Join(dir, "index", "20261129203500354"), filepath.Join(dir, "index", "20261129203501297")
@@ -140,10 +140,10 @@ func TestIndexFilesThatWereExchangedAreFound(t *testing.T) {
 	require.NoError(t, os.Rename(first+".x", second))
 	status, out, _ := call(t, "check", dir)
 	require.Equal(t, statusFindings, status)
-	require.Contains(t, out, "warning: index/20261129203501297: offset 16: index header does not match: it begins at 0 in the log, before 20261129203500354, which has an older name: were they exchanged?")
+	require.Contains(t, out, "warning: index/20261129203501297: offset 16: index header does not match: the file starts at log offset 0, before the older file 20261129203500354: were they swapped?")
 }
 
-// The summary of check counts damage that is passed over, and says to do what plan and recover ask for.
+// The summary counts skipped damage and gives the same advice as plan and recover.
 func TestTheSummaryOfCheckCountsAWrongPlaceInTheMiddle(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	f, err := os.OpenFile(filepath.Join(dir, "commitlog", "00000000000000000000"), os.O_WRONLY, 0)
@@ -153,21 +153,21 @@ func TestTheSummaryOfCheckCountsAWrongPlaceInTheMiddle(t *testing.T) {
 	require.NoError(t, f.Close())
 	status, out, _ := call(t, "check", dir)
 	require.Equal(t, statusFindings, status)
-	require.Contains(t, out, "(places where damage is passed over: 1)")
+	require.Contains(t, out, "(damaged ranges skipped: 1)")
 	require.NotContains(t, out, "0 damaged")
 	require.Contains(t, out, "recover --on-damage skip")
 }
 
-// Opening for writing follows no link of the structures' files, nor one that leads out of the store: check says so, as plan does.
+// Opening for writing follows neither links to data files nor links out of the store. Both check and plan report them.
 func TestCheckReportsTheLinksThatOpeningDoesNotFollow(t *testing.T) {
 	for _, tt := range []struct {
 		at   string
 		away bool // the link leads out of the store
 		plan string
 	}{
-		{at: "commitlog/00000000000000262144", plan: "is no regular file but a symbolic link"},
-		{at: "consumequeue/GoldenTiny/0/00000000000000000000", plan: "is no regular file but a symbolic link"},
-		{at: "index/20261129203500354", plan: "is no regular file but a symbolic link"},
+		{at: "commitlog/00000000000000262144", plan: "is not a regular file but a symbolic link"},
+		{at: "consumequeue/GoldenTiny/0/00000000000000000000", plan: "is not a regular file but a symbolic link"},
+		{at: "index/20261129203500354", plan: "is not a regular file but a symbolic link"},
 		{at: "consumequeue/GoldenTiny", plan: "consumequeue/GoldenTiny"},
 		{at: "consumequeue/GoldenTiny/0", plan: "consumequeue/GoldenTiny/0"},
 		{at: "consumequeue", away: true, plan: "consumequeue"},
@@ -193,7 +193,7 @@ func TestCheckReportsTheLinksThatOpeningDoesNotFollow(t *testing.T) {
 			require.Contains(t, out+errOut, tt.plan)
 		})
 	}
-	// One that leads to another place of the store is as good as what it leads to.
+	// A link to another folder inside the store is fine.
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	require.NoError(t, os.Rename(filepath.Join(dir, "index"), filepath.Join(dir, "elsewhere")))
 	if err := os.Symlink("elsewhere", filepath.Join(dir, "index")); err != nil {

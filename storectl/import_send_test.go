@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// sentRow is what an import into brokers prints.
+// importedRow is the JSON output of an import into brokers.
 type importedRow struct {
 	Sent, Failed, Unsafe int64
 	LeftOut              map[string]int64
@@ -36,7 +36,7 @@ func exportOf(t *testing.T, dir string, more ...string) string {
 	return file
 }
 
-// recordsOf reads the records of some topics, of all when none is named, from the log, which has what a broker acknowledged.
+// recordsOf reads the queued records of the given topics, or of all topics, from the log.
 func recordsOf(t *testing.T, dir string, topics ...string) (all []commitlog.Record) {
 	t.Helper()
 	d, err := inspect.Open(os.DirFS(dir))
@@ -51,7 +51,7 @@ func recordsOf(t *testing.T, dir string, topics ...string) (all []commitlog.Reco
 	return all
 }
 
-// R-E-101: what an export holds comes to a broker with topic, queue, order, properties, keys, tag, unique key, flag, born time and body.
+// Messages keep their topic, queue, order, properties, flag, born time and body.
 func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/crc"} {
 		t.Run(name, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 	}
 }
 
-// compareSent compares the records of one topic, queue by queue, and gives how many there are. Those with an empty body stay behind.
+// compareSent compares the records of one topic by queue and returns their number. Empty bodies cannot be sent.
 func compareSent(t *testing.T, from, to []commitlog.Record) int64 {
 	t.Helper()
 	byQueue := func(all []commitlog.Record) map[int32][]commitlog.Record {
@@ -121,7 +121,7 @@ func compareProperties(t *testing.T, w *commitlog.Record, want, got map[string]s
 		require.NotContains(t, got, name)
 		delete(want, name)
 	}
-	for _, name := range []string{message.PropertyCluster, message.PropertyRegion, message.PropertyTraceSwitch, message.PropertyWait} { // the broker's own
+	for _, name := range []string{message.PropertyCluster, message.PropertyRegion, message.PropertyTraceSwitch, message.PropertyWait} { // set by the broker
 		delete(want, name)
 	}
 	for name, value := range want {
@@ -129,7 +129,7 @@ func compareProperties(t *testing.T, w *commitlog.Record, want, got map[string]s
 	}
 }
 
-// source makes a store with messages in four queues and gives it.
+// source creates a store with messages in four queues and returns its directory.
 func source(t *testing.T, messages int) string {
 	t.Helper()
 	dir := filepath.Join(golden.TempDir(t), "from")
@@ -213,7 +213,7 @@ func TestImportSaysWhichFlagsDoNotGoTogether(t *testing.T) {
 	}
 }
 
-// A message that waits for its time is sent with its level again, if that is wanted, and else left out.
+// A waiting message is skipped by default. With --delayed it is sent with its delay level.
 func TestAnImportSendsDelayedMessagesOnRequest(t *testing.T) {
 	dir, to := filepath.Join(golden.TempDir(t), "from"), filepath.Join(golden.TempDir(t), "to")
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 1 << 20, HoldDelayed: true})

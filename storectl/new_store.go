@@ -21,8 +21,8 @@ type freshStore struct {
 	logs []string // log directories that did not exist
 }
 
-// whatIsLeft returns the names that an empty store may have in its root.
-func whatIsLeft() []string {
+// emptyStoreNames returns the names that an empty store may have in its root.
+func emptyStoreNames() []string {
 	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, "config", recovery.LostAndFound}
 }
 
@@ -58,7 +58,7 @@ func freshAt(dir string, logDirs []string) (*freshStore, error) {
 		return n, err
 	}
 	for _, e := range entries {
-		if !slices.Contains(whatIsLeft(), e.Name()) {
+		if !slices.Contains(emptyStoreNames(), e.Name()) {
 			return nil, withStoreHint(dir, fmt.Errorf("%s holds other files (%s) but no store: give an empty or new directory", dir, e.Name()))
 		}
 	}
@@ -71,7 +71,7 @@ func (n *freshStore) undo() error {
 		return nil
 	}
 	var errs []error
-	for _, name := range append(whatIsLeft(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, filepath.Dir(recovery.StateTableDir)) {
+	for _, name := range append(emptyStoreNames(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, filepath.Dir(recovery.StateTableDir)) {
 		errs = append(errs, os.RemoveAll(filepath.Join(n.dir, name)))
 	}
 	for _, dir := range n.logs {

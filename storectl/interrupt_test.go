@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// countdown is a context that ends when it was asked so many times whether it has: Ctrl-C at that moment.
+// countdown is a context that simulates Ctrl-C after a number of calls to Err.
 type countdown struct {
 	context.Context
 	cancel context.CancelFunc
@@ -38,8 +38,8 @@ func (c *countdown) Err() error {
 	return c.Context.Err()
 }
 
-// Ctrl-C ends each verb at any moment: the status says that it was not done, one line why, what was printed are whole lines, and the
-// source is as it was.
+// After Ctrl-C at any moment, a verb exits with 2 and one line of explanation. Its output ends with a whole line, and
+// the source is unchanged.
 func TestCtrlCEndsVerbsCleanly(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	before := golden.Snapshot(t, dir)
@@ -87,7 +87,7 @@ func TestCtrlCEndsVerbsCleanly(t *testing.T) {
 				}
 				if status == whole {
 					require.NotContains(t, problems.String(), "stopped")
-					continue // it was done before
+					continue // the verb finished first
 				}
 				require.Equal(t, statusTrouble, status, "%d: %s", asked, problems.String())
 				require.Equal(t, 1, strings.Count(problems.String(), "stopped before the end"), "%d: %s", asked, problems.String())
@@ -98,7 +98,7 @@ func TestCtrlCEndsVerbsCleanly(t *testing.T) {
 	t.Cleanup(func() { require.Equal(t, before, golden.Snapshot(t, dir)) })
 }
 
-// What was stopped goes on with its cursor, and both together print what one run does.
+// An interrupted run and its resumptions together print the same as one run.
 func TestAStoppedListGoesOnFromItsCursor(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, verb := range []string{"cat", "export"} {
@@ -142,7 +142,7 @@ func TestAStoppedImportCanSimplyBeRepeated(t *testing.T) {
 	require.Contains(t, verdict, "stopped cleanly")
 }
 
-// stopAfter ends a context when so many bytes were read.
+// stopAfter cancels a context after a number of bytes have been read.
 type stopAfter struct {
 	f    *os.File
 	left int
