@@ -95,8 +95,8 @@ func TestASnapshotFollowsNoLoop(t *testing.T) {
 	}
 	status, _, errOut := call(t, "snapshot", dir, "--to", to)
 	require.Equal(t, statusFindings, status, errOut)
-	require.Contains(t, errOut, "a link to a folder that it lies in")
-	require.Contains(t, errOut, "c: offset 0: foreign file: a link, with a name that no store has")
+	require.Contains(t, errOut, "a link to one of its parent folders")
+	require.Contains(t, errOut, "c: offset 0: foreign file: a link with a name that no store uses")
 	require.NoDirExists(t, filepath.Join(to, "consumequeue", "a"))
 	require.NoDirExists(t, filepath.Join(to, "c"))
 }
@@ -108,12 +108,12 @@ func TestWhatIsInAnothersPlaceIsAFinding(t *testing.T) {
 		name, at, want string
 		put            func(file string) error
 	}{
-		{"a link that leads nowhere", queue, "warning: " + queue + ": offset 0: foreign file: no regular file, but a link that leads to none", func(f string) error { return os.Symlink("/nowhere/at/all", f) }},
-		{"a link in a circle", "commitlog/00000000000000524288", "warning: commitlog/00000000000000524288: offset 0: foreign file: no regular file, but a link that leads to none", func(f string) error { return os.Symlink(filepath.Base(f), f) }},
-		{"a link for an index file", "index/20261129203500354", "warning: index/20261129203500354: offset 0: foreign file: no regular file, but a link that leads to none", func(f string) error { return os.Symlink(filepath.Base(f), f) }},
-		{"a folder for a segment", "commitlog/00000000000000524288", "no regular file, but a folder", func(f string) error { return os.Mkdir(f, 0o750) }},
-		{"a folder for the checkpoint", "checkpoint", "error: checkpoint: offset 0: damaged file: is no regular file, but a folder", func(f string) error { return os.Mkdir(f, 0o750) }},
-		{"a link for the checkpoint", "checkpoint", "error: checkpoint: offset 0: damaged file: is no regular file, but a link that leads to none", func(f string) error { return os.Symlink("checkpoint", f) }},
+		{"a link that leads nowhere", queue, "warning: " + queue + ": offset 0: foreign file: a broken link instead of a regular file", func(f string) error { return os.Symlink("/nowhere/at/all", f) }},
+		{"a link in a circle", "commitlog/00000000000000524288", "warning: commitlog/00000000000000524288: offset 0: foreign file: a broken link instead of a regular file", func(f string) error { return os.Symlink(filepath.Base(f), f) }},
+		{"a link for an index file", "index/20261129203500354", "warning: index/20261129203500354: offset 0: foreign file: a broken link instead of a regular file", func(f string) error { return os.Symlink(filepath.Base(f), f) }},
+		{"a folder for a segment", "commitlog/00000000000000524288", "a folder instead of a regular file", func(f string) error { return os.Mkdir(f, 0o750) }},
+		{"a folder for the checkpoint", "checkpoint", "error: checkpoint: offset 0: damaged file: is a folder instead of a regular file", func(f string) error { return os.Mkdir(f, 0o750) }},
+		{"a link for the checkpoint", "checkpoint", "error: checkpoint: offset 0: damaged file: is a broken link instead of a regular file", func(f string) error { return os.Symlink("checkpoint", f) }},
 		{"a file for the index", "index", "error: index: offset 0: damaged file: is a file instead of a folder", func(f string) error { return os.WriteFile(f, nil, 0o600) }},
 		{"a link for the queues", "consumequeue", "error: consumequeue: offset 0: damaged file: is a broken link instead of a folder", func(f string) error { return os.Symlink("nowhere", f) }},
 	} {

@@ -99,3 +99,14 @@ func TestGuessedDeliveryTimesAreToldOf(t *testing.T) {
 		require.Contains(t, out+errOut, "run this again with --delay-levels")
 	}
 }
+
+func TestImportKeepsDelaysOrPointsOutTheDefaults(t *testing.T) {
+	from, due := waitingStore(t)
+	_, status, errOut := importSmall(t, exportedLines(t, from))
+	require.Zero(t, status, errOut)
+	require.Contains(t, errOut, "import again with --delay-levels")
+	to, status, errOut := importSmall(t, exportedLines(t, from), "--delay-levels", ownLevels)
+	require.Zero(t, status, errOut)
+	require.NotContains(t, errOut, "--delay-levels")
+	require.Equal(t, due, dueIn(t, to))
+}

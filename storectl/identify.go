@@ -75,6 +75,9 @@ func (a *app) identity(id *inspect.Identity) {
 	if c := id.Checkpoint; c != nil {
 		say("checkpoint", "log %s, queues %s, index %s, confirmed offset %d", clock(c.Physic), clock(c.Logics), clock(c.Index), c.ConfirmOffset)
 	}
+	for _, m := range id.Modes {
+		say("mode", "%s: %s", m.Path, m.What)
+	}
 	for _, r := range id.Recognised {
 		say("not read", "%s: %s", r.Path, r.What)
 	}

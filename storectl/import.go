@@ -111,6 +111,9 @@ func (a *app) newStore(ctx context.Context, dir string, o *rocketstore.Options, 
 	if done.Renumbered > 0 {
 		a.remark(fmt.Sprintf("messages with a new queue offset: %d (old consumer offsets do not apply to their queues)", done.Renumbered))
 	}
+	if done.Delayed > 0 && o.Recovery.DelayLevels == "" {
+		a.remark("delayed messages got the default delays; if the source broker had its own messageDelayLevel, import again with --delay-levels")
+	}
 	if done.Readable < done.Records {
 		a.remark(fmt.Sprintf("consumers can read %d of the %d records; the rest serve transactions and delays", done.Readable, done.Records))
 	}

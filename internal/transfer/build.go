@@ -18,6 +18,7 @@ import (
 type Result struct {
 	Records    int64
 	Readable   int64 // messages for consumers; the other records serve transactions and delays
+	Delayed    int64 // records of the schedule topic
 	Renumbered int64 // messages whose queue offset changed
 	End        int64 // physical offset after the last record
 	Latest     int64 // the latest store time, ms
@@ -113,6 +114,9 @@ func (b *builder) assignQueueOffset(r *Record) error {
 		b.Renumbered++
 	}
 	end.offset, end.physical = r.QueueOffset+1, r.PhysicalOffset+int64(r.Size)
+	if key.topic == systopic.Schedule {
+		b.Delayed++
+	}
 	if !systopic.ReadByStore(key.topic) && key.topic != systopic.Timer {
 		b.Readable++
 	}
