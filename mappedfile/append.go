@@ -115,10 +115,15 @@ func (q *Queue) put(b []byte, off int64) error {
 		return fmt.Errorf("append to %s before it is repaired: %w", q.dir, q.wrongLength(s))
 	}
 	q.bg.claimUpTo(off + int64(len(b)))
+	if q.tornEnd > 0 {
+		if err := q.eraseTorn(); err != nil {
+			return err
+		}
+	}
 	if q.opts.Mode == Staged {
 		return q.stageBytes(s, b, off)
 	}
-	return q.write(s, b, off-s.start, min(q.opts.HeadLast, len(b)))
+	return q.writeAtEnd(s, b, off, min(q.opts.HeadLast, len(b)))
 }
 
 // write reserves the blocks and writes b to the file. In a mapping, the first head bytes are written last.
@@ -138,11 +143,13 @@ func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 		_, err := h.file.WriteAt(b, pos)
 		return err
 	}
-	err = copyGuarded(s.name, h.bytes[pos:], b, head)
+	if err := copyGuarded(s.name, h.bytes[pos:], b, head); err != nil {
+		return WriteFault(h.file, int64(len(h.bytes)), err)
+	}
 	// The next append follows this one and usually has the same length.
 	next := h.bytes[pos+int64(len(b)):]
 	prefetch.Bytes(next[:min(len(next), len(b), maxPrefetch)])
-	return err
+	return nil
 }
 
 // maxPrefetch limits a prefetch, in bytes. For longer copies the processor reads ahead by itself.

@@ -32,6 +32,7 @@ type Queue struct {
 	dirExists bool       // guarded by mu until the first segment exists, then constant
 	stage     stage      // guarded by mu
 	asked     int64      // guarded by mu; start of the segment last requested from bg
+	tornEnd   int64      // guarded by mu; end of a failed append that is not erased yet, or 0
 	// Storing written or committed requires mu. Storing flushed requires syncMu.
 	written   atomic.Int64 // end of the appended bytes
 	committed atomic.Int64 // end of the readable bytes; differs from written only in Staged mode
@@ -161,6 +162,9 @@ func (q *Queue) Close() error {
 	var err error
 	if !q.closed.Load() && q.opts.Mode == Staged {
 		err = q.commitLocked()
+	}
+	if err == nil && !q.closed.Load() {
+		err = q.eraseTorn()
 	}
 	if ahead := q.bg.cancelSegment(); ahead != nil {
 		if rerr := q.removeFile(ahead, ErrClosed); rerr != nil && err == nil {

@@ -44,6 +44,8 @@ type handle struct {
 	bytes []byte
 	// shared is set if the file has another hard link and is therefore open read-only. See acquireToWrite.
 	shared bool
+	// unstaged makes Staged write at once. On a copy-on-write file system a later commit could find the disk full.
+	unstaged bool
 
 	prev, next *handle // guarded by Budget.mu
 }
@@ -131,6 +133,7 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 		return nil, fmt.Errorf("map %s: %w", s.name, errors.Join(err, f.Close()))
 	}
 	h := &handle{seg: s, file: f, m: m, bytes: m.Bytes(), shared: access == ReadOnly && !s.q.opts.ReadOnly}
+	h.unstaged = s.q.opts.Mode == Staged && copiesOnWrite(f)
 	h.refs.Store(2) // the segment's and the caller's
 	s.handles.Add(1)
 	s.q.mapped.Add(1)

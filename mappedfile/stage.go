@@ -50,18 +50,19 @@ func (q *Queue) stageBytes(s *segment, b []byte, off int64) error {
 		return err
 	}
 	err = s.reserve(h.file, off-s.start, len(b))
+	direct := h.unstaged || len(b) > q.opts.StageSize
 	h.release()
 	if err != nil {
 		return err
 	}
-	if st.seg != s || len(st.b)+len(b) > q.opts.StageSize {
+	if direct || st.seg != s || len(st.b)+len(b) > q.opts.StageSize {
 		if err := q.commitLocked(); err != nil {
 			return err
 		}
 		st.seg, st.off = s, off
 	}
-	if len(b) > q.opts.StageSize {
-		if err := q.write(s, b, off-s.start, 0); err != nil {
+	if direct {
+		if err := q.writeAtEnd(s, b, off, 0); err != nil {
 			return err
 		}
 		st.off = off + int64(len(b))

@@ -24,7 +24,7 @@ func allocsOf(f func()) float64 {
 	return testing.AllocsPerRun(2000, f)
 }
 
-// A put, a get and a transaction allocate nothing, whatever the policy, the way of writing and the size up to 4 KiB (R-E-091).
+// A put, a get and a transaction allocate nothing, whatever the policy, the way of writing and the size up to 4 KiB.
 func TestPutsGetsAndTransactionsAllocateNothing(t *testing.T) {
 	if invariant.Enabled {
 		t.Log("the checks of this build, and its race detector, allocate; the calls are made all the same")

@@ -232,7 +232,7 @@ func deliverAll(o *rocketstore.Options, m *model) error {
 	return nil
 }
 
-// recoverAgain wants a second recovery to change not a byte (R-E-073, R-B-60).
+// recoverAgain wants a second recovery to change not a byte.
 func recoverAgain(o *rocketstore.Options, m *model) error {
 	first, err := diskContents(o.FS)
 	if err != nil {

@@ -111,7 +111,7 @@ func (m *model) checkKeys(s *rocketstore.Store) error {
 	return nil
 }
 
-// checkTransactions wants what is open to be what the log says, under the original numbers (R-B-57).
+// checkTransactions wants what is open to be what the log says, under the original numbers.
 func (m *model) checkTransactions(s *rocketstore.Store) error {
 	want, next := m.open()
 	var got []transaction

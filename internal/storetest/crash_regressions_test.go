@@ -25,7 +25,7 @@ import (
 
 // The tests here are of what the crash images found, one for each mended bug.
 
-// Staged bytes are dispatched when they are committed, not only with the next put; Close waits for that (R-E-068).
+// Staged bytes are dispatched when they are committed, not only with the next put; Close waits for that.
 func TestStagedMessagesAreDispatchedOnceCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := small()
@@ -50,7 +50,7 @@ func TestStagedMessagesAreDispatchedOnceCommitted(t *testing.T) {
 	})
 }
 
-// A clean stop is believed also when the log's last record is the first one of its segment (R-E-074).
+// A clean stop is believed also when the log's last record is the first one of its segment.
 func TestCleanStopIsBelievedRightAfterARoll(t *testing.T) {
 	o := small()
 	o.FS, o.SegmentSize = memfs.New(), 4096
@@ -64,7 +64,7 @@ func TestCleanStopIsBelievedRightAfterARoll(t *testing.T) {
 	}
 }
 
-// An index file made again has the name that it had: that of the first record, with or without keys (R-E-073).
+// An index file made again has the name that it had: that of the first record, with or without keys.
 func TestIndexIsMadeAgainUnderItsName(t *testing.T) {
 	o := small()
 	now := int64(1_000_000)
@@ -92,7 +92,7 @@ func TestIndexIsMadeAgainUnderItsName(t *testing.T) {
 	require.Equal(t, names[0], names[2])
 }
 
-// A power cut during the very first opening leaves a directory that opens with the same options (R-E-082).
+// A power cut during the very first opening leaves a directory that opens with the same options.
 func TestFirstOpeningMayBeCutAnywhere(t *testing.T) {
 	o := small()
 	o.Transactions = rocketstore.StateTable
@@ -118,7 +118,7 @@ func TestFirstOpeningMayBeCutAnywhere(t *testing.T) {
 	}
 }
 
-// All keys of a record are found when the index file that holds only the last of them is lost (R-E-066).
+// All keys of a record are found when the index file that holds only the last of them is lost.
 func TestRecordWhoseKeysLieInTwoIndexFiles(t *testing.T) {
 	for n := range 12 {
 		o := small()
@@ -181,7 +181,7 @@ func harm(t *testing.T, fsys mappedfile.FS, b []byte, offset int64) {
 }
 
 // Pages that were on their way to the disk at a power cut may be missing with later ones there. Then the log ends before the
-// first missing one, and what lies behind is kept aside; nobody has to decide (R-E-082).
+// first missing one, and what lies behind is kept aside; nobody has to decide.
 func TestPagesLostInAPowerCutEndTheLog(t *testing.T) {
 	fsys := memfs.New()
 	unclean(t, fsys, false)
@@ -203,7 +203,7 @@ func TestPagesLostInAPowerCutEndTheLog(t *testing.T) {
 }
 
 // What was known to be durable, or lost no page since the system still runs, or was changed rather than never written, is
-// damage: it needs a decision (R-E-071).
+// damage: it needs a decision.
 func TestDamageThatNoPowerCutLeavesNeedsAChoice(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -282,8 +282,7 @@ func fileBytes(t *testing.T, fsys mappedfile.FS, name string) []byte {
 	return []byte(s)
 }
 
-// Whoever loses the redo log, or its last files, after a kill still finds what is open: the log is read from its start
-// (R-B-57, R-E-066).
+// Whoever loses the redo log, or its last files, after a kill still finds what is open: the log is read from its start.
 func TestLostRedoLogIsMadeAgain(t *testing.T) {
 	for _, keep := range []int{0, 1} {
 		o := small()
@@ -315,7 +314,7 @@ func TestLostRedoLogIsMadeAgain(t *testing.T) {
 	}
 }
 
-// The folders of the transactions are durable before anything in them counts as durable (R-E-013).
+// The folders of the transactions are durable before anything in them counts as durable.
 func TestTransactionFoldersAreDurable(t *testing.T) {
 	disk := crashfs.New(memfs.New())
 	o := small()
@@ -376,7 +375,7 @@ func TestProgressIsNotNotedBeforeTheLogIsDurable(t *testing.T) {
 }
 
 // Keys of records before the place where recovery begins to read are found when the index file that held them is lost, also if
-// no record from there on has a key (R-E-066).
+// no record from there on has a key.
 func TestKeysBeforeTheWalkAreFound(t *testing.T) {
 	o := small()
 	o.FS, o.Dialect, o.IndexEntries, o.Recovery.VerifyBytes = memfs.New(), "3.1", 8, 1

@@ -87,7 +87,7 @@ func historyOf(t *testing.T, seed uint64, cuts int, change func(*history)) (cut 
 }
 
 // TestCrashImages cuts the power in the middle of seeded histories and looks at what recovery makes of the disk. An acknowledged batch
-// is all there (R-D-097).
+// is all there.
 func TestCrashImages(t *testing.T) {
 	t.Parallel()
 	if *crashSeed != 0 {

@@ -33,7 +33,7 @@ func bodies(t *testing.T, s *rocketstore.Store, topic string, queue int32) []str
 	return got
 }
 
-// A message of level 3 becomes visible after 10 s and at most 1.1 s later, once, also over a clean stop (R-D-099 to R-D-104).
+// A message of level 3 becomes visible after 10 s and at most 1.1 s later, once, also over a clean stop.
 func TestDelayedMessagesAreDeliveredOnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
@@ -70,8 +70,7 @@ func TestDelayedMessagesAreDeliveredOnTime(t *testing.T) {
 	})
 }
 
-// When the clock is set back behind the moment of the send, a message is due at once: it would wait for longer than its level says
-// (R-D-105).
+// When the clock is set back behind the moment of the send, a message is due at once: it would wait for longer than its level says.
 func TestADelayedMessageIsDueWhenTheClockWasSetBack(t *testing.T) {
 	for name, tt := range map[string]struct {
 		back time.Duration
@@ -107,7 +106,7 @@ func TestADelayedMessageIsDueWhenTheClockWasSetBack(t *testing.T) {
 }
 
 // The records of waiting messages are those that the real stores hold for the same messages, to the last 0x02, which 4.9 leaves
-// out (R-D-011, R-D-099).
+// out.
 func TestWaitingRecordsAreTheRealOnes(t *testing.T) {
 	for version, line := range map[string]string{"3.1.4": "3.1", "4.9.7": "4.9", "5.3.3": "5.3"} {
 		t.Run(version, func(t *testing.T) {

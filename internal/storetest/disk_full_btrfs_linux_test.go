@@ -54,7 +54,7 @@ func TestFullDiskOnBtrfs(t *testing.T) {
 		t.Skip("needs -btrfs")
 	}
 	for _, policy := range []rocketstore.SyncPolicy{rocketstore.SyncInterval, rocketstore.SyncGroup} {
-		for _, stop := range []string{"none", "close", "kill"} {
+		for _, stop := range []string{"none", "none, index first", "close", "kill"} {
 			t.Run(fmt.Sprintf("sync %v, stop %s", policy, stop), func(t *testing.T) {
 				disk := mountBtrfs(t)
 				dir, ballast := filepath.Join(disk, "store"), filepath.Join(disk, "ballast")
@@ -74,13 +74,20 @@ func TestFullDiskOnBtrfs(t *testing.T) {
 				}
 				require.Len(t, bodies(t, s, "T", 0), 250)
 				require.NoError(t, s.Checkpoint(t.Context()))
+				size := 10_000
+				if stop == "none, index first" { // the last pages of log and queue stay writable, but not those of the index
+					_, err := s.Put(t.Context(), msg("T", 0, "no key", "", ""))
+					require.NoError(t, err)
+					acknowledged, size = append(acknowledged, "no key"), 1
+					require.Len(t, bodies(t, s, "T", 0), 251)
+				}
 				fillDisk(t, ballast)
 				var err error
 				for err == nil {
-					err = put(10_000)
+					err = put(size)
 				}
 				require.ErrorIs(t, err, rocketstore.ErrDiskFull)
-				if stop != "none" {
+				if stop == "close" || stop == "kill" {
 					if stop == "kill" {
 						require.NoError(t, s.Abandon())
 					} else if err := s.Close(t.Context()); err != nil {
@@ -88,9 +95,10 @@ func TestFullDiskOnBtrfs(t *testing.T) {
 					}
 					fillDisk(t, ballast)
 					s = open(t, dir, o)
-					gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, DryRun: true})
+					gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 					require.NoError(t, err)
 					require.NotEmpty(t, gone.Files)
+					acknowledged = acknowledged[gone.Messages:]
 				}
 				require.NoError(t, os.Remove(ballast))
 				require.Eventually(t, func() bool { err = put(10); return !errors.Is(err, rocketstore.ErrDiskFull) }, time.Minute, 10*time.Millisecond)

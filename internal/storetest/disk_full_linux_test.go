@@ -36,7 +36,7 @@ func smallDisk(t *testing.T) (fsys mappedfile.FS, room func()) {
 }
 
 // On a full disk puts are refused with an error, and no signal comes; all that was acknowledged can be read, and is there after
-// a kill; and when there is room the store goes on by itself, or opens (R-E-038, R-E-077).
+// a kill; and when there is room the store goes on by itself, or opens.
 func TestFullDisk(t *testing.T) {
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		for _, killed := range []bool{false, true} {

@@ -15,8 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Under SyncInterval a power cut takes at most what was put in the last interval, also when that is one short message
-// (design.md 4.1).
+// Under SyncInterval a power cut takes at most what was put in the last interval, also when that is one short message.
 func TestAnIntervalIsAllThatAPowerCutTakes(t *testing.T) {
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		synctest.Test(t, func(t *testing.T) {
@@ -45,8 +44,7 @@ func TestAnIntervalIsAllThatAPowerCutTakes(t *testing.T) {
 	}
 }
 
-// Under SyncGroup a put that has returned is on the device, with the names of its files; one that says not to wait is not
-// (R-E-077).
+// Under SyncGroup a put that has returned is on the device, with the names of its files; one that says not to wait is not.
 func TestAcknowledgedUnderSyncGroupIsOnTheDevice(t *testing.T) {
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		disk := crashfs.New(memfs.New())

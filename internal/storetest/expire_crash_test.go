@@ -77,7 +77,7 @@ func wrongAfterCut(t *testing.T, image mappedfile.FS, dialect string, all map[st
 }
 
 // Power cuts at every step of a deletion: what the log still has is served whole, and no queue offset is given twice, also of
-// queues whose files were removed (R-G-18, R-E-077, R-E-078).
+// queues whose files were removed.
 func TestPowerCutsWhileExpiring(t *testing.T) {
 	for _, dialect := range []string{"4.9", "3.1"} {
 		t.Run(dialect, func(t *testing.T) {

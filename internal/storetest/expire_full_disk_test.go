@@ -16,7 +16,7 @@ import (
 )
 
 // A disk that is full to the last block, so that puts fail and the dispatch may stand still, is made room on by the rule that
-// forces deletion, puts go on, and the store is closed cleanly (R-G-17, R-E-038). However fast puts come, the dispatch is never
+// forces deletion, puts go on, and the store is closed cleanly. However fast puts come, the dispatch is never
 // so far behind that nothing can be deleted.
 func TestForcedDeletionMakesRoomOnAFullDisk(t *testing.T) {
 	const segment = 16384
@@ -61,7 +61,7 @@ func forcedDeletion(t *testing.T, segment, limit int64) {
 }
 
 // A dry run on a store that was killed, or that has a writer, lists what the writer would delete: the segment made ahead is not
-// the last one (R-G-19).
+// the last one.
 func TestDryRunDoesNotCountTheSegmentMadeAhead(t *testing.T) {
 	fsys := memfs.New()
 	o := small()

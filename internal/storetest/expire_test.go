@@ -138,8 +138,7 @@ func checkKeys(t *testing.T, s *rocketstore.Store, n int) {
 	require.Equal(t, have, found)
 }
 
-// What hangs on the log follows it: queues, index, minimum offsets; what a dry run lists is what goes (R-G-18, R-G-19,
-// R-E-045). The store is as trusted after a clean stop, and as whole after a kill, as without.
+// What hangs on the log follows it: queues, index, minimum offsets; what a dry run lists is what goes. The store is as trusted after a clean stop, and as whole after a kill, as without.
 func TestExpireCascades(t *testing.T) {
 	dir := golden.TempDir(t)
 	o := small()
@@ -220,7 +219,7 @@ func merged(all, now map[string]map[int64]int64) map[string]map[int64]int64 {
 }
 
 // A kill between any two steps of a deletion leaves a store that recovery takes as it is, and the rest follows with the
-// next run (R-G-18, R-E-073).
+// next run.
 func TestKillBetweenTheStepsOfDeletion(t *testing.T) {
 	dir := golden.TempDir(t)
 	var copies []string
@@ -260,7 +259,7 @@ func copyOf(all map[string]map[int64]int64) map[string]map[int64]int64 {
 }
 
 // Files of the state table and the redo log go with the messages they are about, never one with an open transaction whose
-// message is there; numbers and open transactions are the same after a clean stop and after a kill (R-B-61, R-B-62, R-B-52).
+// message is there; numbers and open transactions are the same after a clean stop and after a kill.
 func TestExpireKeepsOpenTransactionsOfTheStateTable(t *testing.T) {
 	t.Parallel()
 	for segments := range int64(4) {
@@ -417,7 +416,7 @@ func javaMinimum(units []golden.Unit, perFile, logMin int64) (first int64, files
 	return last.Index + 1, len(lists)
 }
 
-// Readers meet only whole messages or the new minimum while files go under them, and what they hold stays (R-E-006, R-B-63).
+// Readers meet only whole messages or the new minimum while files go under them, and what they hold stays.
 func TestReadersAndExpirySideBySide(t *testing.T) {
 	s, err := rocketstore.Open("", &rocketstore.Options{
 		FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40, MaxMapped: 16,

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// A damaged record ends the batch before it, and is an error of its own, after which the rest follows (R-E-036); with trust, that
+// A damaged record ends the batch before it, and is an error of its own, after which the rest follows; with trust, that
 // are only those whose damage is seen.
 func TestADamagedRecordEndsTheBatchBeforeIt(t *testing.T) {
 	const all, body, magic = 40, 10, 20 // of 40 records the body of one is damaged, and the magic of another

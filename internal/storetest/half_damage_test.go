@@ -13,7 +13,7 @@ import (
 )
 
 // Which transactions are open is said by the queues of the half and of the op topic. Whatever became of the files of either,
-// the log has them made again, so none that was ended is open and none that is open is forgotten (R-E-045, R-E-072).
+// the log has them made again, so none that was ended is open and none that is open is forgotten.
 func TestDamagedQueuesOfHalfAndOpTopicChangeNoTransaction(t *testing.T) {
 	t.Parallel()
 	for _, topic := range []string{"RMQ_SYS_TRANS_HALF_TOPIC", "RMQ_SYS_TRANS_OP_HALF_TOPIC"} {

@@ -202,7 +202,7 @@ func recordAt(t *testing.T, s *rocketstore.Store, offset int64) stored {
 	return stored{}
 }
 
-// Half, op and committed records are those that the real 4.9.7 and 5.3.3 wrote for the same messages (protocol.md 16, E1, E3).
+// Half, op and committed records are those that the real 4.9.7 and 5.3.3 wrote for the same messages.
 func TestHalfOpAndCommitRecordsAreTheRealOnes(t *testing.T) {
 	for version, line := range map[string]string{"4.9.7": "4.9", "5.3.3": "5.3"} {
 		t.Run(version, func(t *testing.T) {

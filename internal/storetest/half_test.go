@@ -44,7 +44,7 @@ func eachEngine(t *testing.T, f func(t *testing.T, line string)) {
 }
 
 // A commit delivers the message once, a rollback never, and a second end changes nothing; a restart of either kind neither.
-// What does not fit the prepared message has an error of its own (R-B-15, R-B-48, R-B-49, R-D-021).
+// What does not fit the prepared message has an error of its own.
 func TestTransactionsEndOnce(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		fsys := memfs.New()
@@ -114,7 +114,7 @@ func TestTransactionsEndOnce(t *testing.T) {
 	})
 }
 
-// A re-send of a committed message to its retry topic carries the marks of a transaction and is none (protocol.md E4).
+// A re-send of a committed message to its retry topic carries the marks of a transaction and is none.
 func TestRetriedTransactionIsAnOrdinaryMessage(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		s := inMemory(t, memfs.New(), line)
@@ -128,7 +128,7 @@ func TestRetriedTransactionIsAnOrdinaryMessage(t *testing.T) {
 }
 
 // DELAY has no meaning for a transaction, and its commit is not delayed: in 3.1 it stays in the bytes of both records
-// (protocol.md E2), a half message is stored without it (protocol.md 16).
+// , a half message is stored without it.
 func TestDelayOfATransactionIsIgnored(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		s := inMemory(t, memfs.New(), line)
@@ -172,7 +172,7 @@ func opBodies(t *testing.T, s *rocketstore.Store) []string {
 }
 
 // An answer for an older copy ends the newest one, and the message is delivered once; the original leaves the newest open
-// and delivers twice (protocol.md 16).
+// and delivers twice.
 func TestLateEndOfAnOlderCopyEndsTheNewest(t *testing.T) {
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "4.9")

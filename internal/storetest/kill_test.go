@@ -268,7 +268,7 @@ func physicals(t *testing.T, s *rocketstore.Store, key string) (offsets []int64)
 }
 
 // A process under load that is killed loses nothing that it acknowledged, whatever the flush policy, and comes back each time;
-// it is also killed while it recovers (R-E-083, R-E-077, R-E-078).
+// it is also killed while it recovers.
 func TestKilledProcessLosesNothingAcknowledged(t *testing.T) {
 	seed := *crashSeed
 	if seed == 0 {

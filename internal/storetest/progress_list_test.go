@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-func TestConsumersProgressIsListedAndForgotten(t *testing.T) { // R-F-08, R-G-34
+func TestConsumersProgressIsListedAndForgotten(t *testing.T) {
 	fsys := memfs.New()
 	o := &rocketstore.Options{FS: fsys, Sparse: true, SegmentSize: 1 << 20, QueueSegmentSize: 6000, IndexSlots: 100, IndexEntries: 400}
 	s, err := rocketstore.Open("", o)

@@ -14,7 +14,7 @@ import (
 )
 
 // A committed message that is sent back, or is dead, still carries the marks of its transaction and must come into its
-// queue (protocol.md E4), whichever way it is put.
+// queue, whichever way it is put.
 func TestMarksOfATransactionHideNothingThatIsSentBack(t *testing.T) {
 	const marks = "TRAN_MSG\x01true\x02PGROUP\x01PG\x02"
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {

@@ -82,7 +82,7 @@ func readQueues(t *testing.T, s *rocketstore.Store) map[string]map[int64]int64 {
 }
 
 // TestGoldenStoresOpenComplete opens each store that real RocketMQ wrote, for writing and for reading, and compares every
-// queue with the records of the log (R-E-066, R-E-068, R-E-070, R-E-071, R-E-077).
+// queue with the records of the log.
 func TestGoldenStoresOpenComplete(t *testing.T) {
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {

@@ -29,7 +29,7 @@ func secondRecord(t *testing.T, segment string) (at, size int64) {
 }
 
 // A blank in the middle of a file hides what lies behind it. It is damage when it does not state how much is left of the
-// file, and when a queue goes on in a later file where the hidden records end: nothing vanishes silently (R-E-067, R-E-071).
+// file, and when a queue goes on in a later file where the hidden records end: nothing vanishes silently.
 func TestABlankThatHidesRecordsIsDamage(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -72,7 +72,7 @@ func TestABlankThatHidesRecordsIsDamage(t *testing.T) {
 }
 
 // A blank that states what is left, and behind which no queue goes on, may be the original's, which leaves what it has cut: the
-// log ends there, and what lies behind it is told of (R-E-071).
+// log ends there, and what lies behind it is told of.
 func TestRecordsBehindAnHonestBlankAreToldOf(t *testing.T) {
 	dir, _ := filled(t, false)
 	files, err := os.ReadDir(filepath.Join(dir, "commitlog"))
@@ -157,7 +157,7 @@ func TestPlanAndOpenRefuseForTheSameReason(t *testing.T) {
 }
 
 // Damage at the very end of a queue can be passed over too; its queue offset is not given out again, and the next opening
-// changes nothing (R-E-071, R-E-078).
+// changes nothing.
 func TestDamageOfTheLastRecordOfAQueueCanBeSkipped(t *testing.T) {
 	dir := t.TempDir()
 	o := small()
@@ -194,7 +194,7 @@ func TestDamageOfTheLastRecordOfAQueueCanBeSkipped(t *testing.T) {
 }
 
 // A file that alone shows a size is taken for cut short where our note has another one. Without a note the error says which
-// file's length is impossible, and what was expected (R-E-008).
+// file's length is impossible, and what was expected.
 func TestALoneShortFileDoesNotShowTheSize(t *testing.T) {
 	for name, file := range map[string]string{
 		"log":         "commitlog/" + mappedfile.SegmentName(0),
@@ -230,7 +230,7 @@ func TestALoneShortFileDoesNotShowTheSize(t *testing.T) {
 	}
 }
 
-// A queue whose first file is gone is told of and made again (R-E-045, R-E-072).
+// A queue whose first file is gone is told of and made again.
 func TestAQueueWithoutItsFirstFileIsToldOf(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		dir, n := filled(t, clean)

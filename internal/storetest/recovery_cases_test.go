@@ -67,7 +67,7 @@ type expectation struct {
 	}
 }
 
-// TestCases opens each case's directory for writing and compares with what the case says (R-E-008, R-E-009, R-E-067 to R-E-071).
+// TestCases opens each case's directory for writing and compares with what the case says.
 func TestCases(t *testing.T) {
 	for _, id := range golden.Cases() {
 		t.Run(id, func(t *testing.T) {
@@ -261,7 +261,7 @@ func checkUntouched(t *testing.T, before, after map[string]golden.State, want *e
 	}
 }
 
-// TestCasePropertiesTooLong appends messages whose properties fit in characters but not in bytes (R-E-025).
+// TestCasePropertiesTooLong appends messages whose properties fit in characters but not in bytes.
 func TestCasePropertiesTooLong(t *testing.T) {
 	dir := golden.TempDir(t)
 	s := open(t, dir, &rocketstore.Options{SegmentSize: 1 << 20})

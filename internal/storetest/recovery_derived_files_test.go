@@ -76,8 +76,7 @@ func copyFile(t *testing.T, from, to string) {
 }
 
 // Whatever became of a queue's files, all that the log has is in its queue afterwards, after every kind of stop and however
-// little of the log is compared; a second opening finds nothing to mend; who only reads is given nothing wrong; and the plan says what is going to change
-// (R-E-045, R-E-066, R-E-072, R-E-073).
+// little of the log is compared; a second opening finds nothing to mend; who only reads is given nothing wrong; and the plan says what is going to change.
 func TestQueueFilesThatAreMissingOrNotTheirOwnAreMadeAgain(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -194,8 +193,7 @@ func indexFiles(t *testing.T, dir string) []string {
 	return files
 }
 
-// Whatever became of index files, all keys are found afterwards, once each, however little of the log is compared (R-E-058, R-E-059,
-// R-E-066).
+// Whatever became of index files, all keys are found afterwards, once each, however little of the log is compared.
 func TestIndexFilesThatAreMissingOrNotTheirOwnAreMadeAgain(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -318,7 +316,7 @@ func TestAUnitOfAnotherTopicIsNotServed(t *testing.T) {
 }
 
 // The place of a tags code may hold the address of a unit of the queue's extension. One where the extension has no unit, or
-// one with another tags code, is damage, and written again (R-E-048).
+// one with another tags code, is damage, and written again.
 func TestAnAddressThatIsNoneIsWrittenAgain(t *testing.T) {
 	for _, code := range []int64{math.MinInt64, math.MinInt64 + 20, math.MinInt32 - 1, math.MinInt64 + 1<<40} {
 		dir, _ := manyFiles(t, false)
@@ -335,8 +333,7 @@ func TestAnAddressThatIsNoneIsWrittenAgain(t *testing.T) {
 	}
 }
 
-// A blank over the last record leaves no unit of it, and no key; neither do damaged segments that are passed over whole (R-E-068,
-// R-E-071).
+// A blank over the last record leaves no unit of it, and no key; neither do damaged segments that are passed over whole.
 func TestWhatIsNoLongerInTheLogLeavesNoUnitAndNoKey(t *testing.T) {
 	for _, stop := range []string{"ours", "the original's", "killed"} {
 		for _, harm := range []string{"blank over the last record", "blank over the last record of a segment in the middle", "segment in the middle", "first segment"} {

@@ -15,7 +15,7 @@ import (
 )
 
 // Files of queues and index whose length is not that of the others are refused by name, and nothing is changed, unless it is
-// clear what they are: the last one of a queue, or an index file without a byte (R-E-008).
+// clear what they are: the last one of a queue, or an index file without a byte.
 func TestFilesOfOddLength(t *testing.T) {
 	const queue = "consumequeue/GoldenNormal/1/"
 	shape := &rocketstore.Options{IndexSlots: 100, IndexEntries: 400, HoldDelayed: true}
@@ -88,7 +88,7 @@ func TestIndexWithoutEntriesShowsNoShape(t *testing.T) {
 }
 
 // Damage of the log's very first record is damage like any other, with good records behind it, and no empty log: whoever
-// starts anew would throw them away (R-E-071).
+// starts anew would throw them away.
 func TestDamageOfTheFirstRecordIsNoEmptyLog(t *testing.T) {
 	for _, harm := range [][]byte{make([]byte, 8), []byte("whatever")} {
 		dir := golden.Unpack(t, "rocketmq-4.9.7/abort")

@@ -76,7 +76,7 @@ func TestErrorsNameTheStoreDirectory(t *testing.T) {
 	require.ErrorContains(t, err, filepath.Join(dir, "checkpoint"))
 }
 
-// The sizes that we noted count where no file shows any: another one is refused, and none means them (design.md 4.7).
+// The sizes that we noted count where no file shows any: another one is refused, and none means them.
 func TestNotedSizesHoldWhereNoFileShowsThem(t *testing.T) {
 	dir := golden.TempDir(t)
 	s := open(t, dir, small())

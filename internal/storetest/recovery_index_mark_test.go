@@ -16,7 +16,7 @@ import (
 
 // A kill does not cost the last index file: our last checkpoint noted a hash of the entries that were durable, and what fits it is
 // kept; slots, header and what came later are made again from there. What does not fit is made again from the log. All
-// keys are found either way, each once (R-E-058, R-E-066, R-E-068).
+// keys are found either way, each once.
 func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 	t.Parallel()
 	const slots, entries, noted, all = 50, 1000, 200, 260

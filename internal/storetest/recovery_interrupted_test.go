@@ -55,7 +55,7 @@ func leftBehind(t *testing.T, o *rocketstore.Options) *memfs.FS {
 }
 
 // A recovery that is cut off after any of its steps, by a kill or by a power cut, and run again leaves byte for byte what one
-// leaves that was not; and so does one whose context ends (R-E-073, R-E-079, R-B-60).
+// leaves that was not; and so does one whose context ends.
 func TestRecoveryInterruptedAnywhereEndsTheSame(t *testing.T) {
 	o := small()
 	o.SegmentSize, o.StateSegmentSize, o.RedoSegmentSize, o.FlushEvery, o.CheckpointEvery = 4096, 240, 200, time.Hour, time.Hour

@@ -23,7 +23,7 @@ import (
 // The tests here are of what broken directories found, one for each mended bug.
 
 // No checksum covers a record's queue offset. One that is more than the log has room for moves neither the record nor the
-// queue's end, and fills no disk, with queues and without (R-E-043, R-E-078).
+// queue's end, and fills no disk, with queues and without.
 func TestAWildQueueOffsetLeavesTheQueueAsItIs(t *testing.T) {
 	t.Parallel()
 	for _, wild := range []uint64{2000, 100_000, 10_000_000, 1 << 24, 1 << 48, 1<<48 + 1, math.MaxInt64, 1 << 63} {
@@ -51,7 +51,7 @@ func TestAWildQueueOffsetLeavesTheQueueAsItIs(t *testing.T) {
 }
 
 // What lies behind the units of a queue and is none is made zeros after a clean stop too, so that no other program comes
-// upon it (R-E-012, R-E-068).
+// upon it.
 func TestWhatIsNoUnitBehindAQueueIsMadeZeros(t *testing.T) {
 	for name, junk := range map[string][]byte{
 		"impossible units":    bytes.Repeat([]byte{0xFF}, 40),
@@ -78,7 +78,7 @@ func TestWhatIsNoUnitBehindAQueueIsMadeZeros(t *testing.T) {
 }
 
 // A table that the store needs and that cannot be read is a refusal, which planning foresees; it is never taken for an
-// empty one (R-E-064).
+// empty one.
 func TestADamagedTableIsARefusal(t *testing.T) {
 	h := newHarmed(t, "4.9", false)
 	const name = "config/consumerOffset.json"
@@ -100,7 +100,7 @@ func TestADamagedTableIsARefusal(t *testing.T) {
 }
 
 // What the redo log says of records that a gap took away holds: an ended transaction stays ended, whether its own message or
-// its end is gone, and one whose message is gone is not open; after a kill as after a clean stop (R-B-50, R-B-55, R-E-009).
+// its end is gone, and one whose message is gone is not open; after a kill as after a clean stop.
 func TestEndedTransactionsStayEndedWhenAGapTakesTheirEnds(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		o := small()
@@ -143,7 +143,7 @@ func TestEndedTransactionsStayEndedWhenAGapTakesTheirEnds(t *testing.T) {
 }
 
 // A record of the state table that cannot be right is made again after a clean stop too, also one of an ended transaction:
-// the original would end there and hand out the numbers behind it again (R-B-53, R-B-58).
+// the original would end there and hand out the numbers behind it again.
 func TestARecordOfTheStateTableThatCannotBeRightIsMadeAgain(t *testing.T) {
 	h := newHarmed(t, "3.1", true)
 	remove(t, h.path("config/rocketstore.json"))
@@ -159,7 +159,7 @@ func TestARecordOfTheStateTableThatCannotBeRightIsMadeAgain(t *testing.T) {
 	require.Equal(t, whole, mended)
 }
 
-// A commit or rollback that names no message makes no transaction, and a wild number does not fill the disk (R-B-50, R-B-52).
+// A commit or rollback that names no message makes no transaction, and a wild number does not fill the disk.
 func TestEndsOfNoMessageAndWildNumbersDoNoHarm(t *testing.T) {
 	h := newHarmed(t, "3.1", false)
 	h.raw(t, commitlog.Record{Topic: []byte("T"), SysFlag: message.FlagRollback, QueueOffset: 1, PreparedTransactionOffset: -1, Properties: []byte("PGROUP\x01g\x02")})
@@ -175,8 +175,7 @@ func TestEndsOfNoMessageAndWildNumbersDoNoHarm(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// An index file whose header is damaged is made again, whatever the header says, after a clean stop as after a kill (R-E-058,
-// R-E-066).
+// An index file whose header is damaged is made again, whatever the header says, after a clean stop as after a kill.
 func TestAnIndexWithADamagedHeaderIsMadeAgain(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		h := newHarmed(t, "4.9", clean)
@@ -197,7 +196,7 @@ func TestAnIndexWithADamagedHeaderIsMadeAgain(t *testing.T) {
 }
 
 // A gap may be followed by nothing but the segment that was made ahead: by choice the log and its queues go on behind what is lost, and
-// no offset is given out twice, now and after the next kill (R-E-009, R-E-073, R-E-078).
+// no offset is given out twice, now and after the next kill.
 func TestTheLogGoesOnBehindAGapWithNothingBehindIt(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		dir, _ := filled(t, true)

@@ -79,7 +79,7 @@ func numbersAsPut(t *testing.T, s *rocketstore.Store, put []rocketstore.PutResul
 }
 
 // A damaged unit of the redo log, before the place where recovery's walk begins, is found: the redo log is made again from the
-// whole log, and no open transaction is lost, renumbered or made up (R-B-50, R-B-54, R-B-57).
+// whole log, and no open transaction is lost, renumbered or made up.
 func TestDamagedRedoUnitBeforeTheWalkLosesNoTransaction(t *testing.T) {
 	fsys, put, plain := longAfterTransactions(t)
 	s := reopened(t, fsys)
@@ -132,8 +132,7 @@ func TestMissingRedoFilesLoseNoTransaction(t *testing.T) {
 	}
 }
 
-// And so are they when the log no longer begins at 0, with what the redo log had of the deleted segments there or not (R-B-50,
-// R-B-61).
+// And so are they when the log no longer begins at 0, with what the redo log had of the deleted segments there or not.
 func TestMissingRedoFilesOfALogThatBeginsLaterLoseNoTransaction(t *testing.T) {
 	for name, files := range map[string][]int64{
 		"those of the deleted segment": {0}, "the first of the log": {0, 200, 400, 600}, "most": {0, 200, 400, 600, 800, 1000, 1200},
@@ -164,7 +163,7 @@ func TestMissingRedoFilesOfALogThatBeginsLaterLoseNoTransaction(t *testing.T) {
 }
 
 // A prepared message whose body is damaged, before the walk, is left out of the table and told; the store opens, and the
-// others keep their numbers (R-B-55).
+// others keep their numbers.
 func TestDamagedPreparedMessageBeforeTheWalkIsToldAndLeftOut(t *testing.T) {
 	fsys, put, _ := longAfterTransactions(t)
 	overwrite(t, fsys, path.Join(recovery.CommitLogDir, mappedfile.SegmentName(0)), put[1].PhysicalOffset+88, []byte{0x5a})
@@ -176,7 +175,7 @@ func TestDamagedPreparedMessageBeforeTheWalkIsToldAndLeftOut(t *testing.T) {
 }
 
 // Damage that is passed over leaves a redo log without a unit for what stands for the lost bytes: the next opening finds all as it is,
-// and the transactions are those of the records that are left (R-E-071, R-E-073, R-B-57).
+// and the transactions are those of the records that are left.
 func TestSecondOpeningAfterSkipChangesNothingOfTransactions(t *testing.T) {
 	for name, hurt := range map[string][]int{"plain messages": {3, 30}, "the last one too": {3, 59}, "prepared ones": {62, 64}, "an end": {85}} {
 		t.Run(name, func(t *testing.T) {

@@ -44,7 +44,7 @@ func TestQueuesMadeAgainAreTheRealOnes(t *testing.T) {
 	}
 }
 
-// The checkpoint claims only what is durable in every queue: when one cannot be synced it stays as it was (R-E-062).
+// The checkpoint claims only what is durable in every queue: when one cannot be synced it stays as it was.
 func TestCheckpointClaimsOnlyWhatIsDurable(t *testing.T) {
 	fsys := crashfs.New(memfs.New())
 	o := small()
@@ -75,7 +75,7 @@ func TestCheckpointClaimsOnlyWhatIsDurable(t *testing.T) {
 }
 
 // A log that ends with a blank goes on in the next segment; the original goes back before the blank and may write over it.
-// Behind the blank's header lie zeros, not bytes of other messages (R-E-023).
+// Behind the blank's header lie zeros, not bytes of other messages.
 func TestLogThatEndsWithABlankGoesOnInTheNextSegment(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		dir := golden.TempDir(t)

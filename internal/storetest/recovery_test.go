@@ -71,7 +71,7 @@ func writeAt(t *testing.T, name string, offset int64, b []byte) {
 	require.NoError(t, f.Close())
 }
 
-// Whatever became of the derived files, they are made again from the log, after either kind of stop (R-E-066, R-E-068).
+// Whatever became of the derived files, they are made again from the log, after either kind of stop.
 func TestDerivedFilesAreMadeAgain(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -132,7 +132,7 @@ func TestDerivedFilesAreMadeAgain(t *testing.T) {
 	}
 }
 
-// A torn record at the end is cut and reported, the rest kept; the cut leaves zeros (R-E-012, R-E-070).
+// A torn record at the end is cut and reported, the rest kept; the cut leaves zeros.
 func TestTornTailIsCut(t *testing.T) {
 	dir, n := filled(t, false)
 	s := open(t, dir, &rocketstore.Options{ReadOnly: true})
@@ -153,7 +153,7 @@ func TestTornTailIsCut(t *testing.T) {
 	require.Equal(t, make([]byte, 4096-last%4096), b[last%4096:])
 }
 
-// Damage in the middle is refused and nothing changed; by choice the log is cut there and the rest kept aside (R-E-071).
+// Damage in the middle is refused and nothing changed; by choice the log is cut there and the rest kept aside.
 func TestDamageInTheMiddleNeedsAChoice(t *testing.T) {
 	dir, _ := filled(t, false)
 	segment := filepath.Join(dir, "commitlog", mappedfile.SegmentName(4096))
@@ -190,7 +190,7 @@ func TestDamageInTheMiddleNeedsAChoice(t *testing.T) {
 }
 
 // By choice damage is passed over: all good records stay, the damaged bytes are kept aside, and every later opening finds
-// its way (R-E-071).
+// its way.
 func TestDamageCanBeSkipped(t *testing.T) {
 	for _, harm := range []struct {
 		name   string
@@ -240,7 +240,7 @@ func TestDamageCanBeSkipped(t *testing.T) {
 	}
 }
 
-// Recovery twice gives the same bytes (R-E-073).
+// Recovery twice gives the same bytes.
 func TestRecoveryIsIdempotent(t *testing.T) {
 	dir, _ := filled(t, false)
 	require.NoError(t, open(t, dir, nil).Abandon())
@@ -253,7 +253,7 @@ func TestRecoveryIsIdempotent(t *testing.T) {
 	require.Len(t, second, len(first))
 }
 
-// Only one writer; a reader needs no lock, and changes nothing (R-E-014, R-E-015).
+// Only one writer; a reader needs no lock, and changes nothing.
 func TestOneWriterAndReadersThatTouchNothing(t *testing.T) {
 	dir, n := filled(t, true)
 	s := open(t, dir, nil)

@@ -147,8 +147,7 @@ func TestDamagedNumberInAReplicasFeedDoesNotStopTheDispatch(t *testing.T) {
 	require.Len(t, openSet(t, s), 3)
 }
 
-// A late commit that carries the number which the original gave out twice delivers its message once and closes its record
-// (R-B-66 to R-B-68).
+// A late commit that carries the number which the original gave out twice delivers its message once and closes its record.
 func TestLateCommitWithAnOldNumberClosesItsRecord(t *testing.T) {
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "3.1")

@@ -113,7 +113,7 @@ func TestZeroRetentionDeletesNothing(t *testing.T) {
 	})
 }
 
-// Files go when they are old enough and the hour has come, the one that is written never (R-G-17).
+// Files go when they are old enough and the hour has come, the one that is written never.
 func TestAgedFilesGoAtTheirHours(t *testing.T) {
 	t.Parallel()
 	type look struct {
@@ -187,7 +187,7 @@ func TestDeletionStopsAtAFileThatIsNotDue(t *testing.T) {
 	})
 }
 
-// A round deletes so many files, so far apart, and rounds are so far apart; the first one comes after a minute (R-G-17).
+// A round deletes so many files, so far apart, and rounds are so far apart; the first one comes after a minute.
 func TestRoundsAndTheirFiles(t *testing.T) {
 	r := rocketstore.Retention{MaxBytes: 2 * segmentSize, FilesPerRound: 4, Interval: time.Second, Every: 20 * time.Second}
 	age(t, 1, r, func(t *testing.T, a *aging) {
@@ -216,7 +216,7 @@ func TestRoundsAndTheirFiles(t *testing.T) {
 	})
 }
 
-// The disk's rules (R-G-17): above the first ratio aged files go at any hour, above the second all do until it is below,
+// The disk's rules: above the first ratio aged files go at any hour, above the second all do until it is below,
 // above the third puts are refused until there is room.
 func TestDiskRules(t *testing.T) {
 	type look struct {
@@ -295,7 +295,7 @@ func TestUnknownDiskUsageTurnsItsRulesOff(t *testing.T) {
 }
 
 // Queues whose messages are all gone lose their files once an hour, and go on at their old offset; those of the delay
-// service stay (R-G-21, R-E-027).
+// service stay.
 func TestQueuesWithoutMessagesAreRemovedHourly(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		r := rocketstore.Retention{MaxBytes: 3 * segmentSize, KeepQueues: keep}

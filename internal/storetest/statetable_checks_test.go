@@ -116,8 +116,7 @@ func stats(t *testing.T, s *rocketstore.Store) rocketstore.CheckStats {
 }
 
 // Each state table file has one schedule: its first round comes 60 s after it is first seen, then one every 60 s. A
-// question says who, which and where, and carries the bytes of the log; one that was answered is not asked again (R-B-25,
-// R-B-26, R-B-30, R-B-40, R-B-45).
+// question says who, which and where, and carries the bytes of the log; one that was answered is not asked again.
 func TestStateTableIsCheckedEveryMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -157,7 +156,7 @@ func TestStateTableIsCheckedEveryMinute(t *testing.T) {
 		require.EqualValues(t, 24, st.Asked)
 		require.Equal(t, rocketstore.CheckRun{
 			File: "transaction/statetable/00000000000000000240", Began: time.Now().UnixMilli(), Open: 2, Walked: 3, Total: 3, Asked: 2,
-		}, st.Last[1]) // R-B-36
+		}, st.Last[1])
 		require.NoError(t, s.Close(t.Context()))
 		pass(time.Hour)
 		require.Empty(t, n.take())
@@ -192,7 +191,7 @@ func TestReopenedStoreChecksEachTransactionOnce(t *testing.T) {
 }
 
 // A slave checks nothing, nor does a store where checks are switched off; both are asked at each round, so that a promoted
-// slave begins (R-B-28, R-B-29).
+// slave begins.
 func TestSlaveAndSwitchAreAskedAtEachRound(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -257,8 +256,7 @@ func TestRoundEndsAtTheFirstYoungTransaction(t *testing.T) {
 	}
 }
 
-// A full file that a whole round found without an open transaction loses its schedule; one that is not full keeps it
-// (R-B-34).
+// A full file that a whole round found without an open transaction loses its schedule; one that is not full keeps it.
 func TestFinishedFileLosesItsSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -284,7 +282,7 @@ func TestFinishedFileLosesItsSchedule(t *testing.T) {
 	})
 }
 
-// A round asks a bounded number of questions, and the next one goes on behind them, so that none waits for ever (R-B-38).
+// A round asks a bounded number of questions, and the next one goes on behind them, so that none waits for ever.
 func TestQuestionsOfOneRoundAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -300,7 +298,7 @@ func TestQuestionsOfOneRoundAreBounded(t *testing.T) {
 }
 
 // An error of one question is counted, and the walk goes on; so is a group of which nobody is there, and a message without
-// a group (R-B-35, R-B-41, R-B-55). A checker that does not return is given up after 3 s.
+// a group. A checker that does not return is given up after 3 s.
 func TestFailedQuestionsDoNotEndTheRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -333,7 +331,7 @@ func TestFailedQuestionsDoNotEndTheRound(t *testing.T) {
 }
 
 // An answer may come from within the question, and then closes the transaction; so do commits, and the round meets no
-// lock (R-B-18).
+// lock.
 func TestCheckerMayAnswerAtOnce(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -356,7 +354,7 @@ func TestCheckerMayAnswerAtOnce(t *testing.T) {
 }
 
 // The state table has no limit of questions by itself; one that is asked for is counted in memory, and what was given up
-// stays open (R-B-39).
+// stays open.
 func TestStateTableCountsQuestionsInMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys, n := memfs.New(), newNotebook()
@@ -379,7 +377,7 @@ func TestStateTableCountsQuestionsInMemory(t *testing.T) {
 	})
 }
 
-// An open transaction whose message went with a segment of the log is counted and passed over (R-B-43).
+// An open transaction whose message went with a segment of the log is counted and passed over.
 func TestTransactionWithoutItsMessageIsAnOrphan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys, n := memfs.New(), newNotebook()
@@ -407,7 +405,7 @@ func TestChecksOptionsAreChecked(t *testing.T) {
 	require.ErrorContains(t, err, "Checks.InFlight is -2")
 }
 
-// A Checker that panics costs the question at which it does, and neither those behind it nor the process (R-B-35).
+// A Checker that panics costs the question at which it does, and neither those behind it nor the process.
 func TestPanicOfTheCheckerIsAFailedQuestion(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {

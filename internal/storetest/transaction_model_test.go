@@ -175,7 +175,7 @@ func (m *transactionModel) check(*rapid.T) {
 }
 
 // Whatever is prepared, ended, checked, killed and reopened in whatever order: what is open is what the log says, each
-// commit is in its queue once, and in a state table each number is for ever (R-B-50 to R-B-52, R-B-60).
+// commit is in its queue once, and in a state table each number is for ever.
 func TestTransactionsFollowTheModel(t *testing.T) {
 	t.Parallel()
 	eachEngine(t, func(t *testing.T, line string) {
@@ -222,7 +222,7 @@ func cutWorkload(s *rocketstore.Store, rnd *rand.Rand) error {
 }
 
 // After a power cut at any moment, with any part of what was not synced on the disk, the open transactions are those that
-// the log that is left leaves open (R-B-57).
+// the log that is left leaves open.
 func TestPowerCutsLeaveTheOpenSetOfTheLog(t *testing.T) {
 	seed := *txSeed
 	if seed == 0 {
@@ -288,7 +288,7 @@ func TestProgressIsNotStoredAheadOfTheLog(t *testing.T) {
 
 func checkImage(t *testing.T, fsys mappedfile.FS, line string, image uint64) {
 	t.Helper()
-	for range 2 { // a recovery that was itself killed changes nothing (R-B-60)
+	for range 2 { // a recovery that was itself killed changes nothing
 		o := small()
 		o.FS, o.Dialect, o.HoldDelayed, o.NoIndex = fsys, line, true, true
 		o.StateSegmentSize, o.RedoSegmentSize = 240, 200
@@ -376,7 +376,7 @@ func TestEndsAndChecksMayMeet(t *testing.T) {
 }
 
 // The log's first files may be deleted while transactions in them are ended and checked: what is left open afterwards is what
-// the rest of the log leaves open (R-B-18, R-B-61 to R-B-63).
+// the rest of the log leaves open.
 func TestEndsChecksAndDeletionMayMeet(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		fsys, n := memfs.New(), newNotebook()

@@ -21,7 +21,7 @@ func openSet(t *testing.T, s *rocketstore.Store) []golden.OpenTransaction {
 }
 
 // TestGoldenTransactionsKeepTheirNumbers opens the 3.1.4 stores and finds every open transaction under the number that its
-// message carries, whatever the original made of it (R-B-50 to R-B-58, R-B-66).
+// message carries, whatever the original made of it.
 func TestGoldenTransactionsKeepTheirNumbers(t *testing.T) {
 	for _, name := range golden.Names("3.1.4") {
 		t.Run(filepath.Base(name), func(t *testing.T) {

@@ -1,0 +1,67 @@
+package mappedfile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+)
+
+// copiesOnWrite reports whether f is on a file system that needs new blocks to overwrite old ones, such as btrfs.
+// Reserving blocks does not protect writes there: any write can find the disk full.
+func copiesOnWrite(f File) bool {
+	c, ok := f.(interface{ CopiesOnWrite() bool })
+	return ok && c.CopiesOnWrite()
+}
+
+// WriteFault explains the error of a write to a mapping of f that is size bytes long. A copy-on-write file system
+// reports a full disk as a fault. If the file is on one and still has its length, the result matches syscall.ENOSPC as
+// well as [ErrFault], and the write may be repeated. Other errors are returned unchanged.
+func WriteFault(f File, size int64, err error) error {
+	if !errors.Is(err, ErrFault) || !copiesOnWrite(f) {
+		return err
+	}
+	if have, sizeErr := f.Size(); sizeErr != nil || have < size {
+		return err
+	}
+	return fmt.Errorf("%w: on a copy-on-write file system this usually means: %w", err, syscall.ENOSPC)
+}
+
+// writeAtEnd is write for an append at off. It erases what a full disk let through of a failed write.
+func (q *Queue) writeAtEnd(s *segment, b []byte, off int64, head int) error {
+	err := q.write(s, b, off-s.start, head)
+	if err != nil && errors.Is(err, syscall.ENOSPC) {
+		q.tornEnd = off + int64(len(b))
+		_ = q.eraseTorn() // the next append and Close try again
+	}
+	return err
+}
+
+// eraseTorn zeroes the remains of a failed append, which a shorter append would leave after the end. It writes only
+// pages that hold something. The caller holds mu.
+func (q *Queue) eraseTorn() error {
+	at := q.written.Load()
+	if s := q.find(at); s != nil && at < q.tornEnd {
+		h, err := s.acquire()
+		if err != nil {
+			return err
+		}
+		defer h.release()
+		page := make([]byte, PageSize)
+		for pos, end := at-s.start, min(q.tornEnd, s.end())-s.start; pos < end; {
+			b := page[:min(PageSize-pos%PageSize, end-pos)]
+			if _, err := h.file.ReadAt(b, pos); err != nil {
+				return err
+			}
+			if slices.Max(b) != 0 {
+				clear(b)
+				if err := q.write(s, b, pos, 0); err != nil {
+					return err
+				}
+			}
+			pos += int64(len(b))
+		}
+	}
+	q.tornEnd = 0
+	return nil
+}
