@@ -42,7 +42,7 @@ func killedOnFullDisk(t *testing.T, dialect string, records int, ahead bool) {
 	}
 	for i := range records {
 		require.NoError(t, put())
-		if i%5 == 4 && dialect != "3.1" { // whose state table is made again, which takes room
+		if i%5 == 4 && dialect != "3.1" { // 3.1 rebuilds its state table, which needs space
 			p, err := message.NewProperties("TRAN_MSG", "true", "PGROUP", "producers", "UNIQ_KEY", strconv.Itoa(i))
 			require.NoError(t, err)
 			_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("prepared"), Properties: p})
@@ -70,7 +70,7 @@ func killedOnFullDisk(t *testing.T, dialect string, records int, ahead bool) {
 	expired, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 	require.NoError(t, err)
 	require.NotEmpty(t, expired.Files)
-	time.Sleep(time.Second) // in the bubble: the dispatch has tried again
+	time.Sleep(time.Second) // fake clock: the dispatch has tried again
 	require.NoError(t, put())
 	res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "T", Offset: int64(acknowledged)})
 	require.NoError(t, err)

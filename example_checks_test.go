@@ -18,7 +18,7 @@ func (a asker) Check(_ context.Context, r rocketstore.CheckRequest) error {
 	return nil
 }
 
-// The producer of a transaction that it left open is asked.
+// The store asks the producer about a transaction that it left open.
 func ExampleChecker() {
 	a := asker{make(chan string)}
 	s, err := rocketstore.Open("", &rocketstore.Options{

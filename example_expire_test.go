@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Old messages go by hand: first what would go, then for good.
+// Delete old messages on request: first as a dry run, then for real.
 func ExampleStore_Expire() {
 	ctx := context.Background()
 	store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 4096, NoIndex: true})

@@ -61,7 +61,7 @@ func ExampleStore_Report() {
 	if _, err := store.Put(context.Background(), &message.Message{Topic: "Orders", Body: []byte("kept")}); err != nil {
 		log.Fatal(err)
 	}
-	if err := store.Abandon(); err != nil { // as the death of the process
+	if err := store.Abandon(); err != nil { // as if the process had died
 		log.Fatal(err)
 	}
 	if store, err = rocketstore.Open("", o); err != nil {

@@ -1,4 +1,4 @@
 package rocketstore
 
-// DropAhead removes the log file that was made ahead.
+// DropAhead removes the preallocated segment.
 func (s *Store) DropAhead() (bool, error) { return s.log.Queue().DropAhead() }

@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// allocsOf gives the allocations of one call of f, those of the background included, on average and rounded down: what a
-// thousand calls allocate together, as growing tables do, is none.
+// allocsOf returns the average allocations per call of f, including the background. It rounds down, so rare table
+// growth does not count.
 func allocsOf(f func()) float64 {
 	for range 2000 { // pools and tables warm up
 		f()
@@ -38,7 +38,7 @@ func TestPutsGetsAndTransactionsAllocateNothing(t *testing.T) {
 	for _, size := range []int{0, 128, 4 << 10} {
 		for _, policy := range []commitlog.SyncPolicy{commitlog.SyncInterval, commitlog.SyncGroup} {
 			if policy == commitlog.SyncGroup && size != 128 {
-				continue // the disk is waited for
+				continue // each put waits for the disk
 			}
 			s := open(t, golden.TempDir(t), &rocketstore.Options{SegmentSize: 64 << 20, IndexSlots: 1 << 16, IndexEntries: 1 << 16, Sync: policy, Sparse: true})
 			p, err := message.NewProperties(message.PropertyTags, "tag", message.PropertyKeys, "key another", message.PropertyUniqueKey, "7F0000013E445FFD2B27949CC9BD0125")
@@ -77,7 +77,7 @@ func TestPutsGetsAndTransactionsAllocateNothing(t *testing.T) {
 	}
 }
 
-// counter counts questions, and tells when many were asked.
+// counter counts questions and signals when enough were asked.
 type counter struct {
 	asked atomic.Int64
 	on    atomic.Bool
@@ -91,8 +91,7 @@ func (c *counter) Check(context.Context, rocketstore.CheckRequest) error {
 	return nil
 }
 
-// A step of the check-back allocates nothing: what a round of 1000 questions allocates is its own, less than one for ten of
-// them.
+// A question allocates nothing. A round of 1000 questions may allocate less than 100 times for its own use.
 func TestCheckBackStepsAllocateNothing(t *testing.T) {
 	c := &counter{round: make(chan struct{})}
 	s := open(t, golden.TempDir(t), &rocketstore.Options{

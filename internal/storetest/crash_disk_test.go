@@ -16,11 +16,11 @@ import (
 type call struct {
 	op   crashfs.Op
 	name string
-	n    int  // of an msync: its length, which a hook may change
+	n    int  // length of an msync, which a hook may change
 	skip bool // set by a hook: claim success and do nothing
 }
 
-// hooked is a file layer that shows each changing operation to its hooks before it is done.
+// hooked is a file system that passes each changing operation to its hooks first.
 type hooked struct {
 	mappedfile.FS
 	hooks   []func(*call)
@@ -77,7 +77,7 @@ func (h *hooked) SyncDir(name string) error {
 	return h.FS.SyncDir(name)
 }
 
-// SyncAll is what mappedfile.SyncAll asks for first.
+// SyncAll is the method that mappedfile.SyncAll prefers.
 func (h *hooked) SyncAll() error {
 	if h.see(crashfs.OpSyncAll, ".", 0).skip {
 		return nil
@@ -138,17 +138,17 @@ func (m *hookedMapping) SyncRange(off, n int) error {
 	return m.Mapping.SyncRange(off, c.n)
 }
 
-// kind of goroutine.
+// kind is the role of a goroutine.
 type kind int
 
 const (
 	foreground kind = iota // the test itself, and the delay service
-	ahead                  // makes segments ahead, and writes staged bytes
+	ahead                  // preallocates segments and writes staged bytes
 	dispatcher
 )
 
-// whose tells the kind of the calling goroutine by the function that it began with.
-func whose() kind {
+// callerKind finds the kind of the calling goroutine in its stack.
+func callerKind() kind {
 	var pcs [64]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for {
@@ -165,17 +165,17 @@ func whose() kind {
 	}
 }
 
-// turns gives the store's background its turn at the disk, so that the same seed gives the same order of operations: in a
-// synctest bubble a sleep of any length ends only when all others are idle, and of two the shorter one first.
+// turns orders the disk operations of the store's goroutines, so that a seed replays exactly. In a synctest bubble, a
+// sleep ends only when all other goroutines are idle, and the shortest sleep ends first.
 type turns struct {
 	dispatcherFirst bool
 	staged          bool
 }
 
 func (t turns) hook(c *call) {
-	switch k := whose(); {
+	switch k := callerKind(); {
 	case k == foreground && c.op == crashfs.OpAllocate && strings.HasPrefix(c.name, "commitlog/") && !t.staged:
-		// The first append after opening has just woken the one who makes segments ahead, and may need the next one at once.
+		// The first append has just woken the preallocating goroutine, and may need the next segment at once.
 		time.Sleep(time.Millisecond)
 	case k == foreground:
 	case (k == dispatcher) == t.dispatcherFirst:

@@ -40,11 +40,11 @@ func smallHistories() []smallHistory {
 	}
 }
 
-// few is how many images of a cut are looked at, and every which cut, unless the flag says more.
+// few is the default number of images per cut, and the default distance between cuts.
 const few = 3
 
-// subsetsOf does a small history, cuts the power after so many steps and goes through the states of the disk. It says how
-// many steps the whole history has.
+// subsetsOf runs a small history, cuts the power at a step and examines the possible disk states. It returns the number
+// of steps in the whole history.
 func (s *smallHistory) subsetsOf(t *testing.T, cut int) (steps int, n tally, err error) {
 	err = bubble(t, func() error {
 		h := newHistory(7)
@@ -65,8 +65,7 @@ func (s *smallHistory) subsetsOf(t *testing.T, cut int) (steps int, n tally, err
 	return steps, n, err
 }
 
-// Of small histories the power is cut after every single step, and all states of the disk are looked at, or as many as
-// the flag says.
+// Small histories lose power after each step. The flag sets how many of the possible disk states are examined.
 func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
 	t.Parallel()
 	for _, s := range smallHistories() {
@@ -88,7 +87,7 @@ func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
 	}
 }
 
-// The same seed gives the same operations on the disk in the same order, and the same images, so that a failure replays.
+// The same seed produces the same disk operations and images, so that a failure can be replayed.
 func TestCrashImagesReplay(t *testing.T) {
 	for seed := uint64(1); seed <= 20; seed++ {
 		var did [2]string

@@ -24,13 +24,13 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// tally counts what was looked at.
+// tally counts what was examined.
 type tally struct {
 	images      int // disks opened and checked
-	interrupted int // of these, after a recovery that was cut off by another power cut
+	interrupted int // images whose recovery was interrupted by another power cut
 	refused     map[string]int
 	records     int // in the logs of all images
-	aside       int // records that were whole but behind a missing one, and found in lost+found
+	aside       int // intact records after a missing record, found in lost+found
 }
 
 func (n *tally) add(o tally) {
@@ -67,7 +67,7 @@ func (h *history) examine(disk mappedfile.FS) error {
 	m, opts := *h.model, h.opts
 	opts.FS, opts.HoldDelayed = disk, true
 	h.tally.images++
-	seen, err := onlyRead(opts)
+	seen, err := checkReadOnly(opts)
 	if err != nil {
 		return fmt.Errorf("opened for reading: %w", err)
 	}
@@ -80,8 +80,8 @@ func (h *history) examine(disk mappedfile.FS) error {
 	return h.afterwards(&opts, &m)
 }
 
-// onlyRead opens the store for reading, which shows the log that recovery is going to make, and changes nothing.
-func onlyRead(o rocketstore.Options) ([]commitlog.Record, error) {
+// checkReadOnly checks that a read-only store shows the log that recovery will produce, and changes nothing.
+func checkReadOnly(o rocketstore.Options) ([]commitlog.Record, error) {
 	before, err := diskContents(o.FS)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func onlyRead(o rocketstore.Options) ([]commitlog.Record, error) {
 	return log, err
 }
 
-// examineInterrupted does that with another power cut in the middle of the recovery; fresh gives the disk before it.
+// examineInterrupted is examine with a second power cut during recovery. fresh returns the disk before recovery.
 func (h *history) examineInterrupted(fresh func() mappedfile.FS, seed uint64) error {
 	m, opts := *h.model, h.opts
 	opts.HoldDelayed = true
@@ -140,7 +140,7 @@ func (h *history) examineInterrupted(fresh func() mappedfile.FS, seed uint64) er
 	return h.afterwards(&opts, &m)
 }
 
-// afterwards wants a recovered store to stay as it is and to go on.
+// afterwards checks that a recovered store is stable and accepts new work.
 func (h *history) afterwards(o *rocketstore.Options, m *model) error {
 	h.tally.records += len(m.records)
 	if err := recoverAgain(o, m); err != nil {
@@ -151,7 +151,7 @@ func (h *history) afterwards(o *rocketstore.Options, m *model) error {
 			return err
 		}
 	}
-	return goOn(o, m)
+	return checkContinues(o, m)
 }
 
 func (h *history) examineDisk(o *rocketstore.Options, m *model) error {
@@ -173,12 +173,11 @@ func (h *history) examineDisk(o *rocketstore.Options, m *model) error {
 	if err = errors.Join(err, s.Abandon()); err != nil {
 		return err
 	}
-	return h.keptAside(o, before, len(log))
+	return h.checkLostAndFound(o, before, len(log))
 }
 
-// keptAside wants every record that was whole on the disk but is not in the recovered log, since something before it was
-// missing, to be in lost+found.
-func (h *history) keptAside(o *rocketstore.Options, before map[string]string, kept int) error {
+// checkLostAndFound checks that lost+found holds every intact record that recovery cut off after a missing record.
+func (h *history) checkLostAndFound(o *rocketstore.Options, before map[string]string, kept int) error {
 	after, err := diskContents(o.FS)
 	if err != nil {
 		return err
@@ -189,7 +188,7 @@ func (h *history) keptAside(o *rocketstore.Options, before map[string]string, ke
 			aside.WriteString(b)
 		}
 	}
-	for i := kept; i < len(h.model.records) && h.skew == 0; i++ { // older than what is before it, it may be left over
+	for i := kept; i < len(h.model.records) && h.skew == 0; i++ { // older than its predecessor, so it may be stale
 		r := &h.model.records[i]
 		raw := string(r.AppendTo(nil))
 		segment, at := mappedfile.SegmentName(r.PhysicalOffset-r.PhysicalOffset%o.SegmentSize), r.PhysicalOffset%o.SegmentSize
@@ -203,7 +202,7 @@ func (h *history) keptAside(o *rocketstore.Options, before map[string]string, ke
 	return nil
 }
 
-// deliverAll lets the time pass in which all delayed messages are delivered, and wants each of them to be, at the least once.
+// deliverAll advances the clock and checks that every delayed message is delivered at least once.
 func deliverAll(o *rocketstore.Options, m *model) error {
 	opts := *o
 	opts.HoldDelayed = false
@@ -211,7 +210,7 @@ func deliverAll(o *rocketstore.Options, m *model) error {
 	if err != nil {
 		return err
 	}
-	time.Sleep(time.Minute) // in the bubble
+	time.Sleep(time.Minute) // fake clock
 	more, err := readLog(s, m.end())
 	if err == nil {
 		m.time = true
@@ -232,7 +231,7 @@ func deliverAll(o *rocketstore.Options, m *model) error {
 	return nil
 }
 
-// recoverAgain wants a second recovery to change not a byte.
+// recoverAgain checks that a second recovery changes nothing.
 func recoverAgain(o *rocketstore.Options, m *model) error {
 	first, err := diskContents(o.FS)
 	if err != nil {
@@ -259,7 +258,7 @@ func recoverAgain(o *rocketstore.Options, m *model) error {
 	return nil
 }
 
-// shorten leaves out the zeros at the end.
+// shorten drops trailing zeros.
 func shorten(s string) string {
 	end := len(s)
 	for end > 0 && s[end-1] == 0 {
@@ -268,7 +267,7 @@ func shorten(s string) string {
 	return s[:end]
 }
 
-// diskContents gives the bytes of all files.
+// diskContents returns the bytes of all files.
 func diskContents(fsys mappedfile.FS) (map[string]string, error) {
 	files := make(map[string]string)
 	var walk func(dir string) error
@@ -307,9 +306,9 @@ func diskContent(fsys mappedfile.FS, name string) (_ string, err error) {
 	return string(b), err
 }
 
-// goOn puts a message into each queue, a prepared one, and ends every open transaction under its original number; all that
-// must work, go on without a gap, and be there after a clean stop.
-func goOn(o *rocketstore.Options, m *model) (err error) {
+// checkContinues puts a message into each queue, prepares a transaction and ends all open transactions by their original numbers.
+// It checks that offsets continue without a gap, and that everything survives a clean stop.
+func checkContinues(o *rocketstore.Options, m *model) (err error) {
 	s, err := rocketstore.Open("", o)
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func (m *model) check(s *rocketstore.Store) error {
 	return nil
 }
 
-// checkQueues wants each queue to hold its records, once and in order.
+// checkQueues checks that each queue holds its records once and in order.
 func (m *model) checkQueues(s *rocketstore.Store) error {
 	want := m.queues()
 	for q, err := range s.Queues(context.Background()) {
@@ -33,7 +33,7 @@ func (m *model) checkQueues(s *rocketstore.Store) error {
 		end, first := nextOf(want[k]), int64(0)
 		if len(want[k]) > 0 {
 			first = want[k][0].QueueOffset
-		} else if q.Min == q.Max && q.Max <= m.given[k] { // all its messages are lost: it goes on there
+		} else if q.Min == q.Max && q.Max <= m.given[k] { // all its messages are lost, so it continues there
 			end, first = q.Max, q.Min
 		}
 		if q.Max != end || q.Min != 0 && q.Min != first {
@@ -70,7 +70,7 @@ func sameQueue(s *rocketstore.Store, k queueKey, want []*commitlog.Record) error
 	return sameTags(s, k, want)
 }
 
-// sameTags wants the tags codes of the units to be those of the records.
+// sameTags checks the tags codes of the units against the records.
 func sameTags(s *rocketstore.Store, k queueKey, want []*commitlog.Record) error {
 	if k.topic == recovery.ScheduleTopic || len(want) == 0 {
 		return nil
@@ -91,7 +91,7 @@ func sameTags(s *rocketstore.Store, k queueKey, want []*commitlog.Record) error 
 	return nil
 }
 
-// checkKeys wants each record to be found by each of its keys, once, and nothing else.
+// checkKeys checks that each key finds exactly its records, once each.
 func (m *model) checkKeys(s *rocketstore.Store) error {
 	for k, want := range m.keys() {
 		if m.noIndex {
@@ -111,7 +111,7 @@ func (m *model) checkKeys(s *rocketstore.Store) error {
 	return nil
 }
 
-// checkTransactions wants what is open to be what the log says, under the original numbers.
+// checkTransactions checks the open transactions and their numbers against the log.
 func (m *model) checkTransactions(s *rocketstore.Store) error {
 	want, next := m.open()
 	var got []transaction
@@ -140,7 +140,7 @@ func (m *model) checkTransactions(s *rocketstore.Store) error {
 	return nil
 }
 
-// checkIDs wants each record to be found by its offset message id.
+// checkIDs checks that each record is found by its offset message id.
 func (m *model) checkIDs(s *rocketstore.Store) error {
 	for i := range m.records {
 		r := &m.records[i]

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// wanted is a record that an operation is to bring into the log.
+// wanted is a record that an operation should append.
 type wanted struct {
 	topic    string
 	queue    int32
@@ -25,10 +25,10 @@ type wanted struct {
 	props    map[string]string
 	tx       message.SysFlag
 	prepared int64 // PreparedTransactionOffset
-	loose    bool  // of a record that the store makes up, only the topic counts
+	loose    bool  // for a record that the store generates, compare only the topic
 }
 
-// fits says what is wrong with a record, if it is not the one wanted.
+// fits returns an error if a record is not the wanted record.
 func (w *wanted) fits(r *commitlog.Record) error {
 	switch {
 	case string(r.Topic) != w.topic:
@@ -49,17 +49,17 @@ func (w *wanted) fits(r *commitlog.Record) error {
 	return nil
 }
 
-// model is what the log must hold: it is built from what was asked of the store and what the store answered.
+// model is the expected content of the log, built from the store's requests and results.
 type model struct {
 	dialect *dialect.Dialect
 	table   bool // the engine is the state table
 	noIndex bool
 	records []commitlog.Record
-	doing   []wanted // what was put but not seen in the log yet, in order; the last of them may not have arrived
+	doing   []wanted // put but not yet seen in the log, in order; the last may be missing
 	durable int      // how many of records and doing were acknowledged as durable
-	time    bool     // time is passing: behind them delayed messages may be delivered
-	// given is the queue offset up to which a queue may have given out offsets before a power cut, to messages that are lost. No other
-	// message gets these, so they may be missing.
+	time    bool     // time is passing, so deliveries of delayed messages may follow
+	// given holds, per queue, the end of the offsets that lost messages may have had. They are never reused, so they may be
+	// missing.
 	given map[queueKey]int64
 }
 
@@ -79,10 +79,10 @@ func (m *model) end() int64 {
 	return last.PhysicalOffset + int64(last.Size)
 }
 
-// all is how many records the log has if all that was asked for has arrived.
+// all returns the number of records once every pending put has arrived.
 func (m *model) all() int { return len(m.records) + len(m.doing) }
 
-// grow takes up records that the running store has added to its log.
+// grow adds the records that the running store has appended.
 func (m *model) grow(more []commitlog.Record) error {
 	log := append(slices.Clip(m.records), more...)
 	seen, err := m.added(log)
@@ -90,8 +90,8 @@ func (m *model) grow(more []commitlog.Record) error {
 	return err
 }
 
-// adopt compares a recovered log with the model: it must begin with everything acknowledged, hold nothing but what was
-// put, whole and in order, and then becomes the model.
+// adopt checks a recovered log and makes it the model. The log must start with everything acknowledged, and hold only
+// whole records that were put, in order.
 func (m *model) adopt(log []commitlog.Record) error {
 	for i := range min(len(log), len(m.records)) {
 		if !reflect.DeepEqual(log[i], m.records[i]) {
@@ -109,7 +109,7 @@ func (m *model) adopt(log []commitlog.Record) error {
 	return nil
 }
 
-// givenOut is the queue offset up to which each queue may have given out offsets, to messages that are lost too.
+// givenOut returns, per queue, the end of the offsets that may have been assigned, including those of lost messages.
 func (m *model) givenOut() map[queueKey]int64 {
 	given := maps.Clone(m.given)
 	if given == nil {
@@ -135,7 +135,7 @@ func (m *model) givenOut() map[queueKey]int64 {
 	return given
 }
 
-// inOrder wants the queue offsets of a queue's records to ascend, without a gap but for those that lost messages had.
+// inOrder checks that queue offsets ascend, with gaps only for lost messages.
 func (m *model) inOrder(k queueKey, records []*commitlog.Record) error {
 	for i, r := range records {
 		if next := nextOf(records[:i]); r.QueueOffset != next && (r.QueueOffset < next || r.QueueOffset > m.given[k] || systopic.ReadByStore(k.topic)) {
@@ -145,7 +145,7 @@ func (m *model) inOrder(k queueKey, records []*commitlog.Record) error {
 	return nil
 }
 
-// nextOf is the queue offset behind the last record of a queue.
+// nextOf returns the queue offset after a queue's last record.
 func nextOf(records []*commitlog.Record) int64 {
 	if len(records) == 0 {
 		return 0
@@ -153,7 +153,7 @@ func nextOf(records []*commitlog.Record) int64 {
 	return records[len(records)-1].QueueOffset + 1
 }
 
-// added judges the records behind those that the model knows, and says how many of those that were being put it found.
+// added checks the records that are new to the model, and returns how many pending puts it found.
 func (m *model) added(log []commitlog.Record) (seen int, err error) {
 	for i := len(m.records); i < len(log); i++ {
 		err := errors.New("nobody put it")
@@ -171,7 +171,7 @@ func (m *model) added(log []commitlog.Record) (seen int, err error) {
 	return seen, nil
 }
 
-// delivered says whether r is the delivery of a message that waits in the log.
+// delivered reports whether r is the delivery of a message that waits in the log.
 func delivered(log []commitlog.Record, r *commitlog.Record) error {
 	for i := range log {
 		if waits, ok := deliveryOf(&log[i]); ok && waits.fits(r) == nil {
@@ -181,7 +181,7 @@ func delivered(log []commitlog.Record, r *commitlog.Record) error {
 	return fmt.Errorf("it is no delivery of a delayed message: %s %.40q", r.Topic, r.Body)
 }
 
-// deliveryOf is what a waiting message becomes.
+// deliveryOf returns the record that delivers a waiting message.
 func deliveryOf(r *commitlog.Record) (wanted, bool) {
 	if string(r.Topic) != recovery.ScheduleTopic {
 		return wanted{}, false
@@ -197,7 +197,7 @@ type queueKey struct {
 	id    int32
 }
 
-// queues gives the records of each queue in order.
+// queues returns the records of each queue in order.
 func (m *model) queues() map[queueKey][]*commitlog.Record {
 	queues := make(map[queueKey][]*commitlog.Record)
 	for i := range m.records {
@@ -209,7 +209,7 @@ func (m *model) queues() map[queueKey][]*commitlog.Record {
 	return queues
 }
 
-// keys gives the physical offsets of the records that have a key, newest first, by topic and key.
+// keys returns the physical offsets of the records that have a key, newest first, by topic and key.
 func (m *model) keys() map[[2]string][]int64 {
 	keys := make(map[[2]string][]int64)
 	for i := range slices.Backward(m.records) {
@@ -235,12 +235,12 @@ func (m *model) keys() map[[2]string][]int64 {
 	return keys
 }
 
-// transaction is one that is open: its number and the physical offset of its prepared or half message.
+// transaction holds the number and physical offset of an open transaction.
 type transaction struct {
 	Number, PhysicalOffset int64
 }
 
-// open gives what the log says is open, in the order in which it was prepared, and what the next number is.
+// open returns the log's open transactions, oldest first, and the next number.
 func (m *model) open() (open []transaction, next int64) {
 	ended := map[int64]bool{} // by physical offset in the state table, by number in the half topic
 	for i := range m.records {
@@ -274,7 +274,7 @@ func (m *model) open() (open []transaction, next int64) {
 	return open, next
 }
 
-// begins says whether a record is a prepared or half message.
+// begins reports whether a record is a prepared or half message.
 func (m *model) begins(r *commitlog.Record) bool {
 	if m.table {
 		return r.SysFlag.Transaction() == message.FlagPrepared

@@ -39,9 +39,9 @@ func shortSync(dir string) func(*call) {
 type plantedBug struct {
 	name string
 	harm func(*call)
-	// where makes a history one in which the bug can show.
+	// where adjusts a history so that the bug can show.
 	where func(*history)
-	// more is how many times as often as usual a history is cut, where recovery mends most of what the bug does.
+	// more multiplies the number of cuts, for bugs whose effects recovery usually repairs.
 	more int
 }
 
@@ -70,8 +70,7 @@ func plantedBugs() []plantedBug {
 	}
 }
 
-// A suite that passes whatever the code does proves nothing: each planted bug is caught with at least half of the seeds. (A
-// hundred of them in .ci/run.)
+// The suite must be able to fail: it has to catch each planted bug with at least half of the seeds.
 func TestCrashImagesCatchPlantedBugs(t *testing.T) {
 	t.Parallel()
 	for _, bug := range plantedBugs() {

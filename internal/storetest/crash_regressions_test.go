@@ -23,7 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// The tests here are of what the crash images found, one for each mended bug.
+// Each test here covers one bug that the crash images found.
 
 // Staged bytes are dispatched when they are committed, not only with the next put; Close waits for that.
 func TestStagedMessagesAreDispatchedOnceCommitted(t *testing.T) {
@@ -50,8 +50,8 @@ func TestStagedMessagesAreDispatchedOnceCommitted(t *testing.T) {
 	})
 }
 
-// A clean stop is believed also when the log's last record is the first one of its segment.
-func TestCleanStopIsBelievedRightAfterARoll(t *testing.T) {
+// A clean stop is trusted even if the log's last record is the first in its segment.
+func TestCleanStopIsTrustedRightAfterARoll(t *testing.T) {
 	o := small()
 	o.FS, o.SegmentSize = memfs.New(), 4096
 	for i := range 30 {
@@ -64,8 +64,8 @@ func TestCleanStopIsBelievedRightAfterARoll(t *testing.T) {
 	}
 }
 
-// An index file made again has the name that it had: that of the first record, with or without keys.
-func TestIndexIsMadeAgainUnderItsName(t *testing.T) {
+// A rebuilt index file keeps its name, which comes from its first record, with or without keys.
+func TestIndexIsRebuiltUnderItsName(t *testing.T) {
 	o := small()
 	now := int64(1_000_000)
 	o.FS, o.Now = memfs.New(), func() int64 { now += 1000; return now }
@@ -152,7 +152,7 @@ func TestRecordWhoseKeysLieInTwoIndexFiles(t *testing.T) {
 	}
 }
 
-// unclean leaves a store of forty messages on fsys as a kill does; with vouched all of it was noted to be durable.
+// unclean leaves a killed store of forty messages on fsys. With vouched, a checkpoint covers all of them.
 func unclean(t *testing.T, fsys mappedfile.FS, vouched bool) {
 	t.Helper()
 	o := small()
@@ -180,8 +180,8 @@ func harm(t *testing.T, fsys mappedfile.FS, b []byte, offset int64) {
 	require.NoError(t, errors.Join(err, f.Close()))
 }
 
-// Pages that were on their way to the disk at a power cut may be missing with later ones there. Then the log ends before the
-// first missing one, and what lies behind is kept aside; nobody has to decide.
+// A power cut may lose a page but keep later pages. The log then ends before the lost page, and the rest goes to
+// lost+found without a decision.
 func TestPagesLostInAPowerCutEndTheLog(t *testing.T) {
 	fsys := memfs.New()
 	unclean(t, fsys, false)
@@ -202,8 +202,8 @@ func TestPagesLostInAPowerCutEndTheLog(t *testing.T) {
 	require.NotEmpty(t, aside)
 }
 
-// What was known to be durable, or lost no page since the system still runs, or was changed rather than never written, is
-// damage: it needs a decision.
+// Damage needs a decision if the bytes were durable, if the system has not rebooted, or if the bytes were changed
+// instead of never written.
 func TestDamageThatNoPowerCutLeavesNeedsAChoice(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -223,7 +223,7 @@ func TestDamageThatNoPowerCutLeavesNeedsAChoice(t *testing.T) {
 				fsys, err = mappedfile.OpenDir(golden.TempDir(t), nil)
 				require.NoError(t, err)
 				if mappedfile.BootID(fsys) == "" {
-					return // the system does not tell
+					return // the system does not report it
 				}
 			}
 			unclean(t, fsys, tt.vouched)
@@ -236,8 +236,7 @@ func TestDamageThatNoPowerCutLeavesNeedsAChoice(t *testing.T) {
 	}
 }
 
-// What was kept aside is not lost when the recovery that did so is cut off and repeated, nor when the log is cut at the same
-// place another time.
+// Bytes in lost+found survive a repeated recovery, and a second cut at the same offset.
 func TestWhatIsKeptAsideStays(t *testing.T) {
 	aside := "lost+found/commitlog/" + mappedfile.SegmentName(0)
 	for cut := 0; ; cut++ {
@@ -282,12 +281,12 @@ func fileBytes(t *testing.T, fsys mappedfile.FS, name string) []byte {
 	return []byte(s)
 }
 
-// Whoever loses the redo log, or its last files, after a kill still finds what is open: the log is read from its start.
-func TestLostRedoLogIsMadeAgain(t *testing.T) {
+// If redo log files are lost after a kill, recovery reads the whole log and still finds the open transactions.
+func TestLostRedoLogIsRebuilt(t *testing.T) {
 	for _, keep := range []int{0, 1} {
 		o := small()
 		o.FS, o.Dialect, o.RedoSegmentSize, o.Recovery.VerifyBytes = memfs.New(), "3.1", 40, 1
-		o.NoIndex = true // it would have the log read from its start
+		o.NoIndex = true // it would make recovery read the whole log
 		s, err := rocketstore.Open("", o)
 		require.NoError(t, err)
 		for i := range 60 {
@@ -339,9 +338,8 @@ func TestTransactionFoldersAreDurable(t *testing.T) {
 	}
 }
 
-// How far delayed messages are delivered, and what groups have read, is never noted before the log is durable up to there: a
-// message delivered but lost in a power cut would not be delivered again, and a group would pass over new messages that
-// take the places of lost ones.
+// Progress is saved only after the log is durable that far. Otherwise a power cut could lose a delivered message for
+// good, or make a group skip new messages.
 func TestProgressIsNotNotedBeforeTheLogIsDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := crashfs.New(memfs.New())
@@ -374,8 +372,7 @@ func TestProgressIsNotNotedBeforeTheLogIsDurable(t *testing.T) {
 	})
 }
 
-// Keys of records before the place where recovery begins to read are found when the index file that held them is lost, also if
-// no record from there on has a key.
+// Keys in a lost index file are rebuilt even if their records precede the walk and no later record has a key.
 func TestKeysBeforeTheWalkAreFound(t *testing.T) {
 	o := small()
 	o.FS, o.Dialect, o.IndexEntries, o.Recovery.VerifyBytes = memfs.New(), "3.1", 8, 1

@@ -32,8 +32,8 @@ func bubble(t *testing.T, f func() error) (err error) {
 	return err
 }
 
-// imagesOf runs a history, cuts the power after so many steps and examines some images of the disk. Change is called before
-// the history begins.
+// imagesOf runs a history, cuts the power at a step and examines some disk images. It calls change before the history
+// starts.
 func imagesOf(t *testing.T, seed uint64, cut int, change func(*history)) (steps int, n tally, err error) {
 	err = bubble(t, func() error {
 		h := newHistory(seed)
@@ -71,8 +71,8 @@ func imagesOf(t *testing.T, seed uint64, cut int, change func(*history)) (steps 
 	return steps, n, err
 }
 
-// historyOf runs the history of a seed several times and cuts the power at its end and at other steps, so many in all, until
-// something is wrong. It says where it was cut last.
+// historyOf runs the history of a seed repeatedly, with a power cut at its end and at other steps, until a check fails.
+// It returns the step of the last cut.
 func historyOf(t *testing.T, seed uint64, cuts int, change func(*history)) (cut int, n tally, err error) {
 	cut = whole
 	steps, n, err := imagesOf(t, seed, cut, change)
@@ -86,8 +86,8 @@ func historyOf(t *testing.T, seed uint64, cuts int, change func(*history)) (cut 
 	return cut, n, err
 }
 
-// TestCrashImages cuts the power in the middle of seeded histories and looks at what recovery makes of the disk. An acknowledged batch
-// is all there.
+// TestCrashImages cuts the power during seeded histories and checks the result of recovery. Acknowledged batches must
+// be complete.
 func TestCrashImages(t *testing.T) {
 	t.Parallel()
 	if *crashSeed != 0 {

@@ -31,9 +31,9 @@ type history struct {
 	opts    rocketstore.Options
 	past    []int                  // how the lives before the last one end
 	often   []func(*history) error // operations that come more often than usual
-	last    []func(*history) error // those of the last life
+	last    []func(*history) error // operations of the last life
 	does    []func(*history) error // all operations, if not chosen by the seed
-	long    int                    // so many times longer than usual
+	long    int                    // factor on the usual length
 	idle    bool                   // after some messages all but one queue are idle
 	harm    []func(*call)          // planted bugs
 	disk    *crashfs.FS
@@ -48,7 +48,7 @@ type history struct {
 	trace   func(format string, args ...any)
 }
 
-// newHistory makes the history of a seed. What the seed chooses of the store's options stays the same in all its lives.
+// newHistory creates the history of a seed. The seed also chooses the options, which all lives share.
 func newHistory(seed uint64) *history {
 	h := &history{rng: rand.New(rand.NewPCG(seed, 5)), trace: func(string, ...any) {}}
 	h.opts = rocketstore.Options{
@@ -73,7 +73,7 @@ func newHistory(seed uint64) *history {
 	return h
 }
 
-// use chooses the line whose rules the store follows, and the state table where the line has none.
+// use selects the dialect, and optionally a state table for a dialect without one.
 func (h *history) use(line string, table bool) {
 	d, err := dialect.Parse(line)
 	if err != nil {
@@ -86,14 +86,14 @@ func (h *history) use(line string, table bool) {
 	h.model = &model{dialect: d, table: d.HasStateTable || table}
 }
 
-// mount gives the store another disk.
+// mount moves the store to another disk.
 func (h *history) mount(inner mappedfile.FS) {
 	h.disk, h.turns = crashfs.New(inner), turns{h.rng.IntN(2) == 0, h.opts.Write == mappedfile.Staged}
 	h.opts.FS = &hooked{FS: h.disk, hooks: append([]func(*call){h.turns.hook}, h.harm...)}
 }
 
-// run goes through all lives, and cuts the power after so many steps of the last one, or at its end. It gives the number of
-// steps that the last life had.
+// run runs all lives and cuts the power at a step of the last life, or at its end. It returns the number of steps in
+// that life.
 func (h *history) run(cut int) (steps int, err error) {
 	h.mount(memfs.New())
 	h.model.noIndex = h.opts.NoIndex
@@ -149,12 +149,12 @@ func (h *history) life(end int) error {
 	return err
 }
 
-// work opens the store and does so many operations.
+// work opens the store and runs a number of operations.
 func (h *history) work(operations int) error {
 	if err := h.open(); err != nil {
 		return err
 	}
-	// A segment that the first append makes itself is made durable by whoever comes first, under a lock: nobody waits here.
+	// A segment that the first append creates is synced under a lock, so no goroutine may sleep here.
 	if err := h.putWith(h.message(), false); err != nil {
 		return errors.Join(err, h.store.Abandon())
 	}
@@ -198,8 +198,8 @@ func (h *history) powerOff(err error) error {
 	return err
 }
 
-// do does one operation that is to bring some records into the log, lets the background catch up and compares. The
-// operation says whether all that is in the log is durable now.
+// do runs one operation, lets the background catch up, and checks the new records. The operation reports whether the
+// whole log is now durable.
 func (h *history) do(name string, doing []wanted, f func() (durable bool, err error)) error {
 	h.trace("%s (step %d)", name, h.disk.Steps())
 	m := h.model
@@ -309,7 +309,7 @@ func (h *history) checkpoint() error {
 	return h.do("checkpoint", nil, func() (bool, error) { return true, h.store.Checkpoint(context.Background()) })
 }
 
-// writeback is what the kernel does in its own time.
+// writeback imitates the kernel's background writeback.
 func (h *history) writeback() error {
 	return h.do("writeback", nil, func() (bool, error) { return false, h.disk.Writeback(h.rng.Uint64()) })
 }
@@ -326,7 +326,7 @@ func (h *history) sync() error {
 	return h.do("sync", nil, func() (bool, error) { return true, h.store.Sync() })
 }
 
-// acknowledged says whether a put that waits is durable when it returns.
+// acknowledged reports whether a put that waits is durable when it returns.
 func (h *history) acknowledged() bool { return h.opts.Sync == commitlog.SyncGroup }
 
 func (h *history) put(m *message.Message) error { return h.putWith(m, h.rng.IntN(5) > 0) }
@@ -341,7 +341,7 @@ func (h *history) putWith(m *message.Message, waits bool) error {
 	})
 }
 
-// mostDelayed keeps what is delivered in one go below a segment, so that the log rolls once at the most.
+// mostDelayed keeps one burst of deliveries smaller than a segment, so that the log rolls at most once.
 const mostDelayed = 8
 
 func (h *history) putDelayed() error {
@@ -378,7 +378,7 @@ func (h *history) putBatch() error {
 	})
 }
 
-// producerGroup is that of all transactions here.
+// producerGroup is the group of all transactions in a history.
 const producerGroup = "GroupA"
 
 func (h *history) prepare() error {
@@ -403,7 +403,7 @@ func (h *history) prepare() error {
 func (h *history) finish() error {
 	commit := h.rng.IntN(2) == 0
 	open, _ := h.model.open()
-	if len(h.model.doing) > 0 { // among what is staged there may be ends
+	if len(h.model.doing) > 0 { // staged records may end transactions
 		return h.sync()
 	}
 	if len(open) == 0 {
@@ -418,7 +418,7 @@ func (h *history) finish() error {
 	})
 }
 
-// ending is what the end of a transaction brings into the log.
+// ending returns the records that end a transaction.
 func (m *model) ending(tx transaction, commit bool) []wanted {
 	var r *commitlog.Record
 	for i := range m.records {

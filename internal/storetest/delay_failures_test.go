@@ -16,8 +16,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A delayed message that cannot be delivered holds up no other. It is tried again, also after a restart, and delivered once when it can
-// be; the others are delivered once too. The log tells of it once.
+// An undeliverable delayed message blocks no others. It is logged once and retried, even after a restart. Every message
+// is delivered once.
 func TestADelayedMessageThatFailsHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()

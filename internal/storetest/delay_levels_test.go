@@ -21,8 +21,7 @@ import (
 // ownLevels is a messageDelayLevel whose level 3 is 24 h; by default it is 10 s.
 const ownLevels = "1s 5s 1d 30s"
 
-// withOwnLevels makes a store in which three messages wait for 24 h, as another program leaves it: without our note. It returns the
-// delivery times.
+// withOwnLevels creates a store without a note, in which three messages wait for 24 h. It returns their delivery times.
 func withOwnLevels(t *testing.T, line string, clean bool) (dir string, due []int64) {
 	t.Helper()
 	dir = t.TempDir()
@@ -73,7 +72,7 @@ func timesIn(t *testing.T, b []byte) (due []int64) {
 	return due
 }
 
-// Whoever opens a store without knowing the broker's own delay levels leaves the times at which messages are delivered alone.
+// Opening a store without knowing the broker's delay levels keeps all delivery times.
 func TestOpeningKeepsTheDeliveryTimesOfOwnLevels(t *testing.T) {
 	for _, line := range []string{"3.1", "4.9", "5.3"} {
 		for _, clean := range []bool{true, false} {
@@ -85,8 +84,8 @@ func TestOpeningKeepsTheDeliveryTimesOfOwnLevels(t *testing.T) {
 	}
 }
 
-// The delivery time of a unit that is missing comes from the levels that are given, else from the store's note, else from the other
-// units of its level, else from the defaults, with a warning.
+// A missing unit gets its delivery time from the options, the store's note or other units of its level, in that order.
+// The defaults come last, with a warning.
 func TestMissingUnitsGetTheLevelsThatTheStoreShows(t *testing.T) {
 	dropLast := func(t *testing.T, dir string) {
 		b, err := os.ReadFile(levelFile(dir))
@@ -130,7 +129,7 @@ func TestMissingUnitsGetTheLevelsThatTheStoreShows(t *testing.T) {
 	}
 }
 
-// Levels that the waiting messages contradict are a mistake of whoever gives them: nothing is changed, and the error says what to do.
+// Levels that contradict the waiting messages are refused. Nothing changes, and the error says what to do.
 func TestGivenLevelsThatWaitingMessagesContradictAreRefused(t *testing.T) {
 	dir, want := withOwnLevels(t, "4.9", false)
 	_, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true, NoIndex: true, Recovery: recovery.Options{DelayLevels: "1s 5s 2h"}})
@@ -143,8 +142,8 @@ func TestGivenLevelsThatWaitingMessagesContradictAreRefused(t *testing.T) {
 	require.Equal(t, want, due)
 }
 
-// A broker may change its delay levels, and may have fewer than before. What waits keeps its time, and new messages get the new
-// levels, which stay until others are given.
+// A broker may change or remove delay levels. Waiting messages keep their times. New messages get the new levels, which
+// the store remembers.
 func TestChangedLevelsAreForNewMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()

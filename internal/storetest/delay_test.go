@@ -33,7 +33,7 @@ func bodies(t *testing.T, s *rocketstore.Store, topic string, queue int32) []str
 	return got
 }
 
-// A message of level 3 becomes visible after 10 s and at most 1.1 s later, once, also over a clean stop.
+// A message of level 3 appears once, after 10 to 11.1 s, even across a clean stop.
 func TestDelayedMessagesAreDeliveredOnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
@@ -70,7 +70,7 @@ func TestDelayedMessagesAreDeliveredOnTime(t *testing.T) {
 	})
 }
 
-// When the clock is set back behind the moment of the send, a message is due at once: it would wait for longer than its level says.
+// If the clock is set back before the send, the message is due at once instead of waiting longer than its level.
 func TestADelayedMessageIsDueWhenTheClockWasSetBack(t *testing.T) {
 	for name, tt := range map[string]struct {
 		back time.Duration
@@ -92,7 +92,7 @@ func TestADelayedMessageIsDueWhenTheClockWasSetBack(t *testing.T) {
 				_, err = s.Put(t.Context(), delayed(t, "five seconds", "2"))
 				require.NoError(t, err)
 				back.Store(tt.back.Milliseconds())
-				time.Sleep(time.Second + 200*time.Millisecond) // less than its delay; the first look is after one second
+				time.Sleep(time.Second + 200*time.Millisecond) // less than its delay; the first pass comes after one second
 				synctest.Wait()
 				want := []string{}
 				if tt.due {
@@ -105,8 +105,7 @@ func TestADelayedMessageIsDueWhenTheClockWasSetBack(t *testing.T) {
 	}
 }
 
-// The records of waiting messages are those that the real stores hold for the same messages, to the last 0x02, which 4.9 leaves
-// out.
+// Records of waiting messages equal those of the real stores, including the final 0x02 that 4.9 omits.
 func TestWaitingRecordsAreTheRealOnes(t *testing.T) {
 	for version, line := range map[string]string{"3.1.4": "3.1", "4.9.7": "4.9", "5.3.3": "5.3"} {
 		t.Run(version, func(t *testing.T) {
@@ -144,9 +143,8 @@ func lastByte(t *testing.T, s *rocketstore.Store, offset int64) byte {
 	return 0
 }
 
-// Progress that lies behind the end of its level, of a log that lost more than the file or of another store, is set back: the
-// messages to come are delivered, once.
-func TestDelayProgressBehindTheEndIsSetBack(t *testing.T) {
+// Progress past the end of a level's queue is reset, so that new messages are delivered once.
+func TestDelayProgressPastTheEndIsSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := memfs.New()
 		o := small()

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// smallDisk is one that is soon full: a tmpfs where the system allows that, else one on the heap. Room gives some of it back.
+// smallDisk returns a small tmpfs if the system allows it, or else a file system in memory. room frees some space.
 func smallDisk(t *testing.T) (fsys mappedfile.FS, room func()) {
 	const size, ballast = 4 << 20, 1 << 20
 	dir := golden.TempDir(t)
@@ -35,8 +35,8 @@ func smallDisk(t *testing.T) (fsys mappedfile.FS, room func()) {
 	return fsys, func() { require.NoError(t, os.RemoveAll(filler)) }
 }
 
-// On a full disk puts are refused with an error, and no signal comes; all that was acknowledged can be read, and is there after
-// a kill; and when there is room the store goes on by itself, or opens.
+// A full disk causes errors, not signals. Acknowledged messages stay readable and survive a kill. The store resumes
+// when there is room.
 func TestFullDisk(t *testing.T) {
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		for _, killed := range []bool{false, true} {

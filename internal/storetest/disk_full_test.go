@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A put that needs the next log file and finds the disk full has already closed the file before it. Nothing waits for a
-// record that never comes, and puts work again once there is room.
+// A put that cannot create the next segment has already ended the previous segment. Nothing hangs, and puts work again
+// once there is room.
 func TestNothingHangsAfterAPutThatFailsAtTheEndOfALogFile(t *testing.T) {
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		for _, policy := range []rocketstore.SyncPolicy{rocketstore.SyncInterval, rocketstore.SyncGroup} {
@@ -42,7 +42,7 @@ func failedRoll(t *testing.T, o *rocketstore.Options) {
 		return err
 	}
 	require.NoError(t, put())
-	time.Sleep(time.Second) // in the bubble: the next log file is made ahead, queue and index have their files
+	time.Sleep(time.Second) // fake clock: lets the next segment and the queue and index files be created
 	fsys.Limit(fsys.Used())
 	n := 1
 	for err = put(); err == nil; err = put() {

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Under SyncInterval a power cut takes at most what was put in the last interval, also when that is one short message.
+// Under SyncInterval a power cut loses at most the last interval, even if there was only one short message.
 func TestAnIntervalIsAllThatAPowerCutTakes(t *testing.T) {
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		synctest.Test(t, func(t *testing.T) {
@@ -24,7 +24,7 @@ func TestAnIntervalIsAllThatAPowerCutTakes(t *testing.T) {
 			o.FS, o.Write, o.FlushEvery, o.CheckpointEvery = disk, write, 2*time.Second, time.Hour
 			s, err := rocketstore.Open("", o)
 			require.NoError(t, err)
-			time.Sleep(5 * time.Second) // in the bubble
+			time.Sleep(5 * time.Second) // fake clock
 			_, err = s.Put(t.Context(), msg("T", 0, "short", "", ""))
 			require.NoError(t, err)
 			time.Sleep(o.FlushEvery + time.Millisecond)
@@ -44,7 +44,7 @@ func TestAnIntervalIsAllThatAPowerCutTakes(t *testing.T) {
 	}
 }
 
-// Under SyncGroup a put that has returned is on the device, with the names of its files; one that says not to wait is not.
+// Under SyncGroup a finished put is durable, including its file names, unless it has WAIT=false.
 func TestAcknowledgedUnderSyncGroupIsOnTheDevice(t *testing.T) {
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		disk := crashfs.New(memfs.New())
@@ -53,7 +53,7 @@ func TestAcknowledgedUnderSyncGroupIsOnTheDevice(t *testing.T) {
 		s, err := rocketstore.Open("", o)
 		require.NoError(t, err)
 		want := []string{}
-		for i := range 100 { // over some segments
+		for i := range 100 { // across several segments
 			want = append(want, string(rune('a'+i%26)))
 			_, err = s.Put(t.Context(), msg("T", 0, want[i], "", ""))
 			require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestAcknowledgedUnderSyncGroupIsOnTheDevice(t *testing.T) {
 	}
 }
 
-// A record that is larger than what is gathered for one write is read like any other, with nothing put behind it.
+// A record larger than the write buffer is readable without a later put.
 func TestALargeMessageUnderSyncGroupIsReadAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := rocketstore.Open("", &rocketstore.Options{
@@ -80,7 +80,7 @@ func TestALargeMessageUnderSyncGroupIsReadAtOnce(t *testing.T) {
 		_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: make([]byte, 4<<20)})
 		require.NoError(t, err)
 		_, end := s.Bounds()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // of the bubble
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // by the fake clock
 		defer cancel()
 		require.NoError(t, s.WaitDispatched(ctx, end))
 		require.NoError(t, s.Close(t.Context()))

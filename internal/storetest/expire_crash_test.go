@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// cutOptions are those of the stores that lose power.
+// cutOptions returns the options for stores that lose power.
 func cutOptions(fsys mappedfile.FS, dialect string) *rocketstore.Options {
 	return &rocketstore.Options{
 		FS: fsys, Dialect: dialect, SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40,
@@ -23,8 +23,8 @@ func cutOptions(fsys mappedfile.FS, dialect string) *rocketstore.Options {
 	}
 }
 
-// cutWhileExpiring deletes in a store until the power fails after a number of steps, and gives the disk, the queues as they
-// were, and the steps that a whole deletion takes.
+// cutWhileExpiring cuts the power at a step of a deletion. It returns the disk, the earlier queues and the steps of a
+// whole deletion.
 func cutWhileExpiring(t *testing.T, dialect string, after int, plant func(*crashfs.FS)) (*crashfs.FS, map[string]map[int64]int64, int) {
 	t.Helper()
 	fsys := crashfs.New(memfs.New())
@@ -32,7 +32,7 @@ func cutWhileExpiring(t *testing.T, dialect string, after int, plant func(*crash
 	require.NoError(t, err)
 	putSome(t, s, 0, 120)
 	all := readQueues(t, s)
-	require.NoError(t, s.Sync()) // acknowledged; what is derived is not durable
+	require.NoError(t, s.Sync()) // acknowledged, but the derived files are not durable
 	if plant != nil {
 		plant(fsys)
 	}
@@ -49,8 +49,7 @@ func cutWhileExpiring(t *testing.T, dialect string, after int, plant func(*crash
 	return fsys, all, steps
 }
 
-// wrongAfterCut opens what a power cut left and says what is not as it has to be: everything from the start of the log on
-// is there, and queue offsets go on.
+// wrongAfterCut opens a disk after a power cut. It reports missing messages and queue offsets that do not continue.
 func wrongAfterCut(t *testing.T, image mappedfile.FS, dialect string, all map[string]map[int64]int64) string {
 	t.Helper()
 	s, err := rocketstore.Open("", cutOptions(image, dialect))
@@ -76,8 +75,8 @@ func wrongAfterCut(t *testing.T, image mappedfile.FS, dialect string, all map[st
 	return ""
 }
 
-// Power cuts at every step of a deletion: what the log still has is served whole, and no queue offset is given twice, also of
-// queues whose files were removed.
+// After a power cut at any step of a deletion, the remaining log is served and no queue offset is reused, even in
+// removed queues.
 func TestPowerCutsWhileExpiring(t *testing.T) {
 	for _, dialect := range []string{"4.9", "3.1"} {
 		t.Run(dialect, func(t *testing.T) {
@@ -93,8 +92,7 @@ func TestPowerCutsWhileExpiring(t *testing.T) {
 	}
 }
 
-// The suite sees what it is there for: without the syncs before a deletion, or without those of the note of removed queues,
-// offsets are given twice.
+// The suite catches reused offsets when the syncs before a deletion, or those of the idle queues' file, are skipped.
 func TestPowerCutsWhileExpiringSeePlantedBugs(t *testing.T) {
 	for name, plant := range map[string]func(*crashfs.FS){
 		"queues are not synced": func(c *crashfs.FS) {

@@ -15,9 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A disk that is full to the last block, so that puts fail and the dispatch may stand still, is made room on by the rule that
-// forces deletion, puts go on, and the store is closed cleanly. However fast puts come, the dispatch is never
-// so far behind that nothing can be deleted.
+// ForceRatio makes room on a completely full disk, so that puts resume and the store closes cleanly. Dispatch never
+// lags so far that nothing can be deleted.
 func TestForcedDeletionMakesRoomOnAFullDisk(t *testing.T) {
 	const segment = 16384
 	for _, segments := range []int64{7, 8, 13, 40} {
@@ -48,7 +47,7 @@ func forcedDeletion(t *testing.T, segment, limit int64) {
 	}
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.Greater(t, used(), 0.85)
-	time.Sleep(5 * time.Minute) // in the bubble
+	time.Sleep(5 * time.Minute) // fake clock
 	require.LessOrEqual(t, used(), 0.86)
 	start, _ := s.Bounds()
 	require.Positive(t, start)
@@ -60,8 +59,7 @@ func forcedDeletion(t *testing.T, segment, limit int64) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A dry run on a store that was killed, or that has a writer, lists what the writer would delete: the segment made ahead is not
-// the last one.
+// A dry run on a killed or running store ignores the preallocated segment, and lists what the writer would delete.
 func TestDryRunDoesNotCountTheSegmentMadeAhead(t *testing.T) {
 	fsys := memfs.New()
 	o := small()

@@ -41,7 +41,7 @@ func putSome(t *testing.T, s *rocketstore.Store, from, to int) {
 	}
 }
 
-// filesOf lists the files and folders of a store, but those that hold no messages.
+// filesOf lists the files and folders of a store that hold messages.
 func filesOf(t *testing.T, dir string) []string {
 	t.Helper()
 	var names []string
@@ -57,7 +57,7 @@ func filesOf(t *testing.T, dir string) []string {
 	return names
 }
 
-// above is what of a reading lies at or behind a physical offset.
+// above returns the part of a reading at or after a physical offset.
 func above(all map[string]map[int64]int64, start int64) map[string]map[int64]int64 {
 	rest := make(map[string]map[int64]int64)
 	for q, units := range all {
@@ -73,8 +73,7 @@ func above(all map[string]map[int64]int64, start int64) map[string]map[int64]int
 	return rest
 }
 
-// checkExpired checks that a store has of all only what lies from its start on, by every way to read, and that queue
-// offsets go on.
+// checkExpired checks that every kind of read finds exactly the remaining messages, and that queue offsets continue.
 func checkExpired(t *testing.T, s *rocketstore.Store, all map[string]map[int64]int64) {
 	t.Helper()
 	start, _ := s.Bounds()
@@ -138,7 +137,8 @@ func checkKeys(t *testing.T, s *rocketstore.Store, n int) {
 	require.Equal(t, have, found)
 }
 
-// What hangs on the log follows it: queues, index, minimum offsets; what a dry run lists is what goes. The store is as trusted after a clean stop, and as whole after a kill, as without.
+// Queues, index and minimum offsets follow the log, exactly as a dry run predicts. Clean stops and kills work as
+// before.
 func TestExpireCascades(t *testing.T) {
 	dir := golden.TempDir(t)
 	o := small()
@@ -147,7 +147,7 @@ func TestExpireCascades(t *testing.T) {
 	putSome(t, s, 0, 300)
 	all := readQueues(t, s)
 	_, end := s.Bounds()
-	files := func() []string { // but for the segment that is made ahead, sooner or later
+	files := func() []string { // except for the preallocated segment, whose timing varies
 		ahead := "commitlog/" + mappedfile.SegmentName(end-end%4096+4096)
 		return slices.DeleteFunc(filesOf(t, dir), func(name string) bool { return name == ahead })
 	}
@@ -218,8 +218,7 @@ func merged(all, now map[string]map[int64]int64) map[string]map[int64]int64 {
 	return all
 }
 
-// A kill between any two steps of a deletion leaves a store that recovery takes as it is, and the rest follows with the
-// next run.
+// A kill between two steps of a deletion needs no repair, and the next run deletes the rest.
 func TestKillBetweenTheStepsOfDeletion(t *testing.T) {
 	dir := golden.TempDir(t)
 	var copies []string
@@ -240,7 +239,7 @@ func TestKillBetweenTheStepsOfDeletion(t *testing.T) {
 		checkKeys(t, s, 200)
 		_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 3 * 4096})
 		require.NoError(t, err)
-		require.Equal(t, withoutIndex(final), withoutIndex(filesOf(t, c))) // that is made again after a kill
+		require.Equal(t, withoutIndex(final), withoutIndex(filesOf(t, c))) // that is rebuilt after a kill
 		checkExpired(t, s, copyOf(all))
 		require.NoError(t, s.Close(t.Context()))
 	}
@@ -258,8 +257,8 @@ func copyOf(all map[string]map[int64]int64) map[string]map[int64]int64 {
 	return c
 }
 
-// Files of the state table and the redo log go with the messages they are about, never one with an open transaction whose
-// message is there; numbers and open transactions are the same after a clean stop and after a kill.
+// State table and redo log files are deleted with their messages, but never while they hold a live open transaction.
+// Numbers and open transactions survive a clean stop and a kill.
 func TestExpireKeepsOpenTransactionsOfTheStateTable(t *testing.T) {
 	t.Parallel()
 	for segments := range int64(4) {
@@ -297,7 +296,7 @@ func expireTransactions(t *testing.T, keep int64) {
 	require.NoError(t, err)
 	require.Equal(t, dry, done)
 	start, _ := s.Bounds()
-	// A file of the table has four numbers; it goes when the last one's message is gone.
+	// A table file holds four numbers. It is deleted with the message of its last number.
 	var left []string
 	for n := 0; n < len(prepared); n += 4 {
 		if prepared[n+3].PhysicalOffset >= start {
@@ -334,10 +333,10 @@ func expireTransactions(t *testing.T, keep int64) {
 	check()
 	require.NoError(t, s.Close(t.Context()))
 	foreign := golden.Copy(t, dir)
-	require.NoError(t, os.Remove(filepath.Join(foreign, "config/rocketstore.json"))) // as if the original had stopped it
+	require.NoError(t, os.Remove(filepath.Join(foreign, "config/rocketstore.json"))) // as if RocketMQ had stopped it
 	f := open(t, foreign, &rocketstore.Options{IndexSlots: 50, IndexEntries: 40})
 	require.False(t, f.Report().Trusted)
-	require.Empty(t, f.Report().Warnings) // open ones whose messages went are nothing to mend
+	require.Empty(t, f.Report().Warnings) // open transactions with deleted messages need no repair
 	require.NoError(t, f.Close(t.Context()))
 	s = open(t, dir, nil)
 	require.True(t, s.Report().Trusted)
@@ -359,7 +358,7 @@ func expireTransactions(t *testing.T, keep int64) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// The minimum offsets after the oldest files of a real store went are what formats.md 13 and 5.4 make of its units.
+// After the oldest files of a real store are deleted, the minimum offsets equal those that RocketMQ computes.
 func TestExpireOfRealStores(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/clean", "rocketmq-5.3.3/lmq"} {
@@ -394,8 +393,8 @@ func TestExpireOfRealStores(t *testing.T) {
 	}
 }
 
-// javaMinimum deletes files as ConsumeQueue.deleteExpiredFile does, and finds the minimum as correctMinOffset of 5.x does:
-// where no unit qualifies it is the end.
+// javaMinimum imitates ConsumeQueue.deleteExpiredFile and correctMinOffset of 5.x. If no unit qualifies, the minimum is
+// the end.
 func javaMinimum(units []golden.Unit, perFile, logMin int64) (first int64, files int) {
 	var lists [][]golden.Unit
 	for _, u := range units {
@@ -416,7 +415,7 @@ func javaMinimum(units []golden.Unit, perFile, logMin int64) (first int64, files
 	return last.Index + 1, len(lists)
 }
 
-// Readers meet only whole messages or the new minimum while files go under them, and what they hold stays.
+// During a deletion, readers get whole messages or the new minimum, and borrowed records stay valid.
 func TestReadersAndExpirySideBySide(t *testing.T) {
 	s, err := rocketstore.Open("", &rocketstore.Options{
 		FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40, MaxMapped: 16,
@@ -491,8 +490,8 @@ func TestReadersAndExpirySideBySide(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// The warning of a damaged note names it; its queues begin anew.
-func TestDamagedNoteOfIdleQueuesIsTold(t *testing.T) {
+// A damaged file of idle queues is named in a warning, and its queues restart at 0.
+func TestDamagedNoteOfIdleQueuesIsReported(t *testing.T) {
 	dir := golden.TempDir(t)
 	require.NoError(t, open(t, dir, small()).Close(t.Context()))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "config/rocketstoreQueues.json"), []byte("{"), 0o600))

@@ -17,8 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// No checksum covers a record but its body. Whatever bit flips there, opening puts the other messages into their queues, makes no folder
-// with a name that cannot be read, and the store can be looked at.
+// Only the body of a record has a checksum. After any other bit flips, the other messages reach their queues, folder
+// names stay readable, and inspection works.
 func TestAFlippedBitOutsideOfTheBodyHarmsNoOtherMessage(t *testing.T) {
 	t.Parallel()
 	const seed = 17
@@ -29,7 +29,7 @@ func TestAFlippedBitOutsideOfTheBodyHarmsNoOtherMessage(t *testing.T) {
 	at := base.put[5].PhysicalOffset
 	r, err := commitlog.Decode(log[at:])
 	require.NoError(t, err)
-	body := int64(88)                                   // the header and the length of the body lie before it
+	body := int64(88)                                   // after the header and the body length
 	for i := rng.Int64N(4); i < int64(r.Size); i += 4 { // all of them pass; it takes a minute
 		if body <= i && i < body+int64(len(r.Body)) {
 			continue
@@ -60,13 +60,13 @@ func TestAFlippedBitOutsideOfTheBodyHarmsNoOtherMessage(t *testing.T) {
 			require.GreaterOrEqual(t, good, 9, "byte %d, bit %x, queues %v: %+v", i, bit, queues, s.Report().Warnings)
 			require.Equal(t, base.put[9].PhysicalOffset+int64(base.put[9].Size), end)
 			require.NoError(t, s.Close(t.Context()))
-			lookAt(t, dir)
+			checkInspectable(t, dir)
 		}
 	}
 }
 
-// lookAt wants readable names, and a check and an identification that get to their ends.
-func lookAt(t *testing.T, dir string) {
+// checkInspectable checks that names are readable and that check and identify finish.
+func checkInspectable(t *testing.T, dir string) {
 	t.Helper()
 	topics, err := os.ReadDir(filepath.Join(dir, "consumequeue"))
 	require.NoError(t, err)
@@ -85,12 +85,12 @@ func lookAt(t *testing.T, dir string) {
 	require.NoError(t, err)
 }
 
-// An earlier version made a folder of a topic with a damaged byte. Such a folder is a finding, and the rest of the store can be looked at.
+// A queue folder with a damaged name is a finding, and the rest of the store can be inspected.
 func TestAFolderWithoutAReadableNameIsAFinding(t *testing.T) {
 	h := newHarmed(t, "4.9", true)
 	folder := h.path("consumequeue/\xd4/0")
 	if err := os.MkdirAll(folder, 0o750); err != nil {
-		return // the file system takes no such name
+		return // the file system rejects this name
 	}
 	units, err := os.ReadFile(h.queue())
 	require.NoError(t, err)

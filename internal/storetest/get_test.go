@@ -13,8 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// A damaged record ends the batch before it, and is an error of its own, after which the rest follows; with trust, that
-// are only those whose damage is seen.
+// A damaged record ends the batch and returns its own error; then the rest follows. With Trust, only checked damage
+// counts.
 func TestADamagedRecordEndsTheBatchBeforeIt(t *testing.T) {
 	const all, body, magic = 40, 10, 20 // of 40 records the body of one is damaged, and the magic of another
 	dir := golden.TempDir(t)

@@ -15,9 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// A round asks about each half message that is 6 s old: it is stored again with its count raised, all else kept, also flag
-// and reconsumeTimes, which the original drops; the question has the places of the copy and the message as its producer
-// knows it (protocol.md 7 and 16, E3).
+// A round checks each half message after 6 s. Its copy has a higher count and keeps flag and reconsumeTimes, which
+// RocketMQ drops. The question has the copy's offsets and the real topic.
 func TestHalfTopicRoundStoresAgainAndAsks(t *testing.T) {
 	for line, every := range map[string]time.Duration{"4.9": time.Minute, "5.3": 30 * time.Second} {
 		t.Run(line, func(t *testing.T) {
@@ -75,7 +74,7 @@ func TestHalfTopicRoundStoresAgainAndAsks(t *testing.T) {
 	}
 }
 
-// The copies that a real broker's rounds made are those that ours make of the same message.
+// Our copies of a half message equal a real broker's copies.
 func TestCopiesAreTheRealOnes(t *testing.T) {
 	for version, line := range map[string]string{"4.9.7": "4.9", "5.3.3": "5.3"} {
 		t.Run(version, func(t *testing.T) {
@@ -161,7 +160,7 @@ func TestHalfMessageIsGivenUpAfterFifteenQuestions(t *testing.T) {
 	})
 }
 
-// One that was born longer ago than messages are kept is moved without a question.
+// A half message older than MaxAge is moved without a question.
 func TestHalfMessageIsGivenUpWhenTooOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -177,9 +176,8 @@ func TestHalfMessageIsGivenUpWhenTooOld(t *testing.T) {
 	})
 }
 
-// A producer may say for how long it does not want to be asked. Until then each round stores the message again, with the
-// place of the first copy, so that it holds up neither the others nor the progress. That spends no question, while the
-// original gives a message up after 15 such rounds, unasked. The producer's own end names the first copy.
+// During the immunity time, each round stores a copy that names the original, so that the progress can move on. These
+// rounds do not count as checks, although RocketMQ counts them. The producer's own end names the original.
 func TestImmunityOfAHalfMessage(t *testing.T) {
 	for _, unique := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -228,7 +226,7 @@ func TestImmunityOfAHalfMessage(t *testing.T) {
 	}
 }
 
-// Copies of a message without a UNIQ_KEY are known by the first one's place.
+// Without a UNIQ_KEY, the original's queue offset links the copies.
 func TestCopiesWithoutAUniqueKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys, n := memfs.New(), newNotebook()
@@ -249,7 +247,7 @@ func TestCopiesWithoutAUniqueKey(t *testing.T) {
 	})
 }
 
-// A producer whose clock is ahead is not asked at once, as the original does; its message ages by the store's clock.
+// If the producer's clock is ahead, the message ages by the store's clock. RocketMQ would ask at once.
 func TestBirthInTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -266,7 +264,7 @@ func TestBirthInTheFuture(t *testing.T) {
 	})
 }
 
-// A round of the half topic is bounded as well; the copies go to the end, so the next round begins with those left over.
+// A round of the half topic is limited too. Copies go to the end, so the next round starts with the unchecked messages.
 func TestHalfTopicQuestionsOfOneRoundAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()

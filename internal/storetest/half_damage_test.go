@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// Which transactions are open is said by the queues of the half and of the op topic. Whatever became of the files of either,
-// the log has them made again, so none that was ended is open and none that is open is forgotten.
+// The queues of the half and op topics define the open transactions. After any damage they are rebuilt, and the same
+// transactions are open.
 func TestDamagedQueuesOfHalfAndOpTopicChangeNoTransaction(t *testing.T) {
 	t.Parallel()
 	for _, topic := range []string{"RMQ_SYS_TRANS_HALF_TOPIC", "RMQ_SYS_TRANS_OP_HALF_TOPIC"} {
@@ -38,7 +38,7 @@ func TestDamagedQueuesOfHalfAndOpTopicChangeNoTransaction(t *testing.T) {
 				t.Run(fmt.Sprintf("%s/%s/clean=%t", topic, name, clean), func(t *testing.T) {
 					dir, open := halfStore(t, clean)
 					harm(t, dir)
-					for range 2 { // what was made again is found
+					for range 2 { // what was rebuilt is found
 						s, err := rocketstore.Open(dir, halfOptions())
 						require.NoError(t, err)
 						require.Equal(t, open, openSet(t, s))
@@ -56,7 +56,7 @@ func halfOptions() *rocketstore.Options {
 	return o
 }
 
-// halfStore makes a store with 50 transactions, of which every sixth is open, and gives those.
+// halfStore creates a store with 50 transactions, leaves every sixth open, and returns those.
 func halfStore(t *testing.T, clean bool) (dir string, open []golden.OpenTransaction) {
 	t.Helper()
 	dir = golden.TempDir(t)

@@ -15,9 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Only a question that was sent to a producer counts as a check: while there is none, no transaction is given up, over a restart neither.
-// With CanAsk the log does not grow by a copy in each round.
-func TestRoundsWithoutAProducerAreNoChecks(t *testing.T) {
+// Only a sent question counts as a check, so nothing is given up while no producer is connected, even across a restart.
+// With CanAsk, rounds add no copies to the log.
+func TestRoundsWithoutAProducerAreNotChecks(t *testing.T) {
 	for _, canAsk := range []bool{true, false} {
 		eachEngine(t, func(t *testing.T, line string) {
 			synctest.Test(t, func(t *testing.T) {
@@ -63,7 +63,7 @@ func TestRoundsWithoutAProducerAreNoChecks(t *testing.T) {
 	}
 }
 
-// Transactions that nobody can be asked about do not use up the questions of a round, nor are they lost with the oldest log file.
+// Transactions without a producer do not use up a round's questions, and survive the deletion of the oldest segment.
 func TestTransactionsOfAnAbsentGroupHoldUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -92,8 +92,7 @@ func TestTransactionsOfAnAbsentGroupHoldUpNoOther(t *testing.T) {
 	})
 }
 
-// A half message whose properties have no room for the count of its checks is asked about all the same, as often as others, and holds up
-// none of them.
+// A half message with no room for the check count in its properties is checked as usual and blocks no others.
 func TestAHalfMessageThatCannotBeCopiedHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()

@@ -24,7 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// bodyOf reads the body of a golden record out of the file that it lies in.
+// bodyOf reads the body of a golden record from its segment.
 func bodyOf(t *testing.T, dir string, r *golden.Record) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(r.File)))
@@ -76,7 +76,7 @@ func storedProgress(t *testing.T, fsys *memfs.FS, topic string) int64 {
 	return n
 }
 
-// halfModel is the open set of a half-topic store by protocol.md 16, made of the real decoder's records and the stored
+// halfModel computes the open transactions of a half-topic store from the real decoder's records and the stored
 // progress.
 func halfModel(t *testing.T, fsys *memfs.FS, dir string, records []golden.Record) []golden.OpenTransaction {
 	t.Helper()
@@ -107,8 +107,8 @@ func halfModel(t *testing.T, fsys *memfs.FS, dir string, records []golden.Record
 	return open
 }
 
-// The open transactions of stores that real 4.9.7 and 5.3.3 wrote are found exactly, also in those that were killed and
-// whose stored progress is old, and survive a clean stop and a kill of ours.
+// The open transactions of real 4.9.7 and 5.3.3 stores are found exactly, even with outdated progress. They survive a
+// clean stop and a kill.
 func TestGoldenHalfTopicsHaveTheirOpenTransactions(t *testing.T) {
 	stores := 0
 	for _, name := range golden.Names("4.9.7", "5.3.3") {
@@ -156,7 +156,7 @@ func TestGoldenHalfTopicsHaveTheirOpenTransactions(t *testing.T) {
 	require.GreaterOrEqual(t, stores, 8)
 }
 
-// stored is what two records must share whatever their places are; properties count as a set.
+// stored is the part of a record that does not depend on its position. Properties compare as a set.
 type stored struct {
 	record     commitlog.Record
 	body       string
@@ -202,7 +202,7 @@ func recordAt(t *testing.T, s *rocketstore.Store, offset int64) stored {
 	return stored{}
 }
 
-// Half, op and committed records are those that the real 4.9.7 and 5.3.3 wrote for the same messages.
+// Half, op and commit records equal those of real 4.9.7 and 5.3.3 brokers.
 func TestHalfOpAndCommitRecordsAreTheRealOnes(t *testing.T) {
 	for version, line := range map[string]string{"4.9.7": "4.9", "5.3.3": "5.3"} {
 		t.Run(version, func(t *testing.T) {
@@ -246,7 +246,7 @@ func TestHalfOpAndCommitRecordsAreTheRealOnes(t *testing.T) {
 				c := compared(&r)
 				realOp = &c
 			}
-			for _, c := range []*stored{op, realOp} { // what differs is a number and its length, and the clock
+			for _, c := range []*stored{op, realOp} { // only a number, its length and the clock differ
 				c.body, c.record.Size, c.record.BodyCRC, c.record.BornTimestamp = "", 0, 0, 0
 				require.Equal(t, c.record.StoreHost, c.record.BornHost)
 			}

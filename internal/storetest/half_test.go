@@ -27,7 +27,7 @@ func endOf(r rocketstore.PutResult, commit bool) rocketstore.TransactionEnd {
 	return rocketstore.TransactionEnd{ProducerGroup: "G", PreparedOffset: r.PhysicalOffset, Number: r.QueueOffset, Commit: commit}
 }
 
-// inMemory is a store of a dialect on the heap.
+// inMemory is a store of a dialect in memory.
 func inMemory(t *testing.T, fsys *memfs.FS, line string) *rocketstore.Store {
 	t.Helper()
 	o := small()
@@ -43,8 +43,8 @@ func eachEngine(t *testing.T, f func(t *testing.T, line string)) {
 	}
 }
 
-// A commit delivers the message once, a rollback never, and a second end changes nothing; a restart of either kind neither.
-// What does not fit the prepared message has an error of its own.
+// A commit delivers once and a rollback never. A second end or a restart changes nothing. Each mismatch with the
+// prepared message has its own error.
 func TestTransactionsEndOnce(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		fsys := memfs.New()
@@ -114,7 +114,7 @@ func TestTransactionsEndOnce(t *testing.T) {
 	})
 }
 
-// A re-send of a committed message to its retry topic carries the marks of a transaction and is none.
+// A committed message in a retry topic still has the marks of a transaction, but does not begin one.
 func TestRetriedTransactionIsAnOrdinaryMessage(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		s := inMemory(t, memfs.New(), line)
@@ -127,8 +127,7 @@ func TestRetriedTransactionIsAnOrdinaryMessage(t *testing.T) {
 	})
 }
 
-// DELAY has no meaning for a transaction, and its commit is not delayed: in 3.1 it stays in the bytes of both records
-// , a half message is stored without it.
+// Transactions ignore DELAY. In 3.1 both records keep the property; a half message drops it.
 func TestDelayOfATransactionIsIgnored(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		s := inMemory(t, memfs.New(), line)
@@ -148,7 +147,7 @@ func TestDelayOfATransactionIsIgnored(t *testing.T) {
 	})
 }
 
-// foreignHalf stores a half message as a real broker would that checked the one at number: a copy with a higher count.
+// foreignHalf stores a copy with a higher count, as a real broker does when it checks a half message.
 func foreignHalf(t *testing.T, s *rocketstore.Store, body string, more ...string) rocketstore.PutResult {
 	t.Helper()
 	m := transactional(t, body, append([]string{message.PropertyRealTopic, "T", message.PropertyRealQueueID, "3"}, more...)...)
@@ -171,7 +170,7 @@ func opBodies(t *testing.T, s *rocketstore.Store) []string {
 	return bodies(t, s, rocketstore.OpTopicName, 0)
 }
 
-// An answer for an older copy ends the newest one, and the message is delivered once; the original leaves the newest open
+// An answer for an older copy ends the newest one, and the message is delivered once; RocketMQ leaves the newest open
 // and delivers twice.
 func TestLateEndOfAnOlderCopyEndsTheNewest(t *testing.T) {
 	fsys := memfs.New()
@@ -192,7 +191,7 @@ func TestLateEndOfAnOlderCopyEndsTheNewest(t *testing.T) {
 	require.Empty(t, openSet(t, s))
 }
 
-// With an open one before it the older copy is named too, since a real broker would ask about it again.
+// After an earlier open transaction, the older copy gets an op message too, because a real broker would check it again.
 func TestLateEndNamesTheOlderCopyForARealBroker(t *testing.T) {
 	s := inMemory(t, memfs.New(), "4.9")
 	foreignHalf(t, s, "other")
@@ -205,7 +204,7 @@ func TestLateEndNamesTheOlderCopyForARealBroker(t *testing.T) {
 	require.Len(t, openSet(t, s), 1)
 }
 
-// The newest copy being ended, the older ones are not open, whatever the stored progress is.
+// Ending the newest copy ends the older copies, whatever the stored progress is.
 func TestEndedCopyEndsTheOlderOnes(t *testing.T) {
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "4.9")
@@ -217,8 +216,8 @@ func TestEndedCopyEndsTheOlderOnes(t *testing.T) {
 	require.Empty(t, openSet(t, s))
 }
 
-// Op messages of 5.x hold lists; the first copy of one that is not to be asked yet ends all; ops of another tag count for
-// nothing; a message of the same key after an end is a transaction of its own.
+// Op messages of 5.x hold lists. Naming the original ends its deferred copies. Op messages with another tag are
+// ignored. Reusing a key after its end begins a new transaction.
 func TestForeignOpMessages(t *testing.T) {
 	for _, live := range []bool{false, true} {
 		t.Run(fmt.Sprint("live=", live), func(t *testing.T) {
@@ -238,7 +237,7 @@ func TestForeignOpMessages(t *testing.T) {
 			foreignOp(t, s, "d", "3,")
 			foreignOp(t, s, "x", "2")
 			foreignOp(t, s, "d", "not a number,,-2,99999999999999999999")
-			foreignOp(t, s, "d", "5,6") // of half messages that come only now
+			foreignOp(t, s, "d", "5,6") // names half messages that come later
 			again := foreignHalf(t, s, "a")
 			liar := foreignHalf(t, s, "e", message.PropertyPreparedQueueOffset, "9") // says it is a copy of a later one
 			if !live {
@@ -284,8 +283,8 @@ func offsetsOf(t *testing.T, s *rocketstore.Store) []int64 {
 	return []int64{h, o}
 }
 
-// The progress moves over what is finished in one run from the start: every op message that names a half one behind it
-// stays behind its own.
+// The progress moves over an unbroken run of finished transactions. It never passes an op message that names a later
+// half message.
 func TestProgressMovesOverWhatIsFinished(t *testing.T) {
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "4.9")

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Opening and identify say the same of a store, whatever lies beside its files.
+// Open and identify agree on the line of a store, whatever extra files it has.
 func TestOpeningAndIdentifyAgreeOnTheLine(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		for _, folder := range []string{"transaction", "timerwheel", "transaction/statetable"} {
@@ -42,7 +42,7 @@ func TestOpeningAndIdentifyAgreeOnTheLine(t *testing.T) {
 	}
 }
 
-// Opening and check believe the same queue offsets, of a record whose queue lacks the last units.
+// Open and check trust the same queue offsets when a queue lacks its last units.
 func TestOpeningAndCheckAgreeOnGapsInQueueOffsets(t *testing.T) {
 	for _, tt := range []struct {
 		offset   int64

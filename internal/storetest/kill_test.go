@@ -25,10 +25,10 @@ import (
 
 var killRounds = flag.Int("kill.rounds", 5, "kill tests: how often a process under load is killed")
 
-// killVariable holds, in the process that is to be killed, what it shall do.
+// killVariable is the environment variable that holds the victim's task.
 const killVariable = "ROCKETSTORE_KILL_CHILD"
 
-// victim is the task of a process that is to be killed: it opens the directory and puts with several goroutines, without end.
+// victim is the task of a process that will be killed. It opens the store and puts from several goroutines.
 type victim struct {
 	Dir   string
 	Round int
@@ -62,7 +62,8 @@ func TestMain(m *testing.M) {
 	os.Exit(1)
 }
 
-// entry is a line of the ledger, which stands outside of the store: what a put answered, or that the end of a transaction begins.
+// entry is a line of the ledger, which is kept outside the store. It records a put's result or the start of a
+// transaction's end.
 type entry struct {
 	What     string // "open", "put", "prepare", "ending" or "ended"
 	Queue    int32
@@ -169,7 +170,7 @@ func (v *victim) transaction(ctx context.Context, s *rocketstore.Store, l *ledge
 	return l.note(entry{"ended", m.QueueID, r.QueueOffset, r.PhysicalOffset, ""})
 }
 
-// kill starts a victim and kills it after so many lines of its ledger, which it gives.
+// kill starts a victim, kills it after a number of ledger lines, and returns the lines.
 func (v *victim) kill(t *testing.T, lines int) []entry {
 	task, err := json.Marshal(v)
 	require.NoError(t, err)
@@ -201,11 +202,10 @@ func (v *victim) kill(t *testing.T, lines int) []entry {
 // books compares stores with what all victims acknowledged.
 type books struct {
 	puts map[[2]int64]entry // by queue and offset
-	open map[int64]string   // physical offset of a prepared message -> the last that is known of it
+	open map[int64]string   // last known state, by physical offset of the prepared message
 }
 
-// enter takes up a victim's ledger. The end of a transaction is not waited for: staged, it may go with the process, and the
-// transaction is open again.
+// enter adds a victim's ledger. Ends of transactions do not wait for a sync, so a staged end may be lost.
 func (b *books) enter(entries []entry, staged bool) {
 	for _, e := range entries {
 		if staged && e.What == "ended" {
@@ -220,7 +220,7 @@ func (b *books) enter(entries []entry, staged bool) {
 	}
 }
 
-// audit wants each acknowledged message in its place, no message twice, and of the transactions just those open that are.
+// audit checks that each acknowledged message is at its offset exactly once, and that the right transactions are open.
 func (b *books) audit(t *testing.T, s *rocketstore.Store) {
 	seen := make(map[string]bool)
 	found := 0
@@ -267,8 +267,7 @@ func physicals(t *testing.T, s *rocketstore.Store, key string) (offsets []int64)
 	return offsets
 }
 
-// A process under load that is killed loses nothing that it acknowledged, whatever the flush policy, and comes back each time;
-// it is also killed while it recovers.
+// A process killed under load or during recovery loses nothing that it acknowledged, under every sync policy.
 func TestKilledProcessLosesNothingAcknowledged(t *testing.T) {
 	seed := *crashSeed
 	if seed == 0 {
@@ -279,7 +278,7 @@ func TestKilledProcessLosesNothingAcknowledged(t *testing.T) {
 	v := victim{Dir: golden.TempDir(t), Table: rng.IntN(2) == 0}
 	b := books{puts: make(map[[2]int64]entry), open: make(map[int64]string)}
 	for v.Round = range *killRounds {
-		// Staged bytes are the process's own, so there only what is synced outlives it.
+		// Staged bytes are in the process's memory, so only synced bytes survive.
 		v.Write, v.Sync = mappedfile.WriteMode(rng.IntN(3)), rocketstore.SyncGroup
 		if v.Write != mappedfile.Staged && rng.IntN(2) == 0 {
 			v.Sync = rocketstore.SyncInterval

@@ -19,8 +19,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// logLayouts are the ways to keep the commit log on a disk of its own: each makes a store directory and returns the directories of
-// the log. Where the machine has a file system in memory, that is the other disk.
+// logLayouts are the ways to keep the commit log on its own disk. Each creates a store directory and returns the log
+// directories. A file system in memory serves as the other disk, if there is one.
 var logLayouts = map[string]func(t *testing.T, dir string) (o *rocketstore.Options, logs []string){
 	"a symbolic link": func(t *testing.T, dir string) (*rocketstore.Options, []string) {
 		log := filepath.Join(golden.TempDir(t), "commitlog")
@@ -134,7 +134,7 @@ func TestLogRollsToNewFilesOnAMount(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A store whose log is not where it was does not begin an empty one, nor one with gaps.
+// A store whose log has moved does not start an empty log or leave gaps.
 func TestMissingPartOfTheLogIsRefusedByName(t *testing.T) {
 	dir, disk := filepath.Join(t.TempDir(), "store"), t.TempDir()
 	o := small()
@@ -164,7 +164,7 @@ func TestMissingPartOfTheLogIsRefusedByName(t *testing.T) {
 	refused(&rocketstore.Options{LogDirs: []string{a}}, b, "LogDirs")
 	refused(&rocketstore.Options{LogDirs: []string{filepath.Join(disk, "new")}}, a, "LogDirs")
 
-	// A copy of the store does not write to the log of the original.
+	// A copy of the store does not write to the log of RocketMQ.
 	other := filepath.Join(t.TempDir(), "copy")
 	require.NoError(t, os.CopyFS(other, os.DirFS(dir)))
 	_, err := rocketstore.Open(other, nil)
@@ -179,7 +179,7 @@ func TestMissingPartOfTheLogIsRefusedByName(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A directory that is added is there from then on, also before a file comes into it.
+// An added directory is created at once, before it gets a segment.
 func TestLogDirectoryIsAddedToOthers(t *testing.T) {
 	dir, added := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "log")
 	s := open(t, dir, small())
@@ -216,7 +216,7 @@ func TestFilesOfAReadOnlyLogDirectoryAreReadAndExpire(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// The disk with the last file of the log is not mounted after a crash: what is there looks like a log that ends earlier.
+// After a crash, an unmounted disk with the last segment must not pass for a shorter log.
 func TestEmptyDirectoryInThePlaceOfADiskIsRefused(t *testing.T) {
 	dir, disk := filepath.Join(t.TempDir(), "store"), t.TempDir()
 	a, b := filepath.Join(disk, "a"), filepath.Join(disk, "b")
@@ -243,7 +243,7 @@ func TestEmptyDirectoryInThePlaceOfADiskIsRefused(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A copy of the store's folder that names the directories of the original does not write beside it.
+// A copied store that names the original's log directories cannot write while the original does.
 func TestLogDirectoryHasOneWriter(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("directories are locked on Linux only")

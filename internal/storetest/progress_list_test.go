@@ -34,11 +34,11 @@ func TestConsumersProgressIsListedAndForgotten(t *testing.T) {
 	defer func() { require.NoError(t, again.Close(t.Context())) }()
 	_, there := again.ConsumerOffset("U", "G", 0)
 	require.False(t, there)
-	_, there = again.ConsumerOffset("U", rocketstore.TransactionGroup, 0) // on which its recovery rests
+	_, there = again.ConsumerOffset("U", rocketstore.TransactionGroup, 0) // recovery of transactions depends on it
 	require.True(t, there)
 }
 
-func TestDiskUseIsThatOfTheFileSystem(t *testing.T) { // protocol.md 16: commitLogDiskRatio
+func TestDiskUseIsThatOfTheFileSystem(t *testing.T) { // the broker reports it as commitLogDiskRatio
 	o := &rocketstore.Options{FS: memfs.New(), Sparse: true, SegmentSize: 1 << 20, QueueSegmentSize: 6000, IndexSlots: 100, IndexEntries: 400}
 	o.Retention.Usage = func() (mappedfile.Usage, error) { return mappedfile.Usage{Used: 3, Total: 4}, nil }
 	s, err := rocketstore.Open("", o)

@@ -13,8 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Whoever reads or commits a consumer's progress does not wait for the device while it is written: here each operation of the
-// device asks for it, and would wait for ever. What is committed meanwhile is in the next file.
+// Reading or setting an offset never waits for a save. Here each disk operation uses an offset, which would otherwise
+// deadlock. Changes made during a save reach the next file.
 func TestProgressIsNotHeldUpByItsWriting(t *testing.T) {
 	var s *rocketstore.Store
 	var armed atomic.Bool // the store's own goroutines use the device from the start

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// A message without a time of birth was born when it was stored; one with a time keeps it.
+// A message without a born time gets its store time. Other messages keep their born time.
 func TestAMessageWithoutBirthIsBornWhenItIsStored(t *testing.T) {
 	s, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 1 << 20, IndexSlots: 100, IndexEntries: 100})
 	require.NoError(t, err)

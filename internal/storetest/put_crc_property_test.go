@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Where the records of a 5.x store end with a CRC over the whole record, so do all that are added, in whichever way: the original can be
-// told to take a record without it for the end of the log.
+// If the records of a 5.x store end with a CRC property, all new records do too. RocketMQ may treat a record without
+// one as the end of the log.
 func TestNewRecordsEndWithACRCWhereThoseOfTheStoreDo(t *testing.T) {
 	fsys := onHeap(t, golden.Unpack(t, "rocketmq-5.3.3/crc"))
 	synctest.Test(t, func(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// A committed message that is sent back, or is dead, still carries the marks of its transaction and must come into its
-// queue, whichever way it is put.
+// A committed message that becomes a retry or a dead letter keeps its transaction marks. Every kind of put must still
+// add it to its queue.
 func TestMarksOfATransactionHideNothingThatIsSentBack(t *testing.T) {
 	const marks = "TRAN_MSG\x01true\x02PGROUP\x01PG\x02"
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
@@ -51,7 +51,7 @@ func TestMarksOfATransactionHideNothingThatIsSentBack(t *testing.T) {
 	}
 }
 
-func TestARecordIsReadAsItLies(t *testing.T) {
+func TestARecordIsReadAsStored(t *testing.T) {
 	o := small()
 	o.FS = memfs.New()
 	s, err := rocketstore.Open("", o)

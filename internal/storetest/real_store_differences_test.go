@@ -17,8 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// What the real stores made of each golden store, and what we make of it, differs only as the table of testdata/differences.md says,
-// a line for each difference.
+// testdata/differences.md lists every difference between how RocketMQ and this library open the golden stores.
 func TestDifferencesFromTheRealStoresAreListed(t *testing.T) {
 	t.Parallel()
 	var rows []string
@@ -64,7 +63,7 @@ func differences(t *testing.T, name string) (rows []string) {
 		found := 0
 		for r, err := range s.Query(t.Context(), rocketstore.QueryRequest{Topic: q.Topic, Key: q.Key}) {
 			require.NoError(t, err)
-			if found++; found > 32 { // as the original was asked
+			if found++; found > 32 { // the same query as RocketMQ received
 				break
 			}
 			if asked++; !slices.Contains(q.PhysicalOffsets, r.PhysicalOffset) {
@@ -98,7 +97,7 @@ func differences(t *testing.T, name string) (rows []string) {
 	return rows
 }
 
-// queueDifferences gives the ranges of queues that differ, in the order of their names; many of them as one line.
+// queueDifferences returns the queues whose bounds differ, sorted by name. It merges a long list into one line.
 func queueDifferences(t *testing.T, s *rocketstore.Store, theirs []golden.QueueRange) (rows [][3]string) {
 	type bounds struct{ min, max int64 }
 	original, ours := make(map[string]bounds), make(map[string]bounds)

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// wholePrefix is the records before the first one that is damaged.
+// wholePrefix returns the records before the first damaged record.
 func wholePrefix(records []golden.Record) []golden.Record {
 	for i := range records {
 		if !records[i].Whole() {
@@ -27,7 +27,7 @@ func wholePrefix(records []golden.Record) []golden.Record {
 	return records
 }
 
-// queueModel is what the records say is in the queues: physical offset by queue offset.
+// queueModel derives the queues from the records, as physical offsets by queue offset.
 func queueModel(t *testing.T, line string, records []golden.Record) map[string]map[int64]int64 {
 	t.Helper()
 	model := make(map[string]map[int64]int64)

@@ -50,7 +50,7 @@ func TestKeptRecordsOutliveTheStore(t *testing.T) {
 	}
 }
 
-// Release leaves nothing in a result that points to memory which is given back.
+// After Release, nothing in a result points to borrowed memory.
 func TestReleaseEmptiesTheResult(t *testing.T) {
 	s := open(t, golden.TempDir(t), small())
 	_, err := s.Put(t.Context(), msg("T", 0, "body", "tag", "key"))

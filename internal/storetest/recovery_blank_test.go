@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// secondRecord gives the place in its file of the second record of a segment, and how long it is.
+// secondRecord returns the position and length of a segment's second record.
 func secondRecord(t *testing.T, segment string) (at, size int64) {
 	t.Helper()
 	b, err := os.ReadFile(segment)
@@ -28,8 +28,8 @@ func secondRecord(t *testing.T, segment string) (at, size int64) {
 	return at, int64(binary.BigEndian.Uint32(b[at:]))
 }
 
-// A blank in the middle of a file hides what lies behind it. It is damage when it does not state how much is left of the
-// file, and when a queue goes on in a later file where the hidden records end: nothing vanishes silently.
+// A blank inside a segment hides later records. It is damage if its length is wrong, or if a queue continues after the
+// hidden records.
 func TestABlankThatHidesRecordsIsDamage(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -44,7 +44,7 @@ func TestABlankThatHidesRecordsIsDamage(t *testing.T) {
 		for _, clean := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/clean=%t", tt.name, clean), func(t *testing.T) {
 				dir, n := filled(t, clean)
-				remove(t, filepath.Join(dir, "config/rocketstore.json")) // else a clean stop is believed
+				remove(t, filepath.Join(dir, "config/rocketstore.json")) // else a clean stop is trusted
 				segment := filepath.Join(dir, "commitlog", mappedfile.SegmentName(4096))
 				at, size := secondRecord(t, segment)
 				head := binary.BigEndian.AppendUint32(nil, uint32(tt.states(size, 4096-at)))
@@ -71,9 +71,9 @@ func TestABlankThatHidesRecordsIsDamage(t *testing.T) {
 	}
 }
 
-// A blank that states what is left, and behind which no queue goes on, may be the original's, which leaves what it has cut: the
-// log ends there, and what lies behind it is told of.
-func TestRecordsBehindAnHonestBlankAreToldOf(t *testing.T) {
+// A blank of the right length may come from RocketMQ, which does not erase what it cuts. If no queue continues after
+// it, the log ends there and the remains are reported.
+func TestRecordsAfterAnHonestBlankAreReported(t *testing.T) {
 	dir, _ := filled(t, false)
 	files, err := os.ReadDir(filepath.Join(dir, "commitlog"))
 	require.NoError(t, err)
@@ -100,7 +100,7 @@ func TestRecordsBehindAnHonestBlankAreToldOf(t *testing.T) {
 	require.Equal(t, before, after)
 }
 
-// A plan names each file that opening changes, and none that it leaves as it is.
+// A plan lists exactly the files that opening changes.
 func TestPlanNamesNoMoreThanOpeningChanges(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -131,7 +131,7 @@ func TestPlanNamesNoMoreThanOpeningChanges(t *testing.T) {
 			named := tt.want == ""
 			for _, c := range changes {
 				named = named || c.File == tt.want
-				changed := c.File == recovery.IndexDir // is made again, to the same bytes
+				changed := c.File == recovery.IndexDir // is rebuilt, to the same bytes
 				for name := range before {
 					if name == c.File || strings.HasPrefix(name, c.File+"/") {
 						changed = changed || before[name].Hash != after[name].Hash
@@ -144,7 +144,7 @@ func TestPlanNamesNoMoreThanOpeningChanges(t *testing.T) {
 	}
 }
 
-// Planning refuses with the words of opening, whichever of two reasons comes first.
+// If there are two reasons to refuse, Plan and Open name the same one.
 func TestPlanAndOpenRefuseForTheSameReason(t *testing.T) {
 	dir, _ := filled(t, false)
 	require.NoError(t, os.Truncate(filepath.Join(dir, "commitlog", mappedfile.SegmentName(4096)), 0))
@@ -156,8 +156,8 @@ func TestPlanAndOpenRefuseForTheSameReason(t *testing.T) {
 	require.EqualError(t, planned, err.Error())
 }
 
-// Damage at the very end of a queue can be passed over too; its queue offset is not given out again, and the next opening
-// changes nothing.
+// Damage at the end of a queue can be skipped too. Its queue offset is not reused, and the next opening changes
+// nothing.
 func TestDamageOfTheLastRecordOfAQueueCanBeSkipped(t *testing.T) {
 	dir := t.TempDir()
 	o := small()
@@ -193,8 +193,8 @@ func TestDamageOfTheLastRecordOfAQueueCanBeSkipped(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A file that alone shows a size is taken for cut short where our note has another one. Without a note the error says which
-// file's length is impossible, and what was expected.
+// A single file that is shorter than the noted size counts as cut short. Without a note, the error names the file and
+// the expected length.
 func TestALoneShortFileDoesNotShowTheSize(t *testing.T) {
 	for name, file := range map[string]string{
 		"log":         "commitlog/" + mappedfile.SegmentName(0),
@@ -219,7 +219,7 @@ func TestALoneShortFileDoesNotShowTheSize(t *testing.T) {
 				require.NoError(t, os.Truncate(h.path(file), cut))
 			}
 			if name == "queue" {
-				return // any length is one of a queue file
+				return // a queue file may have any length
 			}
 			remove(t, h.path("config/rocketstore.json"))
 			_, err = rocketstore.Open(h.dir, nil)
@@ -230,8 +230,8 @@ func TestALoneShortFileDoesNotShowTheSize(t *testing.T) {
 	}
 }
 
-// A queue whose first file is gone is told of and made again.
-func TestAQueueWithoutItsFirstFileIsToldOf(t *testing.T) {
+// A queue without its first file is reported and rebuilt.
+func TestAQueueWithoutItsFirstFileIsReported(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		dir, n := filled(t, clean)
 		remove(t, filepath.Join(dir, "consumequeue/Busy/0", mappedfile.SegmentName(0)))

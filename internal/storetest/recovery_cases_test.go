@@ -75,7 +75,7 @@ func TestCases(t *testing.T) {
 			var want expectation
 			require.NoError(t, json.Unmarshal(c.Expect, &want))
 			if c.Store == "" || want.Open == "" {
-				return // asked of the API or of package config, in tests of their own
+				return // covered by separate tests of the API or of package config
 			}
 			runCase(t, c, &want)
 		})
@@ -142,7 +142,7 @@ func runCase(t *testing.T, c *golden.Case, want *expectation) {
 	checkStateTable(t, c, want)
 }
 
-// checkStateTable reads the table's file, as it lies, after the store was closed.
+// checkStateTable reads the raw table file after the store is closed.
 func checkStateTable(t *testing.T, c *golden.Case, want *expectation) {
 	t.Helper()
 	if len(want.StateTable) == 0 {

@@ -27,7 +27,8 @@ func queueFile(dir, queue string, n int64) string {
 	return filepath.Join(dir, "consumequeue", queue, mappedfile.SegmentName(n*400))
 }
 
-// manyFiles makes a store of which two queues with four files each, and one with one, were written long before the end of the log.
+// manyFiles creates a store with three queues that end long before the log does. Two have four files each, and one has
+// one file.
 func manyFiles(t *testing.T, clean bool) (dir string, want map[string][]string) {
 	t.Helper()
 	dir, want = golden.TempDir(t), make(map[string][]string)
@@ -75,9 +76,9 @@ func copyFile(t *testing.T, from, to string) {
 	require.NoError(t, os.WriteFile(to, b, 0o600))
 }
 
-// Whatever became of a queue's files, all that the log has is in its queue afterwards, after every kind of stop and however
-// little of the log is compared; a second opening finds nothing to mend; who only reads is given nothing wrong; and the plan says what is going to change.
-func TestQueueFilesThatAreMissingOrNotTheirOwnAreMadeAgain(t *testing.T) {
+// Damaged queue files are rebuilt after every kind of stop, however short the walk is. The plan predicts the changes, a
+// read-only store serves nothing wrong, and a second opening repairs nothing.
+func TestQueueFilesThatAreMissingOrNotTheirOwnAreRebuilt(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -134,14 +135,14 @@ func TestQueueFilesThatAreMissingOrNotTheirOwnAreMadeAgain(t *testing.T) {
 				if stop == "the original's" {
 					remove(t, filepath.Join(dir, "config/rocketstore.json"))
 				}
-				madeAgain(t, dir, want)
+				checkRebuilt(t, dir, want)
 			})
 		}
 	}
 }
 
-// madeAgain opens a store, to read, to plan and to write, and compares.
-func madeAgain(t *testing.T, dir string, want map[string][]string) {
+// checkRebuilt opens a store for reading, planning and writing, and compares the results.
+func checkRebuilt(t *testing.T, dir string, want map[string][]string) {
 	t.Helper()
 	o := &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40, ReadOnly: true, Recovery: recovery.Options{VerifyBytes: 1}}
 	s := open(t, dir, o)
@@ -193,8 +194,8 @@ func indexFiles(t *testing.T, dir string) []string {
 	return files
 }
 
-// Whatever became of index files, all keys are found afterwards, once each, however little of the log is compared.
-func TestIndexFilesThatAreMissingOrNotTheirOwnAreMadeAgain(t *testing.T) {
+// After any damage to index files, each key is found once, however short the walk is.
+func TestIndexFilesThatAreMissingOrNotTheirOwnAreRebuilt(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -230,7 +231,7 @@ func TestIndexFilesThatAreMissingOrNotTheirOwnAreMadeAgain(t *testing.T) {
 				if stop == "the original's" {
 					remove(t, filepath.Join(dir, "config/rocketstore.json"))
 				}
-				madeAgain(t, dir, want)
+				checkRebuilt(t, dir, want)
 				s := open(t, dir, nil)
 				n := 0
 				for topic, all := range want {
@@ -251,8 +252,8 @@ func TestIndexFilesThatAreMissingOrNotTheirOwnAreMadeAgain(t *testing.T) {
 	}
 }
 
-// A unit that is damaged, or another queue's, gives an error with its place, and not the message of another topic or another place of
-// the log. Those before and behind it are served.
+// A damaged or foreign unit returns an error with its position, never another message. Earlier and later units are
+// served.
 func TestAUnitOfAnotherTopicIsNotServed(t *testing.T) {
 	for name, unit := range map[string]consumequeue.Unit{
 		"another topic":       {PhysicalOffset: 0, Size: 1, TagsCode: 0},
@@ -277,7 +278,7 @@ func TestAUnitOfAnotherTopicIsNotServed(t *testing.T) {
 				unit, err = consumequeue.Decode(b)
 				require.NoError(t, err)
 			}
-			writeAt(t, queueFile(dir, "B/0", 1), 100, unit.AppendTo(nil)) // inside, where a clean stop of our own is believed
+			writeAt(t, queueFile(dir, "B/0", 1), 100, unit.AppendTo(nil)) // inside, where a clean stop of our own is trusted
 			s := open(t, dir, nil)
 			var got []string
 			failed := 0
@@ -315,9 +316,9 @@ func TestAUnitOfAnotherTopicIsNotServed(t *testing.T) {
 	}
 }
 
-// The place of a tags code may hold the address of a unit of the queue's extension. One where the extension has no unit, or
-// one with another tags code, is damage, and written again.
-func TestAnAddressThatIsNoneIsWrittenAgain(t *testing.T) {
+// A tags code may be an address in the queue's extension. If the address leads nowhere or to another tags code, the
+// unit is rewritten.
+func TestAnInvalidAddressIsWrittenAgain(t *testing.T) {
 	for _, code := range []int64{math.MinInt64, math.MinInt64 + 20, math.MinInt32 - 1, math.MinInt64 + 1<<40} {
 		dir, _ := manyFiles(t, false)
 		name := queueFile(dir, "Last/0", 1)
@@ -333,7 +334,7 @@ func TestAnAddressThatIsNoneIsWrittenAgain(t *testing.T) {
 	}
 }
 
-// A blank over the last record leaves no unit of it, and no key; neither do damaged segments that are passed over whole.
+// A blank over the last record removes its unit and keys. So does skipping a whole damaged segment.
 func TestWhatIsNoLongerInTheLogLeavesNoUnitAndNoKey(t *testing.T) {
 	for _, stop := range []string{"ours", "the original's", "killed"} {
 		for _, harm := range []string{"blank over the last record", "blank over the last record of a segment in the middle", "segment in the middle", "first segment"} {

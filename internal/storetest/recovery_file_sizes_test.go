@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Files of queues and index whose length is not that of the others are refused by name, and nothing is changed, unless it is
-// clear what they are: the last one of a queue, or an index file without a byte.
+// A queue or index file of the wrong length is refused by name, and nothing changes. The last file of a queue and an
+// empty index file are exceptions.
 func TestFilesOfOddLength(t *testing.T) {
 	const queue = "consumequeue/GoldenNormal/1/"
 	shape := &rocketstore.Options{IndexSlots: 100, IndexEntries: 400, HoldDelayed: true}
@@ -66,8 +66,8 @@ func TestFilesOfOddLength(t *testing.T) {
 	}
 }
 
-// An index without an entry does not show its shape, unless it has the default one: it is refused, and opened when the options
-// or our note say what the shape is.
+// An index file of custom size without entries does not show its shape. It opens only if the options or the store's
+// note state the shape.
 func TestIndexWithoutEntriesShowsNoShape(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	files, err := filepath.Glob(filepath.Join(dir, "index", "*"))
@@ -87,9 +87,8 @@ func TestIndexWithoutEntriesShowsNoShape(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// Damage of the log's very first record is damage like any other, with good records behind it, and no empty log: whoever
-// starts anew would throw them away.
-func TestDamageOfTheFirstRecordIsNoEmptyLog(t *testing.T) {
+// A damaged first record is ordinary damage. Treating the log as empty would discard the good records after it.
+func TestDamageOfTheFirstRecordIsNotAnEmptyLog(t *testing.T) {
 	for _, harm := range [][]byte{make([]byte, 8), []byte("whatever")} {
 		dir := golden.Unpack(t, "rocketmq-4.9.7/abort")
 		f, err := os.OpenFile(filepath.Join(dir, "commitlog/00000000000000000000"), os.O_RDWR, 0)
@@ -105,8 +104,8 @@ func TestDamageOfTheFirstRecordIsNoEmptyLog(t *testing.T) {
 	}
 }
 
-// A note with sizes that cannot be is as good as none.
-func TestAbsurdNoteIsNotBelieved(t *testing.T) {
+// A note with impossible sizes is ignored.
+func TestAbsurdNoteIsNotTrusted(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, name := range []string{"consumequeue", "index"} {
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))

@@ -16,8 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Whatever stands in the place of one of the store's files or folders is refused with its name before anything is changed,
-// and nobody waits for the other end of a named pipe.
+// A file or folder of the wrong type is refused by name before anything changes. A named pipe does not block opening.
 func TestWhatStandsInThePlaceOfAFileIsRefused(t *testing.T) {
 	t.Parallel()
 	things := map[string]func(name string) error{
@@ -76,7 +75,7 @@ func TestErrorsNameTheStoreDirectory(t *testing.T) {
 	require.ErrorContains(t, err, filepath.Join(dir, "checkpoint"))
 }
 
-// The sizes that we noted count where no file shows any: another one is refused, and none means them.
+// If no file shows a size, the noted size is the default, and any other size is refused.
 func TestNotedSizesHoldWhereNoFileShowsThem(t *testing.T) {
 	dir := golden.TempDir(t)
 	s := open(t, dir, small())
@@ -100,7 +99,7 @@ func TestNotedSizesHoldWhereNoFileShowsThem(t *testing.T) {
 	info, err := os.Stat(filepath.Join(dir, "consumequeue/T/0/00000000000000000000"))
 	require.NoError(t, err)
 	require.EqualValues(t, 400, info.Size())
-	// A directory without a store may become one of other sizes.
+	// An empty store may change its sizes.
 	dir = golden.TempDir(t)
 	require.NoError(t, open(t, dir, small()).Close(t.Context()))
 	require.NoError(t, open(t, dir, &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 200}).Close(t.Context()))

@@ -14,9 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
-// A kill does not cost the last index file: our last checkpoint noted a hash of the entries that were durable, and what fits it is
-// kept; slots, header and what came later are made again from there. What does not fit is made again from the log. All
-// keys are found either way, each once.
+// After a kill, recovery keeps the index entries that match the hash from the last checkpoint, and rebuilds the rest.
+// Each key is found once.
 func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 	t.Parallel()
 	const slots, entries, noted, all = 50, 1000, 200, 260
@@ -80,7 +79,7 @@ func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 			require.NoError(t, s.Close(t.Context()))
 			files = indexFiles(t, dir)
 
-			// A rebuild from the log alone gives the same bytes: nothing is left of what was taken back.
+			// A full rebuild from the log produces the same bytes.
 			kept, err := os.ReadFile(files[0])
 			require.NoError(t, err)
 			require.NoError(t, os.Remove(files[0]))
@@ -92,8 +91,8 @@ func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 	}
 }
 
-// The plan says that a file will change of which only the slots are wrong, and says nothing when all is as our note has it.
-func TestThePlanTellsOfAnIndexThatEndsAgainWhereItWas(t *testing.T) {
+// The plan lists an index file whose slots are wrong, but not a file that matches the store's note.
+func TestThePlanReportsAnIndexThatEndsAgainWhereItWas(t *testing.T) {
 	t.Parallel()
 	for _, harm := range []bool{false, true} {
 		dir := golden.TempDir(t)

@@ -18,8 +18,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// leftBehind makes, each time anew and the same, the disk of a killed store of which much is missing: the log's end is torn,
-// a queue and the index are gone, another queue is cut short, the state table is gone.
+// leftBehind builds the same killed store on each call. Its log is torn, one queue is cut short, and another queue, the
+// index and the state table are missing.
 func leftBehind(t *testing.T, o *rocketstore.Options) *memfs.FS {
 	fsys := memfs.New()
 	now := int64(1_000_000)
@@ -54,8 +54,8 @@ func leftBehind(t *testing.T, o *rocketstore.Options) *memfs.FS {
 	return fsys
 }
 
-// A recovery that is cut off after any of its steps, by a kill or by a power cut, and run again leaves byte for byte what one
-// leaves that was not; and so does one whose context ends.
+// A recovery may be interrupted at any step by a kill, a power cut or its context. Running it again produces the same
+// bytes as an uninterrupted recovery.
 func TestRecoveryInterruptedAnywhereEndsTheSame(t *testing.T) {
 	o := small()
 	o.SegmentSize, o.StateSegmentSize, o.RedoSegmentSize, o.FlushEvery, o.CheckpointEvery = 4096, 240, 200, time.Hour, time.Hour
@@ -86,7 +86,7 @@ func TestRecoveryInterruptedAnywhereEndsTheSame(t *testing.T) {
 		if s, err := rocketstore.Open("", o); err == nil {
 			require.NoError(t, s.Abandon())
 		}
-		for image := range uint64(4) { // nothing that was not synced, all of it, and some
+		for image := range uint64(4) { // keep none, all or some of the unsynced writes
 			same(recovered(disk.Image(image)), "cut after %d steps, image %d", cut, image)
 		}
 	}

@@ -20,10 +20,10 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// The tests here are of what broken directories found, one for each mended bug.
+// Each test here covers one bug that a damaged directory revealed.
 
-// No checksum covers a record's queue offset. One that is more than the log has room for moves neither the record nor the
-// queue's end, and fills no disk, with queues and without.
+// No checksum covers a queue offset. An impossibly large one moves neither the record nor the queue's end, and does not
+// fill the disk.
 func TestAWildQueueOffsetLeavesTheQueueAsItIs(t *testing.T) {
 	t.Parallel()
 	for _, wild := range []uint64{2000, 100_000, 10_000_000, 1 << 24, 1 << 48, 1<<48 + 1, math.MaxInt64, 1 << 63} {
@@ -50,9 +50,8 @@ func TestAWildQueueOffsetLeavesTheQueueAsItIs(t *testing.T) {
 	}
 }
 
-// What lies behind the units of a queue and is none is made zeros after a clean stop too, so that no other program comes
-// upon it.
-func TestWhatIsNoUnitBehindAQueueIsMadeZeros(t *testing.T) {
+// Garbage after the last unit is zeroed even after a clean stop, so that no other program reads it.
+func TestGarbageAfterAQueueIsZeroed(t *testing.T) {
 	for name, junk := range map[string][]byte{
 		"impossible units":    bytes.Repeat([]byte{0xFF}, 40),
 		"half a unit":         append(make([]byte, 19), 5),
@@ -77,8 +76,7 @@ func TestWhatIsNoUnitBehindAQueueIsMadeZeros(t *testing.T) {
 	}
 }
 
-// A table that the store needs and that cannot be read is a refusal, which planning foresees; it is never taken for an
-// empty one.
+// Plan and Open refuse an unreadable table. It never counts as empty.
 func TestADamagedTableIsARefusal(t *testing.T) {
 	h := newHarmed(t, "4.9", false)
 	const name = "config/consumerOffset.json"
@@ -99,8 +97,8 @@ func TestADamagedTableIsARefusal(t *testing.T) {
 	require.Equal(t, before, golden.Snapshot(t, h.dir))
 }
 
-// What the redo log says of records that a gap took away holds: an ended transaction stays ended, whether its own message or
-// its end is gone, and one whose message is gone is not open; after a kill as after a clean stop.
+// After a gap in the log, the redo log still counts: ended transactions stay ended. A transaction without its message
+// is not open.
 func TestEndedTransactionsStayEndedWhenAGapTakesTheirEnds(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		o := small()
@@ -142,9 +140,9 @@ func TestEndedTransactionsStayEndedWhenAGapTakesTheirEnds(t *testing.T) {
 	}
 }
 
-// A record of the state table that cannot be right is made again after a clean stop too, also one of an ended transaction:
-// the original would end there and hand out the numbers behind it again.
-func TestARecordOfTheStateTableThatCannotBeRightIsMadeAgain(t *testing.T) {
+// An impossible state table record is rebuilt even after a clean stop. RocketMQ would end the table there and reuse
+// later numbers.
+func TestARecordOfTheStateTableThatCannotBeRightIsRebuilt(t *testing.T) {
 	h := newHarmed(t, "3.1", true)
 	remove(t, h.path("config/rocketstore.json"))
 	file := h.path("transaction/statetable/00000000000000000000")
@@ -175,8 +173,8 @@ func TestEndsOfNoMessageAndWildNumbersDoNoHarm(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// An index file whose header is damaged is made again, whatever the header says, after a clean stop as after a kill.
-func TestAnIndexWithADamagedHeaderIsMadeAgain(t *testing.T) {
+// An index file whose header is damaged is rebuilt, whatever the header says, after a clean stop as after a kill.
+func TestAnIndexWithADamagedHeaderIsRebuilt(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		h := newHarmed(t, "4.9", clean)
 		remove(t, h.path("config/rocketstore.json"))
@@ -195,9 +193,9 @@ func TestAnIndexWithADamagedHeaderIsMadeAgain(t *testing.T) {
 	}
 }
 
-// A gap may be followed by nothing but the segment that was made ahead: by choice the log and its queues go on behind what is lost, and
-// no offset is given out twice, now and after the next kill.
-func TestTheLogGoesOnBehindAGapWithNothingBehindIt(t *testing.T) {
+// Only the preallocated segment may follow a gap. On request, the log and its queues continue after the gap. No offset
+// is reused, even after another kill.
+func TestTheLogContinuesAfterAGapWithNothingAfterIt(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		dir, _ := filled(t, true)
 		remove(t, filepath.Join(dir, "config/rocketstore.json"))

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// A choice to go on without a part of the log holds after a clean stop and after a crash.
+// A choice to continue without a part of the log holds after a clean stop and after a crash.
 func TestAGapThatWasChosenStaysChosen(t *testing.T) {
 	dir := golden.TempDir(t)
 	o := &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 2000, IndexSlots: 50, IndexEntries: 100, HoldDelayed: true}
@@ -47,8 +47,8 @@ func TestAGapThatWasChosenStaysChosen(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A store of which only a part of the log is in its directory is not opened for writing, after either kind of stop: its queues
-// would lose the units of the rest. What is there can be read.
+// A store with only part of its log cannot be opened for writing, because its queues would lose units. It can still be
+// read.
 func TestAPartOfTheLogIsNotWrittenTo(t *testing.T) {
 	const size = 4096
 	files := func(t *testing.T, dir string, gone func(segment int64) bool) {

@@ -56,7 +56,7 @@ func longAfter(t *testing.T, transactions int) (fsys *memfs.FS, put []rocketstor
 	return fsys, put, plain
 }
 
-// reopened opens a killed store so that only the last segment is looked at when nothing speaks against it.
+// reopened opens a killed store with a walk that covers only the last segment, unless recovery needs more.
 func reopened(t *testing.T, fsys *memfs.FS) *rocketstore.Store {
 	t.Helper()
 	o := small()
@@ -64,7 +64,7 @@ func reopened(t *testing.T, fsys *memfs.FS) *rocketstore.Store {
 	return open(t, "", o)
 }
 
-// numbersAsPut says that exactly the transactions but those left out are open, each under its number.
+// numbersAsPut checks that all transactions except the listed ones are open under their numbers.
 func numbersAsPut(t *testing.T, s *rocketstore.Store, put []rocketstore.PutResult, out ...int64) {
 	t.Helper()
 	var want, got []int64
@@ -78,8 +78,8 @@ func numbersAsPut(t *testing.T, s *rocketstore.Store, put []rocketstore.PutResul
 	require.ElementsMatch(t, want, append(got, out...))
 }
 
-// A damaged unit of the redo log, before the place where recovery's walk begins, is found: the redo log is made again from the
-// whole log, and no open transaction is lost, renumbered or made up.
+// A damaged redo unit before the start of the walk is detected, and the redo log is rebuilt. No open transaction is
+// lost, renumbered or invented.
 func TestDamagedRedoUnitBeforeTheWalkLosesNoTransaction(t *testing.T) {
 	fsys, put, plain := longAfterTransactions(t)
 	s := reopened(t, fsys)
@@ -108,7 +108,7 @@ func TestDamagedRedoUnitBeforeTheWalkLosesNoTransaction(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fsys, put, _ := longAfterTransactions(t)
 			overwrite(t, fsys, path.Join(redolog.Dir, mappedfile.SegmentName(0)), redolog.UnitSize, u.AppendTo(nil))
-			for range 2 { // and what is made is right
+			for range 2 { // the rebuilt files are correct
 				s := reopened(t, fsys)
 				numbersAsPut(t, s, put, 3, 5)
 				require.NoError(t, s.Abandon())
@@ -117,7 +117,7 @@ func TestDamagedRedoUnitBeforeTheWalkLosesNoTransaction(t *testing.T) {
 	}
 }
 
-// So are files of the redo log that are gone: the first, one between, the last, all.
+// Missing redo log files are detected too: the first, a middle one, the last or all.
 func TestMissingRedoFilesLoseNoTransaction(t *testing.T) {
 	for name, files := range map[string][]int64{"first": {0}, "between": {200}, "last": {400}, "all": {0, 200, 400}} {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestMissingRedoFilesLoseNoTransaction(t *testing.T) {
 	}
 }
 
-// And so are they when the log no longer begins at 0, with what the redo log had of the deleted segments there or not.
+// Missing redo log files are also detected after retention, with or without units for the deleted segments.
 func TestMissingRedoFilesOfALogThatBeginsLaterLoseNoTransaction(t *testing.T) {
 	for name, files := range map[string][]int64{
 		"those of the deleted segment": {0}, "the first of the log": {0, 200, 400, 600}, "most": {0, 200, 400, 600, 800, 1000, 1200},
@@ -162,9 +162,9 @@ func TestMissingRedoFilesOfALogThatBeginsLaterLoseNoTransaction(t *testing.T) {
 	}
 }
 
-// A prepared message whose body is damaged, before the walk, is left out of the table and told; the store opens, and the
-// others keep their numbers.
-func TestDamagedPreparedMessageBeforeTheWalkIsToldAndLeftOut(t *testing.T) {
+// A damaged prepared message before the walk is reported and left out of the table. Other transactions keep their
+// numbers.
+func TestDamagedPreparedMessageBeforeTheWalkIsReportedAndLeftOut(t *testing.T) {
 	fsys, put, _ := longAfterTransactions(t)
 	overwrite(t, fsys, path.Join(recovery.CommitLogDir, mappedfile.SegmentName(0)), put[1].PhysicalOffset+88, []byte{0x5a})
 	s := reopened(t, fsys)
@@ -174,8 +174,8 @@ func TestDamagedPreparedMessageBeforeTheWalkIsToldAndLeftOut(t *testing.T) {
 	numbersAsPut(t, reopened(t, fsys), put, 1, 3, 5)
 }
 
-// Damage that is passed over leaves a redo log without a unit for what stands for the lost bytes: the next opening finds all as it is,
-// and the transactions are those of the records that are left.
+// Fillers for skipped damage get no redo units. The next opening changes nothing, and finds the transactions of the
+// remaining records.
 func TestSecondOpeningAfterSkipChangesNothingOfTransactions(t *testing.T) {
 	for name, hurt := range map[string][]int{"plain messages": {3, 30}, "the last one too": {3, 59}, "prepared ones": {62, 64}, "an end": {85}} {
 		t.Run(name, func(t *testing.T) {

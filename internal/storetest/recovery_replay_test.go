@@ -14,8 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// What a rebuild makes does not depend on how much of the log the check has kept for the replay: nothing, a part of a segment,
-// or all (issue 5, point 8). So whether records are decoded once or twice, queues and index are the same bytes.
+// Rebuilt queues and index have the same bytes whether the walk cached none, some or all of the records for the replay.
 func TestRebuiltFilesDoNotDependOnWhatTheCheckKept(t *testing.T) {
 	dir, want := t.TempDir(), map[string][]byte(nil)
 	derived := manyKinds(t, dir)
@@ -39,8 +38,8 @@ func TestRebuiltFilesDoNotDependOnWhatTheCheckKept(t *testing.T) {
 	require.Greater(t, len(want), 10)
 }
 
-// manyKinds makes a store of several segments and index files: many topics and queues, delayed messages, light queues, no, one or more keys.
-// It leaves it as a kill would and gives a reader of queues and index.
+// manyKinds creates a killed store with several segments and index files, delayed messages, light queues and varying
+// keys. It returns a reader of queues and index.
 func manyKinds(t *testing.T, dir string) func() map[string][]byte {
 	t.Helper()
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 1 << 20, IndexSlots: 1000, IndexEntries: 4000})
@@ -55,7 +54,7 @@ func manyKinds(t *testing.T, dir string) func() map[string][]byte {
 			m.Properties, err = message.NewProperties("UNIQ_KEY", fmt.Sprint("u", i), "KEYS", "k")
 		case 2:
 			m.Properties, err = message.NewProperties("DELAY", "18", "TAGS", "late")
-		case 3: // light queues, once at an offset that is not believed
+		case 3: // light queues, once at an offset that is not trusted
 			m.Properties, err = message.NewProperties("INNER_MULTI_DISPATCH", "%LMQ%a,%LMQ%b",
 				"INNER_MULTI_QUEUE_OFFSET", fmt.Sprintf("%d,%d", i/4, max(i/4, i/6003%2<<50)))
 		}

@@ -19,15 +19,15 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Queues that are made again are those that the real broker wrote, to the byte, whole and after either kind of stop, units
-// of delayed messages with their delivery times. 4.9.7 brings back 112 of 401 after a kill, with tag hashes for the times.
-func TestQueuesMadeAgainAreTheRealOnes(t *testing.T) {
+// Rebuilt queues equal the real broker's byte for byte, including delivery times. After a kill, 4.9.7 itself restores
+// only 112 of 401 units, with tag hashes instead of times.
+func TestQueuesRebuiltAreTheRealOnes(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"rocketmq-4.9.7/", "rocketmq-5.3.3/"} {
 		for harmed, whole := range map[string]string{"missing-cq": "clean", "missing-cq-abort": "abort", "abort-cqbehind": "abort"} {
 			t.Run(line+harmed, func(t *testing.T) {
 				want, dir := golden.Unpack(t, line+whole), golden.Unpack(t, line+harmed)
-				s, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true, QueueSegmentSize: 1000}) // no file tells
+				s, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true, QueueSegmentSize: 1000}) // no file shows it
 				require.NoError(t, err)
 				require.NoError(t, s.Close(t.Context()))
 				have := golden.Snapshot(t, dir)
@@ -74,13 +74,13 @@ func TestCheckpointClaimsOnlyWhatIsDurable(t *testing.T) {
 	require.True(t, unclean) // so the next opening replays
 }
 
-// A log that ends with a blank goes on in the next segment; the original goes back before the blank and may write over it.
-// Behind the blank's header lie zeros, not bytes of other messages.
-func TestLogThatEndsWithABlankGoesOnInTheNextSegment(t *testing.T) {
+// A log that ends with a blank continues in the next segment; RocketMQ may overwrite the blank instead. Only zeros
+// follow the blank's header.
+func TestLogThatEndsWithABlankContinuesInTheNextSegment(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		dir := golden.TempDir(t)
 		s := open(t, dir, &rocketstore.Options{SegmentSize: 4096})
-		for range 2 { // the second one does not fit behind the first
+		for range 2 { // the second one does not fit after the first
 			_, err := s.Put(t.Context(), msg("T", 0, strings.Repeat("x", 3000), "", ""))
 			require.NoError(t, err)
 		}
@@ -111,8 +111,8 @@ func TestLogThatEndsWithABlankGoesOnInTheNextSegment(t *testing.T) {
 	}
 }
 
-// Stores that the original stopped cleanly, and whole, give no warning: neither addresses into the queue extension nor the
-// delivery times of 3.1, which may be some ms off, are wrong units.
+// Intact stores that RocketMQ stopped cleanly cause no warning. Extension addresses and the slightly inexact delivery
+// times of 3.1 are valid.
 func TestWholeRealStoresGiveNoWarning(t *testing.T) {
 	for _, name := range golden.Names() {
 		switch filepath.Base(name) {
@@ -129,9 +129,8 @@ func TestWholeRealStoresGiveNoWarning(t *testing.T) {
 	}
 }
 
-// Progress of the half topics that lies behind their end, as when the log lost what the file had noted, is set back: it would
-// hide the transactions to come.
-func TestProgressBehindTheEndOfTheHalfTopicIsSetBack(t *testing.T) {
+// Progress past the end of the half or op topic is reset, because it would hide new transactions.
+func TestProgressPastTheEndOfTheHalfTopicIsSetBack(t *testing.T) {
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "4.9")
 	prepare(t, s, 2)

@@ -15,8 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// cutShort is a store of 40 messages in two queues whose log file a copy has cut short: it ends inside a message, and the
-// queues have the units of all.
+// cutShort is a store of 40 messages in two complete queues. An interrupted copy has cut its segment inside a record.
 type cutShort struct {
 	dir  string
 	put  [2][]rocketstore.PutResult
@@ -46,7 +45,7 @@ func newCutShort(t *testing.T, dialect string, clean bool) *cutShort {
 	return c
 }
 
-// checkNext puts a message into each queue: it gets no queue offset that a lost message had.
+// checkNext checks that the next message of each queue does not reuse a lost message's offset.
 func (c *cutShort) checkNext(t *testing.T, s *rocketstore.Store) {
 	t.Helper()
 	for queue, put := range c.put {
@@ -58,8 +57,8 @@ func (c *cutShort) checkNext(t *testing.T, s *rocketstore.Store) {
 	}
 }
 
-// A log that ends before what the store had at its last clean stop is a refusal that says what is missing, whether our own note
-// tells or, as for a store that RocketMQ stopped, queues and checkpoint only. By choice the store goes on without that.
+// A log that is shorter than at its clean stop is refused, with a description of the loss. That works with or without
+// the store's note. On request the store continues.
 func TestALogCutShortAfterACleanStopNeedsAChoice(t *testing.T) {
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		for _, noted := range []bool{true, false} {
@@ -111,7 +110,7 @@ func TestALogCutShortAfterACleanStopNeedsAChoice(t *testing.T) {
 	}
 }
 
-// A file that lacks zeros only, as a copy without holes leaves it, opens as it always did.
+// A segment that lacks only trailing zeros opens normally.
 func TestALogFileWithoutItsZerosIsWhole(t *testing.T) {
 	for _, noted := range []bool{true, false} {
 		c := newCutShort(t, "4.9", true)
@@ -131,8 +130,8 @@ func TestALogFileWithoutItsZerosIsWhole(t *testing.T) {
 	}
 }
 
-// After a crash the store opens and reports what is missing. The next messages get no queue offset of a lost one, also when
-// the store is closed, or dies, before the first of them.
+// After a crash the store opens and reports the loss. Lost queue offsets are not reused, even after another stop or
+// kill before the first put.
 func TestACrashGivesNoQueueOffsetTwice(t *testing.T) {
 	for _, again := range []string{"", "closed", "killed"} {
 		t.Run(again, func(t *testing.T) {
@@ -154,7 +153,7 @@ func TestACrashGivesNoQueueOffsetTwice(t *testing.T) {
 	}
 }
 
-// The offsets that groups have read count as well, when the queues have lost their units too; but not what no group can have read.
+// Offsets that groups have read are not reused either, even if the units are lost. Implausible offsets are ignored.
 func TestQueueOffsetsThatAGroupHasReadAreNotGivenOutAgain(t *testing.T) {
 	dir := golden.TempDir(t)
 	s := open(t, dir, small())

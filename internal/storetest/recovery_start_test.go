@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// TestStartOfTheWalk shows where recovery begins to read the log, and why there: a store of six segments
-// whose records are 100 s apart from segment to segment, with a checkpoint made in the fourth.
+// TestStartOfTheWalk checks where recovery starts to read the log, and why. The store has six segments, 100 s apart,
+// and a checkpoint in the fourth.
 func TestStartOfTheWalk(t *testing.T) {
 	t.Parallel()
 	const size = 4096

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// filled makes a store of five segments: Idle/0 only in the first, Busy/0 all over. It is left as by a kill, or closed.
+// filled creates a killed or closed store of five segments. Idle/0 is only in the first segment, Busy/0 in all.
 func filled(t *testing.T, clean bool) (dir string, records int) {
 	t.Helper()
 	dir = golden.TempDir(t)
@@ -71,13 +71,13 @@ func writeAt(t *testing.T, name string, offset int64, b []byte) {
 	require.NoError(t, f.Close())
 }
 
-// Whatever became of the derived files, they are made again from the log, after either kind of stop.
-func TestDerivedFilesAreMadeAgain(t *testing.T) {
+// Damaged or missing derived files are rebuilt from the log after either kind of stop.
+func TestDerivedFilesAreRebuilt(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
 		harm func(t *testing.T, dir string)
-		// inside: the harm changes no end of a structure.
+		// inside means that the damage leaves the ends of all structures intact.
 		inside bool
 	}{
 		{name: "nothing", harm: func(*testing.T, string) {}},
@@ -121,7 +121,7 @@ func TestDerivedFilesAreMadeAgain(t *testing.T) {
 	} {
 		for _, clean := range []bool{true, false} {
 			if clean && tt.inside {
-				continue // a clean stop of our own is believed as long as the ends are as they were
+				continue // a clean stop of our own is trusted as long as the ends are as they were
 			}
 			t.Run(fmt.Sprintf("%s/clean=%t", tt.name, clean), func(t *testing.T) {
 				dir, n := filled(t, clean)
@@ -153,7 +153,7 @@ func TestTornTailIsCut(t *testing.T) {
 	require.Equal(t, make([]byte, 4096-last%4096), b[last%4096:])
 }
 
-// Damage in the middle is refused and nothing changed; by choice the log is cut there and the rest kept aside.
+// Damage in the middle is refused without changes. On request the log is cut there, and the rest goes to lost+found.
 func TestDamageInTheMiddleNeedsAChoice(t *testing.T) {
 	dir, _ := filled(t, false)
 	segment := filepath.Join(dir, "commitlog", mappedfile.SegmentName(4096))
@@ -189,8 +189,7 @@ func TestDamageInTheMiddleNeedsAChoice(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// By choice damage is passed over: all good records stay, the damaged bytes are kept aside, and every later opening finds
-// its way.
+// On request damage is skipped. Good records stay, the damaged bytes go to lost+found, and later openings work.
 func TestDamageCanBeSkipped(t *testing.T) {
 	for _, harm := range []struct {
 		name   string
@@ -240,7 +239,7 @@ func TestDamageCanBeSkipped(t *testing.T) {
 	}
 }
 
-// Recovery twice gives the same bytes.
+// A second recovery produces the same bytes.
 func TestRecoveryIsIdempotent(t *testing.T) {
 	dir, _ := filled(t, false)
 	require.NoError(t, open(t, dir, nil).Abandon())

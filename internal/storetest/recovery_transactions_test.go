@@ -41,7 +41,7 @@ func kinds(s *rocketstore.Store) map[string]int {
 	return count
 }
 
-// tableBytes is how much the files of the state table hold.
+// tableBytes returns the total size of the state table's files.
 func tableBytes(t *testing.T, fsys *memfs.FS) int64 {
 	t.Helper()
 	entries, err := fsys.ReadDir(txstate.Dir)
@@ -55,8 +55,8 @@ func tableBytes(t *testing.T, fsys *memfs.FS) int64 {
 	return sum
 }
 
-// No CRC covers the number of a prepared message. One that was damaged fills neither the disk nor stops the recovery: the
-// transaction gets a number at the end, which is reported, and the others keep theirs.
+// No CRC covers the number of a prepared message. A damaged number is reported and replaced by a number at the end.
+// Other transactions keep their numbers.
 func TestDamagedNumbersOfPreparedMessages(t *testing.T) {
 	for name, number := range map[string]int64{
 		"far": 5_000_000, "beyond all files": 1<<63 - 1, "negative": -7, "just too far": 2_000_010,
@@ -91,7 +91,7 @@ func TestDamagedNumbersOfPreparedMessages(t *testing.T) {
 				r, err := s.Put(t.Context(), transactional(t, "next"))
 				require.NoError(t, err)
 				require.Equal(t, moved.Number+1, r.QueueOffset)
-				// Its producer answers with the number that a check handed out, not with that of the message.
+				// The producer answers with the number from the check, not the number in the message.
 				_, err = s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "G", PreparedOffset: moved.PhysicalOffset, Number: moved.Number, Commit: true})
 				require.NoError(t, err)
 				require.Len(t, openSet(t, s), 9)
@@ -101,8 +101,7 @@ func TestDamagedNumbersOfPreparedMessages(t *testing.T) {
 	}
 }
 
-// Numbers that are far from those before, but that two messages bear out, are right: messages between are gone with a
-// segment of the log.
+// A jump in the numbers is trusted if two messages confirm it: the messages between were lost with a segment.
 func TestFarNumbersThatBearEachOtherOutAreKept(t *testing.T) {
 	fsys := memfs.New()
 	o := small()
@@ -122,8 +121,8 @@ func TestFarNumbersThatBearEachOtherOutAreKept(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A replica's feed whose number cannot be right does not stop the dispatch: the record is not in the table until a recovery
-// gives it a number.
+// An impossible number in a replica's feed does not stop dispatch. The next recovery numbers the record and adds it to
+// the table.
 func TestDamagedNumberInAReplicasFeedDoesNotStopTheDispatch(t *testing.T) {
 	from := inMemory(t, memfs.New(), "3.1")
 	put := prepare(t, from, 3)
@@ -147,7 +146,7 @@ func TestDamagedNumberInAReplicasFeedDoesNotStopTheDispatch(t *testing.T) {
 	require.Len(t, openSet(t, s), 3)
 }
 
-// A late commit that carries the number which the original gave out twice delivers its message once and closes its record.
+// A late commit with a number that RocketMQ assigned twice delivers its message once and closes its record.
 func TestLateCommitWithAnOldNumberClosesItsRecord(t *testing.T) {
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "3.1")
@@ -176,8 +175,8 @@ func TestLateCommitWithAnOldNumberClosesItsRecord(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// Put begins a transaction or none, and ends none, whatever flags and offsets come with a message: one that is sent back for a
-// retry, or is wrong, opens and closes no record, neither live nor when the table is made again, and enters its queue.
+// Put never ends a transaction, whatever flags and offsets a message has. A retried or malformed message enters its
+// queue and leaves the state table alone, even in a rebuild.
 func TestOrdinaryPutsLeaveTransactionsAlone(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		fsys := memfs.New()
@@ -233,8 +232,8 @@ func TestOrdinaryPutsLeaveTransactionsAlone(t *testing.T) {
 	})
 }
 
-// A damaged record of an ended transaction does not stay behind a clean stop of 3.1: the table is made again, with what it said before.
-func TestDamagedRecordOfAnEndedTransactionIsMadeAgain(t *testing.T) {
+// A damaged record of an ended transaction is rebuilt with its old content, even after a clean stop of 3.1.
+func TestDamagedRecordOfAnEndedTransactionIsRebuilt(t *testing.T) {
 	const table, at = "transaction/statetable/00000000000000000000", 72
 	whole := golden.Unpack(t, "rocketmq-3.1.4/clean")
 	good, err := os.ReadFile(filepath.Join(whole, table))

@@ -24,8 +24,8 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// harmed is a small store that a test harms: one segment with ten messages in T/0, and in one of 3.1 three prepared ones and
-// the commit of the second.
+// harmed is a small store for a test to damage. Its one segment has ten messages in T/0. For 3.1 it also has three
+// prepared messages, the second committed.
 type harmed struct {
 	dir  string
 	put  []rocketstore.PutResult // of T/0
@@ -94,8 +94,7 @@ func remove(t *testing.T, name string) {
 	require.NoError(t, os.RemoveAll(name))
 }
 
-// TestEachWarning harms a store in each way that recovery warns of, and finds the warning with its file, and the choice that
-// goes with it.
+// TestEachWarning provokes each warning of recovery, and checks its file and the matching choice.
 func TestEachWarning(t *testing.T) {
 	t.Parallel()
 	const log0 = "commitlog/00000000000000000000"
@@ -156,7 +155,7 @@ func TestEachWarning(t *testing.T) {
 		{
 			name: "the original cut and wrote on", kind: recovery.KindStaleRecords, file: log0, left: 6,
 			harm: func(t *testing.T, h *harmed) {
-				// The record at 5 was cut and written anew, shorter: the old ones behind it lie on, from 6 on whole.
+				// Record 5 was cut and replaced by a shorter record. The old records from 6 on are still intact after it.
 				b, err := os.ReadFile(h.log())
 				require.NoError(t, err)
 				r, err := commitlog.Decode(b[h.put[5].PhysicalOffset:])
@@ -343,7 +342,7 @@ func TestEachWarning(t *testing.T) {
 	}
 }
 
-// foreseen are the warnings of the replay that a plan gives too.
+// foreseen are the warnings of the replay that a plan also reports.
 func foreseen(all []recovery.Warning) (some []recovery.Warning) {
 	for _, w := range all {
 		switch w.Kind {
@@ -354,8 +353,7 @@ func foreseen(all []recovery.Warning) (some []recovery.Warning) {
 	return some
 }
 
-// comparePlan checks that opening did what was planned: the same end of the log and the same cut, and no change to a file of
-// log or queues that the plan does not name.
+// comparePlan checks that opening ended and cut the log as planned, and changed only the planned log and queue files.
 func comparePlan(t *testing.T, plan *recovery.Decision, changes []recovery.Change, s *rocketstore.Store, before map[string]golden.State, dir string) {
 	t.Helper()
 	if plan.Refused != nil {
@@ -385,8 +383,8 @@ func comparePlan(t *testing.T, plan *recovery.Decision, changes []recovery.Chang
 	}
 }
 
-// What the live dispatch comes upon goes to the logger, not into the report, which is the caller's by then: the end of a
-// transaction that is in no table, and a topic that cannot be a folder.
+// Warnings of live dispatch go to the logger, because the caller owns the report by then. The test ends an unknown
+// transaction and uses an invalid topic.
 func TestLiveDispatchWarnsInTheLog(t *testing.T) {
 	h := newHarmed(t, "3.1", true)
 	var text bytes.Buffer

@@ -18,8 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// A replica begins where the log of its source begins, or at any later record. It takes messages of its own after that, and
-// opens again, stopped or killed.
+// A replica starts at any record of its source. It then accepts puts, and reopens after a stop or a kill.
 func TestAReplicaBeginsWhereItsSourceDoes(t *testing.T) {
 	const segment = 8192
 	source := open(t, "", &rocketstore.Options{FS: memfs.New(), SegmentSize: segment, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40})

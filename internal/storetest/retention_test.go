@@ -20,12 +20,12 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// aging is a store on the heap in a bubble of time, whose files are an hour apart. A bubble begins at midnight UTC.
+// aging is a store in memory whose segments are an hour apart. Its fake clock starts at midnight UTC.
 type aging struct {
 	*rocketstore.Store
 	fsys    *memfs.FS
 	options rocketstore.Options
-	batches [][]string // what OnDelete was told of
+	batches [][]string // arguments of OnDelete
 	times   []time.Duration
 	began   time.Time
 	deleted func() // called when files were deleted, in the background
@@ -81,7 +81,7 @@ func (a *aging) segment(t *testing.T) {
 // at sleeps until that long after the beginning.
 func (a *aging) at(d time.Duration) { time.Sleep(time.Until(a.began.Add(d))) }
 
-// files gives the numbers of the log's segments that are there.
+// files returns the numbers of the existing segments.
 func (a *aging) files(t *testing.T) []int {
 	t.Helper()
 	entries, err := a.fsys.ReadDir("commitlog")
@@ -89,7 +89,7 @@ func (a *aging) files(t *testing.T) []int {
 	_, end := a.Bounds()
 	var n []int
 	for _, e := range entries {
-		if start, ok := mappedfile.ParseSegmentName(e.Name()); ok && start < end { // not the one made ahead
+		if start, ok := mappedfile.ParseSegmentName(e.Name()); ok && start < end { // not the preallocated segment
 			n = append(n, int(start/segmentSize))
 		}
 	}
@@ -104,7 +104,7 @@ func span(from, to int) []int {
 	return n
 }
 
-// Nothing goes by itself unless a rule is set, however old it is.
+// Without a rule nothing is deleted, however old it is.
 func TestZeroRetentionDeletesNothing(t *testing.T) {
 	age(t, 3, rocketstore.Retention{}, func(t *testing.T, a *aging) {
 		a.at(2400 * time.Hour)
@@ -113,7 +113,7 @@ func TestZeroRetentionDeletesNothing(t *testing.T) {
 	})
 }
 
-// Files go when they are old enough and the hour has come, the one that is written never.
+// Old segments are deleted in the configured hours, except the segment that is being written.
 func TestAgedFilesGoAtTheirHours(t *testing.T) {
 	t.Parallel()
 	type look struct {
@@ -187,7 +187,7 @@ func TestDeletionStopsAtAFileThatIsNotDue(t *testing.T) {
 	})
 }
 
-// A round deletes so many files, so far apart, and rounds are so far apart; the first one comes after a minute.
+// Rounds keep to FilesPerRound, Interval and Every. The first round comes after a minute.
 func TestRoundsAndTheirFiles(t *testing.T) {
 	r := rocketstore.Retention{MaxBytes: 2 * segmentSize, FilesPerRound: 4, Interval: time.Second, Every: 20 * time.Second}
 	age(t, 1, r, func(t *testing.T, a *aging) {
@@ -216,8 +216,7 @@ func TestRoundsAndTheirFiles(t *testing.T) {
 	})
 }
 
-// The disk's rules: above the first ratio aged files go at any hour, above the second all do until it is below,
-// above the third puts are refused until there is room.
+// Above DiskRatio old segments are deleted at any hour, and above ForceRatio any segment. Above RefuseRatio puts fail.
 func TestDiskRules(t *testing.T) {
 	type look struct {
 		extra float64 // used by others
@@ -284,7 +283,7 @@ func TestDiskRules(t *testing.T) {
 	}
 }
 
-// Where nobody knows how full the disk is, its rules are off, and the others go on.
+// If disk use is unknown, the ratios are off and the other rules still apply.
 func TestUnknownDiskUsageTurnsItsRulesOff(t *testing.T) {
 	age(t, 4, rocketstore.Retention{DiskRatio: 0.01, MaxBytes: 3 * segmentSize}, func(t *testing.T, a *aging) {
 		time.Sleep(time.Hour)
@@ -294,8 +293,7 @@ func TestUnknownDiskUsageTurnsItsRulesOff(t *testing.T) {
 	})
 }
 
-// Queues whose messages are all gone lose their files once an hour, and go on at their old offset; those of the delay
-// service stay.
+// Empty queues lose their files once an hour and continue at their old offsets. Queues of delay levels stay.
 func TestQueuesWithoutMessagesAreRemovedHourly(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		r := rocketstore.Retention{MaxBytes: 3 * segmentSize, KeepQueues: keep}

@@ -32,7 +32,7 @@ type asked struct {
 	bytes    []byte
 }
 
-// notebook is a Checker that notes what it is asked. Answer, if set, may answer at once.
+// notebook is a Checker that records its questions. If answer is set, it may answer at once.
 type notebook struct {
 	began  time.Time
 	answer func(ctx context.Context, r rocketstore.CheckRequest) error
@@ -55,7 +55,7 @@ func (n *notebook) Check(ctx context.Context, r rocketstore.CheckRequest) error 
 	return nil
 }
 
-// take gives the questions since the last call.
+// take returns the questions since the last call.
 func (n *notebook) take() []asked {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -72,7 +72,7 @@ func numbersOf(list []asked) []int64 {
 	return numbers
 }
 
-// checked opens a store on the heap, of ten records in a state table file, whose open transactions c asks about.
+// checked opens a store in memory with c as its Checker and ten records per state table file.
 func checked(t *testing.T, fsys *memfs.FS, line string, checks rocketstore.Checks) *rocketstore.Store {
 	t.Helper()
 	o := small()
@@ -115,8 +115,8 @@ func stats(t *testing.T, s *rocketstore.Store) rocketstore.CheckStats {
 	return st
 }
 
-// Each state table file has one schedule: its first round comes 60 s after it is first seen, then one every 60 s. A
-// question says who, which and where, and carries the bytes of the log; one that was answered is not asked again.
+// Each state table file is checked every 60 s, counted from when it is first seen. A question carries the group,
+// number, offset and stored bytes. Answered questions are not repeated.
 func TestStateTableIsCheckedEveryMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -163,8 +163,8 @@ func TestStateTableIsCheckedEveryMinute(t *testing.T) {
 	})
 }
 
-// A reopened store checks each of its files once a minute, also when recovery has made the table again, where the original
-// makes two schedules (R-B-25, X10).
+// A reopened store checks each file once a minute, even after the table was rebuilt. RocketMQ would create two
+// schedules.
 func TestReopenedStoreChecksEachTransactionOnce(t *testing.T) {
 	for _, kill := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -190,8 +190,7 @@ func TestReopenedStoreChecksEachTransactionOnce(t *testing.T) {
 	}
 }
 
-// A slave checks nothing, nor does a store where checks are switched off; both are asked at each round, so that a promoted
-// slave begins.
+// Slave and Enabled turn checks off. Each round calls both, so that a promoted slave starts checking.
 func TestSlaveAndSwitchAreAskedAtEachRound(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -220,8 +219,8 @@ func TestSlaveAndSwitchAreAskedAtEachRound(t *testing.T) {
 	})
 }
 
-// A round of a file ends at the first transaction that is too young; the age counts in 64 bits and milliseconds, equality
-// is old enough, and a time in the future is young (R-B-31 to R-B-33, X7).
+// A round stops at the first transaction younger than MinAge, measured in 64-bit milliseconds. Exactly MinAge is old
+// enough, and a future time is young.
 func TestRoundEndsAtTheFirstYoungTransaction(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -256,7 +255,7 @@ func TestRoundEndsAtTheFirstYoungTransaction(t *testing.T) {
 	}
 }
 
-// A full file that a whole round found without an open transaction loses its schedule; one that is not full keeps it.
+// A full file without open transactions loses its schedule. A file that is not full keeps it.
 func TestFinishedFileLosesItsSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -275,14 +274,14 @@ func TestFinishedFileLosesItsSchedule(t *testing.T) {
 		rounds := st.Rounds
 		pass(time.Minute)
 		require.Equal(t, rounds+1, stats(t, s).Rounds)
-		prepare(t, s, 6) // the fourth begins, and the third goes on
+		prepare(t, s, 6) // the fourth begins, and the third continues
 		pass(time.Minute)
 		require.Equal(t, []int64{25, 26, 27, 28, 29, 30}, numbersOf(n.take()))
 		require.NoError(t, s.Close(t.Context()))
 	})
 }
 
-// A round asks a bounded number of questions, and the next one goes on behind them, so that none waits for ever.
+// A round asks a limited number of questions and the next round continues there, so that no transaction starves.
 func TestQuestionsOfOneRoundAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -297,8 +296,8 @@ func TestQuestionsOfOneRoundAreBounded(t *testing.T) {
 	})
 }
 
-// An error of one question is counted, and the walk goes on; so is a group of which nobody is there, and a message without
-// a group. A checker that does not return is given up after 3 s.
+// A round counts failed questions, absent groups and messages without a group, and continues. A question times out
+// after 3 s.
 func TestFailedQuestionsDoNotEndTheRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNotebook()
@@ -330,8 +329,7 @@ func TestFailedQuestionsDoNotEndTheRound(t *testing.T) {
 	})
 }
 
-// An answer may come from within the question, and then closes the transaction; so do commits, and the round meets no
-// lock.
+// A Checker may end the transaction from inside Check without a deadlock.
 func TestCheckerMayAnswerAtOnce(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -353,8 +351,7 @@ func TestCheckerMayAnswerAtOnce(t *testing.T) {
 	})
 }
 
-// The state table has no limit of questions by itself; one that is asked for is counted in memory, and what was given up
-// stays open.
+// The state table has no default limit on checks. With Max set, it counts in memory and leaves the transaction open.
 func TestStateTableCountsQuestionsInMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys, n := memfs.New(), newNotebook()
@@ -377,14 +374,14 @@ func TestStateTableCountsQuestionsInMemory(t *testing.T) {
 	})
 }
 
-// An open transaction whose message went with a segment of the log is counted and passed over.
+// An open transaction whose message was deleted is counted and skipped.
 func TestTransactionWithoutItsMessageIsAnOrphan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys, n := memfs.New(), newNotebook()
 		s := checked(t, fsys, "3.1", rocketstore.Checks{})
 		for i := range 3 {
 			m := transactional(t, strconv.Itoa(i))
-			m.Body = make([]byte, 5000) // one to a segment
+			m.Body = make([]byte, 5000) // one per segment
 			_, err := s.Put(t.Context(), m)
 			require.NoError(t, err)
 		}
@@ -405,7 +402,7 @@ func TestChecksOptionsAreChecked(t *testing.T) {
 	require.ErrorContains(t, err, "Checks.InFlight is -2")
 }
 
-// A Checker that panics costs the question at which it does, and neither those behind it nor the process.
+// A panic in the Checker fails only that question.
 func TestPanicOfTheCheckerIsAFailedQuestion(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// small is a shape that rolls every kind of file soon.
+// small returns options with which every kind of file fills quickly.
 func small() *rocketstore.Options {
 	return &rocketstore.Options{SegmentSize: 8192, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40}
 }
@@ -80,7 +80,7 @@ func TestCloseAndOpenAgainKeepsEverything(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A filter may remember: it is asked of each unit once, in order, and what it wants is what is given, whatever is read together.
+// A filter may keep state: it sees each unit once and in order, however the reads are batched.
 func TestAFilterIsAskedOfEachUnitOnceAndInOrder(t *testing.T) {
 	s := open(t, golden.TempDir(t), small())
 	for i := range 300 {

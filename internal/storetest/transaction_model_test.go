@@ -30,8 +30,7 @@ import (
 
 var txSeed = flag.Uint64("txseed", 0, "seed of the random transaction tests; 0: a new one")
 
-// foldLog gives the bodies of the transactions that the records of the whole log leave open, and what is in the queues by
-// body. It knows nothing of tables, redo logs or stored progress.
+// foldLog returns the bodies of the open transactions and of the queued messages, using only the records of the log.
 func foldLog(s *rocketstore.Store) (open []string, delivered map[string]int, err error) {
 	start, _ := s.Bounds()
 	prepared, delivered := make(map[int64]string), make(map[string]int)
@@ -64,7 +63,7 @@ func foldLog(s *rocketstore.Store) (open []string, delivered map[string]int, err
 	return slices.Sorted(maps.Values(prepared)), delivered, nil
 }
 
-// openBodies are the bodies of what the store says is open.
+// openBodies returns the bodies of the store's open transactions.
 func openBodies(ctx context.Context, s *rocketstore.Store) ([]string, error) {
 	var open []string
 	for tx, err := range s.OpenTransactions(ctx) {
@@ -107,7 +106,7 @@ func (m *transactionModel) prepare(*rapid.T) {
 	m.all = append(m.all, r)
 }
 
-// end ends any transaction there ever was, by the place of its first copy.
+// end ends any past or open transaction by the offsets of its original.
 func (m *transactionModel) end(rt *rapid.T) {
 	if len(m.all) == 0 {
 		return
@@ -174,8 +173,8 @@ func (m *transactionModel) check(*rapid.T) {
 	}
 }
 
-// Whatever is prepared, ended, checked, killed and reopened in whatever order: what is open is what the log says, each
-// commit is in its queue once, and in a state table each number is for ever.
+// After any sequence of prepares, ends, checks, kills and restarts, the open transactions match the log. Each commit is
+// queued once, and state table numbers never change.
 func TestTransactionsFollowTheModel(t *testing.T) {
 	t.Parallel()
 	eachEngine(t, func(t *testing.T, line string) {
@@ -221,8 +220,7 @@ func cutWorkload(s *rocketstore.Store, rnd *rand.Rand) error {
 	return nil
 }
 
-// After a power cut at any moment, with any part of what was not synced on the disk, the open transactions are those that
-// the log that is left leaves open.
+// After any power cut, the open transactions match the surviving log.
 func TestPowerCutsLeaveTheOpenSetOfTheLog(t *testing.T) {
 	seed := *txSeed
 	if seed == 0 {
@@ -252,9 +250,8 @@ func TestPowerCutsLeaveTheOpenSetOfTheLog(t *testing.T) {
 	})
 }
 
-// The progress of the half topic is not stored before the log that it rests on is durable. A real broker stores it every
-// five seconds, whatever the log has: planted here by a log that is not synced, that fault hides transactions whose ends a
-// power cut took.
+// The half topic's progress is saved only after the log is durable. A real broker does not wait, which can hide
+// transactions after a power cut. The test plants that fault by skipping the sync.
 func TestProgressIsNotStoredAheadOfTheLog(t *testing.T) {
 	for _, planted := range []bool{false, true} {
 		fsys := crashfs.New(memfs.New())
@@ -304,7 +301,7 @@ func checkImage(t *testing.T, fsys mappedfile.FS, line string, image uint64) {
 	}
 }
 
-// Ends from many producers, answers to checks and the rounds themselves may meet: each transaction is committed once.
+// Each transaction is committed once, even with concurrent ends, answers and rounds.
 func TestEndsAndChecksMayMeet(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		const producers, each = 4, 80
@@ -351,7 +348,7 @@ func TestEndsAndChecksMayMeet(t *testing.T) {
 			})
 		}
 		group.Wait()
-		for left := true; left; { // one that is being ended is open until it is
+		for left := true; left; { // a transaction stays open until its end completes
 			left = false
 			for tx, err := range s.OpenTransactions(t.Context()) {
 				require.NoError(t, err)
@@ -375,8 +372,8 @@ func TestEndsAndChecksMayMeet(t *testing.T) {
 	})
 }
 
-// The log's first files may be deleted while transactions in them are ended and checked: what is left open afterwards is what
-// the rest of the log leaves open.
+// Segments may be deleted while their transactions are ended and checked. Afterwards the open transactions match the
+// remaining log.
 func TestEndsChecksAndDeletionMayMeet(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		fsys, n := memfs.New(), newNotebook()
@@ -429,7 +426,7 @@ func TestEndsChecksAndDeletionMayMeet(t *testing.T) {
 	})
 }
 
-// FuzzForeignHalfTopic stores whatever as half and op messages: it may not panic, nor hide a transaction of ours.
+// FuzzForeignHalfTopic stores arbitrary half and op messages. They must not cause a panic or hide a real transaction.
 func FuzzForeignHalfTopic(f *testing.F) {
 	f.Add("0,1,", "d", "3", "15", "60", "id")
 	f.Add(",,-1,9223372036854775808", "d", "-1", "x", "99999999999999999999", "")

@@ -20,8 +20,7 @@ func openSet(t *testing.T, s *rocketstore.Store) []golden.OpenTransaction {
 	return open
 }
 
-// TestGoldenTransactionsKeepTheirNumbers opens the 3.1.4 stores and finds every open transaction under the number that its
-// message carries, whatever the original made of it.
+// In the 3.1.4 stores every open transaction keeps the number in its message, even where RocketMQ renumbered it.
 func TestGoldenTransactionsKeepTheirNumbers(t *testing.T) {
 	for _, name := range golden.Names("3.1.4") {
 		t.Run(filepath.Base(name), func(t *testing.T) {
