@@ -30,7 +30,16 @@ func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}}
+	s, err := openStore(ctx, dir, opts, false)
+	if errors.Is(err, ErrDiskFull) && errors.Is(err, mappedfile.ErrFault) {
+		// A full copy-on-write disk cannot repair the last index file in place. Rebuilding it frees its space first.
+		return openStore(ctx, dir, opts, true)
+	}
+	return s, err
+}
+
+func openStore(ctx context.Context, dir string, opts Options, ignoreIndexMark bool) (*Store, error) {
+	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}, ignoreIndexMark: ignoreIndexMark}
 	s.buffers.New = func() any { b := make([]byte, 0, 8<<10); return &b }
 	s.spares.New = func() any { return &spare{pool: &s.spares} }
 	if err := s.openDir(dir, opts.ReadOnly); err != nil {
@@ -82,6 +91,8 @@ type opener struct {
 	*Store
 	warnings []recovery.Warning // from loading config/
 	idle     config.IdleQueues  // as loaded
+
+	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
 }
 
 // open runs the steps of opening. After an error the caller releases the files and the lock.

@@ -86,7 +86,7 @@ func (s *opener) identify() error {
 			LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
 			SameBoot: h.Boot != "" && h.Boot == mappedfile.BootID(s.fsys),
 		}
-		if m := h.Index; m != nil {
+		if m := h.Index; m != nil && !s.ignoreIndexMark {
 			if head, err := index.DecodeHeader(m.Header); err == nil {
 				s.shape.hint.Index = &index.Mark{File: m.File, Header: head, Sum: m.Sum, State: m.State}
 			}

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -48,13 +49,19 @@ func fillDisk(t *testing.T, name string) {
 	}
 }
 
+// syncDisk writes back the dirty pages of one file system, so that changing them needs new blocks.
+func syncDisk(t *testing.T, dir string) {
+	t.Helper()
+	require.NoError(t, exec.CommandContext(t.Context(), "sync", "-f", dir).Run())
+}
+
 // btrfs needs new blocks to overwrite old ones, so a full disk also fails writes inside a preallocated segment.
 func TestFullDiskOnBtrfs(t *testing.T) {
 	if !*btrfs {
 		t.Skip("needs -btrfs")
 	}
 	for _, policy := range []rocketstore.SyncPolicy{rocketstore.SyncInterval, rocketstore.SyncGroup} {
-		for _, stop := range []string{"none", "none, index first", "close", "kill"} {
+		for _, stop := range []string{"none", "none, index first", "close", "kill", "kill with unsynced keys"} {
 			t.Run(fmt.Sprintf("sync %v, stop %s", policy, stop), func(t *testing.T) {
 				disk := mountBtrfs(t)
 				dir, ballast := filepath.Join(disk, "store"), filepath.Join(disk, "ballast")
@@ -75,6 +82,10 @@ func TestFullDiskOnBtrfs(t *testing.T) {
 				require.Len(t, bodies(t, s, "T", 0), 250)
 				require.NoError(t, s.Checkpoint(t.Context()))
 				size := 10_000
+				if stop == "kill with unsynced keys" {
+					require.NoError(t, put(size))
+					require.Len(t, bodies(t, s, "T", 0), 251)
+				}
 				if stop == "none, index first" { // the last pages of log and queue stay writable, but not those of the index
 					_, err := s.Put(t.Context(), msg("T", 0, "no key", "", ""))
 					require.NoError(t, err)
@@ -87,12 +98,13 @@ func TestFullDiskOnBtrfs(t *testing.T) {
 					err = put(size)
 				}
 				require.ErrorIs(t, err, rocketstore.ErrDiskFull)
-				if stop == "close" || stop == "kill" {
-					if stop == "kill" {
+				if !strings.HasPrefix(stop, "none") {
+					if stop != "close" {
 						require.NoError(t, s.Abandon())
 					} else if err := s.Close(t.Context()); err != nil {
 						require.ErrorIs(t, err, rocketstore.ErrDiskFull)
 					}
+					syncDisk(t, disk)
 					fillDisk(t, ballast)
 					s = open(t, dir, o)
 					gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
