@@ -192,7 +192,7 @@ func (x *Index) TakeUp(p *Proof) error {
 		return err
 	}
 	if err := mappedfile.Guard(f.path, func() error { return f.applyProof(p) }); err != nil {
-		return x.fail(err)
+		return x.failWrite(f, err)
 	}
 	return nil
 }
@@ -219,7 +219,9 @@ func (f *file) applyProof(p *Proof) error {
 			binary.BigEndian.PutUint32(f.b[f.shape.slotPos(int32(slot)):], uint32(number))
 		}
 	}
-	p.Header.put(f.b)
+	if !slices.Equal(f.b[:HeaderSize], p.Header.AppendTo(nil)) { // on btrfs even an identical write needs space
+		p.Header.put(f.b)
+	}
 	f.resume(&p.Mark)
 	return nil
 }

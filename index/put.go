@@ -8,6 +8,7 @@ import (
 	"path"
 	"runtime"
 	"slices"
+	"syscall"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -30,8 +31,8 @@ type Keys struct {
 // Put skips records before the end offset of the last file. For the record at exactly that offset it adds only the missing
 // keys. A replay may therefore start there, and a failed put may be repeated. (Java adds that record's keys again.)
 //
-// Errors: if the disk is full, the error matches syscall.ENOSPC; earlier keys stay, and a later call may succeed. A fault
-// in mapped memory ([mappedfile.ErrFault]) and a failed sync are final: later calls return the same error. Other errors are
+// Errors: if the disk is full, the error matches syscall.ENOSPC; earlier keys stay, and a later call may succeed. Any other
+// fault in mapped memory ([mappedfile.ErrFault]) and a failed sync are final: later calls return the same error. Other errors are
 // [mappedfile.ErrClosed] and [mappedfile.ErrReadOnly]. Put allocates only when it creates a file.
 func (x *Index) Put(k Keys) error {
 	x.mu.Lock()
@@ -98,7 +99,7 @@ func (x *Index) putBehind(records []Hashed) (n int, err error) {
 	})
 	runtime.KeepAlive(touched) // otherwise the compiler removes the reads
 	if err != nil {
-		return n, x.fail(err)
+		return n, x.failWrite(f, err)
 	}
 	return n, nil
 }
@@ -216,10 +217,18 @@ func (x *Index) putSome(h *Hashed) error {
 		return nil
 	})
 	if err != nil {
-		return x.fail(err)
+		return x.failWrite(f, err)
 	}
 	h.Hashes = h.Hashes[n:]
 	return nil
+}
+
+// failWrite is fail for a fault while writing to f. A full disk is not final, because the write can be repeated.
+func (x *Index) failWrite(f *file, err error) error {
+	if err := mappedfile.WriteFault(f.h, f.shape.Size(), err); errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	return x.fail(err)
 }
 
 // room returns the file for the next entry. It creates one if the last file is full or damaged.

@@ -4,4 +4,8 @@
 //
 //	go test ./internal/storetest -timeout 0 -run '^TestCrashImages$' -crash.images=10000
 //	go test ./internal/storetest -timeout 0 -run '^TestKilledProcess' -kill.rounds=100
+//
+// The test of a full btrfs needs root and mkfs.btrfs:
+//
+//	go test ./internal/storetest -run Btrfs -btrfs
 package storetest
