@@ -49,24 +49,36 @@ var ErrProperty = errors.New("a property's name and value must not be empty or h
 
 // NewProperties returns a list of alternating names and values: NewProperties("TAGS", "a", "KEYS", "k1 k2").
 func NewProperties(namesAndValues ...string) (Properties, error) {
-	var b strings.Builder
 	if len(namesAndValues)%2 != 0 {
 		return "", ErrProperty
 	}
-	for i := 0; i < len(namesAndValues); i += 2 {
-		name, value := namesAndValues[i], namesAndValues[i+1]
-		if !storable(name) || !storable(value) {
+	size := 0
+	for _, s := range namesAndValues {
+		if !storable(s) {
 			return "", ErrProperty
 		}
-		b.WriteString(name)
+		size += len(s) + 1
+	}
+	var b strings.Builder
+	b.Grow(size)
+	for i := 0; i < len(namesAndValues); i += 2 {
+		b.WriteString(namesAndValues[i])
 		b.WriteByte(nameEnd)
-		b.WriteString(value)
+		b.WriteString(namesAndValues[i+1])
 		b.WriteByte(valueEnd)
 	}
 	return Properties(b.String()), nil
 }
 
-func storable(s string) bool { return s != "" && !strings.ContainsAny(s, "\x01\x02") }
+// storable reports whether s can be a name or a value. The loop beats strings.ContainsAny in BenchmarkNewProperties.
+func storable(s string) bool {
+	for i := range len(s) {
+		if s[i] == nameEnd || s[i] == valueEnd {
+			return false
+		}
+	}
+	return s != ""
+}
 
 // All yields the pairs in stored order, including duplicates, as 4.9.1 and later read them: the first 0x01 of an item ends
 // the name, and a pair counts only if neither part is empty.

@@ -264,3 +264,20 @@ func TestRewriteIsDeleteAndAppend(t *testing.T) {
 		require.Equal(t, strings.Contains(text, "WAIT"), p.Mentions("WAIT"))
 	}
 }
+
+func TestNewPropertiesAllocatesOnlyItsResult(t *testing.T) {
+	var p message.Properties
+	require.LessOrEqual(t, testing.AllocsPerRun(100, func() {
+		p, _ = message.NewProperties("KEYS", "1000000001", "TAGS", "TagA")
+	}), 1.0)
+	require.EqualValues(t, "KEYS\x011000000001\x02TAGS\x01TagA\x02", p)
+}
+
+func BenchmarkNewProperties(b *testing.B) {
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := message.NewProperties("KEYS", "1000000001", "TAGS", "TagA"); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
