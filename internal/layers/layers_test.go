@@ -41,6 +41,7 @@ const (
 	xxhash = "github.com/cespare/xxhash/v2"
 
 	cobra      = "github.com/spf13/cobra"
+	pflag      = "github.com/spf13/pflag"
 	prometheus = "github.com/prometheus/client_golang"
 	progress   = "github.com/schollz/progressbar/v3"
 	compress   = "github.com/klauspost/compress"
@@ -54,7 +55,7 @@ var (
 	// testOnly may be imported by test files, besides what their package may import.
 	testOnly = []string{
 		"github.com/stretchr/testify", "pgregory.net/rapid", "github.com/rogpeppe/go-internal",
-		"github.com/spf13/pflag", "github.com/chromedp/chromedp", "github.com/chromedp/cdproto",
+		"github.com/chromedp/chromedp", "github.com/chromedp/cdproto",
 	}
 )
 
@@ -84,8 +85,12 @@ var table = map[string]layer{
 	"internal/derive":          {join(formats, "mappedfile", "dialect", "message"), below},
 	"recovery":                 {join(formats, "internal/derive", "mappedfile", "dialect", "message"), below},
 	".":                        {join(formats, "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
-	"inspect":                  {join(formats, "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
-	"repair":                   {join(formats, "inspect", "recovery", "mappedfile", "message", "dialect", "config"), above},
+	"internal/dledger":         {[]string{"mappedfile"}, nil},
+	"internal/rocksdb":         {[]string{"mappedfile"}, above},
+	"internal/transfer":        {join(formats, ".", "internal/derive", "message"), above},
+	"convert":                  {join(formats, "inspect", "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config"), above},
+	"inspect":                  {join(formats, "internal/dledger", "internal/rocksdb", "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
+	"repair":                   {join(formats, "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
 	"report":                   {[]string{"inspect", "message"}, above},
 	"internal/remoting":        {[]string{"message", "config", "internal/fastjson"}, above},
 	"internal/route":           {[]string{"message", "internal/fastjson"}, above},
@@ -99,7 +104,7 @@ var table = map[string]layer{
 	"examples/workqueue":       {[]string{"public"}, nil},
 	"internal/storetest":       {nil, below},
 	"bench":                    {join(formats, ".", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/properties"}, join(above, cobra, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/properties", "internal/derive", "internal/transfer"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/layers":          {},
