@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -155,7 +156,7 @@ func TestTheSummaryOfCheckCountsAWrongPlaceInTheMiddle(t *testing.T) {
 	require.Equal(t, statusFindings, status)
 	require.Contains(t, out, "(damaged ranges skipped: 1)")
 	require.NotContains(t, out, "0 damaged")
-	require.Contains(t, out, "recover --on-damage skip")
+	require.Contains(t, out, "recover "+dir+" --on-damage skip")
 }
 
 // Opening for writing follows neither links to data files nor links out of the store. Both check and plan report them.
@@ -203,4 +204,28 @@ func TestCheckReportsTheLinksThatOpeningDoesNotFollow(t *testing.T) {
 	require.Equal(t, statusFine, status, out+errOut)
 	status, out, errOut = call(t, "plan", dir)
 	require.Equal(t, statusFine, status, out+errOut)
+}
+
+func TestUnreadableStorageNeverPassesForEmpty(t *testing.T) {
+	for _, tt := range []struct{ mode, files, reason, verbs string }{
+		{"dledger-4.9.7", "dledger-*/data/*", "dledger", "check cat export snapshot"},
+		{"rocksdb-5.3.3", "consumequeue/MANIFEST-*", "rocksdb", "check queues snapshot"},
+	} {
+		dir := golden.UnpackMode(t, tt.mode)
+		files, err := filepath.Glob(filepath.Join(dir, filepath.FromSlash(tt.files)))
+		require.NoError(t, err)
+		require.NotEmpty(t, files)
+		for _, name := range files {
+			require.NoError(t, os.WriteFile(name, bytes.Repeat([]byte{0xAB}, 4096), 0o600))
+		}
+		for verb := range strings.FieldsSeq(tt.verbs) {
+			args := []string{verb, dir}
+			if verb == "snapshot" {
+				args = append(args, "--to", filepath.Join(golden.TempDir(t), "new"))
+			}
+			status, out, errOut := call(t, args...)
+			require.NotZero(t, status, "%s of %s", verb, tt.mode)
+			require.Contains(t, strings.ToLower(out+errOut), tt.reason, verb)
+		}
+	}
 }

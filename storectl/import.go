@@ -108,6 +108,9 @@ func (a *app) newStore(ctx context.Context, dir string, o *rocketstore.Options, 
 		return err
 	}
 	a.reportDuplicates(records)
+	if done.Records == 0 {
+		a.remark("the input has no records, so the new store is empty: check that the export succeeded")
+	}
 	if done.Renumbered > 0 {
 		a.remark(fmt.Sprintf("messages with a new queue offset: %d (old consumer offsets do not apply to their queues)", done.Renumbered))
 	}

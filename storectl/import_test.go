@@ -129,3 +129,9 @@ func TestAConsumerReceivesEverythingThatWasImported(t *testing.T) {
 	require.Equal(t, 12, strings.Count(out, "\n"))
 	require.Contains(t, out, `"queue":11,`)
 }
+
+func TestAnEmptyInputIsPointedOut(t *testing.T) {
+	_, status, errOut := importSmall(t, nil)
+	require.Zero(t, status)
+	require.Contains(t, errOut, "the input has no records")
+}

@@ -136,6 +136,6 @@ func TestALostTransactionFolderIsToldAndMadeAgain(t *testing.T) {
 	require.Positive(t, made[0].RedoUnits)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "abort"), nil, 0o600))
 	_, out, errOut = call(t, "tx", dir, "--open")
-	require.Contains(t, out+errOut, "is open by the log")
+	require.Contains(t, out+errOut, "is open according to the log")
 	require.Contains(t, errOut, "not stopped cleanly, or running")
 }

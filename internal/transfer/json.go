@@ -12,7 +12,7 @@ import (
 const maxObject = MaxRecord * 3 / 2
 
 // jsonReader splits text into JSON objects. Unlike json.Decoder, it limits their size, counts lines, and accepts what
-// joined files have between objects: byte-order marks and the brackets of several arrays.
+// joined files have between objects: byte-order marks, comments and the brackets of several arrays.
 type jsonReader struct {
 	r      *bufio.Reader
 	line   int
@@ -54,11 +54,31 @@ func (j *jsonReader) skipToObject() error {
 			j.arrays--
 		case '\n':
 			j.line++
+		case '#', '/':
+			if err := j.skipComment(c); err != nil {
+				return err
+			}
 		case ' ', '\t', '\r', ',', '\ufeff', '\x1a': // Windows' "copy a+b" appends 0x1A
 		default:
 			return fmt.Errorf(`found %q instead of a JSON object: import reads the output of "storectl export"`, c)
 		}
 	}
+}
+
+// skipComment skips the rest of a line that starts with # or //. The character first has already been read.
+func (j *jsonReader) skipComment(first rune) error {
+	text, err := j.r.ReadSlice('\n')
+	if first == '/' && !bytes.HasPrefix(text, []byte("/")) {
+		return errors.New("a comment must start with # or //")
+	}
+	for errors.Is(err, bufio.ErrBufferFull) {
+		_, err = j.r.ReadSlice('\n')
+	}
+	j.line++
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
 
 // readObject returns the text up to the matching closing brace. The text is valid until the next read.

@@ -1,13 +1,16 @@
 package transfer
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -65,6 +68,9 @@ func (w *words) UnmarshalJSON(b []byte) error {
 
 // parseLine decodes one JSON object and applies its plain fields to its record.
 func parseLine(object []byte) (Record, error) {
+	if fields, ok := bytes.CutSuffix(bytes.TrimSpace(object[:len(object)-1]), []byte(",")); ok {
+		object = slices.Concat(fields, []byte("}")) // deleting the last field leaves its comma
+	}
 	var l editedLine
 	if err := json.Unmarshal(object, &l); err != nil {
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
@@ -109,11 +115,14 @@ func (l *editedLine) applyTopic(r *Record) error {
 }
 
 func (l *editedLine) applyNumbers(r *Record) error {
-	queue := int64(r.QueueID)
+	queue, stored := int64(r.QueueID), r.StoreTimestamp
 	err := errors.Join(
 		setNumber(&queue, "queueId", l.QueueID, math.MaxInt32),
 		setNumber(&r.QueueOffset, "queueOffset", l.QueueOffset, maxExact),
 		setNumber(&r.StoreTimestamp, "storeTimestamp", l.StoreTimestamp, maxExact))
+	if r.StoreTimestamp != stored && time.UnixMilli(r.StoreTimestamp).Year() < 2000 { // retention would delete it at once
+		return fmt.Errorf(`"storeTimestamp" %d is before the year 2000: it must be in ms since 1970`, r.StoreTimestamp)
+	}
 	if queue != int64(r.QueueID) {
 		r.QueueID, r.moved = int32(queue), true
 	}
