@@ -47,7 +47,7 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 					defer a.seen(d, time.Now())
 					o.Wait, o.Patience = func(context.Context) error { return errTailEnd }, 1
 				}
-				return a.follow(cmd.Context(), d, &s, o, p)
+				return a.printTail(cmd.Context(), d, &s, o, p)
 			})
 		},
 	}
@@ -90,8 +90,8 @@ func (a *app) lastRecords(ctx context.Context, d *inspect.Dir, f *inspect.Filter
 // tailInterval is the pause at the end of the log, and the interval at which the cursor is saved.
 const tailInterval = 200 * time.Millisecond
 
-// follow prints records until the tail ends. Saving the cursor syncs the disk, so it is not done for every record.
-func (a *app) follow(ctx context.Context, d *inspect.Dir, s *selection, o inspect.TailOptions, p *records) (err error) {
+// printTail prints records until the tail ends. Saving the cursor syncs the disk, so it is not done for every record.
+func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o inspect.TailOptions, p *records) (err error) {
 	var printed, saved logCursor
 	var savedAt time.Time
 	save := func() error {
