@@ -108,6 +108,15 @@ func (a *app) newStore(ctx context.Context, dir string, o *rocketstore.Options, 
 		return err
 	}
 	a.reportDuplicates(records)
+	return a.printImported(done, o)
+}
+
+// printImported prints the totals of a new store, and points out where it differs from its source.
+func (a *app) printImported(done transfer.Result, o *rocketstore.Options) error {
+	if done.Batches > 0 {
+		a.missing(fmt.Errorf("consumers cannot read %d batch records of 5.x, because import writes no batch queues: "+
+			"copy such a store with storectl snapshot instead", done.Batches))
+	}
 	if done.Records == 0 {
 		a.remark("the input has no records, so the new store is empty: check that the export succeeded")
 	}
@@ -118,7 +127,8 @@ func (a *app) newStore(ctx context.Context, dir string, o *rocketstore.Options, 
 		a.remark("delayed messages got the default delays; if the source broker had its own messageDelayLevel, import again with --delay-levels")
 	}
 	if done.Readable < done.Records {
-		a.remark(fmt.Sprintf("consumers can read %d of the %d records; the rest serve transactions and delays", done.Readable, done.Records))
+		a.remark(fmt.Sprintf("consumers can read %d of the %d records; %d serve transactions and delays",
+			done.Readable, done.Records, done.Records-done.Readable-done.Batches))
 	}
 	return a.table(column{"RECORDS", -10}, column{"END", -12}).row(struct {
 		Records int64 `json:"records"`

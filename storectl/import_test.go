@@ -135,3 +135,10 @@ func TestAnEmptyInputIsPointedOut(t *testing.T) {
 	require.Zero(t, status)
 	require.Contains(t, errOut, "the input has no records")
 }
+
+func TestImportReportsBatchesThatConsumersCannotRead(t *testing.T) {
+	_, status, errOut := importSmall(t, exportedLines(t, golden.Unpack(t, "rocketmq-5.3.3/batchcq")), "--dialect", "5.3")
+	require.Equal(t, statusFindings, status)
+	require.Contains(t, errOut, "cannot read 34 batch records")
+	require.Contains(t, errOut, "can read 16 of the 50 records")
+}

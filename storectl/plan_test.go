@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// A clean stop is believed, so damage in the middle shows neither in plan nor in recover. Both say so, and check finds it.
+// After a clean stop, plan and recover do not read the middle of the log. Both say so, and check finds the damage.
 func TestPlanAndRecoverSayWhatTheyDoNotLookAt(t *testing.T) {
 	dir := filepath.Join(golden.TempDir(t), "store")
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 64 << 10})
@@ -42,7 +42,7 @@ func TestPlanAndRecoverSayWhatTheyDoNotLookAt(t *testing.T) {
 	require.Equal(t, statusFine, status)
 	require.Regexp(t, believed, out)
 
-	// Where all is looked at there is nothing to say.
+	// The note is absent when the whole log is read.
 	status, out, _ = call(t, "plan", golden.Unpack(t, "rocketmq-4.9.7/clean"))
 	require.Equal(t, statusFine, status)
 	require.NotContains(t, out, "believed")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,9 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/broker"
-	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
 
 // program matches a Go program of the README and the output that follows it.
@@ -26,12 +23,7 @@ func TestTheProgramsOfTheReadmePrintWhatItSays(t *testing.T) {
 	programs := program.FindAllSubmatch(readme, -1)
 	require.Len(t, programs, 2)
 	require.Len(t, regexp.MustCompile("(?m)^```go$").FindAll(readme, -1), 2, "each program needs its output after it")
-	names := startNamesrv(t).namesrv
-	b, err := broker.Start(t.Context(), &broker.Options{
-		Name: "readme", Port: -1, NameServers: []string{names}, Dir: golden.TempDir(t), Store: rocketstore.Options{SegmentSize: 16 << 20},
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, b.Shutdown(context.WithoutCancel(t.Context()))) })
+	names := rocketstoretest.Start(t).NameServerAddr()
 	for _, p := range programs {
 		dir := t.TempDir()
 		source := filepath.Join(dir, "main.go")

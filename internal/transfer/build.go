@@ -17,7 +17,8 @@ import (
 // Result describes what [Build] wrote.
 type Result struct {
 	Records    int64
-	Readable   int64 // messages for consumers; the other records serve transactions and delays
+	Readable   int64 // messages that consumers can read
+	Batches    int64 // batch records of 5.x, which get no queue unit because the store writes no batch queues
 	Delayed    int64 // records of the schedule topic
 	Renumbered int64 // messages whose queue offset changed
 	End        int64 // physical offset after the last record
@@ -114,10 +115,12 @@ func (b *builder) assignQueueOffset(r *Record) error {
 		b.Renumbered++
 	}
 	end.offset, end.physical = r.QueueOffset+1, r.PhysicalOffset+int64(r.Size)
-	if key.topic == systopic.Schedule {
+	switch {
+	case r.SysFlag.Has(message.FlagInnerBatch):
+		b.Batches++
+	case key.topic == systopic.Schedule:
 		b.Delayed++
-	}
-	if !systopic.ReadByStore(key.topic) && key.topic != systopic.Timer {
+	case !systopic.ReadByStore(key.topic) && key.topic != systopic.Timer:
 		b.Readable++
 	}
 	return nil
