@@ -69,7 +69,8 @@ func TestUnreadableRocksDBQueuesAreAnErrorWithAdvice(t *testing.T) {
 	h := planted.New(t, golden.UnpackMode(t, "rocksdb-5.3.3"))
 	h.Remove("consumequeue/MANIFEST-000005")
 	var todo string
-	for f := range open(t, h.Dir).Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range open(t, h.Dir).Check(t.Context(), inspect.CheckOptions{}) {
+		require.NoError(t, err)
 		if f.Kind == inspect.NotRead && f.Severity == inspect.Error {
 			_, todo = f.Advice()
 		}

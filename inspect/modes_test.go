@@ -94,7 +94,8 @@ func TestDamageInTheRarerModesIsNamed(t *testing.T) {
 			require.NoError(t, errors.Join(err, f.Close()))
 			var stats inspect.CheckStats
 			var found []string
-			for f := range open(t, dir).Check(t.Context(), inspect.CheckOptions{Stats: &stats}) {
+			for f, err := range open(t, dir).Check(t.Context(), inspect.CheckOptions{Stats: &stats}) {
+				require.NoError(t, err)
 				if f.Severity == inspect.Error {
 					found = append(found, f.String())
 				}

@@ -88,7 +88,7 @@ var table = map[string]layer{
 	"internal/dledger":         {[]string{"mappedfile"}, nil},
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
 	"internal/transfer":        {join(formats, ".", "internal/derive", "message"), above},
-	"convert":                  {join(formats, "inspect", "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config"), above},
+	"convert":                  {join(formats, "inspect", "recovery", "internal/derive", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
 	"inspect":                  {join(formats, "internal/dledger", "internal/rocksdb", "recovery", "internal/derive", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
 	"repair":                   {join(formats, "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
 	"report":                   {[]string{"inspect", "message"}, above},
