@@ -25,20 +25,20 @@ func Commands(text string) []string {
 func Replace(text string, f func(command string) string) string {
 	var b strings.Builder
 	for {
-		from := begin(text)
+		from := commandStart(text)
 		if from < 0 {
 			b.WriteString(text)
 			return b.String()
 		}
-		to := from + end(text[from:])
+		to := from + commandEnd(text[from:])
 		b.WriteString(text[:from])
 		b.WriteString(f(text[from:to]))
 		text = text[to:]
 	}
 }
 
-// begin returns where the first command of a text begins, -1 without one.
-func begin(text string) int {
+// commandStart returns where the first command of a text begins, -1 without one.
+func commandStart(text string) int {
 	for from := 0; ; {
 		i := strings.Index(text[from:], program)
 		if i < 0 {
@@ -52,8 +52,8 @@ func begin(text string) int {
 	}
 }
 
-// end returns where a command at the start of a text ends: at the first semicolon, or end of a line, that is not in quotes.
-func end(text string) int {
+// commandEnd returns where a command at the start of a text ends: at the first semicolon, or end of a line, that is not in quotes.
+func commandEnd(text string) int {
 	quoted, escaped := false, false
 	for i, c := range text {
 		switch {

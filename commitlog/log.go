@@ -149,10 +149,10 @@ func (l *Log) Truncate(end, lastTime int64) error {
 func (l *Log) Begin(offset int64) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	return l.begin(offset)
+	return l.startAt(offset)
 }
 
-func (l *Log) begin(offset int64) error {
+func (l *Log) startAt(offset int64) error {
 	if err := l.queue.Begin(offset); err != nil {
 		return err
 	}
@@ -326,7 +326,7 @@ func (l *Log) appendRaw(offset int64, b []byte) error {
 		return err
 	}
 	if len(l.queue.Segments()) == 0 && offset != l.queue.Written() {
-		if err := l.begin(offset); err != nil {
+		if err := l.startAt(offset); err != nil {
 			return err
 		}
 	}

@@ -239,16 +239,16 @@ func (s *survey) unit(u *QueueUnit) {
 		return
 	}
 	q := s.queue([]byte(u.Topic), u.QueueID)
-	first, behind := u.Index, u.Index+1
+	first, end := u.Index, u.Index+1
 	if u.Batch != nil {
 		q.Batch = true
-		first, behind = u.Batch.BaseOffset, u.Batch.BaseOffset+int64(u.Batch.BatchSize)
+		first, end = u.Batch.BaseOffset, u.Batch.BaseOffset+int64(u.Batch.BatchSize)
 	}
 	if q.Units == 0 {
 		q.Min = first
 	}
 	q.Units++
-	q.Max = behind
+	q.Max = end
 }
 
 // index reads the headers of the index files.

@@ -151,7 +151,7 @@ func addOffset(rows map[string]any, group string, key, value []byte) bool {
 
 // addGroupTopics adds the retry and dead-letter topics that have queues. With v2 the broker does not store them.
 func (d *Dir) addGroupTopics(rows map[string]any) {
-	topics, _ := d.topics() // whoever reads the queues gets the error
+	topics, _ := d.topics() // reading the queues reports the error
 	for _, name := range topics {
 		if rows[name] != nil || !strings.HasPrefix(name, systopic.RetryPrefix) && !strings.HasPrefix(name, systopic.DeadLetterPrefix) {
 			continue

@@ -120,7 +120,7 @@ func TestALostConnectionTakesItsBrokersAlong(t *testing.T) {
 		p.register(b)
 		w.peer().register(slave)
 		again := w.peer()
-		again.register(b) // the broker connected anew before its old connection was lost
+		again.register(b) // the broker reconnected before its old connection was lost
 		p.lose()
 		require.Len(t, w.server.LiveAddrs(), 2)
 		again.lose()

@@ -167,7 +167,7 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 	}
 }
 
-// check says what is wrong with an import.
+// check returns what is wrong with an import.
 func check(c imported) error {
 	allowed := table[c.pkg]
 	wrong := fmt.Errorf("%s: package %s must not import %s", c.file, c.pkg, c.path)
@@ -196,7 +196,7 @@ func check(c imported) error {
 	return wrong
 }
 
-// inModule gives the package's path inside the module.
+// inModule returns the package's path inside the module.
 func inModule(importPath string) (string, bool) {
 	if importPath == module {
 		return ".", true

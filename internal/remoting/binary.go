@@ -49,7 +49,7 @@ type cursor struct {
 	short bool
 }
 
-func (c *cursor) take(n int) string {
+func (c *cursor) next(n int) string {
 	if n < 0 || n > len(c.s) {
 		c.s, c.short = "", true
 		return ""
@@ -60,7 +60,7 @@ func (c *cursor) take(n int) string {
 }
 
 func (c *cursor) uint(bytes int) (v uint32) {
-	for _, x := range []byte(c.take(bytes)) {
+	for _, x := range []byte(c.next(bytes)) {
 		v = v<<8 | uint32(x)
 	}
 	return v
@@ -72,7 +72,7 @@ func (c *cursor) text(bytes int) string {
 	if bytes == 2 {
 		n = int32(int16(n))
 	}
-	s := c.take(int(n))
+	s := c.next(int(n))
 	if !utf8.ValidString(s) {
 		s = strings.ToValidUTF8(s, "\uFFFD")
 	}

@@ -43,11 +43,11 @@ type Pending struct {
 	until int64 // its deadline in nanoseconds since the connection was made; 0: none
 }
 
-// begin sends a request. w receives the outcome, at the latest at the time until; the zero time means no limit. begin does
-// not wait for the answer. Requests are sent in the order in which they were started. ctx matters only while begin waits
-// for room. req is not changed and may be reused after the outcome. If begin returns an error, it matches [ErrNotSent] or
+// startCall sends a request. w receives the outcome, at the latest at the time until; the zero time means no limit. startCall does
+// not wait for the answer. Requests are sent in the order in which they were started. ctx matters only while startCall waits
+// for room. req is not changed and may be reused after the outcome. If startCall returns an error, it matches [ErrNotSent] or
 // [ErrClosed], and w is not called.
-func (c *Conn) begin(ctx context.Context, req *Command, p *Pending, w Waiter, until time.Time) error {
+func (c *Conn) startCall(ctx context.Context, req *Command, p *Pending, w Waiter, until time.Time) error {
 	r := *req
 	r.Flag &^= FlagResponse | FlagOneway
 	p.waiter, p.code = w, req.Code
@@ -226,7 +226,7 @@ func (w *call) Answered(resp *Command, err error) { w.outcome <- outcome{resp, e
 // context's error, or [ErrNotSent], or [ErrClosed].
 func (c *Conn) Call(ctx context.Context, req *Command) (*Command, error) {
 	w := &call{outcome: make(chan outcome, 1)}
-	if err := c.begin(ctx, req, &w.Pending, w, time.Time{}); err != nil {
+	if err := c.startCall(ctx, req, &w.Pending, w, time.Time{}); err != nil {
 		return nil, err
 	}
 	var o outcome

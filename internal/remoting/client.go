@@ -278,7 +278,7 @@ func (c *Client) Begin(ctx context.Context, addr string, req *Command, p *Pendin
 		return err
 	}
 	until, _ := ctx.Deadline()
-	return conn.begin(ctx, c.sign(req), p, w, until)
+	return conn.startCall(ctx, c.sign(req), p, w, until)
 }
 
 // Async is Begin for requests whose number is limited: if the context ends before a permit is free, the error matches

@@ -108,7 +108,7 @@ func newConn(ctx context.Context, nc net.Conn, o *connOptions, l *limits) *Conn 
 	c.src.touch()
 	c.frames = NewFrameReader(c.src, o.maxFrame)
 	c.src.flush = c.flush
-	c.frames.take = func(bytes int) bool { return add(&l.bytes, int64(bytes), l.maxBytes) }
+	c.frames.reserve = func(bytes int) bool { return add(&l.bytes, int64(bytes), l.maxBytes) }
 	c.frames.room = func(bytes int) bool { return add(&l.reads, int64(bytes), maxLargeReads) }
 	return c
 }
@@ -234,16 +234,16 @@ func (c *Conn) readLoop() error {
 			}
 			return err
 		}
-		if err := c.take(cmd, lent, held); err != nil {
+		if err := c.routeCommand(cmd, lent, held); err != nil {
 			return err
 		}
 		c.scratch.clear()
 	}
 }
 
-// take processes the command in the scratch: a response goes to its request, a request to the handler. If lent is true, the
+// routeCommand processes the command in the scratch: a response goes to its request, a request to the handler. If lent is true, the
 // body lies in the read buffer. The held bytes are released afterwards.
-func (c *Conn) take(cmd *Command, lent bool, held int64) error {
+func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
 	place := c.placeOf(cmd)
 	if place == Apart {
 		cmd = c.scratch.taken(lent)
@@ -390,7 +390,7 @@ const writeStep = 256 << 10
 func (c *Conn) writeLoop() {
 	defer close(c.writerDone)
 	for {
-		b, done := c.out.take()
+		b, done := c.out.drain()
 		if done {
 			return
 		}

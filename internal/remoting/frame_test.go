@@ -37,7 +37,7 @@ func TestNextRejects(t *testing.T) {
 		{"null header", "null", frame(4+4, 4, "null")},
 		{"no object", "object is expected", frame(4+2, 2, "[]")},
 		{"text behind the header", "text after", frame(4+4, 4, "{}{}")},
-		{"code that is no number", "whole number", frame(4+12, 12, `{"code":"x"}`)},
+		{"code that is not a number", "whole number", frame(4+12, 12, `{"code":"x"}`)},
 		{"code of 64 bits", "32 bits", frame(4+19, 19, `{"code":4294967296}`)},
 		{"ext field that is an object", "string is expected", frame(4+22, 22, `{"extFields":{"a":{}}}`)},
 		{"binary header too short", "binary header", frame(4+20, 0x01000014, strings.Repeat("\x00", 20))},

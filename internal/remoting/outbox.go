@@ -108,8 +108,8 @@ func (o *outbox) signal() {
 	}
 }
 
-// take returns all waiting bytes to the writer. done reports that there will be no more.
-func (o *outbox) take() (b []byte, done bool) {
+// drain returns all waiting bytes to the writer. done reports that there will be no more.
+func (o *outbox) drain() (b []byte, done bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.err != nil {
@@ -153,7 +153,7 @@ func (o *outbox) release(b []byte) {
 	}
 }
 
-// give returns a buffer that came from take.
+// give returns a buffer that came from drain.
 func (o *outbox) give(b []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

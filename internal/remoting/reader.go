@@ -15,9 +15,9 @@ type FrameReader struct {
 	buf  []byte // the bytes read and not yet taken are buf[r:w]
 	r, w int
 	full bool // the last read filled the buffer: there is more to read
-	// take is called before a frame grows beyond its first step. If it returns false, the frame ends with errOverload.
-	take  func(bytes int) bool
-	taken int64 // bytes granted by take since the start
+	// reserve is called before a frame grows beyond its first step. If it returns false, the frame ends with errOverload.
+	reserve func(bytes int) bool
+	taken   int64 // bytes granted by reserve since the start
 	// room is called before the buffer grows, and after it shrinks. If room is nil, the buffer never grows.
 	room func(bytes int) bool
 }
@@ -159,7 +159,7 @@ func (f *FrameReader) body(length int) ([]byte, error) {
 			return b, unexpected(err)
 		}
 		more := min(length-filled, len(b))
-		if f.take != nil && !f.take(more) {
+		if f.reserve != nil && !f.reserve(more) {
 			return nil, errOverload
 		}
 		f.taken += int64(more)

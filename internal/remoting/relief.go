@@ -15,12 +15,12 @@ type relief struct {
 	ctx    context.Context // the server's context
 	conns  func(yield func(c *Conn))
 	active atomic.Bool // a goroutine is watching
-	served atomic.Bool // a handler started since the last look
+	served atomic.Bool // a handler started since the last check
 	all    sync.WaitGroup
 }
 
 const (
-	// reliefEvery is the time between two looks, and about how long a handler may take.
+	// reliefEvery is the time between two checks, and about how long a handler may take.
 	reliefEvery = 50 * time.Millisecond
 	// reliefLooks is after how many looks without a handler the goroutine ends.
 	reliefLooks = 20
@@ -39,7 +39,7 @@ func (r *relief) noted() {
 // run watches until no handler has started for a while. A handler that starts at that moment is either seen here or starts
 // another goroutine.
 func (r *relief) run() {
-	for r.look() {
+	for r.relieveSlow() {
 		r.active.Store(false)
 		if !r.served.Load() || !r.active.CompareAndSwap(false, true) {
 			return
@@ -47,8 +47,8 @@ func (r *relief) run() {
 	}
 }
 
-// look returns false if the server has ended.
-func (r *relief) look() bool {
+// relieveSlow gives each connection with a slow handler a new reader. It returns false if the server has ended.
+func (r *relief) relieveSlow() bool {
 	tick := time.NewTicker(reliefEvery)
 	defer tick.Stop()
 	var slow []*Conn
@@ -63,7 +63,7 @@ func (r *relief) look() bool {
 		}
 		slow = slow[:0]
 		r.conns(func(c *Conn) {
-			if c.here.look() {
+			if c.here.stillRunning() {
 				slow = append(slow, c)
 			}
 		})
@@ -79,11 +79,11 @@ func (r *relief) look() bool {
 // one is running.
 type here struct {
 	turn atomic.Int64
-	seen int64 // the turn at the last look; used by relief only
+	seen int64 // the turn at the last check; used by relief only
 }
 
-// look reports whether the handler of the last look is still running.
-func (h *here) look() bool {
+// stillRunning reports whether the handler of the last check is still running.
+func (h *here) stillRunning() bool {
 	turn := h.turn.Load()
 	long := turn%2 != 0 && turn == h.seen
 	h.seen = turn

@@ -212,7 +212,7 @@ func TestDamageThatNoPowerCutLeavesNeedsAChoice(t *testing.T) {
 		bytes   []byte
 	}{
 		{name: "durable at the last checkpoint", vouched: true, bytes: make([]byte, mappedfile.PageSize)},
-		{name: "the system was not started anew", real: true, bytes: make([]byte, mappedfile.PageSize)},
+		{name: "the system was not restarted", real: true, bytes: make([]byte, mappedfile.PageSize)},
 		{name: "not zeros", bytes: []byte{1}},
 		{name: "zeros, but not to the end of a sector", bytes: make([]byte, 300)},
 	} {
