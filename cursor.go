@@ -35,10 +35,21 @@ func (c Cursor) Offset() int64 {
 	return FromOldest
 }
 
-// Messages is [Store.Messages] from where the group stopped. Reading does not move the cursor.
+// Messages is [Store.Messages] from where the group stopped. Reading does not move the cursor. If the position is outside
+// the queue, the first value is an [*OffsetError], as in [Store.Tail].
 func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		for e, err := range c.store.entries(c.queue, c.Offset()) {
+		from := c.Offset()
+		info, err := c.store.queueInfo(context.Background(), c.queue)
+		if err != nil {
+			yield(commitlog.Record{}, err)
+			return
+		}
+		outside := from != FromOldest && from < info.Min || c.store.pastEnd(info, from)
+		if outside && !yield(commitlog.Record{}, &OffsetError{info, from}) {
+			return
+		}
+		for e, err := range c.store.entries(c.queue, from) {
 			e.record.QueueOffset = e.offset // a light queue has offsets of its own
 			if !yield(e.record, err) {
 				return

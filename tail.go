@@ -133,7 +133,7 @@ func (t *tailer) startOffset(ctx context.Context, from int64) (int64, error) {
 		return info.Min, ctx.Err()
 	case from == FromEnd:
 		return info.Max, ctx.Err()
-	case from > info.Max && from > t.store.nextOffset(t.queue):
+	case t.store.pastEnd(info, from):
 		return 0, &OffsetError{info, from}
 	}
 	return from, ctx.Err()
@@ -156,6 +156,11 @@ func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
 	}
 	first, end := bounds(q)
 	return QueueInfo{k.topic, k.id, first, end}, nil
+}
+
+// pastEnd reports whether a reader at the offset would miss the next put.
+func (s *Store) pastEnd(q QueueInfo, offset int64) bool {
+	return offset > q.Max && offset > s.nextOffset(queueKey{q.Topic, q.QueueID})
 }
 
 // nextOffset returns the queue offset of the next put. It is past the end of a queue that lost messages in a crash.

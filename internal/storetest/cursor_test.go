@@ -117,3 +117,21 @@ func TestAQueueThatWasLostWholeDoesNotReuseOffsetsThatWereRead(t *testing.T) {
 		require.Equal(t, []int{5}, f.numbers)
 	})
 }
+
+func TestCursorMessagesReportsAPositionOutsideTheQueue(t *testing.T) {
+	withSmallStore(t, func(t *testing.T, s *rocketstore.Store, _ *rocketstore.Options) {
+		putNumbered(t, s, 0, 30)
+		gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		require.NoError(t, err)
+		for offset, readable := range map[int64]int64{1: 30 - gone.Messages, 99: 0} {
+			s.SetConsumerOffset("T", "G", 0, offset)
+			var errs []error
+			for _, err := range s.Cursor("T", "G", 0).Messages() {
+				errs = append(errs, err)
+			}
+			want := make([]error, 1+readable)
+			want[0] = &rocketstore.OffsetError{QueueInfo: rocketstore.QueueInfo{Topic: "T", Min: gone.Messages, Max: 30}, Offset: offset}
+			require.Equal(t, want, errs)
+		}
+	})
+}
