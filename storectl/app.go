@@ -94,6 +94,9 @@ that file.`,
 	if err != nil && verb == root {
 		err = suggestVerb(err)
 	}
+	if errors.Is(err, inspect.ErrNoStore) && verb.Flags().NArg() > 0 {
+		err = withStoreHint(verb.Flags().Arg(0), err)
+	}
 	if err = errors.Join(err, a.out.Flush()); err != nil {
 		a.trouble(err)
 	}

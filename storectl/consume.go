@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/consumer"
-	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -236,7 +235,7 @@ func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 // looks for the words of our broker, of RocketMQ 4.x and of RocketMQ 5.x.
 func accessDenied(err error) bool {
 	refused, ok := errors.AsType[*producer.BrokerError](err)
-	phrases := []string{"not permitted", remoting.ErrSignature.Error(), "AclException", "has no permission"}
+	phrases := []string{"not permitted", "signature refused", "AclException", "has no permission"}
 	return ok && slices.ContainsFunc(phrases, func(words string) bool {
 		return strings.Contains(refused.Remark, words)
 	})

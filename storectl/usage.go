@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,9 +52,9 @@ func explainArguments(verb *cobra.Command) {
 		if names := requiredArguments(cmd); len(args) < len(names) {
 			err = errors.New("missing " + strings.Join(names[len(args):], " "))
 		} else {
-			for n := len(args) - 1; n >= 0; n-- {
+			for n, arg := range slices.Backward(args) {
 				if validate(cmd, args[:n]) == nil {
-					err = fmt.Errorf("unexpected argument %q (put quotes around values with spaces)", args[n])
+					err = fmt.Errorf("unexpected argument %q (put quotes around values with spaces)", arg)
 					break
 				}
 			}
@@ -80,7 +81,8 @@ func requiredArguments(cmd *cobra.Command) (names []string) {
 
 // withStoreHint adds the right directory to an error about a path that is inside a store, or just above one.
 func withStoreHint(path string, err error) error {
-	if errors.Is(err, fs.ErrPermission) {
+	const hint = "give the folder that holds commitlog"
+	if errors.Is(err, fs.ErrPermission) || strings.Contains(err.Error(), hint) {
 		return err
 	}
 	candidates := []string{filepath.Join(path, "store")}
@@ -90,7 +92,7 @@ func withStoreHint(path string, err error) error {
 	}
 	for _, dir := range candidates {
 		if exists(filepath.Join(dir, recovery.CommitLogDir)) {
-			return fmt.Errorf("%w\ngive the folder that holds commitlog: %s", err, dir)
+			return fmt.Errorf("%w\n%s: %s", err, hint, dir)
 		}
 	}
 	return err

@@ -25,11 +25,12 @@ func build(t *testing.T, input string) (*rocketstore.Store, Result, error) {
 }
 
 func TestConsumersReachEveryImportedMessageInOrder(t *testing.T) {
-	lines := func(numbers ...int64) (text string) {
+	lines := func(numbers ...int64) string {
+		var text strings.Builder
 		for _, n := range numbers {
-			text += lineOf(t, sample(n))
+			text.WriteString(lineOf(t, sample(n)))
 		}
-		return text
+		return text.String()
 	}
 	otherStore := sample(9)
 	otherStore.QueueOffset, otherStore.PhysicalOffset = 0, 0
