@@ -176,14 +176,19 @@ func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
 	case d.indexProof != nil && d.indexProof.Changed:
 		add(IndexDir, "cut back to the last checkpoint, at physical offset %d", d.indexProof.Header.EndOffset)
 	}
-	if p.Tx == nil {
-		return changes, err
+	if p.Tx != nil {
+		d.transactionChanges(p, add)
 	}
+	return changes, err
+}
+
+// transactionChanges lists the changes to the redo log and the state table.
+func (d *Decision) transactionChanges(p *Parts, add func(file, format string, args ...any)) {
 	_, end := p.Tx.Redo.Bounds()
 	switch {
 	case d.dropDerived:
 		add(path.Dir(txstate.Dir), "its files are removed")
-		return changes, err
+		return
 	case d.redoCut < end:
 		add(redolog.Dir, "cut at unit %d (byte %d); it has %d", d.redoCut, d.redoCut*redolog.UnitSize, end)
 	case d.redoLacks:
@@ -192,7 +197,6 @@ func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
 	if d.rebuildStates {
 		add(txstate.Dir, "rebuilt from the redo log and the messages")
 	}
-	return changes, err
 }
 
 // logChanges lists the changes to the segments of the log.
