@@ -165,6 +165,9 @@ func (a *app) repairing(ctx context.Context, dir string, logDirs []string, dry b
 		open = repair.OpenDry
 	}
 	r, err := open(fsys)
+	if errors.Is(err, inspect.ErrNoStore) {
+		return withStoreHint(dir, fmt.Errorf("%s: %w", dir, err))
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}

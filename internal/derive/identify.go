@@ -128,7 +128,8 @@ func (id *Identity) findLine(fsys mappedfile.FS, names map[string]bool, signedHa
 	} else if len(b) == offsetsEnd && !mappedfile.AllZero(b[offsetsStart:]) {
 		return set("5.3", "the checkpoint holds a confirm offset")
 	}
-	if has, err := contains(fsys, "config/topics.json", `"attributes"`); err != nil {
+	// Attributes alone prove nothing, because this module's broker also writes them in a 4.9 store.
+	if has, err := contains(fsys, "config/topics.json", `"attributes"`, `"stateVersion"`); err != nil {
 		return err
 	} else if has {
 		return set("5.3", "a topic in config/topics.json has attributes")
@@ -277,10 +278,10 @@ func hasNegativeHash(fsys mappedfile.FS, name string, shape index.Shape) (negati
 	return false, nil
 }
 
-// contains reports whether the first megabyte of a file holds text.
-func contains(fsys mappedfile.FS, name, text string) (bool, error) {
+// contains reports whether the first megabyte of a file holds all texts.
+func contains(fsys mappedfile.FS, name string, texts ...string) (bool, error) {
 	b, err := readHead(fsys, name, 1<<20)
-	return bytes.Contains(b, []byte(text)), err
+	return !slices.ContainsFunc(texts, func(text string) bool { return !bytes.Contains(b, []byte(text)) }), err
 }
 
 // readHead returns up to limit bytes from the start of a file. A missing file is empty.
