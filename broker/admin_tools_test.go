@@ -51,6 +51,7 @@ func TestTopicAttributesSurviveUpdatesAndRestarts(t *testing.T) {
 			w.peer().call(remoting.TopicNotExist, remoting.GetTopicConfig, "topic", "T")
 			update(remoting.Success, "+message.type=FIFO")
 			update(remoting.Success, "")
+			w.peer().puts("T", "a") // an empty store always keeps its dialect
 			w.stop()
 			w.opts.Store.Dialect = ""
 			w.start()
