@@ -15,6 +15,9 @@ import (
 // between the end and stale units after it if they are near.
 const stepBack = 2 * mappedfile.PageSize / UnitSize
 
+// searchBuffer holds the units that the search for an end reads at once.
+type searchBuffer [stepBack * UnitSize]byte
+
 // javaRecoverSegments is how many of a queue's last files Java's recovery reads.
 const javaRecoverSegments = 3
 
@@ -91,7 +94,9 @@ func (q *Queue) searchFile(s mappedfile.SegmentInfo, e *edges) (end int64, err e
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	b := make([]byte, min(stepBack, s.Length/UnitSize)*UnitSize)
+	buffer := q.table.buffers.Get().(*searchBuffer)
+	defer q.table.buffers.Put(buffer)
+	b := buffer[:min(stepBack, s.Length/UnitSize)*UnitSize]
 	from, end, untidy, err := searchEnd(f, b, s.Length)
 	if untidy {
 		q.untidy.Store(true)

@@ -66,6 +66,6 @@ func (o *Options) withDefaults() (Options, error) {
 func (o *Options) segmentOptions() *mappedfile.Options {
 	return &mappedfile.Options{
 		SegmentSize: o.SegmentSize, ReadOnly: o.ReadOnly, Reserve: mappedfile.ReserveStep, Step: reserveStep,
-		Budget: o.Budget, FileMode: o.FileMode, DirMode: o.DirMode, Logger: o.Logger,
+		Many: true, Budget: o.Budget, FileMode: o.FileMode, DirMode: o.DirMode, Logger: o.Logger,
 	}
 }

@@ -22,7 +22,7 @@ func (q *Queue) markDirty() {
 
 // Sync makes units durable. It syncs each queue that was written since its last sync, if at least leastPages pages of 4096
 // bytes are dirty or a file is full; 0 means everything. If a queue fails, Sync still syncs the others. A failure is final:
-// the queue fails again at every later Sync.
+// the queue fails again at every later Sync. With 0 and hundreds of queues, it syncs their whole file system if it can.
 func (t *Table) Sync(leastPages int) error {
 	t.syncMu.Lock()
 	defer t.syncMu.Unlock()
@@ -35,11 +35,16 @@ func (t *Table) Sync(leastPages int) error {
 	again := todo[:0]
 	for _, q := range todo {
 		q.dirty.Store(false) // before the sync, because later writes mark the queue again
-		least := leastPages
-		if q.patched.Swap(false) {
-			least = 0 // Flushed and Written do not tell whether there is more to sync
+	}
+	synced := t.syncTogether(todo, leastPages)
+	for i, q := range todo {
+		var err error
+		switch {
+		case q.patched.Swap(false): // Flushed and Written do not tell whether there is more to sync
+			err = q.Sync(0)
+		case synced == nil || !synced[i]:
+			err = q.Sync(leastPages)
 		}
-		err := q.Sync(least)
 		if q.removed.Load() {
 			continue
 		}
@@ -56,6 +61,22 @@ func (t *Table) Sync(leastPages int) error {
 	clear(todo)
 	t.spare = todo
 	return first
+}
+
+// syncTogetherFrom is the number of queues from which one sync of the file system pays. That sync also waits for the data
+// of other programs.
+const syncTogetherFrom = 256
+
+// syncTogether syncs many queues in one step and reports which ones. It returns nil if that does not pay.
+func (t *Table) syncTogether(queues []*Queue, leastPages int) []bool {
+	if leastPages > 0 || len(queues) < syncTogetherFrom {
+		return nil
+	}
+	files := make([]*mappedfile.Queue, len(queues))
+	for i, q := range queues {
+		files[i] = q.segs
+	}
+	return mappedfile.SyncTogether(t.fsys, files)
 }
 
 // Close closes all queues without a sync. It may be called twice.

@@ -48,7 +48,8 @@ type Table struct {
 	dirty   []*Queue // queues written since their last sync; guarded by dirtyMu
 	spare   []*Queue // guarded by syncMu
 
-	holes atomic.Int64
+	holes   atomic.Int64
+	buffers sync.Pool // of *searchBuffer; see BenchmarkScale in package bench
 }
 
 // Stats are counters of a [Table].
@@ -71,6 +72,7 @@ func OpenTable(fsys mappedfile.FS, dir string, o *Options) (*Table, error) {
 		topics: make(map[string]map[int32]*Queue),
 		order:  btree.NewG(btreeDegree, (*Queue).before),
 	}
+	t.buffers.New = func() any { return new(searchBuffer) }
 	if err := t.list(); err != nil {
 		return nil, errors.Join(err, t.Abandon())
 	}

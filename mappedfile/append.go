@@ -131,11 +131,19 @@ func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 	if s.length.Load() < pos+int64(len(b)) {
 		return q.wrongLength(s)
 	}
+	if q.opts.Many && head == 0 && s.h.Load() == nil {
+		if tried, err := s.writeUnmapped(b, pos); tried || err != nil {
+			return err
+		}
+	}
 	h, err := s.acquireToWrite()
 	if err != nil {
 		return err
 	}
 	defer h.release()
+	if h.noReadAhead && pos+int64(len(b)) >= readAheadFrom {
+		h.restoreReadAhead()
+	}
 	if err := s.reserve(h.file, pos, len(b)); err != nil {
 		return err
 	}

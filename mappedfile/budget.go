@@ -29,6 +29,13 @@ func (b *Budget) Stats() (mapped int, bytes int64) {
 	return b.count, b.bytes
 }
 
+// full reports whether another mapping would evict one.
+func (b *Budget) full() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.count >= b.max
+}
+
 // minMapped is the floor for shrink. A shortage of descriptors may be temporary, and fewer files make a store slow.
 const minMapped = 64
 

@@ -54,7 +54,7 @@ func openRoot(dir, under string, o *DirOptions) (*osFS, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFS{root: root, under: under, readOnly: o.ReadOnly}, nil
+	return &osFS{root: root, anchor: openAnchor(root), under: under, readOnly: o.ReadOnly}, nil
 }
 
 // makeRoot creates dir durably.
@@ -74,6 +74,7 @@ func makeRoot(dir string, mode fs.FileMode) error {
 
 type osFS struct {
 	root     *os.Root
+	anchor   anchor
 	under    string // the store's folder that this directory represents; "" for the whole store
 	readOnly bool
 }
@@ -86,7 +87,18 @@ func (d *osFS) path(name string) string {
 	return filepath.FromSlash(name)
 }
 
-func (d *osFS) Close() error { return d.root.Close() }
+func (d *osFS) Close() error {
+	d.anchor.close()
+	return d.root.Close()
+}
+
+// openInRoot opens a file or folder that lies inside the directory.
+func (d *osFS) openInRoot(name string, flag int, perm fs.FileMode) (*os.File, error) {
+	if f := d.anchor.open(d.path(name), flag); f != nil {
+		return f, nil
+	}
+	return d.root.OpenFile(d.path(name), flag, perm)
+}
 
 func (d *osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if d.readOnly && flag != os.O_RDONLY {
@@ -106,7 +118,7 @@ func (d *osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 
 // openRegular opens a regular file. Any other file type is a [CorruptError]. It does not block on a named pipe.
 func (d *osFS) openRegular(name string, flag int, perm fs.FileMode) (*os.File, error) {
-	f, err := d.root.OpenFile(d.path(name), flag|noWait, perm)
+	f, err := d.openInRoot(name, flag|noWait, perm)
 	if err != nil {
 		return nil, d.located(name, err)
 	}
@@ -152,7 +164,7 @@ func (d *osFS) located(name string, err error) error {
 
 // openFolder opens a directory.
 func (d *osFS) openFolder(name string) (*os.File, error) {
-	f, err := d.root.OpenFile(d.path(name), os.O_RDONLY|onlyFolder, 0)
+	f, err := d.openInRoot(name, os.O_RDONLY|onlyFolder, 0)
 	if err != nil {
 		return nil, d.located(name, err)
 	}
@@ -191,7 +203,11 @@ func (d *osFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, err := f.ReadDir(-1)
+	infos, err := f.Readdir(-1) // ReadDir would look up each entry later, by a path outside the root's control
+	entries := make([]fs.DirEntry, len(infos))
+	for i, info := range infos {
+		entries[i] = fs.FileInfoToDirEntry(info)
+	}
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	return entries, errors.Join(err, f.Close())
 }

@@ -41,6 +41,7 @@ type Queue struct {
 
 	flushed  atomic.Int64 // end of the durable bytes
 	syncMu   sync.Mutex   // held by Sync and while files are removed
+	onDevice bool         // guarded by syncMu; a sync of the file system is known to cover the directory
 	dirtyMu  sync.Mutex   // guards segment.dirty
 	anyDirty atomic.Bool  // some segment's dirty set is not empty
 	freshMu  sync.Mutex   // guards fresh; held while those segments are synced

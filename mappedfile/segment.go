@@ -30,6 +30,9 @@ type segment struct {
 	reserved []uint64 // one bit per reserved Step; guarded by Queue.mu
 	readied  int64    // bytes zeroed or faulted in ahead of time; guarded by background.mu
 
+	unmappedWrites uint32      // see writeUnmapped; guarded by Queue.mu
+	needsFileSync  atomic.Bool // bytes were written without the mapping, so its sync may miss them
+
 	dirty dirtySet // guarded by Queue.dirtyMu
 }
 
@@ -46,6 +49,8 @@ type handle struct {
 	shared bool
 	// unstaged makes Staged write at once. On a copy-on-write file system a later commit could find the disk full.
 	unstaged bool
+	// noReadAhead is set by limitReadAhead. Queue.mu guards it once the handle is shared.
+	noReadAhead bool
 
 	prev, next *handle // guarded by Budget.mu
 }
@@ -134,6 +139,7 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 	}
 	h := &handle{seg: s, file: f, m: m, bytes: m.Bytes(), shared: access == ReadOnly && !s.q.opts.ReadOnly}
 	h.unstaged = s.q.opts.Mode == Staged && copiesOnWrite(f)
+	h.limitReadAhead()
 	h.refs.Store(2) // the segment's and the caller's
 	s.handles.Add(1)
 	s.q.mapped.Add(1)

@@ -108,6 +108,11 @@ func (q *Queue) syncSegment(s *segment, from, to int64) error {
 	if q.opts.Mode != Mapped {
 		return h.file.Sync()
 	}
+	if s.needsFileSync.Swap(false) {
+		if err := h.file.Sync(); err != nil {
+			return err
+		}
+	}
 	if hi == 0 && to-from >= worthUnmapping {
 		// Syncing mapped pages interrupts all processors once per page. Dropping the finished range from the page tables
 		// does so only once. Readers fault it in again, sixteen pages at a time. A failure only costs speed.

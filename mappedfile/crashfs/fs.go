@@ -204,6 +204,12 @@ func (c *FS) SyncDir(name string) error {
 	return nil
 }
 
+// OnDevice reports that SyncDevice covers every folder.
+func (c *FS) OnDevice(string) bool { return true }
+
+// SyncDevice is SyncAll, for [mappedfile.SyncTogether].
+func (c *FS) SyncDevice() error { return c.SyncAll() }
+
 // SyncAll makes everything durable. It counts as one operation.
 func (c *FS) SyncAll() error {
 	c.mu.Lock()
