@@ -21,7 +21,7 @@ const fillChunk = 3276
 //     fillers, and the queue's first offset is index.
 //
 // If the disk is full, the error matches syscall.ENOSPC and u is not written; it can be appended again later. After a
-// failed sync, Append returns the error of that sync. It does not allocate.
+// failed sync, Append returns the error of that sync. It does not allocate if the file is mapped.
 func (q *Queue) Append(index int64, u Unit) error {
 	if err := q.load(); err != nil {
 		return err

@@ -89,13 +89,16 @@ func TestAFailedSharedSyncFallsBackToEachQueue(t *testing.T) {
 	require.ErrorIs(t, table.Sync(0), syscall.EIO, "a later shared sync must not hide the failure")
 }
 
-func TestAppendsBeyondTheBudgetMapNothing(t *testing.T) {
+func TestAppendsAndGetsBeyondTheBudgetMapNothing(t *testing.T) {
 	disk := crashfs.New(memfs.New())
 	table := tableWithOneMapping(t, disk)
 	appendToEach(t, table, 10, 0, 1)
 	require.NoError(t, table.Sync(0))
 	disk.Fail(crashfs.OpMap, "", syscall.EIO)
 	appendToEach(t, table, 10, 1, 2)
+	for q := range table.All() {
+		requireUnits(t, q, 0, 2)
+	}
 	disk.Fail(crashfs.OpMap, "", nil)
 	require.NoError(t, table.Sync(0))
 	requireSurvivesPowerCut(t, disk, 10, 2)

@@ -89,7 +89,7 @@ func (q *Queue) Bounds() (first, end int64) {
 }
 
 // Get returns the unit at a queue offset. If no file holds the offset, or it is not before the end, the error is
-// [mappedfile.ErrOutOfRange]. Get does not allocate.
+// [mappedfile.ErrOutOfRange]. Get does not allocate if the file is mapped.
 func (q *Queue) Get(index int64) (Unit, error) {
 	if err := q.load(); err != nil {
 		return Unit{}, err
@@ -105,7 +105,7 @@ func (q *Queue) Get(index int64) (Unit, error) {
 
 // unit is Get without the check against the end.
 func (q *Queue) unit(index int64) (Unit, error) {
-	v, err := q.segs.View(index*UnitSize, UnitSize)
+	v, err := q.segs.Peek(index*UnitSize, UnitSize)
 	if err != nil {
 		return Unit{}, q.fail(index, err)
 	}

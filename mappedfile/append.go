@@ -131,7 +131,7 @@ func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 	if s.length.Load() < pos+int64(len(b)) {
 		return q.wrongLength(s)
 	}
-	if q.opts.Many && head == 0 && s.h.Load() == nil {
+	if head == 0 && s.staysUnmapped() {
 		if tried, err := s.writeUnmapped(b, pos); tried || err != nil {
 			return err
 		}

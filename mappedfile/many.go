@@ -5,20 +5,47 @@ import (
 	"os"
 )
 
-// mapAfterWrites is how often a segment is written without a mapping before it evicts another segment.
-const mapAfterWrites = 256
+// mapAfterUses is how often a segment is used without a mapping before it evicts another segment.
+const mapAfterUses = 256
 
-// writeUnmapped writes to an unmapped segment through a temporary descriptor if the budget is used up. Otherwise writes to
-// more queues than the budget holds would each evict a mapping that is needed soon. It reports whether it tried to write.
-// The caller holds Queue.mu.
+// staysUnmapped counts a use of the segment and reports whether it should go through a temporary descriptor. With more
+// active queues than the budget holds, each new mapping would evict one that is needed soon.
+func (s *segment) staysUnmapped() bool {
+	o := &s.q.opts
+	return o.Many && s.h.Load() == nil && o.Budget != nil && o.Budget.full() && s.unmappedUses.Add(1)%mapAfterUses != 0
+}
+
+// Peek is [Queue.View] for a short read. With Options.Many it may return a copy instead of mapping the segment. A copy
+// has no File and does not show later writes.
+func (q *Queue) Peek(off int64, n int) (View, error) {
+	if s := q.find(off); s != nil && n > 0 && n <= PageSize && s.staysUnmapped() && int64(n) <= q.committed.Load()-off {
+		if b := s.readUnmapped(off-s.start, n); b != nil {
+			return View{b: b}, nil
+		}
+	}
+	return q.View(off, n)
+}
+
+// readUnmapped returns n bytes at pos, or nil after any failure. Mapping the segment then reports the cause.
+func (s *segment) readUnmapped(pos int64, n int) []byte {
+	s.openMu.Lock()
+	defer s.openMu.Unlock()
+	if s.gone != nil {
+		return nil
+	}
+	f, err := s.q.fsys.OpenFile(s.name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil
+	}
+	b := make([]byte, n)
+	if _, err := f.ReadAt(b, pos); errors.Join(err, f.Close()) != nil {
+		return nil
+	}
+	return b
+}
+
+// writeUnmapped writes through a temporary descriptor and reports whether it tried to. The caller holds Queue.mu.
 func (s *segment) writeUnmapped(b []byte, pos int64) (bool, error) {
-	budget := s.q.opts.Budget
-	if budget == nil || !budget.full() {
-		return false, nil
-	}
-	if s.unmappedWrites++; s.unmappedWrites%mapAfterWrites == 0 {
-		return false, nil
-	}
 	s.openMu.Lock() // opening replaces a hard-linked file, so no reader may map it meanwhile
 	defer s.openMu.Unlock()
 	if s.gone != nil || s.handles.Load() > 0 {

@@ -45,7 +45,7 @@ type Options struct {
 	// Budget limits the mapped segments of all queues that share it. Default nil: no limit.
 	Budget *Budget
 	// Many tunes the queue to be one of thousands. Nearly empty segments are mapped without read-ahead, and a rare write
-	// does not map its segment while the Budget is used up.
+	// or Peek does not map its segment while the Budget is used up.
 	Many bool
 	// FileMode is the mode of new files. Default 0640.
 	FileMode fs.FileMode

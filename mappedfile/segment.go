@@ -30,8 +30,8 @@ type segment struct {
 	reserved []uint64 // one bit per reserved Step; guarded by Queue.mu
 	readied  int64    // bytes zeroed or faulted in ahead of time; guarded by background.mu
 
-	unmappedWrites uint32      // see writeUnmapped; guarded by Queue.mu
-	needsFileSync  atomic.Bool // bytes were written without the mapping, so its sync may miss them
+	unmappedUses  atomic.Uint32 // see staysUnmapped
+	needsFileSync atomic.Bool   // bytes were written without the mapping, so its sync may miss them
 
 	dirty dirtySet // guarded by Queue.dirtyMu
 }
