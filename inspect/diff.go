@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -164,7 +165,7 @@ type prints struct {
 }
 
 func bucketOf(i *item) uint64 {
-	return (xxhash.Sum64String(i.queue) + uint64(i.number)>>6*0x9E3779B97F4A7C15) >> 48 % diffBuckets
+	return (xxhash.Sum64String(i.queue) + uint64(i.matchKey())>>6*0x9E3779B97F4A7C15) >> 48 % diffBuckets
 }
 
 // fingerprints computes the fingerprints of a structure.
@@ -286,11 +287,14 @@ func (d *differ) items(ctx context.Context, s structure, suspect func(*item) boo
 }
 
 func itemName(structure string, i *item) string {
+	if !strings.Contains(i.queue, "/") {
+		return fmt.Sprintf("entry %d of the %s", i.number, i.queue)
+	}
 	return fmt.Sprintf("%s %s, %d", structure, i.queue, i.number)
 }
 
 func byPlace(a, b item) int {
-	return cmp.Or(cmp.Compare(a.queue, b.queue), cmp.Compare(a.number, b.number))
+	return cmp.Or(cmp.Compare(a.queue, b.queue), cmp.Compare(a.matchKey(), b.matchKey()))
 }
 
 // suspects returns the items that may differ, sorted. More counts those beyond maxDiffItems.
@@ -417,29 +421,6 @@ func queueUnits(places bool) structure {
 		}
 		return nil
 	}, func(d *Dir) bool { return d.exists(queueDir) || d.exists(batchQueueDir) }}
-}
-
-// indexEntries numbers the entries across all files, because two stores may split their files differently.
-func indexEntries(places bool) structure {
-	return structure{"index entries", func(ctx context.Context, d *Dir, f func(item) error) error {
-		n := int64(0)
-		for x, err := range d.IndexFiles(ctx, func(Finding) {}) {
-			if err != nil {
-				return err
-			}
-			for e, err := range x.Entries() {
-				if err != nil {
-					return err
-				}
-				i := item{"index", n, hashOf(int64(e.KeyHash), offsetIf(places, e.PhysicalOffset)), 20, x.File, x.entryPos(e.Number)}
-				if err := f(i); err != nil {
-					return err
-				}
-				n++
-			}
-		}
-		return ctx.Err()
-	}, func(d *Dir) bool { return d.exists(indexDir) }}
 }
 
 // hasTransactions returns a test for whether to compare a store's 3.1 transactions. With inLog, a log is enough.

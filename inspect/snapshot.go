@@ -52,9 +52,10 @@ type Snapshot struct {
 // Snapshot backs up a store, even while a broker writes to it. It copies the derived files first and the log last,
 // so nothing in the backup points past its log. Opening the backup dispatches the remaining records. Full segments
 // are shared if possible, and other files are copied sparsely. Incomplete writes and the lock file are omitted.
+// Missing and truncated segments of the log are reported; the backup is still made.
 func (d *Dir) Snapshot(ctx context.Context, to SnapshotTarget, report func(Finding)) (*Snapshot, error) {
 	s := &snapshotter{dir: d.stored(), to: to, report: report, out: &Snapshot{At: time.Now().UnixMilli(), Clean: !d.exists(recovery.AbortFile)}}
-	if err := runSteps(ctx, s.copyConfig, s.copyDerived, s.copyLog, s.cut); err != nil {
+	if err := runSteps(ctx, s.copyConfig, s.copyDerived, s.copyLog, s.reportMissingLog, s.cut); err != nil {
 		return nil, err
 	}
 	return s.out, nil
@@ -320,6 +321,32 @@ func (s *snapshotter) copyLog(ctx context.Context) error {
 		return s.to.Mkdir(commitLogDir)
 	}
 	return nil
+}
+
+// reportMissingLog reports the parts of the log that the store lacks, and that the backup therefore lacks too.
+func (s *snapshotter) reportMissingLog(ctx context.Context) error {
+	report := func(f Finding) {
+		f.Text += "; the backup is incomplete, like its source"
+		s.report(f)
+	}
+	_, _, err := s.dir.Segments(func(f Finding) {
+		// A running broker may still be allocating its last segment.
+		if f.Kind == Gap || f.Kind == WrongSize || f.Kind == ShortSegment && s.out.Clean {
+			report(f)
+		}
+	})
+	if err != nil || !s.out.Clean {
+		return err
+	}
+	// Only the queues show that the last segments are gone. Unreadable queues do not prevent a backup.
+	for u, err := range s.dir.Queues(ctx, QueueFilter{}, func(Finding) {}) {
+		if err == nil && !u.IsFiller() && u.PhysicalOffset >= s.out.LogEnd {
+			text := fmt.Sprintf("a unit points to %d, but the log ends at %d", u.PhysicalOffset, s.out.LogEnd)
+			report(Finding{Kind: UnitBeyond, Severity: Warning, File: u.File, Offset: u.Offset, Text: text})
+			break
+		}
+	}
+	return ctx.Err()
 }
 
 // createEmpty creates a zero-filled segment.

@@ -67,7 +67,7 @@ DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only
 zip or tar archive of it, except plan and expire --dry-run. If the commit log is elsewhere, name it
 with --commitlog. A store remembers that place once it has been opened for writing.
 
-The exit status is 0 on success, 1 if there are findings or nothing matched, and 2 if the command is
+The exit status is 0 on success, 1 if there are findings or a lookup fails, and 2 if the command is
 wrong or a file could not be read. Findings go to standard error. Each names a file and an offset in
 that file.`,
 		SilenceUsage:  true,
@@ -78,7 +78,9 @@ that file.`,
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		a.verb = cmd
 		a.warnOfFutureStart(cmd)
+		a.warnOfEmptyRange(cmd)
 	}
+	root.SetFlagErrorFunc(explainNumber)
 	root.SetArgs(args)
 	root.SetOut(a.out)
 	root.SetErr(stderr)

@@ -10,7 +10,7 @@
 //
 //	{"finding":{"kind":"gap","severity":"error","file":"commitlog/…","offset":0,"text":"…"}}
 //
-// The exit status is 0 on success, 1 if there are findings or nothing matched, and 2 if the command is wrong or a file
+// The exit status is 0 on success, 1 if there are findings or a lookup fails, and 2 if the command is wrong or a file
 // could not be read.
 package main
 

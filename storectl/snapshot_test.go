@@ -119,3 +119,17 @@ func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
 		})
 	}
 }
+
+func TestASnapshotOfAnIncompleteLogSaysSo(t *testing.T) {
+	for _, segment := range []string{"00000000000000262144", "00000000000000524288"} {
+		for _, damage := range []func(string) error{os.Remove, func(name string) error { return os.Truncate(name, 1500) }} {
+			dir, to := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog", "00000000000000786432"))) // preallocated
+			require.NoError(t, damage(filepath.Join(dir, "commitlog", segment)))
+			status, _, errOut := call(t, "snapshot", dir, "--to", to)
+			require.Equal(t, statusFindings, status, errOut)
+			require.Contains(t, errOut, "the backup is incomplete")
+			require.DirExists(t, to)
+		}
+	}
+}

@@ -58,6 +58,9 @@ func (a *age) Type() string { return "duration" }
 func (a *age) Set(s string) error {
 	d, err := parseDuration(s)
 	if err != nil {
+		if _, err := strconv.ParseFloat(s, 64); err == nil && len(s) < len("946684800") { // too short for seconds since 1970
+			return fmt.Errorf("add a unit, such as %sh or %sd", s, s)
+		}
 		now := time.Now()
 		t, err := parseTime(s, now)
 		if err != nil {
@@ -138,6 +141,19 @@ func (a *app) warnOfFutureStart(cmd *cobra.Command) {
 			}
 		}
 	})
+}
+
+// warnOfEmptyRange points out a --since that is later than --until.
+func (a *app) warnOfEmptyRange(cmd *cobra.Command) {
+	times := make(map[string]moment)
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if m, ok := f.Value.(*moment); ok {
+			times[f.Name] = *m
+		}
+	})
+	if until := times["until"]; until != 0 && times["since"] > until {
+		a.remark("--since is later than --until, so nothing can match")
+	}
 }
 
 func (a *app) warnIfFuture(flag string, t time.Time) {

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,6 +34,22 @@ func suggestVerb(err error) error {
 		return fmt.Errorf(`%s; "storectl help" lists the verbs and flags`, text)
 	}
 	return fmt.Errorf(`%s; did you mean "%s"?`, text, strings.Join(strings.Fields(similar), `" or "`))
+}
+
+// explainNumber replaces the text of package strconv in the error for a flag's value.
+func explainNumber(_ *cobra.Command, err error) error {
+	cause, ok := errors.AsType[*strconv.NumError](err)
+	if !ok {
+		return err
+	}
+	advice := "use a plain number without a unit; sizes are in bytes, so 1 GiB is 1073741824"
+	switch {
+	case errors.Is(cause, strconv.ErrRange):
+		advice = "the number is out of range"
+	case cause.Func == "ParseBool":
+		advice = "use true or false"
+	}
+	return errors.New(strings.Replace(err.Error(), cause.Error(), advice, 1))
 }
 
 // explainArguments makes a verb and its subcommands name the arguments that are missing.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -43,6 +44,9 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 				if err != nil {
 					return err
 				}
+				if w.Break == 0 && q.ID != "" && !looksLikeID(q.ID) {
+					a.remark(fmt.Sprintf("%q was read as a message id; if it is a topic, add QUEUE and OFFSET", q.ID))
+				}
 				if w.Break >= 0 {
 					a.status = max(a.status, statusFindings)
 				}
@@ -61,6 +65,11 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 	f.Int64Var(&q.MaxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
 	f.Var((*moment)(&q.Now), "now", "time at which to evaluate delays (default: now)")
 	return cmd
+}
+
+// looksLikeID reports whether s has the form of a generated message id. Clients may also choose other ids.
+func looksLikeID(s string) bool {
+	return len(s) >= 32 && strings.Trim(s, "0123456789ABCDEFabcdef") == ""
 }
 
 // placeArgs reads TOPIC QUEUE OFFSET.

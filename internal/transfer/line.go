@@ -48,6 +48,32 @@ type editedLine struct {
 	Record                               []byte
 	Tags, Keys                           *words
 	Tag, Key                             *words // as the flags of storectl spell them
+
+	// Export does not write these parts of a message, and import cannot change them.
+	Body, Properties, Flag, SysFlag, BornTimestamp, BornHost, StoreHost, ReconsumeTimes, MsgID json.RawMessage
+}
+
+// refuseOtherEdits returns an error for an edit that would otherwise be ignored.
+func (l *editedLine) refuseOtherEdits() error {
+	for _, field := range []struct {
+		name  string
+		value json.RawMessage
+	}{
+		{"body", l.Body},
+		{"properties", l.Properties},
+		{"flag", l.Flag},
+		{"sysFlag", l.SysFlag},
+		{"bornTimestamp", l.BornTimestamp},
+		{"bornHost", l.BornHost},
+		{"storeHost", l.StoreHost},
+		{"reconsumeTimes", l.ReconsumeTimes},
+		{"msgId", l.MsgID},
+	} {
+		if field.value != nil {
+			return fmt.Errorf("remove %q: import can change only topic, queueId, tags, keys, queueOffset and storeTimestamp", field.name)
+		}
+	}
+	return nil
 }
 
 // words is a JSON string, or an array of strings that stands for its elements separated by spaces.
@@ -86,7 +112,7 @@ func parseLine(object []byte) (Record, error) {
 		return r, err
 	}
 	err = errors.Join(
-		l.applyTopic(&r), l.applyNumbers(&r),
+		l.refuseOtherEdits(), l.applyTopic(&r), l.applyNumbers(&r),
 		setProperty(&r, message.PropertyTags, cmp.Or(l.Tag, l.Tags)),
 		setProperty(&r, message.PropertyKeys, cmp.Or(l.Key, l.Keys)))
 	return r, err

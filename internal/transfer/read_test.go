@@ -117,6 +117,8 @@ func TestBadInputIsRefusedWithItsPlace(t *testing.T) {
 		edit(a, `"topic":"SELF_TEST_TOPIC"`): "reserved",
 		edit(a, `"storeTimestamp":17e8`):     "must be in ms",
 		"/* x */" + a:                        "a comment must start",
+		edit(a, `"body":"aGk="`):             `remove "body"`,
+		edit(a, `"properties":{"KEYS":"z"}`): `remove "properties"`,
 		edit(a, `"queueId":-1`):              "whole number",
 		edit(a, `"queueId":1.5`):             "whole number",
 		edit(a, "\"tags\":\"caf\xe9\""):      "save the file as UTF-8",
