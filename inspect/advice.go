@@ -40,6 +40,10 @@ func (f Finding) Advice() (means, todo string) {
 		if f.Kind != WrongExt && strings.Contains(todo, `"storectl `) {
 			todo = doFile
 		}
+	case configDir:
+		if f.Kind == BadFile {
+			todo = "stop the broker and correct the file, or replace it with its .bak or another good copy"
+		}
 	case recovery.CheckpointFile:
 		if todo == doFile {
 			return "recovery after a crash reads the whole log", doCheckpoint
@@ -117,7 +121,7 @@ var adviceByKind = map[Kind][2]string{
 	CheckpointBeyond: {"recovery starts too late after a crash and misses records; or the log lost its end", doCheckpoint},
 	NoCheckpoint:     {"recovery after a crash reads the whole log", doNothing},
 	BackupInUse:      {"changes since the backup are lost", doRestore},
-	OffsetBeyond:     {"the consumer gets nothing until the queue has grown past it, or starts again at either end", "set the group's offset"},
+	OffsetBeyond:     {"the consumer gets nothing until the queue has grown past it, or starts again at either end", "stop the broker and set the offset in this file to the end of the queue, or lower"},
 	OffsetBefore:     {"messages that the consumer had not read are removed", doNothing},
 	WrongState:       {"the answer of a producer does not find its transaction", doRebuild},
 	StateBehind:      {"a check-back asks for a transaction that is ended, or never asks for one that is open", doRebuild},

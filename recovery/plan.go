@@ -249,7 +249,10 @@ func (p *planner) decide(ctx context.Context) error {
 	p.d.Records, p.d.Bytes, p.d.Gaps = p.w.records, p.w.bytes, p.w.gaps
 	p.d.readable = max(p.w.end, p.w.beyond.End)
 	p.d.LogEnd, p.d.lastTime, p.d.LastRecord, p.d.replayFrom = p.w.end, p.w.lastTime, p.w.last, start
-	return p.completeDecision()
+	if err := p.completeDecision(); err != nil {
+		return err
+	}
+	return p.refuseUnnamedFolders()
 }
 
 // bytesFrom returns the length of the log from start on.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"strings"
 
@@ -43,9 +44,9 @@ func (p *planner) findMissing() error {
 	}
 	segments := p.Log.Queue().Segments()
 	last := segments[len(segments)-1]
-	choice := "open with OnDamage cut-and-keep to continue without these messages"
+	choice := "open with OnDamage skip to continue without these messages"
 	if unsure {
-		choice = fmt.Sprintf("open with OnDamage cut-and-keep and SegmentSize %d to continue without these messages "+
+		choice = fmt.Sprintf("open with OnDamage skip and SegmentSize %d to continue without these messages "+
 			"(that is RocketMQ's default: this one file of %d bytes does not show the broker's size)", 1<<30, last.Length)
 	}
 	text := fmt.Sprintf("the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
@@ -107,7 +108,7 @@ func (p *planner) longerLogEvidence() string {
 	if p.Hint != nil && p.Hint.LogEnd >= 0 && p.Hint.LastRecord >= 0 {
 		switch last := p.Hint.LastRecord; {
 		case last >= p.w.end:
-			return fmt.Sprintf("it had a record at %d when the store was last closed", last)
+			return fmt.Sprintf("it continued with a record starting at %d when the store was last closed", last)
 		case last == p.w.last:
 			return "" // a replica may have been receiving a further record
 		}
@@ -181,7 +182,7 @@ func (p *planner) missingText() string {
 	if total == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; %s: %s", countOf(total, "message is missing", "messages are missing"), strings.Join(list, ", "))
+	return fmt.Sprintf("; %s: %s", countOf(total, "message is missing", "messages are missing"), strings.Join(list, ", ")) + p.gapText()
 }
 
 func countOf(n int64, one, many string) string {
@@ -210,7 +211,7 @@ func (p *planner) reportMissing() {
 
 // partialLogAdvice is the advice for a store that has only part of its log.
 const partialLogAdvice = "nothing was changed: name the other directories of the log with LogDirs, restore the files, " +
-	"or open with OnDamage cut-and-keep to continue without them; reading still works"
+	"or open with OnDamage skip to continue without them; reading still works"
 
 // refusePartialLog refuses a killed store whose queues point past the last segment, unless a power cut explains that.
 // Another directory probably holds the rest. It reports whether the store was refused.
@@ -316,4 +317,61 @@ func (p *planner) findLostIn(pl queuePlan, g Gap) error {
 		"%s between %d and %d; the next one that can be read is %d",
 		rangeWithVerb("queue offset", from, next-1, "is lost: its record was", "are lost: their records were"), g.From, g.To, next)})
 	return nil
+}
+
+// gapText counts the messages in gaps of the log, which are lost in addition to those past its end.
+func (p *planner) gapText() string {
+	scratch := &planner{Parts: p.Parts, d: &Decision{}}
+	for _, g := range p.gaps() {
+		for q := range p.Queues.All() {
+			_, end := q.Bounds()
+			if scratch.findLostIn(queuePlan{queue: q, end: end}, g) != nil {
+				return "; more are in gaps of the log"
+			}
+		}
+	}
+	total := int64(0)
+	for _, l := range scratch.d.Lost {
+		total += l.To - l.From + 1
+	}
+	if total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; gaps in the log lack %d more", total)
+}
+
+// refuseUnnamedFolders refuses a store whose numbered folders, such as commitlog2, hold segments that the log lacks. OnDamage
+// does not override this, because nothing is lost yet.
+func (p *planner) refuseUnnamedFolders() error {
+	entries, err := p.FS.ReadDir(".")
+	if err != nil {
+		return err
+	}
+	var folders []string
+	for _, e := range entries {
+		number, ok := strings.CutPrefix(e.Name(), CommitLogDir)
+		if ok && number != "" && strings.Trim(number, "-_0123456789") == "" && p.continuesLog(e.Name()) {
+			folders = append(folders, e.Name())
+		}
+	}
+	if len(folders) > 0 {
+		p.d.Refused = &RefusedError{Kind: KindPartOfLog, File: folders[0], Text: fmt.Sprintf(
+			"this folder holds further files of the log; nothing was changed: open with LogDirs DIR/%s,DIR/%s to use them all, "+
+				"or move the folder away if it belongs to another log", CommitLogDir, strings.Join(folders, ",DIR/"))}
+	}
+	return nil
+}
+
+// continuesLog reports whether a folder has segments from the start of the log on, and shares none with it as a backup would.
+func (p *planner) continuesLog(folder string) bool {
+	entries, _ := p.FS.ReadDir(folder) // an unreadable folder proves nothing
+	segments, later := p.Log.Queue().Segments(), false
+	for _, e := range entries {
+		start, ok := mappedfile.ParseSegmentName(e.Name())
+		if ok && slices.ContainsFunc(segments, func(s mappedfile.SegmentInfo) bool { return s.Start == start }) {
+			return false
+		}
+		later = later || ok && start >= p.d.LogStart
+	}
+	return later
 }

@@ -29,7 +29,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 		if at, err = r.firstDamage(ctx, segs, size); err != nil {
 			return nil, err
 		}
-	} else if err := r.checkBoundary(ctx, segs, at); err != nil {
+	} else if err := r.checkBoundary(ctx, segs, size, at); err != nil {
 		return nil, err
 	}
 	p := &plan{Repair: r}
@@ -53,9 +53,12 @@ func (r *Repair) firstDamage(ctx context.Context, segs []inspect.Segment, size i
 	if err != nil {
 		return 0, err
 	}
-	for i, s := range segs { // a segment that was cut between two records has no damaged bytes
+	for i, s := range segs { // a gap, or a cut between two records, leaves no damaged bytes
 		if s.Length < size && i < len(segs)-1 && (len(damage) == 0 || s.End() <= damage[0].From) {
 			return r.goodEnd(ctx, s)
+		}
+		if i < len(segs)-1 && segs[i+1].Start > s.End() && (len(damage) == 0 || s.End() <= damage[0].From) {
+			return s.End(), nil
 		}
 	}
 	if len(damage) == 0 {
@@ -83,9 +86,12 @@ func (r *Repair) findDamage(ctx context.Context) ([]inspect.Finding, error) {
 }
 
 // checkBoundary returns an error unless a record begins or ends at a physical offset.
-func (r *Repair) checkBoundary(ctx context.Context, segs []inspect.Segment, at int64) error {
+func (r *Repair) checkBoundary(ctx context.Context, segs []inspect.Segment, size, at int64) error {
 	from := at
-	for _, s := range segs {
+	for i, s := range segs {
+		if i < len(segs)-1 && at == s.Start+size {
+			return nil // the start of the next segment, or of a gap
+		}
 		if s.Start <= at && at <= s.End() {
 			from = min(from, s.Start)
 		}

@@ -3,6 +3,7 @@ package repair
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -71,7 +72,11 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	return r.run(ctx, "skip", nextOpen, p.steps)
+	j, err := r.run(ctx, "skip", nextOpen, p.steps)
+	if errors.Is(err, ErrNothing) {
+		err = fmt.Errorf(`%w in the middle of the log; "storectl recover DIR --on-damage skip" handles a damaged end and missing files`, err)
+	}
+	return j, err
 }
 
 // inHoles reports whether a physical offset lies in one of the holes.

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
 )
@@ -58,6 +59,10 @@ func withPaths(text string, verb *cobra.Command) string {
 				words[i] = shellPath(dir)
 			case "NEW":
 				words[i] = shellPath(unusedSibling(dir))
+			default:
+				if strings.HasPrefix(word, "DIR/") {
+					words[i] = shellPath(strings.ReplaceAll(word, "DIR/", filepath.Clean(dir)+"/"))
+				}
 			}
 		}
 		for _, log := range logDirs {
@@ -169,4 +174,38 @@ func withRepairAdvice(err error) error {
 		return fmt.Errorf(`%w: run "storectl rebuild DIR --to NEW", then "storectl swap DIR --from NEW"`, err)
 	}
 	return err
+}
+
+// orderAdvice makes the advice of a check work from top to bottom. Repairs of the log come first, because the other files are
+// derived from it. Only the first rebuild is spelled out, and none after a repair of the log, which may make it unnecessary.
+func orderAdvice(kinds []*kindCount) {
+	var log, rest []*kindCount
+	for _, k := range kinds {
+		if k.Severity != inspect.Info && (k.Kind == inspect.EmptyLog || strings.Contains(k.Todo, "--on-damage")) {
+			log = append(log, k)
+		} else {
+			rest = append(rest, k)
+		}
+	}
+	advised := len(log) > 0
+	for _, k := range rest {
+		if !strings.Contains(k.Todo, `"storectl rebuild `) {
+			continue
+		}
+		if advised {
+			k.Todo = "follow the advice above, then check again"
+		}
+		advised = true
+	}
+	copy(kinds, append(log, rest...))
+}
+
+// adviceForFile returns the way out when opening refuses a log, queue or index file.
+func adviceForFile(c *mappedfile.CorruptError) string {
+	switch top, _, below := strings.Cut(c.File, "/"); {
+	case !below || optionWord.MatchString(c.Err.Error()): // the error names the option to change
+	case top == recovery.CommitLogDir, top == recovery.QueueDir, top == recovery.IndexDir:
+		return `; "storectl check DIR" names the repair`
+	}
+	return ""
 }

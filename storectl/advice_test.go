@@ -249,3 +249,42 @@ func TestAdviceNamesTheSegmentSizeIfTheOnlyLogFileWasCut(t *testing.T) {
 		mustWork(t, last...)
 	}
 }
+
+func TestASecondLogFolderIsNamedAndNeverGivenUp(t *testing.T) {
+	dir := golden.UnpackMode(t, "paths-4.9.7")
+	_, out, _ := call(t, "recover", dir, "--on-damage", "cut-and-keep")
+	require.Contains(t, out, recovery.KindPartOfLog+": commitlog2")
+	commands := commandsIn(t, out)
+	require.Len(t, commands, 1)
+	require.Regexp(t, `messages +97\n`, mustWork(t, append(commands[0], "--count")...))
+
+	dir = golden.UnpackMode(t, "paths-4.9.7")
+	planted.New(t, dir).Remove("commitlog2")
+	_, out, _ = call(t, "recover", dir)
+	require.Regexp(t, `19 messages are missing.*lack 31 more`, out)
+}
+
+func TestCutEndsTheLogAtAGap(t *testing.T) {
+	for _, offset := range [][]string{nil, {"262144"}} {
+		dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log1) })
+		mustWork(t, append([]string{"repair", dir, "cut"}, offset...)...)
+		require.Contains(t, mustWork(t, "recover", dir), "0 to 262144,")
+		require.Empty(t, adviceOfCheck(t, dir))
+	}
+}
+
+func TestAdviceWorksFromTopToBottom(t *testing.T) {
+	for _, do := range []func(*planted.Harm){
+		func(h *planted.Harm) { h.Remove(planted.Log2) },
+		func(h *planted.Harm) { h.Cut(planted.Log1, 1500) },
+	} {
+		dir := plantedStore(t, planted.Store49, do)
+		_, refused, _ := call(t, "recover", dir)
+		require.NotEmpty(t, commandsIn(t, refused))
+		_, out, _ := call(t, "check", dir)
+		for _, args := range commandsIn(t, out) {
+			mustWork(t, args...)
+		}
+		require.Empty(t, adviceOfCheck(t, dir))
+	}
+}

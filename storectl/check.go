@@ -136,6 +136,7 @@ func (a *app) printSummary(s *inspect.CheckStats, kinds map[adviceKey]*kindCount
 	slices.SortFunc(list, func(x, y *kindCount) int {
 		return cmp.Or(cmp.Compare(rank(y.Severity), rank(x.Severity)), cmp.Compare(y.Count, x.Count), cmp.Compare(x.Kind, y.Kind), cmp.Compare(x.Todo, y.Todo))
 	})
+	orderAdvice(list)
 	if a.json {
 		return a.line(struct {
 			Summary *inspect.CheckStats `json:"summary"`

@@ -20,7 +20,7 @@ func optionNames() []string {
 var (
 	optionWord = regexp.MustCompile(`\b[A-Z][a-z]+(?:[A-Z][a-z]+)+\b`)
 	// recoveryChoice matches a way out of a refusal, such as "open with OnDamage skip and SegmentSize 4096".
-	recoveryChoice = regexp.MustCompile(`open with (StartAnew|OnDamage [a-z-]+)(?: and( SegmentSize \d+))?`)
+	recoveryChoice = regexp.MustCompile(`open with (StartAnew|LogDirs DIR/\S+|OnDamage [a-z-]+)(?: and( SegmentSize \d+))?`)
 )
 
 // inFlags rewrites a library message for the user of a verb. Recovery choices become whole commands. Other option names become
@@ -28,6 +28,7 @@ var (
 func inFlags(text string, verb *cobra.Command) string {
 	text = recoveryChoice.ReplaceAllStringFunc(text, func(choice string) string {
 		command := recoveryChoice.ReplaceAllString(choice, `run "storectl recover DIR $1$2"`)
+		command = strings.Replace(command, "LogDirs", "--commitlog", 1)
 		return optionWord.ReplaceAllStringFunc(command, func(word string) string { return "--" + kebab(word) })
 	})
 	return withPaths(optionWord.ReplaceAllStringFunc(text, func(word string) string {

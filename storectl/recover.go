@@ -130,6 +130,7 @@ func refusalRow(err error) *warningRow {
 	row := &warningRow{Kind: "contradiction", Text: err.Error()}
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
 		row.File, row.Offset = c.File, c.Offset
+		row.Text += adviceForFile(c)
 	}
 	return row
 }

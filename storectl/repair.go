@@ -165,16 +165,13 @@ func (a *app) repairing(ctx context.Context, dir string, logDirs []string, dry b
 		open = repair.OpenDry
 	}
 	r, err := open(fsys)
-	if errors.Is(err, inspect.ErrNoStore) {
-		return withStoreHint(dir, fmt.Errorf("%s: %w", dir, err))
-	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	j, err := f(r)
 	if errors.Is(err, repair.ErrNothing) {
-		fmt.Fprintln(a.errOut, "storectl:", err)
+		fmt.Fprintln(a.errOut, "storectl:", withPaths(err.Error(), a.verb))
 		return nil
 	}
 	if errors.Is(err, repair.ErrNoBackup) { // the other files are restored
