@@ -256,6 +256,7 @@ func otherProofs() [][2]string {
 		{"Open transactions survive both directions, in the state table and in the half topic.", "TestTransactionsGoToTheRealStoreAndBack"},
 		{"The real broker opens our store after retention (3.1.4 after a kill: tested by hand).", "TestExpiredStoreGoesToTheRealOne"},
 		{"Real brokers and clients, including 5.5.0, work with our name servers.", "TestRealBrokersAndClientsUseOurNameServers"},
+		{"The real 4.9.7 and 5.3.3 brokers serve converted stores.", "TestRealBrokersServeConvertedStores"},
 		{"mqadmin 4.9.7 works with our name server.", "TestMqadminWorksWithOurNameServer"},
 	}
 }
