@@ -171,13 +171,29 @@ func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 	if sp == nil {
 		return p.idleNeeds(q, found)
 	}
-	if sp.first == 0 || sp.firstPhysical <= p.d.LogStart {
+	if sp.first == 0 || sp.firstPhysical <= p.d.LogStart || p.beginsAfterFillers(q, sp.first) {
 		return 0, ""
 	}
 	if from, lacks := p.lacksUnits(q, min(found, sp.first), sp.first); lacks {
 		return from, fmt.Sprintf("first record that queue %v may lack", k)
 	}
 	return 0, ""
+}
+
+// beginsAfterFillers reports whether a cleanly stopped writer began the queue at a queue offset, as a slave does that joins
+// late. Only fillers precede that unit.
+func (p *planner) beginsAfterFillers(q *consumequeue.Queue, at int64) bool {
+	if p.Unclean {
+		return false
+	}
+	if u, err := q.Get(at - 1); err != nil || !u.IsFiller() {
+		return false
+	}
+	if first, err := q.MinFor(0); err != nil || first != at {
+		return false
+	}
+	u, err := q.Get(at)
+	return err == nil && p.compareUnit(q, at, u) == unitRight
 }
 
 // idleNeeds is queueNeeds for a queue without walked records. It must end with a good unit, followed only by units
@@ -194,7 +210,7 @@ func (p *planner) idleNeeds(q *consumequeue.Queue, found int64) (int64, string) 
 		}
 	}
 	if end == found && end > 0 && end*consumequeue.UnitSize%p.Queues.SegmentSize() == 0 {
-		return p.d.LogStart, fmt.Sprintf("queue %v/%d ends with a full file, another may be missing", q.Topic(), q.ID())
+		return p.endOf(q, end), fmt.Sprintf("queue %v/%d ends with a full file, another may be missing", q.Topic(), q.ID())
 	}
 	// Good units may follow an invalid one.
 	if last, err := q.FindEnd(false); err == nil && last > found {
