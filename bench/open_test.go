@@ -40,30 +40,11 @@ func BenchmarkCleanOpen(b *testing.B) {
 // makeLarge makes a log whose segments but the last hold a blank only, and 1000 queues with their records in the last.
 func makeLarge(b *testing.B, dir string, segments int) {
 	b.Helper()
-	writeBlankSegments(b, dir, segments-1)
-	s, err := rocketstore.Open(dir, &rocketstore.Options{Sparse: true, SegmentSize: 1 << 30})
-	if err != nil {
-		b.Fatal(err)
-	}
-	for i := range 3000 {
-		m := &message.Message{Topic: fmt.Sprint("Topic", i%1000/4), QueueID: int32(i % 4), Body: make([]byte, 100)}
-		if _, err := s.Put(b.Context(), m); err != nil {
-			b.Fatal(err)
-		}
-	}
-	if err := s.Close(b.Context()); err != nil {
-		b.Fatal(err)
-	}
-}
-
-// writeBlankSegments starts a log with sparse segments of 1 GiB that hold only a blank.
-func writeBlankSegments(b *testing.B, dir string, segments int) {
-	b.Helper()
 	const size = 1 << 30
 	if err := os.MkdirAll(filepath.Join(dir, "commitlog"), 0o750); err != nil {
 		b.Fatal(err)
 	}
-	for i := range segments {
+	for i := range segments - 1 {
 		f, err := os.Create(filepath.Join(dir, "commitlog", mappedfile.SegmentName(int64(i)*size)))
 		if err != nil {
 			b.Fatal(err)
@@ -77,5 +58,18 @@ func writeBlankSegments(b *testing.B, dir string, segments int) {
 		if err := f.Close(); err != nil {
 			b.Fatal(err)
 		}
+	}
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sparse: true, SegmentSize: size})
+	if err != nil {
+		b.Fatal(err)
+	}
+	for i := range 3000 {
+		m := &message.Message{Topic: fmt.Sprint("Topic", i%1000/4), QueueID: int32(i % 4), Body: make([]byte, 100)}
+		if _, err := s.Put(b.Context(), m); err != nil {
+			b.Fatal(err)
+		}
+	}
+	if err := s.Close(b.Context()); err != nil {
+		b.Fatal(err)
 	}
 }

@@ -20,7 +20,6 @@ import (
 
 var (
 	queueCounts = flag.String("bench.queues", "800", "numbers of queues for BenchmarkScale, separated by commas")
-	oldSegments = flag.Int("bench.gib", 0, "GiB of sparse log before the records of BenchmarkScale")
 	keepIn      = flag.String("bench.keep", "", "directory that keeps the stores of BenchmarkScale; default: remove them")
 )
 
@@ -30,7 +29,7 @@ func BenchmarkScale(b *testing.B) {
 		queues, err := strconv.Atoi(count)
 		require.NoError(b, err, "-bench.queues")
 		require.Positive(b, queues, "-bench.queues")
-		b.Run(fmt.Sprintf("queues=%d/gib=%d", queues, *oldSegments), func(b *testing.B) {
+		b.Run(fmt.Sprintf("queues=%d", queues), func(b *testing.B) {
 			totals := map[string]float64{}
 			for b.Loop() {
 				s := &largeStore{b: b, dir: scaleDir(b), queues: queues, totals: totals}
@@ -64,7 +63,6 @@ type largeStore struct {
 }
 
 func (s *largeStore) runPhases() {
-	writeBlankSegments(s.b, s.dir, *oldSegments)
 	require.NoError(s.b, s.open())
 	s.measure("create", s.putRound)
 	s.measure("checkpoint", func() error { return s.store.Checkpoint(s.b.Context()) })
