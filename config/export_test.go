@@ -13,9 +13,6 @@ func Rewrite(text []byte) ([]byte, error) {
 	return format(&v), nil
 }
 
-// Decode fills a table from a text.
-func Decode(text []byte, t Table) error { return decodeTable(text, t) }
-
 // Encode returns a table's text.
 func Encode(t Table) []byte {
 	v := t.encode()

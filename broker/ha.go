@@ -1,0 +1,151 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/replica"
+)
+
+// maxFollowers limits the connections to the HA port.
+const maxFollowers = 64
+
+// Follower is a slave or a live copy that is connected to the HA port.
+type Follower struct {
+	Addr  string
+	Since time.Time
+	// From is the physical offset at which its transfer began. Acknowledged is the last offset that it confirmed, or 0.
+	From, Acknowledged int64
+}
+
+// followers lists the running transfers.
+type followers struct {
+	mu   sync.Mutex // also guards the entries
+	list []*Follower
+}
+
+func (f *followers) locked(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change()
+}
+
+// Followers returns the connected followers, oldest first.
+func (b *Broker) Followers() (all []Follower) {
+	b.followers.locked(func() {
+		for _, f := range b.followers.list {
+			all = append(all, *f)
+		}
+	})
+	return all
+}
+
+// listenHA opens the HA port and records the outcome in o.HA and o.HAPort. It returns nil if the port stays closed.
+func listenHA(ctx context.Context, o *Options) net.Listener {
+	if !o.HA {
+		return nil
+	}
+	o.HA = false
+	d, _ := o.filled() // New reports invalid options
+	if d.restrictsAccess() && len(d.HAAllowed) == 0 {
+		d.Logger.Info("the HA port stays closed, because it has no access rules and no TLS: list followers in haAllowedAddresses to open it")
+		return nil
+	}
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", joinHostPort(d.BindAddress, d.HAPort))
+	if err != nil {
+		d.Logger.Warn("cannot open the HA port, so this broker cannot be followed: set another haListenPort", "err", err)
+		return nil
+	}
+	o.HA, o.HAPort = true, l.Addr().(*net.TCPAddr).Port
+	return l
+}
+
+// restrictsAccess reports whether the client port has a protection that the HA port would bypass.
+func (o *Options) restrictsAccess() bool {
+	mode, _ := remoting.ParseTLSMode(cmp.Or(o.TLS.Mode, "permissive")) // New reports an invalid mode
+	return o.ACL || o.Hooks.Before != nil || mode == remoting.TLSEnforcing
+}
+
+// serveHA feeds the followers that connect to l, until the broker stops.
+func (b *Broker) serveHA(l net.Listener) {
+	b.opts.Logger.Info("HA port listening", "addr", l.Addr().String())
+	b.tasks.Go(func() {
+		<-b.ctx.Done()
+		_ = l.Close() // ends Accept
+	})
+	slots := make(chan struct{}, maxFollowers)
+	for {
+		conn, err := l.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			b.opts.Logger.Warn("cannot accept a follower", "err", err)
+			time.Sleep(time.Second)
+		case !b.allowsFollower(conn):
+			b.opts.Logger.Warn("follower refused: not in haAllowedAddresses", "peer", conn.RemoteAddr().String())
+			_ = conn.Close()
+		case len(slots) == maxFollowers:
+			b.opts.Logger.Warn("follower refused: too many connections", "peer", conn.RemoteAddr().String())
+			_ = conn.Close()
+		default:
+			slots <- struct{}{}
+			b.tasks.Go(func() {
+				b.feed(conn)
+				<-slots
+			})
+		}
+	}
+}
+
+func (b *Broker) allowsFollower(conn net.Conn) bool {
+	ip := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
+	return len(b.opts.HAAllowed) == 0 || slices.ContainsFunc(b.opts.HAAllowed, func(p netip.Prefix) bool { return p.Contains(ip) })
+}
+
+func (b *Broker) feed(conn net.Conn) {
+	all, f := &b.followers, &Follower{Addr: conn.RemoteAddr().String(), Since: time.Now()}
+	err := replica.Feed(b.ctx, b.store, conn, &replica.FeedOptions{
+		Started: func(offset int64) {
+			b.opts.Logger.Info("follower connected", "peer", f.Addr, "offset", offset)
+			all.locked(func() { f.From, all.list = offset, append(all.list, f) })
+		},
+		Acknowledged: func(offset int64) { all.locked(func() { f.Acknowledged = offset }) },
+	})
+	all.locked(func() { all.list = slices.DeleteFunc(all.list, func(other *Follower) bool { return other == f }) })
+	if b.ctx.Err() == nil {
+		b.opts.Logger.Warn("follower disconnected", "peer", f.Addr, "err", err)
+	}
+}
+
+// haAllowedSetting returns haAllowedAddresses.
+func haAllowedSetting() setting {
+	return setting{Name: "haAllowedAddresses", Get: func(o *Options) string {
+		var words []string
+		for _, p := range o.HAAllowed {
+			words = append(words, p.String())
+		}
+		return strings.Join(words, ",")
+	}, Set: func(o *Options, v string) error {
+		o.HAAllowed = nil
+		for _, word := range splitList(v) {
+			p, err := netip.ParsePrefix(word)
+			if ip, ipErr := netip.ParseAddr(word); ipErr == nil {
+				p = netip.PrefixFrom(ip, ip.BitLen())
+			} else if err != nil {
+				return fmt.Errorf("%q is not an IP address or a network such as 10.0.3.0/24", word)
+			}
+			o.HAAllowed = append(o.HAAllowed, p)
+		}
+		return nil
+	}}
+}

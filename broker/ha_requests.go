@@ -1,0 +1,56 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// maxInSyncGap is the lag in bytes below which a follower counts as in sync. Java: haMaxGapNotInSync.
+const maxInSyncGap = 256 << 20
+
+// replicationStatus serves 907. The transfer rate is the average since the follower connected.
+func (b *Broker) replicationStatus(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	all := b.Followers()
+	_, end := b.store.Bounds()
+	var inSync int64
+	o := fastjson.OpenObject(nil)
+	o.B = fastjson.AppendArray(o.Key("haConnectionInfo"), all, func(text []byte, f Follower) []byte {
+		lag := end - f.Acknowledged
+		if lag < maxInSyncGap {
+			inSync++
+		}
+		entry := fastjson.OpenObject(text)
+		entry.Text("addr", f.Addr)
+		entry.Int("diff", lag)
+		entry.Bool("inSync", lag < maxInSyncGap)
+		entry.Int("slaveAckOffset", f.Acknowledged)
+		entry.Int("transferFromWhere", f.From)
+		entry.Int("transferredByteInSecond", max(f.Acknowledged-f.From, 0)/max(int64(time.Since(f.Since).Seconds()), 1))
+		return entry.Close()
+	})
+	o.Int("inSyncSlaveNums", inSync)
+	o.Bool("master", true)
+	o.Int("masterCommitLogMaxOffset", end)
+	return withBody(req, o.Close())
+}
+
+// allRequestModes serves 402, which 5.x slaves poll. The table is empty, because every group pulls.
+func (b *Broker) allRequestModes(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	return withBody(req, []byte(`{"messageRequestModeMap":{}}`))
+}
+
+// effectiveOptions returns the current options with the values that the store chose. A follower needs them for its copy.
+func (b *Broker) effectiveOptions() *Options {
+	o, layout := *b.live(), b.store.Layout()
+	o.HA = o.HA && b.addr != nil // only Start opens the port
+	s := &o.Store
+	s.Dialect, s.DelayLevels = layout.Dialect, cmp.Or(s.DelayLevels, layout.DelayLevels)
+	s.SegmentSize, s.QueueSegmentSize = layout.SegmentSize, layout.QueueSegmentSize
+	s.IndexSlots, s.IndexEntries = layout.IndexSlots, layout.IndexEntries
+	s.StateSegmentSize, s.RedoSegmentSize = layout.StateSegmentSize, layout.RedoSegmentSize
+	return &o
+}

@@ -1,0 +1,174 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Credentials sign requests to a broker that has access rules.
+type Credentials = remoting.Credentials
+
+// Copy keeps a store directory equal to that of a running broker. Master and Dir are required. Do not change the fields
+// during [Copy.Run].
+type Copy struct {
+	// Master is the broker's host:port, as clients know it.
+	Master string
+	// HAAddr is the host:port of its HA port. Default: the host of Master and the broker's haListenPort.
+	HAAddr string
+	// Dir is the copy's directory. It is created if necessary.
+	Dir string
+	// Store holds further options, such as Retention. Run takes the sizes, dialect and delay levels from the master, and
+	// turns off delayed delivery and transaction checks.
+	Store rocketstore.Options
+	// UntilCaughtUp makes Run return once the copy has everything that the master had when Run connected.
+	UntilCaughtUp bool
+	// TablesEvery is the interval between copies of topics, groups, offsets and delay progress. Default 5 s.
+	TablesEvery time.Duration
+	// Credentials and TLS apply to requests on the client port. The HA port has neither.
+	Credentials *Credentials
+	TLS         *tls.Config
+	// Dial opens the connections to both ports. Default: TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Logger receives breaks of the connection. Default: discard.
+	Logger *slog.Logger
+
+	tracker tracker
+}
+
+// Status returns the current progress. It may be called from any goroutine.
+func (c *Copy) Status() Status { return c.tracker.snapshot() }
+
+// Run opens the directory, follows the master until ctx ends, and closes the directory. It returns nil only with
+// UntilCaughtUp.
+//
+// Run fails if the first connection fails, and reconnects after later breaks. It also stops with a [*DivergedError],
+// [ErrBehind], [ErrInvalid], [ErrUnsupported] or an error of the store.
+func (c *Copy) Run(ctx context.Context) error {
+	if c.Master == "" || c.Dir == "" && c.Store.FS == nil || c.TablesEvery < 0 {
+		return errors.New("replica: a Copy needs Master and Dir, and TablesEvery must not be negative")
+	}
+	c.tracker.setState(Connecting)
+	defer c.tracker.setState(Stopped)
+	client, err := remoting.NewClient(&remoting.ClientOptions{Dial: c.Dial, TLS: c.TLS, Credentials: c.Credentials})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	m := &master{addr: c.Master, client: client}
+	s, err := c.openStore(ctx, m)
+	if err != nil {
+		return err
+	}
+	err = c.followMaster(ctx, m, s)
+	if closeErr := s.Close(context.WithoutCancel(ctx)); closeErr != nil && (err == nil || ctx.Err() != nil) {
+		return closeErr
+	}
+	return err
+}
+
+func (c *Copy) openStore(ctx context.Context, m *master) (*rocketstore.Store, error) {
+	settings, err := m.settings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	state, err := m.state(ctx)
+	if err != nil {
+		return nil, err
+	}
+	isNew, err := c.isNew()
+	if err != nil {
+		return nil, err
+	}
+	o := c.Store
+	o.HoldDelayed, o.Checks, o.Sync, o.Write = true, rocketstore.Checks{}, rocketstore.SyncInterval, mappedfile.Pwrite
+	o.Logger = cmp.Or(o.Logger, c.Logger)
+	if err := adoptLayout(&o, settings, state.version, isNew); err != nil {
+		return nil, err
+	}
+	return rocketstore.OpenContext(ctx, c.Dir, &o)
+}
+
+// isNew reports whether the directory holds no messages yet.
+func (c *Copy) isNew() (bool, error) {
+	fsys := c.Store.FS
+	if fsys == nil {
+		var err error
+		fsys, err = rocketstore.OpenDir(c.Dir, &rocketstore.Options{ReadOnly: true, LogDirs: c.Store.LogDirs})
+		if errors.Is(err, fs.ErrNotExist) {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	id, err := recovery.Identify(fsys)
+	return err == nil && id.Empty, err
+}
+
+// The pause before a reconnect doubles from minRetry to maxRetry.
+const minRetry, maxRetry = 100 * time.Millisecond, 3 * time.Second
+
+// followMaster runs one link after another.
+func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store) error {
+	writer := &tableWriter{store: s, master: m}
+	if last := s.Report().LastRecord; last >= 0 {
+		for r, err := range s.Records(last) {
+			if err != nil {
+				return err
+			}
+			writer.copiedUntil = r.StoreTimestamp
+		}
+	}
+	for first, retry := true, minRetry; ; first, retry = false, min(2*retry, maxRetry) {
+		l := &link{Copy: c, master: m, store: s, tables: writer, progressed: make(chan struct{}, 1)}
+		err := l.run(ctx)
+		_, curable := errors.AsType[linkError](err)
+		switch {
+		case errors.Is(err, errCaughtUp):
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !curable || first && !l.answered:
+			return err
+		case c.Status().State == Following:
+			retry = minRetry
+		}
+		c.tracker.setState(Connecting)
+		if c.Logger != nil {
+			c.Logger.Warn("no connection to the master; retrying", "err", err)
+		}
+		pause(ctx, retry)
+		c.tracker.countReconnect()
+	}
+}
+
+func (c *Copy) dialHA(ctx context.Context, m *master) (conn net.Conn, err error) {
+	settings, err := m.settings(ctx)
+	addr := c.HAAddr
+	if err == nil && addr == "" {
+		addr, err = m.haAddr(settings)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if c.Dial != nil {
+		conn, err = c.Dial(ctx, addr)
+	} else {
+		conn, err = (&net.Dialer{Timeout: silenceLimit}).DialContext(ctx, "tcp", addr)
+	}
+	if err != nil {
+		return nil, linkError{fmt.Errorf("connect to the master's HA port: %w", err)}
+	}
+	return conn, nil
+}

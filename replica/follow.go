@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// FollowOptions configure [Follow]. The zero value and nil are valid.
+type FollowOptions struct {
+	// CompareAll compares the copy's whole log with the master's, instead of only its last record. Use it to find
+	// the last common record after a [*DivergedError].
+	CompareAll bool
+	// Synced is called with the physical offset up to which the copy matches the master and is durable.
+	Synced func(offset int64)
+}
+
+// Follow appends the log that [Feed] sends on conn to s, until ctx ends or the connection fails. For a Java master, use
+// [Copy]. Open s with the master's [rocketstore.Store.Layout] and with HoldDelayed, and do not put into it.
+//
+// Follow closes conn and always returns an error. Call it again with a new connection to continue, unless the error is
+// [ErrBehind], [ErrInvalid] or a [*DivergedError].
+func Follow(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FollowOptions) error {
+	if o == nil {
+		o = &FollowOptions{}
+	}
+	last, err := s.LastRecord(ctx)
+	if err != nil {
+		_ = conn.Close() // nothing was sent
+		return err
+	}
+	from, end := s.Bounds()
+	if !o.CompareAll {
+		from = max(from, last)
+	}
+	f := newFollower(s, conn, from, o.Synced)
+	f.anyStart = end == 0
+	return runTogether(ctx, conn, f.receive, f.sendReports)
+}
+
+// follower is the copy's side of one connection.
+type follower struct {
+	log      logWriter
+	conn     timedConn
+	request  int64 // the first report
+	anyStart bool  // the first frame decides where the log begins
+	answered bool  // a frame has arrived
+	onSynced func(offset int64)
+
+	matched atomic.Int64  // end of the bytes that were compared or stored, or -1; receive raises it
+	grown   chan struct{} // signals that matched has risen
+}
+
+// newFollower returns a follower that requests the log from a record boundary on.
+func newFollower(s *rocketstore.Store, conn net.Conn, from int64, onSynced func(int64)) *follower {
+	_, end := s.Bounds()
+	f := &follower{conn: timedConn{conn}, request: from, onSynced: onSynced, grown: make(chan struct{}, 1)}
+	f.log = logWriter{
+		store: s, segmentSize: s.Layout().SegmentSize, offset: from, ownEnd: end, masterEnd: math.MaxInt64, common: -1,
+		pending: make([]byte, 0, chunkSize),
+	}
+	f.matched.Store(-1)
+	return f
+}
+
+// skipFirstByte requests offset 1 instead of 0, which a Java master takes to mean its newest segment. Byte 0 is the top
+// byte of a size, and zero for every record below 16 MiB.
+func (f *follower) skipFirstByte() {
+	f.request, f.log.pending = 1, append(f.log.pending, 0)
+}
+
+func (f *follower) receive(ctx context.Context) error {
+	in := bufio.NewReader(f.conn)
+	var b [headerSize]byte
+	for frame := 0; ; frame++ {
+		if _, err := io.ReadFull(in, b[:]); err != nil {
+			return err
+		}
+		f.answered = true
+		h, err := decodeHeader(&b)
+		if err != nil {
+			return err
+		}
+		if err := f.checkHeader(h, frame); err != nil {
+			return err
+		}
+		for left := int(h.size); left > 0; {
+			n, err := f.log.readFrom(in, left)
+			if err != nil {
+				return err
+			}
+			left -= n
+			if err := f.log.flush(ctx); err != nil {
+				return err
+			}
+		}
+		f.matched.Store(f.log.offset)
+		signal(f.grown)
+	}
+}
+
+// checkHeader returns an error unless the frame with this number continues the log.
+func (f *follower) checkHeader(h header, frame int) error {
+	want := f.log.offset + int64(len(f.log.pending))
+	switch {
+	case h.offset == want:
+		if h.size == 0 && frame > 0 && want < f.log.ownEnd && f.log.masterEnd == math.MaxInt64 {
+			return f.log.diverged() // Feed sends heartbeats only at the end of its log
+		}
+		return nil
+	case frame > 0:
+		return fmt.Errorf("%w: a frame at offset %d, want %d", ErrInvalid, h.offset, want)
+	case f.anyStart:
+		f.log.offset = h.offset
+		return nil
+	case h.offset > want:
+		return linkError{behind(want, h.offset)}
+	}
+	return linkError{f.log.diverged()}
+}
+
+// sendReports requests the log and then acknowledges it. Syncs run here, so that receiving continues meanwhile.
+func (f *follower) sendReports(ctx context.Context) error {
+	tick := time.NewTicker(heartbeatEvery)
+	defer tick.Stop()
+	var b [reportSize]byte
+	for report := f.request; ; {
+		if _, err := f.conn.Write(binary.BigEndian.AppendUint64(b[:0], uint64(report))); err != nil {
+			pause(ctx, time.Second) // the frames that are still unread may explain the break
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-f.grown:
+		case <-tick.C:
+		}
+		matched := f.matched.Load() // before the sync, which covers only earlier appends
+		if err := f.log.store.Sync(); err != nil {
+			return err
+		}
+		report = max(report, matched)
+		if matched >= 0 && f.onSynced != nil {
+			f.onSynced(matched)
+		}
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,150 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// tables is a snapshot of a master's topics, groups and progress.
+type tables struct {
+	topics  config.Topics
+	groups  config.SubscriptionGroups
+	offsets config.ConsumerOffsets
+	delays  config.DelayOffsets
+	// state is read after the progress. The progress is valid only for a log that reaches state.end: a shorter log may
+	// lack the retry, delivery or commit of a message that the progress counts as finished.
+	state masterState
+}
+
+func (m *master) tables(ctx context.Context) (t *tables, err error) {
+	t = new(tables)
+	if err := m.fetch(ctx, remoting.GetAllConsumerOffset, &t.offsets, &t.offsets.Header); err != nil {
+		return nil, err
+	}
+	if err := m.fetch(ctx, remoting.GetAllDelayOffset, &t.delays, &t.delays.Header); err != nil {
+		return nil, err
+	}
+	if t.state, err = m.state(ctx); err != nil {
+		return nil, err
+	}
+	if err := m.fetch(ctx, remoting.GetAllTopicConfig, &t.topics, &t.topics.Header); err != nil {
+		return nil, err
+	}
+	return t, m.fetch(ctx, remoting.GetAllSubscriptionGroups, &t.groups, &t.groups.Header)
+}
+
+func (m *master) fetch(ctx context.Context, code int32, t config.Table, h *config.Header) error {
+	resp, err := m.call(ctx, code)
+	if err != nil {
+		return err
+	}
+	if err = config.Decode(resp.Body, t); err == nil && h.LacksTable() {
+		err = errors.New("the table is missing")
+	}
+	if err != nil {
+		return fmt.Errorf("%w: the master's %s: %w", ErrInvalid, t.File(), err)
+	}
+	return nil
+}
+
+type queueKey struct {
+	topic string
+	id    int32
+}
+
+// tableWriter saves snapshots of the master's tables in the copy.
+type tableWriter struct {
+	store    *rocketstore.Store
+	master   *master
+	previous *tables // the last snapshot that was saved, or nil
+	// copiedUntil is the store time of the copy's last record when it was opened, by the master's clock.
+	copiedUntil int64
+}
+
+// save stores a snapshot. The copy's log must have reached t.state.end.
+func (w *tableWriter) save(ctx context.Context, t *tables) error {
+	t.topics.Line, t.groups.Line = w.store.Dialect().Name, w.store.Dialect().Name
+	if err := errors.Join(w.store.SaveTable(&t.topics), w.store.SaveTable(&t.groups)); err != nil {
+		return err
+	}
+	ends, err := w.pruneQueues(ctx, t)
+	if err != nil {
+		return err
+	}
+	w.setOffsets(t, ends)
+	levels := w.store.DelayOffsets()
+	for level := range t.delays.Table.All() {
+		levels[level] = 0
+	}
+	for level := range levels {
+		offset, _ := t.delays.Table.Get(level)
+		if err := w.store.SetDelayOffset(level, min(offset, ends[queueKey{systopic.Schedule, level - 1}])); err != nil {
+			return err
+		}
+	}
+	w.previous = t
+	return w.store.SaveConsumerOffsets()
+}
+
+// pruneQueues drops the queues that the master deleted with their topics. It returns the ends of the other queues.
+func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[queueKey]int64, error) {
+	ends := map[queueKey]int64{}
+	for q, err := range w.store.Queues(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		ends[queueKey{q.Topic, q.QueueID}] = q.Max
+	}
+	for q, end := range ends {
+		_, listed := t.topics.Table.Get(q.topic)
+		if listed || end == 0 || systopic.Is(q.topic) || strings.HasPrefix(q.topic, systopic.LightQueuePrefix) {
+			continue
+		}
+		resp, err := w.master.call(ctx, remoting.GetMaxOffset, remoting.String("topic", q.topic), remoting.Int("queueId", int64(q.id)))
+		if err != nil || resp.Fields.Get("offset") != "0" {
+			continue // the master may still have the queue
+		}
+		if err := w.store.DropQueue(ctx, q.topic, q.id, t.state.end); err != nil {
+			return nil, err
+		}
+		delete(ends, q)
+	}
+	return ends, nil
+}
+
+// setOffsets adopts the groups' progress. No offset may pass the end of its queue, or the group would skip new messages.
+func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
+	w.store.ForgetConsumerOffsets(func(topic, group string) bool {
+		_, hasOffsets := t.offsets.Table.Get(topic + "@" + group)
+		_, hasTopic := t.topics.Table.Get(topic)
+		_, hasGroup := t.groups.Table.Get(group)
+		return !hasOffsets && (!hasTopic || !hasGroup)
+	})
+	for key, offsets := range t.offsets.Table.All() {
+		topic, group := config.SplitKey(key)
+		for id, offset := range offsets.All() {
+			own, _ := w.store.ConsumerOffset(topic, group, id)
+			if offset < own && !systopic.ReadByStore(topic) && !w.wasReset(t, queueKey{topic, id}, group, offset) {
+				offset = own
+			}
+			w.store.SetConsumerOffset(topic, group, id, min(offset, ends[queueKey{topic, id}]))
+		}
+	}
+}
+
+// wasReset reports whether an offset fell while the master was running. If it fell with a restart, the master merely
+// lost progress that it had not saved.
+func (w *tableWriter) wasReset(t *tables, q queueKey, group string, offset int64) bool {
+	if w.previous == nil {
+		return t.state.boot <= w.copiedUntil
+	}
+	before, _ := w.previous.offsets.At(q.topic, group, q.id)
+	return t.state.boot == w.previous.state.boot && offset < before
+}
