@@ -97,6 +97,8 @@ func toolOperation(code int32) operation {
 		return (*Broker).queryAssignment
 	case remoting.SetMessageRequestMode:
 		return (*Broker).setRequestMode
+	case remoting.GetAllRequestModes:
+		return (*Broker).allRequestModes
 	case remoting.GetBrokerHAStatus:
 		return (*Broker).replicationStatus
 	case remoting.UpdateGroupForbidden:

@@ -18,7 +18,7 @@ func (b *Broker) updateConfig(_ context.Context, c *remoting.Conn, req *remoting
 	b.configMu.Lock()
 	defer b.configMu.Unlock()
 	was := b.live()
-	changed := *was
+	changed := *b.effectiveOptions() // a tool may send back what getConfig returned
 	err := properties.Change(&changed, settings(), string(req.Body))
 	if err == nil {
 		err = errors.Join(changed.check()...)
@@ -75,6 +75,6 @@ func (b *Broker) getConfig(_ context.Context, _ *remoting.Conn, req *remoting.Co
 	v := b.topics.version()
 	version := route.DataVersion{Timestamp: v.Timestamp, Counter: v.Counter}
 	resp.Fields.Set("version", string(version.AppendJSON(nil, false)))
-	resp.Body = []byte(properties.Print(b.live(), settings()))
+	resp.Body = []byte(properties.Print(b.effectiveOptions(), settings()))
 	return resp, nil
 }

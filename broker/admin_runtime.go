@@ -98,12 +98,6 @@ func byteSize(n int64) string {
 	return fmt.Sprintf("%.1f %ciB", size, units[0])
 }
 
-// replicationStatus serves 907. This broker is a master without slaves.
-func (b *Broker) replicationStatus(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	_, end := b.store.Bounds()
-	return withBody(req, fmt.Appendf(nil, `{"haConnectionInfo":[],"inSyncSlaveNums":0,"master":true,"masterCommitLogMaxOffset":%d}`, end))
-}
-
 // firstStoreTime returns the store time of the log's first message in Unix milliseconds, or -1.
 func (b *Broker) firstStoreTime(start int64) int64 {
 	for r, err := range b.store.Records(start) {

@@ -37,6 +37,7 @@ type Broker struct {
 	unique    *uniqueIDs
 	flows     *flows
 	notices   *notices
+	followers followers
 	added     [2]message.Properties // the properties added to each message, with trace off and on
 
 	current atomic.Pointer[Options]      // set by New and updateConfig
@@ -174,14 +175,21 @@ func Start(ctx context.Context, o *Options) (*Broker, error) {
 		return nil, err
 	}
 	opts := *o
+	ha := listenHA(ctx, &opts)
 	if tcp, ok := listeners[0].Addr().(*net.TCPAddr); ok {
 		opts.Port = tcp.Port
 	}
 	b, err := New(ctx, &opts)
 	if err != nil {
+		if ha != nil {
+			listeners = append(listeners, ha)
+		}
 		return nil, errors.Join(err, closeAll(listeners))
 	}
 	b.addr = listeners[0].Addr()
+	if ha != nil {
+		b.tasks.Go(func() { b.serveHA(ha) })
+	}
 	for _, l := range listeners {
 		b.serving.Enter()
 		b.own.Go(func() {

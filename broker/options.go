@@ -41,6 +41,12 @@ type Options struct {
 	// Port+1. Java: brokerIP2, haListenPort.
 	AdvertisedIP, AdvertisedHA string
 	HAPort                     int
+	// HA makes Start listen on HAPort, where slaves and live copies read the whole log. If the port is taken, Start logs
+	// a warning and continues. The port has no authentication and no encryption. With ACL, Hooks.Before or enforced TLS,
+	// it therefore opens only if HAAllowed is set. Setting: haEnable.
+	HA bool
+	// HAAllowed lists the networks that may connect to the HA port. Default: all. Setting: haAllowedAddresses.
+	HAAllowed []netip.Prefix
 	// NameServers are the host:port of all name servers to register with. Java: namesrvAddr.
 	NameServers []string
 
@@ -55,7 +61,7 @@ type Options struct {
 	Store rocketstore.Options
 
 	// SyncMaster answers sends that wait for replication with SLAVE_NOT_AVAILABLE instead of SEND_OK, because this broker
-	// has no slaves. Java: brokerRole=SYNC_MASTER.
+	// never waits for a slave. Java: brokerRole=SYNC_MASTER.
 	SyncMaster bool
 
 	// Permission is 4 (read), 2 (write) or 6 (both, the default). Java: brokerPermission.

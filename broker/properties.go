@@ -39,6 +39,8 @@ func identitySettings() []setting {
 		text("bindAddress", func(o *Options) *string { return &o.BindAddress }),
 		properties.Port("listenPort", func(o *Options) *int { return &o.Port }),
 		properties.Bool("vipChannelEnable", false, func(o *Options) *bool { return &o.VIP }),
+		properties.Bool("haEnable", false, func(o *Options) *bool { return &o.HA }),
+		haAllowedSetting(),
 		properties.Number("haListenPort", 1, 65535, func(o *Options) *int { return &o.HAPort }),
 		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
 			o.NameServers = splitList(v)

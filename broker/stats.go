@@ -37,6 +37,9 @@ type Stats struct {
 	Denied int64
 	// NameServers counts the configured name servers, and Registered those that know the broker.
 	NameServers, Registered int
+	// Followers counts the connected slaves and live copies. FollowerLag is the most bytes that one has not confirmed.
+	Followers   int
+	FollowerLag int64
 	// LogStart and LogEnd are the physical offsets of the commit log's ends.
 	LogStart, LogEnd int64
 }
@@ -101,6 +104,10 @@ func (b *Broker) Stats() Stats {
 	}
 	s.ProducerGroups, s.ConsumerGroups = b.clients.counts()
 	s.LogStart, s.LogEnd = b.store.Bounds()
+	for _, f := range b.Followers() {
+		s.Followers++
+		s.FollowerLag = max(s.FollowerLag, s.LogEnd-max(f.From, f.Acknowledged))
+	}
 	s.Requests = b.counters.byCode()
 	return s
 }

@@ -65,10 +65,9 @@ func (w *logWriter) flush(ctx context.Context) error {
 	}
 }
 
-// startsQueue reports whether r is the first message of a queue. Prepared and rolled-back records are in no queue.
+// startsQueue reports whether r is the first message of a queue.
 func startsQueue(r *commitlog.Record) bool {
-	const preparedOrRolledBack = 4
-	return r.Size > 0 && r.QueueOffset == 0 && r.SysFlag&preparedOrRolledBack == 0
+	return r.Size > 0 && r.QueueOffset == 0 && r.SysFlag.Queued()
 }
 
 // checkNext checks the record or blank at the start of b and returns its length, or 0 if it needs more bytes. It decodes

@@ -105,7 +105,7 @@ func headroom(getenv func(name string) string) []byte {
 
 // options gathers the settings from all sources.
 func (f *brokerFlags) options(cmd *cobra.Command) (o *broker.Options, unknown []string, err error) {
-	o = &broker.Options{ConfigFile: f.config, VIP: true}
+	o = &broker.Options{ConfigFile: f.config, VIP: true, HA: true}
 	unknown, err = readSettings(o.SetProperties, []string{f.config, f.tlsConfig}, f.set)
 	if err != nil {
 		return nil, nil, err

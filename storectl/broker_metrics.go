@@ -54,6 +54,8 @@ func brokerMetrics() []brokerMetric {
 		{"denied_total", "Requests that the access rules refused.", counter, func(s *broker.Stats) int64 { return s.Denied }},
 		{"name_servers", "Name servers to register with.", gauge, func(s *broker.Stats) int64 { return int64(s.NameServers) }},
 		{"name_servers_registered", "Name servers that know the broker.", gauge, func(s *broker.Stats) int64 { return int64(s.Registered) }},
+		{"followers", "Connected slaves and live copies.", gauge, func(s *broker.Stats) int64 { return int64(s.Followers) }},
+		{"follower_lag_bytes", "Bytes that the slowest follower has not confirmed.", gauge, func(s *broker.Stats) int64 { return s.FollowerLag }},
 		{"log_start_offset", "Physical offset at which the commit log begins.", gauge, func(s *broker.Stats) int64 { return s.LogStart }},
 		{"log_end_offset", "Physical offset at which the commit log ends.", gauge, func(s *broker.Stats) int64 { return s.LogEnd }},
 	}

@@ -97,6 +97,7 @@ const (
 	LitePullMessage           int32 = 361  // B, 5.x
 	QueryAssignment           int32 = 400  // B, 5.x
 	SetMessageRequestMode     int32 = 401  // B
+	GetAllRequestModes        int32 = 402  // B, 5.x
 	GetBrokerMemberGroup      int32 = 901  // N, 5.x
 	BrokerHeartbeat           int32 = 904  // N, 5.x
 	NotifyMinBrokerIDChange   int32 = 905  // B, 5.x

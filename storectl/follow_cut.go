@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/replica"
+)
+
+// resolveFollowStop applies the remedy that the flags allow, or recommends one. It reports whether to follow again. Each
+// remedy applies once.
+func (a *app) resolveFollowStop(ctx context.Context, f *followFlags, cause error) (again bool, err error) {
+	diverged, _ := errors.AsType[*replica.DivergedError](cause)
+	switch behind := errors.Is(cause, replica.ErrBehind); {
+	case behind && f.startOver:
+		f.startOver = false
+		return true, a.moveCopyAside(f.Dir)
+	case behind:
+		a.missing(fmt.Errorf("%w\nadd --start-over to keep this copy under another name and start a new one", cause))
+	case diverged == nil:
+		return false, cause
+	case diverged.Common == nil:
+		a.missing(fmt.Errorf("%w\ncheck that %s is the right broker; to copy it, use an empty directory", cause, f.Master))
+	case f.cutBack == "":
+		a.missing(fmt.Errorf("%w\nthey may be messages that the master lost; add --cut-back FILE to export them, cut them off and continue", cause))
+	default:
+		file := f.cutBack
+		f.cutBack = ""
+		a.remark(cause.Error())
+		return true, a.cutCopyBack(ctx, f.Dir, file, diverged.Common.PhysicalOffset+int64(diverged.Common.Size))
+	}
+	return false, nil
+}
+
+func (a *app) moveCopyAside(dir string) error {
+	dir = filepath.Clean(dir)
+	if err := os.Rename(dir, dir+".old"); err != nil { // it never replaces a directory
+		return fmt.Errorf("%w; move the copy away yourself, or use an empty directory", err)
+	}
+	a.remark("the old copy is now " + dir + ".old")
+	return nil
+}
+
+// cutCopyBack exports the records from a physical offset on, and then cuts them off with a journaled repair.
+func (a *app) cutCopyBack(ctx context.Context, dir, file string, at int64) error {
+	s, err := a.open(ctx, dir, &rocketstore.Options{HoldDelayed: true})
+	if err != nil {
+		return err
+	}
+	if err = a.exportTail(s, file, at); err == nil {
+		err = lowerOffsetsToCut(s, at)
+	}
+	if err := errors.Join(err, s.Close(ctx)); err != nil {
+		return err
+	}
+	return a.repairing(ctx, dir, nil, false, func(r *repair.Repair) (*repair.Journal, error) {
+		_, err := r.Cut(ctx, at)
+		if err == nil {
+			a.remark(fmt.Sprintf("cut the copy back to offset %d; its tail is in %s", at, file))
+		}
+		return nil, err
+	})
+}
+
+// exportTail writes the records from a physical offset on to a new file, in the format of export.
+func (a *app) exportTail(s *rocketstore.Store, file string, from int64) (err error) {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return fmt.Errorf("--cut-back: %w", err)
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	to := newApp(f, a.errOut)
+	for r, err := range s.Records(from) {
+		if err != nil {
+			return err
+		}
+		if err := to.exportRecord(&inspect.LogRecord{Record: *r}, "stored", "lines"); err != nil {
+			return err
+		}
+	}
+	return errors.Join(to.out.Flush(), f.Sync())
+}
+
+// lowerOffsetsToCut moves each group back to the first message that a cut will remove, because the master reuses those
+// queue offsets. The store lowers the delay progress itself when it opens.
+func lowerOffsetsToCut(s *rocketstore.Store, at int64) error {
+	type queue struct {
+		topic string
+		id    int32
+	}
+	firstCut := map[queue]int64{}
+	for r, err := range s.Records(at) {
+		if err != nil {
+			return err
+		}
+		q := queue{string(r.Topic), r.QueueID}
+		if _, seen := firstCut[q]; !seen && r.SysFlag.Queued() {
+			firstCut[q] = r.QueueOffset
+		}
+	}
+	for _, p := range s.ConsumerOffsets() {
+		if end, ok := firstCut[queue{p.Topic, p.QueueID}]; ok && p.Offset > end {
+			s.SetConsumerOffset(p.Topic, p.Group, p.QueueID, end)
+		}
+	}
+	return nil
+}
