@@ -69,6 +69,8 @@ func (c *checkpointer) write(ctx context.Context) error {
 	next := c.last
 	if physic > 0 {
 		next.Physic = physic
+	} else if s.feed.received.Load() > 0 { // the log does not decode a replica's records, but dispatch does
+		next.Physic = max(next.Physic, logics)
 	}
 	if logics > 0 {
 		next.Logics = logics

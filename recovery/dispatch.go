@@ -235,6 +235,8 @@ type queueSink struct {
 	place   func(Placement) error                                           // put; bound once, so that Apply allocates nothing
 	light   func(Placement) error                                           // hold; bound once for applyBatch
 
+	recreated map[queueKey]int64 // see ofDeletedTopic
+
 	recent [recentQueues]unitRun
 	held   uint64 // one bit per entry of recent with buffered units; 0 between batches
 }
@@ -309,7 +311,7 @@ func (s *queueSink) hold(p Placement) error {
 
 func (s *queueSink) put(p Placement) error {
 	q, err := s.find(p)
-	if q == nil {
+	if q == nil || s.ofDeletedTopic(&p) {
 		return err
 	}
 	return s.putIn(q, p)
@@ -387,6 +389,9 @@ type unitRun struct {
 // put buffers a unit that continues the queue, up to long units. It flushes the buffer before writing any other
 // unit.
 func (u *unitRun) put(s *queueSink, p Placement, long int) error {
+	if s.ofDeletedTopic(&p) {
+		return nil
+	}
 	if n := len(u.units) / consumequeue.UnitSize; n > 0 {
 		if p.QueueOffset == u.from+int64(n) && n < long {
 			u.units = p.Unit.AppendTo(u.units)

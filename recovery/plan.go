@@ -118,6 +118,7 @@ type Decision struct {
 	early         bool         // the replay covers records that the checkpoint calls durable
 	dropDerived   bool
 	addedUnits    []Change                     // queues that the replay adds to
+	recreated     map[queueKey]int64           // physical offsets at which the queues of recreated topics begin
 	lacking       map[*consumequeue.Queue]Lost // messages of which only the units are left, see findMissing
 	readable      int64                        // offset after the last readable record, even past damage
 	keep          Beyond                       // the cut bytes that go to lost+found
@@ -238,6 +239,7 @@ func (p *planner) decide(ctx context.Context) error {
 		if p.markBlanks() {
 			continue
 		}
+		p.findRecreated()
 		need, why := p.requiredStart(start)
 		if need >= start {
 			break
@@ -304,6 +306,7 @@ func (p *planner) completeDecision() error {
 	if err := p.findMissing(); err != nil || p.d.Refused != nil {
 		return err
 	}
+	p.warnOfRecreated()
 	if err := p.planQueues(); err != nil {
 		return err
 	}

@@ -36,6 +36,7 @@ type span struct {
 	lastPhysical  int64 // of the last record
 	// missing holds the half-open ranges of queue offsets skipped between consecutive records.
 	missing [][2]int64
+	restart restart
 }
 
 // maxMissing limits the missing ranges noted per queue.
@@ -189,6 +190,7 @@ func (w *walk) merge(p *segmentScan) {
 		if have := w.queues[k]; have != nil {
 			have.extend(sp.first, sp.last, sp.firstPhysical)
 			have.missing = append(have.missing, sp.missing...)
+			have.restart.merge(sp.restart)
 			have.lastPhysical = sp.lastPhysical
 		} else {
 			w.queues[k] = sp
@@ -340,6 +342,7 @@ func (p *segmentScan) addUnit(at Placement) error {
 		sp.extend(at.QueueOffset, at.QueueOffset, at.Unit.PhysicalOffset)
 	}
 	sp.lastPhysical = at.Unit.PhysicalOffset
+	sp.restart.add(&at)
 	p.cache.addUnit(sp, at)
 	return nil
 }

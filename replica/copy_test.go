@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
@@ -172,6 +173,9 @@ func TestCopyGetsTheWholeLogOfAJavaMaster(t *testing.T) {
 			require.NoError(t, m.copyTo(disk).Run(t.Context()))
 			put(t, m.store, "b", 20)
 			require.NoError(t, m.copyTo(disk).Run(t.Context()))
+			checkpoint, _, err := recovery.ReadCheckpoint(disk)
+			require.NoError(t, err)
+			require.Positive(t, checkpoint.Physic, "otherwise recovery reads the whole log")
 			requireSameLog(t, m.store, open(t, "", small(disk)))
 		})
 	}

@@ -181,30 +181,35 @@ func TestFollowStopsAtADivergedLog(t *testing.T) {
 
 // A Java master deletes a topic's queues, so a new topic of that name starts at queue offset 0 again.
 func TestARecreatedTopicServesOnlyItsNewMessages(t *testing.T) {
-	for _, fresh := range []int{2, 8} {
-		for _, stop := range []string{"close", "kill"} {
+	for _, fresh := range []int{1, 2, 8, 40} {
+		for _, stop := range []string{"close", "kill", "kill without the queue"} {
 			t.Run(fmt.Sprint(stop, fresh), func(t *testing.T) {
 				master, disk := newStore(t), memfs.New()
-				put(t, master, "a", 5)
+				put(t, master, "a", 21)
 				require.NoError(t, master.DropQueue(t.Context(), "T", 0, endOf(master)))
 				put(t, master, "b", fresh)
-				requireNew := func(s *rocketstore.Store) {
+				requireNew := func(s *rocketstore.Store, n int) {
 					t.Helper()
 					var got []byte
 					for r, err := range s.Messages("T", 0, 0) {
 						require.NoError(t, err)
 						got = append(got, r.Body[0])
 					}
-					require.Equal(t, strings.Repeat("b", fresh), string(got), s.Report().Warnings)
+					require.Equal(t, strings.Repeat("b", n), string(got), s.Report().Warnings)
 				}
 				backup := open(t, "", small(disk))
 				require.ErrorIs(t, replay(t, backup, frames(logOf(t, master), segment)), io.EOF)
-				requireNew(backup)
-				if stop == "close" {
+				requireNew(backup, fresh)
+				switch stop {
+				case "close":
 					require.NoError(t, backup.Close(t.Context()))
+				case "kill without the queue":
+					require.NoError(t, backup.DropQueue(t.Context(), "T", 0, endOf(backup)))
 				}
 				require.NoError(t, backup.Abandon())
-				requireNew(open(t, "", small(disk)))
+				backup = open(t, "", small(disk))
+				put(t, backup, "b", 1)
+				requireNew(backup, fresh+1)
 			})
 		}
 	}

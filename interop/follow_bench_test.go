@@ -1,0 +1,104 @@
+//go:build interop
+
+package interop_test
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// measuresFollow reports whether to run a measurement in this process. Measurements only log their figures.
+func measuresFollow(t *testing.T) bool {
+	if os.Getenv("INTEROP_FOLLOW_BENCH") == "" {
+		t.Skip("a measurement: set INTEROP_FOLLOW_BENCH=1")
+	}
+	return inNamespace(t)
+}
+
+func TestSpeedOfACopyFromARealMaster(t *testing.T) {
+	if !measuresFollow(t) {
+		return
+	}
+	p := newReplicaPair(t, wireLines()[1])
+	s, err := rocketstore.Open(p.masterDir, &rocketstore.Options{QueueSegmentSize: 6_000_000})
+	require.NoError(t, err)
+	m := &message.Message{Topic: "Orders", Body: make([]byte, 1024)}
+	for range 500_000 {
+		_, err := s.Put(t.Context(), m)
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.Close(t.Context()))
+	p.startMaster = func() *javaProcess {
+		return p.startReal(p.masterDir, "mappedFileSizeCommitLog=1073741824", "mappedFileSizeConsumeQueue=6000000")
+	}
+	p.bootMaster()
+	end := p.logEnd(pairMaster)
+	for range 4 {
+		discard := timeDiscard(t, end)
+		began := time.Now()
+		p.storectl("follow", pairMaster, p.copyDir, "--until-caught-up")
+		follow := time.Since(began)
+		t.Logf("%d MB: discarding %v, follow %v, ratio %.2f", end/1e6, discard, follow, discard.Seconds()/follow.Seconds())
+		require.NoError(t, os.RemoveAll(p.copyDir))
+	}
+}
+
+// timeDiscard reads n bytes from the master's HA port and throws them away.
+func timeDiscard(t *testing.T, n int64) time.Duration {
+	began := time.Now()
+	conn, err := net.Dial("tcp", "127.0.0.1:10912")
+	require.NoError(t, err)
+	defer conn.Close()
+	require.NoError(t, binary.Write(conn, binary.BigEndian, int64(1)))
+	_, err = io.CopyBuffer(struct{ io.Writer }{io.Discard}, io.LimitReader(conn, n), make([]byte, 1<<20))
+	require.NoError(t, err)
+	return time.Since(began)
+}
+
+func TestCostOfAFollowerForOurMaster(t *testing.T) {
+	if !measuresFollow(t) {
+		return
+	}
+	const senders, each = 16, 10_000
+	p := newReplicaPair(t, wireLines()[1])
+	p.startMaster = func() *javaProcess { return p.startStorectl("broker", "--store", p.masterDir, "--name", "b") }
+	for round := range 8 {
+		followed := round%2 == 1
+		p.bootMaster()
+		if followed {
+			p.follower = p.startStorectl("follow", pairMaster, p.copyDir)
+		}
+		var all sync.WaitGroup
+		for range senders {
+			all.Go(func() {
+				for range each {
+					if err := p.send("Orders", 1024); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		all.Wait()
+		if followed {
+			p.stop(p.follower, syscall.SIGTERM)
+			t.Log(p.follower.log)
+		}
+		p.stop(p.master, syscall.SIGTERM)
+		used := p.master.cmd.ProcessState
+		t.Logf("followed %t: %v of CPU time per message", followed, (used.UserTime()+used.SystemTime())/(senders*each))
+		require.NoError(t, os.RemoveAll(p.masterDir))
+		require.NoError(t, os.RemoveAll(p.copyDir))
+	}
+}
