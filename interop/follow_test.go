@@ -74,7 +74,8 @@ func pairWithRealSlave(t *testing.T, l wireLine) *replicaPair {
 			"--set", "maxHashSlotNum=1000", "--set", "maxIndexNum=4000")
 	}
 	p.startFollower = func() *javaProcess {
-		return p.startReal(p.copyDir, "brokerId=1", "brokerRole=SLAVE", "listenPort=20911", "haListenPort=20912", "haSendHeartbeatInterval=500")
+		return p.startReal(p.copyDir, "brokerId=1", "brokerRole=SLAVE", "listenPort=20911", "haListenPort=20912",
+			"haSendHeartbeatInterval=500", "timerWheelEnable=false")
 	}
 	p.bootMaster()
 	return p
@@ -82,7 +83,7 @@ func pairWithRealSlave(t *testing.T, l wireLine) *replicaPair {
 
 func (p *replicaPair) startReal(dir string, more ...string) *javaProcess {
 	settings := map[string]string{
-		"storePathRootDir": dir, "storePathCommitLog": filepath.Join(dir, "commitlog"), "timerWheelEnable": "false",
+		"storePathRootDir": dir, "storePathCommitLog": filepath.Join(dir, "commitlog"),
 		"mappedFileSizeCommitLog": strconv.Itoa(pairSegment), "waitTimeMillsInSendQueue": "60000",
 	}
 	for _, pair := range more {
