@@ -19,7 +19,7 @@ func (b *Broker) updateConfig(_ context.Context, c *remoting.Conn, req *remoting
 	defer b.configMu.Unlock()
 	was := b.live()
 	changed := *b.effectiveOptions() // a tool may send back what getConfig returned
-	err := properties.Change(&changed, settings(), string(req.Body))
+	err := properties.Change(&changed, remoteSettings(), string(req.Body))
 	if err == nil {
 		err = errors.Join(changed.check()...)
 	}
@@ -54,7 +54,7 @@ func (b *Broker) saveConfig(changes string) error {
 	if file == "" {
 		return nil
 	}
-	live, err := properties.LivePairs(settings(), changes)
+	live, err := properties.LivePairs(remoteSettings(), changes)
 	if err != nil || len(live) == 0 {
 		return err
 	}
@@ -75,6 +75,6 @@ func (b *Broker) getConfig(_ context.Context, _ *remoting.Conn, req *remoting.Co
 	v := b.topics.version()
 	version := route.DataVersion{Timestamp: v.Timestamp, Counter: v.Counter}
 	resp.Fields.Set("version", string(version.AppendJSON(nil, false)))
-	resp.Body = []byte(properties.Print(b.effectiveOptions(), settings()))
+	resp.Body = []byte(properties.Print(b.effectiveOptions(), remoteSettings()))
 	return resp, nil
 }

@@ -39,22 +39,29 @@ func (b *Broker) resetOffsets(ctx context.Context, c *remoting.Conn, req *remoti
 	if r.queue >= 0 {
 		return b.resetQueue(ctx, c, req, &r)
 	}
+	// Tools of 5.x always send queueId. They expect the broker to store the offsets, even for a new or offline group.
+	_, known := b.groups.get(r.group)
+	stores := known && req.Fields.Get("queueId") != ""
 	queues, offsets := make([]queueName, t.writeQueues), make([]int64, t.writeQueues)
 	for id := range t.writeQueues {
 		committed, ok := b.store.ConsumerOffset(r.topic, r.group, id)
-		if !ok {
+		if !ok && !stores {
 			return req.Refuse(remoting.SystemError, "THe consumer group <%s> not exist", r.group), nil
 		}
 		offset, err := b.offsetAt(ctx, queueName{r.topic, id}, r.time)
 		if err != nil {
 			return nil, err
 		}
-		if !r.force {
+		if ok && !r.force {
 			offset = min(offset, committed)
 		}
 		queues[id], offsets[id] = queueName{r.topic, id}, offset
 	}
-	if len(b.clients.conns(r.group)) == 0 {
+	if stores {
+		for i, q := range queues {
+			b.store.SetConsumerOffset(q.topic, r.group, q.id, offsets[i])
+		}
+	} else if len(b.clients.conns(r.group)) == 0 {
 		return req.Refuse(remoting.ConsumerNotOnline, "Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", r.group, r.topic, r.time), nil
 	}
 	b.audit(c, req, "offsets reset", "group", r.group, "topic", r.topic, "time", r.time, "force", r.force)

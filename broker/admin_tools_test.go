@@ -210,3 +210,20 @@ func TestAGroupCanBeForbiddenToReadATopic(t *testing.T) {
 		require.Equal(t, remoting.Success, p.pull(pulling{topic: "T"}).Code)
 	})
 }
+
+func TestNewerToolsResetAGroupThatNeverConnected(t *testing.T) {
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a", "b")
+		reset := func(want int32, at, force string) int64 {
+			p.call(want, remoting.InvokeResetOffset, "topic", "T", "group", "New", "timestamp", at, "isForce", force, "queueId", "-1")
+			offset, _ := w.broker.Store().ConsumerOffset("T", "New", 0)
+			return offset
+		}
+		reset(remoting.SystemError, "-1", "true")
+		p.admin(remoting.Success, remoting.CreateSubscriptionGroup, `{"groupName":"New"}`)
+		require.EqualValues(t, 2, reset(remoting.Success, "-1", "true"))
+		require.Zero(t, reset(remoting.Success, "0", "false"))
+		require.Zero(t, reset(remoting.Success, "-1", "false"), "only a forced reset moves forward")
+	})
+}

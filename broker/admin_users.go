@@ -34,7 +34,7 @@ type (
 	policyEntry struct {
 		Resource  string   `json:"resource"`
 		Actions   []string `json:"actions"`
-		SourceIps []string `json:"sourceIps"`
+		SourceIps []string `json:"sourceIps,omitempty"`
 		Decision  string   `json:"decision"`
 	}
 )
@@ -194,7 +194,7 @@ func (b *Broker) listPolicies(_ context.Context, _ *remoting.Conn, req *remoting
 
 func policyEntries(prefix string, table map[string]right, fallback right) (entries []policyEntry) {
 	add := func(name string, r right) {
-		e := policyEntry{prefix + name, [][]string{{"All"}, {"Pub"}, {"Sub"}, {"Pub", "Sub"}}[r], []string{}, "Allow"}
+		e := policyEntry{prefix + name, [][]string{{"All"}, {"Pub"}, {"Sub"}, {"Pub", "Sub"}}[r], nil, "Allow"}
 		if r == 0 {
 			e.Decision = "Deny"
 		}

@@ -51,6 +51,7 @@ func (b *Broker) effectiveOptions() *Options {
 	s.Dialect, s.DelayLevels = layout.Dialect, cmp.Or(s.DelayLevels, layout.DelayLevels)
 	s.SegmentSize, s.QueueSegmentSize = layout.SegmentSize, layout.QueueSegmentSize
 	s.IndexSlots, s.IndexEntries = layout.IndexSlots, layout.IndexEntries
+	s.MaxMessageSize = cmp.Or(s.MaxMessageSize, b.rules.MaxMessageSize)
 	s.StateSegmentSize, s.RedoSegmentSize = layout.StateSegmentSize, layout.RedoSegmentSize
 	return &o
 }

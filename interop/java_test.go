@@ -165,7 +165,7 @@ func lockedFile(name string) (*os.File, error) {
 }
 
 func isBuilt(dir string) bool {
-	var modules []string
+	modules := []string{"wire44"}
 	for _, l := range lines() {
 		modules = append(modules, l.module)
 	}

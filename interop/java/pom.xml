@@ -16,6 +16,7 @@
     <module>line49</module>
     <module>line53</module>
     <module>wire31</module>
+    <module>wire44</module>
     <module>wire49</module>
     <module>wire53</module>
     <module>wire55</module>
