@@ -71,6 +71,9 @@ type tableWriter struct {
 // save stores a snapshot. The copy's log must have reached t.state.end.
 func (w *tableWriter) save(ctx context.Context, t *tables) error {
 	t.topics.Line, t.groups.Line = w.store.Dialect().Name, w.store.Dialect().Name
+	if t.groups.Line != "5.3" && strings.HasPrefix(t.state.version, "V4_") {
+		dropNewerDefaults(&t.groups)
+	}
 	if err := errors.Join(w.store.SaveTable(&t.topics), w.store.SaveTable(&t.groups)); err != nil {
 		return err
 	}
@@ -91,6 +94,20 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 	}
 	w.previous = t
 	return w.store.SaveConsumerOffsets()
+}
+
+// dropNewerDefaults makes the groups save the members of 5.x only if they are set. A rocketstore broker always sends
+// those members, but omits them from its own file.
+func dropNewerDefaults(groups *config.SubscriptionGroups) {
+	for _, g := range groups.Table.All() {
+		*g = config.Group{
+			Name: g.Name, ConsumeEnable: g.ConsumeEnable, ConsumeFromMinEnable: g.ConsumeFromMinEnable,
+			ConsumeBroadcastEnable: g.ConsumeBroadcastEnable, RetryQueues: g.RetryQueues, RetryMaxTimes: g.RetryMaxTimes,
+			BrokerID: g.BrokerID, WhichBrokerWhenConsumeSlowly: g.WhichBrokerWhenConsumeSlowly,
+			NotifyConsumerIDsChanged: g.NotifyConsumerIDsChanged, ConsumeMessageOrderly: g.ConsumeMessageOrderly,
+			ConsumeTimeoutMinutes: g.ConsumeTimeoutMinutes, SysFlag: g.SysFlag, Attributes: g.Attributes,
+		}
+	}
 }
 
 // pruneQueues drops the queues that the master deleted with their topics. It returns the ends of the other queues.

@@ -42,10 +42,12 @@ func putFollowed(t *testing.T, s *rocketstore.Store, topic string, properties me
 // divergedCopy returns a master that lost 25 messages, a copy that has them, and their last common record.
 func divergedCopy(t *testing.T) (b *broker.Broker, masterDir, dir string, common int64) {
 	masterDir, dir = golden.TempDir(t), filepath.Join(golden.TempDir(t), "copy")
-	b = startFollowed(t, golden.TempDir(t))
+	original := golden.TempDir(t)
+	b = startFollowed(t, original)
 	s := b.Store()
 	common = putFollowed(t, s, "T", "KEYS\x01kept\x02", 20).PhysicalOffset
 	mustWork(t, "follow", b.Addr(), masterDir, "--until-caught-up")
+	mustWork(t, "diff", original, masterDir)
 	putFollowed(t, s, "T", "KEYS\x01lost\x02", 20)
 	putFollowed(t, s, "U", "", 3)
 	putFollowed(t, s, "T", "DELAY\x011\x02", 2)
