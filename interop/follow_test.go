@@ -302,6 +302,9 @@ func TestCopiesSurviveKillsOfEitherSide(t *testing.T) {
 				p.fill("Orders", 1)
 				p.awaitCopy()
 				p.stop(p.follower, syscall.SIGTERM)
+				if name == "realMaster" { // the tables may lag by some seconds
+					p.storectl("follow", pairMaster, p.copyDir, "--until-caught-up")
+				}
 				p.stop(p.master, syscall.SIGTERM)
 				if name == "realSlave" { // a real slave adds topics and members of its own to these files
 					require.NoError(t, os.RemoveAll(filepath.Join(p.copyDir, "config")))
