@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/dledger"
 )
 
@@ -134,8 +134,7 @@ func (d *Dir) findLogFolders(root []fs.DirEntry) []string {
 	}
 	var found []string
 	for _, e := range root {
-		suffix, ok := strings.CutPrefix(e.Name(), commitLogDir)
-		if _, err := strconv.ParseUint(strings.TrimLeft(suffix, "-_"), 10, 6); !ok || err != nil {
+		if !derive.IsNumberedLogFolder(e.Name()) {
 			continue
 		}
 		segs, _ := d.listSegments(e.Name(), func(Finding) {}) // an unreadable folder shows as a gap in the log

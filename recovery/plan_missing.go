@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -349,8 +350,7 @@ func (p *planner) refuseUnnamedFolders() error {
 	}
 	var folders []string
 	for _, e := range entries {
-		number, ok := strings.CutPrefix(e.Name(), CommitLogDir)
-		if ok && number != "" && strings.Trim(number, "-_0123456789") == "" && p.continuesLog(e.Name()) {
+		if derive.IsNumberedLogFolder(e.Name()) && p.continuesLog(e.Name()) {
 			folders = append(folders, e.Name())
 		}
 	}
