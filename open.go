@@ -329,6 +329,12 @@ func (s *opener) loadConfig() error {
 		if notice != nil {
 			s.warnings = append(s.warnings, recovery.Warning{Kind: notice.Kind, File: notice.File, Text: notice.Text})
 		}
+		if h, ok := t.(interface{ LacksTable() bool }); ok && h.LacksTable() {
+			s.warnings = append(s.warnings, recovery.Warning{
+				Kind: recovery.KindDamagedTable, File: t.File(),
+				Text: "the file lacks its table and counts as empty; look for a misspelled name, or restore the file",
+			})
+		}
 	}
 	if t := s.progress.offsets; t.Ignored() != "" {
 		s.opts.Logger.Warn("the store has two files of consumer offsets; only one is used", "file", t.File(), "ignored", t.Ignored())

@@ -42,7 +42,7 @@ const (
 	KindDLedger       = "DLedger log"               // refused: the log is in DLedger format
 	KindRocksDBConfig = "RocksDB settings"          // refused: topics, groups or offsets are in RocksDB
 	KindRocksDBHalf   = "RocksDB transactions"      // open transactions of 5.5 that only RocketMQ can end
-	KindDamagedTable  = "damaged table"             // refused: a JSON file that the store needs, without a good .bak
+	KindDamagedTable  = "damaged table"             // a JSON file is unreadable (refused) or lacks its table (warning)
 	KindNumberTwice   = "transaction number twice"  // two messages carry one number of the state table
 	KindWildNumber    = "wild transaction number"   // a number of the state table that cannot be right
 	KindNoTransaction = "end without a transaction" // a commit or rollback whose prepared message is not in the table

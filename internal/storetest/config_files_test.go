@@ -64,3 +64,11 @@ func TestUnchangedOffsetsDoNotOverwriteAnEdit(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	require.EqualValues(t, 4, open(t, "", o).Cursor("T", "G", 0).Offset())
 }
+
+func TestAMisspelledTableNameIsAWarning(t *testing.T) {
+	o := withConfigFiles(t, map[string]string{config.ConsumerOffsetsFile: `{"offsetTabel":{"T@G":{0:3}}}`})
+	warnings := open(t, "", o).Report().Warnings
+	require.Len(t, warnings, 1)
+	require.Equal(t, config.ConsumerOffsetsFile, warnings[0].File)
+	require.Contains(t, warnings[0].Text, "misspelled")
+}
