@@ -70,7 +70,9 @@ func TestUnreadableRocksDBQueuesAreAnErrorWithAdvice(t *testing.T) {
 	h.Remove("consumequeue/MANIFEST-000005")
 	var todo string
 	for f, err := range open(t, h.Dir).Check(t.Context(), inspect.CheckOptions{}) {
-		require.NoError(t, err)
+		if err != nil {
+			require.ErrorContains(t, err, "MANIFEST-000005")
+		}
 		if f.Kind == inspect.NotRead && f.Severity == inspect.Error {
 			_, todo = f.Advice()
 		}

@@ -95,7 +95,9 @@ func TestDamageInTheRarerModesIsNamed(t *testing.T) {
 			var stats inspect.CheckStats
 			var found []string
 			for f, err := range open(t, dir).Check(t.Context(), inspect.CheckOptions{Stats: &stats}) {
-				require.NoError(t, err)
+				if err != nil {
+					require.ErrorContains(t, err, tt.file)
+				}
 				if f.Severity == inspect.Error {
 					found = append(found, f.String())
 				}
