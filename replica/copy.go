@@ -20,6 +20,9 @@ import (
 // Credentials sign requests to a broker that has access rules.
 type Credentials = remoting.Credentials
 
+// CertificateFiles names the PEM files from which a TLS configuration is built.
+type CertificateFiles = remoting.CertificateFiles
+
 // Copy keeps a store directory equal to that of a running broker. Master and Dir are required. Do not change the fields
 // during [Copy.Run].
 type Copy struct {

@@ -12,14 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
 type followFlags struct {
 	replica.Copy
 	account   network
-	tls       remoting.CertificateFiles
+	tls       replica.CertificateFiles
 	http      string
 	cutBack   string
 	startOver bool

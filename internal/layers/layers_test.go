@@ -98,7 +98,8 @@ var table = map[string]layer{
 	"namesrv":                  {network, above},
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
-	"broker":                   {join(network, ".", "recovery", "mappedfile"), join(above, yaml)},
+	"replica":                  {join(network, ".", "commitlog", "recovery", "mappedfile"), nil},
+	"broker":                   {join(network, ".", "replica", "recovery", "mappedfile"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/eventlog":        {[]string{"public"}, nil},
 	"examples/workqueue":       {[]string{"public"}, nil},
