@@ -82,7 +82,7 @@ func TestFieldsThatLie(t *testing.T) {
 			"a new topic with less":        {send("b", "New", "d", "-7", "e", "-1"), remoting.SystemError, "would have -7 queues"},
 			"any queue of a topic of none": {send("b", "Closed", "e", "-1"), remoting.SystemError, "no queue"},
 			"a topic that is its default":  {send("b", "New", "c", "New"), remoting.TopicNotExist, "New"},
-			"delay that is not a number":      {send("i", "DELAY\x01soon\x02"), remoting.SystemError, `"soon"`},
+			"delay that is not a number":   {send("i", "DELAY\x01soon\x02"), remoting.SystemError, `"soon"`},
 			"delay of 33 bits":             {send("i", "DELAY\x014294967299\x02"), remoting.SystemError, "DELAY"},
 			"delay of nothing":             {send("i", "DELAY\x01\x02"), remoting.Success, ""}, // which is no property, as in RocketMQ
 			"delay below none":             {send("i", "DELAY\x01-3\x02"), remoting.Success, ""},

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,10 +83,10 @@ func connect(t *testing.T, master, backup *rocketstore.Store, o *replica.FollowO
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	near, far := net.Pipe()
-	fed := make(chan error)
-	go func() { fed <- replica.Feed(t.Context(), master, far, nil) }()
+	var feed sync.WaitGroup
+	feed.Go(func() { _ = replica.Feed(t.Context(), master, far, nil) }) // fails when Follow hangs up
 	err := replica.Follow(ctx, backup, near, o)
-	<-fed
+	feed.Wait()
 	if ctx.Err() != nil {
 		return nil
 	}
