@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // onlyRecord returns the physical offset of the single record of a search.
@@ -40,6 +41,13 @@ func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
 				record := want.Raw.CommitLog.Records[n]
 				require.Equal(t, record.RecordMD5, fmt.Sprintf("%x", md5.Sum(r.AppendTo(nil))))
 				require.Equal(t, record.PhysicalOffset, onlyRecord(t, d.ByID(t.Context(), record.MsgID, "", fail)))
+				why, err := d.Why(t.Context(), inspect.WhyRequest{ID: record.MsgID}, fail)
+				require.NoError(t, err)
+				place := fmt.Sprintf(` at %d\b`, record.PhysicalOffset)
+				if record.Topic == systopic.Half { // each check stores it again, and Why shows the last copy
+					place = "for " + record.Properties["REAL_TOPIC"]
+				}
+				require.Regexp(t, place, fmt.Sprint(why.Steps))
 				n++
 			}
 			require.Len(t, want.Raw.CommitLog.Records, n)
