@@ -78,8 +78,11 @@ func (a *aging) segment(t *testing.T) {
 	require.NoError(t, a.WaitDispatched(t.Context(), end))
 }
 
-// at sleeps until that long after the beginning.
-func (a *aging) at(d time.Duration) { time.Sleep(time.Until(a.began.Add(d))) }
+// at sleeps until that long after the beginning, and waits for the background to become idle.
+func (a *aging) at(d time.Duration) {
+	time.Sleep(time.Until(a.began.Add(d)))
+	synctest.Wait()
+}
 
 // files returns the numbers of the existing segments.
 func (a *aging) files(t *testing.T) []int {
@@ -177,9 +180,12 @@ func TestDeletionStopsAtAFileThatIsNotDue(t *testing.T) {
 				last = r.PhysicalOffset % segmentSize
 			}
 		}
+		require.NoError(t, a.Close(t.Context()))
 		_, err = f.WriteAt(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMilli())), last+storeTimeAt) // stored at 6 h
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
+		a.Store, err = rocketstore.Open("", &a.options)
+		require.NoError(t, err)
 		a.at(30*time.Hour - time.Second)
 		require.Equal(t, span(2, 6), a.files(t))
 		a.at(30*time.Hour + 20*time.Second)
