@@ -45,6 +45,9 @@ func (s *opener) resumeIdle() error {
 		s.retention.idle[key] = at
 	}
 	s.skipReadOffsets()
+	if err := s.cutTrailingFillers(); err != nil {
+		return err
+	}
 	changed := false
 	for q := range s.queues.All() {
 		key, next := config.IdleKey(q.Topic(), q.ID()), q.NextOffset()
@@ -67,6 +70,37 @@ func (s *opener) resumeIdle() error {
 		return nil
 	}
 	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
+}
+
+// cutTrailingFillers removes the fillers at the end of each queue, after saving its next offset. RocketMQ would take the
+// last filler for a record that ends at 2 GiB, and would not serve the new messages before that.
+func (s *opener) cutTrailingFillers() error {
+	cuts := make(map[*consumequeue.Queue]int64)
+	for q := range s.queues.All() {
+		if systopic.ReadByStore(q.Topic()) {
+			continue // the store's own readers need consecutive offsets
+		}
+		for _, end := q.Bounds(); end > 0; end-- {
+			if u, err := q.Get(end - 1); err != nil || !u.IsFiller() {
+				break
+			}
+			cuts[q] = end - 1
+		}
+		if _, ok := cuts[q]; ok {
+			s.retention.idle[config.IdleKey(q.Topic(), q.ID())] = q.NextOffset()
+			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
+		}
+	}
+	if len(cuts) == 0 {
+		return nil
+	}
+	err := config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
+	for q := range s.queues.All() {
+		if end, ok := cuts[q]; ok && err == nil {
+			err = q.TruncateAfter(end)
+		}
+	}
+	return err
 }
 
 // maxReadPastEnd is how far a group's offset may be past the end of its queue and still count as read. Larger values were

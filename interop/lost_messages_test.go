@@ -70,6 +70,43 @@ func lostMessages(t *testing.T, l line, after int, kill bool) {
 		require.NoError(t, s.Close(t.Context()))
 	}
 
+	continueInJava(t, l, dir, small, want)
+}
+
+// RocketMQ takes a filler at the end of a queue for a record that ends at 2 GiB, and queues no message before that offset.
+func TestRealStoreContinuesAQueueWhoseLastMessageWasSkipped(t *testing.T) {
+	for _, l := range lines() {
+		t.Run(l.version, func(t *testing.T) {
+			t.Parallel()
+			dir := filepath.Join(t.TempDir(), "store")
+			o := &rocketstore.Options{Dialect: l.dialect, SegmentSize: small.segment, QueueSegmentSize: small.queue, IndexSlots: small.indexSlots, IndexEntries: small.indexKeys}
+			s, err := rocketstore.Open(dir, o)
+			require.NoError(t, err)
+			var offsets []int64
+			for _, topic := range []string{"Orders", "Orders", "Other"} {
+				r, err := s.Put(t.Context(), &message.Message{Topic: topic, Body: make([]byte, 100)})
+				require.NoError(t, err)
+				offsets = append(offsets, r.PhysicalOffset)
+			}
+			require.NoError(t, s.WaitDispatched(t.Context(), offsets[2]))
+			require.NoError(t, s.Abandon())
+			segment := filepath.Join(dir, "commitlog", mappedfile.SegmentName(0))
+			b, err := os.ReadFile(segment)
+			require.NoError(t, err)
+			b[offsets[1]+100]++ // inside the body
+			require.NoError(t, os.WriteFile(segment, b, 0o600))
+
+			o.Recovery.OnDamage = recovery.Skip
+			s, err = rocketstore.Open(dir, o)
+			require.NoError(t, err)
+			require.NoError(t, s.Close(t.Context()))
+			continueInJava(t, l, dir, small, offsets[:1])
+		})
+	}
+}
+
+// continueInJava checks that the real store serves the records at want from queue 0 of Orders, and then its own new ones.
+func continueInJava(t *testing.T, l line, dir string, small shape, want []int64) {
 	j := startJVM(t, l)
 	j.open(t, dir, small, nil)
 	require.Equal(t, want, j.pull(t, "Orders", 0))

@@ -52,7 +52,7 @@ func (p *planner) findMissing() error {
 	}
 	text := fmt.Sprintf("the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
 		"name these directories with LogDirs; or %s", p.w.end, why, p.missingText(), choice)
-	p.d.Refused = &RefusedError{Kind: KindMissing, File: last.Name, Offset: p.w.end - last.Start, Text: text}
+	p.d.Refused = &RefusedError{Kind: KindMissing, File: last.Name, Offset: max(0, p.w.end-last.Start), Text: text}
 	return nil
 }
 

@@ -180,6 +180,7 @@ func TestDamageOfTheLastRecordOfAQueueCanBeSkipped(t *testing.T) {
 	s = open(t, dir, o)
 	require.Len(t, bodies(t, s, "Ends", 0), 9)
 	require.Equal(t, []recovery.Lost{{Topic: "Ends", From: 9, To: 9, NextReadable: 10}}, s.Report().Lost)
+	requireLag(t, s.Cursor("Ends", "G", 0), 9) // no filler is left at the end
 	require.NoError(t, s.Abandon())
 	first := golden.Snapshot(t, dir)
 	require.NoError(t, open(t, dir, nil).Abandon())
