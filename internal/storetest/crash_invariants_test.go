@@ -76,7 +76,7 @@ func sameTags(s *rocketstore.Store, k queueKey, want []*commitlog.Record) error 
 		return nil
 	}
 	at := 0
-	res, err := s.Get(context.Background(), rocketstore.GetRequest{Topic: k.topic, QueueID: k.id, Max: len(want), MaxBytes: 1 << 30, Filter: func(code int64) bool {
+	res, err := s.Get(context.Background(), rocketstore.GetRequest{Topic: k.topic, QueueID: k.id, Offset: want[0].QueueOffset, Max: len(want), MaxBytes: 1 << 30, Filter: func(code int64) bool {
 		tag, _ := message.Properties(want[min(at, len(want)-1)].Properties).Get(message.PropertyTags)
 		at++
 		return code == message.TagsCode(tag)
