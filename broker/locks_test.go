@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -90,6 +91,7 @@ func TestAQueueStaysLockedWhenTheBrokerStartsAgain(t *testing.T) {
 				req.Body = lockBody("b")
 				require.Equal(t, remoting.Success, p.send(req).Code)
 				time.Sleep(5 * time.Second)
+				synctest.Wait() // the periodic save is due at this very moment
 				restart(w)
 				require.True(t, w.peer().locks("c"), "a queue that was given back is free at once")
 			})
