@@ -138,7 +138,7 @@ func TestPagesInABrowser(t *testing.T) {
 		_, err := chromedp.RunResponse(ctx, chromedp.KeyEvent(kb.Enter))
 		require.NoError(t, err)
 		require.NoError(t, chromedp.Run(ctx, chromedp.Title(&title)))
-		require.Equal(t, "To the content", first)
+		require.Equal(t, "Skip to content", first)
 		require.Equal(t, "solid", outline)
 		require.Equal(t, "Records", title)
 		require.NoError(t, chromedp.Run(ctx, chromedp.Focus("tbody a")))
