@@ -51,13 +51,14 @@ func TestNoticesForAClientThatDoesNotReadTakeOneGoroutine(t *testing.T) {
 		_, err = deaf.Write(text)
 		require.NoError(t, err)
 		synctest.Wait()
-		before := runtime.NumGoroutine()
 		for i := range 50 {
 			p.beat(heartbeat("p", "CG", "CLUSTERING", int64(i+2), "T", "*", fmt.Sprint("U", i), "*"))
 			time.Sleep(20 * time.Millisecond)
 		}
 		synctest.Wait()
-		require.LessOrEqual(t, runtime.NumGoroutine(), before+1)
+		stacks := make([]byte, 4<<20)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		require.Equal(t, 1, strings.Count(string(stacks), "(*Broker).sendOneway("))
 		require.Len(t, p.told(), 50, "the others hear of each change")
 	})
 }

@@ -119,20 +119,17 @@ func TestAShutdownDoesNotWaitForAWorker(t *testing.T) {
 		p := w.peer()
 		p.puts("T", "a")
 		give := w.broker.TakeWorker()
-		answered := make(chan error, 1)
+		refused := make(chan bool, 1)
 		go func() {
 			resp, err := p.c.Call(context.Background(), "broker", outgoing{topic: "T", body: "b"}.request(remoting.SendMessageV2))
-			if err == nil && resp.Code == remoting.Success {
-				t.Error("stored by nobody")
-			}
-			answered <- err
+			refused <- err != nil || resp.Code == remoting.ServiceNotAvailable // the refusal may arrive before the connection closes
 		}()
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		w.stopped = true
 		require.ErrorIs(t, w.broker.Shutdown(ctx), context.DeadlineExceeded)
-		require.Error(t, <-answered)
+		require.True(t, <-refused)
 		require.NoError(t, <-w.served)
 		give()
 	})
