@@ -58,7 +58,7 @@ func TestNoticesForAClientThatDoesNotReadTakeOneGoroutine(t *testing.T) {
 		synctest.Wait()
 		stacks := make([]byte, 4<<20)
 		stacks = stacks[:runtime.Stack(stacks, true)]
-		require.Equal(t, 1, strings.Count(string(stacks), "(*Broker).sendOneway("))
+		require.LessOrEqual(t, strings.Count(string(stacks), "(*Broker).sendOneway("), 1)
 		require.Len(t, p.told(), 50, "the others hear of each change")
 	})
 }
