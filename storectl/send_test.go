@@ -29,7 +29,7 @@ func startBroker(t *testing.T, more ...string) (namesrv string) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		run(ctx, append([]string{"broker", "-c", file, "--store", filepath.Join(golden.TempDir(t), "store"), "--port", "0", "-n", names.namesrv}, more...), w, io.Discard)
+		run(ctx, append([]string{"broker", "-c", file, "--store", filepath.Join(filepath.Dir(file), "store"), "--port", "0", "-n", names.namesrv}, more...), w, io.Discard)
 		_ = w.Close()
 	}()
 	t.Cleanup(func() {
