@@ -67,17 +67,24 @@ func (a *acl) read() error {
 	if err != nil {
 		return err
 	}
-	text, err := os.ReadFile(a.file)
+	r, _, err := a.parseFile()
 	if err != nil {
 		return err
-	}
-	r, err := parseRules(string(text))
-	if err != nil {
-		return fmt.Errorf("%s: %w", a.file, err)
 	}
 	a.current, a.changed, a.size = r, info.ModTime(), info.Size()
 	a.loads++
 	return nil
+}
+
+// parseFile returns the rules in the file, and its text.
+func (a *acl) parseFile() (r *rules, text []byte, err error) {
+	if text, err = os.ReadFile(a.file); err != nil {
+		return nil, nil, err
+	}
+	if r, err = parseRules(string(text)); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", a.file, err)
+	}
+	return r, text, nil
 }
 
 // rules returns the current rules. If the file cannot be read, it returns the previous rules and the error.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -59,13 +58,9 @@ func (r *rules) plain() plainRules {
 func (a *acl) edit(change func(*rules) error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	text, err := os.ReadFile(a.file)
+	r, text, err := a.parseFile()
 	if err != nil {
 		return err
-	}
-	r, err := parseRules(string(text))
-	if err != nil {
-		return fmt.Errorf("%s: %w", a.file, err)
 	}
 	before := r.plain()
 	if err := change(r); err != nil {
