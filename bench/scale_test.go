@@ -25,20 +25,26 @@ var (
 
 // BenchmarkScale generates a store with many queues and reports the time of each phase of its life.
 func BenchmarkScale(b *testing.B) {
+	forQueueCounts(b, func(b *testing.B, queues int) {
+		totals := map[string]float64{}
+		for b.Loop() {
+			s := &largeStore{b: b, dir: scaleDir(b), queues: queues, totals: totals}
+			s.runPhases()
+		}
+		for unit, total := range totals {
+			b.ReportMetric(total/float64(b.N), unit)
+		}
+	})
+}
+
+// forQueueCounts runs a sub-benchmark for each number in -bench.queues.
+func forQueueCounts(b *testing.B, run func(b *testing.B, queues int)) {
+	b.Helper()
 	for count := range strings.SplitSeq(*queueCounts, ",") {
 		queues, err := strconv.Atoi(count)
 		require.NoError(b, err, "-bench.queues")
 		require.Positive(b, queues, "-bench.queues")
-		b.Run(fmt.Sprintf("queues=%d", queues), func(b *testing.B) {
-			totals := map[string]float64{}
-			for b.Loop() {
-				s := &largeStore{b: b, dir: scaleDir(b), queues: queues, totals: totals}
-				s.runPhases()
-			}
-			for unit, total := range totals {
-				b.ReportMetric(total/float64(b.N), unit)
-			}
-		})
+		b.Run(fmt.Sprintf("queues=%d", queues), func(b *testing.B) { run(b, queues) })
 	}
 }
 
