@@ -79,7 +79,7 @@ func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
 				_, n, err := s.subsetsOf(t, cut)
 				sum.add(n)
 				if err != nil {
-					t.Errorf("cut after %d steps: %v\nreplay: go test -run '%s' -crash.subsets=%d -crash.cut=%d ./internal/storetest", cut, err, t.Name(), *crashSubsets, cut)
+					t.Errorf("cut after %d steps: %v\nreplay: go test ./internal/storetest -run '%s' -crash.subsets=%d -crash.cut=%d", cut, err, t.Name(), *crashSubsets, cut)
 				}
 			}
 			t.Logf("%d steps, %+v", steps, sum)

@@ -106,7 +106,7 @@ func TestCrashImages(t *testing.T) {
 		cut, n, err := historyOf(t, seed, cutsPerSeed, nil)
 		sum.add(n)
 		if err != nil {
-			t.Errorf("%v\nreplay: go test -run '^TestCrashImages$' -crash.seed=%d -crash.step=%d ./internal/storetest", err, seed, cut)
+			t.Errorf("%v\nreplay: go test ./internal/storetest -run '^TestCrashImages$' -crash.seed=%d -crash.step=%d", err, seed, cut)
 		}
 	}
 	t.Logf("%+v", sum)

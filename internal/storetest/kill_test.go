@@ -274,7 +274,7 @@ func TestKilledProcessLosesNothingAcknowledged(t *testing.T) {
 		seed = rand.Uint64()
 	}
 	rng := rand.New(rand.NewPCG(seed, 17))
-	t.Logf("replay: go test -run '^%s$' -crash.seed=%d -kill.rounds=%d ./internal/storetest", t.Name(), seed, *killRounds)
+	t.Logf("replay: go test ./internal/storetest -run '^%s$' -crash.seed=%d -kill.rounds=%d", t.Name(), seed, *killRounds)
 	v := victim{Dir: golden.TempDir(t), Table: rng.IntN(2) == 0}
 	b := books{puts: make(map[[2]int64]entry), open: make(map[int64]string)}
 	for v.Round = range *killRounds {
