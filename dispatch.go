@@ -68,11 +68,12 @@ type dispatcher struct {
 	mu      sync.Mutex
 	changed sync.Cond // on mu: offset, failure or done has changed
 	tails   queueWatch
+	pace    pacer
 }
 
 func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slog.Logger) *dispatcher {
 	d := &dispatcher{log: p.Log, live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
-	d.changed.L = &d.mu
+	d.changed.L, d.pace = &d.mu, newPacer()
 	d.tails = queueWatch{queues: p.Queues, stopped: d.done, signals: make(map[queueKey]*growthSignal)}
 	d.offset.Store(offset)
 	if live == nil {
@@ -123,6 +124,9 @@ func (d *dispatcher) run(ctx context.Context) {
 			d.logger.Info("dispatch recovered")
 		}
 		d.wake()
+		if d.waiters.Load() == 0 {
+			d.pace.rest(d.live.Count())
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -183,6 +187,7 @@ func (d *dispatcher) wait(ctx context.Context, upTo int64) error {
 	defer stopWaking()
 	d.waiters.Add(1)
 	defer d.waiters.Add(-1)
+	d.pace.hurry()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for !d.reached(upTo) {

@@ -40,41 +40,47 @@ const recordAllowance = 64 << 10
 // The dialect's limits apply; a non-zero maxMessageSize (bytes) replaces its default size limit. On error, b is returned
 // unchanged and the error matches [ErrMessageIllegal].
 func AppendMessage(b []byte, m *message.Message, d *dialect.Dialect, maxMessageSize int32) ([]byte, error) {
-	r, size := recordOf(m, d)
+	magic, size := layoutOf(m, d)
 	if err := checkFormat(m, d); err != nil {
 		return b, err
 	}
 	if err := checkSize(m, size, d, maxMessageSize); err != nil {
 		return b, err
 	}
-	r.BodyCRC = message.CRC(m.Body)
-	return appendTexts(r.appendHead(b, size), r.Magic, m.Topic, m.Properties), nil
+	var r Record // set field by field, because a literal would be built elsewhere and copied
+	r.Magic, r.QueueID, r.Flag, r.SysFlag = magic, m.QueueID, m.Flag, sysFlagOf(m)
+	r.BornTimestamp, r.ReconsumeTimes, r.PreparedTransactionOffset = m.BornTimestamp, m.ReconsumeTimes, m.PreparedTransactionOffset
+	r.BornHost = m.BornHost
+	r.StoreHost = m.StoreHost
+	r.Body, r.BodyCRC = m.Body, message.CRC(m.Body)
+	return appendTexts(r.appendHead(b, size), magic, m.Topic, m.Properties), nil
 }
 
 // CheckSize returns the error that [AppendMessage] would return for a message larger than maxMessageSize.
 func CheckSize(m *message.Message, d *dialect.Dialect, maxMessageSize int32) error {
-	_, size := recordOf(m, d)
+	_, size := layoutOf(m, d)
 	return checkSize(m, size, d, maxMessageSize)
 }
 
-// recordOf returns the message's record without topic, properties and CRC, and the full record's size in bytes.
-func recordOf(m *message.Message, d *dialect.Dialect) (r Record, size int) {
-	r = Record{
-		Magic: MagicV1, QueueID: m.QueueID, Flag: m.Flag, BornTimestamp: m.BornTimestamp, BornHost: m.BornHost,
-		StoreHost: m.StoreHost, ReconsumeTimes: m.ReconsumeTimes, PreparedTransactionOffset: m.PreparedTransactionOffset,
-		Body:    m.Body,
-		SysFlag: m.SysFlag &^ (message.FlagBornHostIPv6 | message.FlagStoreHostIPv6),
+// layoutOf returns the magic of the message's record, and its size in bytes.
+func layoutOf(m *message.Message, d *dialect.Dialect) (magic uint32, size int) {
+	magic, topicWidth := MagicV1, 1
+	if len(m.Topic) > math.MaxInt8 && d.WritesV2 {
+		magic, topicWidth = MagicV2, 2
 	}
+	return magic, minSize(topicWidth, m.BornHost.Is6(), m.StoreHost.Is6()) + len(m.Body) + len(m.Topic) + len(m.Properties)
+}
+
+// sysFlagOf returns the message's system flag, with the IPv6 bits set from its hosts.
+func sysFlagOf(m *message.Message) message.SysFlag {
+	flag := m.SysFlag &^ (message.FlagBornHostIPv6 | message.FlagStoreHostIPv6)
 	if m.BornHost.Is6() {
-		r.SysFlag |= message.FlagBornHostIPv6
+		flag |= message.FlagBornHostIPv6
 	}
 	if m.StoreHost.Is6() {
-		r.SysFlag |= message.FlagStoreHostIPv6
+		flag |= message.FlagStoreHostIPv6
 	}
-	if len(m.Topic) > math.MaxInt8 && d.WritesV2 {
-		r.Magic = MagicV2
-	}
-	return r, r.EncodedSize() + len(m.Topic) + len(m.Properties) // two strings, which a Record cannot hold without a copy
+	return flag
 }
 
 // checkFormat checks the limits of the record's format.

@@ -130,7 +130,7 @@ func (g *group) Wait(ctx context.Context, upTo int64, timeout time.Duration) err
 	}
 }
 
-// leave removes a waiter that gave up. A result that writeErr in the meantime takes precedence.
+// leave removes a waiter that gave up. A result that arrived in the meantime takes precedence.
 func (g *group) leave(w *waiter, why error) error {
 	g.mu.Lock()
 	if i := slices.Index(g.waiting, w); i >= 0 {
