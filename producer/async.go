@@ -68,7 +68,7 @@ func (p *Producer) startAsync(ctx context.Context, m *message.Message, r *prepar
 	if ctx.Done() != nil {
 		s.unwatch = context.AfterFunc(ctx, func() { s.rpc.Abort(ctx.Err()) })
 	}
-	if p.client.Cached(r.topic) == nil || !s.try(true) {
+	if route := p.client.Cached(r.topic); route == nil || len(route.Write) == 0 || !s.try(true) {
 		p.work.Go(func() { s.try(false) }) // the caller must not block
 	}
 	return nil

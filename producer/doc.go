@@ -28,6 +28,9 @@
 // same unique id. A send that returns a [Result] was stored, but a status other than [OK] means that it may not survive a
 // broker crash. A [*SendError] lists the tries and wraps a sentinel error or a [*BrokerError].
 //
+// When a broker with slaves loses its master, the producer watches the name servers for a successor for ten seconds.
+// During that time, a send that has no other broker waits within its budget.
+//
 // Every wait is bounded. [ErrTooManyRequests] means that too many sends are in flight: slow down, batch, or raise the
 // limit.
 //

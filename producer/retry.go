@@ -59,7 +59,23 @@ func (s *send) address(broker string) (string, error) {
 	if _, lookErr := s.p.client.Refresh(ctx, s.prepared.topic); lookErr != nil {
 		return "", err
 	}
+	if !s.hasOther() {
+		s.awaitElection(func() bool {
+			_, err := s.p.client.Master(broker)
+			return err == nil
+		})
+	}
 	return s.p.client.Master(broker)
+}
+
+// awaitElection waits until elected returns true, and reports whether it did. It waits only if the send may block and a
+// broker of the topic has just lost its master.
+func (s *send) awaitElection(elected func() bool) bool {
+	r := s.p.client.Cached(s.prepared.topic)
+	if s.quick || s.mode == Oneway || r == nil || !client.LacksMaster(r) {
+		return false
+	}
+	return client.AwaitElection(&s.budget, s.p.client, elected)
 }
 
 // lookUpContext limits a route lookup after a failure, so that hung name servers leave time for another try.

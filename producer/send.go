@@ -255,7 +255,7 @@ func (s *send) choose(ctx context.Context) (Queue, error) {
 			return Queue{}, fmt.Errorf("%w: queue %v does not belong to topic %s", ErrSelector, q, topic)
 		}
 		if _, err := p.client.Master(q.BrokerName); err != nil {
-			if _, err := p.route(ctx, topic); err != nil {
+			if _, err := s.route(ctx); err != nil {
 				return Queue{}, err
 			}
 		}
@@ -264,7 +264,7 @@ func (s *send) choose(ctx context.Context) (Queue, error) {
 	if s.target.selector != nil && s.tries > 0 {
 		return s.queueFor, nil
 	}
-	r, err := p.route(ctx, topic)
+	r, err := s.route(ctx)
 	if err != nil {
 		return Queue{}, err
 	}
@@ -289,6 +289,16 @@ func (p *Producer) withoutNamespace(queues []Queue) []Queue {
 	return queues
 }
 
+// route returns the route of the send's topic. If no queue is writable during an election, it waits for the new master.
+func (s *send) route(ctx context.Context) (*client.Route, error) {
+	p, topic := s.p, s.prepared.topic
+	r, err := p.route(ctx, topic)
+	if err != nil && s.awaitElection(func() bool { return len(p.client.Cached(topic).Write) > 0 }) {
+		return p.route(ctx, topic)
+	}
+	return r, err
+}
+
 // route returns a topic's route, which has at least one writable queue.
 func (p *Producer) route(ctx context.Context, topic string) (*client.Route, error) {
 	r := p.client.Cached(topic)
@@ -311,6 +321,7 @@ func (s *send) evaluateTry(addr string, resp *remoting.Command, err error, took 
 	if err != nil {
 		if isNetwork(err) {
 			p.noteFailure(s.last, err, took)
+			client.Suspect(p.client, addr)
 		}
 		return Result{}, err, s.brokerMoved(addr, err) || s.mayRepeat(err)
 	}

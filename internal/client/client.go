@@ -46,6 +46,7 @@ type Client struct {
 	beat       chan struct{} // holds one token: send heartbeats now
 	refreshNow chan struct{} // holds one token: refresh the routes now
 	lostAt     atomic.Int64  // when a broker connection was last lost, Unix nanoseconds
+	electionAt atomic.Int64  // when a master with slaves last failed, Unix nanoseconds
 	startOnce  sync.Once     // starts the loops
 
 	routes  routes

@@ -241,6 +241,9 @@ func (c *Client) lookUp(topic string) (*Route, error) {
 		return before, nil
 	}
 	c.opts.Logger.Info("route changed", "topic", topic, "write", len(r.Write), "read", len(r.Read))
+	if LacksMaster(r) {
+		c.expectElection()
+	}
 	c.storeRoute(topic, r)
 	if before != nil && !slices.Equal(before.Read, r.Read) {
 		for _, k := range c.groups().consumers {
@@ -261,14 +264,13 @@ const (
 func (c *Client) refreshLoop() {
 	timer := time.NewTimer(c.opts.RouteEvery)
 	defer timer.Stop()
-	soon := min(lostEvery, c.opts.RouteEvery)
 	var last time.Time
 	for {
 		select {
 		case <-timer.C:
 		case <-c.refreshNow:
-			if since := time.Since(last); since < soon {
-				timer.Reset(soon - since)
+			if wait := c.refreshPause() - time.Since(last); wait > 0 {
+				timer.Reset(wait)
 				continue
 			}
 		case <-c.ctx.Done():
@@ -276,8 +278,8 @@ func (c *Client) refreshLoop() {
 		}
 		c.refreshAll()
 		last = time.Now()
-		if last.UnixNano()-c.lostAt.Load() < int64(lostFor) {
-			timer.Reset(soon)
+		if c.expectsElection() || last.UnixNano()-c.lostAt.Load() < int64(lostFor) {
+			timer.Reset(c.refreshPause())
 		} else {
 			timer.Reset(c.opts.RouteEvery)
 		}
