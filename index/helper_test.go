@@ -179,6 +179,7 @@ type faulty struct {
 	mappedfile.FS
 	allocate, sync, syncDir error // what the next calls give; nil: they work
 	dirSyncs                atomic.Int32
+	duringSync              func() // may be nil
 }
 
 func (f *faulty) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
@@ -223,6 +224,9 @@ type faultyMapping struct {
 }
 
 func (m *faultyMapping) SyncRange(off, n int) error {
+	if m.fs.duringSync != nil {
+		m.fs.duringSync()
+	}
 	if m.fs.sync != nil {
 		return m.fs.sync
 	}

@@ -286,6 +286,24 @@ func TestBlocksAreReservedInFilesThatLieThere(t *testing.T) {
 	require.Empty(t, fsys.Unreserved())
 }
 
+// A sync that chased later puts would keep a busy store from ever writing a checkpoint.
+func TestASyncEndsWhilePutsGoOn(t *testing.T) {
+	fsys := &faulty{FS: memfs.New()}
+	x := open(t, fsys, index.Shape{Slots: 16, Entries: 1000}, nil)
+	put(t, x, 1, start, "a")
+	ranges := int64(0)
+	fsys.duringSync = func() {
+		if ranges++; ranges < 100 {
+			put(t, x, 1+ranges, start, "b")
+		}
+	}
+	require.NoError(t, x.Sync())
+	require.EqualValues(t, 2, ranges, "entries and slots")
+	require.NoError(t, x.Sync())
+	require.EqualValues(t, 4, ranges, "the next sync covers the later puts")
+	fsys.duringSync = nil
+}
+
 // A failed sync is final for writing, and reading continues.
 func TestFailedSyncIsFinal(t *testing.T) {
 	for _, tt := range []struct {

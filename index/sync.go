@@ -16,11 +16,7 @@ func (x *Index) Sync() error {
 	if err := x.beforeSync(); err != nil || x.opts.ReadOnly {
 		return err
 	}
-	for {
-		job, ok := x.nextSync()
-		if !ok {
-			return nil
-		}
+	for _, job := range x.syncJobs() {
 		err := job.run()
 		x.mu.Lock()
 		if err == nil {
@@ -33,6 +29,7 @@ func (x *Index) Sync() error {
 			return err
 		}
 	}
+	return nil
 }
 
 // beforeSync returns the reason why nothing can be synced. Like 5.x at a clean stop, it also sets the index count of a last
@@ -75,18 +72,18 @@ type syncJob struct {
 	full     bool  // nothing will be written to the file any more
 }
 
-// nextSync returns the work for the oldest file that needs a sync.
-func (x *Index) nextSync() (syncJob, bool) {
+// syncJobs returns the work for all files that need a sync, oldest first. Later puts are left to the next sync.
+func (x *Index) syncJobs() (jobs []syncJob) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, f := range x.files {
 		job := syncJob{f, f.dirtyFrom, f.dirtyTo, f.dirty, f.full()}
 		if f.damaged == nil && (job.written || job.full && !f.durable) {
 			f.dirty, f.dirtyFrom, f.dirtyTo = false, 0, 0
-			return job, true
+			jobs = append(jobs, job)
 		}
 	}
-	return syncJob{}, false
+	return jobs
 }
 
 // run syncs entries before the slots that point at them. It syncs a full file as a whole, because an earlier process may
