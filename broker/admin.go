@@ -110,6 +110,11 @@ func toolOperation(code int32) operation {
 	return nil
 }
 
+// wantsV5Fields reports whether a response should have the fields that 5.x added, because the store or the tool is of 5.x.
+func (b *Broker) wantsV5Fields(req *remoting.Command) bool {
+	return b.rules.ReportsAsV5 || req.Version >= remoting.Version500
+}
+
 // audit logs what an administrator changed.
 func (b *Broker) audit(c *remoting.Conn, req *remoting.Command, what string, args ...any) {
 	args = append([]any{"code", req.Code, "peer", c.RemoteAddr(), "accessKey", req.Fields.Get(remoting.FieldAccessKey)}, args...)

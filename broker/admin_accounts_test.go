@@ -40,7 +40,7 @@ func TestAdministratorsEditAccountsAndPolicies(t *testing.T) {
 		admin(ok, remoting.CreateUser, `{"password":"12345678"}`, "username", "app")
 		admin(no, remoting.CreateUser, `{"password":"other"}`, "username", "app")
 		admin(no, remoting.UpdateUser, `{"userStatus":"disable"}`, "username", "app")
-		require.JSONEq(t, `[{"username":"app","userType":"Normal","userStatus":"enable"}]`, admin(ok, remoting.ListUsers, "", "filter", "pp"))
+		require.JSONEq(t, `[{"username":"app","password":"12345678","userType":"Normal","userStatus":"enable"}]`, admin(ok, remoting.ListUsers, "", "filter", "pp"))
 		require.Contains(t, admin(ok, remoting.GetUser, "", "username", "app"), `"password":"12345678"`)
 		policy := func(resource, decision, more string) string {
 			return fmt.Sprintf(`{"subject":"User:app","policies":[{"entries":[{"resource":%q,"actions":["Pub"],"decision":%q%s}]}]}`, resource, decision, more)

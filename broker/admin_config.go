@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/properties"
@@ -75,6 +76,10 @@ func (b *Broker) getConfig(_ context.Context, _ *remoting.Conn, req *remoting.Co
 	v := b.topics.version()
 	version := route.DataVersion{Timestamp: v.Timestamp, Counter: v.Counter}
 	resp.Fields.Set("version", string(version.AppendJSON(nil, false)))
-	resp.Body = []byte(properties.Print(b.effectiveOptions(), remoteSettings()))
+	listed := remoteSettings()
+	if b.rules.ReportsAsV5 && req.Version >= remoting.Version500 { // 5.x has no filter servers, but 4.x tools require the key
+		listed = slices.DeleteFunc(listed, func(s setting) bool { return s.Name == "filterServerNums" })
+	}
+	resp.Body = []byte(properties.Print(b.effectiveOptions(), listed))
 	return resp, nil
 }

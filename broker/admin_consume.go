@@ -12,16 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// topicsOf returns the topics for which a group has stored offsets.
-func (b *Broker) topicsOf(group string) (topics []string) {
-	for _, p := range b.store.ConsumerOffsets() {
-		if p.Group == group && !slices.Contains(topics, p.Topic) {
-			topics = append(topics, p.Topic)
-		}
-	}
-	return topics
-}
-
 // subscribes reports whether a group subscribes to a topic. It returns true if the subscriptions are unknown.
 func (b *Broker) subscribes(group, topic string) bool {
 	b.clients.mu.RLock()
@@ -45,7 +35,7 @@ func (b *Broker) consumeStats(ctx context.Context, _ *remoting.Conn, req *remoti
 		slices.Sort(list)
 		topics = slices.Compact(list)
 	} else if strings.TrimSpace(topic) == "" {
-		topics = b.topicsOf(group)
+		topics = b.store.ConsumedTopics(group)
 	}
 	var queues []queueName
 	var states []consumeState
@@ -101,12 +91,7 @@ func (b *Broker) groupsOfTopic(_ context.Context, _ *remoting.Conn, req *remotin
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	var groups []string
-	for _, p := range b.store.ConsumerOffsets() {
-		if p.Topic == topic && p.Group != rocketstore.TransactionGroup {
-			groups = append(groups, p.Group)
-		}
-	}
+	groups := slices.DeleteFunc(b.store.ConsumerGroups(topic), func(g string) bool { return g == rocketstore.TransactionGroup })
 	b.clients.mu.RLock()
 	for name, g := range b.clients.consumers {
 		if g.subscriptions[topic] != nil {
@@ -194,7 +179,7 @@ func (b *Broker) topicsOfGroup(_ context.Context, _ *remoting.Conn, req *remotin
 	}
 	o := fastjson.OpenObject(nil)
 	o.Text("brokerAddr", b.advertisedAddr())
-	o.B = fastjson.AppendArray(o.Key("topicList"), b.topicsOf(group), fastjson.AppendString)
+	o.B = fastjson.AppendArray(o.Key("topicList"), b.store.ConsumedTopics(group), fastjson.AppendString)
 	return withBody(req, o.Close())
 }
 
@@ -207,16 +192,18 @@ func (b *Broker) correctionOffsets(ctx context.Context, _ *remoting.Conn, req *r
 		return nil, err
 	}
 	lowest := map[int32]int64{}
-	for _, p := range b.store.ConsumerOffsets() {
-		if p.Topic != topic || slices.Contains(ignored, p.Group) {
+	for _, group := range b.store.ConsumerGroups(topic) {
+		if slices.Contains(ignored, group) {
 			continue
 		}
-		first, _, err := b.bounds(ctx, topic, p.QueueID)
-		if err != nil {
-			return nil, err
-		}
-		if low, ok := lowest[p.QueueID]; p.Offset >= first && (!ok || p.Offset < low) {
-			lowest[p.QueueID] = p.Offset
+		for id, offset := range b.store.GroupOffsets(topic, group) {
+			first, _, err := b.bounds(ctx, topic, id)
+			if err != nil {
+				return nil, err
+			}
+			if low, ok := lowest[id]; offset >= first && (!ok || offset < low) {
+				lowest[id] = offset
+			}
 		}
 	}
 	for id, low := range lowest {

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -39,6 +40,18 @@ func readGroup(r *fastjson.Reader) *config.Group {
 			g.ConsumeTimeoutMinutes = r.Int32()
 		case "groupSysFlag":
 			g.SysFlag = r.Int32()
+		case "groupRetryPolicy":
+			if !r.Null() {
+				if err := g.RetryPolicy.UnmarshalJSON([]byte(r.Raw())); err != nil {
+					r.Fail(err)
+				}
+			}
+		case "attributes":
+			r.Object(func(name string) {
+				if strings.HasPrefix(name, "+") || strings.HasPrefix(name, "-") { // without a sign, a tool sends back what it read
+					r.Fail(fmt.Errorf("unsupported group attribute %.80s: RocketMQ 5.3 defines none", name))
+				}
+			})
 		case "brokerId":
 			g.BrokerID = r.Int64()
 		case "whichBrokerWhenConsumeSlowly":
@@ -122,12 +135,27 @@ func (b *Broker) allGroups(_ context.Context, _ *remoting.Conn, req *remoting.Co
 	defer b.groups.mu.RUnlock()
 	o := fastjson.OpenObject(nil)
 	o.B = appendVersion(o.Key("dataVersion"), b.groups.header.Version)
+	if b.groups.forbidden.Len() > 0 {
+		o.B = appendForbidden(o.Key("forbiddenTable"), b.groups.forbidden)
+	}
 	table := fastjson.OpenObject(o.Key("subscriptionGroupTable"))
 	for name, g := range b.groups.entries.All() {
 		table.B = appendGroup(table.Key(name), name, g)
 	}
 	o.B = table.Close()
 	return withBody(req, o.Close())
+}
+
+func appendForbidden(text []byte, forbidden *config.Map[string, *config.Map[string, int32]]) []byte {
+	o := fastjson.OpenObject(text)
+	for group, topics := range forbidden.All() {
+		v := fastjson.OpenObject(o.Key(group))
+		for topic, bits := range topics.All() {
+			v.Int(topic, int64(bits))
+		}
+		o.B = v.Close()
+	}
+	return o.Close()
 }
 
 // groupConfig serves 352. As in RocketMQ, it creates a missing group if automatic creation is on.
@@ -148,6 +176,13 @@ func (b *Broker) groupConfig(_ context.Context, _ *remoting.Conn, req *remoting.
 
 func appendGroup(text []byte, name string, g *config.Group) []byte {
 	v := fastjson.OpenObject(text)
+	if g.Attributes.Len() > 0 {
+		attributes := fastjson.OpenObject(v.Key("attributes"))
+		for key, value := range g.Attributes.All() {
+			attributes.Text(key, value)
+		}
+		v.B = attributes.Close()
+	}
 	v.Int("brokerId", g.BrokerID)
 	v.Bool("consumeBroadcastEnable", g.ConsumeBroadcastEnable)
 	v.Bool("consumeEnable", g.ConsumeEnable)
@@ -155,6 +190,9 @@ func appendGroup(text []byte, name string, g *config.Group) []byte {
 	v.Bool("consumeMessageOrderly", g.ConsumeMessageOrderly)
 	v.Int("consumeTimeoutMinute", int64(g.ConsumeTimeoutMinutes))
 	v.Text("groupName", name)
+	if !g.RetryPolicy.IsZero() {
+		v.B = g.RetryPolicy.AppendJSON(v.Key("groupRetryPolicy"))
+	}
 	v.Int("groupSysFlag", int64(g.SysFlag))
 	v.Bool("notifyConsumerIdsChangedEnable", g.NotifyConsumerIDsChanged)
 	v.Int("retryMaxTimes", int64(g.RetryMaxTimes))

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
@@ -140,9 +142,13 @@ func (b *Broker) cloneOffsets(_ context.Context, c *remoting.Conn, req *remoting
 		return req.Refuse(remoting.SystemError, "destGroup %q is not a valid group name", to), nil
 	}
 	cloned := 0
-	for _, p := range b.store.ConsumerOffsets() {
-		if _, known := b.topics.get(p.Topic); known && p.Group == from && (topic == "" || topic == p.Topic) {
-			b.store.SetConsumerOffset(p.Topic, to, p.QueueID, p.Offset)
+	for _, name := range b.store.ConsumedTopics(from) {
+		if topic != "" && topic != name || b.topics.lacks(name) {
+			continue
+		}
+		offsets := b.store.GroupOffsets(name, from)
+		for _, id := range slices.Sorted(maps.Keys(offsets)) {
+			b.store.SetConsumerOffset(name, to, id, offsets[id])
 			cloned++
 		}
 	}

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"path/filepath"
 	"strconv"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // runtimeInfo serves 28, with the keys that mqadmin, the dashboard and the Prometheus exporter parse.
@@ -17,9 +20,9 @@ func (b *Broker) runtimeInfo(_ context.Context, _ *remoting.Conn, req *remoting.
 	m, s := b.meter.read(), b.Stats()
 	unsynced, undispatched := b.store.Backlog()
 	disk, _ := b.store.DiskSpace() // zeros where the system does not report it: the exporter requires the keys
-	ratio := strconv.FormatFloat(disk.Ratio(), 'f', 4, 64)
+	ratio := diskRatioText(disk)
 	table := map[string]string{
-		"runtime":                  fmt.Sprintf("[ %s ]", time.Since(b.began).Round(time.Second)),
+		"runtime":                  uptimeText(time.Since(b.began)),
 		"brokerActive":             strconv.FormatBool(b.opts.ID == 0),
 		"brokerVersionDesc":        "V4_9_7",
 		"putTps":                   m.put.rates(),
@@ -29,7 +32,7 @@ func (b *Broker) runtimeInfo(_ context.Context, _ *remoting.Conn, req *remoting.
 		"getMissTps":               m.missed.rates(),
 		"getTotalTps":              m.reads.rates(),
 		"putMessageDistributeTime": b.counters.putClasses.String(),
-		"putMessageAverageSize":    string(appendDouble(nil, float64(s.SentBytes)/float64(max(s.Sent, 1)))),
+		"putMessageAverageSize":    string(appendDouble(nil, float64(b.flows.whole.bytes.Load())/float64(max(s.Sent, 1)))),
 		"putLatency99":             fmt.Sprintf("%.2f", s.Puts.Percentile(0.99).Seconds()*1000),
 		"putLatency999":            fmt.Sprintf("%.2f", s.Puts.Percentile(0.999).Seconds()*1000),
 		"remainHowManyDataToFlush": byteSize(unsynced),
@@ -41,6 +44,13 @@ func (b *Broker) runtimeInfo(_ context.Context, _ *remoting.Conn, req *remoting.
 	for name, n := range b.runtimeNumbers(&m, &s) {
 		table[name] = strconv.FormatInt(n, 10)
 	}
+	if b.rules.ReportsAsV5 {
+		table["brokerVersion"], table["brokerVersionDesc"] = strconv.Itoa(int(remoting.Version533)), "V5_3_3"
+	}
+	if b.wantsV5Fields(req) {
+		addV5Keys(table)
+	}
+	b.addDiskRatios(table)
 	for level, offset := range b.store.DelayOffsets() {
 		table[fmt.Sprintf("scheduleMessageOffset_%d", level)] = fmt.Sprintf("%d,%d", offset, b.scheduled(level))
 	}
@@ -60,7 +70,7 @@ func (b *Broker) runtimeNumbers(m *meterReadings, s *Stats) map[string]int64 {
 		"msgGetTotalTodayNow":         m.got.now,
 		"putMessageTimesTotal":        s.Sent,
 		"putMessageFailedTimes":       s.SendsRefused,
-		"putMessageSizeTotal":         s.SentBytes,
+		"putMessageSizeTotal":         b.flows.whole.bytes.Load(),
 		"putMessageEntireTimeMax":     b.counters.longestPut.millis.Load(),
 		"getMessageEntireTimeMax":     b.counters.longestGet.millis.Load(),
 		"sendThreadPoolQueueSize":     s.Sends,
@@ -82,8 +92,55 @@ func (b *Broker) runtimeNumbers(m *meterReadings, s *Stats) map[string]int64 {
 		"pullThreadPoolQueueHeadWaitTimeMills":  0,
 		"queryThreadPoolQueueHeadWaitTimeMills": 0,
 		"pageCacheLockTimeMills":                0,
+		"EndTransactionQueueSize":               0,
+		"EndTransactionThreadPoolQueueCapacity": 0,
 		"dispatchMaxBuffer":                     0,
 	}
+}
+
+// addV5Keys adds what a 5.x broker reports with idle thread pools and without a timer.
+func addV5Keys(table map[string]string) {
+	for _, pool := range []string{"ack", "litePull"} {
+		for _, measure := range []string{"Size", "Capacity", "HeadWaitTimeMills"} {
+			table[pool+"ThreadPoolQueue"+measure] = "0"
+		}
+	}
+	table["timerReadBehind"], table["timerOffsetBehind"], table["timerCongestNum"] = "0", "0", "0"
+	table["timerEnqueueTps"], table["timerDequeueTps"] = "0.0", "0.0"
+}
+
+// addDiskRatios adds the use of the queues' disk and of each log directory's disk, where it can be measured.
+func (b *Broker) addDiskRatios(table map[string]string) {
+	if b.opts.Store.FS != nil {
+		return
+	}
+	dirs := map[string]string{"consumeQueueDiskRatio": filepath.Join(b.opts.Dir, recovery.QueueDir)}
+	logDirs := b.opts.Store.LogDirs
+	if len(logDirs) == 0 {
+		logDirs = []string{filepath.Join(b.opts.Dir, logFolder)}
+	}
+	for _, dir := range logDirs {
+		dirs["commitLogDiskRatio_"+dir] = dir
+	}
+	for key, dir := range dirs {
+		var disk mappedfile.Usage
+		err := withDir(nil, dir, func(fsys mappedfile.FS) (err error) {
+			disk, err = mappedfile.DiskUsage(fsys)
+			return err
+		})
+		if err == nil {
+			table[key] = diskRatioText(disk)
+		}
+	}
+}
+
+func diskRatioText(disk mappedfile.Usage) string {
+	return strconv.FormatFloat(disk.Ratio(), 'f', 4, 64)
+}
+
+func uptimeText(d time.Duration) string {
+	s := int64(d.Seconds())
+	return fmt.Sprintf("[ %d days, %d hours, %d minutes, %d seconds ]", s/86400, s/3600%24, s/60%60, s%60)
 }
 
 // byteSize formats a size as the exporter parses it: "512 B", "1.5 GiB".

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,24 +82,17 @@ func appendDouble(text []byte, v float64) []byte {
 // brokerConsumeStats serves 317. It reports the progress of all groups, optionally for ordered topics only.
 func (b *Broker) brokerConsumeStats(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	ordered := req.Fields.Reader().OptBool("isOrder")
-	topics := map[string]map[string]bool{} // by group
-	for _, p := range b.store.ConsumerOffsets() {
-		if topics[p.Group] == nil {
-			topics[p.Group] = map[string]bool{}
-		}
-		topics[p.Group][p.Topic] = true
-	}
 	o := fastjson.OpenObject(nil)
 	o.Text("brokerAddr", b.advertisedAddr())
 	list := append(o.Key("consumeStatsList"), '[')
-	behind := int64(0)
+	var behind, inFlight int64
 	for i, group := range b.groups.names() {
 		if i > 0 {
 			list = append(list, ',')
 		}
 		g := fastjson.OpenObject(list)
 		stats := append(g.Key(group), '[')
-		for _, name := range slices.Sorted(maps.Keys(topics[group])) {
+		for _, name := range b.store.ConsumedTopics(group) {
 			t, known := b.topics.get(name)
 			if !known || ordered && !t.order || !b.subscribes(group, name) {
 				continue
@@ -111,6 +103,7 @@ func (b *Broker) brokerConsumeStats(ctx context.Context, _ *remoting.Conn, req *
 			}
 			for _, s := range states {
 				behind += s.end - s.offset
+				inFlight += s.pulled - s.offset
 			}
 			if stats[len(stats)-1] != '[' {
 				stats = append(stats, ',')
@@ -122,5 +115,8 @@ func (b *Broker) brokerConsumeStats(ctx context.Context, _ *remoting.Conn, req *
 	}
 	o.B = append(list, ']')
 	o.Int("totalDiff", behind)
+	if b.wantsV5Fields(req) {
+		o.Int("totalInflightDiff", inFlight)
+	}
 	return withBody(req, o.Close())
 }

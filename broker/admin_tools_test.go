@@ -103,7 +103,7 @@ func TestRuntimeInfoHasWhatTheExporterParses(t *testing.T) {
 		require.NoError(t, err)
 		for key, pattern := range map[string]string{
 			"getFoundTps": `^0.10 `, "getTransferredTps": `^0.20 `, "getMissTps": `^0.30 `, "getTotalTps": `^0.40 `,
-			"brokerActive": `^true$`, "putMessageAverageSize": `^1.5$`, "remainHowManyDataToFlush": `^0 B$`,
+			"brokerActive": `^true$`, "putMessageAverageSize": `^115.5$`, "remainHowManyDataToFlush": `^0 B$`,
 			"putMessageDistributeTime": `^\[<=0ms\]:2 (\[\S+\]:0 ){12}$`, "commitLogDiskRatio": `^[01]\.\d+$`,
 			"commitLogDirCapacity": `^Total : [\d.]+ (.i)?B, Free : [\d.]+ (.i)?B\.$`, "dispatchMaxBuffer": `^0$`,
 			"getMessageEntireTimeMax": `^\d+$`, "putMessageEntireTimeMax": `^\d+$`, "queryThreadPoolQueueCapacity": `^0$`,
@@ -204,6 +204,7 @@ func TestAGroupCanBeForbiddenToReadATopic(t *testing.T) {
 		w.start()
 		p := w.peer()
 		require.Contains(t, p.call(remoting.Success, remoting.UpdateGroupForbidden, "group", "CG", "topic", "T"), `"readable":false`)
+		require.Contains(t, p.body(remoting.GetAllSubscriptionGroups), `"forbiddenTable":{"CG":{"T":4}}`)
 		require.Equal(t, remoting.NoPermission, p.pull(pulling{topic: "T"}).Code)
 		require.Equal(t, remoting.Success, p.pull(pulling{topic: "T", group: "Other"}).Code)
 		p.call(remoting.Success, remoting.UpdateGroupForbidden, "group", "CG", "topic", "T", "readable", "true")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
@@ -55,9 +56,9 @@ func (b *Broker) saveTopics(c *remoting.Conn, req *remoting.Command, list ...rou
 	for _, t := range list {
 		switch read, write := t.ReadQueueNums, t.WriteQueueNums; {
 		case !message.ValidTopic(t.Name) || len(t.Name) > maxTopicLength:
-			return req.Refuse(remoting.SystemError, "The specified topic %q is invalid: want 1 to %d letters, digits and %%, |, - or _", t.Name, maxTopicLength), nil
+			return req.Refuse(b.invalidParameter(), "The specified topic %q is invalid: want 1 to %d letters, digits and %%, |, - or _", t.Name, maxTopicLength), nil
 		case b.isSystemTopic(t.Name):
-			return req.Refuse(remoting.SystemError, "The topic[%s] is conflict with system topic.", t.Name), nil
+			return req.Refuse(b.invalidParameter(), "The topic[%s] is conflict with system topic.", t.Name), nil
 		case min(read, write) < 0, max(read, write) > maxQueues, t.Perm&^(permRead|permWrite|permInherit) != 0:
 			return req.Refuse(remoting.SystemError, "topic %s: %d read and %d write queues, perm %d: want 0 to %d queues and perm 0 to 7",
 				t.Name, read, write, t.Perm, maxQueues), nil
@@ -97,7 +98,7 @@ func (b *Broker) deleteTopic(_ context.Context, c *remoting.Conn, req *remoting.
 		return nil, err
 	}
 	if b.isSystemTopic(name) || name == "" {
-		return req.Refuse(remoting.SystemError, "The topic[%s] is conflict with system topic.", name), nil
+		return req.Refuse(b.invalidParameter(), "The topic[%s] is conflict with system topic.", name), nil
 	}
 	was, err := b.topics.remove(name)
 	if err != nil {
@@ -121,14 +122,15 @@ func (b *Broker) allTopics(_ context.Context, _ *remoting.Conn, req *remoting.Co
 	return withBody(req, body)
 }
 
-// systemTopicList serves 305.
+// systemTopicList serves 305. It also lists reserved topics that do not exist yet.
 func (b *Broker) systemTopicList(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	var list []string
+	list := []string{systopic.AutoCreate, systopic.Schedule, systopic.Half, systopic.Op, systopic.GiveUp, systopic.Trace}
 	for _, t := range systemTopics(&b.opts, b.rules) {
 		list = append(list, t.Name)
 	}
+	slices.Sort(list)
 	o := fastjson.OpenObject(nil)
-	o.B = fastjson.AppendArray(o.Key("topicList"), list, fastjson.AppendString)
+	o.B = fastjson.AppendArray(o.Key("topicList"), slices.Compact(list), fastjson.AppendString)
 	return withBody(req, o.Close())
 }
 
@@ -144,8 +146,12 @@ func (b *Broker) topicStats(ctx context.Context, _ *remoting.Conn, req *remoting
 		return req.Refuse(remoting.TopicNotExist, "topic[%s] not exist", name), nil
 	}
 	type state struct{ first, end, changed int64 }
-	queues, states := make([]queueName, t.writeQueues), make([]state, t.writeQueues)
-	for id := range t.writeQueues {
+	n := t.writeQueues
+	if b.rules.ReportsAsV5 {
+		n = max(n, t.readQueues)
+	}
+	queues, states := make([]queueName, n), make([]state, n)
+	for id := range n {
 		first, end, err := b.bounds(ctx, name, id)
 		if err != nil {
 			return nil, err
@@ -161,6 +167,9 @@ func (b *Broker) topicStats(ctx context.Context, _ *remoting.Conn, req *remoting
 		v.Int("minOffset", s.first)
 		return v.Close()
 	})
+	if b.wantsV5Fields(req) {
+		o.B = appendDouble(o.Key("topicPutTps"), b.flows.perSecond(name, ""))
+	}
 	return withBody(req, o.Close())
 }
 

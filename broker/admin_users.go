@@ -64,16 +64,15 @@ func (b *Broker) saveUser(_ context.Context, c *remoting.Conn, req *remoting.Com
 	})
 }
 
-// listUsers serves 3004 and 3005. Only 3004 includes the password, which the dashboard and the proxy need for logins.
+// listUsers serves 3004 and 3005. Both include passwords, which the dashboard, the proxy and copyUser need.
 func (b *Broker) listUsers(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	users := []userInfo{}
 	for _, a := range b.currentRules().plain().Accounts {
-		u := userInfo{Username: a.AccessKey, UserType: "Normal", UserStatus: "enable"}
+		u := userInfo{Username: a.AccessKey, Password: a.SecretKey, UserType: "Normal", UserStatus: "enable"}
 		if a.Admin {
 			u.UserType = "Super"
 		}
 		if req.Code == remoting.GetUser && u.Username == req.Fields.Get("username") {
-			u.Password = a.SecretKey
 			return withJSON(req, u)
 		}
 		if strings.Contains(u.Username, req.Fields.Get("filter")) {

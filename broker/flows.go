@@ -159,7 +159,7 @@ func (s *flows) pullOffset(group string, q queueName) int64 {
 	return f.pullOffsets[q.id]
 }
 
-// perSecond returns a group's pull rate on a topic over the last minute.
+// perSecond returns a group's pull rate on a topic over the last minute. For group "", it returns the send rate.
 func (s *flows) perSecond(topic, group string) float64 {
 	f := s.ofGroup(topic, group)
 	if f == nil {

@@ -66,6 +66,9 @@ func (g *groups) find(name string, create bool) (group, bool, error) {
 
 // create creates the missing groups that have valid names.
 func (g *groups) create(names []string) error {
+	if !slices.ContainsFunc(names, g.lacks) {
+		return nil
+	}
 	_, err := g.update(func() (changed bool) {
 		for _, name := range names {
 			if validGroup(name) {
@@ -88,6 +91,9 @@ func (g *groups) put(list []*config.Group) error {
 			e.RetryQueues, e.RetryMaxTimes, e.BrokerID = c.RetryQueues, c.RetryMaxTimes, c.BrokerID
 			e.WhichBrokerWhenConsumeSlowly, e.NotifyConsumerIDsChanged = c.WhichBrokerWhenConsumeSlowly, c.NotifyConsumerIDsChanged
 			e.ConsumeMessageOrderly, e.ConsumeTimeoutMinutes, e.SysFlag = c.ConsumeMessageOrderly, c.ConsumeTimeoutMinutes, c.SysFlag
+			if !c.RetryPolicy.IsZero() {
+				e.RetryPolicy = c.RetryPolicy
+			}
 		}
 		return true
 	})

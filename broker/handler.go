@@ -135,6 +135,14 @@ func (b *Broker) serveOrDisconnect(ctx context.Context, c *remoting.Conn, req *r
 	return resp
 }
 
+// invalidParameter returns the response code for an invalid topic name or queue id.
+func (b *Broker) invalidParameter() int32 {
+	if b.rules.HasInvalidParameter {
+		return remoting.InvalidParameter
+	}
+	return remoting.SystemError
+}
+
 // refusal is an error with a response code.
 type refusal struct {
 	code int32

@@ -81,7 +81,7 @@ func (b *Broker) sendChecked(ctx context.Context, c *remoting.Conn, req *remotin
 		return nil, err
 	}
 	if s.queueID >= max(t.writeQueues, t.readQueues) {
-		return nil, refused(remoting.SystemError, "request queueId[%d] is illegal, topic %s has %d write and %d read queues", s.queueID, s.topic, t.writeQueues, t.readQueues)
+		return nil, refused(b.invalidParameter(), "request queueId[%d] is illegal, topic %s has %d write and %d read queues", s.queueID, s.topic, t.writeQueues, t.readQueues)
 	}
 	if s.queueID < 0 {
 		if t.writeQueues <= 0 {
@@ -122,11 +122,11 @@ func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 	case b.live().Permission&permWrite == 0 && known && t.order:
 		return t, refused(remoting.NoPermission, "the broker[%s] sending message is forbidden", b.opts.AdvertisedIP)
 	case strings.TrimSpace(s.topic) == "":
-		return t, refused(remoting.SystemError, "The specified topic is blank.")
+		return t, refused(b.invalidParameter(), "The specified topic is blank.")
 	case !message.ValidTopic(s.topic):
-		return t, refused(remoting.SystemError, "The specified topic contains illegal characters, allowing only ^[%%|a-zA-Z0-9_-]+$")
+		return t, refused(b.invalidParameter(), "The specified topic contains illegal characters, allowing only ^[%%|a-zA-Z0-9_-]+$")
 	case len(s.topic) > maxTopicLength:
-		return t, refused(remoting.SystemError, "The specified topic is longer than topic max length.")
+		return t, refused(b.invalidParameter(), "The specified topic is longer than topic max length.")
 	case systopic.BrokerOnly(s.topic):
 		return t, refused(remoting.NoPermission, "Sending message to topic[%s] is forbidden.", s.topic)
 	case known:

@@ -58,7 +58,7 @@ func (b *Broker) storedWithout(p message.Properties, drop string) (message.Prope
 func (b *Broker) storedSlowly(p message.Properties) (message.Properties, error) {
 	p, err := p.Set(message.PropertyCluster, b.opts.Cluster)
 	if err != nil || !b.rules.NamesRegion {
-		return p, err
+		return b.terminated(p), err
 	}
 	if _, ok := p.Get(message.PropertyUniqueKey); !ok {
 		if p, err = p.Set(message.PropertyUniqueKey, b.unique.next()); err != nil {
@@ -69,6 +69,14 @@ func (b *Broker) storedSlowly(p message.Properties) (message.Properties, error) 
 		return p, err
 	}
 	return p.Set(propertyTrace, strconv.FormatBool(!b.live().NoTrace))
+}
+
+// terminated ends a list as the dialect's broker does: 4.9 omits the last separator.
+func (b *Broker) terminated(p message.Properties) message.Properties {
+	if b.rules.EndsProperties {
+		return p
+	}
+	return message.Properties(strings.TrimSuffix(string(p), "\x02"))
 }
 
 // additions returns the properties to add to a message that has a unique key, or "" if they cannot be encoded.
@@ -87,7 +95,7 @@ func (b *Broker) prepareAdditions() {
 			pairs = append(pairs, propertyRegion, b.opts.Region, propertyTrace, strconv.FormatBool(trace))
 		}
 		if p, err := message.NewProperties(pairs...); err == nil {
-			b.added[i] = p
+			b.added[i] = b.terminated(p)
 		}
 	}
 }

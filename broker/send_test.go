@@ -63,7 +63,7 @@ func TestStoredPropertiesAreThoseAddedOneByOne(t *testing.T) {
 func TestStoredPropertiesFollowTheLine(t *testing.T) {
 	for dialect, want := range map[string]string{
 		"3.1": "TAGS\x01a\x02WAIT\x01false\x02",
-		"4.9": "TAGS\x01a\x02CLUSTER\x01DefaultCluster\x02",
+		"4.9": "TAGS\x01a\x02CLUSTER\x01DefaultCluster",
 		"5.3": "TAGS\x01a\x02WAIT\x01false\x02CLUSTER\x01DefaultCluster\x02UNIQ_KEY\x01U\x02MSG_REGION\x01DefaultRegion\x02TRACE_ON\x01true\x02",
 	} {
 		inWorld(t, small(dialect), func(t *testing.T, w *world) {
@@ -183,7 +183,7 @@ func TestABatchIsStoredWhole(t *testing.T) {
 		require.Len(t, strings.Split(resp.Fields.Get("msgId"), ","), 3)
 		got := records(t, p.pull(pulling{topic: "T", offset: 1}))
 		require.Len(t, got, 3)
-		const shared = "WAIT\x01true\x02CLUSTER\x01DefaultCluster\x02"
+		const shared = "WAIT\x01true\x02CLUSTER\x01DefaultCluster"
 		for i, want := range []string{"TAGS\x01a\x02" + shared, shared, "KEYS\x01k\x02" + shared} {
 			require.Equal(t, want, string(got[i].Properties))
 			require.Equal(t, int32(9), got[i].Flag)

@@ -105,7 +105,7 @@ func (b *Broker) storeDead(ctx context.Context, s *sentBack, m message.Message) 
 	if err := b.convertToRetry(&m, systopic.DeadLetterPrefix+s.group, 0, 0); err != nil {
 		return err
 	}
-	m.Properties = trimToFit(m.Properties)
+	m.Properties = b.terminated(trimToFit(m.Properties))
 	_, err := b.store.PutAgain(ctx, &m)
 	return err
 }

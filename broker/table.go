@@ -12,8 +12,10 @@ import (
 type table[T any] struct {
 	store  *rocketstore.Store
 	saveMu sync.Mutex // held while the file is written; before mu
+	saved  int64      // the edits that the file holds; guarded by saveMu
 
 	mu      sync.RWMutex
+	edits   int64 // counts the changes
 	file    config.Table
 	header  *config.Header          // part of file
 	entries *config.Map[string, *T] // part of file
@@ -32,12 +34,26 @@ func (t *table[T]) update(edit func() bool) (changed bool, err error) {
 	t.mu.Lock()
 	if changed = edit(); changed {
 		t.header.Version.Advance(time.Now().UnixMilli())
+		t.edits++
 	}
+	edits := t.edits
 	t.mu.Unlock()
 	if !changed {
 		return false, nil
 	}
-	return true, t.save()
+	t.saveMu.Lock()
+	defer t.saveMu.Unlock()
+	if t.saved >= edits { // concurrent updates share one write
+		return true, nil
+	}
+	return true, t.write()
+}
+
+func (t *table[T]) lacks(name string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	_, exists := t.entries.Get(name)
+	return !exists
 }
 
 // addMissing adds an entry unless its name exists, and reports whether it did. The caller holds mu.
@@ -65,9 +81,19 @@ func (t *table[T]) remove(name string) (existed bool, err error) {
 func (t *table[T]) save() error {
 	t.saveMu.Lock()
 	defer t.saveMu.Unlock()
+	return t.write()
+}
+
+// write saves a snapshot, so that readers of the table never wait for the disk. The caller holds saveMu.
+func (t *table[T]) write() error {
 	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.store.SaveTable(t.file)
+	snapshot, edits := config.Freeze(t.file), t.edits
+	t.mu.RUnlock()
+	err := t.store.SaveTable(snapshot)
+	if err == nil {
+		t.saved = edits
+	}
+	return err
 }
 
 func (t *table[T]) version() config.DataVersion {

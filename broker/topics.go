@@ -62,6 +62,10 @@ func systemTopics(o *Options, rules *dialect.Dialect) []*config.Topic {
 		return list
 	}
 	list = append(list, of(systopic.Schedule, 18, both))
+	if rules.ListsInternalTopics {
+		list = append(list, of(systopic.Half, 1, both), of(systopic.Op, 1, both), of(systopic.Timer, 1, both),
+			of(systopic.RevivePrefix+o.Cluster, 8, both), of(systopic.MemberPrefix+o.Name, 1, permInherit))
+	}
 	if o.TraceTopic {
 		list = append(list, of(o.TraceTopicName, 1, both))
 	}
@@ -110,6 +114,9 @@ func plainTopic(name string, queues int32) *config.Topic {
 
 // createAll creates the missing topics and reports whether there were any.
 func (t *topics) createAll(list []*config.Topic) (bool, error) {
+	if !slices.ContainsFunc(list, func(c *config.Topic) bool { return t.lacks(c.Name) }) {
+		return false, nil // every heartbeat comes here, and waiting for the write lock would hold up sends
+	}
 	return t.update(func() (changed bool) {
 		for _, c := range list {
 			changed = t.addMissing(c.Name, c) || changed

@@ -18,7 +18,7 @@ const (
 type field struct {
 	name  string
 	since string // the first release line with this member
-	at    any    // *bool, *int32, *int64, *string, *Map[string, string], or a value that is only written in new objects
+	at    any    // *bool, *int32, *int64, *string, *Map[string, string] or *RetryPolicy
 }
 
 // decodeFields sets the variables whose members are present.
@@ -52,6 +52,8 @@ func decodeField(v *value, at any) (err error) {
 		*at, err = v.asText()
 	case *Map[string, string]:
 		err = decodeStrings(v, at)
+	case *RetryPolicy:
+		at.v = new(*v)
 	}
 	return err
 }
@@ -71,15 +73,11 @@ func decodeStrings(v *value, into *Map[string, string]) error {
 func encodeFields(read value, line string, fields, defaults []field) value {
 	o := read.clone()
 	fresh := o.kind != object
-	o.kind = object
+	o.kind, o.members = object, slices.Grow(o.members, max(len(fields)-len(o.members), 0))
 	for i, f := range fields {
 		v := encodeField(f.at)
 		standard := encodeField(defaults[i].at)
-		if o.get(f.name) != nil {
-			if _, constant := f.at.(value); !constant {
-				o.set(f.name, v)
-			}
-		} else if fresh && f.since <= line || !v.equal(&standard) {
+		if o.get(f.name) != nil || fresh && f.since <= line || !v.equal(&standard) {
 			o.set(f.name, v)
 		}
 	}
@@ -103,8 +101,8 @@ func encodeField(at any) value {
 			o.members = append(o.members, member{name: name, value: value{kind: text, text: v}})
 		}
 		return o
-	case value:
-		return at
+	case *RetryPolicy:
+		return at.encode()
 	}
 	panic(fmt.Sprintf("config: unsupported field type %T", at))
 }

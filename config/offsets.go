@@ -18,6 +18,7 @@ type ConsumerOffsets struct {
 	Prefer  string
 	lmq     bool // the table belongs to LMQOffsetsFile
 	ignored string
+	index   offsetIndex
 }
 
 // At returns a group's next offset in a queue, or false if none is stored.
@@ -75,7 +76,7 @@ func (c *ConsumerOffsets) decode(v *value) error {
 }
 
 func (c *ConsumerOffsets) encode() value {
-	table, light := value{kind: object}, value{kind: object}
+	table, light := value{kind: object, members: make([]member, 0, c.Table.Len())}, value{kind: object}
 	for key, offsets := range c.Table.All() {
 		if at, ok := lmqOffset(key, offsets); ok && c.lmq {
 			light.members = append(light.members, member{name: key, value: integer(at)})

@@ -7,8 +7,9 @@ import (
 
 // Map is a map that keeps its keys in insertion order. The zero value is empty.
 type Map[K comparable, V any] struct {
-	keys   []K
-	values map[K]V
+	keys    []K
+	values  map[K]V
+	deleted int // counts removed keys; while it stays the same, keys only grows
 }
 
 // Len returns the number of keys.
@@ -34,9 +35,22 @@ func (m *Map[K, V]) Set(key K, v V) {
 // Delete removes a key if it is present.
 func (m *Map[K, V]) Delete(key K) {
 	if _, ok := m.values[key]; ok {
-		delete(m.values, key)
-		m.keys = slices.DeleteFunc(m.keys, func(k K) bool { return k == key })
+		m.DeleteFunc(func(k K) bool { return k == key })
 	}
+}
+
+// DeleteFunc removes the keys for which match returns true, in one pass. It returns their number.
+func (m *Map[K, V]) DeleteFunc(match func(K) bool) (n int) {
+	m.keys = slices.DeleteFunc(m.keys, func(k K) bool {
+		if !match(k) {
+			return false
+		}
+		delete(m.values, k)
+		n++
+		return true
+	})
+	m.deleted += n
+	return n
 }
 
 // All yields the entries in order. The map must not change meanwhile.

@@ -34,17 +34,18 @@ func save[F File](fsys FS[F], t Table, keepEdit bool) error {
 		return err
 	}
 	sum := sha256.Sum256(content)
-	unchanged := sum == *t.savedSum()
+	last := *t.savedSum()
 	*t.savedSum() = checksum{} // after a failed save, the file's content is unknown
-	if err := update(fsys, t, content, keepEdit && unchanged); err != nil {
+	if err := update(fsys, t, content, last, keepEdit && sum == last); err != nil {
 		return err
 	}
 	*t.savedSum() = sum
 	return nil
 }
 
-// update preserves the previous content of a table's file and then replaces the file, if necessary.
-func update[F File](fsys FS[F], t Table, content []byte, keepEdit bool) error {
+// update preserves the previous content of a table's file and then replaces the file, if necessary. last is the
+// checksum of what was last loaded or saved.
+func update[F File](fsys FS[F], t Table, content []byte, last checksum, keepEdit bool) error {
 	name := t.File()
 	old, err := readFile(fsys, name, maxFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -56,15 +57,18 @@ func update[F File](fsys FS[F], t Table, content []byte, keepEdit bool) error {
 	if checkNotBlank(old) != nil {
 		return replaceFile(fsys, name, content)
 	}
-	previous, copyName := t.fresh(), backup(name)
-	err = decodeTable(old, previous)
-	if keepEdit && (err == nil || !looksTorn(old, err)) {
-		return nil
-	}
-	if err != nil {
-		copyName = fmt.Sprintf("%s.unreadable-%.4x", name, sha256.Sum256(old))
-	} else if v := previous.encode(); bytes.Equal(format(&v), content) {
-		return nil // only layout and comments differ
+	copyName := backup(name)
+	if sha256.Sum256(old) != last { // only a file that somebody else wrote needs parsing
+		previous := t.fresh()
+		err = decodeTable(old, previous)
+		if keepEdit && (err == nil || !looksTorn(old, err)) {
+			return nil
+		}
+		if err != nil {
+			copyName = fmt.Sprintf("%s.unreadable-%.4x", name, sha256.Sum256(old))
+		} else if v := previous.encode(); bytes.Equal(format(&v), content) {
+			return nil // only layout and comments differ
+		}
 	}
 	if err := safefile.Replace(fsys, copyName, old, fileMode); err != nil {
 		return err

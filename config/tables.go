@@ -148,7 +148,7 @@ func (t *Topics) decode(v *value) error {
 }
 
 func (t *Topics) encode() value {
-	table := value{kind: object}
+	table := value{kind: object, members: make([]member, 0, t.Table.Len())}
 	for name, topic := range t.Table.All() {
 		o := encodeFields(topic.read, t.line(), topic.fields(), NewTopic(name).fields())
 		table.members = append(table.members, member{name: name, value: o})
@@ -179,6 +179,7 @@ type Group struct {
 	ConsumeTimeoutMinutes        int32 // 5.x
 	SysFlag                      int32 // 5.x
 	Attributes                   Map[string, string]
+	RetryPolicy                  RetryPolicy // 5.x
 	read                         value
 }
 
@@ -191,8 +192,6 @@ func NewGroup(name string) *Group {
 }
 
 func (g *Group) fields() []field {
-	policy := value{kind: object}
-	policy.set("type", value{kind: text, text: "CUSTOMIZED"})
 	return []field{
 		{"attributes", line53, &g.Attributes},
 		{"brokerId", line31, &g.BrokerID},
@@ -202,7 +201,7 @@ func (g *Group) fields() []field {
 		{"consumeMessageOrderly", line53, &g.ConsumeMessageOrderly},
 		{"consumeTimeoutMinute", line53, &g.ConsumeTimeoutMinutes},
 		{"groupName", line31, &g.Name},
-		{"groupRetryPolicy", line53, policy},
+		{"groupRetryPolicy", line53, &g.RetryPolicy},
 		{"groupSysFlag", line53, &g.SysFlag},
 		{"notifyConsumerIdsChangedEnable", line49, &g.NotifyConsumerIDsChanged},
 		{"retryMaxTimes", line31, &g.RetryMaxTimes},
@@ -244,7 +243,7 @@ func (g *SubscriptionGroups) decode(v *value) error {
 }
 
 func (g *SubscriptionGroups) encode() value {
-	table := value{kind: object}
+	table := value{kind: object, members: make([]member, 0, g.Table.Len())}
 	for name, group := range g.Table.All() {
 		o := encodeFields(group.read, g.line(), group.fields(), NewGroup(name).fields())
 		table.members = append(table.members, member{name: name, value: o})

@@ -72,6 +72,12 @@ type Dialect struct {
 	// RenewsStoreHost: a message that a consumer sends back gets the broker's own address. Otherwise it keeps the address
 	// in its record.
 	RenewsStoreHost bool
+	// ListsInternalTopics: the broker's topics include those for transactions, timers and POP.
+	ListsInternalTopics bool
+	// HasInvalidParameter: the broker refuses an invalid topic or queue with INVALID_PARAMETER instead of SYSTEM_ERROR.
+	HasInvalidParameter bool
+	// ReportsAsV5: tools see the version and the statistics of a 5.3.3 broker. Otherwise they see those of 4.9.7.
+	ReportsAsV5 bool
 	// ClientMaxBody is the largest body that a producer of this line sends, in bytes.
 	ClientMaxBody int
 	// ClientMaxAsync and ClientMaxOneway limit the asynchronous and oneway requests that a client of this line has in
@@ -123,6 +129,7 @@ func V53() *Dialect {
 	d.NamesTransaction, d.CountsEmptyIndex, d.RefusesLateEnds = true, true, true
 	d.DropsWait, d.NamesRegion = false, true
 	d.RenewsStoreHost, d.ClientRetriesBusy = true, true
+	d.ListsInternalTopics, d.HasInvalidParameter, d.ReportsAsV5 = true, true, true
 	return d
 }
 

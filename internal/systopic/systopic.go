@@ -26,8 +26,10 @@ const (
 // The reserved prefixes of topic names.
 const (
 	SystemPrefix     = "rmq_sys_"
-	RetryPrefix      = "%RETRY%" // followed by a group name
-	DeadLetterPrefix = "%DLQ%"   // followed by a group name
+	RevivePrefix     = SystemPrefix + "REVIVE_LOG_"         // followed by a cluster name (5.x)
+	MemberPrefix     = SystemPrefix + "SYNC_BROKER_MEMBER_" // followed by a broker name (5.x)
+	RetryPrefix      = "%RETRY%"                            // followed by a group name
+	DeadLetterPrefix = "%DLQ%"                              // followed by a group name
 	LightQueuePrefix = "%LMQ%"
 )
 

@@ -1,0 +1,75 @@
+package broker_test
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/route"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+func TestVersionErrorCodesAndTopicsFollowTheStore(t *testing.T) {
+	for _, tt := range []struct {
+		dialect, version string
+		invalid          int32
+	}{{"4.9", "V4_9_7", remoting.SystemError}, {"5.3", "V5_3_3", remoting.InvalidParameter}} {
+		inWorld(t, small(tt.dialect), func(t *testing.T, w *world) {
+			p := w.peer()
+			require.Contains(t, p.body(remoting.GetBrokerRuntimeInfo), tt.version)
+			p.puts("T", "a")
+			p.admin(tt.invalid, remoting.CreateTopic, "", topicFields("a b", 1, 1, 6)...)
+			p.admin(tt.invalid, remoting.CreateTopic, "", topicFields(systopic.Schedule, 1, 1, 6)...)
+			p.call(tt.invalid, remoting.DeleteTopicInBroker, "topic", systopic.Schedule)
+			require.Equal(t, tt.invalid, p.put(outgoing{topic: "a b"}).Code)
+			require.Equal(t, tt.invalid, p.put(outgoing{topic: "T", queue: 9}).Code)
+			require.Equal(t, tt.dialect == "5.3", strings.Contains(p.body(remoting.GetAllTopicConfig), systopic.Half))
+			require.Contains(t, p.body(remoting.GetSystemTopicsFromBroker), systopic.Half)
+			require.Equal(t, remoting.NoPermission, p.put(outgoing{topic: systopic.Half}).Code)
+		})
+	}
+}
+
+func TestAGroupKeepsItsRetryPolicy(t *testing.T) {
+	const policy = `{"exponentialRetryPolicy":{"initial":1000,"max":9000,"multiplier":3},"type":"EXPONENTIAL"}`
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
+		update := func(want int32, members string) {
+			w.peer().admin(want, remoting.CreateSubscriptionGroup, `{"groupName":"G",`+members+`}`)
+		}
+		update(remoting.Success, `"attributes":{}`)
+		update(remoting.Success, `"groupRetryPolicy":`+policy)
+		update(remoting.Success, `"retryMaxTimes":3`) // a 4.x tool knows no policy
+		for _, bad := range []string{`7`, `{"type":"SOON"}`, `{"customizedRetryPolicy":{"next":["x"]}}`} {
+			update(remoting.SystemError, `"groupRetryPolicy":`+bad)
+		}
+		update(remoting.SystemError, `"attributes":{"+color":"red"}`)
+		w.stop()
+		w.start()
+		var group map[string]json.RawMessage
+		require.NoError(t, json.Unmarshal([]byte(w.peer().call(remoting.Success, remoting.GetSubscriptionGroup, "group", "G")), &group))
+		require.JSONEq(t, policy, string(group["groupRetryPolicy"]))
+	})
+}
+
+func TestStatisticsHaveRecordSizesRatesAndMessagesInFlight(t *testing.T) {
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a", "b", "c")
+		p.pull(pulling{topic: "T", count: 2})
+		w.broker.Store().SetConsumerOffset("T", "CG", 0, 0)
+		p.admin(remoting.Success, remoting.CreateTopic, "", topicFields("T", 4, 1, 6)...)
+		time.Sleep(2 * time.Second)
+		table, err := route.ParseTable([]byte(p.body(remoting.GetBrokerRuntimeInfo)))
+		require.NoError(t, err)
+		require.Equal(t, strconv.FormatInt(w.broker.Stats().LogEnd, 10), table["putMessageSizeTotal"])
+		stats := p.call(remoting.Success, remoting.GetTopicStats, "topic", "T")
+		require.Contains(t, stats, `"topicPutTps":1.5`)
+		require.Contains(t, stats, `"queueId":3`)
+		require.Contains(t, p.body(remoting.GetBrokerConsumeStats), `"totalInflightDiff":2`)
+	})
+}
