@@ -32,7 +32,7 @@ func (s *Store) WaitDispatched(ctx context.Context, upTo int64) error {
 	return s.dispatch.wait(ctx, upTo)
 }
 
-// waitReadable blocks until every earlier put can be read.
+// waitReadable blocks until every earlier put can be read, except those past the dispatch limit.
 func (s *Store) waitReadable(ctx context.Context) error {
 	if s.closed.Load() {
 		return ErrClosed
@@ -41,7 +41,7 @@ func (s *Store) waitReadable(ctx context.Context) error {
 		return nil
 	}
 	_, end := s.log.Bounds()
-	return s.dispatch.wait(ctx, end)
+	return s.dispatch.waitAllowed(ctx, end)
 }
 
 const (
@@ -60,7 +60,10 @@ type dispatcher struct {
 	jobs    chan func()           // run by the goroutine between two records
 	done    chan struct{}         // closed when the goroutine has ended, or if there is none
 	failure atomic.Pointer[error] // why dispatch is stalled; puts are refused meanwhile
-	tornEnd atomic.Int64          // end of a replica's log that stops inside a record; all earlier records are dispatched
+	tornEnd atomic.Int64          // a log end or limit inside a record; all earlier records are dispatched
+
+	idleJobs   chan func()   // run by the goroutine when it has caught up, so they may move it back
+	limitMoved chan struct{} // capacity 1
 
 	_       [64]byte     // keeps the fields that change often off the cache line above
 	offset  atomic.Int64 // all records before it are dispatched; the goroutine raises it
@@ -73,6 +76,7 @@ type dispatcher struct {
 
 func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slog.Logger) *dispatcher {
 	d := &dispatcher{log: p.Log, live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
+	d.idleJobs, d.limitMoved = make(chan func()), make(chan struct{}, 1)
 	d.changed.L, d.pace = &d.mu, newPacer()
 	d.tails = queueWatch{queues: p.Queues, stopped: d.done, signals: make(map[queueKey]*growthSignal)}
 	d.offset.Store(offset)
@@ -110,7 +114,7 @@ func (d *dispatcher) run(ctx context.Context) {
 		_, end := d.log.Bounds()
 		err := d.live.CatchUp(ctx)
 		d.offset.Store(d.live.Offset())
-		if err == nil && end > d.live.Offset() {
+		if end = min(end, d.live.LastLimit()); err == nil && end > d.live.Offset() {
 			d.tornEnd.Store(end)
 		}
 		if ctx.Err() != nil {
@@ -132,6 +136,9 @@ func (d *dispatcher) run(ctx context.Context) {
 			return
 		case <-d.log.Grown():
 		case <-retry.C:
+		case <-d.limitMoved:
+		case job := <-d.idleJobs:
+			job()
 		case job := <-d.jobs:
 			job()
 		}
@@ -167,7 +174,7 @@ func (d *dispatcher) throttle(ctx context.Context) error {
 	if d.offset.Load() >= upTo {
 		return nil
 	}
-	if err := d.wait(ctx, upTo); err != nil {
+	if err := d.waitAllowed(ctx, upTo); err != nil {
 		return fmt.Errorf("wait for dispatch to catch up: %w", err)
 	}
 	return nil
@@ -180,7 +187,12 @@ func (d *dispatcher) reached(upTo int64) bool {
 
 // wait blocks until dispatch has reached a physical offset.
 func (d *dispatcher) wait(ctx context.Context, upTo int64) error {
-	if d.reached(upTo) {
+	return d.waitUntil(ctx, func() bool { return d.reached(upTo) })
+}
+
+// waitUntil blocks until done reports true. It checks after each round of dispatch.
+func (d *dispatcher) waitUntil(ctx context.Context, done func() bool) error {
+	if done() {
 		return nil
 	}
 	stopWaking := context.AfterFunc(ctx, d.broadcast)
@@ -190,7 +202,7 @@ func (d *dispatcher) wait(ctx context.Context, upTo int64) error {
 	d.pace.hurry()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for !d.reached(upTo) {
+	for !done() {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -222,9 +234,14 @@ func (d *dispatcher) broadcast() {
 
 // runJob runs a job in the dispatch goroutine and returns its error.
 func (d *dispatcher) runJob(ctx context.Context, job func() error) error {
+	return d.submit(ctx, d.jobs, job)
+}
+
+// submit is runJob for either channel of jobs.
+func (d *dispatcher) submit(ctx context.Context, jobs chan<- func(), job func() error) error {
 	result := make(chan error, 1)
 	select {
-	case d.jobs <- func() { result <- job() }:
+	case jobs <- func() { result <- job() }:
 		return <-result
 	case <-d.done:
 		return ErrClosed

@@ -47,6 +47,7 @@ type GetRequest struct {
 	// MaxBytes ends the result after the record that reaches this total size. Default 256 KiB.
 	MaxBytes int
 	// Filter selects records by tags code; nil selects all. The code is a hash, so also compare the tag itself.
+	// If you use [Store.Truncate], Filter must not call the store.
 	Filter func(tagsCode int64) bool
 	// Trust skips the CRC check of bodies, or all checks. Default commitlog.TrustNothing.
 	Trust commitlog.Trust
@@ -112,6 +113,8 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	if req.MaxBytes <= 0 {
 		req.MaxBytes = 256 << 10
 	}
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
 	q := s.queues.Lookup(req.Topic, req.QueueID)
 	if _, end := bounds(q); req.Offset >= end && !s.opts.ReadOnly {
 		if err := s.waitReadable(ctx); err != nil {

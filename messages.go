@@ -52,6 +52,8 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 
 // copyRecord returns a copy of the record at a queue offset. A filler unit has no record and is not an error.
 func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record, found bool, err error) {
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
 	u, err := q.Get(at)
 	if err != nil || u.IsFiller() {
 		return r, false, err

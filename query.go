@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -43,7 +44,7 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			req.End = math.MaxInt64
 		}
 		given, seen := 0, make(map[int64]bool)
-		for hit, err := range s.index.Query(req.Topic, req.Key, req.Begin, req.End) {
+		for hit, err := range s.indexHits(&req) {
 			if err == nil && seen[hit.PhysicalOffset] {
 				continue
 			}
@@ -51,7 +52,7 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			var r commitlog.Record
 			var v mappedfile.View
 			if err == nil {
-				r, v, err = s.log.Read(hit.PhysicalOffset)
+				r, v, err = s.readInLog(hit.PhysicalOffset)
 				if errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace) {
 					continue // no record starts there any more; recovery has reported why
 				}
@@ -72,6 +73,29 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			}
 		}
 	}
+}
+
+// indexHits yields the index entries for a request. It starts again after a truncation, which replaces index files.
+func (s *Store) indexHits(req *QueryRequest) iter.Seq2[index.Hit, error] {
+	return func(yield func(index.Hit, error) bool) {
+		for before, now := -1, s.Truncations(); before != now; before, now = now, s.Truncations() {
+			for hit, err := range s.index.Query(req.Topic, req.Key, req.Begin, req.End) {
+				if !yield(hit, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// readInLog reads a record. It returns mappedfile.ErrOutOfRange at the end of the log too.
+func (s *Store) readInLog(offset int64) (commitlog.Record, mappedfile.View, error) {
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
+	if _, end := s.log.Bounds(); offset >= end {
+		return commitlog.Record{}, mappedfile.View{}, mappedfile.ErrOutOfRange
+	}
+	return s.log.Read(offset)
 }
 
 // matches reports whether r has the requested topic, key and store time.
@@ -137,17 +161,13 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 	if s.closed.Load() {
 		return commitlog.Record{}, mappedfile.View{}, ErrClosed
 	}
-	start, end := s.log.Bounds()
-	if offset < start { // the offset may be from before a conversion
+	if start, _ := s.log.Bounds(); offset < start { // the offset may be from before a conversion
 		var err error
 		if offset, err = moved.Resolve(s.fsys, offset); err != nil {
 			return commitlog.Record{}, mappedfile.View{}, err
 		}
 	}
-	if offset >= end {
-		return commitlog.Record{}, mappedfile.View{}, ErrNotFound
-	}
-	r, v, err := s.log.Read(offset)
+	r, v, err := s.readInLog(offset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace) {
 		err = ErrNotFound
 	}
@@ -177,6 +197,8 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	if q == nil {
 		return 0, ErrNotFound
 	}
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
 	return q.OffsetAt(time, func(u consumequeue.Unit) (int64, error) {
 		h, err := s.log.Peek(u.PhysicalOffset)
 		return h.StoreTimestamp, err
@@ -207,4 +229,20 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 }
 
 // Records yields copies of the log's records in order. from is the physical offset at which the first record starts.
-func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] { return s.log.Records(from) }
+// If [Store.Truncate] runs meanwhile, the last value is [ErrTruncated].
+func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
+	return func(yield func(*commitlog.Record, error) bool) {
+		cuts := s.Truncations()
+		for r, err := range s.log.Records(from) {
+			if s.Truncations() != cuts {
+				break
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
+		if s.Truncations() != cuts {
+			yield(nil, ErrTruncated)
+		}
+	}
+}

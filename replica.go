@@ -16,13 +16,15 @@ type feed struct {
 	received atomic.Int64 // calls of AppendRaw
 	counted  atomic.Int64 // value of received when continueFeed last finished
 	mu       sync.Mutex   // held by continueFeed
+	cuts     cutHistory
 }
 
 // AppendRaw appends bytes of another store's log at their original physical offset. The bytes may be cut anywhere;
 // whole records are dispatched. An empty store may start at any record. After that, an offset that does not continue
 // the log returns commitlog.ErrNotAtEnd. After other errors part of b may be stored: continue at the end of [Store.Bounds].
 //
-// A replica accepts puts when its log ends with a whole record. Do not call AppendRaw and Put at the same time.
+// A replica accepts puts when its log ends with a whole record and no dispatch limit holds records back.
+// Do not call AppendRaw and Put at the same time.
 func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if err := s.checkAcceptsPuts(); err != nil {
 		return err
@@ -68,6 +70,9 @@ func (s *Store) continueFeed(ctx context.Context) error {
 	received := s.feed.received.Load()
 	if received == s.feed.counted.Load() {
 		return nil
+	}
+	if s.dispatch.holdsBack() {
+		return errHeldBack // their queue offsets are not known yet
 	}
 	_, end := s.log.Bounds()
 	if err := s.dispatch.wait(ctx, end); err != nil {

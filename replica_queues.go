@@ -29,6 +29,9 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 	if _, end := bounds(q); end == 0 {
 		return nil
 	}
+	if s.dispatch.holdsBack() {
+		return errHeldBack // they may belong to the queue
+	}
 	if err := s.Checkpoint(ctx); err != nil { // so that recovery need not replay the dropped records
 		return err
 	}

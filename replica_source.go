@@ -27,7 +27,9 @@ func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error
 	if limit < 0 {
 		return fmt.Errorf("limit is %d, want 0 or more", limit)
 	}
+	s.feed.cuts.RLock()
 	v, err := s.log.Queue().ViewFrom(offset)
+	s.feed.cuts.RUnlock()
 	if err != nil {
 		return err
 	}
@@ -36,7 +38,7 @@ func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error
 	return mappedfile.Guard(v.File(), func() error { return use(b[:min(limit, len(b))]) })
 }
 
-// LastRecord returns the physical offset of the log's last whole record, or -1 if none is known.
+// LastRecord returns the physical offset of the last dispatched record, or -1 if none is known.
 func (s *Store) LastRecord(ctx context.Context) (offset int64, err error) {
 	if err := s.waitReadable(ctx); err != nil {
 		return -1, err

@@ -95,6 +95,7 @@ func (s *Store) Close(ctx context.Context) error {
 		return s.release()
 	}
 	end := s.log.Seal()
+	s.dispatch.setLimit(NoDispatchLimit)
 	// On a full disk the final writes need the space of the preallocated segment.
 	_, err := s.log.Queue().DropAhead()
 	if err == nil {

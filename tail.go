@@ -48,11 +48,12 @@ func (e *OffsetError) Error() string {
 // Every other error is the last value, and Tail never ends without one:
 //   - an [*OffsetError] with Offset above Max: from is past the end of the queue;
 //   - consumequeue.ErrName: no message can have this topic or queue id;
+//   - [ErrTruncated]: [Store.Truncate] removed a message that this reader has passed;
 //   - the error of ctx, or [ErrClosed];
 //   - mappedfile.ErrReadOnly after the last message of a read-only store, which never sees new ones.
 func (s *Store) Tail(ctx context.Context, topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		t := tailer{store: s, queue: queueKey{topic, queueID}, yield: yield}
+		t := tailer{store: s, queue: queueKey{topic, queueID}, yield: yield, cuts: s.Truncations()}
 		if err := t.run(ctx, from); err != nil {
 			yield(commitlog.Record{}, err)
 		}
@@ -70,6 +71,7 @@ type tailer struct {
 	store *Store
 	queue queueKey
 	yield func(commitlog.Record, error) bool
+	cuts  int // truncations that the reader has checked
 }
 
 // run yields records until the loop breaks, and then returns nil. Otherwise it returns the final error.
@@ -84,6 +86,9 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 		q := s.queues.Lookup(t.queue.topic, t.queue.id)
 		first, end := bounds(q)
 		if at >= end {
+			if t.passedCut(at) {
+				return ErrTruncated
+			}
 			if s.opts.ReadOnly {
 				return fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
 			}
@@ -91,7 +96,13 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			continue
 		}
 		if at >= first {
+			cuts := t.cuts
 			r, found, err := s.copyRecord(q, at)
+			if t.passedCut(at) {
+				return ErrTruncated
+			} else if t.cuts != cuts {
+				continue // the record may be gone
+			}
 			if !errors.Is(err, mappedfile.ErrOutOfRange) {
 				if err != nil && !errors.Is(err, ErrCorrupt) {
 					return err
@@ -111,6 +122,17 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 		at = first
 	}
 	return err
+}
+
+// passedCut reports whether a truncation since the last call has ended the queue before a queue offset.
+func (t *tailer) passedCut(at int64) bool {
+	for _, ends := range t.store.feed.cuts.all()[t.cuts:] {
+		if end, ok := ends[t.queue]; ok && end < at {
+			return true
+		}
+		t.cuts++
+	}
+	return false
 }
 
 // afterDeleted returns the queue offset to try after a deleted record. Retention deletes the log before it raises the
@@ -214,6 +236,16 @@ func (w *queueWatch) wait(ctx context.Context, k queueKey, offset int64) {
 	if signal.readers--; signal.readers == 0 && w.signals[k] == signal {
 		delete(w.signals, k)
 	}
+}
+
+// wakeAll wakes every reader after a truncation.
+func (w *queueWatch) wakeAll() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, signal := range w.signals {
+		close(signal.grown)
+	}
+	clear(w.signals)
 }
 
 // notify wakes the readers of queues that have grown. Dispatch calls it after each batch of records.

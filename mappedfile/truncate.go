@@ -16,7 +16,10 @@ const zeroByWriting = 1 << 20
 //
 // It returns [ErrOutOfRange] if off is in a gap or past the last file. Any other failure is final, like a failed sync,
 // because the state of the disk is unknown.
-func (q *Queue) TruncateAfter(off int64) error {
+func (q *Queue) TruncateAfter(off int64) error { return q.truncate(off, q.zeroFrom) }
+
+// truncate ends the queue at off. It calls erase to remove the bytes of the last segment from a position on.
+func (q *Queue) truncate(off int64, erase func(s *segment, pos int64) error) error {
 	q.syncMu.Lock()
 	defer q.syncMu.Unlock()
 	q.mu.Lock()
@@ -34,7 +37,7 @@ func (q *Queue) TruncateAfter(off int64) error {
 		}
 	}
 	q.setPositions(off, min(q.flushed.Load(), off)) // hide the bytes from readers first
-	if err := q.cut(off); err != nil {
+	if err := q.cut(off, erase); err != nil {
 		return q.fail(fmt.Errorf("truncate %s at %d: %w", q.dir, off, err))
 	}
 	if len(q.list()) == 0 {
@@ -44,7 +47,7 @@ func (q *Queue) TruncateAfter(off int64) error {
 	return q.syncTo(off)
 }
 
-func (q *Queue) cut(off int64) error {
+func (q *Queue) cut(off int64, erase func(s *segment, pos int64) error) error {
 	defer q.bg.hold()()
 	if ahead := q.bg.cancelSegment(); ahead != nil {
 		if err := q.removeFile(ahead, ErrOutOfRange); err != nil {
@@ -64,7 +67,7 @@ func (q *Queue) cut(off int64) error {
 	if s == nil {
 		return nil
 	}
-	return q.zeroFrom(s, off-s.start)
+	return erase(s, off-s.start)
 }
 
 // zeroFrom durably zeroes s from pos to its end.

@@ -52,8 +52,10 @@ type Dispatcher struct {
 	batch   batch // the current batch
 	singly  int64 // after a failed batch, records before this physical offset go one at a time
 	count   int64
-	last    int64        // physical offset of the last record, -1 before the first
-	time    atomic.Int64 // store time of the last record; stored by CatchUp
+	last    int64                 // physical offset of the last record, -1 before the first
+	time    atomic.Int64          // store time of the last record; stored by CatchUp
+	limit   atomic.Pointer[int64] // see SetLimit
+	obeyed  int64                 // see LastLimit
 	// progress is called periodically with the physical offset reached.
 	progress func(offset int64)
 	applied  func(r *commitlog.Record, x *Derived)
@@ -101,7 +103,7 @@ func (d *Dispatcher) CatchUp(ctx context.Context) error {
 			room = 1
 		}
 		n, err := d.reader.Read(d.records[:room])
-		if err != nil || n == 0 {
+		if n = d.dropPastLimit(n); err != nil || n == 0 {
 			return err
 		}
 		d.batch = batch{d.records[:n], d.derived[:n]}

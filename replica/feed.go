@@ -29,7 +29,7 @@ const linger = 5 * time.Millisecond
 // whole log. Feed closes conn and always returns an error: [ErrBehind] if the follower needs deleted segments, and
 // [ErrInvalid] if it claims bytes that it cannot have.
 func Feed(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FeedOptions) error {
-	f := &feeder{store: s, conn: timedConn{conn}, started: make(chan struct{})}
+	f := &feeder{store: s, conn: timedConn{conn}, started: make(chan struct{}), cuts: s.Truncations()}
 	if o != nil {
 		f.opts = *o
 	}
@@ -57,6 +57,7 @@ type feeder struct {
 	opts    FeedOptions
 	started chan struct{} // closed when the first report has set sent
 	sent    atomic.Int64  // end of the bytes that are sent or being sent
+	cuts    int           // truncations of the store when the connection began
 	header  [headerSize]byte
 }
 
@@ -107,6 +108,9 @@ func (f *feeder) sendLog(ctx context.Context) error {
 		return ctx.Err()
 	}
 	sendChunk := func(b []byte) error { // at the end of the log this is a heartbeat
+		if f.store.Truncations() != f.cuts {
+			return rocketstore.ErrTruncated // the next connection compares the logs
+		}
 		n := int64(len(b))
 		return f.sendFrame(f.sent.Add(n)-n, b)
 	}
@@ -127,7 +131,7 @@ func (f *feeder) awaitGrowth(ctx context.Context) {
 	time.Sleep(linger)
 	ctx, cancel := context.WithTimeout(ctx, heartbeatEvery)
 	defer cancel()
-	if err := f.store.WaitDispatched(ctx, f.sent.Load()+1); err != nil {
+	if err := f.store.WaitAppended(ctx, f.sent.Load()+1); err != nil {
 		pause(ctx, time.Second) // the store is stalled, closed or read-only
 	}
 }

@@ -1,0 +1,18 @@
+package commitlog
+
+// TruncateLive is [Log.Truncate] for a log that is in use. Records that were read before keep their bytes. No append may
+// run at the same time.
+func (l *Log) TruncateLive(end, lastTime int64) error {
+	l.group.waitIdle()
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	l.lastTime = lastTime
+	l.group.durable.Store(0) // new records at the old offsets need their own sync
+	return l.queue.TruncateLive(end)
+}
+
+// Unread moves the reader back to a record of the last Read. Unlike [Reader.SeekTo], it keeps those records valid.
+func (r *Reader) Unread(rec *Record) {
+	r.at = rec.PhysicalOffset
+	r.scan.next = r.at - r.scan.base
+}
