@@ -26,8 +26,6 @@ type background struct {
 	quit chan struct{}
 	done chan struct{}
 
-	scarce int64 // goroutine only: bytes left to prepare by writing zeros instead of faulting pages in
-
 	// Everything before readied is written, zeroed or faulted in; zeroing continues from there. An append that ends past
 	// readied first waits for zeroing to stop and advances readied, so that no zeros overwrite it. Both fields are stored
 	// under mu.
@@ -43,15 +41,8 @@ const (
 	// zerosBeside is the step for the next segment. It is small because a sync of the log may queue behind it at the
 	// device.
 	zerosBeside = 64 << 10
-	// zeroWrite is the length of one write. Longer writes use large pages, which the kernel or the hypervisor may be slow
-	// to supply.
-	zeroWrite = 64 << 10
-	// populatePiece bytes are faulted in at a time. If that takes longer than slowPopulate, large pages are scarce. If the
-	// appends also catch up, the next scarceFor bytes are zeroed instead. One millisecond would be too strict, because the
-	// kernel may prepare 8 MiB in one call.
+	// populatePiece bytes are used up before the goroutine prepares more.
 	populatePiece = 1 << 20
-	slowPopulate  = 3 * time.Millisecond
-	scarceFor     = 64 << 20
 )
 
 // newBackground returns nil if the options need no background work.
@@ -256,9 +247,10 @@ func (g *background) readyStart(s *segment) {
 	if n == 0 {
 		return
 	}
-	if g.scarce == 0 || g.writeZeros(s, 0, n) != nil {
-		g.populateSegment(s, 0, n)
+	if g.q.mayZero() {
+		_ = g.writeZeros(s, 0, n) // a failure only costs speed
 	}
+	g.populateSegment(s, 0, n)
 	s.readied = n
 }
 
@@ -271,16 +263,12 @@ func (g *background) populate() {
 	}
 }
 
-// populateSome faults in one piece. That uses large pages, which save faults and page table entries. While large pages are
-// scarce it writes zeros instead, which uses small ones.
+// populateSome prepares one piece. Where it may, it creates the pages by writing zeros. A fault would read ahead in much
+// larger pages, which the kernel or the hypervisor can be slow to supply.
 func (g *background) populateSome() bool {
 	q := g.q
-	if g.scarce > 0 {
-		if !g.zeroSome(q.opts.Populate, zerosAtOnce) {
-			return false
-		}
-		g.scarce -= zerosAtOnce
-		return true
+	if q.mayZero() {
+		return g.zeroSome(q.opts.Populate, min(g.populatePart(), zerosAtOnce))
 	}
 	end := q.written.Load()
 	s := q.find(end)
@@ -292,12 +280,7 @@ func (g *background) populateSome() bool {
 	if from >= to || to < s.end() && to-from < g.populatePart() {
 		return false // wait for the next wake-up instead of making a system call per append
 	}
-	begun := time.Now()
 	g.populateSegment(s, from-s.start, to-from)
-	slow := to-from == populatePiece && time.Since(begun) > slowPopulate
-	if slow && q.mayZero() && to-q.written.Load() < q.opts.Populate/2 { // the appends are catching up
-		g.scarce = scarceFor
-	}
 	g.mu.Lock()
 	g.advanceReadied(to)
 	g.mu.Unlock()
@@ -336,19 +319,20 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	}
 	pos := max(end, g.readied.Load()) - s.start
 	pos += -pos & (PageSize - 1)
-	n = min(n, q.opts.SegmentSize-pos)
+	n = min(n-pos%max(n, 1), q.opts.SegmentSize-pos) // aligned writes get larger pages
 	g.zeroing = !g.held && n > 0 && s.start+pos+n <= end+ahead
 	g.mu.Unlock()
 	if !g.zeroing { // only this goroutine sets it
 		return false
 	}
 	err := g.writeZeros(s, pos, n)
+	if err == nil && q.opts.Populate > 0 {
+		g.populateSegment(s, pos, n)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err == nil {
 		g.advanceReadied(s.start + pos + n)
-	} else {
-		g.scarce = 0
 	}
 	g.zeroing = false
 	g.idle.Broadcast()
@@ -415,7 +399,7 @@ func (g *background) writeZeros(s *segment, pos, n int64) error {
 		return ErrReadOnly
 	}
 	if g.zeros == nil {
-		g.zeros = make([]byte, min(zeroWrite, g.q.opts.SegmentSize))
+		g.zeros = make([]byte, min(zerosAtOnce, g.q.opts.SegmentSize))
 	}
 	err = writeZeros(h.file, pos, pos+n, g.zeros)
 	if err != nil {

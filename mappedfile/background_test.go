@@ -289,7 +289,7 @@ func TestPagesAreFaultedInAPartAtATime(t *testing.T) {
 	})
 }
 
-// When faulting is slower than the appends, zeros are written instead, but never over appended bytes.
+// Even when pages come more slowly than the appends, zeros are never written over appended bytes.
 func TestZerosAreWrittenWherePagesComeSlowly(t *testing.T) {
 	const size, chunk = 64 << 20, 100_000
 	for _, reserve := range []mappedfile.Reserve{mappedfile.ReserveWhole, mappedfile.ReserveStep} {

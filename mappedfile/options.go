@@ -20,8 +20,8 @@ type Options struct {
 	Step int64
 	// Ahead creates the next segment in the background, so that appends do not wait for it.
 	Ahead bool
-	// Populate is the number of bytes past the end that are faulted in ahead of time. If faulting is slow and Reserve is
-	// not [ReserveStep], they are zeroed instead. It requires Ahead. Default 0: none.
+	// Populate is the number of bytes past the end that are faulted in ahead of time. Unless Reserve is
+	// [ReserveStep], they are zeroed first. It requires Ahead. Default 0: none.
 	Populate int64
 	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time, a quarter at once. Syncing data over
 	// flushed zeros changes no metadata. The next segment is zeroed completely, at the pace of the appends. It requires

@@ -73,7 +73,7 @@ func NewProperties(namesAndValues ...string) (Properties, error) {
 // storable reports whether s can be a name or a value. The loop beats strings.ContainsAny in BenchmarkNewProperties.
 func storable(s string) bool {
 	for i := range len(s) {
-		if s[i] == nameEnd || s[i] == valueEnd {
+		if s[i]-nameEnd <= valueEnd-nameEnd { // one comparison for both separators
 			return false
 		}
 	}
