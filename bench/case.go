@@ -79,7 +79,11 @@ type Result struct {
 	P99     time.Duration `json:"p99"`
 	P999    time.Duration `json:"p999"`
 	Syncs   float64       `json:"syncsPerOp"`
+	Stalled float64       `json:"stalled"` // share of the time in steps longer than 200 µs
 }
+
+// stall is the limit of [Result].Stalled.
+const stall = 200 * time.Microsecond
 
 // Drive runs steps until more returns false. It calls more before each step with the number of steps started so far. The
 // figures cover the time from the call to the end of the last step and of the work that it started.
@@ -115,6 +119,7 @@ func (c *Case) Drive(r *Run, more func(begun int64) bool) (Result, error) {
 		sum.Merge(&times[w+1])
 	}
 	res := Result{Name: c.Name, Ops: sum.Count() * c.Ops, Seconds: took, P50: sum.At(0.5), P99: sum.At(0.99), P999: sum.At(0.999)}
+	res.Stalled = sum.Above(stall)
 	if took > 0 {
 		res.Rate = float64(res.Ops) / took
 		res.Bytes = res.Rate * float64(c.Bytes)

@@ -88,6 +88,7 @@ func group(b *testing.B, name string) {
 			b.ReportMetric(float64(res.P50.Nanoseconds()), "p50-ns")
 			b.ReportMetric(float64(res.P99.Nanoseconds()), "p99-ns")
 			b.ReportMetric(float64(res.P999.Nanoseconds()), "p999-ns")
+			b.ReportMetric(100*res.Stalled, "%stalled")
 			if c.Ops > 1 {
 				b.ReportMetric(res.Seconds*1e9/float64(res.Ops), "ns/each")
 			}

@@ -62,3 +62,16 @@ func (t *Times) At(q float64) time.Duration {
 	}
 	return 0
 }
+
+// Above returns the share of all counted time that was spent in durations longer than limit, from 0 to 1.
+func (t *Times) Above(limit time.Duration) float64 {
+	var all, long float64
+	for i, n := range t.counts {
+		spent := float64(n) * float64(least(i))
+		all += spent
+		if time.Duration(least(i)) > limit {
+			long += spent
+		}
+	}
+	return long / max(all, 1)
+}

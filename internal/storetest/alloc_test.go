@@ -43,9 +43,9 @@ func TestPutsGetsAndTransactionsAllocateNothing(t *testing.T) {
 			s := open(t, golden.TempDir(t), &rocketstore.Options{SegmentSize: 64 << 20, IndexSlots: 1 << 16, IndexEntries: 1 << 16, Sync: policy, Sparse: true})
 			p, err := message.NewProperties(message.PropertyTags, "tag", message.PropertyKeys, "key another", message.PropertyUniqueKey, "7F0000013E445FFD2B27949CC9BD0125")
 			require.NoError(t, err)
-			m := &message.Message{Topic: "T", Body: make([]byte, size), Properties: p}
-			none("put", func() {
-				_, err := s.Put(t.Context(), m)
+			body := make([]byte, size)
+			none("put of a new message", func() {
+				_, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: body, Properties: p})
 				require.NoError(t, err)
 			})
 			for _, trust := range []commitlog.Trust{commitlog.TrustNothing, commitlog.TrustBodies, commitlog.TrustAll} {
