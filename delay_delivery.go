@@ -3,6 +3,7 @@ package rocketstore
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -19,6 +20,8 @@ const (
 	delaySlice  = time.Second            // longest time spent on one level in a pass
 	// maxPostponed limits the postponed runs of a level. At the limit, the level waits at the next message that fails.
 	maxPostponed = 1 << 16
+	// maxStaged is the size in bytes at which a group's leader ends a pass over a level.
+	maxStaged = 256 << 10
 )
 
 // delivery moves delayed messages to their real topics when they are due. Only its own goroutine uses it.
@@ -96,6 +99,7 @@ type delayLevel struct {
 	next      int64        // queue offset of the next message
 	postponed []waitingRun // before next, in order
 	began     time.Time    // start of the current pass
+	staged    Change       // in a group: the messages of the current pass
 }
 
 // waitingRun is a range of messages that are not delivered yet.
@@ -127,15 +131,15 @@ func newDelayLevel(s *Store, level int) *delayLevel {
 }
 
 // deliver delivers the due messages and returns the time until the next pass.
-func (l *delayLevel) deliver(ctx context.Context) (time.Duration, error) {
+func (l *delayLevel) deliver(ctx context.Context) (next time.Duration, err error) {
 	q := l.store.queues.Lookup(systopic.Schedule, int32(l.level-1))
 	if q == nil {
 		return delayIdle, nil
 	}
-	defer l.recordProgress(q)
+	defer func() { err = errors.Join(err, l.recordProgress(q)) }()
 	l.began = time.Now()
 	first, end := q.Bounds()
-	next, err := l.deliverPostponed(ctx, q, first)
+	next, err = l.deliverPostponed(ctx, q, first)
 	l.next = min(max(l.next, first), end)
 	longest := l.store.deriver.Levels.DeliverAt(l.level, 0)
 	for err == nil && ctx.Err() == nil && l.next < end {
@@ -191,7 +195,7 @@ func (l *delayLevel) postpone(w waitingRun) {
 // until that message is due, which are 0 if the pass ran out of time.
 func (l *delayLevel) deliverRun(ctx context.Context, q *consumequeue.Queue, run waitingRun) (at, rest int64, err error) {
 	for at = run.from; at < run.to && ctx.Err() == nil; at++ {
-		if time.Since(l.began) > delaySlice {
+		if time.Since(l.began) > delaySlice || len(l.staged.Records) >= maxStaged {
 			return at, 0, nil
 		}
 		u, err := q.Get(at)
@@ -225,7 +229,7 @@ func (l *delayLevel) deliverRun(ctx context.Context, q *consumequeue.Queue, run 
 }
 
 // recordProgress updates the level's progress for the next save.
-func (l *delayLevel) recordProgress(q *consumequeue.Queue) {
+func (l *delayLevel) recordProgress(q *consumequeue.Queue) error {
 	at := l.next
 	d := config.Delivered{Next: l.next}
 	for _, w := range l.postponed {
@@ -235,7 +239,27 @@ func (l *delayLevel) recordProgress(q *consumequeue.Queue) {
 	if u, err := q.Get(l.next - 1); err == nil {
 		d.Last = u.PhysicalOffset
 	}
+	if l.store.opts.machine != nil {
+		return l.replicate(at, d)
+	}
 	l.store.progress.setDelayOffset(l.level, at, d)
+	return nil
+}
+
+// replicate stores the staged messages and the level's progress as one change. After an error the level starts again
+// from the agreed progress.
+func (l *delayLevel) replicate(at int64, d config.Delivered) error {
+	s := l.store
+	if old, after := s.progress.delayOffset(l.level); len(l.staged.Ends) == 0 && old == at && slices.Equal(after.Except, d.Except) {
+		return nil
+	}
+	l.staged.Delay = &DelayProgress{l.level, at, d}
+	err := s.opts.machine.group.Append(&l.staged)
+	l.staged.reset()
+	if err != nil {
+		*l = *newDelayLevel(s, l.level)
+	}
+	return err
 }
 
 // timeUntilDue returns the ms until a message is due. It is due at once if the clock was set back before its store time, or
@@ -299,6 +323,10 @@ func (l *delayLevel) deliverOne(ctx context.Context, q *consumequeue.Queue, at i
 	queue, err := s.queue(m.Topic, m.QueueID)
 	if err != nil {
 		return queueCreationError(err)
+	}
+	if s.opts.machine != nil {
+		_, err = s.stage(&l.staged, s.withoutTransaction(m))
+		return err
 	}
 	// No need to wait: the log is synced before the progress is saved.
 	_, err = s.append(ctx, s.withoutTransaction(m), queue, false)

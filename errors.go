@@ -21,6 +21,9 @@ var (
 	ErrCorrupt = mappedfile.ErrCorrupt
 	// ErrLocked reports that another writer has the directory.
 	ErrLocked = mappedfile.ErrLocked
+	// ErrMember reports that a directory cannot be written alone, because it belongs to a group.
+	ErrMember = errors.New("the directory belongs to a member of a broker group (" + MemberFile +
+		"): start it with its peers, or take it out of the group with `storectl members recover`")
 	// ErrDiskFull matches the operating system's errors for a full disk, and [*DiskFullError].
 	ErrDiskFull error = syscall.ENOSPC
 )

@@ -91,6 +91,7 @@ type expiry struct {
 	files  int                                              // limit on log segments, or 0
 	sweep  bool                                             // also remove queues without records
 	always bool                                             // trim the derived files even if the log's start has not moved
+	agreed bool                                             // the group has already agreed on the deletion
 	Expired
 }
 
@@ -152,6 +153,11 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 		}
 		if end > safe {
 			return errStopDeleting
+		}
+		if m := r.store.opts.machine; m != nil && !run.agreed {
+			if err := m.group.Expire(end); err != nil {
+				return err
+			}
 		}
 		names, err := r.store.log.DeleteBefore(end)
 		r.recordDeleted(run, names, f.Length)

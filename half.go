@@ -116,17 +116,22 @@ func (e *halfEngine) end(ctx context.Context, t TransactionEnd) (PutResult, erro
 	ctx = context.WithoutCancel(ctx) // a partly written end is worse than a late end
 	res := PutResult{PhysicalOffset: -1, QueueOffset: -1}
 	stored, committed := e.set.committed(h.Number)
+	marked := false
 	switch {
 	case committed:
 		res = stored // its op message could not be written last time
 	case t.Commit:
-		if res, err = e.commit(ctx, borrowed(&r), t.PreparedOffset); err != nil {
+		if res, marked, err = e.commit(ctx, borrowed(&r), t.PreparedOffset, h.Number); err != nil {
 			return res, err
 		}
-		e.set.commit(h.Number, res)
+		if !marked {
+			e.set.commit(h.Number, res)
+		}
 	}
-	if err := e.op(ctx, h.Number); err != nil {
-		return res, err
+	if !marked {
+		if err := e.op(ctx, h.Number); err != nil {
+			return res, err
+		}
 	}
 	if committed && !t.Commit {
 		return PutResult{}, ErrAlreadyEnded
@@ -194,18 +199,49 @@ func (e *halfEngine) halfMessage(t TransactionEnd) (commitlog.Record, mappedfile
 }
 
 // commit appends a half message to its real queue, with its properties unchanged.
-func (e *halfEngine) commit(ctx context.Context, m message.Message, preparedOffset int64) (PutResult, error) {
+func (e *halfEngine) commit(ctx context.Context, m message.Message, preparedOffset, number int64) (res PutResult, marked bool, err error) {
 	topic, id, ok := realQueue(m.Properties)
 	if !ok {
-		return PutResult{}, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
+		return res, false, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
 	}
 	m.Topic, m.QueueID = topic, id
 	m.SysFlag, m.PreparedTransactionOffset = m.SysFlag.WithTransaction(message.FlagCommit), preparedOffset
 	queue, err := e.store.queue(topic, id)
 	if err != nil {
-		return PutResult{}, err
+		return res, false, err
 	}
-	return e.store.append(ctx, &m, queue, false)
+	return e.appendOutcome(ctx, &m, queue, number)
+}
+
+// appendOutcome appends the message that ends a transaction. In a group the op message is part of the same change, so
+// that no new leader ends the transaction again; marked reports that.
+func (e *halfEngine) appendOutcome(ctx context.Context, m *message.Message, q *consumequeue.Queue, number int64) (res PutResult, marked bool, err error) {
+	s, machine := e.store, e.store.opts.machine
+	if machine == nil {
+		res, err = s.append(ctx, m, q, false)
+		return res, false, err
+	}
+	c := machine.newChange()
+	defer machine.changes.Put(c)
+	var digits [20]byte
+	op := e.opMessage(digits[:0], number)
+	host, err := s.stage(c, m)
+	if err == nil {
+		_, err = s.stage(c, &op)
+	}
+	if err == nil {
+		err = machine.group.Append(c)
+	}
+	if err != nil {
+		return res, false, err
+	}
+	e.set.op(putResult(c.Results[1], host), number)
+	return putResult(c.Results[0], host), true, nil
+}
+
+// opMessage returns the op message for a half message. It appends the body to b.
+func (e *halfEngine) opMessage(b []byte, number int64) message.Message {
+	return message.Message{Topic: OpTopicName, Body: strconv.AppendInt(b, number, 10), Properties: e.opProperties}
 }
 
 // borrowed returns the message of a record without copying the body.
@@ -231,9 +267,8 @@ func (e *halfEngine) op(ctx context.Context, number int64) error {
 		return err
 	}
 	var digits [20]byte
-	res, err := e.store.append(ctx, &message.Message{
-		Topic: OpTopicName, Body: strconv.AppendInt(digits[:0], number, 10), Properties: e.opProperties,
-	}, queue, false)
+	op := e.opMessage(digits[:0], number)
+	res, err := e.store.append(ctx, &op, queue, false)
 	if res.Size > 0 {
 		e.set.op(res, number)
 	}

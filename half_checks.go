@@ -194,6 +194,10 @@ func (r *halfRounds) checkOne(ctx context.Context, run *CheckRun, h *half, what 
 // storeCopy stores a half message again and returns the copy, or gives the message up. It does nothing if the
 // transaction has ended meanwhile.
 func (r *halfRounds) storeCopy(ctx context.Context, run *CheckRun, h *half, what verdict) (*message.Message, PutResult, error) {
+	if m := r.store.opts.machine; m != nil {
+		m.ending.RLock()
+		defer m.ending.RUnlock()
+	}
 	e := r.engine
 	stripe := e.stripe(h.key)
 	stripe.Lock()
@@ -263,10 +267,14 @@ func (r *halfRounds) giveUp(ctx context.Context, run *CheckRun, h *half, m *mess
 	if err != nil {
 		return queueCreationError(err)
 	}
-	if _, err := r.store.append(ctx, &moved, queue, false); err != nil {
+	_, marked, err := r.engine.appendOutcome(ctx, &moved, queue, h.Number)
+	if err != nil {
 		return err
 	}
 	run.GaveUp++
 	r.store.opts.Logger.Warn("transaction given up", "topic", GiveUpTopicName, "number", h.Number, "offset", h.PhysicalOffset, "checks", h.Checks)
+	if marked {
+		return nil
+	}
 	return r.engine.op(ctx, h.Number)
 }

@@ -28,6 +28,9 @@ func (s *opener) loadIdle() error {
 // resumeIdle makes idle queues continue at their old offsets. It also saves the next offset of each queue that lost
 // messages. That happens before the first put, so that no crash can cause a queue offset to be used twice.
 func (s *opener) resumeIdle() error {
+	if s.opts.machine != nil {
+		return nil // lost messages come back from the group, with their old offsets
+	}
 	for key, at := range s.idle {
 		topic, id, ok := config.SplitIdleKey(key)
 		if !ok {

@@ -56,6 +56,9 @@ func (s *Store) SaveTable(t config.Table) error {
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
+	if m := s.opts.machine; m != nil {
+		return m.group.SaveTable(t)
+	}
 	return config.SaveChanges[mappedfile.File](s.fsys, t)
 }
 
@@ -182,6 +185,16 @@ func (p *progress) list() []ConsumerProgress {
 		}
 	}
 	return all
+}
+
+func (p *progress) replace(all []ConsumerProgress) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.offsets.Table = config.Map[string, *config.Offsets]{}
+	for _, o := range all {
+		p.offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
+	}
+	p.markUnsaved()
 }
 
 func (p *progress) forget(match func(topic, group string) bool) {

@@ -111,7 +111,7 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 		results[i].Size = len(rec) - before
 	}
 	*buf = rec
-	res, err := s.log.Append(ctx, rec, queue, waits(batch[0]))
+	res, err := s.appendRun(ctx, rec, queue, waits(batch[0]))
 	at := res.PhysicalOffset
 	for i := range results {
 		results[i].PhysicalOffset, results[i].QueueOffset, results[i].StoreTimestamp = at, res.QueueOffset+int64(i), res.StoreTimestamp
@@ -248,8 +248,8 @@ func (s *Store) append(ctx context.Context, m *message.Message, seq commitlog.Se
 		return PutResult{}, err
 	}
 	*buf = rec
-	res, err := s.log.Append(ctx, rec, seq, wait)
-	return PutResult{res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp, host}, err
+	res, err := s.appendRun(ctx, rec, seq, wait)
+	return putResult(res, host), err
 }
 
 // appendRecord appends a modified copy of a stored record without waiting for a sync. The slices of r may point into
@@ -269,12 +269,15 @@ func (s *Store) appendRecord(ctx context.Context, r *commitlog.Record, seq commi
 			return PutResult{}, err
 		}
 	}
-	res, err := s.log.Append(ctx, *buf, seq, false)
-	return PutResult{res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp, r.StoreHost}, err
+	res, err := s.appendRun(ctx, *buf, seq, false)
+	return putResult(res, r.StoreHost), err
 }
 
 // prepareAppend blocks until a new message can be appended.
 func (s *Store) prepareAppend(ctx context.Context) error {
+	if s.opts.machine != nil {
+		return nil // the group assigns the offsets
+	}
 	if s.leaveFirst.Load() {
 		if err := s.log.LeaveFirstSegment(); err != nil {
 			return err

@@ -218,16 +218,23 @@ func (r *retainer) run(ctx context.Context) {
 
 // round applies the rules once.
 func (r *retainer) round(ctx context.Context) error {
+	if r.store.follows() {
+		return nil
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.applyRefuseRatio()
 	defer r.applyRefuseRatio()
-	o := r.rules
-	run := &expiry{due: r.byRules(time.UnixMilli(r.store.now())), files: o.FilesPerRound}
-	if now := time.Now(); !o.KeepQueues && now.Sub(r.swept) >= sweepEvery {
-		r.swept, run.sweep = now, true
+	return r.expire(ctx, &expiry{due: r.byRules(time.UnixMilli(r.store.now())), files: r.rules.FilesPerRound, sweep: r.sweepDue()})
+}
+
+// sweepDue reports whether this run removes idle queues, and then restarts the interval. The caller holds mu.
+func (r *retainer) sweepDue() bool {
+	if r.rules.KeepQueues || time.Since(r.swept) < sweepEvery {
+		return false
 	}
-	return r.expire(ctx, run)
+	r.swept = time.Now()
+	return true
 }
 
 // byRules returns the test for expiry.due at the given time.
@@ -264,7 +271,7 @@ func (r *retainer) usage() (mappedfile.Usage, error) {
 
 // applyRefuseRatio measures the disk and starts or stops refusing puts.
 func (r *retainer) applyRefuseRatio() {
-	if !r.rules.byDisk() {
+	if !r.rules.byDisk() || r.store.opts.machine != nil { // a group decides by its majority
 		return
 	}
 	var full *DiskFullError

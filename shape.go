@@ -170,6 +170,9 @@ func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
 
 // checkPlaces refuses a store in which a file or folder has been replaced by something of another type.
 func (s *opener) checkPlaces() error {
+	if err := s.checkNotMember(); err != nil {
+		return err
+	}
 	files := []string{
 		config.MarkerFile, config.IdleQueuesFile, config.ConsumerOffsetsFile, config.LMQOffsetsFile,
 		(&config.DelayOffsets{}).File(), (&config.Topics{}).File(),

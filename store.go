@@ -153,7 +153,7 @@ func (s *Store) startBackground() {
 	s.dispatch.installHooks(s.opts.Queued)
 	s.background.Go(func() { s.dispatch.run(ctx) })
 	s.background.Go(func() { s.checkpoints.run(ctx) })
-	if s.opts.HoldDelayed {
+	if s.opts.HoldDelayed || s.opts.machine != nil {
 		s.background.Go(func() { s.progress.saveChanges(ctx, s.saveProgress, s.opts.Logger) })
 	} else {
 		s.background.Go(func() { newDelivery(s).run(ctx) }) // also saves the progress of groups

@@ -74,6 +74,10 @@ func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult
 	if err := s.checkAcceptsPuts(); err != nil {
 		return PutResult{}, err
 	}
+	if m := s.opts.machine; m != nil {
+		m.ending.RLock()
+		defer m.ending.RUnlock()
+	}
 	return s.engine.end(ctx, e)
 }
 

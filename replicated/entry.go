@@ -1,0 +1,92 @@
+package replicated
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// entry is one command in raft's log. Integers are big-endian.
+//
+//	offset  size  field
+//	0       4     CRC-32C of all later bytes
+//	4       1     format, 1
+//	5       8     term in which the leader computed the entry
+//	13      8     place: physical offset of the log bytes
+//	21      4     n
+//	25      n     log bytes: whole records and blanks
+//	25+n    rest  an edit as JSON, or nothing
+type entry struct {
+	term  uint64
+	place int64
+	log   []byte
+	edit  *edit
+}
+
+const (
+	// format is the version of entries, snapshots and the member file.
+	format          = 1
+	entryHeaderSize = 25
+)
+
+// edit is a change of anything but the log's bytes.
+type edit struct {
+	Delay   *rocketstore.DelayProgress     `json:"delay,omitempty"`
+	Offsets []rocketstore.ConsumerProgress `json:"offsets,omitempty"`
+	Dropped []rocketstore.ConsumerProgress `json:"dropped,omitempty"`
+	Tables  map[string][]byte              `json:"tables,omitempty"`
+	Start   int64                          `json:"start,omitempty"` // retention deletes the log before it
+	Peers   []string                       `json:"peers,omitempty"`
+}
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+
+func (e *entry) encode() []byte {
+	var text []byte
+	if e.edit != nil {
+		text, _ = json.Marshal(e.edit) // plain data cannot fail
+	}
+	b := append(make([]byte, 4, entryHeaderSize+len(e.log)+len(text)), format)
+	b = binary.BigEndian.AppendUint64(b, e.term)
+	b = binary.BigEndian.AppendUint64(b, uint64(e.place))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(e.log)))
+	b = append(append(b, e.log...), text...)
+	binary.BigEndian.PutUint32(b, checksum(b[4:]))
+	return b
+}
+
+// checkEntry returns an error unless b is an intact entry.
+func checkEntry(b []byte) error {
+	switch {
+	case len(b) < entryHeaderSize || binary.BigEndian.Uint32(b) != checksum(b[4:]):
+		return errors.New("wrong checksum")
+	case int64(binary.BigEndian.Uint32(b[21:])) > int64(len(b)-entryHeaderSize):
+		return errors.New("wrong length")
+	}
+	return checkFormat(int(b[4]))
+}
+
+func checkFormat(found int) error {
+	if found != format {
+		return fmt.Errorf("format %d, want %d: a newer release may have written it", found, format)
+	}
+	return nil
+}
+
+// decodeEntry returns an entry whose log bytes alias b.
+func decodeEntry(b []byte) (entry, error) {
+	if err := checkEntry(b); err != nil {
+		return entry{}, err
+	}
+	end := entryHeaderSize + int(binary.BigEndian.Uint32(b[21:]))
+	e := entry{term: binary.BigEndian.Uint64(b[5:]), place: int64(binary.BigEndian.Uint64(b[13:])), log: b[entryHeaderSize:end]}
+	if end == len(b) {
+		return e, nil
+	}
+	e.edit = new(edit)
+	return e, json.Unmarshal(b[end:], e.edit)
+}

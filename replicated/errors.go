@@ -1,0 +1,17 @@
+package replicated
+
+import "errors"
+
+// Errors to test for with errors.Is.
+var (
+	// ErrNotLeader reports that a member does not lead, or lost the lead during a change. The change may still take effect.
+	ErrNotLeader = errors.New("this member does not lead its group")
+	// ErrDiverged reports that a member has stopped, because its log differs from what the majority agreed on.
+	ErrDiverged = errors.New("this member's log differs from the group's")
+)
+
+// errClosed is the cause of a stop on request.
+var errClosed = errors.New("the member is closed")
+
+// rejoinAdvice ends the errors about a directory that cannot continue.
+const rejoinAdvice = "if the other members work, empty the directory and start again; otherwise see `storectl members recover`"

@@ -1,0 +1,170 @@
+package replicated
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// errMisplaced is every member's answer to an entry that was computed for another end of the log, or in another term.
+var errMisplaced = errors.New("the entry does not continue the log")
+
+// fsm applies raft's entries and snapshots to a member. Raft calls it from one goroutine, the only one that changes the
+// member's state. After a failure it applies nothing more.
+type fsm struct{ *Member }
+
+// Apply implements raft.FSM. The result is nil or an error.
+func (f fsm) Apply(l *raft.Log) any {
+	if f.ctx.Err() != nil {
+		return context.Cause(f.ctx)
+	}
+	err := f.apply(l)
+	if err != nil && !errors.Is(err, errMisplaced) {
+		f.fail(fmt.Errorf("apply entry %d: %w", l.Index, err))
+	}
+	return err
+}
+
+func (f fsm) apply(l *raft.Log) error {
+	e, err := decodeEntry(l.Data)
+	if err != nil {
+		return err
+	}
+	if e.place != f.state.End || e.term != l.Term {
+		return errMisplaced
+	}
+	machine := f.machine.Load()
+	if err := writeLog(f.ctx, machine.Store(), e.place, e.log); err != nil {
+		return err
+	}
+	f.appliedBytes.Add(int64(len(l.Data)))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state.Index = l.Index
+	if e.edit != nil {
+		f.state.edit(e.edit)
+		f.editStore(machine, e.edit)
+	}
+	return f.state.advance(e.log)
+}
+
+// editStore passes an edit on to the store. Tables and deletions follow in the background. The caller holds mu.
+func (f fsm) editStore(machine *rocketstore.StateMachine, e *edit) {
+	if e.Delay != nil {
+		machine.SetDelay(*e.Delay)
+	}
+	switch {
+	case f.term.Load() != nil: // the leader's store has newer offsets
+	case len(e.Dropped) > 0:
+		machine.SetOffsets(f.state.Offsets.list())
+	default:
+		for _, p := range e.Offsets {
+			machine.Store().SetConsumerOffset(p.Topic, p.Group, p.QueueID, p.Offset)
+		}
+	}
+}
+
+// writeLog makes the log hold b at a physical offset. It compares the bytes that the store already has.
+func writeLog(ctx context.Context, s *rocketstore.Store, at int64, b []byte) error {
+	_, end := s.Bounds()
+	have := min(max(end-at, 0), int64(len(b)))
+	own, err := readLog(s, at, at+have)
+	switch {
+	case err != nil:
+		return err
+	case !bytes.HasSuffix(b[:have], own):
+		return diverged("other bytes between offsets %d and %d", at, at+have)
+	case have == int64(len(b)):
+		return nil
+	}
+	return s.AppendRaw(ctx, at+have, b[have:])
+}
+
+// readLog returns the log's bytes between two physical offsets, without the front part that retention has deleted.
+func readLog(s *rocketstore.Store, from, to int64) (b []byte, err error) {
+	for from < to && err == nil {
+		err = s.ReadRaw(from, int(to-from), func(part []byte) error {
+			if len(part) == 0 {
+				return io.ErrUnexpectedEOF
+			}
+			b, from = append(b, part...), from+int64(len(part))
+			return nil
+		})
+		if start, _ := s.Bounds(); from < start && errors.Is(err, mappedfile.ErrOutOfRange) {
+			b, from, err = nil, start, nil
+		}
+	}
+	return b, err
+}
+
+func diverged(format string, args ...any) error {
+	return fmt.Errorf("%w: %s; %s", ErrDiverged, fmt.Sprintf(format, args...), rejoinAdvice)
+}
+
+// StoreConfiguration implements raft.ConfigurationStore. Without it, raft refuses a snapshot after a change of members.
+func (f fsm) StoreConfiguration(uint64, raft.Configuration) {}
+
+// Snapshot implements raft.FSM.
+func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if f.ctx.Err() != nil {
+		return nil, context.Cause(f.ctx) // entries may have been skipped
+	}
+	return snapshot{f.state.clone(), f.Store()}, nil
+}
+
+// Restore implements raft.FSM. It first copies the part of the log that the store lacks.
+func (f fsm) Restore(r io.ReadCloser) error {
+	s, err := readState(r)
+	if err == nil {
+		err = f.copyLog(s)
+	}
+	if err == nil {
+		err = f.install(s)
+	}
+	if err != nil {
+		f.fail(err)
+	}
+	return err
+}
+
+// install makes a snapshot the member's state.
+func (f fsm) install(s *state) error {
+	tail, err := readLog(f.Store(), s.Tail, s.End)
+	if err != nil {
+		return err
+	}
+	if int64(len(tail)) == s.End-s.Tail && checksum(tail) != s.TailSum {
+		return diverged("wrong checksum between offsets %d and %d", s.Tail, s.End)
+	}
+	if err := f.machine.Load().Restore(f.ctx, s.forStore()); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state, f.copying, f.waiting = s, 0, ""
+	return nil
+}
+
+// snapshot is a state that waits to be written.
+type snapshot struct {
+	state *state
+	store *rocketstore.Store
+}
+
+// Persist syncs the store first, because the entries up to the snapshot are never applied again.
+func (s snapshot) Persist(sink raft.SnapshotSink) error {
+	if err := s.store.Sync(); err != nil {
+		return err
+	}
+	return json.NewEncoder(sink).Encode(s.state)
+}
+
+func (snapshot) Release() {}

@@ -1,0 +1,240 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// Member is one running member of a group. Its methods may be called from many goroutines.
+type Member struct {
+	opts     Options
+	hasData  bool // the directory had messages or topics, but no group
+	ctx      context.Context
+	stop     context.CancelCauseFunc
+	tasks    sync.WaitGroup
+	incoming chan net.Conn // connections for raft
+	leaving  atomic.Bool   // Close was called
+	done     chan struct{}
+	closeErr error // set before done is closed
+
+	machine atomic.Pointer[rocketstore.StateMachine] // nil until the store is open
+	raft    atomic.Pointer[raft.Raft]                // nil until raft runs
+	term    atomic.Pointer[Term]                     // nil unless the member leads
+	files   *raftFiles                               // set before raft
+
+	appliedBytes atomic.Int64      // size of the entries since the last snapshot
+	written      map[string][]byte // content of the tables' files; only writeTables uses it
+
+	mu       sync.Mutex // never held while waiting for the disk or the network
+	identity identity   // does not change once the store is open
+	state    *state     // fsm reads it without the lock
+	copying  uint64     // index of the snapshot whose log is being copied, or 0
+	waiting  string
+}
+
+// Start listens and returns. In the background the member opens its store, and founds, joins or resumes its group.
+// [Member.Status] shows how far it is. ctx bounds only the call.
+func Start(ctx context.Context, o *Options) (*Member, error) {
+	opts, err := o.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	m := newMember(context.WithoutCancel(ctx), opts)
+	if err := m.examineDirectory(); err != nil {
+		return nil, err
+	}
+	addr, _ := groupAddr(opts.Self, opts.BindAddress) // withDefaults has checked it
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("open the group's port: %w", err)
+	}
+	m.tasks.Go(func() { m.accept(l) })
+	go func() {
+		defer close(m.done)
+		m.fail(m.run())
+		m.closeErr = errors.Join(l.Close(), m.release())
+	}()
+	return m, nil
+}
+
+func newMember(ctx context.Context, opts Options) *Member {
+	m := &Member{opts: opts, state: newState(), incoming: make(chan net.Conn), done: make(chan struct{})}
+	m.ctx, m.stop = context.WithCancelCause(ctx)
+	return m
+}
+
+// Store returns the member's store, or nil before it is open. On a follower, changes fail with [ErrNotLeader] and reads
+// may lag. A member that was away for longer than the retention closes its store and opens a new one.
+func (m *Member) Store() *rocketstore.Store {
+	if machine := m.machine.Load(); machine != nil {
+		return machine.Store()
+	}
+	return nil
+}
+
+// Done is closed when the member has stopped and released its files.
+func (m *Member) Done() <-chan struct{} { return m.done }
+
+// Err returns why the member has stopped by itself, or nil.
+func (m *Member) Err() error {
+	if err := context.Cause(m.ctx); !errors.Is(err, errClosed) {
+		return err
+	}
+	return nil
+}
+
+// Close stops the member and closes its store. Unless ctx ends, a leader first waits for [Options].Lead, replicates the
+// consumer offsets and hands the lead over.
+func (m *Member) Close(ctx context.Context) error {
+	m.leaving.Store(true)
+	if m.term.Load() != nil {
+		select {
+		case <-ctx.Done():
+		case <-m.done:
+		}
+	}
+	m.stop(errClosed)
+	<-m.done
+	return m.closeErr
+}
+
+// fail stops the member. The first cause counts.
+func (m *Member) fail(err error) {
+	if errors.Is(err, rocketstore.ErrDiskFull) {
+		err = fmt.Errorf("this member's disk is full; make room and start it again: %w", err)
+	}
+	m.stop(err)
+}
+
+// run is the member's life. It returns the reason for its end.
+func (m *Member) run() error {
+	if m.identity.ID == "" {
+		if err := m.enterGroup(); err != nil {
+			return err
+		}
+	}
+	if err := m.openStore(); err != nil { // first, because its lock also guards raft's files
+		return err
+	}
+	if err := checkNoGaps(m.Store(), rejoinAdvice); err != nil {
+		return err
+	}
+	if err := m.startRaft(); err != nil {
+		return err
+	}
+	m.tasks.Go(m.takeSnapshots)
+	m.tasks.Go(m.updateFiles)
+	for !m.leaving.Load() && sleep(m.ctx, m.tick()) {
+		if number := m.raft.Load().CurrentTerm(); m.leads(number) {
+			if err := m.lead(number); err != nil && !errors.Is(err, ErrNotLeader) {
+				return err
+			}
+		}
+	}
+	return errClosed
+}
+
+// cachedEntries is how many of the newest entries stay in memory, and how many travel in one call.
+const cachedEntries = 32
+
+func (m *Member) raftConfig(id string) *raft.Config {
+	c, timeout := raft.DefaultConfig(), m.opts.ElectionTimeout
+	c.LocalID, c.Logger = raft.ServerID(id), newRaftLogger(m.opts.Logger)
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout, c.CommitTimeout = timeout, timeout, timeout, m.tick()
+	c.MaxAppendEntries, c.ShutdownOnRemove, c.NoLegacyTelemetry = cachedEntries, false, true
+	c.SnapshotThreshold, c.TrailingLogs = math.MaxUint64, math.MaxUint64 // takeSnapshots decides, by bytes
+	return c
+}
+
+func (m *Member) startRaft() (err error) {
+	if m.files, err = m.openRaftFiles(); err != nil {
+		return err
+	}
+	if err := m.files.scan(func(*raft.Log) error { return nil }); err != nil {
+		return m.files.explain(err)
+	}
+	cache, err := raft.NewLogCache(cachedEntries, m.files)
+	if err != nil {
+		return err
+	}
+	c := m.raftConfig(m.identity.ID)
+	t := newTransport(m, c.Logger)
+	r, err := raft.NewRaft(c, fsm{m}, cache, m.files, m.files.snapshots, t)
+	if err != nil {
+		return errors.Join(m.files.explain(err), t.Close())
+	}
+	m.raft.Store(r)
+	return nil
+}
+
+// release closes everything after the member has stopped.
+func (m *Member) release() error {
+	m.tasks.Wait() // before the shutdown, after which raft may never answer a waiting call
+	var errs []error
+	if r := m.raft.Load(); r != nil {
+		errs = append(errs, r.Shutdown().Error())
+	}
+	if m.files != nil {
+		errs = append(errs, m.files.Close())
+	}
+	if s := m.Store(); s != nil {
+		errs = append(errs, m.writeTables(), s.Close(context.Background()))
+	}
+	return errors.Join(errs...)
+}
+
+// leads reports whether raft is the leader in a term.
+func (m *Member) leads(term uint64) bool {
+	r := m.raft.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
+}
+
+// servers returns the members in raft's newest configuration.
+func (m *Member) servers() []raft.Server {
+	if r := m.raft.Load(); r != nil {
+		return r.GetConfiguration().Configuration().Servers
+	}
+	return nil
+}
+
+// current returns the state without its maps, which only the holder of mu may read.
+func (m *Member) current() state {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.state
+	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers}
+}
+
+// setWaiting records and logs what the member waits for.
+func (m *Member) setWaiting(what string) {
+	m.mu.Lock()
+	changed := m.waiting != what
+	m.waiting = what
+	m.mu.Unlock()
+	if changed && what != "" {
+		m.opts.Logger.Info("the member is waiting", "for", what)
+	}
+}
+
+// tick is the interval for looking at raft's role, pollEvery the interval for asking other members.
+func (m *Member) tick() time.Duration      { return m.opts.ElectionTimeout / 10 }
+func (m *Member) pollEvery() time.Duration { return m.opts.ElectionTimeout / 3 }
+
+// sleep waits for d. It returns false if ctx ends.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

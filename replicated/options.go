@@ -1,0 +1,89 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// PortOffset is the distance from the port in a member's address up to the port that members talk on.
+const PortOffset = 3
+
+// Options configure a [Member]. Dir, Name, Peers and Self are required.
+type Options struct {
+	// Dir is the store directory. It is created if necessary.
+	Dir string
+	// Name is the name of the group.
+	Name string
+	// Peers holds the host:port of all members, the same list everywhere. Once the group exists, the list only serves to
+	// find it; [Add] and [Remove] change the members.
+	Peers []string
+	// Self is this member's entry in Peers.
+	Self string
+	// BindAddress is the host to listen on. Default: the host of Self.
+	BindAddress string
+	// Allowed lists the networks that may connect. Default: all.
+	Allowed []netip.Prefix
+	// Store holds the store's options. A new member takes unset sizes, the dialect and the delay levels from the group.
+	// FS and ReadOnly are not supported; instead of Tables, use [Term.LoadTable].
+	Store rocketstore.Options
+	// ElectionTimeout is how long a leader may be silent. A failover takes one to three times as long. Default 750 ms.
+	ElectionTimeout time.Duration
+	// Lead is called each time this member becomes the leader, and must return soon after ctx ends. An error other than
+	// [ErrNotLeader] before that stops the member.
+	Lead func(ctx context.Context, t *Term) error
+	// Logger receives elections, changes of members and failures. Default: discard.
+	Logger *slog.Logger
+}
+
+const minElectionTimeout = 10 * time.Millisecond
+
+func (o *Options) withDefaults() (Options, error) {
+	var c Options
+	if o != nil {
+		c = *o
+	}
+	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, 750*time.Millisecond)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Store.Logger = cmp.Or(c.Store.Logger, c.Logger)
+	for i, addr := range c.Peers {
+		if _, err := groupAddr(addr, ""); err != nil {
+			return c, err
+		}
+		if slices.Contains(c.Peers[:i], addr) {
+			return c, fmt.Errorf("peer %s is listed twice", addr)
+		}
+	}
+	switch {
+	case c.Dir == "" || c.Name == "":
+		return c, errors.New("a member needs a directory and the name of its group")
+	case c.Store.FS != nil || c.Store.ReadOnly || len(c.Store.Tables) > 0:
+		return c, errors.New("a member does not support Store.FS, Store.ReadOnly or Store.Tables")
+	case !slices.Contains(c.Peers, c.Self):
+		return c, fmt.Errorf("this member's address %q is not among the peers %v", c.Self, c.Peers)
+	case c.ElectionTimeout < minElectionTimeout:
+		return c, fmt.Errorf("the election timeout is %v, want %v or more", c.ElectionTimeout, minElectionTimeout)
+	}
+	return c, nil
+}
+
+// groupAddr returns the host:port on which the member with an address talks. A non-empty bind replaces the host.
+func groupAddr(addr, bind string) (string, error) {
+	const maxPort = math.MaxUint16 - PortOffset
+	host, text, _ := net.SplitHostPort(addr)
+	port, err := strconv.Atoi(text)
+	if host == "" || err != nil || port < 1 || port > maxPort {
+		return "", fmt.Errorf("invalid member address %q: want HOST:PORT with a port from 1 to %d", addr, maxPort)
+	}
+	return net.JoinHostPort(cmp.Or(bind, host), strconv.Itoa(port+PortOffset)), nil
+}

@@ -1,0 +1,178 @@
+package replicated
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+)
+
+const (
+	// fullEntry is the size in bytes at which an entry takes no further changes.
+	fullEntry = 1 << 20
+	// maxTable limits a table, in bytes, so that its entry stays below the 64 MiB of raft-wal.
+	maxTable = 40 << 20
+)
+
+// replicator passes the store's changes to the current term.
+type replicator struct{ member *Member }
+
+func (r replicator) Append(c *rocketstore.Change) error {
+	if c.Delay == nil {
+		return r.propose(c, nil)
+	}
+	return r.propose(c, &edit{Delay: c.Delay})
+}
+
+func (r replicator) Expire(before int64) error { return r.propose(nil, &edit{Start: before}) }
+
+func (r replicator) SaveTable(t config.Table) error {
+	text, err := config.Encode(t)
+	if err != nil {
+		return err
+	}
+	if len(text) > maxTable {
+		return fmt.Errorf("%s was not changed: %w: %d bytes, the limit in a group is %d", t.File(), config.ErrTooLarge, len(text), maxTable)
+	}
+	r.member.mu.Lock()
+	agreed := r.member.state.Tables[t.File()]
+	r.member.mu.Unlock()
+	if bytes.Equal(text, agreed) {
+		return nil
+	}
+	return r.propose(nil, &edit{Tables: map[string][]byte{t.File(): text}})
+}
+
+func (r replicator) propose(c *rocketstore.Change, e *edit) error {
+	t := r.member.term.Load()
+	if t == nil || !t.serving.Load() {
+		return ErrNotLeader
+	}
+	if err := t.noRoom.Load(); err != nil && c != nil {
+		return *err
+	}
+	return t.proposer.propose(c, e)
+}
+
+// proposal is a change that waits for the group. Either part may be nil.
+type proposal struct {
+	change *rocketstore.Change
+	edit   *edit
+	done   chan error
+}
+
+// proposer turns proposals into entries, one entry at a time. What arrives meanwhile shares the next entry and its syncs.
+type proposer struct {
+	term      *Term
+	waiting   chan *proposal // unbuffered, so that nothing is left in it at the end
+	ended     chan struct{}
+	proposals sync.Pool
+
+	// Only run uses these.
+	entry entry
+	next  queueOffsets
+	time  int64
+	now   func() int64
+}
+
+func newProposer(t *Term, s *state) *proposer {
+	p := &proposer{
+		term: t, waiting: make(chan *proposal), ended: make(chan struct{}),
+		entry: entry{term: t.number, place: s.End}, next: s.Next, time: s.Time, now: t.member.opts.Store.Now,
+	}
+	if p.now == nil {
+		p.now = func() int64 { return time.Now().UnixMilli() }
+	}
+	p.proposals.New = func() any { return &proposal{done: make(chan error, 1)} }
+	return p
+}
+
+// propose returns once the change is applied or the term has ended.
+func (p *proposer) propose(c *rocketstore.Change, e *edit) error {
+	w := p.proposals.Get().(*proposal)
+	defer p.proposals.Put(w)
+	w.change, w.edit = c, e
+	select {
+	case p.waiting <- w:
+		return <-w.done
+	case <-p.ended:
+		return ErrNotLeader
+	}
+}
+
+// run sends entries until one fails or ctx ends.
+func (p *proposer) run(ctx context.Context) {
+	defer close(p.ended)
+	var batch []*proposal
+	for err := error(nil); err == nil; {
+		select {
+		case <-ctx.Done():
+			return
+		case first := <-p.waiting:
+			batch = p.gather(batch[:0], first)
+		}
+		err = p.send()
+		for _, w := range batch {
+			w.done <- err
+		}
+	}
+}
+
+// gather fills the entry with w and the proposals that wait after it. An edit may be large, so it ends the entry.
+func (p *proposer) gather(batch []*proposal, w *proposal) []*proposal {
+	p.time = max(p.time, p.now())
+	for {
+		batch = append(batch, w)
+		if w.change != nil {
+			p.place(w.change)
+		}
+		if p.entry.edit = w.edit; w.edit != nil || len(p.entry.log) >= fullEntry {
+			return batch
+		}
+		select {
+		case w = <-p.waiting:
+		default:
+			return batch
+		}
+	}
+}
+
+// place adds the records of a change to the entry, with their offsets and store time.
+func (p *proposer) place(c *rocketstore.Change) {
+	e, from := &p.entry, 0
+	for _, to := range c.Ends {
+		run := c.Records[from:to]
+		first, err := commitlog.Decode(run)
+		if err != nil {
+			panic("replicated: the store encoded an invalid record: " + err.Error())
+		}
+		queues, id := p.next.sequenceOf(&first)
+		offset := first.QueueOffset
+		if queues != nil {
+			offset = queues[id]
+		}
+		var res commitlog.Result
+		e.log, res = commitlog.AppendPlaced(e.log, run, e.place+int64(len(e.log)), p.term.member.identity.Layout.SegmentSize, p.time, offset)
+		if queues != nil {
+			queues[id] += int64(res.Records)
+		}
+		c.Results, from = append(c.Results, res), to
+	}
+}
+
+// send passes the entry to raft, waits until it is applied, and begins the next entry.
+func (p *proposer) send() error {
+	e := &p.entry
+	future := p.term.raft.Apply(e.encode(), 0)
+	e.place, e.log = e.place+int64(len(e.log)), e.log[:0]
+	err := future.Error()
+	if err == nil {
+		err, _ = future.Response().(error)
+	}
+	return notLeader(err)
+}

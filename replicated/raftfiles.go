@@ -1,0 +1,149 @@
+package replicated
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+	"github.com/hashicorp/raft-wal/metadb"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// raftFiles holds raft's log, votes and snapshots. It stops the member when they fail, where raft would retry or panic.
+type raftFiles struct {
+	*writeAheadLog
+	snapshots *raft.FileSnapshotStore
+	dir       string
+	fail      func(error)
+}
+
+// createRaftFiles replaces the raft folder by an empty one.
+func (m *Member) createRaftFiles(layout *Layout) (*raftFiles, error) {
+	dir := filepath.Join(m.opts.Dir, raftDir)
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, dirPerm)); err != nil {
+		return nil, err
+	}
+	f := &raftFiles{dir: dir, fail: m.fail}
+	return f, f.open(layout, &m.opts)
+}
+
+// openRaftFiles opens the existing raft folder.
+func (m *Member) openRaftFiles() (*raftFiles, error) {
+	f := &raftFiles{dir: filepath.Join(m.opts.Dir, raftDir), fail: m.fail}
+	err := checkDatabase(filepath.Join(f.dir, metadb.FileName))
+	if err == nil {
+		err = f.open(&m.identity.Layout, &m.opts)
+	}
+	if err != nil {
+		return nil, f.explain(err)
+	}
+	return f, nil
+}
+
+// checkDatabase refuses a missing or cut database. raft-wal would start without its votes, or crash.
+func checkDatabase(name string) error {
+	const leastSize = 32 << 10
+	info, err := os.Stat(name)
+	if err == nil && info.Size() < leastSize {
+		return fmt.Errorf("%s is cut short", metadb.FileName)
+	}
+	return err
+}
+
+func (f *raftFiles) open(layout *Layout, o *Options) (err error) {
+	logger := newRaftLogger(o.Logger)
+	if f.snapshots, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, logger); err == nil {
+		f.writeAheadLog, err = openWAL(f.dir, layout.raftSegmentSize(), logger)
+	}
+	return err
+}
+
+func (f *raftFiles) explain(err error) error {
+	if errors.Is(err, rocketstore.ErrDiskFull) {
+		return fmt.Errorf("%s: %w", f.dir, err)
+	}
+	return fmt.Errorf("%s: %w; %s", f.dir, err, rejoinAdvice)
+}
+
+// lastSnapshot describes the newest snapshot. Its index is 0 if there is none.
+func (f *raftFiles) lastSnapshot() (*raft.SnapshotMeta, error) {
+	list, err := f.snapshots.List()
+	if err != nil || len(list) == 0 {
+		return &raft.SnapshotMeta{}, err
+	}
+	return list[0], nil
+}
+
+// scan calls use with each entry after the last snapshot. It deletes a log that does not lead up to that snapshot, which
+// remains when a member stops while it installs one.
+func (f *raftFiles) scan(use func(*raft.Log) error) error {
+	snap, err := f.lastSnapshot()
+	if err != nil {
+		return err
+	}
+	last, err := f.LastIndex()
+	if err != nil {
+		return err
+	}
+	var l raft.Log
+	if last < snap.Index || f.read(snap.Index, &l) == nil && l.Term != snap.Term {
+		return f.DeleteRange(0, last)
+	}
+	for i := snap.Index + 1; i <= last; i++ {
+		if err = f.read(i, &l); err == nil {
+			err = use(&l)
+		}
+		if err != nil {
+			return fmt.Errorf("entry %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// read reads and checks an entry. raft-wal itself checks only its last write.
+func (f *raftFiles) read(index uint64, l *raft.Log) error {
+	switch err := f.WAL.GetLog(index, l); {
+	case err != nil:
+		return err
+	case l.Index != index || l.Type > raft.LogConfiguration:
+		return errors.New("damaged header")
+	case l.Type == raft.LogCommand:
+		return checkEntry(l.Data)
+	}
+	return nil
+}
+
+// GetLog implements raft.LogStore. For a damaged entry it stops the member, which then sends and applies nothing more.
+func (f *raftFiles) GetLog(index uint64, l *raft.Log) error {
+	err := f.read(index, l)
+	if err == nil {
+		return nil
+	}
+	if first, _ := f.FirstIndex(); errors.Is(err, raft.ErrLogNotFound) || index < first {
+		return raft.ErrLogNotFound
+	}
+	f.fail(f.explain(fmt.Errorf("entry %d: %w", index, err)))
+	*l = raft.Log{Index: index, Type: raft.LogNoop}
+	return nil
+}
+
+// StoreLogs implements raft.LogStore.
+func (f *raftFiles) StoreLogs(logs []*raft.Log) error {
+	err := f.writeAheadLog.StoreLogs(logs)
+	if err != nil {
+		f.fail(fmt.Errorf("write raft's log: %w", err))
+	}
+	return err
+}
+
+// SetUint64 implements raft.StableStore. It hides a failure, on which raft would panic. That is safe, because a stopped
+// member sends nothing more.
+func (f *raftFiles) SetUint64(key []byte, value uint64) error {
+	if err := f.WAL.SetUint64(key, value); err != nil {
+		f.fail(fmt.Errorf("write raft's term: %w", err))
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// RecoverOptions configure [Recover]. The zero value and nil found a new group with the old addresses.
+type RecoverOptions struct {
+	// Plain makes the directory an ordinary store instead.
+	Plain bool
+	// Self and Peers are the addresses in the new group. Default: those of the old group.
+	Self  string
+	Peers []string
+	// Store holds the options for opening the store.
+	Store rocketstore.Options
+}
+
+// Recovered describes what a member had.
+type Recovered struct {
+	Term          uint64   `json:"term"`  // of its last entry
+	Index         uint64   `json:"index"` // of its last entry
+	LogEnd        int64    `json:"logEnd"`
+	LastStoreTime int64    `json:"lastStoreTime"` // ms; 0 without messages
+	AddedBytes    int64    `json:"addedBytes"`    // taken from raft's log; perhaps never acknowledged
+	MissingBytes  int64    `json:"missingBytes"`  // that the group is known to have had after LogEnd
+	Warnings      []string `json:"warnings"`      // what may be missing, and what to do
+}
+
+// Recover takes a stopped member out of a group that has lost its majority for good. It stores every entry that the
+// member has received. Then it makes the directory the only voter of a new group, or a plain store.
+//
+// Messages that only the lost members had are gone. An interrupted call leaves the old member or a plain store.
+func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, error) {
+	o = cmp.Or(o, &RecoverOptions{})
+	m, err := openSurvivor(ctx, dir, o)
+	if err != nil {
+		return Recovered{}, err
+	}
+	defer m.stop(errClosed)
+	out, err := m.salvage()
+	if err := errors.Join(err, m.release()); err != nil {
+		return out, err
+	}
+	err = m.withFiles(func(fsys mappedfile.FS) error {
+		if err := errors.Join(fsys.Remove(rocketstore.MemberFile), fsys.SyncDir(raftDir)); err != nil {
+			return err
+		}
+		return os.RemoveAll(filepath.Join(dir, raftDir))
+	})
+	if err != nil || o.Plain {
+		return out, err
+	}
+	if len(o.Peers) == 0 {
+		others := slices.DeleteFunc(m.state.Peers, func(p string) bool { return p == m.identity.Addr || p == m.opts.Self })
+		m.opts.Peers = append(m.opts.Peers, others...)
+	}
+	return out, m.found()
+}
+
+// openSurvivor opens a member's store without its network.
+func openSurvivor(ctx context.Context, dir string, o *RecoverOptions) (*Member, error) {
+	if !IsMember(dir) {
+		return nil, fmt.Errorf("%s is not the directory of a member: it has no %s", dir, rocketstore.MemberFile)
+	}
+	id, err := readIdentity(dir)
+	if err != nil && !o.Plain {
+		return nil, fmt.Errorf("only a plain store can be recovered: %w", err)
+	} else if err != nil {
+		id.Name, id.Addr = "unknown", "unknown:1"
+	}
+	opts := Options{Dir: dir, Name: id.Name, Self: cmp.Or(o.Self, id.Addr), Peers: o.Peers, Store: o.Store}
+	if len(opts.Peers) == 0 {
+		opts.Peers = []string{opts.Self}
+	}
+	if opts, err = opts.withDefaults(); err != nil {
+		return nil, err
+	}
+	m := newMember(ctx, opts)
+	m.identity = id
+	if err := m.openStore(); err != nil {
+		m.stop(err)
+		return nil, err
+	}
+	return m, nil
+}
+
+// salvage applies as much of raft's files as can be read.
+func (m *Member) salvage() (Recovered, error) {
+	out := Recovered{Warnings: []string{
+		"Messages that the group acknowledged after this member's last one are missing, and their queue offsets will be used again.",
+		"Empty the directories of all other members before they start again, or they may continue as a second group.",
+	}}
+	_, before := m.Store().Bounds()
+	if err := m.replayAll(&out); errors.Is(err, rocketstore.ErrDiskFull) || m.ctx.Err() != nil {
+		return out, cmp.Or(err, context.Cause(m.ctx))
+	} else if err != nil {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("Not all of raft's files could be used, so more may be missing (%v).", err))
+		m.state.Tables = nil // the files may be newer
+	}
+	_, out.LogEnd = m.Store().Bounds()
+	out.AddedBytes, out.LastStoreTime = out.LogEnd-before, lastStoreTime(m.ctx, m.Store())
+	return out, nil
+}
+
+func (m *Member) replayAll(out *Recovered) (err error) {
+	if m.files, err = m.openRaftFiles(); err != nil {
+		return err
+	}
+	meta, err := m.files.lastSnapshot()
+	if err != nil || meta.Index == 0 {
+		return cmp.Or(err, errors.New("the member has no snapshot"))
+	}
+	_, r, err := m.files.snapshots.Open(meta.ID)
+	if err != nil {
+		return err
+	}
+	s, err := readState(r)
+	if err := errors.Join(err, r.Close()); err != nil {
+		return err
+	}
+	out.Term, out.Index = meta.Term, meta.Index
+	if _, end := m.Store().Bounds(); end < s.End {
+		m.state, out.MissingBytes = s, s.End-end
+		return errors.Join(fmt.Errorf("the log ends at offset %d, but the group had reached %d", end, s.End), m.writeTables())
+	}
+	if err := (fsm{m}).install(s); err != nil {
+		return err
+	}
+	return m.files.scan(func(l *raft.Log) error {
+		if l.Type == raft.LogCommand {
+			if err := (fsm{m}).apply(l); err != nil && !errors.Is(err, errMisplaced) {
+				return err
+			}
+		}
+		out.Term, out.Index = l.Term, l.Index
+		return nil
+	})
+}

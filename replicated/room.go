@@ -1,0 +1,67 @@
+package replicated
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// ownDisk returns how full the disk of the member's log is.
+func (m *Member) ownDisk() (mappedfile.Usage, error) {
+	if usage := m.opts.Store.Retention.Usage; usage != nil {
+		return usage()
+	}
+	if machine := m.machine.Load(); machine != nil {
+		return machine.DiskSpace()
+	}
+	return mappedfile.Usage{}, nil
+}
+
+// isShort reports whether a disk is above the limit, or lacks room for one more segment and for raft's log.
+func (m *Member) isShort(u mappedfile.Usage, l *Layout) bool {
+	limit := m.opts.Store.Retention.RefuseRatio
+	return limit > 0 && u.Ratio() > limit || u.Total-u.Used < l.SegmentSize+4*l.raftSegmentSize()
+}
+
+// fullestDisk returns the disk that retention goes by. Segments that a member is about to delete count as free.
+func (m *Member) fullestDisk() (mappedfile.Usage, error) {
+	fullest, err := m.ownDisk()
+	t := m.term.Load()
+	if t == nil {
+		return fullest, err
+	}
+	start := m.current().Start
+	for addr, s := range t.lastReports() {
+		u := mappedfile.Usage{Used: s.DiskUsed - max(0, min(start, s.LogEnd)-s.LogStart), Total: s.DiskTotal}
+		if addr != m.opts.Self && u.Total > 0 && (err != nil || u.Ratio() > fullest.Ratio()) {
+			fullest, err = u, nil
+		}
+	}
+	return fullest, err
+}
+
+// checkRoom refuses records while every majority would include a member that is short of disk.
+func (t *Term) checkRoom(reports map[string]Status) {
+	voters, roomy := t.voters(), 0
+	var short []string
+	for _, v := range voters {
+		if s, ok := reports[hostPort(v.Address)]; s.Short {
+			short = append(short, s.Addr)
+		} else if ok {
+			roomy++
+		}
+	}
+	log := t.member.opts.Logger
+	if len(short) == 0 || 2*roomy > len(voters) {
+		if t.noRoom.Swap(nil) != nil {
+			log.Info("the group has room; puts are accepted again")
+		}
+		return
+	}
+	err := fmt.Errorf("too little disk space on %s: %w", strings.Join(short, " and "), rocketstore.ErrDiskFull)
+	if t.noRoom.Swap(&err) == nil {
+		log.Error("puts are refused", "err", err)
+	}
+}

@@ -1,0 +1,112 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/replica"
+)
+
+// accept serves the member's port until the listener is closed.
+func (m *Member) accept(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			m.opts.Logger.Warn("cannot accept a connection of the group", "err", err)
+			sleep(m.ctx, time.Second)
+		default:
+			m.tasks.Go(func() { m.serve(m.own(conn)) })
+		}
+	}
+}
+
+func (m *Member) serve(conn net.Conn) {
+	switch m.answer(conn) {
+	case verbRaft:
+		select {
+		case m.incoming <- conn:
+			return
+		case <-m.ctx.Done():
+		}
+	case verbLog:
+		_ = replica.Feed(m.ctx, m.Store(), conn, nil) // the other side logs a break
+	}
+	_ = conn.Close()
+}
+
+// answer handles the first request of a connection. It returns the verb, or "" after a failure.
+func (m *Member) answer(conn net.Conn) string {
+	var req request
+	if errors.Join(conn.SetDeadline(time.Now().Add(callTimeout)), readFrame(conn, &req)) != nil {
+		return ""
+	}
+	var resp response
+	err := m.checkAllowed(conn)
+	if err == nil {
+		resp.Status, err = m.handle(req)
+	}
+	if err != nil {
+		resp = response{Error: err.Error(), Final: !errors.Is(err, ErrNotLeader)}
+	}
+	if errors.Join(err, writeFrame(conn, resp), conn.SetDeadline(time.Time{})) != nil {
+		return ""
+	}
+	return req.Verb
+}
+
+func (m *Member) checkAllowed(conn net.Conn) error {
+	ip := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
+	if len(m.opts.Allowed) > 0 && !slices.ContainsFunc(m.opts.Allowed, func(p netip.Prefix) bool { return p.Contains(ip) }) {
+		return fmt.Errorf("%s is not among the allowed addresses", ip)
+	}
+	return nil
+}
+
+func (m *Member) handle(req request) (Status, error) {
+	switch req.Verb {
+	case verbStatus:
+		return m.Status(), nil
+	case verbRaft, verbLog:
+		if m.raft.Load() == nil || req.ID != m.identity.ID {
+			return Status{}, errors.New("the member is still starting, or has been replaced")
+		}
+		return Status{}, nil
+	case verbAdd, verbRemove, verbTransfer:
+		if t := m.term.Load(); t != nil {
+			return Status{}, t.changeMembers(req)
+		}
+		return Status{}, ErrNotLeader
+	}
+	return Status{}, fmt.Errorf("unknown request %q", req.Verb)
+}
+
+// ownedConn is a connection that falls silent the moment its member stops.
+type ownedConn struct {
+	net.Conn
+	member *Member
+	forget func() bool
+}
+
+func (m *Member) own(conn net.Conn) net.Conn {
+	return &ownedConn{conn, m, context.AfterFunc(m.ctx, func() { _ = conn.Close() })}
+}
+
+func (c *ownedConn) Write(b []byte) (int, error) {
+	if c.member.ctx.Err() != nil {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *ownedConn) Close() error {
+	c.forget()
+	return c.Conn.Close()
+}

@@ -1,0 +1,177 @@
+package replicated
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// state is the result of all applied entries, apart from the log's bytes. Its JSON is a snapshot.
+type state struct {
+	Format int    `json:"format"`
+	Index  uint64 `json:"index"` // of the last entry
+	Start  int64  `json:"start"` // bounds of the log
+	End    int64  `json:"end"`
+	Time   int64  `json:"time"` // store time of the last record
+	// TailSum is the checksum of the log from Tail to End. It ties a snapshot to the bytes in the store.
+	Tail    int64  `json:"tail"`
+	TailSum uint32 `json:"tailSum"`
+
+	Peers   []string                          `json:"peers"`   // addresses that may be members
+	Next    queueOffsets                      `json:"next"`    // by topic
+	Offsets queueOffsets                      `json:"offsets"` // by topic@group
+	Delays  map[int]rocketstore.DelayProgress `json:"delays"`  // by level
+	Tables  map[string][]byte                 `json:"tables"`  // by file name
+}
+
+func newState() *state {
+	return &state{Format: format, Next: queueOffsets{}, Offsets: queueOffsets{}, Delays: map[int]rocketstore.DelayProgress{}, Tables: map[string][]byte{}}
+}
+
+func readState(r io.Reader) (*state, error) {
+	s := newState()
+	err := json.NewDecoder(r).Decode(s)
+	if err == nil {
+		err = checkFormat(s.Format)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("raft's snapshot: %w", err)
+	}
+	return s, nil
+}
+
+func (s *state) clone() *state {
+	c := *s
+	c.Next, c.Offsets, c.Delays, c.Tables = s.Next.clone(), s.Offsets.clone(), maps.Clone(s.Delays), maps.Clone(s.Tables)
+	return &c
+}
+
+// advance moves the state past the log bytes of an entry.
+func (s *state) advance(b []byte) error {
+	if len(b) > 0 {
+		s.Tail, s.TailSum = s.End, checksum(b)
+	}
+	for len(b) > 0 {
+		size := blankSize(b)
+		if size == 0 {
+			r, err := commitlog.Decode(b)
+			if err != nil {
+				return fmt.Errorf("record at offset %d: %w", s.End, err)
+			}
+			if queues, id := s.Next.sequenceOf(&r); queues != nil {
+				queues[id] = r.QueueOffset + 1
+			}
+			size, s.Time = int(r.Size), r.StoreTimestamp
+		}
+		b, s.End = b[size:], s.End+int64(size)
+	}
+	return nil
+}
+
+// blankSize returns the length of the blank at the start of b, or 0 if there is none.
+func blankSize(b []byte) int {
+	if len(b) < commitlog.BlankSize || binary.BigEndian.Uint32(b[4:]) != commitlog.MagicBlank {
+		return 0
+	}
+	return int(min(int64(binary.BigEndian.Uint32(b)), int64(len(b))))
+}
+
+func (s *state) edit(e *edit) {
+	if e.Delay != nil {
+		s.Delays[e.Delay.Level] = *e.Delay
+	}
+	s.Offsets.setAll(e.Offsets)
+	for _, p := range e.Dropped {
+		key := offsetKey(p)
+		if delete(s.Offsets[key], p.QueueID); len(s.Offsets[key]) == 0 {
+			delete(s.Offsets, key)
+		}
+	}
+	maps.Copy(s.Tables, e.Tables)
+	s.Start = max(s.Start, e.Start)
+	if e.Peers != nil {
+		s.Peers = e.Peers
+	}
+}
+
+// forStore returns the store's part of the state. It shares Next with s.
+func (s *state) forStore() rocketstore.State {
+	out := rocketstore.State{Next: s.Next, Offsets: s.Offsets.list()}
+	for _, level := range slices.Sorted(maps.Keys(s.Delays)) {
+		out.Delays = append(out.Delays, s.Delays[level])
+	}
+	return out
+}
+
+// queueOffsets holds queue offsets by a name and a queue id.
+type queueOffsets map[string]map[int32]int64
+
+func (o queueOffsets) clone() queueOffsets {
+	c := make(queueOffsets, len(o))
+	for name, queues := range o {
+		c[name] = maps.Clone(queues)
+	}
+	return c
+}
+
+// sequenceOf returns the map and the key of the counter that numbers a record. The map is nil for a rollback.
+func (o queueOffsets) sequenceOf(r *commitlog.Record) (map[int32]int64, int32) {
+	topic, id := r.Topic, r.QueueID
+	switch r.SysFlag.Transaction() {
+	case message.FlagRollback:
+		return nil, 0
+	case message.FlagPrepared:
+		topic, id = nil, 0
+	}
+	queues := o[string(topic)]
+	if queues == nil {
+		queues = map[int32]int64{}
+		o[string(topic)] = queues
+	}
+	return queues, id
+}
+
+func offsetKey(p rocketstore.ConsumerProgress) string { return p.Topic + "@" + p.Group }
+
+func (o queueOffsets) setAll(list []rocketstore.ConsumerProgress) {
+	for _, p := range list {
+		key := offsetKey(p)
+		if o[key] == nil {
+			o[key] = map[int32]int64{}
+		}
+		o[key][p.QueueID] = p.Offset
+	}
+}
+
+// list returns consumer offsets in order.
+func (o queueOffsets) list() (all []rocketstore.ConsumerProgress) {
+	for _, key := range slices.Sorted(maps.Keys(o)) {
+		topic, group := config.SplitKey(key)
+		for _, id := range slices.Sorted(maps.Keys(o[key])) {
+			all = append(all, rocketstore.ConsumerProgress{Topic: topic, Group: group, QueueID: id, Offset: o[key][id]})
+		}
+	}
+	return all
+}
+
+// changesTo returns the edit that turns the consumer offsets o into list. It consumes o.
+func (o queueOffsets) changesTo(list []rocketstore.ConsumerProgress) *edit {
+	e := &edit{}
+	for _, p := range list {
+		queues := o[offsetKey(p)]
+		if at, ok := queues[p.QueueID]; !ok || at != p.Offset {
+			e.Offsets = append(e.Offsets, p)
+		}
+		delete(queues, p.QueueID)
+	}
+	e.Dropped = o.list()
+	return e
+}

@@ -1,0 +1,133 @@
+package replicated
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// Role is what a member does at present.
+type Role string
+
+// The roles.
+const (
+	Starting  Role = "starting" // looks for its group, or recovers its store
+	Copying   Role = "copying"  // copies the log from another member
+	Follower  Role = "follower"
+	Candidate Role = "candidate"
+	Leader    Role = "leader"
+	Stopped   Role = "stopped"
+)
+
+// Status is one member's view of itself and its group.
+type Status struct {
+	Name      string `json:"name"`
+	Group     string `json:"group"` // random id of the group; empty before the member has one
+	ID        string `json:"id"`    // random id of the member's directory
+	Addr      string `json:"addr"`
+	Role      Role   `json:"role"`
+	Term      uint64 `json:"term"`
+	Leader    string `json:"leader"`  // address; empty if unknown
+	Serving   bool   `json:"serving"` // it leads and accepts changes
+	Voter     bool   `json:"voter"`
+	HasData   bool   `json:"hasData"`
+	Short     bool   `json:"short"`     // of disk space
+	Applied   uint64 `json:"applied"`   // index of its last change, or of the snapshot that it copies
+	Committed uint64 `json:"committed"` // index; also counts raft's own entries
+	LogStart  int64  `json:"logStart"`
+	LogEnd    int64  `json:"logEnd"`
+	DiskUsed  int64  `json:"diskUsed"`          // bytes
+	DiskTotal int64  `json:"diskTotal"`         // bytes; 0 if unknown
+	Waiting   string `json:"waiting,omitempty"` // what it waits for
+	Layout    Layout `json:"layout"`
+	Peers     []Peer `json:"peers"` // including itself
+}
+
+// Peer is one member in the list of a group. Only the leader fills the fields after Voter.
+type Peer struct {
+	Addr      string `json:"addr"`
+	ID        string `json:"id"` // empty until it has joined
+	Voter     bool   `json:"voter"`
+	Reachable bool   `json:"reachable"`
+	Short     bool   `json:"short"`
+	Role      Role   `json:"role,omitempty"`
+	LogEnd    int64  `json:"logEnd"`
+	Lag       int64  `json:"lag"` // bytes behind the leader; 0 unless Reachable
+}
+
+// Status returns the member's current view.
+func (m *Member) Status() Status {
+	m.mu.Lock()
+	s := Status{
+		Name: m.opts.Name, Group: m.identity.Group, ID: m.identity.ID, Addr: m.opts.Self, Role: Starting,
+		Applied: m.state.Index, Waiting: m.waiting, Layout: m.identity.Layout,
+	}
+	peers, copying := m.state.Peers, m.copying
+	m.mu.Unlock()
+	if store := m.Store(); store != nil {
+		s.LogStart, s.LogEnd = store.Bounds()
+		if u, err := m.ownDisk(); err == nil && u.Total > 0 {
+			s.DiskUsed, s.DiskTotal, s.Short = u.Used, u.Total, m.isShort(u, &s.Layout)
+		}
+	}
+	s.HasData = m.hasData || s.LogEnd > 0
+	if r := m.raft.Load(); r != nil {
+		leader, _ := r.LeaderWithID()
+		s.Role, s.Term, s.Leader, s.Committed = Role(strings.ToLower(r.State().String())), r.CurrentTerm(), hostPort(leader), r.CommitIndex()
+	}
+	if m.ctx.Err() != nil {
+		s.Role = Stopped
+	} else if copying > 0 {
+		s.Role, s.Applied = Copying, copying
+	}
+	if peers == nil {
+		peers = m.opts.Peers
+	}
+	m.describePeers(&s, peers)
+	return s
+}
+
+func (m *Member) describePeers(s *Status, peers []string) {
+	var reports map[string]Status
+	if t := m.term.Load(); t != nil && s.Role == Leader {
+		reports, s.Serving = t.lastReports(), t.serving.Load() && t.number == s.Term
+	}
+	servers := m.servers()
+	for _, addr := range peers {
+		p := Peer{Addr: addr}
+		if i := slices.IndexFunc(servers, func(s raft.Server) bool { return hostPort(s.Address) == addr }); i >= 0 {
+			p.ID, p.Voter = string(servers[i].ID), servers[i].Suffrage == raft.Voter
+		}
+		if r, ok := reports[addr]; ok {
+			p.Reachable, p.Short, p.Role, p.LogEnd, p.Lag = true, r.Short, r.Role, r.LogEnd, max(0, reports[s.Addr].LogEnd-r.LogEnd)
+		}
+		s.Voter, s.Peers = s.Voter || p.Voter && p.ID == s.ID, append(s.Peers, p)
+	}
+}
+
+// survey asks members for their status, all at once. The result holds those that answered, and this member.
+func (m *Member) survey(ctx context.Context, addrs []string) map[string]Status {
+	answers := map[string]Status{m.opts.Self: m.Status()}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for i, addr := range addrs {
+		if addr == m.opts.Self || slices.Contains(addrs[:i], addr) {
+			continue
+		}
+		all.Go(func() {
+			s, err := StatusOf(ctx, addr)
+			if err != nil {
+				m.opts.Logger.Debug("no status", "err", err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			answers[addr] = s
+		})
+	}
+	all.Wait()
+	return answers
+}

@@ -1,0 +1,197 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+)
+
+// offsetsEvery is the interval at which the leader replicates consumer offsets.
+const offsetsEvery = time.Second
+
+// Term is a period in which a member leads. It ends with the first entry that fails.
+type Term struct {
+	member   *Member
+	raft     *raft.Raft
+	machine  *rocketstore.StateMachine
+	number   uint64
+	proposer *proposer
+	serving  atomic.Bool
+	reports  atomic.Pointer[map[string]Status] // the members that answered last, by address
+	noRoom   atomic.Pointer[error]             // why records are refused
+	changing sync.Mutex                        // held while the members change
+	sending  sync.Mutex                        // held by replicateOffsets
+}
+
+// Number returns raft's term. Each new leader has a higher one.
+func (t *Term) Number() uint64 { return t.number }
+
+// Store returns the store. Its changes return once a majority has them, whatever their context does meanwhile.
+func (t *Term) Store() *rocketstore.Store { return t.machine.Store() }
+
+// Verify asks a majority whether this member still leads. It returns nil or [ErrNotLeader].
+func (t *Term) Verify() error {
+	if t.member.term.Load() != t || t.raft.VerifyLeader().Error() != nil || !t.member.leads(t.number) {
+		return ErrNotLeader
+	}
+	return nil
+}
+
+// LoadTable fills an empty table with what a leader last passed to [rocketstore.Store.SaveTable].
+func (t *Term) LoadTable(table config.Table) error {
+	t.member.mu.Lock()
+	text := t.member.state.Tables[table.File()]
+	t.member.mu.Unlock()
+	if text == nil {
+		return nil
+	}
+	return config.Decode(text, table)
+}
+
+// lead runs one term.
+func (m *Member) lead(number uint64) error {
+	t, err := m.beginTerm(number)
+	if err != nil {
+		return err
+	}
+	ctx, end := context.WithCancel(m.ctx)
+	serving, endServing := context.WithCancel(ctx)
+	var tasks sync.WaitGroup
+	tasks.Go(func() {
+		defer end()
+		t.proposer.run(ctx)
+	})
+	tasks.Go(func() {
+		defer endServing()
+		for m.leads(number) && !m.leaving.Load() && ctx.Err() == nil {
+			sleep(ctx, m.tick())
+		}
+	})
+	tasks.Go(func() { t.watchMembers(ctx) })
+	err = t.serve(serving)
+	if m.leaving.Load() && ctx.Err() == nil {
+		if err := t.transfer(""); err != nil {
+			m.opts.Logger.Info("the lead was not handed over", "err", err)
+		}
+	}
+	end()
+	tasks.Wait()
+	m.endTerm(t)
+	return err
+}
+
+// beginTerm waits until the member has applied the entries of all earlier leaders, and checks its store against them.
+func (m *Member) beginTerm(number uint64) (*Term, error) {
+	r := m.raft.Load()
+	if err := r.Barrier(0).Error(); err != nil {
+		return nil, notLeader(err)
+	}
+	t := &Term{member: m, raft: r, machine: m.machine.Load(), number: number}
+	m.mu.Lock()
+	s := m.state.clone()
+	m.mu.Unlock()
+	start, end := t.Store().Bounds()
+	if !m.leads(number) || m.ctx.Err() != nil {
+		return nil, ErrNotLeader
+	}
+	if start > s.Start || end != s.End {
+		return nil, diverged("it has the offsets from %d to %d, want %d to %d", start, end, s.Start, s.End)
+	}
+	if err := t.machine.Restore(m.ctx, s.forStore()); err != nil {
+		return nil, err
+	}
+	t.proposer = newProposer(t, s)
+	m.term.Store(t)
+	m.opts.Logger.Info("this member leads", "term", number, "logEnd", end)
+	return t, nil
+}
+
+// endTerm takes the store back to the agreed consumer offsets.
+func (m *Member) endTerm(t *Term) {
+	m.opts.Logger.Info("this member no longer leads", "term", t.number)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.term.Store(nil)
+	t.machine.SetOffsets(m.state.Offsets.list())
+}
+
+// serve runs the store's own work and [Options].Lead until ctx ends.
+func (t *Term) serve(ctx context.Context) error {
+	if !t.awaitVoters(ctx) {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var tasks sync.WaitGroup
+	t.serving.Store(true)
+	defer t.serving.Store(false)
+	defer tasks.Wait()
+	defer cancel()
+	tasks.Go(func() { t.machine.Lead(ctx) })
+	tasks.Go(func() {
+		for sleep(ctx, offsetsEvery) {
+			_ = t.replicateOffsets() // a failure ends the term
+		}
+	})
+	if lead := t.member.opts.Lead; lead != nil {
+		if err := lead(ctx, t); err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// awaitVoters holds a new group back until all members vote, so that its first messages are as safe as later ones. After
+// a while a majority is enough. A founder with messages serves at once, as it did before.
+func (t *Term) awaitVoters(ctx context.Context) bool {
+	m := t.member
+	defer m.setWaiting("")
+	for began := time.Now(); ; {
+		s, n := m.current(), len(t.voters())
+		if s.End > 0 || n >= len(s.Peers) || 2*n > len(s.Peers) && time.Since(began) > callTimeout {
+			return true
+		}
+		m.setWaiting("the other members to join")
+		if !sleep(ctx, m.tick()) {
+			return false
+		}
+	}
+}
+
+// maxOffsets limits the changed and the dropped consumer offsets of one entry.
+const maxOffsets = 10_000
+
+// replicateOffsets sends the consumer offsets that have changed.
+func (t *Term) replicateOffsets() error {
+	t.sending.Lock()
+	defer t.sending.Unlock()
+	t.member.mu.Lock()
+	agreed := t.member.state.Offsets.clone()
+	t.member.mu.Unlock()
+	all := agreed.changesTo(t.Store().ConsumerOffsets())
+	var errs []error
+	for part := range slices.Chunk(all.Offsets, maxOffsets) {
+		errs = append(errs, t.proposer.propose(nil, &edit{Offsets: part}))
+	}
+	for part := range slices.Chunk(all.Dropped, maxOffsets) {
+		errs = append(errs, t.proposer.propose(nil, &edit{Dropped: part}))
+	}
+	return errors.Join(errs...)
+}
+
+// notLeader turns an error of raft into ErrNotLeader. It passes nil through.
+func notLeader(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrNotLeader, err)
+}

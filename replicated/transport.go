@@ -1,0 +1,106 @@
+package replicated
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// raftAddr is a member's address as raft knows it: ID@HOST:PORT.
+type raftAddr raft.ServerAddress
+
+func (raftAddr) Network() string  { return "tcp" }
+func (a raftAddr) String() string { return string(a) }
+
+func serverOf(id, addr string) raft.Server {
+	return raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id + "@" + addr)}
+}
+
+func hostPort(a raft.ServerAddress) string {
+	_, addr, _ := strings.Cut(string(a), "@")
+	return addr
+}
+
+// streams implements raft.StreamLayer on the member's port.
+type streams struct {
+	member *Member
+	closed chan struct{}
+}
+
+func (s streams) Accept() (net.Conn, error) {
+	select {
+	case conn := <-s.member.incoming:
+		return conn, nil
+	case <-s.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (s streams) Close() error {
+	close(s.closed)
+	return nil
+}
+
+func (s streams) Addr() net.Addr {
+	return raftAddr(serverOf(s.member.identity.ID, s.member.opts.Self).Address)
+}
+
+func (s streams) Dial(target raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+	id, addr, _ := strings.Cut(string(target), "@")
+	conn, _, err := connect(s.member.ctx, addr, request{Verb: verbRaft, ID: id})
+	if err != nil {
+		return nil, err
+	}
+	return s.member.own(conn), nil
+}
+
+// transport is raft's TCP transport with quicker retries.
+type transport struct {
+	*raft.NetworkTransport
+	member *Member
+}
+
+func newTransport(m *Member, logger hclog.Logger) transport {
+	return transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: streams{m, make(chan struct{})}, Logger: logger, MaxPool: maxIdleConns, MaxRPCsInFlight: 1, Timeout: callTimeout,
+	}), m}
+}
+
+// AppendEntries repeats a failed call other than a heartbeat. Raft itself would pause for up to ten seconds, during which
+// a member that has come back is of no use.
+func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	m := t.member
+	for {
+		err := t.NetworkTransport.AppendEntries(id, target, req, resp)
+		if err == nil || req.PrevLogEntry == 0 || !sleep(m.ctx, m.tick()) || !m.leads(req.Term) ||
+			!slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id }) {
+			return err
+		}
+	}
+}
+
+// RequestPreVote retries until it has used up the idle connections. They may date from before a restart of the
+// other member, and each would cost a round of the election.
+func (t transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, target, req, resp) })
+}
+
+// RequestVote retries like RequestPreVote.
+func (t transport) RequestVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, target, req, resp) })
+}
+
+// maxIdleConns is the number of idle connections that are kept for each member.
+const maxIdleConns = 2
+
+func retryStale(call func() error) error {
+	err := call()
+	for i := 0; err != nil && i < maxIdleConns; i++ {
+		err = call()
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+package replicated
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// snapshotEvery is the longest time between two snapshots of a changing state.
+const snapshotEvery = 15 * time.Second
+
+// takeSnapshots keeps raft's log short: two to four of its files, or less when little is written.
+func (m *Member) takeSnapshots() {
+	for last := time.Now(); sleep(m.ctx, m.tick()); {
+		if m.appliedBytes.Load() < m.identity.Layout.raftSegmentSize() && time.Since(last) < snapshotEvery {
+			continue
+		}
+		last = time.Now()
+		if err := m.compact(); err != nil && m.ctx.Err() == nil {
+			m.opts.Logger.Warn("raft's log not shortened; will retry", "err", err)
+		}
+	}
+}
+
+// compact takes a snapshot, and deletes the entries before the previous one unless another member still needs them.
+func (m *Member) compact() error {
+	m.appliedBytes.Store(0)
+	previous, err := m.files.lastSnapshot()
+	if err == nil && m.current().Index > previous.Index {
+		err = m.raft.Load().Snapshot().Error()
+	}
+	keep := previous.Index
+	if t := m.term.Load(); t != nil && !m.Status().Short {
+		for _, s := range t.lastReports() {
+			if s.Applied > 0 {
+				keep = min(keep, s.Applied)
+			}
+		}
+	}
+	if err != nil || keep == 0 {
+		return err
+	}
+	if err := m.files.DeleteRange(0, keep-1); err != nil {
+		m.fail(fmt.Errorf("shorten raft's log: %w", err))
+	}
+	return nil
+}
+
+// updateFiles writes the agreed tables and carries out the agreed deletions. Both are too slow for the path of a put.
+func (m *Member) updateFiles() {
+	for sleep(m.ctx, m.pollEvery()) {
+		machine, agreed := m.machine.Load(), m.current().Start
+		var err error
+		if start, _ := machine.Store().Bounds(); start < agreed {
+			err = machine.Expire(m.ctx, agreed)
+		}
+		if err == nil {
+			err = m.writeTables()
+		}
+		if err != nil && !errors.Is(err, rocketstore.ErrClosed) { // emptyStore closes the store
+			m.fail(err)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package replicated
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+)
+
+// A connection begins with one request and one response, each a big-endian 32-bit length and JSON. After verbRaft it
+// carries raft's protocol, and after verbLog that of package replica.
+const (
+	verbRaft     = "raft"
+	verbLog      = "log"
+	verbStatus   = "status"
+	verbAdd      = "add"
+	verbRemove   = "remove"
+	verbTransfer = "transfer"
+
+	maxFrame     = 1 << 20
+	replyTimeout = 2 * time.Second  // for connecting, and for an answer that takes no work
+	callTimeout  = 10 * time.Second // for all other answers
+)
+
+type request struct {
+	Verb string `json:"verb"`
+	// ID names the member that the caller expects. It keeps a wiped member from voting for its predecessor.
+	ID   string `json:"id,omitempty"`
+	Addr string `json:"addr,omitempty"` // the member to add, remove or transfer to
+}
+
+type response struct {
+	Error  string `json:"error,omitempty"`
+	Final  bool   `json:"final,omitempty"` // repeating the request does not help
+	Status Status `json:"status,omitzero"`
+}
+
+func writeFrame(w io.Writer, v any) error {
+	text, err := json.Marshal(v)
+	if err == nil {
+		_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...))
+	}
+	return err
+}
+
+func readFrame(r io.Reader, v any) error {
+	var size uint32
+	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
+		return err
+	}
+	if size > maxFrame {
+		return errors.New("the other side is not a member of a group")
+	}
+	text, err := io.ReadAll(io.LimitReader(r, int64(size)))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
+}
+
+// connect sends a request to a member. Unless there is an error, the caller closes the connection.
+func connect(ctx context.Context, addr string, req request) (net.Conn, response, error) {
+	target, err := groupAddr(addr, "")
+	if err != nil {
+		return nil, response{Final: true}, err
+	}
+	conn, err := (&net.Dialer{Timeout: replyTimeout}).DialContext(ctx, "tcp", target)
+	if err != nil {
+		return nil, response{}, fmt.Errorf("member %s: %w", addr, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	var resp response
+	if err = writeFrame(conn, req); err == nil {
+		err = readFrame(conn, &resp)
+	}
+	if !keep() {
+		err = ctx.Err()
+	} else if resp.Error != "" {
+		err = errors.New(resp.Error)
+	}
+	if err != nil {
+		_ = conn.Close() // the cause matters more
+		return nil, resp, fmt.Errorf("member %s: %w", addr, err)
+	}
+	return conn, resp, nil
+}
+
+// call is connect for a request that ends with its response.
+func call(ctx context.Context, addr string, req request) (response, error) {
+	conn, resp, err := connect(ctx, addr, req)
+	if err == nil {
+		_ = conn.Close() // the response is complete
+	}
+	return resp, err
+}
