@@ -45,9 +45,20 @@ type halfEngine struct {
 	pendingEnd int64
 }
 
-// newHalfEngine creates the engine after recovery. It resets progress past the end of a topic, which a power cut can
-// leave and which would hide new messages.
+// newHalfEngine creates the engine after recovery.
 func newHalfEngine(s *Store) *halfEngine {
+	e := &halfEngine{store: s, set: newHalfSet(0, 0)}
+	e.opProperties, _ = s.withProperties("", message.PropertyTags, opTag, message.PropertyWait, "true") // constants are valid
+	e.reload()
+	return e
+}
+
+// reload starts again at the stored progress. It resets progress past the end of a topic, which a power cut can
+// leave and which would hide new messages.
+func (e *halfEngine) reload() {
+	e.reading.Lock()
+	defer e.reading.Unlock()
+	s := e.store
 	at := func(topic string) int64 {
 		first, end := bounds(s.queues.Lookup(topic, 0))
 		stored, _ := s.progress.offset(queueKey{topic, 0}, TransactionGroup)
@@ -57,17 +68,16 @@ func newHalfEngine(s *Store) *halfEngine {
 		}
 		return max(first, min(stored, end))
 	}
-	e := &halfEngine{store: s, set: newHalfSet(at(HalfTopicName), at(OpTopicName))}
-	e.opProperties, _ = s.withProperties("", message.PropertyTags, opTag, message.PropertyWait, "true") // constants are valid
-	return e
+	e.pendingEnd = 0
+	e.set.restart(at(HalfTopicName), at(OpTopicName))
 }
 
 func (e *halfEngine) stripe(key string) *sync.Mutex {
 	return &e.stripes[uint32(message.HashString(key))%uint32(len(e.stripes))]
 }
 
-func (e *halfEngine) put(ctx context.Context, m *message.Message) (PutResult, error) {
-	h := *m
+func (e *halfEngine) put(ctx context.Context, m message.Message) (PutResult, error) {
+	h := m
 	h.Properties = m.Properties.Delete(message.PropertyDelay)
 	more := []string{message.PropertyRealTopic, m.Topic, message.PropertyRealQueueID, strconv.Itoa(int(m.QueueID))}
 	if unique, ok := m.Properties.Get(message.PropertyUniqueKey); ok && e.store.dialect.NamesTransaction {
@@ -78,7 +88,7 @@ func (e *halfEngine) put(ctx context.Context, m *message.Message) (PutResult, er
 		return PutResult{}, err
 	}
 	h.Topic, h.QueueID, h.SysFlag = HalfTopicName, 0, m.SysFlag.WithTransaction(0)
-	return e.append(ctx, &h, waits(m))
+	return e.append(ctx, &h, waits(&m))
 }
 
 // append stores a half message and records it as open. The message may be stored even if there is an error.
@@ -364,7 +374,7 @@ func (e *halfEngine) withUnit(q *consumequeue.Queue, at int64, u consumequeue.Un
 func (e *halfEngine) advance() error {
 	e.reading.Lock()
 	defer e.reading.Unlock()
-	if !e.set.isLoaded() {
+	if !e.set.isLoaded() || e.store.follows() {
 		return nil
 	}
 	if err := e.read(); err != nil {

@@ -77,7 +77,7 @@ type Options struct {
 	Sparse bool
 	// CheckpointEvery is the interval between automatic checkpoints; see [Store.Checkpoint]. Default 60 s.
 	CheckpointEvery time.Duration
-	// MaxMapped limits how many segments are mapped at once. Default 8192, lowered to fit the process's limits.
+	// MaxMapped limits how many segments are mapped at once. Default 24576, lowered to fit the process's limits.
 	MaxMapped int
 
 	// Queued is called for each new queue unit as soon as Get can return it, but not during recovery.
@@ -128,7 +128,7 @@ func (o *Options) withDefaults() (Options, error) {
 		c.Write = mappedfile.Pwrite
 	}
 	if c.MaxMapped == 0 {
-		c.MaxMapped = 8192
+		c.MaxMapped = 24576
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -190,7 +190,7 @@ func (p *progress) list() []ConsumerProgress {
 func (p *progress) replace(all []ConsumerProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.offsets.Table = config.Map[string, *config.Offsets]{}
+	p.offsets.Table.DeleteFunc(func(string) bool { return true })
 	for _, o := range all {
 		p.offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
 	}
@@ -200,14 +200,11 @@ func (p *progress) replace(all []ConsumerProgress) {
 func (p *progress) forget(match func(topic, group string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var keys []string
-	for key := range p.offsets.Table.All() {
-		if topic, group := config.SplitKey(key); group != TransactionGroup && match(topic, group) {
-			keys = append(keys, key)
-		}
-	}
-	for _, key := range keys {
-		p.offsets.Table.Delete(key)
+	gone := p.offsets.Table.DeleteFunc(func(key string) bool {
+		topic, group := config.SplitKey(key)
+		return group != TransactionGroup && match(topic, group)
+	})
+	if gone > 0 {
 		p.markUnsaved()
 	}
 }

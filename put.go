@@ -183,8 +183,7 @@ func (s *Store) checkWritable() error {
 func (s *Store) put(ctx context.Context, m *message.Message) (PutResult, error) {
 	a := readPutProperties(m.Properties)
 	if a.prepares(m) {
-		prepared := *m // passing m to an interface would move every caller's message to the heap
-		return s.engine.put(ctx, &prepared)
+		return s.engine.put(ctx, *m)
 	}
 	if level := s.levelOf(m.Topic, a.delay); level > 0 {
 		return s.putDelayed(ctx, m, level)

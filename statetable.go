@@ -38,10 +38,9 @@ func (n *numbers) NextOffset() int64 { return n.next }
 func (n *numbers) Advance(by int64)  { n.next += by }
 
 // put appends a prepared message. Its queue offset is its number, it enters no queue, and DELAY is ignored.
-func (e *stateEngine) put(ctx context.Context, m *message.Message) (PutResult, error) {
-	prepared := *m
-	prepared.SysFlag = m.SysFlag.WithTransaction(message.FlagPrepared)
-	res, err := e.store.append(ctx, &prepared, &e.numbers, waits(m))
+func (e *stateEngine) put(ctx context.Context, m message.Message) (PutResult, error) {
+	m.SysFlag = m.SysFlag.WithTransaction(message.FlagPrepared)
+	res, err := e.store.append(ctx, &m, &e.numbers, waits(&m))
 	if file := res.QueueOffset / e.perFile(); res.Size > 0 && file > e.lastFile.Load() {
 		e.lastFile.Store(file)
 		select {

@@ -53,8 +53,8 @@ type OpenTransaction struct {
 
 // engine is one way to keep transactions.
 type engine interface {
-	// put stores a prepared message.
-	put(ctx context.Context, m *message.Message) (PutResult, error)
+	// put stores a prepared message. A pointer would move every caller's message to the heap.
+	put(ctx context.Context, m message.Message) (PutResult, error)
 	// end stores the outcome, once.
 	end(ctx context.Context, e TransactionEnd) (PutResult, error)
 	// open yields the open transactions, oldest first.

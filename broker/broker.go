@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // ErrClosed is returned by Serve after Shutdown.
@@ -27,6 +28,7 @@ type Broker struct {
 	opts      Options // set by New; use live for the options that change at run time
 	rules     *dialect.Dialect
 	store     *rocketstore.Store
+	term      *replicated.Term // nil unless a Member runs the broker; the Member then owns the store
 	net       *remoting.Server
 	topics    *topics
 	groups    *groups
@@ -73,9 +75,29 @@ type Broker struct {
 // New opens and recovers the store, and returns a broker that is not listening yet. An error names the invalid option
 // or file, and leaves nothing open.
 func New(ctx context.Context, o *Options) (*Broker, error) {
+	b, err := newBroker(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if b.store, err = rocketstore.OpenContext(ctx, b.opts.Dir, b.storeOptions()); err != nil {
+		return nil, err
+	}
+	b.rules = b.store.Dialect()
+	b.logOpening(ctx)
+	if err := b.prepare(ctx); err != nil {
+		return nil, errors.Join(err, b.store.Close(ctx))
+	}
+	return b, nil
+}
+
+// newBroker returns a broker without a store.
+func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
 		return nil, err
+	}
+	if len(opts.Peers) > 0 {
+		return nil, fmt.Errorf("%w: a broker with Peers is started by StartMember", ErrOptions)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err // opening an empty store would not notice
@@ -101,9 +123,14 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	}
 	b.host.Store(&message.Host{Addr: ip, Port: int32(max(opts.Port, 0))})
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	store := opts.Store
+	return b, nil
+}
+
+// storeOptions returns the store's options with this broker's tables and callbacks.
+func (b *Broker) storeOptions() *rocketstore.Options {
+	store := b.opts.Store
 	store.Queued = b.held.queued
-	if hook := opts.Hooks.Queued; hook != nil {
+	if hook := b.opts.Hooks.Queued; hook != nil {
 		store.Queued = func(u rocketstore.QueuedUnit) {
 			b.held.queued(u)
 			hook(u)
@@ -112,15 +139,7 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	store.Tables = append(store.Tables, b.topics.file, b.groups.file, &b.locks.file)
 	store.StoreHost = *b.host.Load()
 	b.configureChecks(&store)
-	if b.store, err = rocketstore.OpenContext(ctx, opts.Dir, &store); err != nil {
-		return nil, err
-	}
-	b.rules = b.store.Dialect()
-	b.logOpening(ctx)
-	if err := b.prepare(ctx); err != nil {
-		return nil, errors.Join(err, b.store.Close(ctx))
-	}
-	return b, nil
+	return &store
 }
 
 // prepare builds the parts that need the open store.
@@ -169,7 +188,9 @@ func (b *Broker) advertisedAddr() string {
 
 // Start listens, opens the store and serves until [Broker.Shutdown]. It waits up to three seconds for registration
 // with the name servers, and keeps trying in the background after that.
-func Start(ctx context.Context, o *Options) (*Broker, error) {
+func Start(ctx context.Context, o *Options) (*Broker, error) { return start(ctx, o, New) }
+
+func start(ctx context.Context, o *Options, open func(context.Context, *Options) (*Broker, error)) (*Broker, error) {
 	listeners, err := listen(ctx, o)
 	if err != nil {
 		return nil, err
@@ -179,7 +200,7 @@ func Start(ctx context.Context, o *Options) (*Broker, error) {
 	if tcp, ok := listeners[0].Addr().(*net.TCPAddr); ok {
 		opts.Port = tcp.Port
 	}
-	b, err := New(ctx, &opts)
+	b, err := open(ctx, &opts)
 	if err != nil {
 		if ha != nil {
 			listeners = append(listeners, ha)
@@ -293,7 +314,10 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.opts.Logger.Info("broker stopping")
 	b.serving.End()
 	b.start.Do(func() {}) // no timer starts after this
-	b.registrar.unregister(ctx)
+	// A member only disconnects: a 4.x name server would unregister whichever broker has id 0 by now.
+	if b.term == nil {
+		b.registrar.unregister(ctx)
+	}
 	over := context.AfterFunc(ctx, b.cancel) // releases the sends that wait for a worker
 	err := b.net.Shutdown(ctx)
 	over()
@@ -301,6 +325,9 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.tasks.Wait()
 	b.registrar.close()
 	b.own.Wait()
+	if b.term != nil {
+		return errors.Join(err, b.locks.save(b.store))
+	}
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), storeGrace)

@@ -50,6 +50,14 @@ type Options struct {
 	// NameServers are the host:port of all name servers to register with. Java: namesrvAddr.
 	NameServers []string
 
+	// Peers lists the host:port of all brokers of a group, for [StartMember]. Self is this broker's entry; by default it is
+	// found by address and port. BindAddress, AdvertisedIP and Port default to that entry. Members talk on Port+3, to which
+	// HAAllowed also applies.
+	Peers []string
+	Self  string
+	// ElectionTimeout is how long the leader of a group may be silent. Default 750 ms.
+	ElectionTimeout time.Duration
+
 	// ConfigFile is the .properties file that receives changes made at run time (request 25). Its previous content goes
 	// to FILE.bak. Default: none, and changes last until the broker stops.
 	ConfigFile string

@@ -82,7 +82,7 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 	case t.perm&permRead == 0:
 		return nil, refused(remoting.NoPermission, "the topic[%s] pulling message is forbidden", p.topic)
 	case p.queueID < 0 || p.queueID >= t.readQueues:
-		return nil, refused(remoting.SystemError, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", p.queueID, p.topic, t.readQueues)
+		return nil, refused(b.invalidParameter(), "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", p.queueID, p.topic, t.readQueues)
 	}
 	if p.filter, err = b.pullFilter(p, &g, req, flags, version); err != nil {
 		return nil, err

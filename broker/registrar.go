@@ -245,6 +245,12 @@ func (b *Broker) identity() remoting.Fields {
 func (b *Broker) registration() (*remoting.Command, error) {
 	form := route.RegistrationForm{Version: remoting.Version, Compressed: b.opts.CompressRegistration}
 	all := b.topics.registration(b.live().Permission, b.rules)
+	if b.term != nil {
+		if err := b.term.Verify(); err != nil {
+			return nil, err
+		}
+		all.DataVersion.StateVersion = int64(b.term.Number()) // of two masters, name servers keep the higher one
+	}
 	if form.Compressed && !b.rules.NamesRegion { // 4.x name servers cannot read attributes in this form
 		for i := range all.Topics {
 			all.Topics[i].Attributes = nil

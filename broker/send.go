@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // send serves 10, 310 and 320.
@@ -245,6 +246,8 @@ func putCode(err error, lacksSlave bool) (int32, error) {
 		return 0, refused(remoting.MessageIllegal, "the message is illegal: %v", err)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, rocketstore.ErrDiskFull):
 		return 0, refused(remoting.ServiceNotAvailable, "service not available now: the disk is full")
+	case errors.Is(err, replicated.ErrNotLeader):
+		return 0, refused(remoting.ServiceNotAvailable, "service not available now: the broker no longer leads its group")
 	case errors.Is(err, rocketstore.ErrClosed):
 		return 0, refused(remoting.ServiceNotAvailable, "service not available now: the broker is shutting down")
 	}

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore"
@@ -97,69 +96,6 @@ func (m *Member) examineDirectory() (err error) {
 		return fmt.Errorf("%s belongs to member %s of group %s, not to %s of %s: use those, or an empty directory", o.Dir, id.Addr, id.Name, o.Self, o.Name)
 	}
 	return err
-}
-
-// openStore opens the store. It cuts a damaged log, because the group has the rest. The queues are then built again, since
-// recovery would reserve the offsets of the lost messages.
-func (m *Member) openStore() error {
-	o, err := m.identity.Layout.fill(m.opts.Store)
-	if err != nil {
-		return err
-	}
-	o.Retention.Usage, o.Recovery.OnDamage = m.fullestDisk, recovery.Refuse
-	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
-	if _, refused := errors.AsType[*recovery.RefusedError](err); refused || err == nil && len(machine.Store().Report().Lost) > 0 {
-		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", err)
-		if !refused {
-			_ = machine.Store().Abandon() // what it wrote is removed next
-		}
-		if err := m.removeDerived(); err != nil {
-			return err
-		}
-		o.Recovery.OnDamage, o.Recovery.StartAnew = recovery.CutAndKeep, true
-		machine, err = rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
-	}
-	if err == nil {
-		m.machine.Store(machine)
-	}
-	return err
-}
-
-// checkNoGaps returns an error if a segment is missing in the middle of the log.
-func checkNoGaps(s *rocketstore.Store, advice string) error {
-	if gaps := s.Report().Gaps; len(gaps) > 0 {
-		return fmt.Errorf("the commit log lacks the offsets from %d to %d; %s", gaps[0].From, gaps[0].To, advice)
-	}
-	return nil
-}
-
-// removeDerived removes the files that follow from the log and the group's state.
-func (m *Member) removeDerived() error {
-	var errs []error
-	for _, name := range []string{recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, "transaction", config.IdleQueuesFile} {
-		errs = append(errs, os.RemoveAll(filepath.Join(m.opts.Dir, name)))
-	}
-	return errors.Join(errs...)
-}
-
-// emptyStore replaces the store by one without messages.
-func (m *Member) emptyStore() error {
-	if err := errors.Join(m.Store().Abandon(), m.removeDerived()); err != nil {
-		return err
-	}
-	err := m.withFiles(func(fsys mappedfile.FS) error {
-		files, err := fsys.ReadDir(recovery.CommitLogDir)
-		for _, f := range files {
-			if err == nil && !f.IsDir() {
-				err = fsys.Remove(path.Join(recovery.CommitLogDir, f.Name()))
-			}
-		}
-		return errors.Join(err, fsys.SyncDir(recovery.CommitLogDir))
-	})
-	if err != nil {
-		return err
-	}
-	return m.openStore()
 }
 
 // brokerTables returns the tables that a group keeps.

@@ -157,7 +157,7 @@ func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*s
 			continue
 		}
 		var err error
-		if s.Tables[t.File()], err = config.Encode(t); err != nil {
+		if s.Tables[t.File()], err = config.Text(t); err != nil {
 			return nil, err
 		}
 	}

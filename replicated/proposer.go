@@ -32,7 +32,7 @@ func (r replicator) Append(c *rocketstore.Change) error {
 func (r replicator) Expire(before int64) error { return r.propose(nil, &edit{Start: before}) }
 
 func (r replicator) SaveTable(t config.Table) error {
-	text, err := config.Encode(t)
+	text, err := config.Text(t)
 	if err != nil {
 		return err
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/rocketstore/rocketstore"
 )
 
-// snapshotEvery is the longest time between two snapshots of a changing state.
-const snapshotEvery = 15 * time.Second
+// snapshotEvery is the longest time between two snapshots of a changing state, in election timeouts.
+const snapshotEvery = 20
 
 // takeSnapshots keeps raft's log short: two to four of its files, or less when little is written.
 func (m *Member) takeSnapshots() {
 	for last := time.Now(); sleep(m.ctx, m.tick()); {
-		if m.appliedBytes.Load() < m.identity.Layout.raftSegmentSize() && time.Since(last) < snapshotEvery {
+		if m.appliedBytes.Load() < m.identity.Layout.raftSegmentSize() && time.Since(last) < snapshotEvery*m.opts.ElectionTimeout {
 			continue
 		}
 		last = time.Now()

@@ -1,0 +1,195 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/replicated"
+)
+
+// Member is one of three or five brokers that share a name and a replicated store. While it leads, it runs a [Broker].
+// Otherwise its client port is closed, and it is registered as a slave.
+type Member struct {
+	opts    Options // set by StartMember
+	group   *replicated.Member
+	serving atomic.Pointer[Broker]
+	hooks   atomic.Pointer[rocketstore.Options] // the store's callbacks into the newest Broker
+	done    chan struct{}
+
+	mu      sync.Mutex // held for a whole term; guards the fields below
+	live    Options    // opts with the changes made at run time
+	standby *Broker    // has no store and no port; it only registers
+}
+
+// StartMember starts a member of the group that o.Peers lists. It returns once the group's port is open; the member
+// recovers its store and finds its group in the background.
+func StartMember(ctx context.Context, o *Options) (*Member, error) {
+	opts, err := o.forMember(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m := &Member{opts: opts, live: opts, done: make(chan struct{})}
+	if err := m.checkCanServe(ctx); err != nil {
+		return nil, err
+	}
+	m.group, err = replicated.Start(ctx, &replicated.Options{
+		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
+		Store: m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	go m.standBy()
+	return m, nil
+}
+
+// checkCanServe finds the mistakes that would otherwise show only at a failover.
+func (m *Member) checkCanServe(ctx context.Context) error {
+	b, err := newBroker(ctx, &m.opts)
+	if err != nil {
+		return err
+	}
+	defer b.cancel()
+	if _, err := m.opts.TLS.Server(m.opts.Logger); err != nil {
+		return optionsError([]error{err})
+	}
+	m.hooks.Store(b.storeOptions())
+	listeners, err := listen(ctx, &m.opts)
+	return errors.Join(err, closeAll(listeners))
+}
+
+// storeOptions returns options whose callbacks reach the Broker of the current term.
+func (m *Member) storeOptions() rocketstore.Options {
+	o := *m.hooks.Load()
+	o.Tables = m.opts.Store.Tables
+	o.Queued = func(u rocketstore.QueuedUnit) { m.hooks.Load().Queued(u) }
+	o.Checks.Checker = memberChecker{m}
+	o.Checks.Enabled = func() bool { return m.Broker() != nil && m.hooks.Load().Checks.Enabled() }
+	if o.Checks.CanAsk != nil {
+		o.Checks.CanAsk = func(group string) bool { return m.hooks.Load().Checks.CanAsk(group) }
+	}
+	return o
+}
+
+type memberChecker struct{ member *Member }
+
+func (c memberChecker) Check(ctx context.Context, r rocketstore.CheckRequest) error {
+	return c.member.hooks.Load().Checks.Checker.Check(ctx, r)
+}
+
+// Broker returns the running broker, or nil unless the member leads. Each term has a new one.
+func (m *Member) Broker() *Broker { return m.serving.Load() }
+
+// Addr returns the host:port on which the member serves clients while it leads.
+func (m *Member) Addr() string { return joinHostPort(m.opts.BindAddress, m.opts.Port) }
+
+// Status returns the member's view of its group.
+func (m *Member) Status() replicated.Status { return m.group.Status() }
+
+// Done is closed when the member has stopped.
+func (m *Member) Done() <-chan struct{} { return m.done }
+
+// Err returns why the member has stopped by itself, or nil.
+func (m *Member) Err() error { return m.group.Err() }
+
+// Shutdown stops the member and closes its store. Unless ctx ends, a leader finishes its requests and hands over first.
+func (m *Member) Shutdown(ctx context.Context) error {
+	err := m.group.Close(ctx)
+	<-m.done
+	return err
+}
+
+// termGrace is the time for finishing requests at the end of a term.
+const termGrace = time.Second
+
+// lead serves clients for one term.
+func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopStandby()
+	b, err := start(ctx, &m.live, func(ctx context.Context, o *Options) (*Broker, error) {
+		b, err := newBroker(ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		b.term, b.store, b.rules = t, t.Store(), t.Store().Dialect()
+		m.hooks.Store(b.storeOptions())
+		if err := errors.Join(t.LoadTable(b.topics.file), t.LoadTable(b.groups.file), t.LoadTable(&b.locks.file)); err != nil {
+			return nil, err
+		}
+		return b, b.prepare(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	m.serving.Store(b)
+	<-ctx.Done()
+	m.serving.Store(nil)
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), termGrace)
+	defer cancel()
+	err = b.Shutdown(grace)
+	m.live = *b.live()
+	m.live.HA = m.opts.HA
+	return err
+}
+
+// standBy keeps the member registered as a slave between its terms.
+func (m *Member) standBy() {
+	defer close(m.done)
+	tick := time.NewTicker(retryFirst / 10)
+	defer tick.Stop()
+	for {
+		select {
+		case <-m.group.Done():
+			m.stopStandby() // no term runs any more
+			return
+		case <-tick.C:
+			if err := m.updateStandby(); err != nil {
+				m.opts.Logger.Warn("cannot register as a slave", "err", err)
+				time.Sleep(retryFirst)
+			}
+		}
+	}
+}
+
+// updateStandby registers a follower under its place in the list of members.
+func (m *Member) updateStandby() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, o := m.Status(), m.opts
+	o.ID = 1 + int64(slices.IndexFunc(s.Peers, func(p replicated.Peer) bool { return p.Addr == s.Addr }))
+	if m.standby != nil && m.standby.opts.ID == o.ID {
+		return nil
+	}
+	m.stopStandby()
+	if o.ID == 0 || !s.Voter || s.Role != replicated.Follower {
+		return nil
+	}
+	b, err := newBroker(context.Background(), &o)
+	if err != nil {
+		return err
+	}
+	store := m.group.Store()
+	b.rules = store.Dialect()
+	b.topics.attach(store) // the table stays empty, and so is never saved
+	if b.registrar, err = newRegistrar(b); err != nil {
+		return err
+	}
+	b.registrar.start()
+	m.standby = b
+	return nil
+}
+
+func (m *Member) stopStandby() {
+	if b := m.standby; b != nil {
+		b.cancel()
+		b.tasks.Wait()
+		b.registrar.close()
+		m.standby = nil
+	}
+}

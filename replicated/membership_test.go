@@ -1,0 +1,117 @@
+package replicated
+
+import (
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/testport"
+)
+
+func (g *group) fill(i int) {
+	g.plain(i, func(s *rocketstore.Store) {
+		for range 3 {
+			require.NoError(g, g.putTo(s, "T", 40))
+		}
+		s.SetConsumerOffset("T", "G", 0, 5)
+	})
+}
+
+func (g *group) awaitWaiting(i int, text string) {
+	g.Helper()
+	g.await(text, func() bool { return strings.Contains(g.members[i].Status().Waiting, text) })
+}
+
+func TestMemberWithDataFoundsOnceAllHaveAnswered(t *testing.T) {
+	g := newGroup(t)
+	g.opts[0].Store, g.opts[1].Store.Dialect = rocketstore.Options{}, "5.3"
+	g.fill(1)
+	g.start(0, 1)
+	g.awaitWaiting(1, "an answer from "+g.opts[2].Self)
+	require.False(t, IsMember(g.opts[0].Dir) || IsMember(g.opts[1].Dir))
+	g.start(2)
+	g.awaitVoters(0, 1, 2)
+	g.put("T", 1)
+	g.requireEqual(0, 1, 2)
+	require.Equal(t, g.members[1].Store().Layout(), g.members[0].Store().Layout())
+	require.Equal(t, []rocketstore.ConsumerProgress{{Topic: "T", Group: "G", Offset: 5}}, g.members[0].Store().ConsumerOffsets())
+}
+
+func TestConflictsAreExplained(t *testing.T) {
+	for want, change := range map[string]func(g *group){
+		"each have data":        func(g *group) { g.fill(1); g.fill(2) },
+		"the same name":         func(g *group) { g.opts[2].Name = "other" },
+		"another list of peers": func(g *group) { g.opts[2].Peers = g.opts[2].Peers[1:] },
+		"segment size 8192":     func(g *group) { g.opts[2].Store.SegmentSize = 8192 },
+		"dialect 5.3":           func(g *group) { g.opts[2].Store.Dialect = "5.3" },
+		"delay levels 1s 2s":    func(g *group) { g.opts[2].Store.DelayLevels = "1s 2s" },
+	} {
+		t.Run(want, func(t *testing.T) {
+			g := newGroup(t)
+			change(g)
+			g.start(0, 1, 2)
+			g.await(want, func() bool {
+				return slices.ContainsFunc(g.members, func(m *Member) bool { return m.Err() != nil && strings.Contains(m.Err().Error(), want) })
+			})
+			require.False(t, IsMember(g.opts[2].Dir))
+		})
+	}
+}
+
+func TestWipedMemberNeitherFoundsNorStandsInForItsPredecessor(t *testing.T) {
+	g := startGroup(t)
+	g.put("T", 1)
+	old := g.members[0].Status().ID
+	g.kill(0, 1, 2)
+	require.NoError(t, os.RemoveAll(g.opts[0].Dir))
+	g.start(0, 1)
+	g.awaitWaiting(0, "elect a leader")
+	g.start(2)
+	g.awaitVoters(0)
+	_, err := call(t.Context(), g.opts[0].Self, request{Verb: verbRaft, ID: old})
+	require.ErrorContains(t, err, "replaced")
+	g.requireEqual(0, 1, 2)
+}
+
+func TestMembersAreReplaced(t *testing.T) {
+	g := startGroup(t)
+	g.put("T", 70)
+	via, fresh := g.opts[0].Peers, testport.Addr(t)
+	g.kill(2)
+	require.ErrorContains(t, Remove(t.Context(), via, via[1]), "no majority")
+	require.ErrorContains(t, Remove(t.Context(), via, fresh), "not a member")
+	require.ErrorContains(t, Transfer(t.Context(), via, via[2]), "cannot lead")
+	require.ErrorContains(t, Add(t.Context(), via, "nonsense"), "HOST:PORT")
+	g.prepare(fresh, []string{via[1], fresh})
+	g.fill(3)
+	g.acked = g.acked[:70]
+	g.start(3)
+	require.ErrorContains(t, g.failure(3), "needs an empty directory")
+	require.NoError(t, os.RemoveAll(g.opts[3].Dir))
+	g.start(3)
+	g.awaitWaiting(3, "members add")
+	require.NoError(t, Add(t.Context(), via, fresh))
+	g.awaitVoters(3)
+	g.transfer(0)
+	for n, addr := range []string{via[2], via[0]} {
+		g.await("the removal", func() bool {
+			_ = Remove(t.Context(), via, addr) // a slow member counts as dead
+			return len(g.members[3].servers()) == 3-n
+		})
+	}
+	g.kill(0)
+	g.put("T", 1)
+	g.requireEqual(1, 3)
+}
+
+func TestOnlyAllowedAddressesAreServed(t *testing.T) {
+	g := newGroup(t)
+	g.opts[0].Allowed = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
+	g.start(0)
+	require.ErrorContains(t, Transfer(t.Context(), g.opts[0].Peers[:1], ""), "not among the allowed")
+}

@@ -1,0 +1,108 @@
+package replicated
+
+import (
+	"bytes"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+)
+
+// testFiles are raft's files of a member that does not run.
+type testFiles struct {
+	*testing.T
+	*raftFiles
+	member *Member
+}
+
+func newTestFiles(t *testing.T) *testFiles {
+	f := &testFiles{T: t, member: newMember(t.Context(), *newGroup(t).opts[0])}
+	var err error
+	f.raftFiles, err = f.member.createRaftFiles(&Layout{})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, f.Close()) })
+	return f
+}
+
+func (f *testFiles) add(from, to uint64, size int) {
+	for i := from; i <= to; i++ {
+		e := entry{log: bytes.Repeat([]byte("x"), size)}
+		require.NoError(f, f.StoreLogs([]*raft.Log{{Index: i, Term: 1, Data: e.encode()}}))
+	}
+}
+
+// reopen returns the number of entries after the snapshot.
+func (f *testFiles) reopen() (n int, err error) {
+	require.NoError(f, f.Close())
+	f.raftFiles, err = f.member.openRaftFiles()
+	require.NoError(f, err)
+	err = f.scan(func(*raft.Log) error { n++; return nil })
+	return n, err
+}
+
+func (f *testFiles) requireEntries(want int) {
+	n, err := f.reopen()
+	require.NoError(f, err)
+	require.Equal(f, want, n)
+}
+
+func TestRaftLogOpensAfterItsTailWasCut(t *testing.T) {
+	f := newTestFiles(t)
+	f.add(1, 5, 10)
+	require.NoError(t, f.DeleteRange(4, 5))
+	f.add(4, 4, 10)
+	f.requireEntries(4)
+	f.add(5, 5, 1<<20) // starts a change of segment
+	require.NoError(t, f.DeleteRange(5, 5))
+	f.add(5, 6, 10)
+	f.requireEntries(6)
+}
+
+func TestRaftLogContinuesAfterAStopBetweenTwoSegments(t *testing.T) {
+	f := newTestFiles(t)
+	f.add(1, 2, 10)
+	before, err := f.meta.BoltMetaDB.Load(f.dir)
+	require.NoError(t, err)
+	f.add(3, 3, 1<<20)
+	require.NoError(t, f.WAL.Close())
+	require.NoError(t, f.meta.CommitState(before))
+	f.requireEntries(3)
+	f.add(4, 4, 10)
+	f.requireEntries(4)
+}
+
+func TestRaftLogContinuesAfterAStopDuringACopy(t *testing.T) {
+	f := newTestFiles(t)
+	f.add(1, 3, 10)
+	sink, err := f.snapshots.Create(1, 10, 1, raft.Configuration{}, 1, nil)
+	require.NoError(t, err)
+	require.NoError(t, sink.Close())
+	f.requireEntries(0)
+	f.add(11, 11, 10)
+	f.requireEntries(1)
+}
+
+func TestDamagedEntryIsNeverPassedOn(t *testing.T) {
+	f := newTestFiles(t)
+	f.add(1, 3, 10)
+	rewrite(t, filepath.Join(f.dir, "*.wal"), func(b []byte) []byte { return bytes.Replace(b, []byte("xxxx"), []byte("xyxx"), 1) })
+	_, err := f.reopen()
+	require.ErrorContains(t, err, "entry 1: wrong checksum")
+	var l raft.Log
+	require.NoError(t, f.GetLog(1, &l))
+	require.Empty(t, l.Data)
+	require.ErrorContains(t, f.member.Err(), "entry 1: wrong checksum")
+}
+
+func FuzzEntry(f *testing.F) {
+	f.Add([]byte("\x00\x00\x00\x08\xcb\xd4\x31\x94"), int64(7))
+	f.Fuzz(func(t *testing.T, b []byte, n int64) {
+		_, _ = decodeEntry(b)
+		_ = newState().advance(b)
+		want := entry{uint64(n), n, append([]byte{}, b...), &edit{Start: n}}
+		got, err := decodeEntry(want.encode())
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	})
+}

@@ -1,0 +1,114 @@
+package replicated
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// openStore opens the store. It cuts a damaged log, because the group has the rest. The queues are then built again, since
+// recovery would reserve the offsets of the lost messages.
+func (m *Member) openStore() error {
+	o, err := m.identity.Layout.fill(m.opts.Store)
+	if err != nil {
+		return err
+	}
+	o.Retention.Usage, o.Recovery.OnDamage = m.fullestDisk, recovery.Refuse
+	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
+	_, refused := errors.AsType[*recovery.RefusedError](err)
+	if refused || errors.Is(err, rocketstore.ErrCorrupt) || err == nil && len(machine.Store().Report().Lost) > 0 {
+		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", err)
+		if err == nil {
+			_ = machine.Store().Abandon() // what it wrote is removed next
+		}
+		if err := errors.Join(m.removeDerived(), m.removeDamagedTables(), m.forSegments(m.extendSegment)); err != nil {
+			return err
+		}
+		o.Recovery.OnDamage, o.Recovery.StartAnew = recovery.CutAndKeep, true
+		machine, err = rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
+	}
+	if err == nil {
+		m.machine.Store(machine)
+	}
+	return err
+}
+
+// checkNoGaps returns an error if a segment is missing in the middle of the log.
+func checkNoGaps(s *rocketstore.Store, advice string) error {
+	if gaps := s.Report().Gaps; len(gaps) > 0 {
+		return fmt.Errorf("the commit log lacks the offsets from %d to %d; %s", gaps[0].From, gaps[0].To, advice)
+	}
+	return nil
+}
+
+// removeDerived removes the files that follow from the log and the group's state.
+func (m *Member) removeDerived() error {
+	var errs []error
+	for _, name := range []string{recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, "transaction", config.IdleQueuesFile} {
+		errs = append(errs, os.RemoveAll(filepath.Join(m.opts.Dir, name)))
+	}
+	return errors.Join(errs...)
+}
+
+// emptyStore replaces the store by one without messages.
+func (m *Member) emptyStore() error {
+	if err := errors.Join(m.Store().Abandon(), m.removeDerived()); err != nil {
+		return err
+	}
+	if err := m.forSegments(mappedfile.FS.Remove); err != nil {
+		return err
+	}
+	return m.openStore()
+}
+
+// removeDamagedTables removes the files of offsets that cannot be read. The group's state replaces them.
+func (m *Member) removeDamagedTables() error {
+	return m.withFiles(func(fsys mappedfile.FS) error {
+		var errs []error
+		for _, t := range []config.Table{new(config.ConsumerOffsets), new(config.DelayOffsets)} {
+			_, err := config.Load[mappedfile.File](fsys, t)
+			if _, damaged := errors.AsType[*config.DamageError](err); damaged {
+				name := filepath.Join(m.opts.Dir, t.File())
+				errs = append(errs, os.RemoveAll(name), os.RemoveAll(name+".bak"))
+			}
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// extendSegment gives a file that was cut short its full length, so that recovery can cut the log there.
+func (m *Member) extendSegment(fsys mappedfile.FS, name string) error {
+	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if full := m.identity.Layout.SegmentSize; err == nil && size < full {
+		err = f.Truncate(full)
+	}
+	return errors.Join(err, f.Close())
+}
+
+// forSegments calls f for each file of the closed log, oldest first.
+func (m *Member) forSegments(f func(fsys mappedfile.FS, name string) error) error {
+	return m.withFiles(func(fsys mappedfile.FS) error {
+		files, err := fsys.ReadDir(recovery.CommitLogDir)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		for _, file := range files {
+			if _, ok := mappedfile.ParseSegmentName(file.Name()); ok && err == nil {
+				err = f(fsys, path.Join(recovery.CommitLogDir, file.Name()))
+			}
+		}
+		return errors.Join(err, fsys.SyncDir(recovery.CommitLogDir))
+	})
+}
