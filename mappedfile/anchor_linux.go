@@ -62,6 +62,9 @@ func (a anchor) open(name string, flag int) (f *os.File) {
 	if err != nil {
 		return nil
 	}
+	if flag&unix.O_DIRECTORY != 0 {
+		flag &^= unix.O_NONBLOCK // opening a folder never blocks, and the flag makes package os try to poll it
+	}
 	how := unix.OpenHow{Flags: uint64(flag | unix.O_CLOEXEC | unix.O_LARGEFILE), Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS}
 	_ = conn.Control(func(dir uintptr) { // fails only after close
 		if fd, err := unix.Openat2(int(dir), name, &how); err == nil {
@@ -71,17 +74,26 @@ func (a anchor) open(name string, flag int) (f *os.File) {
 	return f
 }
 
+// stat describes an existing file. Like open, it returns nil after any failure.
+func (a anchor) stat(name string) os.FileInfo {
+	f := a.open(name, unix.O_PATH)
+	if f == nil {
+		return nil
+	}
+	info, err := f.Stat()
+	if errors.Join(err, f.Close()) != nil {
+		return nil
+	}
+	return info
+}
+
 // OnDevice reports whether SyncDevice covers the files of a folder.
 func (d *osFS) OnDevice(dir string) bool {
 	if !d.anchor.syncs || d.readOnly {
 		return false
 	}
-	f := d.anchor.open(d.path(dir), unix.O_PATH)
-	if f == nil {
-		return false
-	}
-	info, err := f.Stat()
-	return errors.Join(err, f.Close()) == nil && device(info) == d.anchor.device
+	info := d.anchor.stat(d.path(dir))
+	return info != nil && device(info) == d.anchor.device
 }
 
 // OnDevice excludes the folder whose files are in other directories.

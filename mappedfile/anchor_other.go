@@ -12,3 +12,5 @@ func openAnchor(*os.Root) anchor { return anchor{} }
 func (anchor) close() {}
 
 func (anchor) open(string, int) *os.File { return nil }
+
+func (anchor) stat(string) os.FileInfo { return nil }

@@ -17,6 +17,8 @@ type Budget struct {
 	count  int
 	bytes  int64
 	over   atomic.Bool // unreleased views keep the count above the limit; stored under mu
+
+	detached *Budget // for further mappings that keep no descriptor, or nil; constant
 }
 
 // NewBudget returns a budget of maxMapped segments, at least 1.
@@ -24,9 +26,12 @@ func NewBudget(maxMapped int) *Budget { return &Budget{max: max(maxMapped, 1)} }
 
 // Stats returns the number of mapped segments and their total length in bytes.
 func (b *Budget) Stats() (mapped int, bytes int64) {
+	if b.detached != nil {
+		mapped, bytes = b.detached.Stats()
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.count, b.bytes
+	return mapped + b.count, bytes + b.bytes
 }
 
 // full reports whether another mapping would evict one.

@@ -40,7 +40,7 @@ func (s *segment) acquireToWrite() (*handle, error) {
 
 // Linked reports whether a file has another hard link, for example in a snapshot.
 func (d *osFS) Linked(name string) bool {
-	info, err := d.root.Stat(d.path(name))
+	info, err := d.stat(name)
 	return err == nil && info.Mode().IsRegular() && links(info) > 1
 }
 

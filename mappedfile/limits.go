@@ -7,27 +7,39 @@ import (
 )
 
 // FitBudget returns a budget of maxMapped segments, capped at half of the process's limits on file descriptors and
-// mappings. It logs when the cap applies. The logger may be nil.
+// mappings. On Linux, queues with Options.Many go beyond the cap on descriptors by closing the files that they have
+// mapped. FitBudget logs when a limit is low. The logger may be nil.
 func FitBudget(maxMapped int, logger *slog.Logger) *Budget {
 	b := NewBudget(maxMapped)
-	name := ""
+	name, mappings := "", b.max
 	for _, l := range processLimits() {
-		if half := max(l.most/2, 1); half < b.max {
+		half := max(l.most/2, 1)
+		if half < b.max {
 			b.max, name = half, l.name
 		}
+		if l.ofMappings {
+			mappings = min(mappings, half)
+		}
 	}
-	if b.logged = name != ""; b.logged && logger != nil {
+	if mappings > b.max {
+		b.detached = NewBudget(mappings - b.max)
+	}
+	if b.logged = mappings < maxMapped || b.max < min(maxMapped, enoughFiles); b.logged && logger != nil {
 		logger.Warn(fewerFiles, "limit", name, "files", b.max, "maxMapped", maxMapped)
 	}
 	return b
 }
 
+// enoughFiles is a number of open files that is not worth a warning: it holds a log of 2 TB.
+const enoughFiles = 2048
+
 const fewerFiles = "fewer files stay open than MaxMapped allows, because of a limit of the process; with many queues this is slower"
 
 // limit is a resource limit of the process.
 type limit struct {
-	name string
-	most int
+	name       string
+	most       int
+	ofMappings bool // it also counts mappings without a descriptor
 }
 
 // withFiles retries f with fewer mapped segments while it fails for lack of descriptors or mappings. When f fails, it must
@@ -39,6 +51,10 @@ func (q *Queue) withFiles(f func() error) error {
 			return err
 		}
 		freed, first := q.opts.Budget.shrink()
+		if detached := q.opts.Budget.detached; detached != nil && !lacksFiles(err) {
+			more, _ := detached.shrink()
+			freed = freed || more
+		}
 		if first {
 			q.opts.Logger.Warn(fewerFiles, "err", err)
 		}

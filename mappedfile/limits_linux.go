@@ -14,14 +14,14 @@ func processLimits() []limit {
 	var limits []limit
 	var files unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) == nil {
-		limits = append(limits, limit{"open files (ulimit -n)", int(min(files.Cur, math.MaxInt32))})
+		limits = append(limits, limit{"open files (ulimit -n)", int(min(files.Cur, math.MaxInt32)), false})
 	}
 	b, err := os.ReadFile("/proc/sys/vm/max_map_count")
 	if err != nil {
 		return limits
 	}
 	if n, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil {
-		limits = append(limits, limit{"memory mappings (vm.max_map_count)", n})
+		limits = append(limits, limit{"memory mappings (vm.max_map_count)", n, true})
 	}
 	return limits
 }

@@ -12,36 +12,51 @@ const mapAfterUses = 256
 // active queues than the budget holds, each new mapping would evict one that is needed soon.
 func (s *segment) staysUnmapped() bool {
 	o := &s.q.opts
-	return o.Many && s.h.Load() == nil && o.Budget != nil && o.Budget.full() && s.unmappedUses.Add(1)%mapAfterUses != 0
+	return o.Many && s.h.Load() == nil && o.Budget != nil && s.q.nextBudget().full() && s.unmappedUses.Add(1)%mapAfterUses != 0
 }
 
 // Peek is [Queue.View] for a short read. With Options.Many it may return a copy instead of mapping the segment. A copy
 // has no File and does not show later writes.
 func (q *Queue) Peek(off int64, n int) (View, error) {
-	if s := q.find(off); s != nil && n > 0 && n <= PageSize && s.staysUnmapped() && int64(n) <= q.committed.Load()-off {
-		if b := s.readUnmapped(off-s.start, n); b != nil {
+	if s := q.find(off); s != nil && n > 0 && n <= PageSize && s.staysUnmapped() {
+		if b := make([]byte, n); q.ReadAt(b, off) == nil { // after a failure, mapping the segment reports the cause
 			return View{b: b}, nil
 		}
 	}
 	return q.View(off, n)
 }
 
-// readUnmapped returns n bytes at pos, or nil after any failure. Mapping the segment then reports the cause.
-func (s *segment) readUnmapped(pos int64, n int) []byte {
+// ReadAt fills b with the bytes that [Queue.View] would return, through a temporary descriptor. It suits scattered reads,
+// because it evicts no mapping and does not load the surrounding pages.
+func (q *Queue) ReadAt(b []byte, off int64) error {
+	s := q.find(off)
+	if s == nil || int64(len(b)) > min(q.committed.Load(), s.start+s.length.Load())-off {
+		return q.outOfRange(off, len(b))
+	}
+	f, err := s.openToRead()
+	if err != nil {
+		return err
+	}
+	_, err = f.ReadAt(b, off-s.start)
+	return errors.Join(err, f.Close())
+}
+
+func (s *segment) openToRead() (f File, err error) {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
 	if s.gone != nil {
-		return nil
+		return nil, s.gone
 	}
-	f, err := s.q.fsys.OpenFile(s.name, os.O_RDONLY, 0)
-	if err != nil {
-		return nil
+	err = s.q.withFiles(func() (err error) { f, err = s.q.fsys.OpenFile(s.name, os.O_RDONLY, 0); return err })
+	return f, err
+}
+
+// Evict unmaps the segment that contains off, once its views are released. A pass over many segments calls it to free
+// their page tables, which take 2 MiB for each GiB. The next use maps the segment again.
+func (q *Queue) Evict(off int64) {
+	if s := q.find(off); s != nil {
+		s.drop()
 	}
-	b := make([]byte, n)
-	if _, err := f.ReadAt(b, pos); errors.Join(err, f.Close()) != nil {
-		return nil
-	}
-	return b
 }
 
 // writeUnmapped writes through a temporary descriptor and reports whether it tried to. The caller holds Queue.mu.

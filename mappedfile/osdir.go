@@ -100,36 +100,48 @@ func (d *osFS) openInRoot(name string, flag int, perm fs.FileMode) (*os.File, er
 	return d.root.OpenFile(d.path(name), flag, perm)
 }
 
+// stat describes a file or folder that lies inside the directory.
+func (d *osFS) stat(name string) (fs.FileInfo, error) {
+	if info := d.anchor.stat(d.path(name)); info != nil {
+		return info, nil
+	}
+	return d.root.Stat(d.path(name))
+}
+
 func (d *osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if d.readOnly && flag != os.O_RDONLY {
 		return nil, refuse("open", name)
 	}
-	f, err := d.openRegular(name, flag, perm)
-	if err == nil && flag&(os.O_RDWR|os.O_WRONLY) != 0 {
-		if info, bad := f.Stat(); bad == nil && links(info) > 1 {
-			f, err = d.unshare(name, f, flag)
-		}
+	f, info, err := d.openAndStat(name, flag, perm)
+	if err == nil && flag&(os.O_RDWR|os.O_WRONLY) != 0 && links(info) > 1 {
+		f, err = d.unshare(name, f, flag)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{File: f, name: name}, nil
+	return &osFile{File: f, dir: d, name: name}, nil
 }
 
 // openRegular opens a regular file. Any other file type is a [CorruptError]. It does not block on a named pipe.
 func (d *osFS) openRegular(name string, flag int, perm fs.FileMode) (*os.File, error) {
+	f, _, err := d.openAndStat(name, flag, perm)
+	return f, err
+}
+
+// openAndStat is openRegular that also describes the file.
+func (d *osFS) openAndStat(name string, flag int, perm fs.FileMode) (*os.File, fs.FileInfo, error) {
 	f, err := d.openInRoot(name, flag|noWait, perm)
 	if err != nil {
-		return nil, d.located(name, err)
+		return nil, nil, d.located(name, err)
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = &CorruptError{File: name, Err: fmt.Errorf("is not a regular file but %s", KindOf(info.Mode()))}
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return f, info, nil
 }
 
 // KindOf describes a file type for messages, such as "a folder".
@@ -241,6 +253,7 @@ func refuse(op, name string) error { return &fs.PathError{Op: op, Path: name, Er
 
 type osFile struct {
 	*os.File
+	dir  *osFS
 	name string
 }
 

@@ -52,6 +52,7 @@ type handle struct {
 	// noReadAhead is set by limitReadAhead. Queue.mu guards it once the handle is shared.
 	noReadAhead bool
 
+	budget     *Budget // the one that counts this handle, or nil
 	prev, next *handle // guarded by Budget.mu
 }
 
@@ -79,7 +80,7 @@ func (h *handle) release() {
 	case 0:
 		h.end()
 	case 1:
-		if b := h.seg.q.opts.Budget; b != nil {
+		if b := h.budget; b != nil {
 			b.released()
 		}
 	}
@@ -92,7 +93,7 @@ func (h *handle) end() {
 	}
 	s.q.mapped.Add(-1)
 	s.q.mappedBytes.Add(-int64(len(h.bytes)))
-	if b := s.q.opts.Budget; b != nil {
+	if b := h.budget; b != nil {
 		b.remove(h)
 	}
 	s.handles.Add(-1)
@@ -140,12 +141,13 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 	h := &handle{seg: s, file: f, m: m, bytes: m.Bytes(), shared: access == ReadOnly && !s.q.opts.ReadOnly}
 	h.unstaged = s.q.opts.Mode == Staged && copiesOnWrite(f)
 	h.limitReadAhead()
+	h.chooseBudget()
 	h.refs.Store(2) // the segment's and the caller's
 	s.handles.Add(1)
 	s.q.mapped.Add(1)
 	s.q.mappedBytes.Add(int64(len(h.bytes)))
 	s.h.Store(h)
-	if b := s.q.opts.Budget; b != nil {
+	if b := h.budget; b != nil {
 		b.add(h)
 	}
 	return h, nil

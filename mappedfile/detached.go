@@ -1,0 +1,93 @@
+package mappedfile
+
+import (
+	"errors"
+	"os"
+)
+
+// nextBudget returns the budget that counts the queue's next mapping, or nil. Once the descriptors are used up, one of
+// many queues gets a mapping without a descriptor.
+func (q *Queue) nextBudget() *Budget {
+	b := q.opts.Budget
+	if b == nil || b.detached == nil || !q.opts.Many || !b.full() {
+		return b
+	}
+	switch q.fsys.(type) {
+	case *osFS, *splitFS: // another file layer may need the file for its mapping
+		return b.detached
+	}
+	return b
+}
+
+// chooseBudget sets the budget of a new handle, and closes its file if that budget has no descriptors.
+func (h *handle) chooseBudget() {
+	q := h.seg.q
+	if h.budget = q.nextBudget(); h.budget == q.opts.Budget {
+		return
+	}
+	f := h.file.(*osFile)
+	h.file = &detachedFile{seg: h.seg, dir: f.dir}
+	if err := f.Close(); err != nil {
+		q.opts.Logger.Warn("closing a mapped segment", "file", h.seg.name, "err", err)
+	}
+}
+
+// detachedFile stands for the closed file of a mapping. It opens the file for each call; appends and reads through the
+// mapping rarely need one.
+type detachedFile struct {
+	seg *segment
+	dir *osFS
+}
+
+// use calls do with the open file. Unlike OpenFile it never replaces a hard-linked file with a copy, because the mapping
+// would keep writing to the old one.
+func (d *detachedFile) use(flag int, do func(f File) error) error {
+	f := &osFile{dir: d.dir, name: d.seg.name}
+	if err := d.seg.q.withFiles(func() (err error) { f.File, err = d.dir.openRegular(f.name, flag, 0); return err }); err != nil {
+		return err
+	}
+	return errors.Join(do(f), f.Close())
+}
+
+func (d *detachedFile) Name() string { return d.seg.name }
+
+func (d *detachedFile) Close() error { return nil }
+
+func (d *detachedFile) Sync() error { return d.use(os.O_RDONLY, File.Sync) }
+
+func (d *detachedFile) Allocate(off, n int64) error {
+	return d.use(os.O_RDWR, func(f File) error { return f.Allocate(off, n) })
+}
+
+func (d *detachedFile) Truncate(size int64) error {
+	return d.use(os.O_RDWR, func(f File) error { return f.Truncate(size) })
+}
+
+func (d *detachedFile) ReadAt(b []byte, off int64) (n int, err error) {
+	err = d.use(os.O_RDONLY, func(f File) (err error) { n, err = f.ReadAt(b, off); return err })
+	return n, err
+}
+
+func (d *detachedFile) WriteAt(b []byte, off int64) (n int, err error) {
+	err = d.use(os.O_RDWR, func(f File) (err error) { n, err = f.WriteAt(b, off); return err })
+	return n, err
+}
+
+func (d *detachedFile) Size() (size int64, err error) {
+	err = d.use(os.O_RDONLY, func(f File) (err error) { size, err = f.Size(); return err })
+	return size, err
+}
+
+func (d *detachedFile) Map(size int64, access Access) (m Mapping, err error) {
+	flag := os.O_RDONLY
+	if access == ReadWrite {
+		flag = os.O_RDWR
+	}
+	err = d.use(flag, func(f File) (err error) { m, err = f.Map(size, access); return err })
+	return m, err
+}
+
+func (d *detachedFile) CopiesOnWrite() (copies bool) {
+	_ = d.use(os.O_RDONLY, func(f File) error { copies = copiesOnWrite(f); return nil }) // after a failure, a fault stays a fault
+	return copies
+}
