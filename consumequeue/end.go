@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"sort"
@@ -36,11 +37,74 @@ func (q *Queue) FindEnd(thorough bool) (int64, error) {
 	return end, err
 }
 
-// edges are the first and the last unit of a queue when its end was searched. Opening a store needs them for each queue;
+// FindEndAfter is the thorough [Queue.FindEnd] for a caller who knows that the units of the records before a physical
+// offset are durable. It reads only the later units, unless it finds one of them impossible.
+func (q *Queue) FindEndAfter(durable int64) (int64, error) {
+	if err := q.load(); err != nil {
+		return 0, err
+	}
+	if e := q.edges.Load(); e != nil && e.last+1 == q.max.Load() && !q.untidy.Load() && q.inOrderSince(e.tail, durable) {
+		return e.last + 1, nil
+	}
+	return q.findEndThoroughly()
+}
+
+// stretch describes consecutive units.
+type stretch struct {
+	from    int64 // queue offset of the first one
+	ordered bool  // each points to a record that follows the record of the previous one
+	// reaches is where the record of the second unit ends. The first proves nothing, because a torn unit can look old.
+	reaches int64
+}
+
+func newStretch(from int64, b []byte) stretch {
+	s := stretch{from: from, reaches: math.MaxInt64}
+	for at, physical := 0, int64(0); at < len(b); at += UnitSize {
+		u := decode(b[at:])
+		if !u.real() || u.PhysicalOffset < physical {
+			return s
+		}
+		if physical = u.End(); at == UnitSize {
+			s.reaches = physical
+		}
+	}
+	s.ordered = true
+	return s
+}
+
+// inOrderSince reads backwards from s and reports whether the units are in order, back to a durable one or as far as
+// the thorough search reads.
+func (q *Queue) inOrderSince(s stretch, durable int64) bool {
+	buffer := q.table.buffers.Get().(*searchBuffer)
+	defer q.table.buffers.Put(buffer)
+	start, _ := q.segs.Bounds()
+	start = max(start, q.segmentOf(s.from)-(javaRecoverSegments-1)*q.segs.SegmentSize())
+	for s.ordered && s.reaches > durable && s.from > start/UnitSize {
+		to := s.from + 1 // stretches overlap by one unit
+		from := max(start/UnitSize, to-stepBack)
+		b := buffer[:(to-from)*UnitSize]
+		if q.ReadRaw(from, b) != nil {
+			return false
+		}
+		s = newStretch(from, b)
+	}
+	return s.ordered
+}
+
+// edges are what the search for the end saw of the last file that has units. Opening a store needs them for each queue;
 // with edges it need not read the file again. They are dropped when units are changed, cut or deleted.
 type edges struct {
-	first, last         int64 // queue offsets; -1: not known
+	first, last         int64 // queue offsets
 	firstUnit, lastUnit Unit
+	tail                stretch // ends with the last unit
+	zerosFollow         bool    // the file has only zeros after the last unit, and there is no later file
+}
+
+// EndsCleanlyAt reports whether the files are known to hold only zeros from a queue offset on, so that
+// [Queue.TruncateAfter] would change nothing.
+func (q *Queue) EndsCleanlyAt(index int64) bool {
+	e := q.edges.Load()
+	return e != nil && e.zerosFollow && e.last+1 == index && q.max.Load() == index
 }
 
 // Untidy reports whether the search for the queue's end found bytes other than zeros after it. Readers ignore them, but
@@ -64,98 +128,119 @@ func (e *edges) unit(index int64) (Unit, bool) {
 func (q *Queue) findEnd() (int64, *edges, error) {
 	segments := q.segs.Segments()
 	for i, s := range slices.Backward(segments) {
-		start := s.Start / UnitSize
-		e := &edges{first: -1, last: -1}
-		end, err := q.searchFile(s, e)
-		if err != nil {
+		e, err := q.searchFile(s)
+		switch {
+		case err != nil:
 			return 0, nil, fmt.Errorf("end of queue %s/%d: %w", q.topic, q.id, err)
+		case e != nil:
+			e.zerosFollow = e.zerosFollow && i == len(segments)-1 && s.Length == q.segs.SegmentSize()
+			return e.last + 1, e, nil
+		case i == 0:
+			return s.Start / UnitSize, nil, nil
 		}
-		if end == 0 && i > 0 {
-			continue
-		}
-		if end > 0 {
-			e.last = start + end - 1
-		}
-		if end > 0 && i == 0 {
-			e.first = start
-		}
-		return start + end, e, nil
 	}
 	return 0, nil, nil
 }
 
-// searchFile returns the number of units in a file before its zeros, and stores the first and the last of them in e.
-func (q *Queue) searchFile(s mappedfile.SegmentInfo, e *edges) (end int64, err error) {
+// searchFile returns the edges of the units before the zeros of a file, or nil if there are no units.
+func (q *Queue) searchFile(s mappedfile.SegmentInfo) (e *edges, err error) {
 	if s.Length < UnitSize {
-		return 0, nil
+		return nil, nil
 	}
 	f, err := q.table.fsys.OpenFile(s.Name, os.O_RDONLY, 0)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	buffer := q.table.buffers.Get().(*searchBuffer)
 	defer q.table.buffers.Put(buffer)
-	b := buffer[:min(stepBack, s.Length/UnitSize)*UnitSize]
-	from, end, untidy, err := searchEnd(f, b, s.Length)
-	if untidy {
+	size := dataEnd(f, s.Length)
+	search := endSearch{file: io.NewSectionReader(f, 0, size), b: buffer[:]}
+	err = search.run(min(size/UnitSize+1, s.Length/UnitSize))
+	if search.untidy {
 		q.untidy.Store(true)
 	}
-	if end == 0 || err != nil {
-		return 0, err
+	if search.end == 0 || err != nil {
+		return nil, err
 	}
-	if from == end { // b begins with the last unit
-		from = end - 1
-		if err := readZeroed(f, b[:UnitSize], from*UnitSize); err != nil {
-			return 0, err
-		}
-	}
-	e.lastUnit = decode(b[(end-1-from)*UnitSize:])
-	if from > 0 {
-		if err := readZeroed(f, b[:UnitSize], 0); err != nil {
-			return 0, err
-		}
-	}
-	e.firstUnit = decode(b)
-	return end, nil
+	return search.edges(s.Start / UnitSize)
 }
 
-// searchEnd returns the number of units in a file before its zeros. It reads the units from from up to the end into b,
-// which has room for stepBack units or for the whole file. Untidy reports whether other bytes than zeros follow near the
-// end.
-func searchEnd(f mappedfile.File, b []byte, size int64) (from, end int64, untidy bool, err error) {
+// endSearch finds the number of units in a file before its zeros.
+type endSearch struct {
+	file io.ReaderAt
+	b    []byte // the units that were read last; it has room for stepBack units
+
+	from, end int64 // the possible units at the start of b, counted from the start of the file
+	untidy    bool  // other bytes than zeros follow near the end
+	skipped   bool  // some bytes after the end were not read
+}
+
+// nearWindows is how often the search steps back over zeros before it bisects the file.
+const nearWindows = 4
+
+// run searches the first n units. Only holes may follow them.
+func (s *endSearch) run(n int64) error {
 	// The end is usually in the last pages that are not a hole.
-	n := min(dataEnd(f, size)/UnitSize+1, size/UnitSize)
-	from = max(0, n-stepBack)
-	end, untidy, err = firstBad(f, b, from, n)
-	if err != nil || from == 0 || end > from {
-		return from, end, untidy, err
-	}
-	border := int64(sort.Search(int(from), func(i int) bool {
-		if err == nil {
-			err = readZeroed(f, b[:UnitSize], int64(i)*UnitSize)
+	for range nearWindows {
+		if err := s.readBefore(n); err != nil || s.from == 0 {
+			return err
 		}
-		return err != nil || mappedfile.AllZero(b[:UnitSize])
-	}))
-	if err != nil {
-		return 0, 0, false, err
+		if s.end > s.from {
+			return s.readBefore(s.end)
+		}
+		if n = s.from; s.untidy {
+			break
+		}
 	}
-	from = max(0, border-stepBack)
-	end, more, err := firstBad(f, b, from, border)
-	return from, end, untidy || more, err
+	var err error
+	s.skipped = true
+	border := sort.Search(int(n), func(i int) bool {
+		if err == nil {
+			err = readZeroed(s.file, s.b[:UnitSize], int64(i)*UnitSize)
+		}
+		return err != nil || mappedfile.AllZero(s.b[:UnitSize])
+	})
+	if err != nil {
+		return err
+	}
+	return s.readBefore(int64(border))
 }
 
-// firstBad returns the first impossible unit of a file in [from, to), or to, and whether any byte from there on is not
-// zero. b is a buffer for the units.
-func firstBad(f io.ReaderAt, b []byte, from, to int64) (bad int64, untidy bool, err error) {
-	b = b[:(to-from)*UnitSize]
-	if err := readZeroed(f, b, from*UnitSize); err != nil {
-		return 0, false, err
+// readBefore reads up to stepBack units before the unit to, and ends at the first impossible one.
+func (s *endSearch) readBefore(to int64) error {
+	s.from = max(0, to-stepBack)
+	b := s.b[:(to-s.from)*UnitSize]
+	if err := readZeroed(s.file, b, s.from*UnitSize); err != nil {
+		return err
 	}
-	for ; from < to && decode(b).Valid(); b = b[UnitSize:] {
-		from++
+	for s.end = s.from; s.end < to && decode(b).Valid(); b = b[UnitSize:] {
+		s.end++
 	}
-	return from, !mappedfile.AllZero(b), nil
+	s.untidy = s.untidy || !mappedfile.AllZero(b)
+	return nil
+}
+
+// edges returns the result for a file that begins at the queue offset start.
+func (s *endSearch) edges(start int64) (*edges, error) {
+	if s.from == s.end { // b begins after the last unit
+		s.from--
+		if err := readZeroed(s.file, s.b[:UnitSize], s.from*UnitSize); err != nil {
+			return nil, err
+		}
+	}
+	units := s.b[:(s.end-s.from)*UnitSize]
+	e := &edges{
+		first: start, last: start + s.end - 1, lastUnit: decode(units[len(units)-UnitSize:]),
+		tail: newStretch(start+s.from, units), zerosFollow: !s.untidy && !s.skipped,
+	}
+	if s.from > 0 {
+		if err := readZeroed(s.file, s.b[:UnitSize], 0); err != nil {
+			return nil, err
+		}
+	}
+	e.firstUnit = decode(s.b)
+	return e, nil
 }
 
 // readZeroed fills b from a file. Bytes after the end of the file count as zeros.
@@ -168,7 +253,7 @@ func readZeroed(f io.ReaderAt, b []byte, off int64) error {
 	return err
 }
 
-// dataEnd returns a position after which a file has only holes, as exactly as the file system tells.
+// dataEnd returns a position after which a file has only holes.
 func dataEnd(f mappedfile.File, size int64) int64 {
 	seeker, ok := f.(interface {
 		NextData(off int64) (int64, bool)
@@ -180,8 +265,14 @@ func dataEnd(f mappedfile.File, size int64) int64 {
 		next, more := seeker.NextData(page * mappedfile.PageSize)
 		return !more || next >= size
 	}
-	// Most queues are short: double the step before halving it.
-	lo, hi := int64(0), int64(1)
+	// Most queues fit one page or the blocks that are reserved first. For the others, double the step before halving it.
+	const reserved = reserveStep / mappedfile.PageSize
+	for _, pages := range []int64{1, reserved} {
+		if empty(pages) {
+			return min(pages*mappedfile.PageSize, size)
+		}
+	}
+	lo, hi := int64(reserved), int64(2*reserved)
 	for hi*mappedfile.PageSize < size && !empty(hi) {
 		lo, hi = hi, hi*2
 	}

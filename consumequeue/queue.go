@@ -103,6 +103,18 @@ func (q *Queue) Get(index int64) (Unit, error) {
 	return q.unit(index)
 }
 
+// Peek is Get for a caller that reads a few units of many queues. It maps no file of a queue that has no mapping yet.
+func (q *Queue) Peek(index int64) (Unit, error) {
+	if _, known := q.edges.Load().unit(index); known || q.segs.Stats().Mapped > 0 {
+		return q.Get(index)
+	}
+	b := make([]byte, UnitSize)
+	if err := q.ReadRaw(index, b); err != nil {
+		return Unit{}, err
+	}
+	return decode(b), nil
+}
+
 // unit is Get without the check against the end.
 func (q *Queue) unit(index int64) (Unit, error) {
 	v, err := q.segs.Peek(index*UnitSize, UnitSize)
@@ -142,6 +154,25 @@ func (q *Queue) Read(from int64, dst []Unit) (int, error) {
 		from += int64(got)
 	}
 	return n, nil
+}
+
+// ReadRaw fills b with the encoded units from a queue offset on. Unlike [Queue.Read] it maps no file, which suits a single
+// pass over many queues. If a unit is in no file or not before the end, the error is [mappedfile.ErrOutOfRange].
+func (q *Queue) ReadRaw(from int64, b []byte) error {
+	if err := q.load(); err != nil {
+		return err
+	}
+	if from < 0 || from > q.max.Load()-int64(len(b)/UnitSize) {
+		return q.outOfRange(from)
+	}
+	for off, size := from*UnitSize, q.segs.SegmentSize(); len(b) > 0; {
+		n := min(int64(len(b)), size-off%size)
+		if err := q.segs.ReadAt(b[:n], off); err != nil {
+			return q.fail(off/UnitSize, err)
+		}
+		b, off = b[n:], off+n
+	}
+	return nil
 }
 
 // readSegment reads units up to the end of the segment that holds the first one.

@@ -2,6 +2,9 @@ package consumequeue
 
 import (
 	"errors"
+	"os"
+	"path"
+	"sort"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -18,7 +21,32 @@ func (q *Queue) MinFor(logMin int64) (int64, error) {
 	if u, ok := q.edges.Load().unit(first); ok && first < end && u.real() && u.PhysicalOffset >= logMin {
 		return first, nil
 	}
+	if at, ok := q.minUnmapped(first, end, logMin); ok {
+		return at, nil
+	}
 	return q.search(first, end, func(u Unit) (bool, error) { return u.PhysicalOffset >= logMin, nil })
+}
+
+// minUnmapped is MinFor for the usual queue of a large store: one file that nobody has written since opening. Mapping it
+// would cost several times as much as reading. It returns false for other queues, and if it meets a filler or an error.
+func (q *Queue) minUnmapped(first, end, logMin int64) (at int64, ok bool) {
+	e := q.edges.Load()
+	if e == nil || e.first != first || e.last != end-1 || q.segs.Stats().Mapped > 0 {
+		return 0, false
+	}
+	if e.tail.ordered && e.tail.reaches <= logMin && e.lastUnit.PhysicalOffset < logMin {
+		return end, true
+	}
+	f, err := q.table.fsys.OpenFile(path.Join(q.dir, mappedfile.SegmentName(first*UnitSize)), os.O_RDONLY, 0)
+	if err != nil {
+		return 0, false
+	}
+	b, ok := make([]byte, UnitSize), true
+	n := sort.Search(int(end-first), func(i int) bool {
+		ok = ok && readZeroed(f, b, int64(i)*UnitSize) == nil && decode(b).real()
+		return !ok || decode(b).PhysicalOffset >= logMin
+	})
+	return first + int64(n), f.Close() == nil && ok
 }
 
 // SetMin raises the first offset of [Queue.Bounds] to the result of [Queue.MinFor].

@@ -178,9 +178,12 @@ func inParallel(n int, f func(i int) error) error {
 
 // Load finds the end of each queue, several at a time. Without Load, that happens when a queue is first used, one queue
 // after the other.
-func (t *Table) Load() error {
+func (t *Table) Load() error { return t.Each((*Queue).load) }
+
+// Each calls f for every queue, for several at a time, until a call fails.
+func (t *Table) Each(f func(*Queue) error) error {
 	queues := slices.Collect(t.All())
-	return inParallel(len(queues), func(i int) error { return queues[i].load() })
+	return inParallel(len(queues), func(i int) error { return f(queues[i]) })
 }
 
 // parseID reads a queue id in the form of its folder's name: decimal, without a sign or leading zeros.
