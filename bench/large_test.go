@@ -23,6 +23,18 @@ func BenchmarkGenerate(b *testing.B) {
 	})
 }
 
+// BenchmarkOpenLarge opens a generated store with a long log after each kind of stop.
+func BenchmarkOpenLarge(b *testing.B) {
+	forQueueCounts(b, func(b *testing.B, queues int) {
+		s := &largeStore{b: b, dir: generate(b, queues), queues: queues, totals: map[string]float64{}}
+		require.NoError(b, s.syncAll())
+		for b.Loop() {
+			s.runOpenings()
+		}
+		s.report()
+	})
+}
+
 func generate(b *testing.B, queues int) (dir string) {
 	b.Helper()
 	dir = scaleDir(b)

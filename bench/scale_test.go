@@ -1,11 +1,14 @@
 package bench_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,25 +18,27 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/largestore"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 var (
-	queueCounts = flag.String("bench.queues", "800", "numbers of queues for BenchmarkScale, separated by commas")
-	keepIn      = flag.String("bench.keep", "", "directory that keeps the stores of BenchmarkScale; default: remove them")
+	queueCounts = flag.String("bench.queues", "800", "numbers of queues in generated stores, separated by commas")
+	keepIn      = flag.String("bench.keep", "", "directory that keeps the generated stores; default: remove them")
 )
 
 // BenchmarkScale generates a store with many queues and reports the time of each phase of its life.
 func BenchmarkScale(b *testing.B) {
 	forQueueCounts(b, func(b *testing.B, queues int) {
-		totals := map[string]float64{}
+		s := &largeStore{b: b, queues: queues, totals: map[string]float64{}}
 		for b.Loop() {
-			s := &largeStore{b: b, dir: scaleDir(b), queues: queues, totals: totals}
-			s.runPhases()
+			s.dir = scaleDir(b)
+			s.runWrites()
+			s.runOpenings()
 		}
-		for unit, total := range totals {
-			b.ReportMetric(total/float64(b.N), unit)
-		}
+		s.report()
 	})
 }
 
@@ -68,13 +73,54 @@ type largeStore struct {
 	totals map[string]float64 // by unit of the metric
 }
 
-func (s *largeStore) runPhases() {
+// runWrites creates the store. It compares Close with a bare program.
+func (s *largeStore) runWrites() {
 	require.NoError(s.b, s.open())
 	s.measure("create", s.putRound)
 	s.measure("checkpoint", func() error { return s.store.Checkpoint(s.b.Context()) })
-	require.NoError(s.b, s.putRound()) // the first write after a sync takes a page fault
-	s.measure("round", s.putRound)
+	rounds := make([]time.Duration, 9)
+	for i := range rounds {
+		began := time.Now()
+		require.NoError(s.b, s.putRound())
+		rounds[i] = time.Since(began)
+	}
+	slices.Sort(rounds) // the first write after a sync takes a page fault, so report the median
+	s.totals["put-ns"] += float64(rounds[len(rounds)/2]) / float64(s.queues)
+	require.NoError(s.b, s.store.Sync()) // leaves only the queues for Close
 	s.measure("close", s.close)
+	s.measure("bare-close", s.writeBare)
+}
+
+// writeBare writes a unit of zeros into the first page of each queue, after its end, and syncs once.
+func (s *largeStore) writeBare() error {
+	unit := make([]byte, consumequeue.UnitSize)
+	for i := range s.queues {
+		topic, id := largestore.Queue(i)
+		f, err := os.OpenFile(filepath.Join(s.dir, "consumequeue", topic, strconv.Itoa(int(id)), mappedfile.SegmentName(0)), os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		_, err = f.WriteAt(unit, mappedfile.PageSize-consumequeue.UnitSize)
+		if err = errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	return s.syncAll()
+}
+
+func (s *largeStore) syncAll() error {
+	fsys, err := mappedfile.OpenDir(s.dir, nil)
+	if err != nil {
+		return err
+	}
+	return errors.Join(mappedfile.SyncAll(fsys), fsys.(io.Closer).Close())
+}
+
+// runOpenings opens a cleanly stopped store after each kind of stop.
+func (s *largeStore) runOpenings() {
+	require.NoError(s.b, os.RemoveAll(filepath.Join(s.dir, config.MarkerFile))) // RocketMQ leaves no note
+	s.measure("open-foreign", s.open)
+	require.NoError(s.b, s.close())
 
 	s.measure("open-clean", s.open)
 	require.True(s.b, s.store.Report().Trusted)
@@ -82,13 +128,16 @@ func (s *largeStore) runPhases() {
 	runtime.GC()
 	runtime.ReadMemStats(&memory)
 	s.totals["heap-MiB"] += float64(memory.HeapAlloc) / (1 << 20)
-	require.NoError(s.b, s.close())
-
-	require.NoError(s.b, os.Remove(filepath.Join(s.dir, config.MarkerFile))) // RocketMQ leaves no note
-	s.measure("open-foreign", s.open)
 	require.NoError(s.b, s.store.Abandon())
+
 	s.measure("open-killed", s.open)
 	require.NoError(s.b, s.close())
+}
+
+func (s *largeStore) report() {
+	for unit, total := range s.totals {
+		s.b.ReportMetric(total/float64(s.b.N), unit)
+	}
 }
 
 func (s *largeStore) measure(phase string, run func() error) {
@@ -106,9 +155,10 @@ func (s *largeStore) close() error { return s.store.Close(s.b.Context()) }
 
 // putRound puts a message of 1 KiB into each queue and waits until all are readable.
 func (s *largeStore) putRound() error {
-	body, end := make([]byte, 1024), int64(0)
+	m, end := &message.Message{Body: make([]byte, 1024)}, int64(0)
 	for i := range s.queues {
-		r, err := s.store.Put(s.b.Context(), &message.Message{Topic: fmt.Sprint("Topic", i/8), QueueID: int32(i % 8), Body: body})
+		m.Topic, m.QueueID = largestore.Queue(i)
+		r, err := s.store.Put(s.b.Context(), m)
 		if err != nil {
 			return err
 		}
