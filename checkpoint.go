@@ -117,6 +117,12 @@ func (s *Store) indexMark() (*index.Mark, error) {
 	if s.index == nil {
 		return nil, nil
 	}
+	// A mark of an empty file spares recovery a search of the whole log for keys.
+	if files := s.index.Files(); len(files) > 0 {
+		if last := files[len(files)-1]; last.Damaged == nil && last.Header.Keys() == 0 {
+			return &index.Mark{File: last.Name, Header: last.Header}, nil
+		}
+	}
 	return s.index.Mark()
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -75,21 +76,13 @@ func (s *opener) resumeIdle() error {
 	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
 }
 
-// cutTrailingFillers removes the fillers at the end of each queue, after saving its next offset. RocketMQ would take the
-// last filler for a record that ends at 2 GiB, and would not serve the new messages before that.
+// cutTrailingFillers removes the fillers at the end of each queue, after saving its next offset.
 func (s *opener) cutTrailingFillers() error {
 	cuts := make(map[*consumequeue.Queue]int64)
 	for q := range s.queues.All() {
-		if systopic.ReadByStore(q.Topic()) {
-			continue // the store's own readers need consecutive offsets
-		}
-		for _, end := q.Bounds(); end > 0; end-- {
-			if u, err := q.Get(end - 1); err != nil || !u.IsFiller() {
-				break
-			}
-			cuts[q] = end - 1
-		}
-		if _, ok := cuts[q]; ok {
+		_, end := q.Bounds()
+		if cut := derive.EndBeforeFillers(q, end); cut < end {
+			cuts[q] = cut
 			s.retention.idle[config.IdleKey(q.Topic(), q.ID())] = q.NextOffset()
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
 		}

@@ -188,11 +188,11 @@ func Fingerprint(queues *consumequeue.Table, x *index.Index, tx *Transactions) u
 		b = append(b, 0)
 		b = binary.BigEndian.AppendUint32(b, uint32(q.ID()))
 		b = binary.BigEndian.AppendUint64(b, uint64(end))
-		if u, err := q.Get(end - 1); err == nil { // even if its record is gone: the minimum is not known yet
+		if u, err := q.Peek(end - 1); err == nil { // even if its record is gone: the minimum is not known yet
 			b = u.AppendTo(b)
 		}
 		for _, f := range files { // detects swapped files
-			if u, err := q.Get(f.Start / consumequeue.UnitSize); err == nil {
+			if u, err := q.Peek(f.Start / consumequeue.UnitSize); err == nil {
 				b = u.AppendTo(b)
 			}
 		}

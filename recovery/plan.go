@@ -96,9 +96,10 @@ type queuePlan struct {
 	cut     bool  // the queue is truncated at end
 	rebuild bool  // the queue is removed and rebuilt
 	// readable replaces end in a read-only store, where a missing file must not hide later ones.
-	readable int64
-	keepEnd  int64   // a rebuilt queue must not end before this offset
-	voids    []int64 // units that become fillers because the log has no record for them
+	readable  int64
+	walkedEnd int64   // after the last unit that the replay writes or confirms
+	keepEnd   int64   // a rebuilt queue must not end before this offset
+	voids     []int64 // units that become fillers because the log has no record for them
 }
 
 // Decision describes what recovery will do.
@@ -139,7 +140,7 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 		p.Derive.Next = make(derive.NextOffsets)
 	}
 	pl := &planner{
-		Parts: p, opts: o.withDefaults(), d: &Decision{}, unindexed: -1, replay: replay,
+		Parts: p, opts: o.withDefaults(), d: &Decision{}, unindexed: -1, replay: replay, short: p.shortQueues(),
 		badBlanks: make(map[int64]bool), ends: make(map[*consumequeue.Queue]int64), fits: make(map[index.Header]bool),
 	}
 	pl.d.Unclean, pl.d.TruncatedAt, pl.d.LastRecord = p.Unclean, -1, -1
@@ -164,6 +165,9 @@ type planner struct {
 
 	badBlanks map[int64]bool                // see walk
 	ends      map[*consumequeue.Queue]int64 // see foundEnd
+	durable   int64                         // the units of earlier records survived the stop; see foundEnd
+	short     map[string]bool               // see shortQueues
+	confirmed map[unitPlace]bool            // see confirmEdges
 	fits      map[index.Header]bool         // see indexFits
 	unindexed int64                         // first unindexed record before the walk, or -1
 	proof     *index.Proof                  // of the index file that resumes at the last checkpoint, or nil
@@ -212,35 +216,17 @@ func (p *planner) decide(ctx context.Context) error {
 	}
 	p.findUnindexed(start)
 	for {
-		p.w = newWalk(p.Log, p.Derive)
-		p.w.offsetTaken, p.w.skip, p.w.unclean = p.offsetTaken, p.opts.OnDamage == Skip, p.Unclean
-		p.w.badBlanks = p.badBlanks
-		if p.Index != nil {
-			p.w.index = p.indexFiles()
-		}
-		if p.replay && p.Tx == nil { // the state table needs more than digests
-			p.w.budget = newCacheBudget(p.Index, p.opts.ReplayMemory)
-		}
-		if total := p.bytesFrom(start); p.opts.Progress != nil {
-			p.w.progress = func(done int64) { p.opts.Progress("check", done, total) }
-		}
-		if p.Tx != nil {
-			p.w.redo = newRedoCheck(p.Tx.Redo, p.Log, start, p.gaps())
-			p.w.redo.collect = p.opts.Foresee && !p.replay
-		}
-		err := p.w.run(ctx, start)
-		if p.w.redo != nil {
-			p.w.redo.acceptGaps(p.w.end)
-			p.w.redo.stop()
-		}
-		if err != nil {
+		if err := p.walkFrom(ctx, start); err != nil {
 			return err
 		}
 		if p.markBlanks() {
 			continue
 		}
 		p.findRecreated()
-		need, why := p.requiredStart(start)
+		need, why, err := p.requiredStart(ctx, start)
+		if err != nil {
+			return err
+		}
 		if need >= start {
 			break
 		}
@@ -255,6 +241,37 @@ func (p *planner) decide(ctx context.Context) error {
 		return err
 	}
 	return p.refuseUnnamedFolders()
+}
+
+// walkFrom replaces the planner's walk with one that begins at start.
+func (p *planner) walkFrom(ctx context.Context, start int64) error {
+	p.confirmed = nil
+	if p.Unclean {
+		p.durable = min(start, p.checkpointed())
+		clear(p.ends)
+	}
+	p.w = newWalk(p.Log, p.Derive)
+	p.w.offsetTaken, p.w.skip, p.w.unclean = p.offsetTaken, p.opts.OnDamage == Skip, p.Unclean
+	p.w.badBlanks = p.badBlanks
+	if p.Index != nil {
+		p.w.index = p.indexFiles()
+	}
+	if p.replay && p.Tx == nil { // the state table needs more than digests
+		p.w.budget = newCacheBudget(p.Index, p.opts.ReplayMemory)
+	}
+	if total := p.bytesFrom(start); p.opts.Progress != nil {
+		p.w.progress = func(done int64) { p.opts.Progress("check", done, total) }
+	}
+	if p.Tx != nil {
+		p.w.redo = newRedoCheck(p.Tx.Redo, p.Log, start, p.gaps())
+		p.w.redo.collect = p.opts.Foresee && !p.replay
+	}
+	err := p.w.run(ctx, start)
+	if p.w.redo != nil {
+		p.w.redo.acceptGaps(p.w.end)
+		p.w.redo.stop()
+	}
+	return err
 }
 
 // bytesFrom returns the length of the log from start on.

@@ -184,7 +184,7 @@ func (w *walk) validBlank(b []byte, start, offset int64) bool {
 // scanAfterBlank searches for whole records after the blank that ends a segment. After an invalid blank they mean
 // damage. After a valid one they may be left over from a cut by RocketMQ.
 func (w *walk) scanAfterBlank(p *segmentScan, file string, b []byte, start, offset int64) {
-	if rest := b[offset-start+commitlog.BlankSize:]; trimmedLen(rest) == 0 {
+	if w.onlyZerosFrom(b, start, offset+commitlog.BlankSize) {
 		return
 	}
 	found := &hiddenRecords{file: file, blank: offset, queues: make(map[queueKey]*span), after: make(map[queueKey]int64)}
@@ -208,6 +208,19 @@ func (w *walk) scanAfterBlank(p *segmentScan, file string, b []byte, start, offs
 		return
 	}
 	p.hidden = found
+}
+
+// onlyZerosFrom reports whether b, the segment at start, holds only zeros from offset on. It does not touch a long
+// range, because each page of a hole would take memory.
+func (w *walk) onlyZerosFrom(b []byte, start, offset int64) bool {
+	const long = 64 << 10
+	rest := b[offset-start:]
+	if len(rest) > long {
+		if end, err := w.log.Queue().NonZeroEnd(start, offset); err == nil {
+			return end == offset
+		}
+	}
+	return mappedfile.AllZero(rest)
 }
 
 // add counts a record unless it is older than the last record before the blank.

@@ -47,6 +47,9 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 			}
 			from = min(from, f.Header.BeginOffset)
 		}
+		if p.markedEmpty(files[keep]) {
+			from = max(from, p.indexedUpTo(start))
+		}
 		return max(from, p.d.LogStart), "start of the index files that are rebuilt"
 	case keep > 0:
 		last := files[keep-1].Header
@@ -54,6 +57,9 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 		// keys of one record.
 		full := last.IndexCount >= files[keep-1].Entries
 		if last.EndOffset < p.w.lastKeyed || full && (last.EndOffset < start || p.Unclean && last.EndOffset == p.w.lastKeyed) {
+			if p.proof != nil {
+				return max(last.EndOffset, p.indexedUpTo(start)), "last record that the index holds"
+			}
 			return last.EndOffset, "last record that the index holds"
 		}
 	case p.w.last >= 0:
@@ -61,6 +67,14 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 	}
 	return -1, ""
 }
+
+// markedEmpty reports whether the note says that f was the last index file and had no entries yet.
+func (p *planner) markedEmpty(f index.FileInfo) bool {
+	return p.Unclean && p.Hint != nil && p.Hint.Index != nil && p.Hint.Index.File == f.Name && p.Hint.Index.Header.Keys() == 0
+}
+
+// indexedUpTo returns an offset, at most start, before which the index had all keys when the note marked it.
+func (p *planner) indexedUpTo(start int64) int64 { return min(start, p.checkpointed(), p.indexCut()) }
 
 // indexKeeps returns how many of the oldest index files stay. A file must not point past the end of the log, and
 // after an unclean stop the checkpoint must prove it whole.

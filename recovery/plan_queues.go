@@ -14,7 +14,6 @@ import (
 
 // planQueues decides where each queue is cut before the replay fills in what is missing.
 func (p *planner) planQueues() error {
-	short := p.shortQueues()
 	for q := range p.Queues.All() {
 		found, err := p.foundEnd(q)
 		if err != nil {
@@ -28,6 +27,9 @@ func (p *planner) planQueues() error {
 			return err
 		}
 		pl.readable = pl.end
+		if sp := p.w.queues[queueKey{q.Topic(), q.ID()}]; sp != nil {
+			pl.walkedEnd = sp.last + 1
+		}
 		stale := found
 		if l, ok := p.d.lacking[q]; ok {
 			stale = l.From // reportMissing covers the rest
@@ -42,7 +44,7 @@ func (p *planner) planQueues() error {
 		if err := p.planVoids(&pl); err != nil {
 			return err
 		}
-		pl.cut = pl.end < found || p.Unclean || q.Untidy() || short[q.Dir()]
+		pl.cut = pl.end < found || p.Unclean && !q.EndsCleanlyAt(pl.end) || q.Untidy() || p.short[q.Dir()]
 		p.d.queues = append(p.d.queues, pl)
 	}
 	for _, k := range p.w.sortedQueues() {
@@ -54,7 +56,7 @@ func (p *planner) planQueues() error {
 }
 
 // shortQueues returns the folders of the queues whose last file is short or empty.
-func (p *planner) shortQueues() map[string]bool {
+func (p *Parts) shortQueues() map[string]bool {
 	short := make(map[string]bool)
 	for _, n := range p.Queues.Notices() {
 		if n.Kind == mappedfile.ShortSegment || n.Kind == mappedfile.EmptySegment {
@@ -133,6 +135,9 @@ func (p *planner) planMissingFiles(pl *queuePlan, found int64) error {
 // skipLostUnits moves end past fillers and past the units of records in gaps or skipped damage, so that their offsets are
 // not reused.
 func (p *planner) skipLostUnits(q *consumequeue.Queue, end, found int64) int64 {
+	if end >= found {
+		return end
+	}
 	gaps, last := p.gaps(), int64(0)
 	for _, h := range p.d.holes {
 		gaps = append(gaps, Gap{h.from, h.to})
@@ -260,6 +265,9 @@ func (p *planner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Un
 	}
 	if slices.ContainsFunc(p.d.holes, func(h hole) bool { return h.from <= u.PhysicalOffset && u.End() <= h.to }) {
 		return unitGone
+	}
+	if p.confirmed[unitPlace{q, at}] {
+		return unitRight
 	}
 	r, v, err := p.Log.Read(u.PhysicalOffset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) {

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -63,7 +64,7 @@ func (p *planner) checkpointStart(segments []mappedfile.SegmentInfo) (int64, str
 	}
 	start, reason := segments[0].Start, "first segment: none is older than the checkpoint"
 	last := int64(0)
-	for _, s := range segments {
+	for _, s := range p.nearCheckpoint(segments, limit) {
 		h, err := p.Log.Peek(s.Start)
 		if err != nil || h.StoreTimestamp == 0 || h.StoreTimestamp > limit {
 			break
@@ -83,11 +84,40 @@ func (p *planner) checkpointStart(segments []mappedfile.SegmentInfo) (int64, str
 	return max(start, segments[0].Start), reason
 }
 
+// checkpointed returns the physical offset up to which a running store of ours had synced everything, or 0.
+func (p *planner) checkpointed() int64 {
+	if p.Hint == nil || p.Hint.LogEnd >= 0 {
+		return 0
+	}
+	return p.Hint.Dispatched
+}
+
+// nearSegments is how many segments before our last checkpoint still have their times examined.
+const nearSegments = 8
+
+// nearCheckpoint omits the segments far before our last checkpoint, if the checkpoint's time limit covers them too.
+func (p *planner) nearCheckpoint(segments []mappedfile.SegmentInfo, limit int64) []mappedfile.SegmentInfo {
+	from := p.checkpointed() - nearSegments*p.Log.SegmentSize()
+	i := slices.IndexFunc(segments, func(s mappedfile.SegmentInfo) bool { return s.Start >= from })
+	if i <= 0 {
+		return segments
+	}
+	if h, err := p.Log.Peek(segments[i].Start); err != nil || h.StoreTimestamp == 0 || h.StoreTimestamp > limit {
+		return segments
+	}
+	return segments[i:]
+}
+
 // verifyStart goes back from the last segment as far as VerifyBytes reaches.
 func (p *planner) verifyStart(segments []mappedfile.SegmentInfo) (int64, string) {
 	i := len(segments) - 1
 	for sum := p.Log.SegmentSize(); i > 0 && sum+p.Log.SegmentSize() <= p.opts.VerifyBytes; i-- {
 		sum += p.Log.SegmentSize()
+	}
+	for ; i > 0; i-- { // a segment that was prepared ahead does not show where the log ends
+		if _, err := p.Log.Peek(segments[i].Start); err == nil {
+			break
+		}
 	}
 	if i == 0 {
 		return segments[0].Start, "the whole log is compared with queues and index"
@@ -96,7 +126,13 @@ func (p *planner) verifyStart(segments []mappedfile.SegmentInfo) (int64, string)
 }
 
 // requiredStart returns the offset, at most start, from which the replay completes every structure, and the reason.
-func (p *planner) requiredStart(start int64) (int64, string) {
+func (p *planner) requiredStart(ctx context.Context, start int64) (int64, string, error) {
+	if start <= p.d.LogStart {
+		return start, "", nil
+	}
+	if err := p.confirmEdges(ctx, start); err != nil {
+		return 0, "", err
+	}
 	need, reason := start, ""
 	lower := func(offset int64, why string) {
 		if offset = max(offset, p.d.LogStart); offset < need {
@@ -123,7 +159,8 @@ func (p *planner) requiredStart(start int64) (int64, string) {
 	if why := p.redoNeeds(); why != "" {
 		lower(p.d.LogStart, why)
 	}
-	return need, reason
+	lower(p.resolveDoubts(ctx, need))
+	return need, reason, ctx.Err()
 }
 
 // redoNeeds returns why the redo log must be rebuilt from the whole log, or "".
@@ -154,9 +191,6 @@ func (p *planner) redoNeeds() string {
 // misplaced files.
 func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 	k := queueKey{q.Topic(), q.ID()}
-	if p.headMayBeMissing(q) {
-		return p.d.LogStart, fmt.Sprintf("first files of queue %v may be missing", k)
-	}
 	found, err := p.foundEnd(q)
 	if err != nil {
 		return p.d.LogStart, fmt.Sprintf("the end of queue %v cannot be read", k)
@@ -171,7 +205,8 @@ func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 	if sp == nil {
 		return p.idleNeeds(q, found)
 	}
-	if sp.first == 0 || sp.firstPhysical <= p.d.LogStart || p.beginsAfterFillers(q, sp.first) {
+	continues := found >= sp.first && p.confirmed[unitPlace{q, sp.first - 1}]
+	if continues || sp.first == 0 || sp.firstPhysical <= p.d.LogStart || p.beginsAfterFillers(q, sp.first) {
 		return 0, ""
 	}
 	if from, lacks := p.lacksUnits(q, min(found, sp.first), sp.first); lacks {
@@ -180,19 +215,16 @@ func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 	return 0, ""
 }
 
-// beginsAfterFillers reports whether a cleanly stopped writer began the queue at a queue offset, as a slave does that joins
-// late. Only fillers precede that unit.
+// beginsAfterFillers reports whether the writer began the queue at a queue offset, as a slave does that joins late.
+// Only fillers precede that unit.
 func (p *planner) beginsAfterFillers(q *consumequeue.Queue, at int64) bool {
-	if p.Unclean {
-		return false
-	}
-	if u, err := q.Get(at - 1); err != nil || !u.IsFiller() {
+	if u, err := q.Peek(at - 1); err != nil || !u.IsFiller() {
 		return false
 	}
 	if first, err := q.MinFor(0); err != nil || first != at {
 		return false
 	}
-	u, err := q.Get(at)
+	u, err := q.Peek(at)
 	return err == nil && p.compareUnit(q, at, u) == unitRight
 }
 
@@ -201,77 +233,62 @@ func (p *planner) beginsAfterFillers(q *consumequeue.Queue, at int64) bool {
 func (p *planner) idleNeeds(q *consumequeue.Queue, found int64) (int64, string) {
 	why := fmt.Sprintf("queue %v/%d does not end as the log says", q.Topic(), q.ID())
 	end, err := p.goodEnd(q, found)
-	if first, _ := q.Bounds(); err != nil || found <= first && p.hasFolder(q) || p.shortQueues()[q.Dir()] {
+	if first, _ := q.Bounds(); err != nil || found <= first && q.Untidy() || p.short[q.Dir()] {
 		return p.d.LogStart, why
 	}
 	for at := end; at < found; at++ {
-		if u, err := q.Get(at); err != nil || !u.Valid() || u.PhysicalOffset < p.w.end {
+		if u, err := q.Peek(at); err != nil || !u.Valid() || u.PhysicalOffset < p.w.end {
 			return p.endOf(q, end), why
 		}
 	}
-	if end == found && end > 0 && end*consumequeue.UnitSize%p.Queues.SegmentSize() == 0 {
-		return p.endOf(q, end), fmt.Sprintf("queue %v/%d ends with a full file, another may be missing", q.Topic(), q.ID())
+	if q.EndsCleanlyAt(found) {
+		return 0, ""
 	}
 	// Good units may follow an invalid one.
 	if last, err := q.FindEnd(false); err == nil && last > found {
-		if u, err := q.Get(last - 1); err == nil && !u.IsFiller() && p.compareUnit(q, last-1, u) == unitRight {
+		if u, err := q.Peek(last - 1); err == nil && !u.IsFiller() && p.compareUnit(q, last-1, u) == unitRight {
 			return p.endOf(q, end), why
 		}
 	}
 	return 0, ""
 }
 
-// hasFolder reports whether the queue's folder exists. A queue that was never written or that retention removed has
-// none.
-func (p *planner) hasFolder(q *consumequeue.Queue) bool {
-	if len(q.Segments()) > 0 {
-		return true
-	}
-	_, err := p.FS.ReadDir(q.Dir())
-	return err == nil
-}
-
 // endOf returns where the record of the unit before end ends, or the start of the log if that is unknown.
 func (p *planner) endOf(q *consumequeue.Queue, end int64) int64 {
-	if u, err := q.Get(end - 1); err == nil && !u.IsFiller() && p.compareUnit(q, end-1, u) == unitRight {
+	if u, err := q.Peek(end - 1); err == nil && !u.IsFiller() && p.compareUnit(q, end-1, u) == unitRight {
 		return u.End()
 	}
 	return p.d.LogStart
 }
 
-// foundEnd caches [consumequeue.Queue.FindEnd].
-func (p *planner) foundEnd(q *consumequeue.Queue) (int64, error) {
+// foundEnd returns where the units in the files of a queue end, and caches the result.
+func (p *planner) foundEnd(q *consumequeue.Queue) (end int64, err error) {
 	if end, ok := p.ends[q]; ok {
 		return end, nil
 	}
-	end, err := q.FindEnd(p.Unclean)
+	_, end = q.Bounds()
+	switch {
+	case p.Unclean:
+		end, err = q.FindEndAfter(p.durable)
+	case !q.EndsCleanlyAt(end):
+		end, err = q.FindEnd(false)
+	}
 	if err == nil {
 		p.ends[q] = end
 	}
 	return end, err
 }
 
-// headMayBeMissing reports whether a queue may lack its first files: the log has records before the queue's first unit.
-// Only a walk over the whole log can confirm it.
-func (p *planner) headMayBeMissing(q *consumequeue.Queue) bool {
-	files := q.Segments()
-	if len(files) == 0 || files[0].Start == 0 {
-		return false
-	}
-	u, err := q.Get(files[0].Start / consumequeue.UnitSize)
-	return err == nil && !u.IsFiller() && u.PhysicalOffset > p.d.LogStart
-}
-
 // lacksUnits reports whether a queue that ends at found may lack units before offset, and from which physical offset on.
 func (p *planner) lacksUnits(q *consumequeue.Queue, found, offset int64) (int64, bool) {
-	if u, err := q.Get(offset - 1); found == offset && err == nil && !u.IsFiller() && p.compareUnit(q, offset-1, u) != unitWrong {
+	if u, err := q.Peek(offset - 1); found == offset && err == nil && !u.IsFiller() && p.compareUnit(q, offset-1, u) != unitWrong {
 		return 0, false
 	}
 	end, err := p.goodEnd(q, found)
 	if err != nil {
 		return p.d.LogStart, true
 	}
-	if u, err := q.Get(end - 1); err == nil && !u.IsFiller() {
+	if u, err := q.Peek(end - 1); err == nil && !u.IsFiller() {
 		return u.PhysicalOffset + int64(u.Size), true
 	}
 	return p.d.LogStart, true
@@ -289,7 +306,7 @@ func (p *planner) lackFrom(q *consumequeue.Queue, at int64) int64 {
 func (p *planner) foreignUnits(q *consumequeue.Queue, found int64) bool {
 	files := q.Segments()
 	wrong := func(at int64) bool {
-		u, err := q.Get(at)
+		u, err := q.Peek(at)
 		return err == nil && at < found && u.PhysicalOffset < p.w.end && p.compareUnit(q, at, u) == unitWrong
 	}
 	for i := 1; i < len(files); i++ {

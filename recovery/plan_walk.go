@@ -136,6 +136,9 @@ func (w *walk) walkUntilStop(ctx context.Context, start int64) ([]mappedfile.Seg
 		if !p.continues {
 			return segments[i:], nil
 		}
+		if i > 0 {
+			w.log.Queue().Evict(segments[i-1].Start)
+		}
 	}
 	return nil, nil
 }

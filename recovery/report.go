@@ -124,10 +124,13 @@ type Change struct {
 // Changes lists the files that [Run] would change, except those that every opening writes: abort, lock, checkpoint
 // and config/rocketstore.json. It reads the log again to find the queue units that would be rewritten.
 func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
-	if d.Refused != nil || d.Trusted {
+	if d.Refused != nil {
 		return nil, nil
 	}
-	var changes []Change
+	changes := d.fillerChanges()
+	if d.Trusted {
+		return changes, nil
+	}
 	add := func(file, format string, args ...any) {
 		changes = append(changes, Change{file, fmt.Sprintf(format, args...)})
 	}
@@ -180,6 +183,19 @@ func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
 		d.transactionChanges(p, add)
 	}
 	return changes, err
+}
+
+// fillerChanges lists the queues that still end with fillers after the replay. The store cuts them once it has saved their
+// next offsets.
+func (d *Decision) fillerChanges() (changes []Change) {
+	for _, pl := range d.queues {
+		end := max(pl.walkedEnd, derive.EndBeforeFillers(pl.queue, pl.end))
+		if end < pl.end && !pl.rebuild && !d.dropDerived {
+			what := rangeWithVerb("unit", end, pl.end-1, "is a filler", "are fillers") + " at the end; cut"
+			changes = append(changes, Change{pl.queue.Dir(), what})
+		}
+	}
+	return changes
 }
 
 // transactionChanges lists the changes to the redo log and the state table.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -62,11 +63,13 @@ func Adopt(p *Parts, d *Decision) error {
 		if err := q.queue.SetMax(q.readable); err != nil {
 			return err
 		}
-		if err := q.queue.SetMin(d.LogStart); err != nil {
-			return err
-		}
 	}
-	return nil
+	return p.setMinOffsets(d.LogStart)
+}
+
+// setMinOffsets makes each queue begin with its first unit whose record is still in the log.
+func (p *Parts) setMinOffsets(logStart int64) error {
+	return p.Queues.Each(func(q *consumequeue.Queue) error { return q.SetMin(logStart) })
 }
 
 // runner carries out a Decision.
@@ -97,11 +100,11 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.setMinOffsets(r.d.LogStart); err != nil {
+		live.Close()
+		return nil, err
+	}
 	for q := range r.Queues.All() {
-		if err := q.SetMin(r.d.LogStart); err != nil {
-			live.Close()
-			return nil, err
-		}
 		_, end := q.Bounds()
 		q.SetNext(max(end, r.Derive.Next[q.Topic()][q.ID()]))
 	}
@@ -112,7 +115,7 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 // cut truncates the log and everything that points past its end.
 func (r *runner) cut() error {
 	if r.d.Trusted {
-		return Adopt(r.Parts, r.d)
+		return r.Log.SetEnd(r.d.LogEnd, r.d.lastTime)
 	}
 	if err := errors.Join(r.saveCutBytes(), r.resetCheckpoint()); err != nil {
 		return err

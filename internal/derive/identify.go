@@ -177,8 +177,11 @@ func rocksDBConfig(fsys mappedfile.FS) string {
 	return ""
 }
 
-// sampleRecords is the number of records sampled from the first and from the last segment.
-const sampleRecords = 1000
+// The sample of the first and of the last segment ends after this many records or bytes.
+const (
+	sampleRecords = 1000
+	sampleBytes   = 8 << 20
+)
 
 // sampleLog returns the latest line that sampled records prove, or "".
 func sampleLog(fsys mappedfile.FS) (line, why string, err error) {
@@ -214,6 +217,9 @@ func sampleSegment(fsys mappedfile.FS, sf segmentFile) (line, why string, err er
 		}
 		if l, w := LineOf(s.Record(), line); l != "" {
 			line, why = l, w
+		}
+		if s.Offset()-sf.start+int64(s.Record().Size) >= sampleBytes {
+			break
 		}
 	}
 	return line, why, nil

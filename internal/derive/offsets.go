@@ -1,6 +1,10 @@
 package derive
 
-import "github.com/rocketstore/rocketstore/commitlog"
+import (
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
 
 // No checksum covers the queue offset of a record. An offset far past the end of its queue would fill the disk with
 // fillers, so it is accepted only if the log has room for the records in between.
@@ -46,4 +50,16 @@ func HoleFits(hole, last, next int64) bool {
 		return false
 	}
 	return hole <= min(MaxHole, smallHole+(next-max(last, 0))/commitlog.MinRecordSize)
+}
+
+// EndBeforeFillers returns where opening cuts a queue that would otherwise end at end. RocketMQ would take a last filler
+// for a record that ends at 2 GiB, and would not serve the new messages before that. The queues that the store itself reads
+// keep their fillers, because their offsets must be consecutive and must not be reused.
+func EndBeforeFillers(q *consumequeue.Queue, end int64) int64 {
+	for ; end > 0 && !systopic.ReadByStore(q.Topic()); end-- {
+		if u, err := q.Get(end - 1); err != nil || !u.IsFiller() {
+			break
+		}
+	}
+	return end
 }

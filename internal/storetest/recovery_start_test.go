@@ -117,6 +117,7 @@ func TestStartOfTheWalk(t *testing.T) {
 		},
 		{
 			name: "a kill, and index files that nothing vouches for", options: least, why: "start of the index files that are rebuilt",
+			harm: func(t *testing.T, s *store) { remove(t, s.note) },
 		},
 		{
 			name: "3.1, a clean stop", dialect: "3.1", clean: true, options: least, why: "state table and redo log are compared with the whole log",

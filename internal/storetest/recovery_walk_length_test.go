@@ -3,6 +3,7 @@ package storetest
 import (
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // shortWalk returns options that compare only the last segment with the queues.
@@ -31,18 +34,99 @@ func putRun(t *testing.T, s *rocketstore.Store, topic string, n int) int64 {
 	return end
 }
 
-func TestAnIdleQueueWithAFullFileIsCheckedFromItsLastRecord(t *testing.T) {
-	dir := golden.TempDir(t)
+// lastSegment returns the start of the last segment of a store with the options of shortWalk.
+func lastSegment(s *rocketstore.Store) int64 {
+	_, end := s.Bounds()
+	return end - end%4096
+}
+
+// idleStore returns a store as RocketMQ leaves it. The queue Idle has a full file, then more units, and no later ones.
+func idleStore(t *testing.T, more int) (dir string, fullSince int64) {
+	t.Helper()
+	dir = golden.TempDir(t)
 	s := open(t, dir, shortWalk())
 	putRun(t, s, "Busy", 101)
-	idleSince := putRun(t, s, "Idle", 20)
-	putRun(t, s, "Busy", 101)
+	fullSince = putRun(t, s, "Idle", 20)
+	putRun(t, s, "Other", 50)
+	putRun(t, s, "Idle", more)
+	putRun(t, s, "Busy", 301)
 	require.NoError(t, s.Close(t.Context()))
 	remove(t, filepath.Join(dir, config.MarkerFile))
+	return dir, fullSince
+}
 
-	s = open(t, dir, shortWalk())
-	require.Equal(t, idleSince, s.Report().Start, s.Report().Reason)
+func TestAnIdleQueueThatLostItsLastFileIsCheckedFromItsLastRecord(t *testing.T) {
+	dir, fullSince := idleStore(t, 1)
+	remove(t, queueFile(dir, "Idle/0", 1))
+	s := open(t, dir, shortWalk())
+	require.Equal(t, fullSince, s.Report().Start, s.Report().Reason)
+	require.Len(t, bodies(t, s, "Idle", 0), 21)
+}
+
+func TestAnIdleQueueWithAFullFileDoesNotLengthenTheWalk(t *testing.T) {
+	dir, _ := idleStore(t, 0)
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "consumequeue/Empty/0"), 0o750))
+	s, work := openCounting(t, dir, shortWalk())
+	require.Equal(t, lastSegment(s), s.Report().Start, s.Report().Reason)
+	require.Equal(t, 4, work.mappedIn("commitlog"), "every opening samples the last four segments")
 	require.Len(t, bodies(t, s, "Idle", 0), 20)
+}
+
+func TestRecordsOfADeletedTopicAreNotTakenForThoseOfALostFile(t *testing.T) {
+	dir, _ := idleStore(t, 0)
+	remove(t, filepath.Join(dir, "consumequeue/Other"))
+	s := open(t, dir, shortWalk())
+	require.Equal(t, lastSegment(s), s.Report().Start, s.Report().Reason)
+}
+
+func TestAQueueWhoseFirstFileExpiredDoesNotLengthenTheWalk(t *testing.T) {
+	dir, fullSince := idleStore(t, 1)
+	for at := int64(0); at < fullSince; at += 4096 {
+		remove(t, filepath.Join(dir, "commitlog", mappedfile.SegmentName(at)))
+	}
+	remove(t, queueFile(dir, "Idle/0", 0))
+	s := open(t, dir, shortWalk())
+	require.Equal(t, lastSegment(s), s.Report().Start, s.Report().Reason)
+	require.Len(t, bodies(t, s, "Idle", 0), 1)
+}
+
+func TestAPreparedSegmentDoesNotHideTheEndOfTheLog(t *testing.T) {
+	dir := golden.TempDir(t)
+	s := open(t, dir, shortWalk())
+	end := putRun(t, s, "Busy", 101)
+	next := filepath.Join(dir, "commitlog", mappedfile.SegmentName(lastSegment(s)+4096))
+	require.NoError(t, s.Close(t.Context()))
+	remove(t, filepath.Join(dir, config.MarkerFile))
+	require.NoError(t, os.WriteFile(next, make([]byte, 4096), 0o600))
+	require.Equal(t, end, open(t, dir, shortWalk()).Report().LogEnd)
+}
+
+func TestAKillDoesNotCauseASearchOfTheWholeLogForKeys(t *testing.T) {
+	for early := range 2 { // messages with a key before the checkpoint
+		dir, o := golden.TempDir(t), shortWalk()
+		var now atomic.Int64
+		o.NoIndex, o.HoldDelayed, o.Now = false, true, func() int64 { return now.Add(1000) }
+		s := open(t, dir, o)
+		putRun(t, s, "T", early)
+		for range 500 {
+			_, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("no key")})
+			require.NoError(t, err)
+		}
+		_, end := s.Bounds()
+		require.NoError(t, s.WaitDispatched(t.Context(), end))
+		require.NoError(t, s.Checkpoint(t.Context()))
+		putRun(t, s, "T", 1)
+		require.NoError(t, s.Abandon())
+
+		s = open(t, dir, o)
+		require.Greater(t, s.Report().Start, end-2*4096, s.Report().Reason)
+		found := 0
+		for _, err := range s.Query(t.Context(), rocketstore.QueryRequest{Topic: "T", Key: "key"}) {
+			require.NoError(t, err)
+			found++
+		}
+		require.Equal(t, early+1, found)
+	}
 }
 
 func TestAQueueThatBeginsWithFillersDoesNotLengthenTheWalk(t *testing.T) {

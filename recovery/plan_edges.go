@@ -1,0 +1,79 @@
+package recovery
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+)
+
+// unitPlace names a unit by its queue and queue offset.
+type unitPlace struct {
+	queue *consumequeue.Queue
+	at    int64
+}
+
+// confirmEdges notes which units at the edges of the queues match their records before the walk. These records are
+// scattered over the log, so it reads several at a time and maps nothing. compareUnit examines all other units.
+func (p *planner) confirmEdges(ctx context.Context, start int64) error {
+	p.confirmed = make(map[unitPlace]bool)
+	var mu sync.Mutex
+	buffers := sync.Pool{New: func() any { return new([]byte) }}
+	return p.Queues.Each(func(q *consumequeue.Queue) error {
+		buffer := buffers.Get().(*[]byte)
+		defer buffers.Put(buffer)
+		for _, at := range p.edgesOf(q) {
+			u, err := q.Peek(at)
+			if err != nil || !u.Valid() || u.PhysicalOffset >= start || u.Size > maxProbed {
+				continue
+			}
+			*buffer = slices.Grow((*buffer)[:0], int(u.Size))
+			if r, ok := p.probe((*buffer)[:u.Size], u.PhysicalOffset); ok && p.Derive.HasUnit(&r, q.Topic(), q.ID(), at, u) {
+				mu.Lock()
+				p.confirmed[unitPlace{q, at}] = true
+				mu.Unlock()
+			}
+		}
+		return ctx.Err()
+	})
+}
+
+// edgesOf returns the queue offsets of the last unit before the walk, and of the units next to the borders between files.
+func (p *planner) edgesOf(q *consumequeue.Queue) []int64 {
+	_, end := q.Bounds()
+	if sp := p.w.queues[queueKey{q.Topic(), q.ID()}]; sp != nil {
+		end = min(end, sp.first)
+	}
+	edges := []int64{end - 1}
+	for i, f := range q.Segments() {
+		if border := f.Start / consumequeue.UnitSize; i > 0 {
+			edges = append(edges, border-1, border)
+		}
+	}
+	return edges
+}
+
+// Lengths of records in bytes, for probe.
+const (
+	probedEnd   = 1 << 10  // read at each end of a long record
+	probedWhole = 16 << 10 // a longer record's body is neither read nor checked
+	maxProbed   = 16 << 20
+)
+
+// probe reads the record that fills b from a physical offset, and reports whether it is valid.
+func (p *planner) probe(b []byte, offset int64) (commitlog.Record, bool) {
+	log := p.Log.Queue()
+	if tail := len(b) - probedEnd; len(b) > probedWhole && log.ReadAt(b[:probedEnd], offset) == nil && log.ReadAt(b[tail:], offset+int64(tail)) == nil {
+		const lengthFields = 4 // bytes, of topic and properties
+		if r, err := commitlog.Decode(b); err == nil && int(r.Size) == len(b) && lengthFields+len(r.Topic)+len(r.Properties) <= probedEnd {
+			return r, r.PhysicalOffset == offset
+		}
+	}
+	if log.ReadAt(b, offset) != nil {
+		return commitlog.Record{}, false
+	}
+	r, err := commitlog.Decode(b)
+	return r, err == nil && r.PhysicalOffset == offset && r.CheckBody() == nil
+}
