@@ -94,7 +94,7 @@ func (q *Queue) inOrderSince(s stretch, durable int64) bool {
 // edges are what the search for the end saw of the last file that has units. Opening a store needs them for each queue;
 // with edges it need not read the file again. They are dropped when units are changed, cut or deleted.
 type edges struct {
-	first, last         int64 // queue offsets
+	first, last         int64 // queue offsets; first is -1 if there are earlier files
 	firstUnit, lastUnit Unit
 	tail                stretch // ends with the last unit
 	zerosFollow         bool    // the file has only zeros after the last unit, and there is no later file
@@ -134,6 +134,9 @@ func (q *Queue) findEnd() (int64, *edges, error) {
 			return 0, nil, fmt.Errorf("end of queue %s/%d: %w", q.topic, q.id, err)
 		case e != nil:
 			e.zerosFollow = e.zerosFollow && i == len(segments)-1 && s.Length == q.segs.SegmentSize()
+			if i > 0 {
+				e.first = -1
+			}
 			return e.last + 1, e, nil
 		case i == 0:
 			return s.Start / UnitSize, nil, nil
