@@ -31,10 +31,11 @@ func (c *checkQueues) scan(ctx context.Context) error {
 		}
 		for _, files := range queues {
 			q := c.add(files, root == batchQueueDir)
+			share := max(min(windowBudget/len(queues), unitWindow)/consumequeue.UnitSize, minWindowUnits)
+			q.units.window = share * consumequeue.UnitSize
 			if err := c.walkUnits(ctx, q, files, root == batchQueueDir); err != nil {
 				return err
 			}
-			share := min(windowBudget/len(queues), unitWindow) / consumequeue.UnitSize
 			q.units.window = int(max(min(int64(share), q.end-q.first), minWindowUnits)) * consumequeue.UnitSize
 		}
 	}
@@ -87,6 +88,7 @@ func (c *checkQueues) walkUnits(ctx context.Context, q *queueCheck, files QueueF
 			if count(nil) {
 				c.log.stats.Units += int64(len(units)) - 1
 				c.extendBounds(q, at.index, units)
+				q.units.preload(at.index, units)
 			}
 			return ended == nil
 		},

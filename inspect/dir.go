@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/dledger"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -80,6 +81,14 @@ type entry struct {
 	info fs.FileInfo
 }
 
+// folderInfo describes a folder by its directory entry alone, which saves a system call per topic and queue.
+type folderInfo struct{ fs.DirEntry }
+
+func (folderInfo) Size() int64        { return 0 }
+func (folderInfo) Mode() fs.FileMode  { return fs.ModeDir }
+func (folderInfo) ModTime() time.Time { return time.Time{} }
+func (folderInfo) Sys() any           { return nil }
+
 // list returns the entries of a folder sorted by name, or none if the folder is missing. It skips entries that
 // disappear meanwhile.
 func (d *Dir) list(dir string) ([]entry, error) {
@@ -92,6 +101,10 @@ func (d *Dir) list(dir string) ([]entry, error) {
 	}
 	entries := make([]entry, 0, len(names))
 	for _, n := range names {
+		if n.IsDir() {
+			entries = append(entries, entry{n.Name(), folderInfo{n}})
+			continue
+		}
 		info, err := n.Info()
 		if err == nil && info.Mode().Type() == fs.ModeSymlink {
 			if target, err := fs.Stat(d.fsys, path.Join(dir, n.Name())); err == nil {
@@ -148,15 +161,23 @@ func (d *Dir) open(name string) (*file, error) {
 	if !info.Mode().IsRegular() {
 		return nil, errNotRegular(name)
 	}
+	return d.openListed(name, info.Size())
+}
+
+// openListed opens a file that is known to be regular.
+func (d *Dir) openListed(name string, size int64) (*file, error) {
 	f, err := d.fsys.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	if r, ok := f.(io.ReaderAt); ok {
-		return &file{r, f, info.Size()}, nil
+		return &file{r, f, size}, nil
 	}
-	s := &streamReader{open: func() (fs.File, error) { return d.fsys.Open(name) }, f: f, size: info.Size()}
-	return &file{s, s, info.Size()}, nil
+	s := &streamReader{open: func() (fs.File, error) { return d.fsys.Open(name) }, f: f, size: size}
+	if path.Dir(name) == indexDir {
+		s.headLimit = indexHead
+	}
+	return &file{s, s, size}, nil
 }
 
 // mapped returns the directory as a mappedfile.FS.

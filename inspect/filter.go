@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"bytes"
 	"maps"
 	"strings"
 
@@ -41,6 +42,8 @@ func (d *Dir) Match(f *Filter, r *LogRecord) bool {
 		return false
 	case f.Key == "" && f.Tag == "" && f.UniqueKey == "" && f.ID == "" && len(f.Properties) == 0:
 		return true
+	case !bytes.Contains(r.Properties, []byte(f.Key)), !bytes.Contains(r.Properties, []byte(f.UniqueKey)):
+		return false // without the cost of parsing
 	}
 	p := d.Properties(r.Properties)
 	for name, want := range f.Properties {
@@ -70,8 +73,22 @@ func hasKey(p map[string]string, key string) bool {
 // the byte 0x01. If a name repeats, the last value wins.
 func (d *Dir) Properties(text []byte) map[string]string {
 	p := message.Properties(text)
+	if !hasOddPair(text) {
+		return p.Map() // all lines agree, and detecting the line is slow in an archive
+	}
 	if id, err := d.lineOf(); err == nil && id.Line == dialect.V31().Name {
 		return maps.Collect(p.Old())
 	}
 	return p.Map()
+}
+
+// hasOddPair reports whether a property is anything but a name, one separator and a value.
+func hasOddPair(text []byte) bool {
+	for pair := range bytes.SplitSeq(text, []byte{2}) {
+		name, value, _ := bytes.Cut(pair, []byte{1})
+		if len(pair) > 0 && (len(name) == 0 || len(value) == 0 || bytes.IndexByte(value, 1) >= 0) {
+			return true
+		}
+	}
+	return false
 }

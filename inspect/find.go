@@ -47,6 +47,8 @@ type FindOptions struct {
 	MaxScan int64
 	// Looked, if not nil, is updated during the search.
 	Looked *Looked
+
+	skipTopic func(string) bool // optional; excludes topics from an index lookup in all topics
 }
 
 // Find yields the records that match f, in log order. It first tries the physical offset inside an offset message
@@ -59,7 +61,7 @@ func (d *Dir) Find(ctx context.Context, f Filter, o FindOptions, report func(Fin
 		d.newSearch(&f, o, report, yield).run(func(s *search) error {
 			err := s.byOffset()
 			if err == nil && !s.found {
-				err = s.byIndex(ctx)
+				err = s.byIndex(ctx, o.skipTopic)
 			}
 			if err == nil && !s.found {
 				err = s.byScan(ctx, o.MaxScan)
@@ -126,7 +128,7 @@ func (s *search) byOffset() error {
 }
 
 // byIndex looks up the filter's key in the index.
-func (s *search) byIndex(ctx context.Context) error {
+func (s *search) byIndex(ctx context.Context, skipTopic func(string) bool) error {
 	key := cmp.Or(s.filter.Key, s.filter.UniqueKey, s.filter.ID)
 	if key == "" {
 		return nil
@@ -140,16 +142,19 @@ func (s *search) byIndex(ctx context.Context) error {
 			}
 		}
 	}
+	if skipTopic != nil {
+		topics = slices.DeleteFunc(topics, skipTopic)
+	}
 	offsets, err := s.dir.lookUpKey(ctx, key, topics, s.looked, s.report)
 	if err != nil {
 		if err := s.emit(LogRecord{}, err); err != nil {
 			return err
 		}
 	}
-	records := recordReader{dir: s.dir}
+	records := hitReader{recordReader: recordReader{dir: s.dir}}
 	defer records.close()
-	for _, off := range offsets {
-		r, ok, err := records.read(off, s.report)
+	for ; len(offsets) > 0 && ctx.Err() == nil; offsets = offsets[1:] {
+		r, ok, err := records.readFirst(offsets, s.report)
 		if err == nil && (!ok || !s.dir.Match(s.filter, &r)) {
 			continue
 		}
@@ -213,20 +218,22 @@ func (d *Dir) dataEnd(segs []Segment) int64 {
 // lookUpKey returns the sorted, distinct offsets that the index has for a key in any of the topics. It returns none
 // if there are more than maxHits.
 func (d *Dir) lookUpKey(ctx context.Context, key string, topics []string, looked *Looked, report func(Finding)) ([]int64, error) {
+	hashes := make([]int32, len(topics))
+	for i, topic := range topics {
+		hashes[i] = index.KeyHash(topic, key)
+	}
 	var offsets []int64
 	for x, err := range d.IndexFiles(ctx, report) {
 		if err != nil {
 			return nil, fmt.Errorf("search the index: %w", err)
 		}
 		looked.IndexFiles++
-		for _, topic := range topics {
-			for off, err := range x.chain(index.KeyHash(topic, key)) {
-				if err != nil {
-					return nil, err
-				}
-				if offsets = append(offsets, off); len(offsets) > maxHits {
-					return nil, nil
-				}
+		for off, err := range x.lookUp(hashes) {
+			if err != nil {
+				return nil, err
+			}
+			if offsets = append(offsets, off); len(offsets) > maxHits {
+				return nil, nil
 			}
 		}
 	}

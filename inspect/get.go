@@ -61,30 +61,27 @@ func (d *Dir) topics() ([]string, error) {
 // UnitAt returns the unit at a queue offset, or false if no segment covers it. A zero unit was never written.
 func (d *Dir) UnitAt(topic string, queueID int32, queueOffset int64) (QueueUnit, bool, error) {
 	u := QueueUnit{Topic: topic, QueueID: queueID, Index: queueOffset}
-	queues, _, err := d.queueTree(queueDir, QueueFilter{Topic: topic, Queue: &queueID}, func(Finding) {})
+	segs, err := d.queueSegments(queueDir, topic, queueID)
 	if err != nil || queueOffset < 0 || queueOffset > (1<<62)/consumequeue.UnitSize {
 		return u, false, err
 	}
 	pos := queueOffset * consumequeue.UnitSize
-	for _, q := range queues {
-		n, ok := segmentOf(q.Segments, pos)
-		if !ok || pos+consumequeue.UnitSize > q.Segments[n].End() {
-			continue
-		}
-		f, err := d.open(q.Segments[n].File)
-		if err != nil {
-			return u, false, err
-		}
-		defer f.close()
-		u.File, u.Offset = q.Segments[n].File, pos-q.Segments[n].Start
-		var b [consumequeue.UnitSize]byte
-		if _, err := f.ReadAt(b[:], u.Offset); err != nil {
-			return u, false, err
-		}
-		u.Unit, err = consumequeue.Decode(b[:])
-		return u, true, err
+	n, ok := segmentOf(segs, pos)
+	if !ok || pos+consumequeue.UnitSize > segs[n].End() {
+		return u, false, nil
 	}
-	return u, false, nil
+	f, err := d.open(segs[n].File)
+	if err != nil {
+		return u, false, err
+	}
+	defer f.close()
+	u.File, u.Offset = segs[n].File, pos-segs[n].Start
+	var b [consumequeue.UnitSize]byte
+	if _, err := f.ReadAt(b[:], u.Offset); err != nil {
+		return u, false, err
+	}
+	u.Unit, err = consumequeue.Decode(b[:])
+	return u, true, err
 }
 
 // ByPlace yields the record at a queue offset. If the unit is missing or wrong, it scans the log as far as o allows.

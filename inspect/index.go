@@ -7,6 +7,7 @@ import (
 	"iter"
 	"path"
 	"slices"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/message"
@@ -42,7 +43,7 @@ func (d *Dir) IndexFiles(ctx context.Context, report func(Finding)) iter.Seq2[*I
 			yield(nil, err)
 			return
 		}
-		neighbour := d.indexShape()
+		neighbour := sync.OnceValue(d.indexShape)
 		for _, n := range names {
 			if err := ctx.Err(); err != nil {
 				yield(nil, err)
@@ -54,7 +55,7 @@ func (d *Dir) IndexFiles(ctx context.Context, report func(Finding)) iter.Seq2[*I
 			}
 			more := yield(x, err)
 			if x != nil {
-				neighbour = x.Shape
+				neighbour = func() index.Shape { return x.Shape }
 				x.open.close()
 			}
 			if !more {
@@ -117,7 +118,7 @@ func isIndexName(name string) bool {
 }
 
 // openIndex opens an index file and infers its shape. If the file is unusable, it reports that and returns nil, nil.
-func (d *Dir) openIndex(name string, neighbour index.Shape, report func(Finding)) (*IndexFile, error) {
+func (d *Dir) openIndex(name string, neighbour func() index.Shape, report func(Finding)) (*IndexFile, error) {
 	f, err := d.open(name)
 	if err != nil {
 		return nil, err
@@ -134,13 +135,13 @@ func (d *Dir) openIndex(name string, neighbour index.Shape, report func(Finding)
 	return x, nil
 }
 
-func newIndexFile(name string, f *file, neighbour index.Shape, report func(Finding)) (*IndexFile, error) {
+func newIndexFile(name string, f *file, neighbour func() index.Shape, report func(Finding)) (*IndexFile, error) {
 	shape, known, err := index.InferShape(name, f, f.size)
 	if err != nil {
 		return nil, err
 	}
-	if !known && neighbour.Size() == f.size {
-		shape = neighbour
+	if !known && neighbour().Size() == f.size {
+		shape = neighbour()
 	}
 	x := &IndexFile{File: name, Size: f.size, Shape: shape, Known: known, report: report, open: f}
 	if shape.Slots == 0 {
@@ -231,6 +232,37 @@ func (x *IndexFile) reportDamage(err error) error {
 		return nil
 	}
 	return err
+}
+
+// lookUp yields the physical offsets of the entries with any of the key hashes.
+func (x *IndexFile) lookUp(hashes []int32) iter.Seq2[int64, error] {
+	if _, sequential := x.open.ReaderAt.(*streamReader); sequential && x.entryPos(x.IndexCount) > indexHead {
+		return x.scanFor(hashes)
+	}
+	return func(yield func(int64, error) bool) {
+		for _, hash := range hashes {
+			for off, err := range x.chain(hash) {
+				if !yield(off, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// scanFor is lookUp in one pass over all entries. Chains run backwards, which a large compressed file cannot afford.
+func (x *IndexFile) scanFor(hashes []int32) iter.Seq2[int64, error] {
+	wanted := make(map[int32]bool)
+	for _, hash := range hashes {
+		wanted[hash], wanted[message.AbsHash(hash)] = true, true
+	}
+	return func(yield func(int64, error) bool) {
+		for e, err := range x.Entries() {
+			if (err != nil || wanted[e.KeyHash]) && !yield(e.PhysicalOffset, err) {
+				return
+			}
+		}
+	}
 }
 
 // chain yields the physical offsets of the entries with a key hash, signed or absolute, newest first. It reports a

@@ -9,6 +9,8 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
+	"syscall"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -87,6 +89,18 @@ func (d *Dir) queueTree(root string, q QueueFilter, report func(Finding)) ([]Que
 		checkRun(files.Segments, size, d.zeroFile, report)
 	}
 	return queues, size, errors.Join(failed...)
+}
+
+// queueSegments lists the segments of one queue under root, without listing any other folder.
+func (d *Dir) queueSegments(root, topic string, id int32) ([]Segment, error) {
+	if !fs.ValidPath(topic) || topic == "." || strings.ContainsAny(topic, "/\x00") || id < 0 {
+		return nil, nil
+	}
+	segs, err := d.listSegments(path.Join(root, topic, strconv.Itoa(int(id))), func(Finding) {})
+	if errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENAMETOOLONG) {
+		return nil, nil
+	}
+	return segs, err
 }
 
 // splitErrors undoes errors.Join. It keeps a multi-error that has its own text in one piece.

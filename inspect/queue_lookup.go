@@ -24,11 +24,10 @@ func (d *Dir) queueEnd(ctx context.Context, topic string, queueID int32) (int64,
 
 // queueBounds returns the offsets [first, end) of the messages in a consume queue. It reads only the outer segments.
 func (d *Dir) queueBounds(topic string, queueID int32) (first, end int64, err error) {
-	queues, err := d.QueueFiles(QueueFilter{Topic: topic, Queue: &queueID})
-	if err != nil || len(queues) == 0 {
+	segs, err := d.queueSegments(queueDir, topic, queueID)
+	if err != nil {
 		return 0, 0, err
 	}
-	segs := queues[0].Segments
 	for ; len(segs) > 0 && first == end; segs = segs[1:] {
 		if first, end, err = d.unitBounds(segs[0]); err != nil {
 			return 0, 0, err
@@ -71,7 +70,10 @@ func (d *Dir) unitBounds(seg Segment) (first, end int64, err error) {
 			}
 			end = n + 1
 		}
-		pos += int64(len(b))
+		if pos, err = nextByte(f, pos+int64(len(b)), seg.Length); err != nil {
+			return 0, 0, err
+		}
+		pos -= pos % consumequeue.UnitSize
 	}
 	return first, end, nil
 }
@@ -82,29 +84,24 @@ func (d *Dir) tagsCode(u QueueUnit) (code int64, where string, err error) {
 	if !consumequeue.IsExtAddress(u.TagsCode) {
 		return u.TagsCode, u.File, nil
 	}
-	queues, _, err := d.queueTree(extDir, QueueFilter{Topic: u.Topic, Queue: &u.QueueID}, func(Finding) {})
+	segs, err := d.queueSegments(extDir, u.Topic, u.QueueID)
+	address := consumequeue.ExtOffset(u.TagsCode)
+	n, ok := segmentOf(segs, address)
+	if err != nil || !ok {
+		return 0, "", err
+	}
+	seg := segs[n]
+	f, err := d.open(seg.File)
 	if err != nil {
 		return 0, "", err
 	}
-	address := consumequeue.ExtOffset(u.TagsCode)
-	for _, q := range queues {
-		n, ok := segmentOf(q.Segments, address)
-		if !ok {
-			continue
+	defer f.close()
+	for e, err := range consumequeue.ScanExt(seg.File, seg.Start, f, seg.Length) {
+		if err != nil || e.Offset > address {
+			break
 		}
-		f, err := d.open(q.Segments[n].File)
-		if err != nil {
-			return 0, "", err
-		}
-		defer f.close()
-		seg := q.Segments[n]
-		for e, err := range consumequeue.ScanExt(seg.File, seg.Start, f, seg.Length) {
-			if err != nil || e.Offset > address {
-				break
-			}
-			if e.Offset == address && !e.End {
-				return e.TagsCode, seg.File, nil
-			}
+		if e.Offset == address && !e.End {
+			return e.TagsCode, seg.File, nil
 		}
 	}
 	return 0, "", nil

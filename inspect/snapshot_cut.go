@@ -115,7 +115,7 @@ func (s *snapshotter) cutIndex(name string) (err error) {
 		return nil //nolint:nilerr // it was removed meanwhile; recovery looks at the copy
 	}
 	defer source.close()
-	x, err := newIndexFile(name, &file{ReaderAt: f, closer: f, size: source.size}, s.dir.indexShape(), func(Finding) {})
+	x, err := newIndexFile(name, &file{ReaderAt: f, closer: f, size: source.size}, s.dir.indexShape, func(Finding) {})
 	if err != nil || x == nil || x.dump == nil {
 		return nil //nolint:nilerr // an invalid index file stays as copied
 	}

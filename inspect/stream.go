@@ -11,6 +11,13 @@ import (
 // windows overlap.
 const keepBack = 4 << 20
 
+// indexHead is how many bytes at the start of an index file a streamReader keeps. Readers of an index jump between its
+// slots and its entries, and each jump back would decompress the file again.
+const indexHead = 64 << 20
+
+// headPiece is the size of the pieces in which a streamReader keeps the start of its file.
+const headPiece = 256 << 10
+
 // streamReader provides random access to a sequential file, such as a zip member. Seeking back by more than keepBack
 // reopens the file.
 type streamReader struct {
@@ -21,6 +28,10 @@ type streamReader struct {
 	pos  int64 // bytes read from f so far
 	back []byte
 	err  error // the first read error; it also invalidates the kept bytes
+
+	headLimit int64    // how many bytes to keep in head
+	head      [][]byte // the start of the file, in pieces of headPiece bytes
+	skipped   [32 << 10]byte
 }
 
 // ReadAt implements io.ReaderAt.
@@ -30,12 +41,32 @@ func (s *streamReader) ReadAt(p []byte, off int64) (int, error) {
 	if s.err != nil {
 		return 0, s.err
 	}
-	n, err := s.readAt(p, off)
+	n, err := s.readWithHead(p, off)
 	if err != nil && !errors.Is(err, io.EOF) {
 		s.err = err
 		return 0, err
 	}
 	return n, err
+}
+
+// readWithHead serves the bytes before headLimit from head, and the others from the file.
+func (s *streamReader) readWithHead(p []byte, off int64) (n int, err error) {
+	for n < len(p) && 0 <= off && off < min(s.headLimit, s.size) {
+		for at := int64(len(s.head)) * headPiece; at <= off; at += headPiece {
+			piece := make([]byte, min(headPiece, s.size-at))
+			if _, err := s.readAt(piece, at); err != nil {
+				return n, err
+			}
+			s.head = append(s.head, piece)
+		}
+		got := copy(p[n:], s.head[off/headPiece][off%headPiece:])
+		n, off = n+got, off+int64(got)
+	}
+	if n == len(p) {
+		return n, nil
+	}
+	got, err := s.readAt(p[n:], off)
+	return n + got, err
 }
 
 func (s *streamReader) readAt(p []byte, off int64) (int, error) {
@@ -74,9 +105,8 @@ func (s *streamReader) rewind() error {
 
 // skipTo reads up to off.
 func (s *streamReader) skipTo(off int64) error {
-	var buf [32 << 10]byte
 	for s.pos < off {
-		if _, err := s.read(buf[:min(int64(len(buf)), off-s.pos)]); err != nil {
+		if _, err := s.read(s.skipped[:min(int64(len(s.skipped)), off-s.pos)]); err != nil {
 			return err
 		}
 	}

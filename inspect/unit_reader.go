@@ -138,7 +138,7 @@ func (u *unitFile) bytes(pos int64, n int) ([]byte, error) {
 		}
 		u.closeFile()
 		var err error
-		if u.f, err = u.dir.open(u.segs[seg].File); err != nil {
+		if u.f, err = u.dir.openListed(u.segs[seg].File, u.segs[seg].Length); err != nil {
 			return nil, err
 		}
 		u.seg = seg
@@ -151,6 +151,27 @@ func (u *unitFile) bytes(pos int64, n int) ([]byte, error) {
 	}
 	u.at, u.end, u.buf = pos, u.segs[seg].End(), u.buf[:got]
 	return u.buf, nil
+}
+
+// preload puts consecutive units from index on into the window, if they continue it and there is room. A short queue
+// then needs no second read.
+func (u *unitFile) preload(index int64, units []consumequeue.Entry) {
+	pos := unitPos(index)
+	if len(u.buf) == 0 {
+		seg, ok := segmentOf(u.segs, pos)
+		if !ok || u.segs[seg].Start%consumequeue.UnitSize != 0 {
+			return
+		}
+		u.at, u.end = pos, u.segs[seg].End()
+	}
+	if pos != u.at+int64(len(u.buf)) || pos >= u.end {
+		return
+	}
+	units = units[:min(len(units), (u.window-len(u.buf))/consumequeue.UnitSize)]
+	u.buf = slices.Grow(u.buf, len(units)*consumequeue.UnitSize)
+	for i := range units {
+		u.buf = units[i].AppendTo(u.buf)
+	}
 }
 
 // extUnit reads the extension unit at pos of the queue's extension. Its size is 0 when there is none.

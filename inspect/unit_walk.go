@@ -56,15 +56,25 @@ func (w *unitWalk[U]) walk(ctx context.Context, segs []Segment) bool {
 	return true
 }
 
+// A file is scanned in growing parts, so that a short queue needs only small reads and buffers.
+const (
+	firstPart  = 48 // units
+	partGrowth = 8
+)
+
 // segment walks one file.
 func (w *unitWalk[U]) segment(ctx context.Context, seg Segment) error {
-	f, err := w.dir.open(seg.File)
+	f, err := w.dir.openListed(seg.File, seg.Length)
 	if err != nil {
 		return err
 	}
 	defer f.close()
 	for pos := int64(0); seg.Length-pos >= w.size; {
-		if pos, err = w.units(ctx, f, seg, pos); err != nil {
+		end := min(seg.Length, pos*partGrowth+firstPart*w.size)
+		if seg.Length-end < w.size {
+			end = seg.Length // the scan reports a unit that is cut short
+		}
+		if pos, err = w.units(ctx, f, seg, pos, end); err != nil {
 			find, ok := corruption(err, BadUnit)
 			if !ok {
 				return err
@@ -74,6 +84,9 @@ func (w *unitWalk[U]) segment(ctx context.Context, seg Segment) error {
 			pos += w.size
 			continue
 		}
+		if pos == end {
+			continue
+		}
 		if pos, err = w.skipZeros(f, seg, pos); err != nil {
 			return err
 		}
@@ -81,12 +94,12 @@ func (w *unitWalk[U]) segment(ctx context.Context, seg Segment) error {
 	return nil
 }
 
-// units yields the units from pos up to the first zero or invalid one, and returns that position.
-func (w *unitWalk[U]) units(ctx context.Context, f *file, seg Segment, pos int64) (int64, error) {
-	rest := seg.Length - pos
+// units yields the units in [pos, end) up to the first zero or invalid one, and returns that position.
+func (w *unitWalk[U]) units(ctx context.Context, f *file, seg Segment, pos, end int64) (int64, error) {
+	rest := end - pos
 	at := place{(seg.Start + pos) / w.size, seg.File, pos}
 	if w.many != nil {
-		return w.unitsAtOnce(ctx, f, seg, at)
+		return w.unitsAtOnce(ctx, f, seg, at, rest)
 	}
 	n := 0
 	for u, err := range w.scan(seg.File, seg.Start+pos, io.NewSectionReader(f, pos, rest), rest) {
@@ -107,9 +120,9 @@ func (w *unitWalk[U]) units(ctx context.Context, f *file, seg Segment, pos int64
 }
 
 // unitsAtOnce is like units but yields batches.
-func (w *unitWalk[U]) unitsAtOnce(ctx context.Context, f *file, seg Segment, at place) (int64, error) {
-	rest := seg.Length - at.offset
-	for many, err := range w.many(seg.File, seg.Start+at.offset, io.NewSectionReader(f, at.offset, rest), rest, 512) {
+func (w *unitWalk[U]) unitsAtOnce(ctx context.Context, f *file, seg Segment, at place, rest int64) (int64, error) {
+	batch := int(min(rest/w.size, 512))
+	for many, err := range w.many(seg.File, seg.Start+at.offset, io.NewSectionReader(f, at.offset, rest), rest, batch) {
 		if err != nil && len(many) > 0 {
 			many = many[:len(many)-1] // the last unit is the invalid one
 		}

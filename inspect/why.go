@@ -178,7 +178,11 @@ func (w *tracer) locate(ctx context.Context) error {
 		return nil
 	}
 	// The other records of the message, such as the half message of a committed one.
-	for r, err := range w.dir.Find(ctx, Filter{UniqueKey: unique}, FindOptions{MaxScan: w.q.MaxScan}, w.report) {
+	o = FindOptions{MaxScan: w.q.MaxScan}
+	if own := string(w.copies[0].Topic); !holdsCopies(own) {
+		o.skipTopic = func(topic string) bool { return topic != own && !holdsCopies(topic) }
+	}
+	for r, err := range w.dir.Find(ctx, Filter{UniqueKey: unique}, o, w.report) {
 		if err != nil {
 			return err
 		}
@@ -232,6 +236,9 @@ func isTransit(topic string) bool {
 	return topic == systopic.Half || topic == systopic.Schedule || topic == systopic.Timer ||
 		strings.HasPrefix(topic, systopic.RetryPrefix) || strings.HasPrefix(topic, systopic.DeadLetterPrefix)
 }
+
+// holdsCopies reports whether a broker may put copies of other topics' messages into a topic.
+func holdsCopies(topic string) bool { return isTransit(topic) || !needsTopicEntry(topic) }
 
 // target returns the record that consumers receive: the requested record if it is deliverable, otherwise the last
 // deliverable copy.

@@ -4,13 +4,20 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
+type zeroBuffer [16 << 10]byte
+
+// zeroBuffers saves an allocation per queue; see BenchmarkCheckQueues.
+var zeroBuffers = sync.Pool{New: func() any { return new(zeroBuffer) }}
+
 // nextByte returns the position of the first non-zero byte in [pos, size), or size. It skips holes of sparse files.
 func nextByte(f *file, pos, size int64) (int64, error) {
-	var buf [16 << 10]byte
+	buf := zeroBuffers.Get().(*zeroBuffer)
+	defer zeroBuffers.Put(buf)
 	for pos < size {
 		if data, known := nextData(f, pos); known {
 			pos = min(data, size)
