@@ -16,6 +16,11 @@ const windowBudget = 32 << 20
 // minWindowUnits is the smallest share of windowBudget, in units.
 const minWindowUnits = 32
 
+// windowShare returns the bytes of windowBudget that each of so many queues gets, in whole units.
+func windowShare(queues int) int {
+	return max(min(windowBudget/queues, unitWindow)/consumequeue.UnitSize, minWindowUnits) * consumequeue.UnitSize
+}
+
 // scan lists the queues, finds the bounds of their units, and reports the damage that shows without the log.
 func (c *checkQueues) scan(ctx context.Context) error {
 	for _, root := range []string{queueDir, batchQueueDir} {
@@ -31,12 +36,11 @@ func (c *checkQueues) scan(ctx context.Context) error {
 		}
 		for _, files := range queues {
 			q := c.add(files, root == batchQueueDir)
-			share := max(min(windowBudget/len(queues), unitWindow)/consumequeue.UnitSize, minWindowUnits)
-			q.units.window = share * consumequeue.UnitSize
+			q.units.window = windowShare(len(queues))
 			if err := c.walkUnits(ctx, q, files, root == batchQueueDir); err != nil {
 				return err
 			}
-			q.units.window = int(max(min(int64(share), q.end-q.first), minWindowUnits)) * consumequeue.UnitSize
+			q.units.window = int(min(int64(q.units.window), unitPos(max(q.end-q.first, minWindowUnits))))
 		}
 	}
 	for _, err := range c.dir.Extensions(ctx, QueueFilter{}, c.out.report) {

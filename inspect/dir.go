@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/dledger"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -25,6 +26,9 @@ const (
 	indexDir       = recovery.IndexDir
 	transactionDir = "transaction"
 	configDir      = "config"
+	raftDir        = "raft" // the state of a member of a replicated broker
+
+	temporaryPrefix = "rocketstore.new." // starts the name of a segment that is being created
 )
 
 // ErrNoStore means that a directory contains none of a store's files.
@@ -52,6 +56,9 @@ func Open(fsys fs.FS) (*Dir, error) {
 	entries, err := fs.ReadDir(fsys, ".")
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == derive.ImportDir }) {
+		return nil, derive.ErrImportUnfinished
 	}
 	d := &Dir{fsys: fsys}
 	if !slices.ContainsFunc(entries, marksStore) {

@@ -28,6 +28,9 @@ func (h *hitReader) readFirst(offsets []int64, report func(Finding)) (LogRecord,
 	if l == nil || err != nil {
 		return LogRecord{}, false, err
 	}
+	if s, ok := l.f.ReaderAt.(*streamReader); ok {
+		s.ascending = true
+	}
 	if b := h.recordBytes(l, offsets); l.s.ledger == nil || off < l.s.end {
 		stored, computed, hasCRC := commitlog.PropertyCRC(b)
 		if s := commitlog.NewBytesScanner(l.seg.File, off, b); s.Next() && (!hasCRC || stored == computed) {

@@ -2,8 +2,8 @@ package inspect
 
 import (
 	"errors"
+	"io"
 	"math"
-	"os"
 	"syscall"
 )
 
@@ -12,7 +12,10 @@ const seekData = 3 // SEEK_DATA of lseek(2)
 // nextData returns the first position from pos on that is not in a hole of a sparse file. Known is false if the file
 // system cannot report holes.
 func nextData(f *file, pos int64) (off int64, known bool) {
-	s, ok := f.closer.(*os.File)
+	s, ok := f.closer.(interface {
+		io.Seeker
+		syscall.Conn // only files of the operating system know SEEK_DATA
+	})
 	if !ok {
 		return 0, false
 	}

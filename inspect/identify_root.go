@@ -18,7 +18,7 @@ func rootNames() map[string]string {
 	return map[string]string{
 		commitLogDir: "", queueDir: "", extDir: "", batchQueueDir: "", indexDir: "", transactionDir: "", configDir: "",
 		recovery.CheckpointFile: "", recovery.AbortFile: "", "abort.bak": "", recovery.LockFile: "", "lost+found": "",
-		popStateDir: "", messageStateDir: "",
+		popStateDir: "", messageStateDir: "", raftDir: "",
 		"timerwheel":              "timer wheel",
 		"timerlog":                "timer log",
 		"compaction":              "compacted topics",

@@ -72,6 +72,11 @@ func (l *logFile) resume() bool {
 		return l.s.Resume()
 	}
 	data, known := nextData(l.f, l.pos())
+	if known { // the rest of the last written page counts as data
+		var err error
+		data, err = nextByte(l.f, data, l.seg.Length)
+		known = err == nil // the scanner reports a read error
+	}
 	switch {
 	case known && data >= l.seg.Length:
 		return false

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -35,6 +36,8 @@ type RebuildOptions struct {
 	DelayLevels string
 	// RebuiltPart limits the rebuild. The zero value rebuilds everything.
 	RebuiltPart
+	// SaveEvery is the number of log bytes after which the progress is saved. Default: 256 MiB, plus 128 KiB per file.
+	SaveEvery int64
 }
 
 // Rebuilt counts what a rebuild wrote.
@@ -48,42 +51,49 @@ type Rebuilt struct {
 	RedoUnits  int64 `json:"redoUnits"`
 	// LastStoreTime is the store time of the last record, ms; the checkpoint holds it.
 	LastStoreTime int64 `json:"-"`
+	// ResumedAt is the physical offset at which an interrupted rebuild continued, or 0.
+	ResumedAt int64 `json:"-"`
 }
 
 // Rebuild derives structures from the commit log and writes them to another, empty directory. Like [Dir.Log], it
 // reports and skips damage in the log.
-func (d *Dir) Rebuild(ctx context.Context, to mappedfile.FS, o RebuildOptions, report func(Finding)) (*Rebuilt, error) {
-	if entries, err := to.ReadDir("."); err != nil || len(entries) > 0 {
-		return nil, errors.Join(err, errors.New("the target directory is not empty"))
+//
+// If the directory holds an interrupted rebuild, Rebuild resumes it and repeats its findings. The log may have grown
+// meanwhile. If the records already processed or the options differ, the error matches [ErrCannotResume].
+func (d *Dir) Rebuild(ctx context.Context, to mappedfile.FS, o RebuildOptions, report func(Finding)) (_ *Rebuilt, err error) {
+	if err := cmp.Or(checkTarget(to), o.check(o.Derived)); err != nil {
+		return nil, err
 	}
-	if err := o.check(o.Derived); err != nil {
+	lock, err := to.Lock(rebuildLockFile)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, lock.Close(), to.Remove(rebuildLockFile)) }()
+	if err := checkTarget(to); err != nil { // another rebuild may have finished just before the lock
 		return nil, err
 	}
 	note := rebuiltNote{o.RebuiltPart, true}
 	if err := note.save(to); err != nil {
 		return nil, err
 	}
-	b, err := d.builder(to, o, report)
-	if err == nil {
-		err = b.run(ctx, d, report)
+	b := &builder{dir: d, to: to, deliver: report, reported: make(map[Finding]bool)}
+	if err = errors.Join(b.build(ctx, o), b.close()); err != nil {
+		return &b.made, err
 	}
-	if err == nil && b.states != nil {
-		err = b.makeStates(ctx, d, report)
+	if err := to.Remove(progressFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return &b.made, err
 	}
-	if err == nil && o.Checkpoint {
-		t := b.made.LastStoreTime
-		err = recovery.WriteCheckpoint(to, recovery.Checkpoint{Physic: t, Logics: t, Index: t}, 0o640)
+	if err := to.SyncDir("."); err != nil {
+		return &b.made, err
 	}
-	b.count()
-	if err = errors.Join(err, b.close()); err == nil {
-		note.Unfinished = false
-		err = note.save(to)
-	}
-	return &b.made, err
+	note.Unfinished = false
+	return &b.made, note.save(to)
 }
 
 // builder is one rebuild.
 type builder struct {
+	dir    *Dir
+	to     mappedfile.FS
 	queues *consumequeue.Table
 	index  *index.Index
 	states *txstate.Table
@@ -91,51 +101,112 @@ type builder struct {
 	sinks  []recovery.Sink
 	// waiting supplies the delivery times of delayed messages.
 	waiting *waitingUnits
-	part    RebuiltPart
 	made    Rebuilt
+
+	progress *rebuildProgress
+	savedAt  int64 // physical offset
+	overlaps bool  // some segments of the log claim the same offsets
+
+	deliver  func(Finding)
+	reported map[Finding]bool // delivered before the log was read
+	findings []Finding        // to repeat after an interruption
 }
 
 // maxMapped limits the queue files that a rebuild keeps mapped. A store uses the same limit.
 const maxMapped = 8192
 
-func (d *Dir) builder(to mappedfile.FS, o RebuildOptions, report func(Finding)) (b *builder, err error) {
-	b = &builder{part: o.RebuiltPart}
-	id, err := d.lineOf()
+// build runs the steps of a rebuild.
+func (b *builder) build(ctx context.Context, o RebuildOptions) error {
+	id, err := b.dir.lineOf()
 	if err != nil {
-		return b, err
+		return err
 	}
-	o.Dialect = cmp.Or(o.Dialect, id.Line)
-	sizes := d.targetSizes(id, o.Sizes)
+	o.Dialect, o.Sizes = cmp.Or(o.Dialect, id.Line), b.dir.targetSizes(id, o.Sizes)
+	if b.progress, err = loadProgress(b.to, o); err != nil {
+		return err
+	}
+	defer b.count()
+	err = runSteps(ctx, b.resume, b.rewindFiles, b.open, b.run)
+	if err == nil && b.states != nil {
+		err = b.makeStates(ctx, b.dir, b.deliver)
+	}
+	if err == nil && o.Checkpoint {
+		t := b.progress.LastStoreTime
+		err = recovery.WriteCheckpoint(b.to, recovery.Checkpoint{Physic: t, Logics: t, Index: t}, 0o640)
+	}
+	return err
+}
+
+// resume checks that the progress fits the log. It delivers the findings about the log's files and those of earlier runs.
+func (b *builder) resume(ctx context.Context) error {
+	deliver := func(f Finding) {
+		b.reported[f], b.overlaps = true, b.overlaps || f.Kind == Overlap
+		b.deliver(f)
+	}
+	segs, _, err := b.dir.Segments(deliver)
+	if err != nil {
+		return err
+	}
+	p := b.progress
+	if err := p.Log.verify(ctx, b.dir, segs, p.Options.From); err != nil {
+		return err
+	}
+	for _, f := range p.Findings {
+		deliver(f)
+	}
+	if b.findings, b.savedAt = p.Findings, p.Log.Next; b.savedAt > p.Options.From {
+		b.made.ResumedAt = b.savedAt
+	}
+	return nil
+}
+
+// report delivers a new finding and keeps it for a later run.
+func (b *builder) report(f Finding) {
+	if b.reported[f] {
+		return
+	}
+	b.deliver(f)
+	switch n := len(b.findings); {
+	case n < maxFindings:
+		b.findings = append(b.findings, f)
+	case n == maxFindings:
+		b.findings = append(b.findings, Finding{Kind: More, Severity: Error, File: f.File, Text: "the interrupted rebuild had more findings than are repeated here"})
+	}
+}
+
+// open opens the structures to rebuild.
+func (b *builder) open(context.Context) error {
+	to, o, sizes := b.to, b.progress.Options, b.progress.Options.Sizes
 	rules, err := dialect.Parse(o.Dialect)
 	if err != nil {
-		return b, err
+		return err
 	}
 	deriver := &derive.Deriver{Dialect: rules}
-	if b.waiting, err = d.keepDelays(deriver, o.DelayLevels, report); err != nil {
-		return b, err
+	if b.waiting, err = b.dir.keepDelays(deriver, o.DelayLevels, b.report); err != nil {
+		return err
 	}
 	if err := b.openTransactions(to, o, sizes); err != nil {
-		return b, err
+		return err
 	}
 	if o.Queues {
 		b.queues, err = consumequeue.OpenTable(to, recovery.QueueDir, &consumequeue.Options{
 			MaxHole: derive.MaxHole, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(maxMapped, nil),
 		})
 		if err != nil {
-			return b, err
+			return err
 		}
-		b.sinks = append(b.sinks, recovery.NewQueueSink(b.queues, deriver, 0, warningSink(report), func(*consumequeue.Queue, int64, consumequeue.Unit) bool { return true }))
+		b.sinks = append(b.sinks, newBufferedQueues(b.queues, deriver, b.report))
 	}
 	if o.Index {
 		b.index, err = index.Open(to, recovery.IndexDir, &index.Options{
 			Slots: sizes.IndexSlots, Entries: sizes.IndexEntries, Dialect: rules,
 		})
 		if err != nil {
-			return b, err
+			return err
 		}
 		b.sinks = append(b.sinks, recovery.NewIndexSink(b.index, deriver, 0))
 	}
-	return b, nil
+	return b.rewindState()
 }
 
 // warningSink converts recovery warnings to findings.
@@ -157,29 +228,35 @@ func (d *Dir) targetSizes(id *derive.Identity, asked Sizes) Sizes {
 	}
 }
 
-// run feeds the log to the sinks and syncs them.
-func (b *builder) run(ctx context.Context, d *Dir, report func(Finding)) error {
-	for r, err := range d.Log(ctx, LogRange{From: b.part.From, To: b.part.To}, report) {
-		if err != nil {
-			return err
+// run feeds the rest of the log to the sinks. It saves the progress periodically, and however the reading ends.
+func (b *builder) run(ctx context.Context) error {
+	p, part := b.progress, b.progress.Options.RebuiltPart
+	var readErr, writeErr error
+	b.dir.walkLog(ctx, LogRange{From: p.Log.Next, To: part.To}, b.report, func(r *LogRecord, err error) bool {
+		if readErr = err; err != nil {
+			return false
 		}
-		if b.part.Topic != "" && (string(r.Topic) != b.part.Topic || b.part.Queue != nil && r.QueueID != *b.part.Queue) {
-			continue
-		}
+		wanted := part.Topic == "" || string(r.Topic) == part.Topic && (part.Queue == nil || r.QueueID == *part.Queue)
 		if r.Damaged != "" {
-			report(Finding{Kind: BadCRC, Severity: Error, File: r.File, Text: fmt.Sprintf("record at %d is damaged (%s); the rebuild skips it", r.PhysicalOffset, r.Damaged)})
-			continue
+			if wanted {
+				b.report(Finding{Kind: BadCRC, Severity: Error, File: r.File, Text: fmt.Sprintf("record at %d is damaged (%s); the rebuild skips it", r.PhysicalOffset, r.Damaged)})
+			}
+			return true
 		}
-		if err := b.apply(&r.Record); err != nil {
-			return err
+		if wanted {
+			writeErr = b.apply(&r.Record)
 		}
+		p.Log.add(r)
+		p.Findings = b.findings // a later run finds those after this record again
+		if writeErr == nil && b.saveDue() {
+			writeErr = b.save(ctx)
+		}
+		return writeErr == nil
+	})
+	if writeErr != nil {
+		return writeErr
 	}
-	for _, s := range b.sinks {
-		if err := s.Sync(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return errors.Join(readErr, b.save(ctx))
 }
 
 func (b *builder) apply(r *commitlog.Record) error {
@@ -188,12 +265,13 @@ func (b *builder) apply(r *commitlog.Record) error {
 			return fmt.Errorf("%s: record at %d: %w", s.Name(), r.PhysicalOffset, err)
 		}
 	}
-	b.made.Records++
-	b.made.LastStoreTime = max(b.made.LastStoreTime, r.StoreTimestamp)
+	b.progress.Records++
+	b.progress.LastStoreTime = max(b.progress.LastStoreTime, r.StoreTimestamp)
 	return nil
 }
 
 func (b *builder) count() {
+	b.made.Records, b.made.LastStoreTime = b.progress.Records, b.progress.LastStoreTime
 	if b.queues != nil {
 		for q := range b.queues.All() {
 			first, end := q.Bounds()

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"os"
 	"path"
 	"strconv"
 
@@ -51,26 +50,11 @@ type rebuiltNote struct {
 }
 
 // save writes and syncs the note. After a complete rebuild of the whole store, it removes the note instead.
-func (n *rebuiltNote) save(to mappedfile.FS) (err error) {
+func (n *rebuiltNote) save(to mappedfile.FS) error {
 	if n.all() && !n.Unfinished {
 		return errors.Join(to.Remove(RebuiltFile), to.SyncDir("."))
 	}
-	b, err := json.Marshal(n)
-	if err != nil {
-		return err
-	}
-	f, err := to.OpenFile(RebuiltFile, os.O_RDWR|os.O_CREATE, 0o640)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := f.Truncate(0); err != nil {
-		return err
-	}
-	if _, err := f.WriteAt(append(b, '\n'), 0); err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), to.SyncDir("."))
+	return writeJSON(to, RebuiltFile, n)
 }
 
 // Tree returns the folder of the part's queues, relative to the store directory.

@@ -30,6 +30,16 @@ type SnapshotTarget interface {
 	Mkdir(name string) error
 }
 
+// ResumableTarget is a [SnapshotTarget] that keeps the copies of an interrupted snapshot. A version is an opaque text that
+// changes with the store's file. The target must discard earlier copies that the snapshot does not reuse.
+type ResumableTarget interface {
+	SnapshotTarget
+	// Reuse reports whether the target has a complete copy of this version, which then belongs to the snapshot.
+	Reuse(name, version string) bool
+	// Copied announces that a copy is complete and will not be changed.
+	Copied(name, version string) error
+}
+
 // SnapshotFile is one file of a snapshot.
 type SnapshotFile interface {
 	io.ReaderAt
@@ -55,6 +65,7 @@ type Snapshot struct {
 // Missing and truncated segments of the log are reported; the backup is still made.
 func (d *Dir) Snapshot(ctx context.Context, to SnapshotTarget, report func(Finding)) (*Snapshot, error) {
 	s := &snapshotter{dir: d.stored(), to: to, report: report, out: &Snapshot{At: time.Now().UnixMilli(), Clean: !d.exists(recovery.AbortFile)}}
+	s.buf = make([]byte, 256<<10)
 	if err := runSteps(ctx, s.copyConfig, s.copyDerived, s.copyLog, s.reportMissingLog, s.cut); err != nil {
 		return nil, err
 	}
@@ -67,9 +78,16 @@ type snapshotter struct {
 	to     SnapshotTarget
 	report func(Finding)
 	out    *Snapshot
-	units  []string      // copied files of units
+	buf    []byte
+	units  []unitsCopy
 	index  []string      // copied index files
 	above  []fs.FileInfo // the parents of the current folder, to detect link cycles
+}
+
+// unitsCopy is a copied file of units. Only zeros follow its used bytes.
+type unitsCopy struct {
+	name string
+	used int64
 }
 
 // copyConfig copies the checkpoint and config. They go first, because an older copy claims less progress and is safe.
@@ -106,7 +124,7 @@ func (s *snapshotter) copyDerived(ctx context.Context) error {
 			s.report(foreign(e.name, "a link with a name that no store uses; it is left out"))
 			continue
 		case e.name == commitLogDir, e.name == configDir, e.name == recovery.CheckpointFile, e.name == recovery.LockFile,
-			strings.HasPrefix(e.name, "rocketstore.new."):
+			e.name == raftDir, strings.HasPrefix(e.name, temporaryPrefix):
 			continue
 		}
 		if err := s.copyTree(ctx, e.name); err != nil {
@@ -161,7 +179,10 @@ func (s *snapshotter) copyTree(ctx context.Context, name string) error {
 		}
 		entries = slices.DeleteFunc(entries, isDatabaseFile)
 	}
-	last := s.lastWritten(name, entries)
+	last := int64(-1)
+	if len(entries) > 1 {
+		last = s.lastWritten(name, entries)
+	}
 	for _, e := range entries {
 		child := path.Join(name, e.name)
 		if start, ok := mappedfile.ParseSegmentName(e.name); ok && start < last && s.appendOnly(child) {
@@ -204,13 +225,27 @@ func (s *snapshotter) share(name string, size int64) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil // retention removed it meanwhile
 	case errors.Is(err, errors.ErrUnsupported):
-		return s.copy(name, size)
+		return s.copyOrReuse(name, size, s.out.Clean || slices.Contains(s.dir.allLogFolders(), path.Dir(name)))
 	}
 	return err
 }
 
-// copy copies a file.
+// copy copies a file that a running broker may still change.
 func (s *snapshotter) copy(name string, size int64) error {
+	return s.copyOrReuse(name, size, s.out.Clean)
+}
+
+// copyOrReuse copies a file. If neither a broker nor the final cut will change it, an earlier copy may serve instead.
+func (s *snapshotter) copyOrReuse(name string, size int64, final bool) error {
+	version := ""
+	keeper, keeps := s.to.(ResumableTarget)
+	if keeps && final {
+		version = s.dir.fileVersion(name)
+	}
+	if version != "" && keeper.Reuse(name, version) {
+		s.out.Copied++
+		return nil
+	}
 	f, err := s.dir.open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -223,49 +258,50 @@ func (s *snapshotter) copy(name string, size int64) error {
 	if isIndex && size == 0 && !s.out.Clean {
 		return nil // the broker is creating it
 	}
-	if err := s.copyBytes(name, f, size, size); err != nil {
-		return err
-	}
+	used, err := s.copyBytes(name, f, size, size)
 	switch {
+	case err != nil:
+		return err
+	case version != "" && size == f.size:
+		return keeper.Copied(name, version)
 	case strings.HasPrefix(name, queueDir+"/"), strings.HasPrefix(name, batchQueueDir+"/"), strings.HasPrefix(name, recovery.RedoLogDir+"/"):
-		s.units = append(s.units, name)
+		s.units = append(s.units, unitsCopy{name, used})
 	case isIndex:
 		s.index = append(s.index, name)
 	}
 	return nil
 }
 
-// copyBytes copies the first n bytes of f to a new file of the given size. It skips zeros.
-func (s *snapshotter) copyBytes(name string, f *file, n, size int64) (err error) {
+// copyBytes copies the first n bytes of f to a new file of the given size. It skips zeros, and returns where the data ends.
+func (s *snapshotter) copyBytes(name string, f *file, n, size int64) (used int64, err error) {
 	to, err := s.to.Create(name, size)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
 	s.out.Copied++
-	buf := make([]byte, 256<<10)
+	const page = mappedfile.PageSize
 	for pos := int64(0); pos < n; {
 		at, err := nextByte(f, pos, n)
-		if err != nil {
-			return err
+		if err != nil || at >= n {
+			return used, err
 		}
-		if pos = at - at%4096; pos >= n {
-			return nil
-		}
-		got, err := f.ReadAt(buf[:min(int64(len(buf)), n-pos)], pos)
+		pos = at - at%page
+		got, err := f.ReadAt(s.buf[:min(int64(len(s.buf)), pos+page, n-pos)], pos) // reads start small, like most queues
 		if err != nil && !errors.Is(err, io.EOF) {
-			return err
+			return 0, err
 		}
 		if got == 0 {
-			return nil // the file shrank
+			break // the file shrank
 		}
-		if _, err := to.WriteAt(buf[:got], pos); err != nil {
-			return err
+		if _, err := to.WriteAt(s.buf[:got], pos); err != nil {
+			return 0, err
 		}
 		s.out.Bytes += int64(got)
 		pos += int64(got)
+		used = pos
 	}
-	return nil
+	return used, nil
 }
 
 // copyLog copies the commit log, up to the last record.
@@ -404,7 +440,8 @@ func (s *snapshotter) copyLastSegment(seg Segment) error {
 	if s.out.Clean {
 		s.out.LeftOut, end = 0, seg.Length
 	}
-	return s.copyBytes(seg.File, l.f, end, seg.Length)
+	_, err = s.copyBytes(seg.File, l.f, end, seg.Length)
+	return err
 }
 
 // dataLength estimates the length of the non-zero data that starts at from.

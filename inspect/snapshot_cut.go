@@ -17,11 +17,11 @@ func (s *snapshotter) cut(ctx context.Context) error {
 	if s.out.Clean {
 		return nil
 	}
-	for _, name := range s.units {
+	for _, file := range s.units {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := s.cutUnits(name); err != nil {
+		if err := s.cutUnits(file.name, file.used); err != nil {
 			return err
 		}
 	}
@@ -34,7 +34,7 @@ func (s *snapshotter) cut(ctx context.Context) error {
 }
 
 // cutUnits clears the units that are incomplete or point past the log.
-func (s *snapshotter) cutUnits(name string) (err error) {
+func (s *snapshotter) cutUnits(name string, used int64) (err error) {
 	f, err := s.to.Open(name)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *snapshotter) cutUnits(name string) (err error) {
 				return err
 			}
 		}
-		if n < len(buf) {
+		if n < len(buf) || pos+int64(n) >= used {
 			return nil
 		}
 	}

@@ -61,7 +61,7 @@ func (s *snapshotter) tryCopyDatabase(dir string) error {
 		return errDatabaseChanged
 	}
 	for name, f := range files {
-		if err := s.copyBytes(name, f, f.size, f.size); err != nil {
+		if _, err := s.copyBytes(name, f, f.size, f.size); err != nil {
 			return err
 		}
 	}

@@ -29,6 +29,7 @@ type streamReader struct {
 	back []byte
 	err  error // the first read error; it also invalidates the kept bytes
 
+	ascending bool     // no read starts before the previous one, so skipped bytes need not be kept
 	headLimit int64    // how many bytes to keep in head
 	head      [][]byte // the start of the file, in pieces of headPiece bytes
 	skipped   [32 << 10]byte
@@ -57,7 +58,7 @@ func (s *streamReader) readWithHead(p []byte, off int64) (n int, err error) {
 			if _, err := s.readAt(piece, at); err != nil {
 				return n, err
 			}
-			s.head = append(s.head, piece)
+			s.head, s.back = append(s.head, piece), s.back[:0]
 		}
 		got := copy(p[n:], s.head[off/headPiece][off%headPiece:])
 		n, off = n+got, off+int64(got)
@@ -106,6 +107,9 @@ func (s *streamReader) rewind() error {
 // skipTo reads up to off.
 func (s *streamReader) skipTo(off int64) error {
 	for s.pos < off {
+		if s.ascending {
+			s.back = s.back[:0]
+		}
 		if _, err := s.read(s.skipped[:min(int64(len(s.skipped)), off-s.pos)]); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 
 type zeroBuffer [16 << 10]byte
 
-// zeroBuffers saves an allocation per queue; see BenchmarkCheckQueues.
+// zeroBuffers saves an allocation per queue; see BenchmarkManyQueues.
 var zeroBuffers = sync.Pool{New: func() any { return new(zeroBuffer) }}
 
 // nextByte returns the position of the first non-zero byte in [pos, size), or size. It skips holes of sparse files.

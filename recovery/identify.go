@@ -82,6 +82,8 @@ func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []strin
 	_, isIndex := index.ParseFileName(base)
 	isIndex = isIndex && dir == IndexDir+"/"
 	switch {
+	case name == derive.ImportDir:
+		return &mappedfile.CorruptError{File: name, Err: derive.ErrImportUnfinished}
 	case kind&fs.ModeSymlink != 0 && (isFolder || isFile):
 		return checkLink(fsys, name, isFolder)
 	case isFolder && !kind.IsDir():

@@ -171,7 +171,7 @@ func withRepairAdvice(err error) error {
 	case errors.Is(err, repair.ErrUnfinished):
 		return fmt.Errorf(`%w, with "storectl repair DIR --finish" or "storectl repair DIR --undo"`, err)
 	case errors.Is(err, inspect.ErrInterrupted):
-		return fmt.Errorf(`%w: run "storectl rebuild DIR --to NEW", then "storectl swap DIR --from NEW"`, err)
+		return fmt.Errorf(`%w: repeat that rebuild to resume it; or run "storectl rebuild DIR --to NEW", then "storectl swap DIR --from NEW"`, err)
 	}
 	return err
 }

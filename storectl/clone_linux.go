@@ -24,7 +24,7 @@ func cloneFile(from, to string) error {
 	}
 	_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, f.Fd(), ficlone, source.Fd())
 	if errno == 0 {
-		return syncedFile{f}.Close()
+		return errors.Join(f.Sync(), f.Close())
 	}
 	err = fmt.Errorf("clone %s: %w", from, errors.Join(errors.ErrUnsupported, errno))
 	return errors.Join(err, f.Close(), os.Remove(to))

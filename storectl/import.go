@@ -33,7 +33,8 @@ temporary file of about the same size. That file is in DIR, or with --namesrv in
 
 With DIR, import creates a new store. Records keep their content and store time, but get new
 physical offsets. A message keeps its queue offset, unless it was moved to another queue, the offset
-is taken, or a large gap precedes it.
+is taken, or a large gap precedes it. The store appears only when it is complete. The same command
+with the same input resumes an interrupted import.
 
 With --namesrv, import sends the messages to brokers, in order within each queue. A message keeps
 its topic, queue id, properties, flag, born time and body. If it has no unique key, its old message
@@ -70,6 +71,8 @@ kill, up to 256 records may be sent twice.`,
 				defer func() { _ = f.Close() }() // read-only
 				in = f
 			}
+			in, release := interruptible(cmd.Context(), in)
+			defer release()
 			var err error
 			if dirs == 0 {
 				err = a.toBrokers(cmd.Context(), &s, in)
@@ -87,25 +90,29 @@ kill, up to 256 records may be sent twice.`,
 	return cmd
 }
 
-// newStore creates a store from an export. A failed import leaves nothing behind.
+// newStore creates a store from an export. A failed import leaves nothing behind; an interrupted one can be resumed.
 func (a *app) newStore(ctx context.Context, dir string, o *rocketstore.Options, in io.Reader) error {
-	if names, err := os.ReadDir(dir); err == nil && len(names) > 0 {
-		return fmt.Errorf("%s: %w", dir, errNotNew)
-	}
-	fresh, err := freshAt(dir, o.LogDirs)
+	o.SegmentSize, o.HoldDelayed = cmp.Or(o.SegmentSize, 1<<30), true
+	t, err := openImportDir(dir, o)
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return err
-	}
-	records, err := transfer.NewSpool(ctx, in, dir)
+	records, err := transfer.NewSpool(ctx, in, t.path)
 	if err != nil {
-		return errors.Join(err, errNothingImported, fresh.removeFolders())
+		return t.abandon(err)
 	}
-	done, err := a.fillStore(ctx, fresh, o, records)
-	if err = errors.Join(err, records.Close()); err != nil {
-		return err
+	done, err := a.fillStore(ctx, t, o, records)
+	switch err = errors.Join(err, records.Close()); {
+	case err == nil:
+		err = t.publish()
+	case !errors.Is(err, context.Canceled):
+		return t.abandon(err)
+	}
+	if err != nil {
+		return errors.Join(resumable(err, dir), t.close())
+	}
+	if done.ResumedAt > 0 {
+		a.remark(fmt.Sprintf("resumed an interrupted import at offset %d", done.ResumedAt))
 	}
 	a.reportDuplicates(records)
 	return a.printImported(done, o)
@@ -138,22 +145,21 @@ func (a *app) printImported(done transfer.Result, o *rocketstore.Options) error 
 
 var errNothingImported = errors.New("nothing was imported")
 
-// fillStore creates the store, writes the records and closes it. If writing fails, it removes the store.
-func (a *app) fillStore(ctx context.Context, fresh *freshStore, o *rocketstore.Options, records *transfer.Spool) (transfer.Result, error) {
-	o.SegmentSize, o.HoldDelayed = cmp.Or(o.SegmentSize, 1<<30), true
-	s, err := a.open(ctx, fresh.dir, o)
+// fillStore opens the store in the work directory, writes the records that it lacks, and closes it.
+func (a *app) fillStore(ctx context.Context, t *importDir, o *rocketstore.Options, records *transfer.Spool) (transfer.Result, error) {
+	s, err := a.open(ctx, t.file(resultFolder), o)
 	if err != nil {
 		return transfer.Result{}, err
 	}
 	closeStore := func() error { return s.Close(context.WithoutCancel(ctx)) }
-	if _, end := s.Bounds(); end > 0 { // --commitlog names an existing log, or another process was faster
-		return transfer.Result{}, errors.Join(fmt.Errorf("%s: %w", fresh.dir, errNotNew), closeStore())
+	if _, end := s.Bounds(); end > 0 && !t.resumed { // --commitlog names an existing log
+		return transfer.Result{}, errors.Join(fmt.Errorf("%s: %w", t.dir, errNotNew), closeStore())
 	}
 	done, err := transfer.Build(ctx, s, o.SegmentSize, records)
 	if err = errors.Join(err, closeStore()); err != nil {
-		return done, errors.Join(err, errNothingImported, fresh.undo())
+		return done, err
 	}
-	return done, clampCheckpoint(fresh.dir, done.Latest)
+	return done, clampCheckpoint(t.file(resultFolder), done.Latest)
 }
 
 func (a *app) reportDuplicates(records *transfer.Spool) {
@@ -169,6 +175,7 @@ func clampCheckpoint(dir string, latest int64) error {
 	if err != nil {
 		return err
 	}
+	defer func() { _ = fsys.(io.Closer).Close() }() // the checkpoint is synced by then
 	c, damaged, err := recovery.ReadCheckpoint(fsys)
 	if err = errors.Join(err, damaged); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -29,6 +30,8 @@ For a 3.1 store, "all" includes the state table and the redo log, and transactio
 store has lost its folder "transaction", it may not be recognized as 3.1: name "states" and "redo" then.
 "checkpoint" is not part of "all"; it declares everything up to the last record durable.
 
+The same command resumes an interrupted rebuild. It refuses if the records already read have changed.
+
 Compare the result with "storectl diff DIR NEW" and install it with "storectl swap DIR --from NEW".`,
 		Args:      cobra.RangeArgs(1, 2),
 		ValidArgs: kinds,
@@ -51,23 +54,7 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 				if *queue >= 0 {
 					o.Queue = queue
 				}
-				if err := os.MkdirAll(to, 0o750); err != nil {
-					return err
-				}
-				fsys, err := mappedfile.OpenDir(to, nil)
-				if err != nil {
-					return err
-				}
-				made, err := d.Rebuild(cmd.Context(), fsys, o, func(f inspect.Finding) {
-					f.Text = inFlags(f.Text, a.verb)
-					a.finding(f)
-				})
-				if err != nil {
-					return errors.Join(fmt.Errorf("rebuild into %s", to), err)
-				}
-				return a.table(column{"RECORDS", -10}, column{"QUEUES", -8}, column{"UNITS", -10}, column{"INDEX FILES", -11}, column{"KEYS", -10},
-					column{"STATES", -8}, column{"REDO UNITS", -10}).
-					row(made, made.Records, made.Queues, made.Units, made.IndexFiles, made.Keys, made.States, made.RedoUnits)
+				return a.rebuildInto(cmd.Context(), d, to, o)
 			})
 		},
 	}
@@ -78,4 +65,31 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 	queue = partFlags(cmd, &o.RebuiltPart)
 	_ = cmd.MarkFlagRequired("to")
 	return cmd
+}
+
+// rebuildInto runs or resumes a rebuild, and prints its totals.
+func (a *app) rebuildInto(ctx context.Context, d *inspect.Dir, to string, o inspect.RebuildOptions) error {
+	if err := os.MkdirAll(to, 0o750); err != nil {
+		return err
+	}
+	fsys, err := mappedfile.OpenDir(to, nil)
+	if err != nil {
+		return err
+	}
+	made, err := d.Rebuild(ctx, fsys, o, func(f inspect.Finding) {
+		f.Text = inFlags(f.Text, a.verb)
+		a.finding(f)
+	})
+	if errors.Is(err, context.Canceled) {
+		err = resumable(err, to)
+	}
+	if err != nil {
+		return fmt.Errorf("rebuild into %s: %w", to, err)
+	}
+	if made.ResumedAt > 0 {
+		a.remark(fmt.Sprintf("resumed an interrupted rebuild at offset %d", made.ResumedAt))
+	}
+	return a.table(column{"RECORDS", -10}, column{"QUEUES", -8}, column{"UNITS", -10}, column{"INDEX FILES", -11}, column{"KEYS", -10},
+		column{"STATES", -8}, column{"REDO UNITS", -10}).
+		row(made, made.Records, made.Queues, made.Units, made.IndexFiles, made.Keys, made.States, made.RedoUnits)
 }

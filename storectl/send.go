@@ -103,7 +103,7 @@ func (s *sending) message(body string) (*message.Message, error) {
 }
 
 // bodies yields each body --count times.
-func (s *sending) bodies(stdin io.Reader, args []string) iter.Seq2[string, error] {
+func (s *sending) bodies(ctx context.Context, stdin io.Reader, args []string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		if s.file == "" {
 			for range s.count {
@@ -123,9 +123,11 @@ func (s *sending) bodies(stdin io.Reader, args []string) iter.Seq2[string, error
 			defer func() { _ = f.Close() }() // read-only
 			in = f
 		}
+		in, release := interruptible(ctx, in)
+		defer release()
 		lines := bufio.NewScanner(in)
 		lines.Buffer(nil, 8<<20)
-		for lines.Scan() {
+		for lines.Scan() && lines.Err() == nil { // after an error, the last line may be incomplete
 			for range s.count {
 				if !yield(lines.Text(), nil) {
 					return
@@ -162,7 +164,7 @@ func (a *app) sendAll(ctx context.Context, s *sending, stdin io.Reader, args []s
 		}
 		return a.sentRow(r)
 	}
-	return a.sendMany(ctx, p, s, s.bodies(stdin, args))
+	return a.sendMany(ctx, p, s, s.bodies(ctx, stdin, args))
 }
 
 // sentRow prints where a message was stored.

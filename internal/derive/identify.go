@@ -26,7 +26,11 @@ const (
 	StateTableDir  = "transaction/statetable"
 	RedoLogDir     = "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0"
 	CheckpointFile = "checkpoint"
+	ImportDir      = "import.partial" // holds an unfinished import
 )
+
+// ErrImportUnfinished means that a directory contains [ImportDir].
+var ErrImportUnfinished = errors.New("an import into this directory did not finish: run the same import again")
 
 // Identity describes a store directory: which RocketMQ line wrote it and how large its files are.
 type Identity struct {

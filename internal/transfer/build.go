@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -23,25 +24,39 @@ type Result struct {
 	Renumbered int64 // messages whose queue offset changed
 	End        int64 // physical offset after the last record
 	Latest     int64 // the latest store time, ms
+	ResumedAt  int64 // physical offset up to which the store already had the records
 }
+
+// ErrOtherInput means that a store's log does not match the start of the input.
+var ErrOtherInput = errors.New("the input differs from that of the interrupted import")
 
 // batchSize is the number of bytes appended to the store at a time.
 const batchSize = 1 << 20
 
-// Build writes the records into an empty store, whose commit log has segments of segmentSize bytes.
+// Build writes the records into a store, whose commit log has segments of segmentSize bytes.
 // A message keeps its queue offset if consumers can reach it there. Otherwise it gets the next offset of its queue.
+//
+// The store is empty, or holds what an interrupted Build wrote. Build compares those bytes instead of writing them, and
+// returns [ErrOtherInput] if they differ.
 func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, records *Spool) (Result, error) {
 	b := &builder{
 		store: store, segmentSize: segmentSize, first: records.first,
 		queues: make(map[queueKey]*queueEnd), prepared: make(map[int64]int64),
 	}
+	_, b.ResumedAt = store.Bounds()
 	for r, err := range records.All() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return b.Result, err
 		}
-		if err := b.add(ctx, r); err != nil {
+		switch err := b.add(ctx, r); {
+		case errors.Is(err, ErrOtherInput): // about an earlier record
+			return b.Result, err
+		case err != nil:
 			return b.Result, fmt.Errorf("record %d: %w", r.Number+1, err)
 		}
+	}
+	if b.End < b.ResumedAt {
+		return b.Result, fmt.Errorf("%w: it ends at offset %d, but %d bytes were already imported", ErrOtherInput, b.End, b.ResumedAt)
 	}
 	return b.Result, b.flush(ctx)
 }
@@ -142,10 +157,22 @@ func (b *builder) padSegment(ctx context.Context, left int64) error {
 }
 
 func (b *builder) flush(ctx context.Context) error {
-	if len(b.batch) == 0 {
+	at, rest := b.End-int64(len(b.batch)), b.batch
+	b.batch = b.batch[:0]
+	for len(rest) > 0 && at < b.ResumedAt {
+		err := b.store.ReadRaw(at, len(rest), func(stored []byte) error {
+			if len(stored) == 0 || !bytes.HasPrefix(rest, stored) {
+				return fmt.Errorf("%w between offsets %d and %d of the new log", ErrOtherInput, at, at+int64(len(stored)))
+			}
+			at, rest = at+int64(len(stored)), rest[len(stored):]
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if len(rest) == 0 {
 		return nil
 	}
-	err := b.store.AppendRaw(ctx, b.End-int64(len(b.batch)), b.batch)
-	b.batch = b.batch[:0]
-	return err
+	return b.store.AppendRaw(ctx, at, rest)
 }

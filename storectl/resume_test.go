@@ -1,0 +1,222 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/planted"
+)
+
+// idleStore returns a store whose files were last modified long ago.
+func idleStore(t *testing.T) string {
+	t.Helper()
+	dir := golden.Unpack(t, planted.Store49)
+	for name := range contents(t, dir) {
+		require.NoError(t, os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Unix(1e9, 0)))
+	}
+	return dir
+}
+
+func newPath(t *testing.T) string {
+	t.Helper()
+	return filepath.Join(golden.TempDir(t), "new")
+}
+
+func importArgs(to, input string) []string {
+	return append(strings.Fields("import --segment-size 65536 --queue-segment-size 1000 --index-slots 100 --index-entries 400"), to, input)
+}
+
+// countSteps runs a verb and returns how often it looked for an interruption.
+func countSteps(t *testing.T, args ...string) int {
+	t.Helper()
+	const many = 1 << 30
+	ctx := newCountdown(t.Context(), many)
+	require.Equal(t, statusFine, run(ctx, args, io.Discard, t.Output()))
+	return many - ctx.left
+}
+
+func interruptAt(t *testing.T, step int, args ...string) {
+	t.Helper()
+	var problems bytes.Buffer
+	require.Equal(t, statusTrouble, run(newCountdown(t.Context(), step), args, io.Discard, &problems))
+	require.Contains(t, problems.String(), "run the same command to resume")
+}
+
+// killedVerb names the variable that makes a child process run a verb and kill itself. It holds the step and the arguments.
+const killedVerb = "STORECTL_KILLED_VERB"
+
+func killAt(t *testing.T, step int, args ...string) {
+	t.Helper()
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestAResumedVerbEqualsAnUnbrokenRun$")
+	child.Env = append(os.Environ(), killedVerb+"="+strconv.Itoa(step)+"\n"+strings.Join(args, "\n"))
+	out, err := child.CombinedOutput()
+	require.Error(t, err)
+	require.Empty(t, string(out))
+}
+
+func runUntilKilled(t *testing.T, words []string) {
+	t.Helper()
+	step, err := strconv.Atoi(words[0])
+	require.NoError(t, err)
+	self, err := os.FindProcess(os.Getpid())
+	require.NoError(t, err)
+	run(&countdown{Context: t.Context(), left: step, cancel: func() { _ = self.Kill() }}, words[1:], io.Discard, io.Discard)
+}
+
+// requireSameFiles compares two directories, except for the store's note, which describes its last run.
+func requireSameFiles(t *testing.T, wantDir, gotDir string) {
+	t.Helper()
+	want, got := contents(t, wantDir), contents(t, gotDir)
+	var differ []string
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(want)), slices.Collect(maps.Keys(got))) {
+		if want[name] != got[name] && filepath.ToSlash(name) != config.MarkerFile {
+			differ = append(differ, name)
+		}
+	}
+	require.Empty(t, differ)
+	require.Equal(t, slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(got)))
+}
+
+func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
+	if job := os.Getenv(killedVerb); job != "" {
+		runUntilKilled(t, strings.Split(job, "\n"))
+		return
+	}
+	dir := idleStore(t)
+	input := exportOf(t, dir)
+	for verb, args := range map[string]func(to string) []string{
+		"rebuild":  func(to string) []string { return []string{"rebuild", dir, "--to", to} },
+		"snapshot": func(to string) []string { return []string{"snapshot", dir, "--to", to, "--share", "copy"} },
+		"import":   func(to string) []string { return importArgs(to, input) },
+	} {
+		whole := newPath(t)
+		steps := countSteps(t, args(whole)...)
+		for how, stop := range map[string]func(*testing.T, int, ...string){"signal": interruptAt, "kill": killAt} {
+			t.Run(verb+" "+how, func(t *testing.T) {
+				for _, step := range []int{steps / 2, steps * 3 / 4} {
+					to := newPath(t)
+					stop(t, step, args(to)...)
+					use := []string{"check", to}
+					if verb == "rebuild" {
+						use = []string{"swap", golden.Copy(t, dir), "--from", to}
+					}
+					status, out, _ := call(t, use...)
+					require.Equal(t, statusTrouble, status, out)
+					status, _, errOut := call(t, args(to)...)
+					require.Equal(t, statusFine, status, errOut)
+					if verb != "rebuild" || how != "kill" { // this log is too short for a periodic save
+						require.Contains(t, errOut, "resumed an interrupted "+verb)
+					}
+					requireSameFiles(t, whole, to)
+					require.NoDirExists(t, to+".partial")
+				}
+			})
+		}
+	}
+}
+
+func TestAResumedSnapshotCopiesOnlyWhatChanged(t *testing.T) {
+	const first, second = "commitlog/00000000000000000000", "commitlog/00000000000000262144"
+	dir, to, whole := idleStore(t), newPath(t), newPath(t)
+	args := []string{"snapshot", dir, "--share", "copy", "--to"}
+	interruptAt(t, countSteps(t, append(args, newPath(t))...)-1, append(args, to)...)
+	kept := newPath(t)
+	require.NoError(t, os.Link(filepath.Join(to+".partial", resultFolder, first), kept))
+
+	status, _, errOut := call(t, "snapshot", idleStore(t), "--to", to)
+	require.Equal(t, statusTrouble, status)
+	require.Contains(t, errOut, "holds an unfinished snapshot of")
+
+	planted.New(t, dir).Xor(second, 500)
+	require.NoError(t, os.Chtimes(filepath.Join(dir, second), time.Time{}, time.Unix(1e9+1, 0)))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue", "GoldenTiny")))
+	planted.New(t, filepath.Join(to+".partial", resultFolder)).Cut("checkpoint", 1)
+	mustWork(t, append(args, to)...)
+	mustWork(t, append(args, whole)...)
+	requireSameFiles(t, whole, to)
+	require.NoDirExists(t, filepath.Join(to, "consumequeue", "GoldenTiny"))
+	before, err := os.Stat(kept)
+	require.NoError(t, err)
+	after, err := os.Stat(filepath.Join(to, first))
+	require.NoError(t, err)
+	require.True(t, os.SameFile(before, after))
+}
+
+func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
+	dir, to := idleStore(t), newPath(t)
+	lines, log := exportedLines(t, dir), "--commitlog="+newPath(t)
+	args := func(lines ...string) []string { return append(importArgs(to, tempFile(t, lines...)), log) }
+	interruptAt(t, 300, args(lines...)...)
+	_, err := rocketstore.Open(to, nil)
+	require.ErrorContains(t, err, "run the same import again")
+	for refusal, args := range map[string][]string{
+		"the input differs":          args(lines[1:]...),
+		"were already imported":      args(lines[:5]...),
+		"unfinished import is kept":  args("{"),
+		"holds an unfinished import": append(args(lines...), "--dialect", "5.3"),
+	} {
+		status, _, errOut := call(t, args...)
+		require.Equal(t, statusTrouble, status)
+		require.Contains(t, errOut, refusal)
+	}
+	mustWork(t, args(lines...)...)
+	require.Len(t, exportedLines(t, to), len(lines)) // the store remembers where its log is
+}
+
+func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
+	input, to, whole := exportOf(t, idleStore(t)), newPath(t), newPath(t)
+	interruptAt(t, 300, importArgs(to, input)...)
+	h := planted.New(t, to)
+	h.Move(derive.ImportDir+"/"+resultFolder+"/commitlog", "commitlog")
+	_, _, errOut := call(t, importArgs(to, input)...)
+	require.Contains(t, errOut, errNotNew.Error()) // it could be the log of a broker that was started there
+	h.Write(derive.ImportDir+"/"+movingFile, "")
+	mustWork(t, importArgs(to, input)...)
+	mustWork(t, importArgs(whole, input)...)
+	requireSameFiles(t, whole, to)
+}
+
+func TestAWorkDirectoryHasOneUser(t *testing.T) {
+	w, err := openWorkDir(newPath(t), "job")
+	require.NoError(t, err)
+	_, err = openWorkDir(w.path, "job")
+	require.ErrorIs(t, err, rocketstore.ErrLocked)
+	require.NoError(t, w.remove())
+	_, err = openWorkDir(idleStore(t), "job")
+	require.ErrorContains(t, err, "cannot be resumed")
+}
+
+func TestASignalEndsTheWaitForInput(t *testing.T) {
+	silent, w := io.Pipe()
+	defer w.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	in, release := interruptible(ctx, silent)
+	defer release()
+	cancel()
+	_, err := io.ReadAll(in)
+	require.ErrorIs(t, err, context.Canceled)
+}
+
+func TestASnapshotOfAMemberIsAnOrdinaryStore(t *testing.T) {
+	dir, to := idleStore(t), newPath(t)
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "raft"), 0o750))
+	require.NotContains(t, mustWork(t, "check", dir, "--all"), "raft")
+	mustWork(t, "snapshot", dir, "--to", to)
+	require.NoDirExists(t, filepath.Join(to, "raft"))
+}
