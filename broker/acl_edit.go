@@ -18,7 +18,7 @@ import (
 type plainAccount struct {
 	AccessKey          string   `json:"accessKey" yaml:"accessKey,omitempty"`
 	SecretKey          string   `json:"secretKey" yaml:"secretKey,omitempty"`
-	WhiteRemoteAddress string   `json:"whiteRemoteAddress" yaml:"whiteRemoteAddress,omitempty"`
+	WhiteRemoteAddress string   `json:"whiteRemoteAddress,omitempty" yaml:"whiteRemoteAddress,omitempty"`
 	Admin              bool     `json:"admin" yaml:"admin,omitempty"`
 	DefaultTopicPerm   string   `json:"defaultTopicPerm" yaml:"defaultTopicPerm,omitempty"`
 	DefaultGroupPerm   string   `json:"defaultGroupPerm" yaml:"defaultGroupPerm,omitempty"`

@@ -1,10 +1,13 @@
 package broker_test
 
 import (
+	"context"
 	"encoding/json"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -71,5 +74,28 @@ func TestStatisticsHaveRecordSizesRatesAndMessagesInFlight(t *testing.T) {
 		require.Contains(t, stats, `"topicPutTps":1.5`)
 		require.Contains(t, stats, `"queueId":3`)
 		require.Contains(t, p.body(remoting.GetBrokerConsumeStats), `"totalInflightDiff":2`)
+	})
+}
+
+func TestRegistrationsCarryTopicAttributes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var last atomic.Value
+		server, err := remoting.NewServer(&remoting.ServerOptions{
+			Handler: func(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
+				last.Store(string(req.Body))
+				return req.Reply(remoting.Success)
+			},
+		})
+		require.NoError(t, err)
+		pipe, served := remoting.NewPipe(), make(chan error, 1)
+		go func() { served <- server.Serve(t.Context(), pipe) }()
+		o := small("5.3")
+		o.NameServers, o.Client = []string{"one:9876"}, &remoting.ClientOptions{Dial: pipe.Dial}
+		w := newWorld(t, o)
+		w.peer().admin(remoting.Success, remoting.CreateTopic, "", append(topicFields("T", 1, 1, 6), remoting.String("attributes", "+message.type=FIFO"))...)
+		require.Contains(t, last.Load(), `"T":{"attributes":{"message.type":"FIFO"}`)
+		w.stop()
+		require.NoError(t, server.Shutdown(t.Context()))
+		require.NoError(t, <-served)
 	})
 }

@@ -128,6 +128,9 @@ func (b *Broker) systemTopicList(_ context.Context, _ *remoting.Conn, req *remot
 	for _, t := range systemTopics(&b.opts, b.rules) {
 		list = append(list, t.Name)
 	}
+	if b.rules.ListsInternalTopics {
+		list = append(list, systopic.Checkpoint)
+	}
 	slices.Sort(list)
 	o := fastjson.OpenObject(nil)
 	o.B = fastjson.AppendArray(o.Key("topicList"), slices.Compact(list), fastjson.AppendString)

@@ -32,7 +32,7 @@ func TestTheTraceTopicIsMadeWhenItIsWanted(t *testing.T) {
 		inWorld(t, o, func(t *testing.T, w *world) {
 			p := w.peer()
 			require.Equal(t, remoting.Success, write(p, name, 0))
-			require.Equal(t, remoting.SystemError, write(p, name, 1), "one queue to write")
+			require.Equal(t, invalidParameter(line), write(p, name, 1), "one queue to write")
 			resp := p.pull(pulling{topic: name, queue: 1})
 			require.Equal(t, remoting.SystemError, resp.Code, "and one to read")
 		})
@@ -71,7 +71,7 @@ func TestAMasterThatIsToWaitForSlavesSaysThatItHasNone(t *testing.T) {
 			one.properties = "WAIT\x01false\x02"
 			require.Equal(t, remoting.Success, p.send(one.request(remoting.SendBatchMessage)).Code)
 			require.Equal(t, []string{"one", "one", "one", "two", "three", "two", "three"}, bodies(t, p.pull(pulling{topic: "T"})))
-			require.Equal(t, remoting.SystemError, p.put(outgoing{topic: "T", queue: 100}).Code, "what is not stored is refused as ever")
+			require.Equal(t, invalidParameter(line), p.put(outgoing{topic: "T", queue: 100}).Code, "what is not stored is refused as ever")
 		})
 	}
 }
@@ -133,4 +133,12 @@ func TestAShutdownDoesNotWaitForAWorker(t *testing.T) {
 		require.NoError(t, <-w.served)
 		give()
 	})
+}
+
+// invalidParameter returns the code with which a line refuses an invalid queue id.
+func invalidParameter(line string) int32 {
+	if line == "5.3" {
+		return remoting.InvalidParameter
+	}
+	return remoting.SystemError
 }

@@ -14,6 +14,7 @@ const (
 	AutoCreate  = "TBW102"                      // the template for automatically created topics
 	SelfTest    = "SELF_TEST_TOPIC"             // exists on every broker
 	OffsetMoved = "OFFSET_MOVED_EVENT"          // events about corrected consumer offsets
+	Checkpoint  = "CHECKPOINT_TOPIC"            // reserved by 5.x for stores in RocksDB
 	Benchmark   = "BenchmarkTest"               // the default topic of RocketMQ's benchmark tools
 )
 
