@@ -34,7 +34,7 @@ func TestTheTraceTopicIsMadeWhenItIsWanted(t *testing.T) {
 			require.Equal(t, remoting.Success, write(p, name, 0))
 			require.Equal(t, invalidParameter(line), write(p, name, 1), "one queue to write")
 			resp := p.pull(pulling{topic: name, queue: 1})
-			require.Equal(t, remoting.SystemError, resp.Code, "and one to read")
+			require.Equal(t, invalidParameter(line), resp.Code, "and one to read")
 		})
 		_, err = o.SetProperties("msgTraceTopicName=MyTraces\n")
 		require.NoError(t, err)
