@@ -15,4 +15,6 @@
 //
 // If an offset query (14) fails, the broker closes the connection instead of sending an error. Old clients treat any
 // error as "no offset stored" and skip to the end of the queue.
+//
+// [StartMember] runs a broker as one of a group that survives the loss of a machine.
 package broker

@@ -9,10 +9,14 @@ import (
 
 // StatusOf asks a running member for its status. It waits two seconds at most.
 func StatusOf(ctx context.Context, addr string) (Status, error) {
+	resp, err := callStatus(ctx, addr)
+	return resp.Status, err
+}
+
+func callStatus(ctx context.Context, addr string) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	resp, err := call(ctx, addr, request{Verb: verbStatus})
-	return resp.Status, err
+	return call(ctx, addr, request{Verb: verbStatus})
 }
 
 // Add admits an address to a group. A member that starts there, before or afterwards, copies the log and then votes.
@@ -43,7 +47,7 @@ func callLeader(ctx context.Context, via []string, req request) error {
 	}
 	last := errors.New("no answer")
 	for i := 0; ; i++ {
-		resp, err := call(ctx, via[i%len(via)], request{Verb: verbStatus})
+		resp, err := callStatus(ctx, via[i%len(via)])
 		if err == nil && resp.Status.Leader == "" {
 			err = fmt.Errorf("member %s knows no leader; a majority must be running", resp.Status.Addr)
 		} else if err == nil {

@@ -99,6 +99,9 @@ func (m *Member) join(leader *Status) error {
 	return m.saveIdentity(id)
 }
 
+// firstSnapshot is the index at which a group begins. At 1, a leader would send its log instead of the snapshot.
+const firstSnapshot = 2
+
 // found makes a plain store the only voter of a new group. The group begins with a snapshot, so every other member begins
 // by copying the log.
 func (m *Member) found() (err error) {
@@ -125,6 +128,9 @@ func (m *Member) found() (err error) {
 	c, alone := m.raftConfig(id.ID), raft.Configuration{Servers: []raft.Server{serverOf(id.ID, id.Addr)}}
 	_, unused := raft.NewInmemTransport("")
 	if err = raft.BootstrapCluster(c, files, files, files.snapshots, unused, alone); err == nil {
+		err = files.StoreLogs([]*raft.Log{{Index: firstSnapshot, Term: 1, Type: raft.LogNoop}})
+	}
+	if err == nil {
 		err = raft.RecoverCluster(c, seed{first: snapshot{first, store}}, files, files, files.snapshots, unused, alone)
 	}
 	if err := errors.Join(err, files.Close(), context.Cause(m.ctx)); err != nil {
@@ -145,7 +151,7 @@ func (s seed) Snapshot() (raft.FSMSnapshot, error) { return s.first, nil }
 // firstState returns the state of a plain store.
 func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*state, error) {
 	s, own := newState(), store.State()
-	s.Index, s.Peers, s.Next = 1, m.opts.Peers, own.Next
+	s.Index, s.Peers, s.Next = firstSnapshot, m.opts.Peers, own.Next
 	s.Start, s.End = store.Bounds()
 	s.Offsets.setAll(own.Offsets)
 	for _, d := range own.Delays {

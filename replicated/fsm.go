@@ -124,6 +124,9 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 func (f fsm) Restore(r io.ReadCloser) error {
 	s, err := readState(r)
 	if err == nil {
+		_, err = f.files.alignLog()
+	}
+	if err == nil {
 		err = f.copyLog(s)
 	}
 	if err == nil {

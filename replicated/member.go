@@ -35,6 +35,8 @@ type Member struct {
 	appliedBytes atomic.Int64      // size of the entries since the last snapshot
 	written      map[string][]byte // content of the tables' files; only writeTables uses it
 
+	warned sync.Map // texts that warnOnce has logged
+
 	mu       sync.Mutex // never held while waiting for the disk or the network
 	identity identity   // does not change once the store is open
 	state    *state     // fsm reads it without the lock
@@ -163,13 +165,9 @@ func (m *Member) startRaft() (err error) {
 	if err := m.files.scan(func(*raft.Log) error { return nil }); err != nil {
 		return m.files.explain(err)
 	}
-	cache, err := raft.NewLogCache(cachedEntries, m.files)
-	if err != nil {
-		return err
-	}
 	c := m.raftConfig(m.identity.ID)
 	t := newTransport(m, c.Logger)
-	r, err := raft.NewRaft(c, fsm{m}, cache, m.files, m.files.snapshots, t)
+	r, err := raft.NewRaft(c, fsm{m}, m.files.cache, m.files, m.files.snapshots, t)
 	if err != nil {
 		return errors.Join(m.files.explain(err), t.Close())
 	}
@@ -223,6 +221,13 @@ func (m *Member) setWaiting(what string) {
 	m.mu.Unlock()
 	if changed && what != "" {
 		m.opts.Logger.Info("the member is waiting", "for", what)
+	}
+}
+
+// warnOnce logs a lasting problem with another member.
+func (m *Member) warnOnce(err error) {
+	if _, known := m.warned.LoadOrStore(err.Error(), true); !known {
+		m.opts.Logger.Warn("a peer cannot take part", "err", err)
 	}
 }
 

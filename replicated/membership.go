@@ -29,7 +29,17 @@ func (t *Term) watchMembers(ctx context.Context) {
 func (t *Term) poll(ctx context.Context) {
 	m := t.member
 	reports := m.survey(ctx, m.current().Peers)
-	maps.DeleteFunc(reports, func(addr string, s Status) bool { return s.Group != m.identity.Group || s.Addr != addr })
+	maps.DeleteFunc(reports, func(addr string, s Status) bool {
+		switch {
+		case s.Addr != addr:
+			m.warnOnce(fmt.Errorf("%s calls itself %s: use one spelling everywhere", addr, s.Addr))
+		case s.Group == m.identity.Group:
+			return false
+		case s.Group != "":
+			m.warnOnce(fmt.Errorf("%s belongs to another group: empty its directory to let it join", addr))
+		}
+		return true
+	})
 	t.checkRoom(reports)
 	t.reports.Store(&reports)
 }

@@ -16,6 +16,7 @@ import (
 type raftFiles struct {
 	*writeAheadLog
 	snapshots *raft.FileSnapshotStore
+	cache     *raft.LogCache // the log as raft uses it
 	dir       string
 	fail      func(error)
 }
@@ -55,6 +56,7 @@ func checkDatabase(name string) error {
 
 func (f *raftFiles) open(layout *Layout, o *Options) (err error) {
 	logger := newRaftLogger(o.Logger)
+	f.cache, _ = raft.NewLogCache(cachedEntries, f) // the size is valid
 	if f.snapshots, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, logger); err == nil {
 		f.writeAheadLog, err = openWAL(f.dir, layout.raftSegmentSize(), logger)
 	}
@@ -77,10 +79,38 @@ func (f *raftFiles) lastSnapshot() (*raft.SnapshotMeta, error) {
 	return list[0], nil
 }
 
-// scan calls use with each entry after the last snapshot. It deletes a log that does not lead up to that snapshot, which
-// remains when a member stops while it installs one.
-func (f *raftFiles) scan(use func(*raft.Log) error) error {
+// IsMonotonic keeps raft from deleting the whole log after it has installed a snapshot. alignLog deletes it if necessary.
+func (f *raftFiles) IsMonotonic() bool { return false }
+
+// alignLog replaces a log that does not hold the last snapshot's entry, and returns the index of that entry.
+//
+// The new log begins with a stand-in for it, because a follower looks for a call's previous entry only in its log. A leader
+// never sends the stand-in, because it lacks the entry before that.
+func (f *raftFiles) alignLog() (uint64, error) {
 	snap, err := f.lastSnapshot()
+	if err != nil || snap.Index == 0 {
+		return 0, err
+	}
+	if first, err := f.FirstIndex(); err != nil || first > snap.Index {
+		return snap.Index, err // scan finds a gap
+	}
+	var l raft.Log
+	if err := f.read(snap.Index, &l); !errors.Is(err, raft.ErrLogNotFound) && (err != nil || l.Term == snap.Term) {
+		return snap.Index, err
+	}
+	last, err := f.LastIndex()
+	if err == nil {
+		err = f.cache.DeleteRange(0, last)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return snap.Index, f.StoreLogs([]*raft.Log{{Index: snap.Index, Term: snap.Term, Type: raft.LogNoop}})
+}
+
+// scan calls use with each entry after the last snapshot.
+func (f *raftFiles) scan(use func(*raft.Log) error) error {
+	covered, err := f.alignLog()
 	if err != nil {
 		return err
 	}
@@ -89,10 +119,7 @@ func (f *raftFiles) scan(use func(*raft.Log) error) error {
 		return err
 	}
 	var l raft.Log
-	if last < snap.Index || f.read(snap.Index, &l) == nil && l.Term != snap.Term {
-		return f.DeleteRange(0, last)
-	}
-	for i := snap.Index + 1; i <= last; i++ {
+	for i := covered + 1; i <= last; i++ {
 		if err = f.read(i, &l); err == nil {
 			err = use(&l)
 		}

@@ -106,3 +106,32 @@ func FuzzEntry(f *testing.F) {
 		require.Equal(t, want, got)
 	})
 }
+
+// A leader repeats a call or a snapshot when it has missed the answer.
+func TestFollowerAcceptsRepeatedCallsAfterASnapshot(t *testing.T) {
+	g := newGroup(t)
+	founder := newMember(t.Context(), *g.opts[0])
+	require.NoError(t, founder.found())
+	leader, joiner := founder.Status(), newMember(t.Context(), *g.opts[1])
+	require.NoError(t, joiner.examineDirectory())
+	require.NoError(t, joiner.join(&leader))
+	g.start(1)
+	g.await("raft", func() bool { return g.members[1].Status().Role == Follower })
+	link, to := newTransport(founder, newRaftLogger(founder.opts.Logger)), serverOf(joiner.identity.ID, joiner.opts.Self)
+	defer link.Close()
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+	for range 2 {
+		text := bytes.NewBufferString(`{"format":1,"index":10}`)
+		require.NoError(t, link.InstallSnapshot(to.ID, to.Address, &raft.InstallSnapshotRequest{
+			RPCHeader: header, SnapshotVersion: 1, Term: 1, LastLogIndex: 10, LastLogTerm: 1, Size: int64(text.Len()),
+			Configuration: raft.EncodeConfiguration(raft.Configuration{}),
+		}, new(raft.InstallSnapshotResponse), text))
+		for range 2 {
+			var resp raft.AppendEntriesResponse
+			require.NoError(t, link.AppendEntries(to.ID, to.Address, &raft.AppendEntriesRequest{
+				RPCHeader: header, Term: 1, PrevLogEntry: 10, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 11, Term: 1, Type: raft.LogNoop}},
+			}, &resp))
+			require.True(t, resp.Success)
+		}
+	}
+}

@@ -118,14 +118,16 @@ func (m *Member) survey(ctx context.Context, addrs []string) map[string]Status {
 			continue
 		}
 		all.Go(func() {
-			s, err := StatusOf(ctx, addr)
+			resp, err := callStatus(ctx, addr)
 			if err != nil {
-				m.opts.Logger.Debug("no status", "err", err)
+				if resp.Final {
+					m.warnOnce(err)
+				}
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			answers[addr] = s
+			answers[addr] = resp.Status
 		})
 	}
 	all.Wait()

@@ -49,11 +49,13 @@ func (m *Member) compact() error {
 }
 
 // updateFiles writes the agreed tables and carries out the agreed deletions. Both are too slow for the path of a put.
+// It also stops a member that cannot write its queues, which as the leader would refuse puts for the whole group.
 func (m *Member) updateFiles() {
 	for sleep(m.ctx, m.pollEvery()) {
 		machine, agreed := m.machine.Load(), m.current().Start
-		var err error
-		if start, _ := machine.Store().Bounds(); start < agreed {
+		start, end := machine.Store().Bounds()
+		err := machine.Store().WaitDispatched(m.ctx, end)
+		if err == nil && start < agreed {
 			err = machine.Expire(m.ctx, agreed)
 		}
 		if err == nil {

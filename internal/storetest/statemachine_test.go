@@ -1,0 +1,82 @@
+package storetest
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// agreeingGroup applies every change at once, and notes what each held.
+type agreeingGroup struct {
+	machine *rocketstore.StateMachine
+	next    map[string]int64
+	changes chan string
+}
+
+func (g *agreeingGroup) SaveTable(config.Table) error { return nil }
+
+func (g *agreeingGroup) Expire(int64) error {
+	g.changes <- "expire"
+	return nil
+}
+
+func (g *agreeingGroup) Append(c *rocketstore.Change) error {
+	s, from, held := g.machine.Store(), 0, ""
+	for _, to := range c.Ends {
+		r, _ := commitlog.Decode(c.Records[from:])
+		_, end := s.Bounds()
+		b, res := commitlog.AppendPlaced(nil, c.Records[from:to], end, s.Layout().SegmentSize, time.Now().UnixMilli(), g.next[string(r.Topic)])
+		if err := s.AppendRaw(context.Background(), end, b); err != nil {
+			return err
+		}
+		g.next[string(r.Topic)]++
+		c.Results, from, held = append(c.Results, res), to, held+" "+string(r.Topic)
+	}
+	if c.Delay != nil {
+		g.machine.SetDelay(*c.Delay)
+		held += " progress"
+	}
+	g.changes <- held[1:]
+	return nil
+}
+
+func TestStateMachineChangesOnlyThroughItsGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
+		var err error
+		g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", &rocketstore.Options{
+			FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true, Retention: rocketstore.Retention{MaxBytes: 1},
+		}, g)
+		require.NoError(t, err)
+		s := g.machine.Store()
+		defer func() { require.NoError(t, s.Close(context.Background())) }()
+		put := func(properties ...string) rocketstore.PutResult {
+			p, err := message.NewProperties(properties...)
+			require.NoError(t, err)
+			res, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: make([]byte, 1000), Properties: p})
+			require.NoError(t, err)
+			<-g.changes
+			return res
+		}
+		half := put(message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "P")
+		_, err = s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "P", PreparedOffset: half.PhysicalOffset, Commit: true})
+		require.NoError(t, err)
+		require.Equal(t, "T "+rocketstore.OpTopicName, <-g.changes)
+		put(message.PropertyDelay, "1")
+		put(message.PropertyDelay, "1")
+		time.Sleep(2*time.Minute + time.Second)
+		require.Empty(t, g.changes, "a follower neither delivers nor deletes")
+		go g.machine.Lead(t.Context())
+		require.Equal(t, "T T progress", <-g.changes)
+		require.Equal(t, "expire", <-g.changes)
+	})
+}
