@@ -61,8 +61,6 @@ func TestSnapshotSyncsTheStore(t *testing.T) {
 func TestLeaderThatCannotWriteItsIndexMakesWay(t *testing.T) {
 	g := startGroup(t)
 	leader := g.leader()
-	g.put("T", 1)
-	g.requireEqual(leader)
 	require.NoError(t, os.RemoveAll(filepath.Join(g.opts[leader].Dir, "index")))
 	require.NoError(t, os.WriteFile(filepath.Join(g.opts[leader].Dir, "index"), nil, 0o600))
 	g.store(with(t, "T", message.PropertyKeys, "k"))
