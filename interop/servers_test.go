@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -38,8 +39,9 @@ import (
 const innerEnv = "ROCKETSTORE_INTEROP_INNER"
 
 // inNamespace reports whether this process has its own network namespace. Real brokers need one because they bind fixed
-// ports on all addresses. If not, inNamespace reruns the test in a namespace and reports its result.
-func inNamespace(t *testing.T) bool {
+// ports on all addresses. If not, inNamespace reruns the test in a namespace and reports its result. The words
+// of wrapper precede the command.
+func inNamespace(t *testing.T, wrapper ...string) bool {
 	t.Helper()
 	if os.Getenv(innerEnv) != "" {
 		return true
@@ -59,7 +61,7 @@ func inNamespace(t *testing.T) bool {
 	if _, subtests, ok := strings.Cut(flag.Lookup("test.run").Value.String(), "/"); ok && !strings.Contains(t.Name(), "/") {
 		pattern += "/" + subtests
 	}
-	args := append(prefix, os.Args[0], "-test.run", pattern, "-test.v", "-test.timeout", "20m")
+	args := append(slices.Concat(prefix, wrapper), os.Args[0], "-test.run", pattern, "-test.v", "-test.timeout", "20m")
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), innerEnv+"=1")
 	out, err := cmd.CombinedOutput()

@@ -51,7 +51,9 @@ func (a *app) groups() []group {
 		{"find", "Find messages:", []*cobra.Command{a.cat(), a.get(), a.why(), a.trace(), a.tail()}},
 		{"take", "Export, import and back up:", []*cobra.Command{a.export(), a.importRecords(), a.carve(), a.snapshot(), a.followMaster(), a.convert()}},
 		{"repair", "Repair and clean up:", []*cobra.Command{a.rebuild(), a.swap(), a.repair(), a.recover(), a.expire()}},
-		{"run", "Run and use brokers:", []*cobra.Command{a.dev(), a.namesrv(), a.broker(), a.put(), a.send(), a.consume(), a.demo(), a.bench()}},
+		{"run", "Run and use brokers:", []*cobra.Command{
+			a.dev(), a.namesrv(), a.broker(), a.members(), a.put(), a.send(), a.consume(), a.demo(), a.bench(),
+		}},
 	}
 }
 

@@ -25,6 +25,9 @@ type brokerFlags struct {
 	dir, dialect, http  string
 	delayLevels         string
 	logDirs             []string
+	peers               peerList
+	self                string
+	election            time.Duration
 	set                 []string
 	logLevel, logFormat string
 	startTime, grace    time.Duration
@@ -41,6 +44,10 @@ Settings use RocketMQ's property names. Later sources override earlier ones: the
 --config, --tls-config, --set, the other flags. The default address is 127.0.0.1:10911.
 With --bind 0.0.0.0, also give the address that clients connect to (--advertise, brokerIP1).
 Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
+
+With --peers, three or five brokers of one name keep the same log and elect a leader, which alone
+serves clients. A send succeeds once most of them have it on disk. Give each the same --name and
+--peers. They talk to each other on their port plus 3. See also "storectl help members".
 
 On SIGTERM or SIGINT the broker unregisters, finishes pending requests, closes the store and
 exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
@@ -61,6 +68,9 @@ until recovery is complete.`,
 	flags.StringVar(&f.bind, "bind", "", "listen on this address (default 127.0.0.1)")
 	flags.IntVar(&f.port, "port", 0, "listen on this port, 0: any (default 10911)")
 	flags.StringVar(&f.advertise, "advertise", "", "the IP address or host name that clients connect to (default: --bind)")
+	flags.Var(&f.peers, "peers", "replicate among these brokers, including this one: HOST:PORT,…")
+	flags.StringVar(&f.self, "self", "", "this broker's entry in --peers (default: found by address and port)")
+	flags.DurationVar(&f.election, "election-timeout", 0, "with --peers: replace a leader that is silent for this long (default 750ms)")
 	flags.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT (default host 127.0.0.1)")
 	flags.StringArrayVar(&f.set, "set", nil, "set a property as NAME=VALUE; may be repeated")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
@@ -82,7 +92,11 @@ func (a *app) runBroker(cmd *cobra.Command, f *brokerFlags) error {
 	if o.Dir == "" {
 		return errors.New("no store directory is named: want --store DIR, or storePathRootDir in the file of --config")
 	}
-	if err := a.unused(o.Dir, &o.Store); err != nil {
+	checkStore := a.unused
+	if len(o.Peers) > 0 {
+		checkStore = a.noOtherWriter
+	}
+	if err := checkStore(o.Dir, &o.Store); err != nil {
 		return err
 	}
 	o.Logger = log
@@ -105,7 +119,10 @@ func headroom(getenv func(name string) string) []byte {
 
 // options gathers the settings from all sources.
 func (f *brokerFlags) options(cmd *cobra.Command) (o *broker.Options, unknown []string, err error) {
-	o = &broker.Options{ConfigFile: f.config, VIP: true, HA: true}
+	if len(f.peers) == 0 && (f.self != "" || f.election != 0) {
+		return nil, nil, errors.New("--self and --election-timeout go with --peers")
+	}
+	o = &broker.Options{ConfigFile: f.config, VIP: true, HA: true, Peers: f.peers, Self: f.self, ElectionTimeout: f.election}
 	unknown, err = readSettings(o.SetProperties, []string{f.config, f.tlsConfig}, f.set)
 	if err != nil {
 		return nil, nil, err
@@ -138,16 +155,20 @@ func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags
 		return err
 	}
 	starting, cancel := context.WithTimeout(ctx, f.startTime)
-	b, err := broker.Start(starting, o)
+	b, err := startBrokerService(starting, o, collector)
 	cancel()
 	if err != nil {
 		return errors.Join(err, metrics.stop(ctx))
 	}
-	collector.serve(b)
 	if err := a.announce("broker", b.Addr(), metrics.addr); err != nil {
 		return errors.Join(err, b.Shutdown(ctx), metrics.stop(ctx))
 	}
-	<-ctx.Done()
+	var failure error
+	select {
+	case <-ctx.Done():
+	case <-b.Done():
+		failure = b.Err()
+	}
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.grace)
 	defer cancel()
 	err = b.Shutdown(grace)
@@ -155,5 +176,31 @@ func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags
 		log.Warn("requests aborted after the grace period", "err", err)
 		err = nil
 	}
-	return errors.Join(err, metrics.stop(context.WithoutCancel(ctx)))
+	return errors.Join(cmp.Or(failure, err), metrics.stop(context.WithoutCancel(ctx)))
+}
+
+// brokerService is a single broker or a member of a replicated one. Done and Err report that it stopped by itself.
+type brokerService interface {
+	Addr() string
+	Done() <-chan struct{}
+	Err() error
+	Shutdown(ctx context.Context) error
+}
+
+// singleBroker is a broker without peers. It never stops by itself.
+type singleBroker struct{ *broker.Broker }
+
+func (singleBroker) Done() <-chan struct{} { return nil }
+
+func (singleBroker) Err() error { return nil }
+
+func startBrokerService(ctx context.Context, o *broker.Options, collector *brokerCollector) (brokerService, error) {
+	if len(o.Peers) > 0 {
+		m, err := broker.StartMember(ctx, o)
+		collector.member.Store(m)
+		return m, err
+	}
+	b, err := broker.Start(ctx, o)
+	collector.serve(b)
+	return singleBroker{b}, err
 }

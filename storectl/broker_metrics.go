@@ -12,14 +12,23 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // brokerCollector exports a broker's metrics to Prometheus once the broker has started.
-type brokerCollector struct{ broker atomic.Pointer[broker.Broker] }
+type brokerCollector struct {
+	broker atomic.Pointer[broker.Broker]
+	member atomic.Pointer[broker.Member] // set instead of broker if the broker is replicated
+}
 
 func (c *brokerCollector) serve(b *broker.Broker) { c.broker.Store(b) }
 
+// ready also holds for a member that votes and follows a leader, so that a rolling restart can wait for it.
 func (c *brokerCollector) ready() bool {
+	if m := c.member.Load(); m != nil {
+		s := m.Status()
+		return m.Broker() != nil || s.Role == replicated.Follower && s.Voter && s.Leader != ""
+	}
 	b := c.broker.Load()
 	return b != nil && b.Ready()
 }
@@ -107,11 +116,16 @@ func (c *brokerCollector) Describe(descs chan<- *prometheus.Desc) {
 	descs <- behind
 	descs <- oldest
 	descs <- dead
+	describeMember(descs)
 }
 
 // Collect implements prometheus.Collector.
 func (c *brokerCollector) Collect(metrics chan<- prometheus.Metric) {
 	b := c.broker.Load()
+	if m := c.member.Load(); m != nil {
+		collectMember(m.Status(), metrics)
+		b = m.Broker()
+	}
 	if b == nil {
 		return
 	}

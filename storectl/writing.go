@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // writing holds the store options that the writing verbs share.
@@ -50,8 +51,17 @@ func (a *app) watch(o *rocketstore.Options) *progress {
 	return bar
 }
 
-// unused returns an error if another process writes to the store. It prints a hint if it cannot be sure.
+// unused returns an error if the store belongs to a replicated broker, or if another process writes to it.
 func (a *app) unused(dir string, o *rocketstore.Options) error {
+	if replicated.IsMember(dir) {
+		return fmt.Errorf("%s belongs to a member of a replicated broker, and only \"storectl broker --peers\" may write to it\n"+
+			"to repair a member, start it on an empty directory; if most members are lost, see \"storectl help members recover\"", dir)
+	}
+	return a.noOtherWriter(dir, o)
+}
+
+// noOtherWriter returns an error if another process writes to the store. It prints a hint if it cannot be sure.
+func (a *app) noOtherWriter(dir string, o *rocketstore.Options) error {
 	logs, err := rocketstore.FindLog(dir, o)
 	if err != nil {
 		return err

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/replicated"
+)
+
+// statusTime is the default time limit for one member's status.
+const statusTime = 3 * time.Second
+
+func (a *app) membersStatus() *cobra.Command {
+	var peers peerList
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "status --peers LIST",
+		Short: "Show each member's role, vote and lag",
+		Long: `Show each member's role, vote and lag. LAG is the bytes of the leader's log that a member lacks.
+
+The exit status is 0 if a leader serves clients and all members answer, vote and have disk space.
+It is 2 if no member answers, and 1 otherwise.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := surveyMembers(cmd.Context(), peers, timeout)
+			if err != nil {
+				return err
+			}
+			rows := s.rows()
+			if slices.ContainsFunc(rows, func(r memberRow) bool { return r.Problem != "" }) {
+				a.status = max(a.status, statusFindings)
+			}
+			if !s.newest().Serving {
+				a.missing(errors.New("no leader serves clients; more than half of the voting members must run and reach each other"))
+			}
+			return a.printMembers(rows)
+		},
+	}
+	peers.require(cmd)
+	cmd.Flags().DurationVar(&timeout, "timeout", statusTime, "time limit for each member's answer")
+	return cmd
+}
+
+// memberSurvey holds the answers of the members, by address.
+type memberSurvey map[string]memberAnswer
+
+type memberAnswer struct {
+	replicated.Status
+	err error
+}
+
+// surveyMembers asks the given members for their status, and then the members that those name.
+func surveyMembers(ctx context.Context, addrs []string, timeout time.Duration) (memberSurvey, error) {
+	s := memberSurvey{}
+	for len(addrs) > 0 {
+		s.query(ctx, addrs, timeout)
+		addrs = slices.DeleteFunc(s.addrs(), func(addr string) bool {
+			_, asked := s[addr]
+			return asked
+		})
+	}
+	errs := []error{fmt.Errorf("no member answers on its port plus %d; do these brokers run with --peers?", replicated.PortOffset)}
+	newest := s.newest()
+	for _, addr := range slices.Sorted(maps.Keys(s)) {
+		if m := s[addr]; m.err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", addr, m.err))
+		} else if m.Name != newest.Name {
+			return nil, fmt.Errorf("%s is a member of %q, but %s of %q: name the members of one broker", addr, m.Name, newest.Addr, newest.Name)
+		}
+	}
+	if newest.Addr == "" {
+		return nil, errors.Join(errs...)
+	}
+	return s, nil
+}
+
+func (s memberSurvey) query(ctx context.Context, addrs []string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	answers := make([]memberAnswer, len(addrs))
+	var all sync.WaitGroup
+	for i, addr := range addrs {
+		all.Go(func() { answers[i].Status, answers[i].err = replicated.StatusOf(ctx, addr) })
+	}
+	all.Wait()
+	for i, addr := range addrs {
+		s[addr] = answers[i]
+	}
+}
+
+// newest returns the most reliable status: a leader's if there is one, and of the highest term.
+func (s memberSurvey) newest() (best replicated.Status) {
+	for _, addr := range slices.Sorted(maps.Keys(s)) {
+		m := s[addr]
+		order := cmp.Or(cmp.Compare(oneIf(m.Role == replicated.Leader), oneIf(best.Role == replicated.Leader)), cmp.Compare(m.Term, best.Term))
+		if m.err == nil && (best.Addr == "" || order > 0) {
+			best = m.Status
+		}
+	}
+	return best
+}
+
+// addrs returns the addresses of the current members.
+func (s memberSurvey) addrs() (addrs []string) {
+	for _, p := range s.newest().Peers {
+		addrs = append(addrs, p.Addr)
+	}
+	return addrs
+}
+
+// memberRow is one line of "members status".
+type memberRow struct {
+	Addr    string          `json:"addr"`
+	ID      string          `json:"id"`
+	Role    replicated.Role `json:"role"`
+	Voter   bool            `json:"voter"`
+	Term    uint64          `json:"term"`
+	LogEnd  int64           `json:"logEnd"`
+	Lag     int64           `json:"lag"`
+	Problem string          `json:"problem,omitempty"`
+}
+
+// unreachable is the role shown for a member that does not answer.
+const unreachable replicated.Role = "unreachable"
+
+func (s memberSurvey) rows() (rows []memberRow) {
+	newest := s.newest()
+	for _, p := range newest.Peers {
+		m := s[p.Addr]
+		r := memberRow{Addr: p.Addr, ID: m.ID, Role: m.Role, Voter: p.Voter && p.ID == m.ID, Term: m.Term, LogEnd: m.LogEnd}
+		switch {
+		case m.err != nil:
+			r = memberRow{Addr: p.Addr, ID: p.ID, Role: unreachable, Voter: p.Voter, LogEnd: p.LogEnd, Problem: m.err.Error()}
+		case m.Group != "" && newest.Group != "" && m.Group != newest.Group:
+			r.Problem = "belongs to another raft group than " + newest.Addr
+		case m.Waiting != "":
+			r.Problem = m.Waiting
+		case m.Short:
+			r.Problem = "short of disk space"
+		case !r.Voter:
+			r.Problem = "does not vote yet"
+		case m.Role != replicated.Leader && (m.Role != replicated.Follower || m.Leader == ""):
+			r.Problem = "does not follow a leader yet"
+		}
+		r.Lag = max(0, newest.LogEnd-r.LogEnd)
+		rows = append(rows, r)
+	}
+	slices.SortFunc(rows, func(a, b memberRow) int { return cmp.Compare(a.Addr, b.Addr) })
+	return rows
+}
+
+func (a *app) printMembers(rows []memberRow) error {
+	width := len("MEMBER")
+	for _, r := range rows {
+		width = max(width, len(r.Addr))
+	}
+	t := a.table(column{"MEMBER", width}, column{"ROLE", 11}, column{"VOTES", 5}, column{"TERM", -5}, column{"LOG END", -14},
+		column{"LAG", -12}, column{"PROBLEM", 0})
+	for _, r := range rows {
+		votes := "no"
+		if r.Voter {
+			votes = "yes"
+		}
+		if err := t.row(r, r.Addr, r.Role, votes, r.Term, r.LogEnd, r.Lag, r.Problem); err != nil {
+			return err
+		}
+	}
+	return nil
+}
