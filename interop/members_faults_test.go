@@ -3,10 +3,12 @@
 package interop_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -103,7 +105,12 @@ func (s *schedule) wipe() {
 func (s *schedule) stayAway() {
 	m := s.killOne()
 	left := s.status(s.leader()).Applied
-	s.await("a cut of the raft log", func() bool { return s.status(s.leader()).Applied > left+600 })
+	s.await("a cut of the raft log", func() bool {
+		_, _ = s.storectl("send", "-n", s.names.addr, "-t", "Ballast", "--count", "100", strings.Repeat("x", 4000)) // only hastens the cut
+		files, err := filepath.Glob(filepath.Join(s.leader().dir, "raft", "*.wal"))
+		require.NoError(s.t, err)
+		return len(files) > 0 && filepath.Base(files[0]) > fmt.Sprintf("%020d", left+2) // named after its first entry
+	})
 	s.start(m)
 }
 
@@ -131,7 +138,7 @@ func (s *schedule) tearLog() {
 func (s *schedule) tearRaftLog() {
 	const frameAlignment = 8
 	m := s.killOne()
-	file := slices.Max(s.usedFiles(m, "raft/*/*.wal"))
+	file := slices.Max(s.usedFiles(m, "raft/*.wal"))
 	b := s.content(file)
 	rest := b[min(len(b), (usedLength(b)+frameAlignment-1)&^(frameAlignment-1)):]
 	s.garble(rest[:min(len(rest), 512)])

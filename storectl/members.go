@@ -77,7 +77,7 @@ func (a *app) changeMembers(change func(ctx context.Context, via []string, addr 
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 		defer cancel()
-		before, err := surveyMembers(ctx, peers, statusTime)
+		before, err := surveyMembers(ctx, peers)
 		if err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (a *app) changeMembers(change func(ctx context.Context, via []string, addr 
 		if err := change(ctx, via, addr); err != nil {
 			return err
 		}
-		after, err := surveyMembers(cmd.Context(), via, statusTime)
+		after, err := surveyMembers(cmd.Context(), via)
 		if err != nil {
 			return fmt.Errorf("the change is made, but %w", err)
 		}

@@ -8,19 +8,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
-// statusTime is the default time limit for one member's status.
-const statusTime = 3 * time.Second
-
 func (a *app) membersStatus() *cobra.Command {
 	var peers peerList
-	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "status --peers LIST",
 		Short: "Show each member's role, vote and lag",
@@ -30,7 +25,7 @@ The exit status is 0 if a leader serves clients and all members answer, vote and
 It is 2 if no member answers, and 1 otherwise.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := surveyMembers(cmd.Context(), peers, timeout)
+			s, err := surveyMembers(cmd.Context(), peers)
 			if err != nil {
 				return err
 			}
@@ -45,7 +40,6 @@ It is 2 if no member answers, and 1 otherwise.`,
 		},
 	}
 	peers.require(cmd)
-	cmd.Flags().DurationVar(&timeout, "timeout", statusTime, "time limit for each member's answer")
 	return cmd
 }
 
@@ -58,10 +52,10 @@ type memberAnswer struct {
 }
 
 // surveyMembers asks the given members for their status, and then the members that those name.
-func surveyMembers(ctx context.Context, addrs []string, timeout time.Duration) (memberSurvey, error) {
+func surveyMembers(ctx context.Context, addrs []string) (memberSurvey, error) {
 	s := memberSurvey{}
 	for len(addrs) > 0 {
-		s.query(ctx, addrs, timeout)
+		s.query(ctx, addrs)
 		addrs = slices.DeleteFunc(s.addrs(), func(addr string) bool {
 			_, asked := s[addr]
 			return asked
@@ -71,7 +65,7 @@ func surveyMembers(ctx context.Context, addrs []string, timeout time.Duration) (
 	newest := s.newest()
 	for _, addr := range slices.Sorted(maps.Keys(s)) {
 		if m := s[addr]; m.err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", addr, m.err))
+			errs = append(errs, m.err)
 		} else if m.Name != newest.Name {
 			return nil, fmt.Errorf("%s is a member of %q, but %s of %q: name the members of one broker", addr, m.Name, newest.Addr, newest.Name)
 		}
@@ -82,9 +76,7 @@ func surveyMembers(ctx context.Context, addrs []string, timeout time.Duration) (
 	return s, nil
 }
 
-func (s memberSurvey) query(ctx context.Context, addrs []string, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+func (s memberSurvey) query(ctx context.Context, addrs []string) {
 	answers := make([]memberAnswer, len(addrs))
 	var all sync.WaitGroup
 	for i, addr := range addrs {

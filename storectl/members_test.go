@@ -127,9 +127,10 @@ func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
 	})
 
 	a.stop()
-	status, out, _ := call(t, "members", "status", "--peers", b.addr, "--timeout", "1m")
-	require.Equal(t, statusFindings, status)
-	require.Contains(t, out, a.addr+" unreachable yes")
+	retryUntil(t, func() (bool, string) {
+		status, out, errOut := call(t, "members", "status", "--peers", b.addr)
+		return status == statusFindings && strings.Contains(out, a.addr+" unreachable yes"), out + errOut
+	})
 	succeeds(t, "members", "remove", a.addr, "--peers", peersOf(a, b))
 	succeeds(t, "members", "add", d.addr, "--peers", b.addr)
 	d.start(t, peersOf(b, c, d))
@@ -169,6 +170,7 @@ func requireWritersRefuse(t *testing.T, dir string) {
 		require.Contains(t, errOut, "member of a replicated broker", args)
 	}
 	succeeds(t, "check", dir)
+	succeeds(t, "repair", dir, "--list")
 	succeeds(t, "snapshot", dir, "--to", backup)
 	succeeds(t, "put", backup, "--topic", "Orders", "--body", "x")
 }

@@ -153,7 +153,11 @@ func (a *app) repairing(ctx context.Context, dir string, logDirs []string, dry b
 		return err
 	}
 	o := &rocketstore.Options{LogDirs: logDirs}
-	if err := a.unused(dir, o); err != nil {
+	checkStore := a.unused
+	if dry {
+		checkStore = a.noOtherWriter
+	}
+	if err := checkStore(dir, o); err != nil {
 		return err
 	}
 	fsys, err := rocketstore.OpenDir(dir, o)
