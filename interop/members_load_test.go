@@ -105,7 +105,9 @@ func (l *memberLoad) record(client string, began time.Time, p placed, err error)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		l.lastErr[client] = err
+		if l.t.Context().Err() == nil { // the end of the test stops the clients
+			l.lastErr[client] = err
+		}
 		return
 	}
 	l.acked = append(l.acked, p)

@@ -50,6 +50,7 @@ func TestMembersLoseNothingInLongSchedules(t *testing.T) {
 				return
 			}
 			s := newSchedule(t, seed)
+			s.settings = append(s.settings, "dialect="+lines()[seed%3].dialect)
 			s.mountSmallDisk()
 			s.startLoad(wireLines()[1+seed%2])
 			faults, began := allFaults(), time.Now()

@@ -3,9 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
-	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/internal/testport"
 )
 
 // testMember is "storectl broker --peers" in this process.
@@ -26,17 +23,12 @@ type testMember struct {
 	stop      func()
 }
 
-// newTestMembers chooses free ports below the range that the system hands out, because a member binds its port late.
+// newTestMembers returns members in the order of their addresses.
 func newTestMembers(t *testing.T, n int) (members []*testMember) {
-	free := func(port int) bool {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		return err == nil && l.Close() == nil
+	for range n {
+		members = append(members, &testMember{addr: testport.Addr(t), dir: filepath.Join(golden.TempDir(t), "store")})
 	}
-	for port := 12000 + 100*rand.IntN(70); len(members) < n; port += 10 {
-		if free(port) && free(port+replicated.PortOffset) {
-			members = append(members, &testMember{addr: fmt.Sprint("127.0.0.1:", port), dir: filepath.Join(golden.TempDir(t), "store")})
-		}
-	}
+	slices.SortFunc(members, func(a, b *testMember) int { return strings.Compare(a.addr, b.addr) })
 	return members
 }
 
