@@ -102,7 +102,7 @@ func succeeds(t *testing.T, args ...string) string {
 func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
 	all := newTestMembers(t, 4)
 	a, b, c, d := all[0], all[1], all[2], all[3]
-	succeeds(t, "put", b.dir, "--topic", "Orders", "--body", "first", "--segment-size", "65536", "--queue-segment-size", "2000",
+	succeeds(t, "put", b.dir, "--topic", "Orders", "--body", "x", "--tag", "first", "--segment-size", "65536", "--queue-segment-size", "2000",
 		"--index-slots", "100", "--index-entries", "400")
 	for _, m := range all[:3] {
 		m.start(t, peersOf(a, b, c))
@@ -141,7 +141,7 @@ func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
 
 	b.stop()
 	succeeds(t, "members", "recover", b.dir, "--plain")
-	succeeds(t, "put", b.dir, "--topic", "Orders", "--body", "second")
+	succeeds(t, "put", b.dir, "--topic", "Orders", "--body", "x", "--tag", "second")
 	require.Regexp(t, "(?s)first.*second", succeeds(t, "cat", b.dir))
 }
 
