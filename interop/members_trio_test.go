@@ -93,7 +93,6 @@ func newTrio(t *testing.T, settings ...string) *trio {
 func (g *trio) boot() {
 	g.start(g.members...)
 	g.awaitHealthy()
-	g.leader()
 }
 
 func (g *trio) start(members ...*trioMember) {

@@ -82,7 +82,9 @@ func (a *app) changeMembers(change func(ctx context.Context, via []string, addr 
 			return err
 		}
 		via := before.addrs() // the change may remove the only member that --peers names
-		if err := change(ctx, via, addr); err != nil {
+		if err := change(ctx, via, addr); errors.Is(err, context.DeadlineExceeded) {
+			return fmt.Errorf("no leader confirmed the change within %v; see \"storectl members status\"\n%w", timeout, err)
+		} else if err != nil {
 			return err
 		}
 		after, err := surveyMembers(cmd.Context(), via)

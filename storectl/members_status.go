@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -108,7 +109,7 @@ func (s memberSurvey) addrs() (addrs []string) {
 	return addrs
 }
 
-// memberRow is one line of "members status".
+// memberRow is one line of "members status". LogEnd and Lag are -1 if the member does not answer.
 type memberRow struct {
 	Addr    string          `json:"addr"`
 	ID      string          `json:"id"`
@@ -128,13 +129,14 @@ func (s memberSurvey) rows() (rows []memberRow) {
 	for _, p := range newest.Peers {
 		m := s[p.Addr]
 		r := memberRow{Addr: p.Addr, ID: m.ID, Role: m.Role, Voter: p.Voter && p.ID == m.ID, Term: m.Term, LogEnd: m.LogEnd}
+		r.Lag = max(0, newest.LogEnd-r.LogEnd)
 		switch {
 		case m.err != nil:
-			r = memberRow{Addr: p.Addr, ID: p.ID, Role: unreachable, Voter: p.Voter, LogEnd: p.LogEnd, Problem: m.err.Error()}
+			r = memberRow{Addr: p.Addr, ID: p.ID, Role: unreachable, Voter: p.Voter, LogEnd: -1, Lag: -1, Problem: m.err.Error()}
 		case m.Group != "" && newest.Group != "" && m.Group != newest.Group:
 			r.Problem = "belongs to another raft group than " + newest.Addr
 		case m.Waiting != "":
-			r.Problem = m.Waiting
+			r.Problem = "waits for " + m.Waiting
 		case m.Short:
 			r.Problem = "short of disk space"
 		case !r.Voter:
@@ -142,7 +144,6 @@ func (s memberSurvey) rows() (rows []memberRow) {
 		case m.Role != replicated.Leader && (m.Role != replicated.Follower || m.Leader == ""):
 			r.Problem = "does not follow a leader yet"
 		}
-		r.Lag = max(0, newest.LogEnd-r.LogEnd)
 		rows = append(rows, r)
 	}
 	slices.SortFunc(rows, func(a, b memberRow) int { return cmp.Compare(a.Addr, b.Addr) })
@@ -161,7 +162,11 @@ func (a *app) printMembers(rows []memberRow) error {
 		if r.Voter {
 			votes = "yes"
 		}
-		if err := t.row(r, r.Addr, r.Role, votes, r.Term, r.LogEnd, r.Lag, r.Problem); err != nil {
+		cells := []any{r.Addr, r.Role, votes, r.Term, r.LogEnd, r.Lag, r.Problem}
+		if r.Role == unreachable {
+			cells = []any{r.Addr, r.Role, votes, "-", "-", "-", strings.TrimPrefix(r.Problem, "member "+r.Addr+": ")}
+		}
+		if err := t.row(r, cells...); err != nil {
 			return err
 		}
 	}
