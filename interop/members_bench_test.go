@@ -45,10 +45,14 @@ func TestFailoverTimes(t *testing.T) {
 	for round := range 10 {
 		g.awaitHealthy()
 		l.awaitAcks("ours", "java", "go")
-		leader, signal := g.leader(), []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP}[round%2]
-		leader.process.signal(t, signal)
-		t.Logf("leader %v: %v", signal, l.awaitAcks("ours", "java", "go"))
-		g.kill(leader)
+		leader, silent := g.leader(), round%2 == 1
+		if silent {
+			leader.process.signal(t, syscall.SIGSTOP)
+		} else {
+			g.kill(leader)
+		}
+		t.Logf("silent %t: %v", silent, l.awaitAcks("ours", "java", "go"))
+		leader.end(syscall.SIGKILL)
 		g.start(leader)
 	}
 }
