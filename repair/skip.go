@@ -8,15 +8,14 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Skip makes the commit log readable past all damage in its middle, for every RocketMQ version. It replaces the
 // damage with rolled-back records, or with a blank if no record follows in the segment, and turns the lost queue
-// units into fillers. Segments that were cut short are padded. Damage at the end of the log stays, because opening
-// cuts it.
+// units into fillers, or removes them at the end of a queue. Segments that were cut short are padded. Damage at the end
+// of the log stays, because opening cuts it.
 func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err := r.checkPlain(); err != nil {
 		return nil, err
@@ -168,25 +167,4 @@ func (p *plan) blank(s inspect.Segment, f inspect.Finding) {
 		Op: Patch, File: s.File, Offset: f.From - s.Start, Length: commitlog.BlankSize, content: commitlog.AppendBlank(nil, int(left)),
 		Why: "the log continues in the next file",
 	})
-}
-
-// fillUnits turns the units that point into holes into fillers.
-func (p *plan) fillUnits(ctx context.Context, holes []inspect.Finding) error {
-	if len(holes) == 0 {
-		return nil
-	}
-	filler := consumequeue.Filler().AppendTo(nil)
-	for u, err := range p.dir.Queues(ctx, inspect.QueueFilter{}, func(inspect.Finding) {}) {
-		if err != nil {
-			return err
-		}
-		if u.Batch != nil || u.IsFiller() || !inHoles(holes, u.PhysicalOffset) {
-			continue
-		}
-		p.steps = append(p.steps, Step{
-			Op: Patch, File: u.File, Offset: u.Offset, Length: consumequeue.UnitSize, content: filler,
-			Why: fmt.Sprintf("unit %d of %s/%d, its record at %d is skipped", u.Index, u.Topic, u.QueueID, u.PhysicalOffset),
-		})
-	}
-	return ctx.Err()
 }

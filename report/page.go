@@ -8,12 +8,14 @@ import (
 	"html/template"
 	"io"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
 )
 
@@ -29,7 +31,7 @@ var (
 func pages() (*template.Template, error) {
 	return template.New("").Funcs(template.FuncMap{
 		"time": clock, "bytes": bytesText, "percent": percent, "ratio": ratio,
-		"todo":        func(f inspect.Finding) string { _, todo := f.Advice(); return todo },
+		"todo":        todo,
 		"recordlink":  func(off int64) string { return "/record?offset=" + strconv.FormatInt(off, 10) },
 		"recordslink": func(off int64) string { return "/records?from=" + strconv.FormatInt(off, 10) },
 		"hexlink":     hexLink,
@@ -37,6 +39,17 @@ func pages() (*template.Template, error) {
 			return "/queue?" + url.Values{"topic": {topic}, "id": {strconv.Itoa(int(id))}, "from": {strconv.FormatInt(from, 10)}}.Encode()
 		},
 	}).Parse(pageText)
+}
+
+// todo returns the advice for a finding, with the paths of the store in its commands.
+func todo(f inspect.Finding, dir string) string {
+	_, text := f.Advice()
+	sibling := path.Clean(dir)
+	if base := path.Base(sibling); base == "." || base == ".." {
+		sibling = path.Join(sibling, "..", "store")
+	}
+	place := advice.Quote(f.File) + " " + strconv.FormatInt(f.Offset, 10)
+	return strings.NewReplacer("DIR", advice.Quote(dir), "NEW", advice.Quote(sibling+".new"), "FILE OFFSET", place).Replace(text)
 }
 
 func hexLink(file string, offset int64) string {

@@ -62,6 +62,7 @@ func TestPageNamesFindings(t *testing.T) {
 	require.Contains(t, text, "Not healthy: 1 errors, 0 warnings.")
 	require.Contains(t, text, "commitlog/00000000000000524288")
 	require.Contains(t, text, "wrong CRC")
+	require.Contains(t, text, "storectl repair &#39;the store&#39; skip")
 }
 
 func TestErrorsComeFirstEvenAfterManyWarnings(t *testing.T) {

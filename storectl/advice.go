@@ -115,6 +115,8 @@ func adviceFor(f inspect.Finding, verb *cobra.Command) string {
 			todo = "a store with batch queues is not recovered here: restore it from a replica, or keep a copy and let its broker recover it"
 		case strings.Contains(todo, skip) && lacksSegmentSize(verb.Context(), dir, logDirs):
 			todo = strings.Replace(todo, skip, `--on-damage skip --segment-size 1073741824" (RocketMQ's default; use the broker's size)`, 1)
+		case strings.Contains(todo, `"storectl repair DIR skip"`) && recoverCuts(verb.Context(), dir, logDirs, f):
+			todo = `stop the broker and run "storectl recover DIR", which cuts the damaged end of the log`
 		}
 	}
 	return strings.Replace(withPaths(todo, verb), " FILE OFFSET", fmt.Sprintf(" %s %d", shellPath(f.File), f.Offset), 1)
@@ -145,6 +147,15 @@ func lacksSegmentSize(ctx context.Context, dir string, logDirs []string) bool {
 		return id.CommitLog.Bytes < commitlog.MinSegmentSize
 	}
 	return d.Refused != nil && d.Refused.Kind == recovery.KindMissing
+}
+
+// recoverCuts reports whether a finding is about damage at the end of the log that recover cuts by itself.
+func recoverCuts(ctx context.Context, dir string, logDirs []string, f inspect.Finding) bool {
+	if !strings.HasPrefix(f.File, recovery.CommitLogDir+"/") || f.To <= f.From {
+		return false
+	}
+	d, _, err := rocketstore.Plan(ctx, dir, &rocketstore.Options{LogDirs: logDirs})
+	return err == nil && d.Refused == nil && !d.Trusted && d.LogEnd <= f.From
 }
 
 // afterRepair returns what to do after a repair. It recommends recover only if recover would accept the store.

@@ -288,3 +288,13 @@ func TestAdviceWorksFromTopToBottom(t *testing.T) {
 		require.Empty(t, adviceOfCheck(t, dir))
 	}
 }
+
+func TestATornEndNeedsOnlyRecover(t *testing.T) {
+	dir := golden.Unpack(t, "rocketmq-4.9.7/abort-torn")
+	commands := commandsIn(t, adviceOfCheck(t, dir)[0].Todo)
+	require.Len(t, commands, 1)
+	require.Equal(t, "recover", commands[0][0])
+	mustWork(t, commands[0]...)
+	status, out, _ := call(t, "check", dir)
+	require.Equal(t, statusFine, status, out)
+}
