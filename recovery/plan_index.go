@@ -47,7 +47,7 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 			}
 			from = min(from, f.Header.BeginOffset)
 		}
-		if p.markedEmpty(files[keep]) {
+		if p.markedEmpty(files, keep) {
 			from = max(from, p.indexedUpTo(start))
 		}
 		return max(from, p.d.LogStart), "start of the index files that are rebuilt"
@@ -68,9 +68,17 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 	return -1, ""
 }
 
-// markedEmpty reports whether the note says that f was the last index file and had no entries yet.
-func (p *planner) markedEmpty(f index.FileInfo) bool {
-	return p.Unclean && p.Hint != nil && p.Hint.Index != nil && p.Hint.Index.File == f.Name && p.Hint.Index.Header.Keys() == 0
+// markedEmpty reports whether the note says that the i-th index file was the last one and had no entries yet. Its header
+// then held the end of the previous file, which must not be missing.
+func (p *planner) markedEmpty(files []index.FileInfo, i int) bool {
+	if !p.Unclean || p.Hint == nil || p.Hint.Index == nil || p.Hint.Index.File != files[i].Name {
+		return false
+	}
+	h := p.Hint.Index.Header
+	if i > 0 {
+		return h.Keys() == 0 && h.EndOffset == files[i-1].Header.EndOffset
+	}
+	return h.Keys() == 0 && (h.EndTimestamp == 0 || h.EndOffset < p.d.LogStart)
 }
 
 // indexedUpTo returns an offset, at most start, before which the index had all keys when the note marked it.

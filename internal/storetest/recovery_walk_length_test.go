@@ -101,31 +101,62 @@ func TestAPreparedSegmentDoesNotHideTheEndOfTheLog(t *testing.T) {
 	require.Equal(t, end, open(t, dir, shortWalk()).Report().LogEnd)
 }
 
+// shortWalkWithIndex is shortWalk with an index, and a clock that soon leaves the checkpoint's margin behind.
+func shortWalkWithIndex() *rocketstore.Options {
+	var now atomic.Int64
+	o := shortWalk()
+	o.NoIndex, o.IndexEntries, o.HoldDelayed, o.Now = false, 10, true, func() int64 { return now.Add(1000) }
+	return o
+}
+
+// checkpointWithoutKeys fills many segments with messages without keys, writes a checkpoint and returns the end of the log.
+func checkpointWithoutKeys(t *testing.T, s *rocketstore.Store) int64 {
+	t.Helper()
+	for range 500 {
+		_, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("no key")})
+		require.NoError(t, err)
+	}
+	_, end := s.Bounds()
+	require.NoError(t, s.WaitDispatched(t.Context(), end))
+	require.NoError(t, s.Checkpoint(t.Context()))
+	return end
+}
+
+// countKeyed returns how many messages of putRun the index finds in the topic T.
+func countKeyed(t *testing.T, s *rocketstore.Store) (n int) {
+	t.Helper()
+	for _, err := range s.Query(t.Context(), rocketstore.QueryRequest{Topic: "T", Key: "key"}) {
+		require.NoError(t, err)
+		n++
+	}
+	return n
+}
+
 func TestAKillDoesNotCauseASearchOfTheWholeLogForKeys(t *testing.T) {
-	for early := range 2 { // messages with a key before the checkpoint
-		dir, o := golden.TempDir(t), shortWalk()
-		var now atomic.Int64
-		o.NoIndex, o.HoldDelayed, o.Now = false, true, func() int64 { return now.Add(1000) }
+	for _, early := range []int{0, 1, 9} { // messages with a key before the checkpoint; 9 fill an index file
+		dir, o := golden.TempDir(t), shortWalkWithIndex()
 		s := open(t, dir, o)
 		putRun(t, s, "T", early)
-		for range 500 {
-			_, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("no key")})
-			require.NoError(t, err)
-		}
-		_, end := s.Bounds()
-		require.NoError(t, s.WaitDispatched(t.Context(), end))
-		require.NoError(t, s.Checkpoint(t.Context()))
+		end := checkpointWithoutKeys(t, s)
 		putRun(t, s, "T", 1)
 		require.NoError(t, s.Abandon())
 
 		s = open(t, dir, o)
 		require.Greater(t, s.Report().Start, end-2*4096, s.Report().Reason)
-		found := 0
-		for _, err := range s.Query(t.Context(), rocketstore.QueryRequest{Topic: "T", Key: "key"}) {
-			require.NoError(t, err)
-			found++
-		}
-		require.Equal(t, early+1, found)
+		require.Equal(t, early+1, countKeyed(t, s))
+	}
+}
+
+func TestAnEmptyIndexFileDoesNotVouchForAMissingOneBeforeIt(t *testing.T) {
+	for full := 1; full <= 2; full++ {
+		dir, o := golden.TempDir(t), shortWalkWithIndex()
+		s := open(t, dir, o)
+		keys := full * int(o.IndexEntries-1)
+		putRun(t, s, "T", keys)
+		checkpointWithoutKeys(t, s)
+		require.NoError(t, s.Abandon())
+		remove(t, indexFiles(t, dir)[full-1])
+		require.Equal(t, keys, countKeyed(t, open(t, dir, o)))
 	}
 }
 
