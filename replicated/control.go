@@ -33,8 +33,11 @@ func Remove(ctx context.Context, via []string, addr string) error {
 // Transfer makes the member at addr the leader. With an empty addr, the leader picks its successor.
 func Transfer(ctx context.Context, via []string, addr string) error {
 	req := request{Verb: verbTransfer, Addr: addr}
-	if err := callLeader(ctx, via, req); err != nil || addr == "" {
+	if err := callLeader(ctx, via, req); err != nil {
 		return err
+	}
+	if addr == "" {
+		req.Verb = verbVerify
 	}
 	return callLeader(ctx, via, req) // waits for the new leader, which has nothing to do
 }

@@ -4,71 +4,141 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
-// copyLog copies the log from other members until the store reaches the end of a snapshot. Any member will do, because
-// stores hold only agreed bytes.
+// maxRepairs is how often one segment is copied again. It allows for each member of a large group.
+const maxRepairs = 5
+
+// logCopy brings a store up to a snapshot. Any member can be the source, because stores hold only agreed bytes.
+type logCopy struct {
+	*Member
+	target  *state
+	ownEnd  int64 // end of the bytes that were not copied
+	checked int64 // the checksums are right before this offset, or are trusted
+	wrong   int64 // the segment to copy again, or -1
+	repairs map[int64]int
+	turn    int // selects the source
+}
+
+// copyLog checks the newest part of the store's log against a snapshot, and copies what is missing or wrong.
 func (m *Member) copyLog(s *state) error {
-	for !m.hasLog(s.End) {
-		m.mu.Lock()
-		m.copying = s.Index
-		m.mu.Unlock()
-		m.setWaiting(fmt.Sprintf("a copy of the log up to offset %d", s.End))
-		for addr, source := range m.survey(m.ctx, slices.Concat(s.Peers, m.opts.Peers)) {
-			if source.Group != m.identity.Group || source.Role == Copying || source.LogEnd < s.End {
-				continue
-			}
-			err := m.copyFrom(addr, source.ID, s.End)
-			if m.hasLog(s.End) {
-				return nil
-			}
-			if err := m.handleCopyError(addr, err); err != nil {
-				return err
-			}
+	c := &logCopy{Member: m, target: s, wrong: -1, repairs: map[int64]int{}}
+	_, c.ownEnd = m.Store().Bounds()
+	c.checked = max(0, min(c.ownEnd, s.End)-1)
+	if m.state.Index > 0 {
+		c.checked = min(c.checked, m.state.End)
+	}
+	for {
+		if err := c.check(); err != nil || c.complete() {
+			return err
 		}
-		if !sleep(m.ctx, m.pollEvery()) {
-			return context.Cause(m.ctx)
+		source, err := c.awaitSource() // before the cut: a damaged log is better than none
+		if err == nil && c.wrong >= 0 {
+			err = c.cutWrong()
 		}
+		if err == nil {
+			err = c.handleBreak(source.Addr, c.follow(&source))
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (c *logCopy) complete() bool { return c.wrong < 0 && c.checked >= c.target.End }
+
+// check compares the checksums of the segments that have become complete.
+func (c *logCopy) check() (err error) {
+	_, end := c.Store().Bounds()
+	upTo := c.target.End
+	if end < upTo {
+		upTo = c.segmentOf(end)
+	}
+	if c.wrong >= 0 || upTo <= c.checked {
+		return nil
+	}
+	if c.wrong, err = c.target.Sums.firstWrong(c.Store(), c.checked, upTo); c.wrong < 0 {
+		c.checked = upTo
+	}
+	return err
+}
+
+func (c *logCopy) segmentOf(offset int64) int64 { return offset - offset%c.identity.Layout.SegmentSize }
+
+// awaitSource returns a member that has the log. The members take turns.
+func (c *logCopy) awaitSource() (Status, error) {
+	c.mu.Lock()
+	c.copying = c.target.Index
+	c.mu.Unlock()
+	c.setWaiting(fmt.Sprintf("a copy of the log up to offset %d", c.target.End))
+	for {
+		sources := c.survey(c.ctx, slices.Concat(c.target.Peers, c.opts.Peers))
+		maps.DeleteFunc(sources, func(_ string, s Status) bool {
+			return s.Group != c.identity.Group || !s.Role.takesEntries() || s.LogEnd < c.target.End
+		})
+		if len(sources) > 0 {
+			c.turn++
+			return sources[slices.Sorted(maps.Keys(sources))[c.turn%len(sources)]], nil
+		}
+		if !sleep(c.ctx, c.pollEvery()) {
+			return Status{}, context.Cause(c.ctx)
+		}
+	}
+}
+
+// cutWrong ends the log before the wrong segment.
+func (c *logCopy) cutWrong() error {
+	at := c.wrong
+	if err := c.cutDamage(at, c.ownEnd); err != nil {
+		return err
+	}
+	c.ownEnd, c.checked, c.wrong = min(c.ownEnd, at), min(c.checked, at), -1
+	if c.repairs[at]++; c.repairs[at] > maxRepairs {
+		return fmt.Errorf("%w: no member has a sound copy of commitlog/%s; start a member that has one, or wait until it has expired",
+			ErrDiverged, mappedfile.SegmentName(at))
 	}
 	return nil
 }
 
-func (m *Member) hasLog(upTo int64) bool {
-	_, end := m.Store().Bounds()
-	return end >= upTo
-}
-
-// copyFrom follows one member until the log reaches a physical offset. It always returns an error.
-func (m *Member) copyFrom(addr, id string, upTo int64) error {
-	ctx, cancel := context.WithCancel(m.ctx)
+// follow copies from one member until the log is complete or a checksum is wrong. It always returns an error.
+func (c *logCopy) follow(source *Status) error {
+	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	conn, _, err := connect(ctx, addr, request{Verb: verbLog, ID: id})
+	conn, _, err := connect(ctx, source.Addr, request{Verb: verbLog, ID: source.ID})
 	if err != nil {
 		return err
 	}
-	return replica.Follow(ctx, m.Store(), conn, &replica.FollowOptions{Synced: func(int64) {
-		if m.hasLog(upTo) {
+	return replica.Follow(ctx, c.Store(), conn, &replica.FollowOptions{Synced: func(int64) {
+		if c.check() != nil || c.wrong >= 0 || c.complete() {
 			cancel()
 		}
 	}})
 }
 
-// handleCopyError prepares the next attempt, or returns an error if none can succeed.
-func (m *Member) handleCopyError(addr string, err error) error {
+// handleBreak prepares the next attempt, or returns an error if none can succeed.
+func (c *logCopy) handleBreak(addr string, err error) error {
 	_, differs := errors.AsType[*replica.DivergedError](err)
-	switch {
-	case differs:
-		return diverged("it does not match the log of %s", addr)
-	case errors.Is(err, rocketstore.ErrDiskFull), m.ctx.Err() != nil:
+	switch _, end := c.Store().Bounds(); {
+	case errors.Is(err, rocketstore.ErrDiskFull), c.ctx.Err() != nil:
 		return err
+	case c.complete():
+	case c.wrong >= 0:
+		c.opts.Logger.Warn("a segment has a wrong checksum after a copy", "peer", addr, "segment", c.wrong)
+	case differs:
+		c.wrong = c.segmentOf(end - 1)
 	case errors.Is(err, replica.ErrBehind):
-		m.opts.Logger.Warn("the group has deleted all messages that this member has; starting with an empty log")
-		return m.emptyStore()
+		c.opts.Logger.Warn("the group has deleted all messages that this member has; starting with an empty log")
+		c.ownEnd = 0
+		return c.cutStore(0)
+	default:
+		c.opts.Logger.Warn("log not copied; will retry", "peer", addr, "err", err)
+		sleep(c.ctx, c.pollEvery())
 	}
-	m.opts.Logger.Warn("log not copied; will retry", "peer", addr, "err", err)
 	return nil
 }

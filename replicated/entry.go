@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
 	"github.com/rocketstore/rocketstore"
 )
@@ -42,8 +41,6 @@ type edit struct {
 	Start   int64                          `json:"start,omitempty"` // retention deletes the log before it
 	Peers   []string                       `json:"peers,omitempty"`
 }
-
-func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
 func (e *entry) encode() []byte {
 	var text []byte

@@ -167,10 +167,8 @@ func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*s
 			return nil, err
 		}
 	}
-	const tailSize = 64 << 10
-	s.Tail, s.Time = max(s.Start, s.End-tailSize), lastStoreTime(m.ctx, store)
-	tail, err := readLog(store, s.Tail, s.End)
-	s.TailSum = checksum(tail)
+	sums, err := sumsOf(store)
+	s.Sums, s.Time = sums, lastStoreTime(m.ctx, store)
 	return s, err
 }
 

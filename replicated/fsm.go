@@ -41,10 +41,10 @@ func (f fsm) apply(l *raft.Log) error {
 	if e.place != f.state.End || e.term != l.Term {
 		return errMisplaced
 	}
-	machine := f.machine.Load()
-	if err := writeLog(f.ctx, machine.Store(), e.place, e.log); err != nil {
+	if err := f.writeLog(e.place, e.log); err != nil {
 		return err
 	}
+	machine := f.machine.Load()
 	f.appliedBytes.Add(int64(len(l.Data)))
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -53,7 +53,7 @@ func (f fsm) apply(l *raft.Log) error {
 		f.state.edit(e.edit)
 		f.editStore(machine, e.edit)
 	}
-	return f.state.advance(e.log)
+	return f.state.advance(e.log, machine.Store().Layout().SegmentSize)
 }
 
 // editStore passes an edit on to the store. Tables and deletions follow in the background. The caller holds mu.
@@ -73,19 +73,31 @@ func (f fsm) editStore(machine *rocketstore.StateMachine, e *edit) {
 }
 
 // writeLog makes the log hold b at a physical offset. It compares the bytes that the store already has.
-func writeLog(ctx context.Context, s *rocketstore.Store, at int64, b []byte) error {
-	_, end := s.Bounds()
+// Those were not synced, so a power cut may have damaged them where recovery cannot tell.
+func (f fsm) writeLog(at int64, b []byte) error {
+	_, end := f.Store().Bounds()
 	have := min(max(end-at, 0), int64(len(b)))
-	own, err := readLog(s, at, at+have)
-	switch {
-	case err != nil:
+	own, err := readLog(f.Store(), at, at+have)
+	if err != nil {
 		return err
-	case !bytes.HasSuffix(b[:have], own):
-		return diverged("other bytes between offsets %d and %d", at, at+have)
-	case have == int64(len(b)):
+	}
+	if !bytes.HasSuffix(b[:have], own) {
+		deleted := have - int64(len(own))
+		if isForeign(own, b[deleted:]) {
+			return diverged("another message between offsets %d and %d", at, at+have)
+		}
+		if err := f.cutDamage(at+deleted, end); err != nil {
+			return err
+		}
+		if err := f.install(f.state); err != nil {
+			return err
+		}
+		have = deleted
+	}
+	if have == int64(len(b)) {
 		return nil
 	}
-	return s.AppendRaw(ctx, at+have, b[have:])
+	return f.Store().AppendRaw(f.ctx, at+have, b[have:])
 }
 
 // readLog returns the log's bytes between two physical offsets, without the front part that retention has deleted.
@@ -140,13 +152,6 @@ func (f fsm) Restore(r io.ReadCloser) error {
 
 // install makes a snapshot the member's state.
 func (f fsm) install(s *state) error {
-	tail, err := readLog(f.Store(), s.Tail, s.End)
-	if err != nil {
-		return err
-	}
-	if int64(len(tail)) == s.End-s.Tail && checksum(tail) != s.TailSum {
-		return diverged("wrong checksum between offsets %d and %d", s.Tail, s.End)
-	}
 	if err := f.machine.Load().Restore(f.ctx, s.forStore()); err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func (g *group) kill(which ...int) {
 func (g *group) await(what string, done func() bool) {
 	g.Helper()
 	for began := time.Now(); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
+		if time.Since(began) > 3*time.Minute {
 			for _, m := range g.members {
 				if m != nil {
 					g.Logf("%+v: %v", m.Status(), m.Err())

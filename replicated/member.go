@@ -76,7 +76,7 @@ func newMember(ctx context.Context, opts Options) *Member {
 }
 
 // Store returns the member's store, or nil before it is open. On a follower, changes fail with [ErrNotLeader] and reads
-// may lag. A member that was away for longer than the retention closes its store and opens a new one.
+// may lag. A follower whose log is damaged, or wholly expired, closes its store and opens a new one.
 func (m *Member) Store() *rocketstore.Store {
 	if machine := m.machine.Load(); machine != nil {
 		return machine.Store()

@@ -89,7 +89,7 @@ func (t *Term) voters() []raft.Server {
 // working reports whether a member answered last time and takes entries.
 func (t *Term) working(s raft.Server) bool {
 	report := t.lastReports()[hostPort(s.Address)]
-	return report.ID == string(s.ID) && report.Role != Starting && report.Role != Copying
+	return report.ID == string(s.ID) && report.Role.takesEntries()
 }
 
 // changeMembers serves [Add], [Remove] and [Transfer].

@@ -99,7 +99,7 @@ func FuzzEntry(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x08\xcb\xd4\x31\x94"), int64(7))
 	f.Fuzz(func(t *testing.T, b []byte, n int64) {
 		_, _ = decodeEntry(b)
-		_ = newState().advance(b)
+		_ = newState().advance(b, testSegment)
 		want := entry{uint64(n), n, append([]byte{}, b...), &edit{Start: n}}
 		got, err := decodeEntry(want.encode())
 		require.NoError(t, err)

@@ -70,6 +70,9 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 
 // openSurvivor opens a member's store without its network.
 func openSurvivor(ctx context.Context, dir string, o *RecoverOptions) (*Member, error) {
+	if _, err := os.Stat(dir); err != nil {
+		return nil, err
+	}
 	if !IsMember(dir) {
 		return nil, fmt.Errorf("%s is not the directory of a member: it has no %s", dir, rocketstore.MemberFile)
 	}
@@ -109,7 +112,7 @@ func (m *Member) salvage() (Recovered, error) {
 		m.state.Tables = nil // the files may be newer
 	}
 	_, out.LogEnd = m.Store().Bounds()
-	out.AddedBytes, out.LastStoreTime = out.LogEnd-before, lastStoreTime(m.ctx, m.Store())
+	out.AddedBytes, out.LastStoreTime = max(0, out.LogEnd-before), lastStoreTime(m.ctx, m.Store())
 	return out, nil
 }
 
@@ -133,6 +136,9 @@ func (m *Member) replayAll(out *Recovered) (err error) {
 	if _, end := m.Store().Bounds(); end < s.End {
 		m.state, out.MissingBytes = s, s.End-end
 		return errors.Join(fmt.Errorf("the log ends at offset %d, but the group had reached %d", end, s.End), m.writeTables())
+	}
+	if wrong, _ := s.Sums.firstWrong(m.Store(), max(0, s.End-1), s.End); wrong >= 0 {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("commitlog/%s has a wrong checksum: run `storectl check`.", mappedfile.SegmentName(wrong)))
 	}
 	if err := (fsm{m}).install(s); err != nil {
 		return err

@@ -109,6 +109,75 @@ func TestMemberReturnsAfterItsMessagesHaveExpired(t *testing.T) {
 	g.requireEqual(0, 1, 2)
 }
 
+// garbleHeader changes the flag of a segment's first record, which no CRC of the record covers.
+func (g *group) garbleHeader(i int, segment int64) {
+	rewrite(g.T, segmentFile(g.opts[i].Dir, segment), func(b []byte) []byte { b[16]++; return b })
+}
+
+func TestDamageThatRecoveryMissesIsRepaired(t *testing.T) {
+	for name, harm := range map[string]func(g *group){
+		"after the snapshot": func(g *group) {
+			g.kill(2)
+			g.garbleHeader(2, g.members[2].current().End/testSegment)
+		},
+		"before the snapshot": func(g *group) {
+			g.cutRaftLog()
+			g.kill(2)
+			g.garbleHeader(2, g.members[2].current().End/testSegment)
+		},
+		"before a copy": func(g *group) {
+			g.kill(2)
+			g.writeAlone(2)
+			g.put("T", 70)
+			g.cutRaftLog()
+			g.kill(0, 1) // the leader still holds entries for the absent member
+			g.start(0, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := startGroup(t)
+			g.put("T", 70)
+			g.requireEqual(2)
+			harm(g)
+			g.start(2)
+			g.put("T", 1)
+			g.requireEqual(0, 1, 2)
+			kept, _ := filepath.Glob(filepath.Join(g.opts[2].Dir, "lost+found", "commitlog", "*"))
+			require.NotEmpty(t, kept)
+		})
+	}
+}
+
+func TestDamageIsNotCopiedToANewMember(t *testing.T) {
+	g := startGroup(t)
+	g.put("T", 130)
+	g.cutRaftLog()
+	g.kill(0, 1, 2)
+	g.garbleHeader(0, 0)
+	g.garbleHeader(1, 0)
+	require.NoError(t, os.RemoveAll(g.opts[2].Dir))
+	g.start(0, 1, 2)
+	require.ErrorContains(t, g.failure(2), "no member has a sound copy")
+	g.kill(1)
+	rewrite(t, segmentFile(g.opts[1].Dir, 0), func(b []byte) []byte { b[16]--; return b })
+	g.start(1, 2)
+	g.awaitVoters(2)
+	got, err := readLog(g.members[2].Store(), 16, 17)
+	require.NoError(t, err)
+	require.Equal(t, []byte{0}, got)
+}
+
+func TestStateTableMemberRepairsATornLog(t *testing.T) {
+	g := startGroup(t, func(_ int, o *Options) { o.Store.Dialect = "3.1" })
+	g.store(with(t, "T", "UNIQ_KEY", "from a modern client"))
+	g.put("T", 130)
+	g.requireEqual(2)
+	g.kill(2)
+	require.NoError(t, os.Truncate(segmentFile(g.opts[2].Dir, 1), 5000))
+	g.start(2)
+	g.requireEqual(2)
+}
+
 // writeAlone appends to a member's store as a program does that knows no groups.
 func (g *group) writeAlone(i int) {
 	file := filepath.Join(g.opts[i].Dir, rocketstore.MemberFile)
@@ -120,8 +189,7 @@ func (g *group) writeAlone(i int) {
 
 func TestMemberWithOtherBytesStops(t *testing.T) {
 	for name, next := range map[string]func(g *group){
-		"at an entry":   func(g *group) { g.put("T", 1); g.start(2) },
-		"at a snapshot": func(g *group) { g.put("T", 1); g.cutRaftLog(); g.start(2) },
+		"at an entry": func(g *group) { g.put("T", 1); g.start(2) },
 		"as the leader": func(g *group) {
 			g.start(2)
 			g.await("its election", func() bool {

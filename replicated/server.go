@@ -79,6 +79,11 @@ func (m *Member) handle(req request) (Status, error) {
 			return Status{}, errors.New("the member is still starting, or has been replaced")
 		}
 		return Status{}, nil
+	case verbVerify:
+		if t := m.term.Load(); t != nil {
+			return Status{}, t.Verify()
+		}
+		return Status{}, ErrNotLeader
 	case verbAdd, verbRemove, verbTransfer:
 		if t := m.term.Load(); t != nil {
 			return Status{}, t.changeMembers(req)

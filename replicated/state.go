@@ -21,10 +21,8 @@ type state struct {
 	Start  int64  `json:"start"` // bounds of the log
 	End    int64  `json:"end"`
 	Time   int64  `json:"time"` // store time of the last record
-	// TailSum is the checksum of the log from Tail to End. It ties a snapshot to the bytes in the store.
-	Tail    int64  `json:"tail"`
-	TailSum uint32 `json:"tailSum"`
 
+	Sums    segmentSums                       `json:"sums"`
 	Peers   []string                          `json:"peers"`   // addresses that may be members
 	Next    queueOffsets                      `json:"next"`    // by topic
 	Offsets queueOffsets                      `json:"offsets"` // by topic@group
@@ -33,7 +31,10 @@ type state struct {
 }
 
 func newState() *state {
-	return &state{Format: format, Next: queueOffsets{}, Offsets: queueOffsets{}, Delays: map[int]rocketstore.DelayProgress{}, Tables: map[string][]byte{}}
+	return &state{
+		Format: format, Sums: segmentSums{}, Next: queueOffsets{}, Offsets: queueOffsets{},
+		Delays: map[int]rocketstore.DelayProgress{}, Tables: map[string][]byte{},
+	}
 }
 
 func readState(r io.Reader) (*state, error) {
@@ -51,14 +52,13 @@ func readState(r io.Reader) (*state, error) {
 func (s *state) clone() *state {
 	c := *s
 	c.Next, c.Offsets, c.Delays, c.Tables = s.Next.clone(), s.Offsets.clone(), maps.Clone(s.Delays), maps.Clone(s.Tables)
+	c.Sums = maps.Clone(s.Sums)
 	return &c
 }
 
 // advance moves the state past the log bytes of an entry.
-func (s *state) advance(b []byte) error {
-	if len(b) > 0 {
-		s.Tail, s.TailSum = s.End, checksum(b)
-	}
+func (s *state) advance(b []byte, segmentSize int64) error {
+	s.Sums.extend(s.End, b, segmentSize)
 	for len(b) > 0 {
 		size := blankSize(b)
 		if size == 0 {
@@ -96,7 +96,10 @@ func (s *state) edit(e *edit) {
 		}
 	}
 	maps.Copy(s.Tables, e.Tables)
-	s.Start = max(s.Start, e.Start)
+	if e.Start > s.Start {
+		s.Start = e.Start
+		maps.DeleteFunc(s.Sums, func(segment int64, _ uint32) bool { return segment < s.Start })
+	}
 	if e.Peers != nil {
 		s.Peers = e.Peers
 	}

@@ -22,6 +22,8 @@ const (
 	Stopped   Role = "stopped"
 )
 
+func (r Role) takesEntries() bool { return r == Follower || r == Candidate || r == Leader }
+
 // Status is one member's view of itself and its group.
 type Status struct {
 	Name      string `json:"name"`

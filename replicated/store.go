@@ -7,11 +7,15 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/redolog"
+	"github.com/rocketstore/rocketstore/txstate"
 )
 
 // openStore opens the store. It cuts a damaged log, because the group has the rest. The queues are then built again, since
@@ -52,18 +56,43 @@ func checkNoGaps(s *rocketstore.Store, advice string) error {
 // removeDerived removes the files that follow from the log and the group's state.
 func (m *Member) removeDerived() error {
 	var errs []error
-	for _, name := range []string{recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, "transaction", config.IdleQueuesFile} {
+	for _, name := range []string{recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, config.IdleQueuesFile} {
 		errs = append(errs, os.RemoveAll(filepath.Join(m.opts.Dir, name)))
 	}
 	return errors.Join(errs...)
 }
 
-// emptyStore replaces the store by one without messages.
-func (m *Member) emptyStore() error {
+// cutDamage is cutStore that first keeps the bytes up to the physical offset end in lost+found.
+func (m *Member) cutDamage(at, end int64) error {
+	m.opts.Logger.Error("the log differs from the group's; cutting it, the rest comes from the group", "offset", at, "keptIn", recovery.LostAndFound)
+	dir, size := filepath.Join(m.opts.Dir, recovery.LostAndFound, recovery.CommitLogDir), m.Store().Layout().SegmentSize
+	for from := at; from < end; from += size - from%size {
+		err := m.Store().ReadRaw(from, int(min(size, end-from)), func(b []byte) error {
+			name := fmt.Sprintf("%s.%d.%d", mappedfile.SegmentName(from-from%size), from%size, checksum(b))
+			return errors.Join(os.MkdirAll(dir, dirPerm), safefile.WriteFile(filepath.Join(dir, name), b, filePerm))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return m.cutStore(at)
+}
+
+// cutStore replaces the store by one whose log ends at a record boundary. The queues are built again, because a damaged
+// record may have entered the wrong one.
+func (m *Member) cutStore(at int64) error {
+	size := m.Store().Layout().SegmentSize
 	if err := errors.Join(m.Store().Abandon(), m.removeDerived()); err != nil {
 		return err
 	}
-	if err := m.forSegments(mappedfile.FS.Remove); err != nil {
+	err := m.forSegments(func(fsys mappedfile.FS, name string) error {
+		start, _ := mappedfile.ParseSegmentName(path.Base(name))
+		if start >= at {
+			return fsys.Remove(name)
+		}
+		return zeroAfter(fsys, name, at-start, size)
+	})
+	if err != nil {
 		return err
 	}
 	return m.openStore()
@@ -86,25 +115,31 @@ func (m *Member) removeDamagedTables() error {
 
 // extendSegment gives a file that was cut short its full length, so that recovery can cut the log there.
 func (m *Member) extendSegment(fsys mappedfile.FS, name string) error {
+	size := m.identity.Layout.SegmentSize
+	return zeroAfter(fsys, name, size, size)
+}
+
+// zeroAfter keeps the first bytes of a file and fills it with zeros up to size.
+func zeroAfter(fsys mappedfile.FS, name string, keep, size int64) error {
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	size, err := f.Size()
-	if full := m.identity.Layout.SegmentSize; err == nil && size < full {
-		err = f.Truncate(full)
+	length, err := f.Size()
+	if keep = min(keep, length); err == nil && keep < size {
+		err = errors.Join(f.Truncate(keep), f.Truncate(size), f.Sync())
 	}
 	return errors.Join(err, f.Close())
 }
 
-// forSegments calls f for each file of the closed log, oldest first.
+// forSegments calls f for each file of the closed log, newest first.
 func (m *Member) forSegments(f func(fsys mappedfile.FS, name string) error) error {
 	return m.withFiles(func(fsys mappedfile.FS) error {
 		files, err := fsys.ReadDir(recovery.CommitLogDir)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
-		for _, file := range files {
+		for _, file := range slices.Backward(files) {
 			if _, ok := mappedfile.ParseSegmentName(file.Name()); ok && err == nil {
 				err = f(fsys, path.Join(recovery.CommitLogDir, file.Name()))
 			}

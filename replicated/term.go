@@ -150,14 +150,21 @@ func (t *Term) serve(ctx context.Context) error {
 	return nil
 }
 
-// awaitVoters holds a new group back until all members vote, so that its first messages are as safe as later ones. After
-// a while a majority is enough. A founder with messages serves at once, as it did before.
+// foundingWait is how long a founder waits for the other members, in election timeouts.
+const foundingWait = 8
+
+// awaitVoters holds a new group back until the other members vote, so that its first messages are as safe as later ones.
+// After foundingWait, a founder with messages serves alone, as it did before; an empty one needs a majority.
 func (t *Term) awaitVoters(ctx context.Context) bool {
 	m := t.member
 	defer m.setWaiting("")
 	for began := time.Now(); ; {
 		s, n := m.current(), len(t.voters())
-		if s.End > 0 || n >= len(s.Peers) || 2*n > len(s.Peers) && time.Since(began) > callTimeout {
+		switch late := time.Since(began) > foundingWait*m.opts.ElectionTimeout; {
+		case n >= len(s.Peers), n > 1 && s.End > 0, late && 2*n > len(s.Peers):
+			return true
+		case late && s.End > 0:
+			m.opts.Logger.Warn("serving as the only voter: messages are on one disk until another member has copied the log")
 			return true
 		}
 		m.setWaiting("the other members to join")

@@ -61,7 +61,7 @@ func (m *Member) updateFiles() {
 		if err == nil {
 			err = m.writeTables()
 		}
-		if err != nil && !errors.Is(err, rocketstore.ErrClosed) { // emptyStore closes the store
+		if err != nil && !errors.Is(err, rocketstore.ErrClosed) { // cutStore closes the store
 			m.fail(err)
 		}
 	}

@@ -17,6 +17,7 @@ const (
 	verbRaft     = "raft"
 	verbLog      = "log"
 	verbStatus   = "status"
+	verbVerify   = "verify" // succeeds only at the leader
 	verbAdd      = "add"
 	verbRemove   = "remove"
 	verbTransfer = "transfer"
