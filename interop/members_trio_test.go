@@ -53,10 +53,11 @@ func builtStorectl(t *testing.T) string {
 	return program
 }
 
-// smallMemberFiles returns settings with which files roll, transactions are checked and raft cuts its log within seconds.
+// smallMemberFiles returns settings with which files roll and transactions are checked within seconds.
 func smallMemberFiles() []string {
 	return []string{
 		"mappedFileSizeCommitLog=262144", "mappedFileSizeConsumeQueue=20000", "maxHashSlotNum=1000", "maxIndexNum=4000",
+		"tranStateTableMapedFileSize=24000", "tranRedoLogMapedFileSize=20000",
 		"transactionCheckInterval=1000", "transactionTimeOut=1000", "transactionCheckMax=1000",
 	}
 }
