@@ -99,6 +99,10 @@ func toolOperation(code int32) operation {
 		return (*Broker).setRequestMode
 	case remoting.GetAllRequestModes:
 		return (*Broker).allRequestModes
+	case remoting.GetTimerCheckpoint:
+		return (*Broker).timerCheckpoint
+	case remoting.GetTimerMetrics:
+		return (*Broker).timerMetrics
 	case remoting.GetBrokerHAStatus:
 		return (*Broker).replicationStatus
 	case remoting.UpdateGroupForbidden:

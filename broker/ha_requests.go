@@ -3,10 +3,13 @@ package broker
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
+	"fmt"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // maxInSyncGap is the lag in bytes below which a follower counts as in sync. Java: haMaxGapNotInSync.
@@ -41,6 +44,30 @@ func (b *Broker) replicationStatus(_ context.Context, _ *remoting.Conn, req *rem
 // allRequestModes serves 402, which 5.x slaves poll. The table is empty, because every group pulls.
 func (b *Broker) allRequestModes(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	return withBody(req, []byte(`{"messageRequestModeMap":{}}`))
+}
+
+// timerCheckpoint serves 60, which 5.x slaves poll. This broker runs no timer, so it reports where a Java broker left
+// the timer of this store, or zeros. A promoted slave continues there.
+func (b *Broker) timerCheckpoint(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	var fields struct {
+		ReadTime, LogPosition, QueueOffset, MasterQueueOffset int64
+		Version                                               [3]int64
+	}
+	err := withDir(b.opts.Store.FS, b.opts.Dir, func(fsys mappedfile.FS) (err error) {
+		fields.ReadTime, fields.QueueOffset, err = readTimerCheckpoint(fsys)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the timer's checkpoint: %w", err)
+	}
+	fields.MasterQueueOffset = fields.QueueOffset
+	body, _ := binary.Append(nil, binary.BigEndian, fields) // fixed-size fields cannot fail
+	return withBody(req, body)
+}
+
+// timerMetrics serves 61, which 5.x slaves poll. The table is empty, because this broker runs no timer.
+func (b *Broker) timerMetrics(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+	return withBody(req, []byte(`{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},"timingCount":{}}`))
 }
 
 // effectiveOptions returns the current options with the values that the store chose. A follower needs them for its copy.

@@ -116,6 +116,8 @@ func TestASlaveFindsTheRegisteredHAPortAndIsListed(t *testing.T) {
 	require.Contains(t, bodyOf(remoting.NewRequest(remoting.GetBrokerHAStatus)),
 		fmt.Sprintf(`{"addr":"%s","diff":0,"inSync":true,"slaveAckOffset":%d,`, slave.LocalAddr(), end))
 	require.JSONEq(t, `{"messageRequestModeMap":{}}`, bodyOf(remoting.NewRequest(remoting.GetAllRequestModes)))
+	require.Equal(t, string(make([]byte, 56)), bodyOf(remoting.NewRequest(remoting.GetTimerCheckpoint)))
+	require.Contains(t, bodyOf(remoting.NewRequest(remoting.GetTimerMetrics)), `"timingCount":{}`)
 	require.NoError(t, slave.Close())
 	require.Eventually(t, func() bool { return b.Stats().Followers == 0 }, time.Minute, time.Millisecond)
 }

@@ -27,6 +27,7 @@ import (
 const (
 	pairMaster, pairSlave = "127.0.0.1:10911", "127.0.0.1:20911"
 	pairSegment           = 256 << 10
+	pairIndexEntries      = "1000000"
 )
 
 // replicaPair is a master and its copy, each in a process that can be killed.
@@ -71,11 +72,11 @@ func pairWithRealSlave(t *testing.T, l wireLine) *replicaPair {
 	p.startMaster = func() *javaProcess {
 		return p.startStorectl("broker", "--store", p.masterDir, "--name", "broker-a", "-n", p.namesrv, "--dialect", l.version[:3],
 			"--set", "mappedFileSizeCommitLog="+strconv.Itoa(pairSegment), "--set", "mappedFileSizeConsumeQueue=60000",
-			"--set", "maxHashSlotNum=1000", "--set", "maxIndexNum=4000")
+			"--set", "maxHashSlotNum=1000", "--set", "maxIndexNum="+pairIndexEntries)
 	}
 	p.startFollower = func() *javaProcess {
 		return p.startReal(p.copyDir, "brokerId=1", "brokerRole=SLAVE", "listenPort=20911", "haListenPort=20912",
-			"haSendHeartbeatInterval=500", "timerWheelEnable=false")
+			"haSendHeartbeatInterval=500")
 	}
 	p.bootMaster()
 	return p
@@ -85,6 +86,8 @@ func (p *replicaPair) startReal(dir string, more ...string) *javaProcess {
 	settings := map[string]string{
 		"storePathRootDir": dir, "storePathCommitLog": filepath.Join(dir, "commitlog"),
 		"mappedFileSizeCommitLog": strconv.Itoa(pairSegment), "waitTimeMillsInSendQueue": "60000",
+		// After a kill, a real broker deletes its last index file. It indexes those records again only with this setting.
+		"messageIndexSafe": "true", "maxIndexNum": pairIndexEntries,
 	}
 	for _, pair := range more {
 		name, value, _ := strings.Cut(pair, "=")
@@ -149,7 +152,8 @@ func (p *replicaPair) must(code int32, fields string) *remoting.Command {
 }
 
 func (p *replicaPair) send(topic string, size int) error {
-	_, err := p.request(pairMaster, remoting.SendMessageV2, "a=PG b="+topic+" c=TBW102 d=4 e=0 f=0 g=1 h=0 i=", bytes.Repeat([]byte("x"), size))
+	fields := "a=PG b=" + topic + " c=TBW102 d=4 e=0 f=0 g=1 h=0 i=KEYS\x01k" + strconv.Itoa(size)
+	_, err := p.request(pairMaster, remoting.SendMessageV2, fields, bytes.Repeat([]byte("x"), size))
 	return err
 }
 
@@ -226,6 +230,7 @@ func TestFollowCopiesARealMaster(t *testing.T) {
 		end := p.logEnd(pairMaster)
 		require.True(t, p.copied(end))
 		require.NoDirExists(t, filepath.Join(p.copyDir, "consumequeue", "Deleted"))
+		p.storectl("check", p.copyDir)
 
 		p.stop(p.master, syscall.SIGKILL)
 		p.masterDir = p.copyDir
@@ -302,13 +307,13 @@ func TestCopiesSurviveKillsOfEitherSide(t *testing.T) {
 				p.fill("Orders", 1)
 				p.awaitCopy()
 				p.stop(p.follower, syscall.SIGTERM)
-				if name == "realMaster" { // the tables may lag by some seconds
+				if name == "realMaster" {
+					// A real broker adds a system topic when it first stops cleanly, and the copy's tables lag by some seconds.
+					p.stop(p.master, syscall.SIGTERM)
+					p.bootMaster()
 					p.storectl("follow", pairMaster, p.copyDir, "--until-caught-up")
 				}
 				p.stop(p.master, syscall.SIGTERM)
-				if name == "realSlave" { // a real slave adds topics and members of its own to these files
-					require.NoError(t, os.RemoveAll(filepath.Join(p.copyDir, "config")))
-				}
 				p.storectl("diff", p.masterDir, p.copyDir)
 			})
 		})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -30,12 +31,13 @@ type javaMaster struct {
 	store *rocketstore.Store
 	pipe  *remoting.Pipe
 
-	mu      sync.Mutex
-	bodies  map[int32]string // responses by request code
-	boot    int64
-	down    bool // the HA port is closed
-	stalled bool // the HA port sends only heartbeats
-	reports []int64
+	mu          sync.Mutex
+	bodies      map[int32]string // responses by request code
+	boot        int64
+	down        bool // the HA port is closed
+	stalled     bool // the HA port sends only heartbeats
+	knowsQueues bool // otherwise every queue counts as deleted
+	reports     []int64
 }
 
 const masterSettings = "listenPort=1\nhaListenPort=2\nmappedFileSizeCommitLog=16384\nmappedFileSizeConsumeQueue=400\n" +
@@ -71,7 +73,7 @@ func (m *javaMaster) answer(code int32, body string) {
 	time.Sleep(15 * time.Second)
 }
 
-func (m *javaMaster) handle(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
+func (m *javaMaster) handle(ctx context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	resp := req.Reply(remoting.Success)
@@ -84,8 +86,12 @@ func (m *javaMaster) handle(_ context.Context, _ *remoting.Conn, req *remoting.C
 		if resp.Body, _ = m.store.RawAt(req.Fields.Reader().Int64("offset")); resp.Body == nil {
 			resp.Code = remoting.SystemError
 		}
-	case remoting.GetMaxOffset: // asked only for deleted topics
-		resp.Fields.Set("offset", "0")
+	case remoting.GetMaxOffset:
+		var end int64
+		if m.knowsQueues {
+			end, _ = m.store.Cursor(req.Fields.Get("topic"), "none", req.Fields.Reader().Int32("queueId")).Lag(ctx)
+		}
+		resp.Fields.Set("offset", strconv.FormatInt(end, 10))
 	default:
 		resp.Body = []byte(m.bodies[req.Code])
 	}

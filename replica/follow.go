@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -54,6 +55,7 @@ type follower struct {
 	anyStart bool  // the first frame decides where the log begins
 	answered bool  // a frame has arrived
 	onSynced func(offset int64)
+	header   [headerSize]byte
 
 	matched atomic.Int64  // end of the bytes that were compared or stored, or -1; receive raises it
 	grown   chan struct{} // signals that matched has risen
@@ -77,39 +79,51 @@ func (f *follower) skipFirstByte() {
 	f.request, f.log.pending = 1, append(f.log.pending, 0)
 }
 
+// receive reads frames until an error occurs. It stores together all the frames that one read returns, because a Java
+// master sends at most 32 KiB in each.
 func (f *follower) receive(ctx context.Context) error {
-	in := bufio.NewReader(f.conn)
-	var b [headerSize]byte
-	for frame := 0; ; frame++ {
-		if _, err := io.ReadFull(in, b[:]); err != nil {
-			return err
-		}
-		f.answered = true
-		h, err := decodeHeader(&b)
-		if err != nil {
-			return err
-		}
-		if err := f.checkHeader(h, frame); err != nil {
-			return err
-		}
-		for left := int(h.size); left > 0; {
-			n, err := f.log.readFrom(in, left)
+	in := bufio.NewReaderSize(f.conn, readSize)
+	for frame, left := 0, 0; ; {
+		if left == 0 {
+			h, err := f.readHeader(in)
 			if err != nil {
+				return cmp.Or(f.log.flush(ctx), err)
+			}
+			if h.size == 0 || h.offset != f.log.received() { // checkHeader may name the last compared record
+				err = f.log.flush(ctx)
+			}
+			if err := cmp.Or(err, f.checkHeader(h, frame)); err != nil {
 				return err
 			}
+			frame, left = frame+1, int(h.size)
+		} else {
+			n, err := f.log.readFrom(in, left)
+			if err != nil {
+				return cmp.Or(f.log.flush(ctx), err)
+			}
 			left -= n
+		}
+		if in.Buffered() == 0 || left == 0 && in.Buffered() < headerSize { // the next read may block
 			if err := f.log.flush(ctx); err != nil {
 				return err
 			}
+			f.matched.Store(f.log.offset)
+			signal(f.grown)
 		}
-		f.matched.Store(f.log.offset)
-		signal(f.grown)
 	}
+}
+
+func (f *follower) readHeader(in *bufio.Reader) (header, error) {
+	if _, err := io.ReadFull(in, f.header[:]); err != nil {
+		return header{}, err
+	}
+	f.answered = true
+	return decodeHeader(&f.header)
 }
 
 // checkHeader returns an error unless the frame with this number continues the log.
 func (f *follower) checkHeader(h header, frame int) error {
-	want := f.log.offset + int64(len(f.log.pending))
+	want := f.log.received()
 	switch {
 	case h.offset == want:
 		if h.size == 0 && frame > 0 && want < f.log.ownEnd && f.log.masterEnd == math.MaxInt64 {

@@ -13,6 +13,8 @@ const (
 
 	// chunkSize limits the frames that Feed sends. A Java slave accepts less than 4 MiB.
 	chunkSize = 1 << 20
+	// readSize limits the bytes that a follower checks and stores at a time. They stay in the processor's cache.
+	readSize = 256 << 10
 
 	heartbeatEvery = 5 * time.Second  // Java: haSendHeartbeatInterval
 	silenceLimit   = 20 * time.Second // Java: haHousekeepingInterval

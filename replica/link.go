@@ -46,7 +46,7 @@ func (l *link) run(ctx context.Context) error {
 	l.tracker.setSynced(from)
 	l.tracker.setMaster(l.initial)
 	f := newFollower(l.store, conn, from, l.noteSynced)
-	f.log.masterEnd = l.initial.end
+	f.log.masterEnd, f.log.restarts = l.initial.end, &l.tables.restarts
 	if from == 0 && l.initial.end > f.log.segmentSize/2 { // otherwise the newest segment is the first one
 		f.skipFirstByte()
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
@@ -18,8 +19,9 @@ import (
 type logWriter struct {
 	store       *rocketstore.Store
 	segmentSize int64
-	ownEnd      int64 // end of the copy's log when the connection began
-	masterEnd   int64 // end of the master's log at that time, or MaxInt64 if unknown
+	ownEnd      int64     // end of the copy's log when the connection began
+	masterEnd   int64     // end of the master's log at that time, or MaxInt64 if unknown
+	restarts    *restarts // may be nil
 
 	pending  []byte // received, but not stored yet
 	offset   int64  // physical offset of pending
@@ -29,10 +31,15 @@ type logWriter struct {
 
 // readFrom adds up to limit bytes to pending. The buffer grows with the bytes that arrive, never with a claimed size.
 func (w *logWriter) readFrom(r io.Reader, limit int) (int, error) {
-	have, n := len(w.pending), min(limit, chunkSize)
-	w.pending = slices.Grow(w.pending, n)[:have+n]
-	return io.ReadFull(r, w.pending[have:])
+	have, limit := len(w.pending), min(limit, readSize)
+	w.pending = slices.Grow(w.pending, limit)
+	n, err := r.Read(w.pending[have : have+limit])
+	w.pending = w.pending[:have+n]
+	return n, err
 }
+
+// received returns the physical offset after the last byte that has arrived.
+func (w *logWriter) received() int64 { return w.offset + int64(len(w.pending)) }
 
 // flush consumes the whole records in pending.
 func (w *logWriter) flush(ctx context.Context) error {
@@ -52,17 +59,29 @@ func (w *logWriter) flush(ctx context.Context) error {
 			return err
 		}
 		if at >= w.ownEnd && startsQueue(&r) {
-			// If the queue exists, the master has deleted its topic and created it again.
 			if err := w.appendRange(ctx, stored, checked); err != nil {
 				return err
 			}
-			if err := w.store.DropQueue(ctx, string(r.Topic), r.QueueID, at); err != nil {
+			if err := w.restartQueue(ctx, queueKey{string(r.Topic), r.QueueID}, at); err != nil {
 				return err
 			}
 			stored = checked
 		}
 		checked += n
 	}
+}
+
+// restartQueue prepares for a queue's first message. If the queue exists, the master has deleted its topic and created
+// it again.
+func (w *logWriter) restartQueue(ctx context.Context, q queueKey, at int64) error {
+	old, err := w.store.Get(ctx, rocketstore.GetRequest{Topic: q.topic, QueueID: q.id, Offset: math.MaxInt64}) // only the bounds
+	if err != nil || old.Max == 0 {
+		return err
+	}
+	if w.restarts != nil {
+		w.restarts.add(q, at)
+	}
+	return w.store.DropQueue(ctx, q.topic, q.id, at)
 }
 
 // startsQueue reports whether r is the first message of a queue.

@@ -66,6 +66,7 @@ type tableWriter struct {
 	previous *tables // the last snapshot that was saved, or nil
 	// copiedUntil is the store time of the copy's last record when it was opened, by the master's clock.
 	copiedUntil int64
+	restarts    restarts
 }
 
 // save stores a snapshot. The copy's log must have reached t.state.end.
@@ -119,16 +120,19 @@ func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[queueKey]
 		}
 		ends[queueKey{q.Topic, q.QueueID}] = q.Max
 	}
+	recreated := w.restarts.confirm(ctx, w.master)
 	for q, end := range ends {
-		_, listed := t.topics.Table.Get(q.topic)
-		if listed || end == 0 || systopic.Is(q.topic) || strings.HasPrefix(q.topic, systopic.LightQueuePrefix) {
+		before := t.state.end
+		if _, listed := t.topics.Table.Get(q.topic); listed {
+			before = recreated[q.topic]
+		}
+		if before == 0 || end == 0 || systopic.Is(q.topic) || strings.HasPrefix(q.topic, systopic.LightQueuePrefix) {
 			continue
 		}
-		resp, err := w.master.call(ctx, remoting.GetMaxOffset, remoting.String("topic", q.topic), remoting.Int("queueId", int64(q.id)))
-		if err != nil || resp.Fields.Get("offset") != "0" {
+		if deleted, _ := w.master.lacksQueue(ctx, q); !deleted {
 			continue // the master may still have the queue
 		}
-		if err := w.store.DropQueue(ctx, q.topic, q.id, t.state.end); err != nil {
+		if err := w.store.DropQueue(ctx, q.topic, q.id, before); err != nil {
 			return nil, err
 		}
 		delete(ends, q)

@@ -35,6 +35,8 @@ const (
 	GetACLVersion             int32 = 52   // B
 	UpdateWhiteAddresses      int32 = 53   // B
 	GetACLConfig              int32 = 54   // B
+	GetTimerCheckpoint        int32 = 60   // B, 5.x
+	GetTimerMetrics           int32 = 61   // B, 5.x
 	PutKVConfig               int32 = 100  // N
 	GetKVConfig               int32 = 101  // N
 	DeleteKVConfig            int32 = 102  // N

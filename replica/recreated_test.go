@@ -1,0 +1,51 @@
+package replica_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+func TestACopyOfARecreatedTopicHasOnlyItsNewQueuesAndPassesCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startJavaMaster(t)
+		m.with(func() { m.knowsQueues = true })
+		putInto := func(ids ...int32) {
+			for _, id := range ids {
+				_, err := m.store.Put(t.Context(), &message.Message{Topic: "T", QueueID: id, Body: []byte("x")})
+				require.NoError(t, err)
+			}
+		}
+		putInto(0, 0, 0, 1, 1)
+		for id := range int32(2) {
+			require.NoError(t, m.store.DropQueue(t.Context(), "T", id, endOf(m.store)))
+		}
+		putInto(2, 0, 3)
+		c := m.copyTo(nil)
+		c.Dir = golden.TempDir(t)
+		require.NoError(t, c.Run(t.Context()))
+		findings := func() (kinds []inspect.Kind) {
+			d, err := inspect.Open(os.DirFS(c.Dir))
+			require.NoError(t, err)
+			for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+				require.NoError(t, err)
+				if !strings.HasPrefix(f.File, "config") {
+					kinds = append(kinds, f.Kind)
+				}
+			}
+			return kinds
+		}
+		require.Equal(t, []inspect.Kind{inspect.DeletedTopic}, findings())
+		require.NoDirExists(t, c.Dir+"/consumequeue/T/1")
+		require.DirExists(t, c.Dir+"/consumequeue/T/2")
+		require.NoError(t, os.RemoveAll(c.Dir+"/consumequeue/T/3"))
+		require.Contains(t, findings(), inspect.MissingQueue, "a queue of the new topic is lost")
+	})
+}
