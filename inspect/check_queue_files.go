@@ -114,7 +114,7 @@ func (c *checkQueues) extendBounds(q *queueCheck, index int64, units []consumequ
 		}
 		c.unitEnd, q.lastRecord = max(c.unitEnd, u.End()), u.PhysicalOffset
 		if q.filled < 0 {
-			q.filled = index + int64(i)
+			q.filled, q.firstUnit = index+int64(i), *u
 		}
 	}
 }

@@ -88,6 +88,9 @@ func (c *checkQueues) reportAbsent(indexed bool) {
 		}
 		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
 			a := c.absent[topic][id]
+			if c.precedesRecreation(topic, a) {
+				continue
+			}
 			c.out.report(Finding{
 				Kind: MissingQueue, Severity: severity, File: path.Join(queueDir, topic, strconv.Itoa(int(id))), From: a.from, To: a.to,
 				Text: fmt.Sprintf("the log has %s of %s/%d, but the queue has no files; the first is in %s at %d", countText(a.records, "record", "records"), topic, id, a.file, a.offset),
@@ -107,6 +110,7 @@ func (c *checkQueues) checkpointCoversQueues() bool {
 
 // finishQueue reports the unmatched records and units of one queue.
 func (c *checkQueues) finishQueue(ctx context.Context, q *queueCheck) error {
+	c.reportRecreated(q)
 	if a := q.before; a != nil {
 		c.out.report(c.atUnit(q, a.from, Finding{
 			Kind: MissingUnits, Severity: Error, From: a.from, To: a.to,

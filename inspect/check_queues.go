@@ -37,10 +37,11 @@ type queueCheck struct {
 	QueueFiles
 	units      unitFile
 	ext        unitFile
-	first, end int64 // bounds of the units on disk
-	filled     int64 // index of the first unit that is not a filler
-	lastRecord int64 // physical offset in the last unit
-	found      runs  // units that matched a record or were reported
+	first, end int64             // bounds of the units on disk
+	filled     int64             // index of the first unit that is not a filler
+	firstUnit  consumequeue.Unit // the unit at filled
+	lastRecord int64             // physical offset in the last unit
+	found      runs              // units that matched a record or were reported
 	batch      *follower[QueueUnit]
 	logEnd     int64     // next queue offset according to the log
 	logged     bool      // the log has records of this queue
@@ -48,6 +49,7 @@ type queueCheck struct {
 	late       *absence  // records past the last unit
 	blank      *absence  // records whose unit is a filler
 	before     *absence  // records before the first file
+	deleted    *absence  // records of a deleted topic of the same name
 	delays     delayRule // used only in the delay topic
 }
 
@@ -57,6 +59,7 @@ type absence struct {
 	offset   int64
 	from, to int64 // queue offsets
 	records  int64
+	last     int64 // physical offset of the last record
 }
 
 func (a *absence) add(r *LogRecord, queueOffset int64) *absence {
@@ -66,6 +69,7 @@ func (a *absence) add(r *LogRecord, queueOffset int64) *absence {
 	}
 	a.from, a.to = min(a.from, queueOffset), max(a.to, queueOffset+1)
 	a.records++
+	a.last = r.PhysicalOffset
 	return a
 }
 
@@ -146,6 +150,9 @@ func (c *checkQueues) compareUnit(r *LogRecord, p derive.Placement) error {
 	if q == nil {
 		c.addAbsent(r, p)
 		return nil
+	}
+	if deleted, err := c.ofDeletedTopic(r, q); deleted || err != nil {
+		return err
 	}
 	i := p.QueueOffset
 	if i < 0 {

@@ -31,7 +31,7 @@ type queueState struct {
 	LogEnd int64                    `json:"logEnd"`
 	Logged bool                     `json:"logged"`
 	Delay  *int64                   `json:"delay,omitempty"`
-	Parts  map[string]*absenceState `json:"parts,omitempty"` // late, blank, before
+	Parts  map[string]*absenceState `json:"parts,omitempty"` // late, blank, before, deleted
 }
 
 // absenceState is a saved absence or keysMissing.
@@ -42,6 +42,7 @@ type absenceState struct {
 	To      int64  `json:"to"`
 	Records int64  `json:"records"`
 	Keys    int64  `json:"keys,omitempty"`
+	Last    int64  `json:"last,omitempty"`
 }
 
 // indexState is the saved state of the index comparison.
@@ -88,14 +89,14 @@ func (a *absence) save() *absenceState {
 	if a == nil {
 		return nil
 	}
-	return &absenceState{File: a.file, Offset: a.offset, From: a.from, To: a.to, Records: a.records}
+	return &absenceState{File: a.file, Offset: a.offset, From: a.from, To: a.to, Records: a.records, Last: a.last}
 }
 
 func (s *absenceState) load() *absence {
 	if s == nil {
 		return nil
 	}
-	return &absence{file: s.File, offset: s.Offset, from: s.From, to: s.To, records: s.Records}
+	return &absence{file: s.File, offset: s.Offset, from: s.From, to: s.To, records: s.Records, last: s.Last}
 }
 
 func (q *queueCheck) save(topic string, id int32) queueState {
@@ -103,7 +104,7 @@ func (q *queueCheck) save(topic string, id int32) queueState {
 	for _, r := range q.found.list {
 		s.Runs = append(s.Runs, [2]int64{r.from, r.to})
 	}
-	for name, a := range map[string]*absence{"late": q.late, "blank": q.blank, "before": q.before} {
+	for name, a := range map[string]*absence{"late": q.late, "blank": q.blank, "before": q.before, "deleted": q.deleted} {
 		if a != nil {
 			s.Parts[name] = a.save()
 		}
@@ -121,6 +122,7 @@ func (q *queueCheck) load(s queueState) {
 	}
 	q.logEnd, q.logged = s.LogEnd, s.Logged
 	q.late, q.blank, q.before = s.Parts["late"].load(), s.Parts["blank"].load(), s.Parts["before"].load()
+	q.deleted = s.Parts["deleted"].load()
 	if s.Delay != nil {
 		q.delays = delayRule{true, *s.Delay}
 	}

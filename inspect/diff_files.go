@@ -159,11 +159,12 @@ func (d *Dir) readConfig(name string) ([]byte, error) {
 }
 
 // compare records the differing values. It ignores dataVersion, which only counts changes.
+// An empty table equals a missing one.
 func (f *FileDiff) compare(left, right map[string]string) {
 	paths := maps.Clone(left)
 	maps.Copy(paths, right)
 	for _, p := range slices.Sorted(maps.Keys(paths)) {
-		if left[p] == right[p] || strings.HasPrefix(p, "dataVersion.") {
+		if cmp.Or(left[p], "{}") == cmp.Or(right[p], "{}") || strings.HasPrefix(p, "dataVersion.") {
 			continue
 		}
 		if f.Count++; len(f.Values) < maxValueDiffs {
