@@ -4,6 +4,7 @@ package interop_test
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/replica"
 )
 
 // measuresFollow reports whether to run a measurement in this process. Measurements only log their figures.
@@ -46,12 +48,39 @@ func TestSpeedOfACopyFromARealMaster(t *testing.T) {
 	end := p.logEnd(pairMaster)
 	for range 4 {
 		discard := timeDiscard(t, end)
-		began := time.Now()
-		p.storectl("follow", pairMaster, p.copyDir, "--until-caught-up")
-		follow := time.Since(began)
-		t.Logf("%d MB: discarding %v, follow %v, ratio %.2f", end/1e6, discard, follow, discard.Seconds()/follow.Seconds())
+		disk := timeWrite(t, end)
+		synced, closed := p.timeCopy(end)
+		t.Logf("%d MB: discarding %v, writing and syncing alone %v, follow %v (closed after %v), ratio %.2f",
+			end/1e6, discard, disk, synced, closed, discard.Seconds()/synced.Seconds())
 		require.NoError(t, os.RemoveAll(p.copyDir))
 	}
+}
+
+// timeCopy returns how long a new copy takes until its log is synced up to end, and until it is closed.
+func (p *replicaPair) timeCopy(end int64) (synced, closed time.Duration) {
+	c, ended := &replica.Copy{Master: pairMaster, Dir: p.copyDir, UntilCaughtUp: true}, make(chan error, 1)
+	began := time.Now()
+	go func() { ended <- c.Run(p.t.Context()) }()
+	for len(ended) == 0 && c.Status().Synced < end {
+		time.Sleep(2 * time.Millisecond)
+	}
+	synced = time.Since(began)
+	require.NoError(p.t, <-ended)
+	return synced, time.Since(began)
+}
+
+// timeWrite writes n bytes to a new file and syncs it. It shows whether the disk limits a copy.
+func timeWrite(t *testing.T, n int64) time.Duration {
+	began, chunk := time.Now(), make([]byte, 1<<20)
+	f, err := os.CreateTemp(t.TempDir(), "")
+	require.NoError(t, err)
+	for ; n > 0 && err == nil; n -= int64(len(chunk)) {
+		_, err = f.Write(chunk)
+	}
+	require.NoError(t, errors.Join(err, f.Sync(), f.Close()))
+	took := time.Since(began)
+	require.NoError(t, os.Remove(f.Name()))
+	return took
 }
 
 // timeDiscard reads n bytes from the master's HA port and throws them away.

@@ -5,6 +5,7 @@ package interop_test
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -197,6 +199,25 @@ func (p *replicaPair) awaitCopy() {
 	eventually(p.t, answerTime, p.follower, "equal logs", func() bool { return p.copied(end) })
 }
 
+// awaitAtSlave waits until a real slave's response contains want.
+func (p *replicaPair) awaitAtSlave(code int32, want string) {
+	p.t.Helper()
+	eventually(p.t, answerTime, p.follower, want, func() bool {
+		resp, err := p.request(pairSlave, code, "", nil)
+		return err == nil && strings.Contains(string(resp.Body), want)
+	})
+}
+
+// awaitTables changes the master's tables and waits until a real slave has polled them.
+func (p *replicaPair) awaitTables() {
+	p.fill("Last", 1)
+	p.must(remoting.PullMessage, "consumerGroup=LastGroup topic=Last queueId=0 queueOffset=0 maxMsgNums=1 sysFlag=5 commitOffset=1 "+
+		"suspendTimeoutMillis=0 subscription=* subVersion=0 expressionType=TAG")
+	p.awaitAtSlave(remoting.GetAllTopicConfig, `"Last"`)
+	p.awaitAtSlave(remoting.GetAllConsumerOffset, `"Last@LastGroup"`)
+	p.awaitAtSlave(remoting.GetAllSubscriptionGroups, `"LastGroup"`)
+}
+
 // eachPairLine runs a test for one release, or for all given releases with INTEROP=all.
 func eachPairLine(t *testing.T, releases []wireLine, test func(*testing.T, wireLine)) {
 	if !everything() {
@@ -251,13 +272,13 @@ func TestARealSlaveCopiesOurWholeLog(t *testing.T) {
 		p.awaitCopy()
 		p.fill("Orders", 30)
 		p.awaitCopy()
-		for code, want := range map[int32]string{remoting.GetAllTopicConfig: `"Orders"`, remoting.GetAllConsumerOffset: `"Orders@G":{0:7`} {
-			eventually(t, answerTime, p.follower, want, func() bool {
-				resp, err := p.request(pairSlave, code, "", nil)
-				return err == nil && strings.Contains(string(resp.Body), want)
-			})
-		}
+		p.awaitAtSlave(remoting.GetAllTopicConfig, `"Orders"`)
+		p.awaitAtSlave(remoting.GetAllConsumerOffset, `"Orders@G":{0:7`)
 		if l.version == "5.3.3" {
+			timer := binary.BigEndian.AppendUint64(make([]byte, 16), 0x1234_5678) // as if a real master had left it
+			require.NoError(t, os.WriteFile(filepath.Join(p.masterDir, "config", "timercheck"), timer, 0o600))
+			p.awaitAtSlave(remoting.GetTimerCheckpoint, string(timer[16:]))
+			p.awaitAtSlave(remoting.GetTimerMetrics, `"timestamp":0`)
 			tool := &mqadmin{t, l.startJava(t, t.TempDir(), true, "rocketstore.interop.WireDriver"), p.namesrv}
 			tool.shows(fmt.Sprintf(`127\.0\.0\.1:\d+\s+%d\s+0\s`, p.logEnd(pairMaster)), "haStatus", "-b", pairMaster)
 		}
@@ -272,19 +293,24 @@ func (p *replicaPair) killRounds() {
 	p.fill("Orders", 30)
 	p.follower = p.startFollower()
 	ctx, cancel := context.WithCancel(p.t.Context())
+	var connected atomic.Bool
 	var sender sync.WaitGroup
 	defer sender.Wait()
 	defer cancel()
 	sender.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
 			_ = p.send("Orders", 1+n*37%3000) // fails while the master is down
-			time.Sleep(5 * time.Millisecond)
+			if time.Sleep(2 * time.Millisecond); !connected.Load() {
+				time.Sleep(100 * time.Millisecond) // keeps the log short while a JVM starts
+			}
 		}
 	})
 	for range 20 {
 		p.fill("Orders", 1)
 		p.awaitCopy()
+		connected.Store(true)
 		time.Sleep(time.Duration(random.Int64N(int64(time.Second))))
+		connected.Store(false)
 		if random.IntN(2) == 0 {
 			p.stop(p.master, syscall.SIGKILL)
 			p.bootMaster()
@@ -304,6 +330,9 @@ func TestCopiesSurviveKillsOfEitherSide(t *testing.T) {
 			eachPairLine(t, wireLines()[1:], func(t *testing.T, l wireLine) {
 				p := start(t, l)
 				p.killRounds()
+				if name == "realSlave" {
+					p.awaitTables()
+				}
 				p.fill("Orders", 1)
 				p.awaitCopy()
 				p.stop(p.follower, syscall.SIGTERM)

@@ -12,7 +12,8 @@
 //	err := replica.Follow(ctx, backup, otherEnd, nil)
 //
 // A follower checks each record before it stores it, and acknowledges only synced bytes. It never overwrites its log:
-// if the master's log differs, it stops with a [*DivergedError].
+// if the master's log differs, it stops with a [*DivergedError]. To continue, cut the copy after the last common record
+// with [rocketstore.Store.Truncate]. [rocketstore.Store.LimitDispatch] hides messages until a follower has them.
 //
 // The protocol has no authentication and no encryption. Every peer of Feed can read all messages.
 package replica

@@ -230,3 +230,28 @@ func FuzzFollow(f *testing.F) {
 		}
 	})
 }
+
+func TestFeedPassesTheDispatchLimitAndStopsAtATruncation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		master, backup := newStore(t), newStore(t)
+		require.NoError(t, master.LimitDispatch(0))
+		near, far := net.Pipe()
+		fed := make(chan error, 1)
+		go func() { fed <- replica.Feed(t.Context(), master, far, nil) }()
+		go func() { _ = replica.Follow(t.Context(), backup, near, nil) }() // fails when Feed hangs up
+		time.Sleep(time.Second)
+		last := put(t, master, "a", 3)
+		time.Sleep(time.Second) // less than a heartbeat
+		requireSameLog(t, master, backup)
+
+		require.NoError(t, master.Truncate(t.Context(), last))
+		require.NoError(t, master.LimitDispatch(rocketstore.NoDispatchLimit))
+		put(t, master, "b", 2)
+		require.ErrorIs(t, <-fed, rocketstore.ErrTruncated)
+		var diverged *replica.DivergedError
+		require.ErrorAs(t, connect(t, master, backup, &replica.FollowOptions{CompareAll: true}), &diverged)
+		require.NoError(t, backup.Truncate(t.Context(), diverged.Common.PhysicalOffset+int64(diverged.Common.Size)))
+		require.NoError(t, connect(t, master, backup, nil))
+		requireSameLog(t, master, backup)
+	})
+}
