@@ -2,7 +2,9 @@ package broker_test
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,6 +67,17 @@ func TestClientsFindTheNextLeaderWithItsTopics(t *testing.T) {
 	second, after := send("T")
 	require.NotEqual(t, first, second)
 	require.Greater(t, after, before)
+
+	// The name server has raft's term, by which it prefers this leader to the first.
+	query := remoting.NewRequest(remoting.QueryDataVersion, remoting.String("clusterName", "DefaultCluster"),
+		remoting.String("brokerName", "shop"), remoting.Int("brokerId", 0))
+	query.Body, query.Version = []byte("{}"), remoting.Version500
+	require.Eventually(t, func() bool {
+		s := members[second].Status()
+		query.Fields.Set("brokerAddr", s.Leader)
+		resp, err := c.Call(ctx, l.Addr().String(), query)
+		return err == nil && strings.Contains(string(resp.Body), fmt.Sprintf(`"stateVersion":%d,`, s.Term))
+	}, time.Minute, 10*time.Millisecond)
 }
 
 func TestMemberOptionsAreChecked(t *testing.T) {
