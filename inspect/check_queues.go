@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/message"
@@ -25,7 +27,7 @@ type checkQueues struct {
 	anyBatch bool                          // the store has a batch queue
 	unitEnd  int64                         // end of the last record that a unit points to
 	pool     filePool
-	cache    [1024]*queueCheck // see find
+	cache    [1 << 15]*queueCheck // see find
 
 	current *LogRecord
 	derived derive.Derived               // from the current record
@@ -112,11 +114,7 @@ func (c *checkQueues) inBatchQueue(r *LogRecord) bool {
 
 // find returns a queue, or nil if it has no files. The cache in front of the maps pays off in BenchmarkCheck.
 func (c *checkQueues) find(topic []byte, id int32) *queueCheck {
-	mix := uint32(id)*31 + uint32(len(topic))
-	if len(topic) > 0 {
-		mix += uint32(topic[len(topic)-1]) * 257
-	}
-	slot := &c.cache[mix%uint32(len(c.cache))]
+	slot := &c.cache[(xxhash.Sum64(topic)+uint64(id))%uint64(len(c.cache))]
 	if q := *slot; q != nil && q.QueueID == id && q.Topic == string(topic) {
 		return q
 	}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/largestore"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -181,12 +184,51 @@ func TestAKeyLookupReadsLittleBesidesItsHits(t *testing.T) {
 	require.Less(t, m.bytes.under("commitlog"), 100*2048)
 }
 
-func TestAKeyLookupDecompressesEachFileOnce(t *testing.T) {
-	const slots = 3 << 20
-	m := newMeter(zipped(t, keyedStore(t, 1, 3000, slots)))
-	require.Equal(t, 100, countHot(t, m))
-	require.LessOrEqual(t, m.bytes.under("commitlog"), 4<<20)
-	require.Less(t, m.bytes.under("index"), 5*slots)
+func TestAKeyLookupDoesNotDecompressAFilePerJump(t *testing.T) {
+	for slots, passes := range map[int32]int{3 << 20: 1, 17 << 20: 2} { // the larger index is not kept in memory
+		m := newMeter(zipped(t, keyedStore(t, 1, 3000, slots)))
+		require.Equal(t, 100, countHot(t, m))
+		require.LessOrEqual(t, m.bytes.under("commitlog"), 4<<20)
+		require.Less(t, m.bytes.under("index"), passes*5*int(slots))
+	}
+}
+
+// fewDescriptors is a file layer that allows 128 open files.
+type fewDescriptors struct {
+	mappedfile.FS
+	open, opened atomic.Int32
+}
+
+func (l *fewDescriptors) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
+	if l.open.Load() >= 128 {
+		return nil, syscall.EMFILE
+	}
+	f, err := l.FS.OpenFile(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	l.open.Add(1)
+	l.opened.Add(1)
+	return countedFile{f, l}, nil
+}
+
+type countedFile struct {
+	mappedfile.File
+	limit *fewDescriptors
+}
+
+func (f countedFile) Close() error {
+	f.limit.open.Add(-1)
+	return f.File.Close()
+}
+
+func TestARebuildWithFewDescriptorsDoesNotOpenAFilePerRecord(t *testing.T) {
+	s, _ := queuedStore(t, 200, 50)
+	to := &fewDescriptors{FS: memfs.New()}
+	made, err := mustOpen(s).Rebuild(t.Context(), to, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}, func(inspect.Finding) {})
+	require.NoError(t, err)
+	require.EqualValues(t, 10_000, made.Units)
+	require.Less(t, int(to.opened.Load()), 2000)
 }
 
 // BenchmarkManyQueues works on about 120,000 records in few and in many queues.

@@ -18,11 +18,9 @@ var zeroBuffers = sync.Pool{New: func() any { return new(zeroBuffer) }}
 func nextByte(f *file, pos, size int64) (int64, error) {
 	buf := zeroBuffers.Get().(*zeroBuffer)
 	defer zeroBuffers.Put(buf)
-	for pos < size {
-		if data, known := nextData(f, pos); known {
-			pos = min(data, size)
-		}
-		n, err := f.ReadAt(buf[:min(int64(len(buf)), size-pos)], pos)
+	// The first read ends with its page, because a hole usually follows.
+	for step := mappedfile.PageSize - pos%mappedfile.PageSize; pos < size; step = int64(len(buf)) {
+		n, err := f.ReadAt(buf[:min(step, size-pos)], pos)
 		if !mappedfile.AllZero(buf[:n]) {
 			return pos + int64(n-len(bytes.TrimLeft(buf[:n], "\x00"))), nil
 		}
@@ -32,6 +30,9 @@ func nextByte(f *file, pos, size int64) (int64, error) {
 		}
 		if err != nil {
 			return 0, err
+		}
+		if data, known := nextData(f, pos); known {
+			pos = data
 		}
 	}
 	return size, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
 )
 
 // pull returns the physical offsets of the messages that a consumer gets from a queue of the real store.
@@ -95,6 +96,9 @@ func TestRealStoreContinuesAQueueWhoseLastMessageWasSkipped(t *testing.T) {
 			require.NoError(t, err)
 			b[offsets[1]+100]++ // inside the body
 			require.NoError(t, os.WriteFile(segment, b, 0o600))
+			if everything() {
+				continueInJava(t, l, repairedCopy(t, dir), small, offsets[:1])
+			}
 
 			o.Recovery.OnDamage = recovery.Skip
 			s, err = rocketstore.Open(dir, o)
@@ -103,6 +107,20 @@ func TestRealStoreContinuesAQueueWhoseLastMessageWasSkipped(t *testing.T) {
 			continueInJava(t, l, dir, small, offsets[:1])
 		})
 	}
+}
+
+// repairedCopy returns a copy of a store whose damage was skipped by a repair alone, without opening it.
+func repairedCopy(t *testing.T, dir string) string {
+	to := filepath.Join(t.TempDir(), "store")
+	require.NoError(t, os.CopyFS(to, os.DirFS(dir)))
+	fsys, err := mappedfile.OpenDir(to, nil)
+	require.NoError(t, err)
+	r, err := repair.Open(fsys)
+	require.NoError(t, err)
+	_, err = r.Skip(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, r.Close())
+	return to
 }
 
 // continueInJava checks that the real store serves the records at want from queue 0 of Orders, and then its own new ones.

@@ -55,7 +55,7 @@ func (r *reading) with(name string, f func(*inspect.Dir) error) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	fsys := os.DirFS(name)
+	fsys := dirFS(name)
 	if info.Mode().IsRegular() {
 		archive, err := os.Open(name)
 		if err != nil {
