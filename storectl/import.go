@@ -18,13 +18,7 @@ import (
 
 var errNotNew = errors.New("the directory is not empty: import creates a new store")
 
-func (a *app) importRecords() *cobra.Command {
-	var w writing
-	var s importSend
-	cmd := &cobra.Command{
-		Use:   "import DIR [FILE] | import -n HOST:PORT [FILE]",
-		Short: "Create a store from an export, or send an export to brokers",
-		Long: `Import the output of "storectl export" from FILE or standard input. It may be JSON lines, a JSON
+const importHelp = `Import the output of "storectl export" from FILE or standard input. It may be JSON lines, a JSON
 array or raw records, in UTF-8 or UTF-16, compressed with gzip or zstd. A message may have up to 64
 MiB. You may edit topic, queueId, tags and keys in a line; "" removes tags or keys.
 
@@ -47,8 +41,16 @@ their delay, so export only those that were still waiting.
 
 Sending stops at the first record that no broker accepts. --keep-going reports and skips such
 records, with exit status 1. With --cursor FILE, the next call with the same input resumes. After a
-kill, up to 256 records may be sent twice.`,
-		Args: cobra.MaximumNArgs(2),
+kill, up to 256 records may be sent twice.`
+
+func (a *app) importRecords() *cobra.Command {
+	var w writing
+	var s importSend
+	cmd := &cobra.Command{
+		Use:   "import DIR [FILE] | import -n HOST:PORT [FILE]",
+		Short: "Create a store from an export, or send an export to brokers",
+		Long:  importHelp,
+		Args:  cobra.MaximumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dirs := 1
 			if s.namesrv != "" {
