@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,9 +32,20 @@ func slowInNamespace(t *testing.T) bool {
 	return inNamespace(t)
 }
 
-// Every subcommand runs against our servers and the real ones. The differences must equal those recorded in testdata,
-// which INTEROP_UPDATE=1 rewrites. mqadmin reports a failure by printing an exception, so exceptions are compared too.
+// mqadmin exits with status 0 after most failures and prints an exception, so exceptions are compared too.
+// INTEROP_MQADMIN=quick runs the commands in one JVM, and therefore compares only their output.
 func TestEveryMqadminCommandMatchesTheRealServers(t *testing.T) {
+	compareWithRealServers(t, "mqadmin", func(t *testing.T, run *scriptRun) {
+		require.Empty(t, run.untried, "subcommands that the script lacks")
+	})
+}
+
+const ourToolBroker = "127.0.0.1:10921"
+
+// compareWithRealServers runs a script against our servers and the real ones, and calls check after each run. The
+// differences must equal those recorded in testdata, which INTEROP_UPDATE=1 rewrites.
+func compareWithRealServers(t *testing.T, script string, check func(*testing.T, *scriptRun)) {
+	t.Helper()
 	for _, l := range wireLines()[1:] {
 		t.Run(l.version, func(t *testing.T) {
 			if !slowInNamespace(t) {
@@ -42,18 +54,24 @@ func TestEveryMqadminCommandMatchesTheRealServers(t *testing.T) {
 			l.startAdministeredServers(t)
 			ns := startOurs(t, namesrv.Options{})
 			opts := broker.Options{Name: "broker-a", Port: 10921, NameServers: []string{ns.addr}, Dir: t.TempDir(), ACL: true, ACLFile: loopbackACL(t)}
-			opts.Store.Dialect = l.version[:3]
+			opts.Store.Dialect, opts.Store.Retention.MaxAge = l.version[:3], 72*time.Hour
 			startOurBroker(t, opts)
 
 			var want, got []toolOutput
 			var wg sync.WaitGroup
-			wg.Go(func() {
-				t.Run("real", func(t *testing.T) { want = l.runToolScript(t, "127.0.0.1:9876", "127.0.0.1:10911") })
-			})
-			wg.Go(func() { t.Run("ours", func(t *testing.T) { got = l.runToolScript(t, ns.addr, "127.0.0.1:10921") }) })
+			side := func(name, nameServer, brokerAddr string) (outputs []toolOutput) {
+				t.Run(name, func(t *testing.T) {
+					run := l.runToolScript(t, script, nameServer, brokerAddr)
+					check(t, run)
+					outputs = run.outputs
+				})
+				return outputs
+			}
+			wg.Go(func() { want = side("real", "127.0.0.1:9876", "127.0.0.1:10911") })
+			wg.Go(func() { got = side("ours", ns.addr, ourToolBroker) })
 			wg.Wait()
 			require.False(t, t.Failed())
-			requireKnownDifferences(t, filepath.Join("testdata", "mqadmin-"+l.version+".diff"), want, got)
+			requireKnownDifferences(t, filepath.Join("testdata", script+"-"+l.version+".diff"), want, got)
 		})
 	}
 }
@@ -83,6 +101,7 @@ func (l wireLine) startAdministeredServers(t *testing.T) {
 	defer t.Setenv("_JAVA_OPTIONS", "")
 	l.startBroker(t, "127.0.0.1:9876", map[string]string{
 		"aclEnable":                      "true",
+		"transactionCheckInterval":       "3600000", // the first check of 4.9.7 adds a topic
 		"brokerFastFailureEnable":        "false",
 		"authenticationMetadataProvider": l.pkg + ".auth.authentication.provider.LocalAuthenticationMetadataProvider",
 		"authorizationMetadataProvider":  l.pkg + ".auth.authorization.provider.LocalAuthorizationMetadataProvider",
@@ -95,8 +114,16 @@ type toolOutput struct {
 	rows    []string
 }
 
-// runToolScript runs testdata/mqadmin.txt, and checks that it covers every subcommand in the tool's help.
-func (l wireLine) runToolScript(t *testing.T, nameServer, brokerAddr string) (outputs []toolOutput) {
+// scriptRun is one run of a script against one pair of servers.
+type scriptRun struct {
+	*mqadmin
+	vars    map[string]string
+	untried map[string]bool // subcommands in the tool's help that have not run
+	outputs []toolOutput
+}
+
+// runToolScript runs a script in testdata.
+func (l wireLine) runToolScript(t *testing.T, file, nameServer, brokerAddr string) *scriptRun {
 	t.Helper()
 	tool := &mqadmin{t, l.startJava(t, t.TempDir(), true, toolDriver, nameServer), nameServer}
 	offered := map[string]bool{}
@@ -106,12 +133,15 @@ func (l wireLine) runToolScript(t *testing.T, nameServer, brokerAddr string) (ou
 		}
 	}
 	require.Contains(t, offered, "updateTopic")
-	untried := maps.Clone(offered)
 	tool.lists(tool.process, `broker-a.* V\d`)
 
-	script, err := os.ReadFile(filepath.Join("testdata", "mqadmin.txt"))
+	script, err := os.ReadFile(filepath.Join("testdata", file+".txt"))
 	require.NoError(t, err)
-	vars := map[string]string{"CLUSTER": "DefaultCluster", "BROKER": brokerAddr, "DIR": t.TempDir()}
+	vars := map[string]string{
+		"CLUSTER": "DefaultCluster", "BROKER": brokerAddr, "NAMESRV": nameServer, "DIR": t.TempDir(),
+		"QUEUE": "{topic:'Orders',brokerName:'broker-a',queueId:0}",
+	}
+	run := &scriptRun{mqadmin: tool, vars: vars, untried: maps.Clone(offered)}
 	for step := range strings.SplitSeq(string(script), "\n") {
 		step = strings.TrimPrefix(step, l.version[:1]+": ")
 		switch name, _, _ := strings.Cut(step, " "); {
@@ -119,36 +149,60 @@ func (l wireLine) runToolScript(t *testing.T, nameServer, brokerAddr string) (ou
 			ids := tool.process.do(t, "send", "Orders", "6")
 			vars["ID"], vars["UNIQUE"] = ids[0], ids[1]
 			vars["CLIENT"] = tool.process.do(t, "join", "reader", "Live", "Orders", "client")[0]
-		case offered[name]:
-			delete(untried, name)
-			outputs = append(outputs, tool.runStep(step, vars))
+		case offered[name], name == "call":
+			delete(run.untried, name)
+			run.outputs = append(run.outputs, run.runStep(step))
 		}
 	}
-	require.Empty(t, untried, "subcommands that the script lacks")
-	return outputs
+	return run
+}
+
+// await repeats a command of the driver until its output matches a pattern.
+func (a *scriptRun) await(command, until string) (text string) {
+	a.t.Helper()
+	defer func() { a.t.Logf("%s\n%s", command, text) }()
+	eventually(a.t, patience, a.process, command, func() bool {
+		rows := a.process.do(a.t, os.Expand(command, func(name string) string { return a.vars[name] }))
+		text = stackFrames.ReplaceAllString(strings.Join(rows, "\n"), "")
+		return regexp.MustCompile(until).MatchString(text) && !strings.Contains(text, "RemotingTimeoutException")
+	})
+	return text
 }
 
 // runStep runs one line of the script.
-func (a *mqadmin) runStep(step string, vars map[string]string) toolOutput {
+func (a *scriptRun) runStep(step string) toolOutput {
 	a.t.Helper()
 	step, keep, filtered := strings.Cut(step, " | ")
 	command, until, _ := strings.Cut(step, " ~ ")
-	var text string
-	defer func() { a.t.Logf("%s\n%s", command, text) }()
-	eventually(a.t, patience, a.process, step, func() bool {
-		text = stackFrames.ReplaceAllString(a.run(os.Expand(command, func(name string) string { return vars[name] })), "")
-		return regexp.MustCompile(until).MatchString(text) && !strings.Contains(text, "RemotingTimeoutException")
-	})
+	var text, status string
+	switch name, options, _ := strings.Cut(command, " "); {
+	case name == "call":
+		text = a.await(command, until)
+		require.Equal(a.t, strings.HasPrefix(until, "CODE"), !strings.HasPrefix(text, "result"), "only an expected exception may occur")
+	case name == "clusterRT", name == "startMonitoring", // these never exit
+		os.Getenv("INTEROP_MQADMIN") == "quick" && options != "": // a missing option would end the driver
+		text = a.await("admin "+command+" -n $NAMESRV", until)
+	default:
+		if until != "" {
+			a.await("admin "+command+" -n $NAMESRV", until) // waiting is cheaper inside the driver
+		}
+		text = a.await("exec "+command+" -n $NAMESRV", until)
+		last := strings.LastIndex(text, "exit status")
+		text, status = text[:last], text[last:]
+	}
 	if file := regexp.MustCompile(`export (\S+) success`).FindStringSubmatch(text); file != nil {
 		exported, err := os.ReadFile(file[1])
 		require.NoError(a.t, err)
 		text += "\n" + strings.ReplaceAll(string(exported), ",\n", "\n")
 	}
 	if filtered {
-		text = strings.Join(regexp.MustCompile(`.*\.\w+Exception\b.*|`+keep).FindAllString(text, -1), "\n")
+		if !strings.HasPrefix(keep, "CODE") {
+			keep = `.*\.\w+Exception\b.*|` + keep
+		}
+		text = strings.Join(regexp.MustCompile(keep).FindAllString(text, -1), "\n")
 		require.NotEmpty(a.t, text, "%s prints nothing that matches %s", command, keep)
 	}
-	return toolOutput{command, normalizedRows(text)}
+	return toolOutput{command, normalizedRows(text + "\n" + status)}
 }
 
 var stackFrames = regexp.MustCompile(`(?m)^(\s+at |\s+\.\.\. \d+ more|For more information|See http).*\n?`)
@@ -164,7 +218,7 @@ func normalizedRows(text string) (rows []string) {
 		{`(?m)(\s)\d+\.\d+(\s|$)`, "${1}RATE$2"},
 		{`(CLUSTERING +)\d+`, "${1}RATE"},
 		{`(Config@)[0-9a-f]+`, "${1}ID"},
-		{`(storeSize=|commitLogOffset=|CommitLog Offset: +)\d+`, "${1}BYTES"}, // queryCq compares these
+		{`(Tps=)[\d.E-]+`, "${1}RATE"},
 		{`org\.apache\.rocketmq\.[a-z.]+`, ""},
 	} {
 		text = regexp.MustCompile(rule[0]).ReplaceAllString(text, rule[1])
@@ -183,7 +237,7 @@ func requireKnownDifferences(t *testing.T, file string, want, got []toolOutput) 
 	t.Helper()
 	manual, err := os.ReadFile(filepath.Join("..", "docs", "compatibility.md"))
 	require.NoError(t, err)
-	diff := []byte("Lines that mqadmin prints only with the real servers (-) or only with ours (+).\n")
+	diff := []byte("Lines that are printed only with the real servers (-) or only with ours (+).\n")
 	for i, w := range want {
 		if slices.Equal(w.rows, got[i].rows) {
 			continue
@@ -191,7 +245,7 @@ func requireKnownDifferences(t *testing.T, file string, want, got []toolOutput) 
 		diff = fmt.Appendf(diff, "\n%s\n", w.command)
 		diff = appendUnmatched(diff, '-', w.rows, got[i].rows)
 		diff = appendUnmatched(diff, '+', got[i].rows, w.rows)
-		if name := strings.Fields(w.command)[0]; !strings.Contains(string(manual), "`"+name+"`") {
+		if name := strings.Fields(strings.TrimPrefix(w.command, "call "))[0]; !strings.Contains(string(manual), "`"+name+"`") {
 			t.Errorf("%s differs, but docs/compatibility.md does not list it", name)
 		}
 	}

@@ -2,14 +2,19 @@ package rocketstore.interop;
 
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
+import java.io.File;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.lang.management.ManagementFactory;
+import java.nio.file.Files;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
+import java.util.concurrent.TimeUnit;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
@@ -22,10 +27,12 @@ import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.tools.command.MQAdminStartup;
 
 /**
- * Runs mqadmin many times in one process, beside clients for it to inspect. Its argument is the name server.
+ * Runs mqadmin and the admin library, beside clients for them to inspect. Its argument is the name server.
  * Commands and answers have the same form as in WireDriver.
  *
  * admin WORDS…                 runs mqadmin and returns its standard output and error
+ * exec WORDS…                  runs mqadmin as a process of its own, and also returns its exit status
+ * call METHOD ARGUMENTS…       calls the admin library; see AdminCalls
  * send TOPIC COUNT             sends to queues 0 and 1 in turn, and returns both ids of the last message
  * join NAME GROUP TOPIC SIDE   starts a consumer and returns its id; SIDE, "client" or "broker", assigns the queues
  * queues NAME TOPIC            returns the queues that a consumer holds
@@ -36,6 +43,7 @@ public final class ToolDriver {
     private static final Map<String, Set<String>> SEEN = new ConcurrentHashMap<>();
     private static String namesrv;
     private static DefaultMQProducer producer;
+    private static AdminCalls calls;
 
     private ToolDriver() {
     }
@@ -60,6 +68,8 @@ public final class ToolDriver {
     private static String run(String[] w) throws Exception {
         return switch (w[0]) {
             case "admin" -> admin(Arrays.copyOfRange(w, 1, w.length));
+            case "exec" -> exec(Arrays.copyOfRange(w, 1, w.length));
+            case "call" -> calls().call(w[1], Arrays.copyOfRange(w, 2, w.length));
             case "send" -> send(w[1], Integer.parseInt(w[2]));
             case "join" -> join(w[1], w[2], w[3], w[4].equals("broker"));
             case "queues" -> String.join("\n", CONSUMERS.get(w[1]).getDefaultMQPushConsumerImpl().getRebalanceImpl()
@@ -91,6 +101,31 @@ public final class ToolDriver {
             System.setErr(log);
             System.setOut(log);
         }
+    }
+
+    private static String exec(String[] words) throws Exception {
+        List<String> command = new ArrayList<>(List.of("java", "-XX:+UseSerialGC", "-Xlog:disable"));
+        command.addAll(ManagementFactory.getRuntimeMXBean().getInputArguments());
+        command.add("-Drmq.logback.configurationFile=" + System.getProperty("user.home") + "/conf/logback_tools.xml");
+        // An archive of the loaded classes shortens each start. It needs a class path without our own directory.
+        File archive = new File(System.getProperty("user.home"), "mqadmin.jsa");
+        command.add((archive.exists() ? "-XX:SharedArchiveFile=" : "-XX:ArchiveClassesAtExit=") + archive);
+        command.addAll(List.of("-cp", System.getProperty("java.class.path").split(File.pathSeparator, 2)[1], MQAdminStartup.class.getName()));
+        command.addAll(List.of(words));
+        File output = new File(archive.getParent(), "mqadmin.out");
+        ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(output);
+        builder.environment().remove("_JAVA_OPTIONS");
+        Process tool = builder.start();
+        String status = tool.waitFor(50, TimeUnit.SECONDS) ? "exit status " + tool.exitValue() : "exit status none";
+        tool.destroyForcibly();
+        return Files.readString(output.toPath()) + "\n" + status;
+    }
+
+    private static AdminCalls calls() throws Exception {
+        if (calls == null) {
+            calls = new AdminCalls(namesrv);
+        }
+        return calls;
     }
 
     private static String send(String topic, int count) throws Exception {
