@@ -47,6 +47,9 @@ const (
 	compress   = "github.com/klauspost/compress"
 	lz4        = "github.com/pierrec/lz4/v4"
 	yaml       = "go.yaml.in/yaml/v3"
+	raft       = "github.com/hashicorp/raft"
+	raftWAL    = "github.com/hashicorp/raft-wal"
+	hclog      = "github.com/hashicorp/go-hclog"
 )
 
 var (
@@ -99,7 +102,8 @@ var table = map[string]layer{
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
 	"replica":                  {join(network, ".", "commitlog", "recovery", "mappedfile"), nil},
-	"broker":                   {join(network, ".", "replica", "recovery", "mappedfile"), join(above, yaml)},
+	"replicated":               {[]string{".", "replica", "commitlog", "recovery", "internal/derive", "mappedfile", "message", "config"}, []string{raft, raftWAL, hclog}},
+	"broker":                   {join(network, ".", "replica", "replicated", "recovery", "mappedfile"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/eventlog":        {[]string{"public"}, nil},
 	"examples/workqueue":       {[]string{"public"}, nil},
@@ -108,6 +112,8 @@ var table = map[string]layer{
 	"storectl":                 {[]string{"public", "internal/properties", "internal/derive", "internal/transfer"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
+	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
+	"internal/testport":        {},
 	"internal/layers":          {},
 	"internal/planted":         {[]string{"inspect"}, nil}, // only test files import it
 	"internal/released":        {},                         // only test files import it
@@ -133,6 +139,16 @@ func TestImportsPointDownwardsOnly(t *testing.T) {
 		if err := check(c); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// The table is enforced, so following it from the root finds everything that the engine can import.
+func TestTheEngineImportsNoRaft(t *testing.T) {
+	for todo := []string{"."}; len(todo) > 0; todo = todo[1:] {
+		allowed, known := table[todo[0]]
+		require.True(t, known, todo[0])
+		require.Subset(t, []string{mmap, xsys, btree, xxhash}, allowed.external, todo[0])
+		todo = append(todo, allowed.module...)
 	}
 }
 
