@@ -18,8 +18,8 @@ var zeroBuffers = sync.Pool{New: func() any { return new(zeroBuffer) }}
 func nextByte(f *file, pos, size int64) (int64, error) {
 	buf := zeroBuffers.Get().(*zeroBuffer)
 	defer zeroBuffers.Put(buf)
-	// The first read ends with its page, because a hole usually follows.
-	for step := mappedfile.PageSize - pos%mappedfile.PageSize; pos < size; step = int64(len(buf)) {
+	for pos < size {
+		step := int64(len(buf)) - pos%int64(len(buf)) // a hole usually follows an aligned read
 		n, err := f.ReadAt(buf[:min(step, size-pos)], pos)
 		if !mappedfile.AllZero(buf[:n]) {
 			return pos + int64(n-len(bytes.TrimLeft(buf[:n], "\x00"))), nil
