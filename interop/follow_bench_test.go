@@ -95,24 +95,25 @@ func timeDiscard(t *testing.T, n int64) time.Duration {
 	return time.Since(began)
 }
 
+// Two masters receive the same bursts in turn, so that other load on the machine affects both alike.
 func TestCostOfAFollowerForOurMaster(t *testing.T) {
 	if !measuresFollow(t) {
 		return
 	}
-	const senders, each = 16, 10_000
+	const bursts, senders, each = 40, 16, 250
+	const aloneAddr = "127.0.0.1:30911"
 	p := newReplicaPair(t, wireLines()[1])
 	p.startMaster = func() *javaProcess { return p.startStorectl("broker", "--store", p.masterDir, "--name", "b") }
-	for round := range 8 {
-		followed := round%2 == 1
-		p.bootMaster()
-		if followed {
-			p.follower = p.startStorectl("follow", pairMaster, p.copyDir)
-		}
+	p.bootMaster()
+	alone := p.startStorectl("broker", "--store", t.TempDir(), "--name", "b", "--set", "listenPort=30911")
+	eventually(t, answerTime, alone, "the second master serves", func() bool { return p.logEnd(aloneAddr) >= 0 })
+	p.follower = p.startStorectl("follow", pairMaster, p.copyDir)
+	for burst := range 2 * bursts {
 		var all sync.WaitGroup
 		for range senders {
 			all.Go(func() {
 				for range each {
-					if err := p.send("Orders", 1024); err != nil {
+					if err := p.sendTo([]string{pairMaster, aloneAddr}[burst%2], "Orders", 1024); err != nil {
 						t.Error(err)
 						return
 					}
@@ -120,14 +121,14 @@ func TestCostOfAFollowerForOurMaster(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if followed {
-			p.stop(p.follower, syscall.SIGTERM)
-			t.Log(p.follower.log)
-		}
-		p.stop(p.master, syscall.SIGTERM)
-		used := p.master.cmd.ProcessState
-		t.Logf("followed %t: %v of CPU time per message", followed, (used.UserTime()+used.SystemTime())/(senders*each))
-		require.NoError(t, os.RemoveAll(p.masterDir))
-		require.NoError(t, os.RemoveAll(p.copyDir))
 	}
+	p.stop(p.follower, syscall.SIGTERM)
+	t.Log(p.follower.log)
+	perMessage := func(master *javaProcess) time.Duration {
+		p.stop(master, syscall.SIGTERM)
+		used := master.cmd.ProcessState
+		return (used.UserTime() + used.SystemTime()) / (bursts * senders * each)
+	}
+	with, without := perMessage(p.master), perMessage(alone)
+	t.Logf("CPU time per message: %v with a follower, %v without, ratio %.3f", with, without, with.Seconds()/without.Seconds())
 }

@@ -153,9 +153,11 @@ func (p *replicaPair) must(code int32, fields string) *remoting.Command {
 	return resp
 }
 
-func (p *replicaPair) send(topic string, size int) error {
+func (p *replicaPair) send(topic string, size int) error { return p.sendTo(pairMaster, topic, size) }
+
+func (p *replicaPair) sendTo(addr, topic string, size int) error {
 	fields := "a=PG b=" + topic + " c=TBW102 d=4 e=0 f=0 g=1 h=0 i=KEYS\x01k" + strconv.Itoa(size)
-	_, err := p.request(pairMaster, remoting.SendMessageV2, fields, bytes.Repeat([]byte("x"), size))
+	_, err := p.request(addr, remoting.SendMessageV2, fields, bytes.Repeat([]byte("x"), size))
 	return err
 }
 

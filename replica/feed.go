@@ -23,7 +23,7 @@ type FeedOptions struct {
 }
 
 // linger is how long a feed that has caught up collects new records. It saves the master a write per message.
-const linger = 5 * time.Millisecond
+const linger = 25 * time.Millisecond
 
 // Feed sends the log of s to the follower on conn, until ctx ends or the connection fails. An empty follower receives the
 // whole log. Feed closes conn and always returns an error: [ErrBehind] if the follower needs deleted segments, and
