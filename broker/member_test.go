@@ -22,8 +22,11 @@ func TestClientsFindTheNextLeaderWithItsTopics(t *testing.T) {
 	require.NoError(t, err)
 	names, err := namesrv.New(nil)
 	require.NoError(t, err)
-	served := make(chan error, 1)
-	go func() { served <- names.Serve(t.Context(), l) }()
+	served := make(chan struct{})
+	go func() {
+		defer close(served)
+		_ = names.Serve(t.Context(), l) // it ends with the test
+	}()
 	t.Cleanup(func() { <-served })
 	peers, members := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}, map[string]*broker.Member{}
 	for _, self := range peers {

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -142,6 +143,8 @@ type Options struct {
 	MaxConns, MaxFrame int
 	// TLS configures encrypted connections. The zero value refuses them.
 	TLS TLS
+	// NameServerTLS, if not nil, encrypts the connections to name servers.
+	NameServerTLS *tls.Config
 	// ACL turns on access control by ACLFile, a plain_acl.yml. The file is reloaded when it changes. Java: aclEnable.
 	ACL     bool
 	ACLFile string

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ func newRegistrar(b *Broker) (*registrar, error) {
 	if b.opts.Client != nil {
 		o = *b.opts.Client
 	}
+	o.TLS = cmp.Or(b.opts.NameServerTLS, o.TLS)
 	o.OnClose = n.lost
 	o.Logger = b.opts.Logger
 	var err error

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -26,9 +27,15 @@ func (m *master) call(ctx context.Context, code int32, fields ...remoting.Field)
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
 	resp, err := m.client.Call(ctx, m.addr, remoting.NewRequest(code, fields...))
-	switch {
+	switch first := code == remoting.GetBrokerConfig; {
+	case first && errors.Is(err, remoting.ErrFrame):
+		return nil, linkError{fmt.Errorf("%s is not a broker's client port; if it is the HA port, try the port before it: %w", m.addr, err)}
+	case first && errors.Is(err, remoting.ErrClosed):
+		return nil, linkError{fmt.Errorf("no response from a broker at %s; it may require TLS, or this may be its HA port: %w", m.addr, err)}
 	case err != nil:
 		return nil, linkError{fmt.Errorf("no response from a broker at %s: %w", m.addr, err)}
+	case first && resp.Code == remoting.RequestCodeNotSupported:
+		return nil, linkError{fmt.Errorf("%s is not a broker, but probably a name server: give the master broker's address", m.addr)}
 	case resp.Code != remoting.Success:
 		return nil, linkError{fmt.Errorf("%s refuses request %d with code %d: %s", m.addr, code, resp.Code, resp.Remark)}
 	}

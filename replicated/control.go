@@ -4,19 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 )
 
 // StatusOf asks a running member for its status. It waits two seconds at most.
 func StatusOf(ctx context.Context, addr string) (Status, error) {
-	resp, err := callStatus(ctx, addr)
+	resp, err := callStatus(ctx, nil, addr)
 	return resp.Status, err
 }
 
-func callStatus(ctx context.Context, addr string) (response, error) {
+func callStatus(ctx context.Context, from net.Addr, addr string) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	return call(ctx, addr, request{Verb: verbStatus})
+	return call(ctx, from, addr, request{Verb: verbStatus})
 }
 
 // Add admits an address to a group. A member that starts there, before or afterwards, copies the log and then votes.
@@ -50,11 +51,11 @@ func callLeader(ctx context.Context, via []string, req request) error {
 	}
 	last := errors.New("no answer")
 	for i := 0; ; i++ {
-		resp, err := callStatus(ctx, via[i%len(via)])
+		resp, err := callStatus(ctx, nil, via[i%len(via)])
 		if err == nil && resp.Status.Leader == "" {
 			err = fmt.Errorf("member %s knows no leader; a majority must be running", resp.Status.Addr)
 		} else if err == nil {
-			resp, err = call(ctx, resp.Status.Leader, req)
+			resp, err = call(ctx, nil, resp.Status.Leader, req)
 		}
 		if err == nil || resp.Final {
 			return err

@@ -110,7 +110,7 @@ func (c *logCopy) cutWrong() error {
 func (c *logCopy) follow(source *Status) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	conn, _, err := connect(ctx, source.Addr, request{Verb: verbLog, ID: source.ID})
+	conn, _, err := connect(ctx, c.from, source.Addr, request{Verb: verbLog, ID: source.ID})
 	if err != nil {
 		return err
 	}

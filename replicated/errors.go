@@ -6,6 +6,8 @@ import "errors"
 var (
 	// ErrNotLeader reports that a member does not lead, or lost the lead during a change. The change may still take effect.
 	ErrNotLeader = errors.New("this member does not lead its group")
+	// ErrNotAllowed reports that a member refuses the caller's address; see [Options].Allowed.
+	ErrNotAllowed = errors.New("not among the allowed addresses")
 	// ErrDiverged reports that a member has stopped, because its log differs from what the majority agreed on.
 	ErrDiverged = errors.New("this member's log differs from the group's")
 )

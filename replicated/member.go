@@ -18,12 +18,14 @@ import (
 // Member is one running member of a group. Its methods may be called from many goroutines.
 type Member struct {
 	opts     Options
-	hasData  bool // the directory had messages or topics, but no group
+	from     net.Addr // the source of its connections; nil if it listens on all addresses
+	hasData  bool     // the directory had messages or topics, but no group
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	tasks    sync.WaitGroup
 	incoming chan net.Conn // connections for raft
 	leaving  atomic.Bool   // Close was called
+	removed  atomic.Bool   // the leader no longer lists it
 	done     chan struct{}
 	closeErr error // set before done is closed
 
@@ -59,6 +61,9 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("open the group's port: %w", err)
+	}
+	if own := l.Addr().(*net.TCPAddr); !own.IP.IsUnspecified() {
+		m.from = &net.TCPAddr{IP: own.IP, Zone: own.Zone}
 	}
 	m.tasks.Go(func() { m.accept(l) })
 	go func() {
@@ -136,6 +141,7 @@ func (m *Member) run() error {
 	}
 	m.tasks.Go(m.takeSnapshots)
 	m.tasks.Go(m.updateFiles)
+	m.tasks.Go(m.watchRemoval)
 	for !m.leaving.Load() && sleep(m.ctx, m.tick()) {
 		if number := m.raft.Load().CurrentTerm(); m.leads(number) {
 			if err := m.lead(number); err != nil && !errors.Is(err, ErrNotLeader) {

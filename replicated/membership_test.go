@@ -3,6 +3,7 @@ package replicated
 import (
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -73,7 +74,7 @@ func TestWipedMemberNeitherFoundsNorStandsInForItsPredecessor(t *testing.T) {
 	g.awaitWaiting(0, "elect a leader")
 	g.start(2)
 	g.awaitVoters(0)
-	_, err := call(t.Context(), g.opts[0].Self, request{Verb: verbRaft, ID: old})
+	_, err := call(t.Context(), nil, g.opts[0].Self, request{Verb: verbRaft, ID: old})
 	require.ErrorContains(t, err, "replaced")
 	g.requireEqual(0, 1, 2)
 }
@@ -114,4 +115,18 @@ func TestOnlyAllowedAddressesAreServed(t *testing.T) {
 	g.opts[0].Allowed = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	g.start(0)
 	require.ErrorContains(t, Transfer(t.Context(), g.opts[0].Peers[:1], ""), "not among the allowed")
+}
+
+func TestMembersConnectFromTheirOwnAddresses(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs several loopback addresses")
+	}
+	g := startGroup(t, func(i int, o *Options) {
+		o.Self = strings.Replace(o.Self, "127.0.0.1", []string{"127.0.0.4", "127.0.0.5", "127.0.0.6"}[i], 1)
+		o.Peers[i], o.Allowed = o.Self, []netip.Prefix{netip.MustParsePrefix("127.0.0.4/30")}
+	})
+	g.put("T", 10)
+	g.requireEqual(0, 1, 2)
+	_, err := StatusOf(t.Context(), g.opts[0].Self)
+	require.Error(t, err, "127.0.0.1 is not allowed")
 }

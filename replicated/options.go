@@ -30,7 +30,7 @@ type Options struct {
 	Peers []string
 	// Self is this member's entry in Peers.
 	Self string
-	// BindAddress is the host to listen on. Default: the host of Self.
+	// BindAddress is the host to listen on and to connect from. Default: the host of Self.
 	BindAddress string
 	// Allowed lists the networks that may connect. Default: all.
 	Allowed []netip.Prefix

@@ -65,7 +65,7 @@ func (m *Member) answer(conn net.Conn) string {
 func (m *Member) checkAllowed(conn net.Conn) error {
 	ip := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
 	if len(m.opts.Allowed) > 0 && !slices.ContainsFunc(m.opts.Allowed, func(p netip.Prefix) bool { return p.Contains(ip) }) {
-		return fmt.Errorf("%s is not among the allowed addresses", ip)
+		return fmt.Errorf("%s is %w", ip, ErrNotAllowed)
 	}
 	return nil
 }

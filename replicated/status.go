@@ -85,6 +85,9 @@ func (m *Member) Status() Status {
 	} else if copying > 0 {
 		s.Role, s.Applied = Copying, copying
 	}
+	if m.removed.Load() {
+		s.Waiting = "`storectl members add`, because it was removed from the group"
+	}
 	if peers == nil {
 		peers = m.opts.Peers
 	}
@@ -120,7 +123,7 @@ func (m *Member) survey(ctx context.Context, addrs []string) map[string]Status {
 			continue
 		}
 		all.Go(func() {
-			resp, err := callStatus(ctx, addr)
+			resp, err := callStatus(ctx, m.from, addr)
 			if err != nil {
 				if resp.Final {
 					m.warnOnce(err)

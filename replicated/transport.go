@@ -51,7 +51,7 @@ func (s streams) Addr() net.Addr {
 
 func (s streams) Dial(target raft.ServerAddress, _ time.Duration) (net.Conn, error) {
 	id, addr, _ := strings.Cut(string(target), "@")
-	conn, _, err := connect(s.member.ctx, addr, request{Verb: verbRaft, ID: id})
+	conn, _, err := connect(s.member.ctx, s.member.from, addr, request{Verb: verbRaft, ID: id})
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package replicated
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -63,6 +64,26 @@ func (m *Member) updateFiles() {
 		}
 		if err != nil && !errors.Is(err, rocketstore.ErrClosed) { // cutStore closes the store
 			m.fail(err)
+		}
+	}
+}
+
+// watchRemoval asks the other members whether this one is still listed, as long as no leader calls it. Raft tells a
+// removed member nothing.
+func (m *Member) watchRemoval() {
+	for sleep(m.ctx, m.opts.ElectionTimeout) {
+		own := m.current()
+		if leader, _ := m.raft.Load().LeaderWithID(); leader != "" || own.Index == 0 { // at 0 it has yet to join
+			m.removed.Store(false)
+			continue
+		}
+		for _, s := range m.survey(m.ctx, slices.Concat(own.Peers, m.opts.Peers)) {
+			if s.Group != m.identity.Group || s.Leader == "" || s.Applied < own.Index || !s.Role.takesEntries() {
+				continue
+			}
+			if !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Addr == m.opts.Self }) && !m.removed.Swap(true) {
+				m.opts.Logger.Warn("this member was removed from its group: stop it, or admit it with `storectl members add`", "leader", s.Leader)
+			}
 		}
 	}
 }

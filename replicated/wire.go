@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"strings"
+	"syscall"
 	"time"
 )
 
@@ -63,13 +66,23 @@ func readFrame(r io.Reader, v any) error {
 	return json.Unmarshal(text, v)
 }
 
+// dial connects from a local address, so that the other side finds it among the allowed ones. The system chooses the
+// address if from is nil or has no route to the target.
+func dial(ctx context.Context, from net.Addr, target string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: replyTimeout, LocalAddr: from}).DialContext(ctx, "tcp", target)
+	if err != nil && from != nil && !os.IsTimeout(err) && !errors.Is(err, syscall.ECONNREFUSED) {
+		return dial(ctx, nil, target)
+	}
+	return conn, err
+}
+
 // connect sends a request to a member. Unless there is an error, the caller closes the connection.
-func connect(ctx context.Context, addr string, req request) (net.Conn, response, error) {
+func connect(ctx context.Context, from net.Addr, addr string, req request) (net.Conn, response, error) {
 	target, err := groupAddr(addr, "")
 	if err != nil {
 		return nil, response{Final: true}, err
 	}
-	conn, err := (&net.Dialer{Timeout: replyTimeout}).DialContext(ctx, "tcp", target)
+	conn, err := dial(ctx, from, target)
 	if err != nil {
 		return nil, response{}, fmt.Errorf("member %s: %w", addr, err)
 	}
@@ -82,6 +95,8 @@ func connect(ctx context.Context, addr string, req request) (net.Conn, response,
 	}
 	if !keep() {
 		err = ctx.Err()
+	} else if who, ok := strings.CutSuffix(resp.Error, ErrNotAllowed.Error()); ok {
+		err = fmt.Errorf("%s%w", who, ErrNotAllowed)
 	} else if resp.Error != "" {
 		err = errors.New(resp.Error)
 	}
@@ -93,8 +108,8 @@ func connect(ctx context.Context, addr string, req request) (net.Conn, response,
 }
 
 // call is connect for a request that ends with its response.
-func call(ctx context.Context, addr string, req request) (response, error) {
-	conn, resp, err := connect(ctx, addr, req)
+func call(ctx context.Context, from net.Addr, addr string, req request) (response, error) {
+	conn, resp, err := connect(ctx, from, addr, req)
 	if err == nil {
 		_ = conn.Close() // the response is complete
 	}

@@ -18,6 +18,7 @@ import (
 
 type brokerFlags struct {
 	config, tlsConfig   string
+	trust               trustFlag
 	print               bool
 	bind, advertise     string
 	port                int
@@ -58,6 +59,7 @@ until recovery is complete.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&f.config, "config", "c", "", "read this .properties file")
 	flags.StringVar(&f.tlsConfig, "tls-config", "", "also read this .properties file with tls.server.* settings")
+	flags.Var(&f.trust, "tls-trust", "use TLS with the name servers, and trust this PEM file")
 	flags.BoolVarP(&f.print, "print", "p", false, "print all settings and exit")
 	flags.StringVar(&f.dir, "store", "", "the store directory (storePathRootDir)")
 	logDirsFlag(cmd, &f.logDirs)
@@ -132,6 +134,7 @@ func (f *brokerFlags) options(cmd *cobra.Command) (o *broker.Options, unknown []
 			return nil, nil, err
 		}
 	}
+	o.NameServerTLS = f.trust.config
 	o.Dir = cmp.Or(f.dir, o.Dir)
 	if len(f.logDirs) > 0 {
 		o.Store.LogDirs = f.logDirs

@@ -58,6 +58,7 @@ func (s *importSend) check(cmd *cobra.Command) error {
 	f := cmd.Flags()
 	wrong, why := []string{
 		"broker", "group", "cursor", "stream", "rate", "timeout", "any-queue", "keep-going", "delayed", "queues", "access-key", "secret-key",
+		"tls-trust",
 	}, "is for brokers and needs --namesrv"
 	if f.Changed("namesrv") {
 		wrong, why = []string{

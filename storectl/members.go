@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -113,11 +114,14 @@ func (p *peerList) String() string { return strings.Join(*p, ",") }
 // Type implements pflag.Value.
 func (p *peerList) Type() string { return "list" }
 
-// Set implements pflag.Value. It also accepts semicolons, as in a list of name servers. An empty list is an error, so
-// that an unset shell variable does not start a broker without replication.
+// Set implements pflag.Value. It also splits at semicolons and spaces, and skips empty entries. An empty list is an
+// error, so that an unset shell variable does not start a broker without replication.
 func (p *peerList) Set(list string) error {
-	for addr := range strings.SplitSeq(strings.ReplaceAll(list, ";", ","), ",") {
-		addr = strings.TrimSpace(addr)
+	addrs := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
+	if len(addrs) == 0 {
+		return errors.New("the list is empty: want HOST:PORT,…")
+	}
+	for _, addr := range addrs {
 		if err := checkMemberAddr(addr); err != nil {
 			return err
 		}

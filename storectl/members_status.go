@@ -30,7 +30,7 @@ It is 2 if no member answers, and 1 otherwise.`,
 			if err != nil {
 				return err
 			}
-			rows := s.rows()
+			rows := append(s.rows(), s.outsiders()...)
 			if slices.ContainsFunc(rows, func(r memberRow) bool { return r.Problem != "" }) {
 				a.status = max(a.status, statusFindings)
 			}
@@ -72,6 +72,9 @@ func surveyMembers(ctx context.Context, addrs []string) (memberSurvey, error) {
 		}
 	}
 	if newest.Addr == "" {
+		if errors.Is(errors.Join(errs...), replicated.ErrNotAllowed) {
+			errs[0] = errors.New("the members refuse this command's address: add it to their haAllowedAddresses")
+		}
 		return nil, errors.Join(errs...)
 	}
 	return s, nil
@@ -147,6 +150,26 @@ func (s memberSurvey) rows() (rows []memberRow) {
 		rows = append(rows, r)
 	}
 	slices.SortFunc(rows, func(a, b memberRow) int { return cmp.Compare(a.Addr, b.Addr) })
+	return rows
+}
+
+// outsiders returns a row for each broker that answered, but that the leader does not list.
+func (s memberSurvey) outsiders() (rows []memberRow) {
+	leader, shown := s.newest(), s.addrs()
+	for _, addr := range slices.Sorted(maps.Keys(s)) {
+		m := s[addr]
+		if m.err != nil || !leader.Serving || slices.Contains(shown, m.Addr) {
+			continue
+		}
+		problem := "not a member"
+		if m.Group == leader.Group && m.Applied > 0 {
+			problem = "was removed"
+		}
+		shown, rows = append(shown, m.Addr), append(rows, memberRow{
+			Addr: m.Addr, ID: m.ID, Role: m.Role, Term: m.Term, LogEnd: m.LogEnd, Lag: max(0, leader.LogEnd-m.LogEnd),
+			Problem: problem + `: stop it, or admit it with "storectl members add"`,
+		})
+	}
 	return rows
 }
 

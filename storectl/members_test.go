@@ -19,7 +19,7 @@ import (
 // testMember is "storectl broker --peers" in this process.
 type testMember struct {
 	addr, dir string
-	out       *guarded
+	out, log  *guarded
 	stop      func()
 }
 
@@ -40,11 +40,12 @@ func peersOf(members ...*testMember) string {
 	return list.String()
 }
 
-func (m *testMember) start(t *testing.T, peers string) {
+func (m *testMember) start(t *testing.T, peers string, more ...string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	log, status := &guarded{}, make(chan int, 1)
-	m.out = &guarded{}
+	m.out, m.log = &guarded{}, log
 	args := strings.Fields("broker --name shop --http :0 --election-timeout 250ms --set haEnable=false --set vipChannelEnable=false")
+	args = append(args, more...)
 	go func() {
 		status <- run(ctx, append(args, "--store", m.dir, "--peers", peers, "--self", m.addr), m.out, log)
 	}()
@@ -124,6 +125,16 @@ func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
 		return status == statusFindings && strings.Contains(out, a.addr+" unreachable yes"), out + errOut
 	})
 	succeeds(t, "members", "remove", a.addr, "--peers", peersOf(a, b))
+	a.start(t, peersOf(a, b, c))
+	retryUntil(t, func() (bool, string) {
+		status, out, errOut := call(t, "members", "status", "--peers", a.addr)
+		log := a.log.String()
+		return status == statusFindings && strings.Contains(out, "was removed:") && strings.Contains(log, "was removed"), out + errOut + log
+	})
+	succeeds(t, "members", "add", a.addr, "--peers", b.addr)
+	awaitMembers(t, a, b, c)
+	a.stop()
+	succeeds(t, "members", "remove", a.addr, "--peers", b.addr)
 	succeeds(t, "members", "add", d.addr, "--peers", b.addr)
 	d.start(t, peersOf(b, c, d))
 	awaitMembers(t, b, c, d)
@@ -185,4 +196,22 @@ func TestMembersExplainsWrongCommands(t *testing.T) {
 		require.Equal(t, statusTrouble, status, command)
 		require.Contains(t, errOut, want, command)
 	}
+}
+
+func TestPeersSkipsEmptyEntries(t *testing.T) {
+	for _, list := range []string{"a:1,b:2,", ",a:1,,b:2", " a:1; ,b:2;\n"} {
+		var p peerList
+		require.NoError(t, p.Set(list))
+		require.Equal(t, peerList{"a:1", "b:2"}, p)
+	}
+	require.ErrorContains(t, new(peerList).Set(" , "), "empty")
+}
+
+func TestMembersSaysThatItsAddressIsRefused(t *testing.T) {
+	all := newTestMembers(t, 3)
+	all[0].start(t, peersOf(all...), "--set", "haAllowedAddresses=127.0.0.2")
+	retryUntil(t, func() (bool, string) {
+		_, _, errOut := call(t, "members", "status", "--peers", all[0].addr)
+		return strings.Contains(errOut, "add it to their haAllowedAddresses") && all[0].out.String() != "", errOut
+	})
 }

@@ -142,6 +142,9 @@ func TestAResumedSnapshotCopiesOnlyWhatChanged(t *testing.T) {
 	status, _, errOut := call(t, "snapshot", idleStore(t), "--to", to)
 	require.Equal(t, statusTrouble, status)
 	require.Contains(t, errOut, "holds an unfinished snapshot of")
+	status, _, errOut = call(t, "check", to+".partial")
+	require.Equal(t, statusTrouble, status)
+	require.Contains(t, errOut, "holds an unfinished snapshot of")
 
 	planted.New(t, dir).Xor(second, 500)
 	require.NoError(t, os.Chtimes(filepath.Join(dir, second), time.Time{}, time.Unix(1e9+1, 0)))

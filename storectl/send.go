@@ -21,17 +21,19 @@ import (
 // network holds the flags of the verbs that connect to brokers.
 type network struct {
 	namesrv, accessKey, secretKey string
+	trust                         trustFlag
 }
 
 func (n *network) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVarP(&n.namesrv, "namesrv", "n", "127.0.0.1:9876", "the name servers, HOST:PORT;…")
+	f.Var(&n.trust, "tls-trust", "use TLS with name servers and brokers, and trust this PEM file")
 	f.StringVar(&n.accessKey, "access-key", "", "account to sign requests with")
 	f.StringVar(&n.secretKey, "secret-key", "", "the account's secret key (prefer the environment variable ROCKETSTORE_SECRET_KEY)")
 }
 
 func (n *network) options() producer.ClientOptions {
-	o := producer.ClientOptions{NameServers: producer.ParseNameServers(n.namesrv)}
+	o := producer.ClientOptions{NameServers: producer.ParseNameServers(n.namesrv), TLS: n.trust.config}
 	if n.accessKey != "" {
 		secret := n.secretKey
 		if secret == "" {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -96,11 +97,15 @@ func requiredArguments(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-// withStoreHint adds the right directory to an error about a path that is inside a store, or just above one.
+// withStoreHint adds the right directory to an error about a path that is inside a store, or just above one. For a
+// workDir, it names the unfinished command instead.
 func withStoreHint(path string, err error) error {
 	const hint = "give the folder that holds commitlog"
 	if errors.Is(err, fs.ErrPermission) || strings.Contains(err.Error(), hint) {
 		return err
+	}
+	if job, readErr := os.ReadFile(filepath.Join(path, jobFile)); readErr == nil && exists(filepath.Join(path, jobLockFile)) {
+		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, job)
 	}
 	candidates := []string{filepath.Join(path, "store")}
 	for range 4 { // the depth of consumequeue/TOPIC/QUEUE/FILE

@@ -312,7 +312,11 @@ func (t *TLSSettings) Server(log *slog.Logger) (s ServerTLS, err error) {
 	switch {
 	case t.Config != nil:
 		s.Config = t.Config
-	case t.CertFile != "" || t.KeyFile != "":
+	case t.CertFile != "" && t.KeyFile == "":
+		err = errors.New("the TLS certificate has no key: set tls.server.keyPath too")
+	case t.CertFile == "" && t.KeyFile != "":
+		err = errors.New("the TLS key has no certificate: set tls.server.certPath too")
+	case t.CertFile != "":
 		s.Config, err = files.Config()
 	case t.Mode == "":
 		s.Mode = TLSDisabled

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -185,8 +186,8 @@ func TestTruncateAcceptsExactlyTheRecordBoundaries(t *testing.T) {
 	for range 12 {
 		puts = append(puts, s.put("T", "fifteen-letters"))
 	}
-	for i := len(puts) - 1; i >= 0; i-- {
-		start, end := puts[i].PhysicalOffset, puts[i].PhysicalOffset+int64(puts[i].Size)
+	for i, put := range slices.Backward(puts) {
+		start, end := put.PhysicalOffset, put.PhysicalOffset+int64(put.Size)
 		for _, wrong := range []int64{-1, start + 1, end + 1, s.end() + 1} {
 			require.Error(t, s.Truncate(t.Context(), wrong))
 		}
