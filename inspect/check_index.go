@@ -111,7 +111,7 @@ func (c *checkIndex) readHeaders() {
 		var b [index.HeaderSize]byte
 		_, err = f.ReadAt(b[:], 0)
 		f.close()
-		if h, bad := index.DecodeHeader(b[:]); err == nil && bad == nil {
+		if h, bad := index.DecodeHeader(b[:]); err == nil && bad == nil && h != (index.Header{}) { // a new file has zeros
 			c.lastOffset = max(c.lastOffset, h.EndOffset)
 			f := Finding{Kind: WrongHeader, Severity: Warning, File: path.Join(indexDir, n.name), Offset: 16, Found: decimal(h.BeginOffset)}
 			switch {
