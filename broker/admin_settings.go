@@ -14,6 +14,6 @@ func remoteSettings() []setting {
 	return append(settings(),
 		fixed("filterServerNums", "0"),
 		fixed("slaveReadEnable", "false"),
-		fixed("useTLS", "false"),                                               // for the broker's outgoing connections
-		fixed("clientCallbackExecutorThreads", strconv.Itoa(runtime.NumCPU()))) // tools show it as the CPU count
+		setting{Name: "useTLS", Get: func(o *Options) string { return strconv.FormatBool(o.NameServerTLS != nil) }}, // for the broker's outgoing connections
+		fixed("clientCallbackExecutorThreads", strconv.Itoa(runtime.NumCPU())))                                      // tools show it as the CPU count
 }
