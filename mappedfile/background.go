@@ -107,7 +107,7 @@ func (g *background) claimUpTo(end int64) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.zeroing {
+	for g.zeroing && end > g.readied.Load() {
 		g.idle.Wait()
 	}
 	g.advanceReadied(end)
