@@ -36,11 +36,11 @@ type background struct {
 }
 
 const (
-	// zerosAtOnce is the number of bytes zeroed in one step. An append that catches up waits for one step.
+	// zerosAtOnce is the number of bytes zeroed in one step of Options.ZeroAhead.
 	zerosAtOnce = 256 << 10
-	// zerosBeside is the step for the next segment. It is small because a sync of the log may queue behind it at the
-	// device.
-	zerosBeside = 64 << 10
+	// zeroWrite is the length of one write, and of one step of Options.Populate. An append that catches up waits for one
+	// step. Longer writes also use larger pages, which the kernel or the hypervisor may be slow to supply.
+	zeroWrite = 64 << 10
 	// populatePiece bytes are used up before the goroutine prepares more.
 	populatePiece = 1 << 20
 )
@@ -90,7 +90,7 @@ func (g *background) noteAppend(from, to int64) {
 	}
 	part := g.populatePart()
 	if ahead := g.q.opts.ZeroAhead / 4; ahead > 0 {
-		part = min(ahead, zerosBeside)
+		part = min(ahead, zerosAtOnce)
 	}
 	if part > 0 && from/part != to/part {
 		g.signal()
@@ -264,11 +264,11 @@ func (g *background) populate() {
 }
 
 // populateSome prepares one piece. Where it may, it creates the pages by writing zeros. A fault would read ahead in much
-// larger pages, which the kernel or the hypervisor can be slow to supply.
+// larger pages; see zeroWrite.
 func (g *background) populateSome() bool {
 	q := g.q
 	if q.mayZero() {
-		return g.zeroSome(q.opts.Populate, min(g.populatePart(), zerosAtOnce))
+		return g.zeroSome(q.opts.Populate, min(g.populatePart(), zeroWrite))
 	}
 	end := q.written.Load()
 	s := q.find(end)
@@ -292,17 +292,13 @@ func (q *Queue) mayZero() bool {
 	return q.opts.Ahead && q.opts.Reserve != ReserveStep && q.opts.ZeroAhead+q.opts.Populate > 0
 }
 
-// zeroAhead writes zeros where the next appends will go, so that the next sync flushes those blocks early. It also zeroes
-// the next segment, finishing when the current one is four fifths full. Zeros in that file do not delay syncs of the
-// current one.
+// zeroAhead writes zeros where the next appends will go, so that the next sync flushes those blocks early.
 func (g *background) zeroAhead() {
 	ahead := g.q.opts.ZeroAhead
 	if !g.q.mayZero() || ahead == 0 {
 		return
 	}
 	for g.zeroSome(ahead, min(ahead/4, zerosAtOnce)) {
-	}
-	for g.zeroReadySome() {
 	}
 }
 
@@ -326,8 +322,9 @@ func (g *background) zeroSome(ahead, n int64) bool {
 		return false
 	}
 	err := g.writeZeros(s, pos, n)
-	if err == nil && q.opts.Populate > 0 {
-		g.populateSegment(s, pos, n)
+	// Map pages that were zeroed a while ago. A fault near the last page would keep the kernel reading ahead.
+	if lag := q.opts.Populate / 4; err == nil && lag > 0 && s.start+pos-lag >= end {
+		g.populateSegment(s, pos-lag, n)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -337,55 +334,6 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	g.zeroing = false
 	g.idle.Broadcast()
 	return err == nil
-}
-
-// zeroReadySome zeroes a small part of the next segment and starts its writeback. It does not flush the device, because
-// that would delay syncs of the log.
-func (g *background) zeroReadySome() bool {
-	g.mu.Lock()
-	s := g.ready
-	if s == nil || g.stopped {
-		g.mu.Unlock()
-		return false
-	}
-	size := g.q.opts.SegmentSize
-	from, filled := s.readied, g.q.written.Load()-(s.start-size)
-	to := min(from+min(zerosBeside, g.q.opts.ZeroAhead), size)
-	g.busy = from < to && from <= filled+filled/4
-	g.mu.Unlock()
-	if !g.busy { // only this goroutine sets it
-		return false
-	}
-	err := g.writeZeros(s, from, to-from)
-	if err == nil {
-		err = g.syncZeros(s, from, to)
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if err == nil {
-		s.readied = to
-	}
-	g.busy = false
-	g.idle.Broadcast()
-	return err == nil
-}
-
-// syncStarter is a [File] that can start writeback without waiting for it.
-type syncStarter interface {
-	StartSync(off, n int64) error
-}
-
-// syncZeros starts the writeback of zeros in the next segment. After the last part it syncs the whole file.
-func (g *background) syncZeros(s *segment, from, to int64) error {
-	h, err := s.acquire()
-	if err != nil {
-		return err
-	}
-	defer h.release()
-	if f, ok := h.file.(syncStarter); ok && to < g.q.opts.SegmentSize && f.StartSync(from, to-from) == nil {
-		return nil
-	}
-	return h.file.Sync()
 }
 
 // writeZeros writes n zero bytes to s at pos.
@@ -399,7 +347,7 @@ func (g *background) writeZeros(s *segment, pos, n int64) error {
 		return ErrReadOnly
 	}
 	if g.zeros == nil {
-		g.zeros = make([]byte, min(zerosAtOnce, g.q.opts.SegmentSize))
+		g.zeros = make([]byte, min(zeroWrite, g.q.opts.SegmentSize))
 	}
 	err = writeZeros(h.file, pos, pos+n, g.zeros)
 	if err != nil {

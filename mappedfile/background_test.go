@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io/fs"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -79,17 +80,18 @@ func TestZerosAreWrittenAheadOfTheEndAndNeverOverWhatIsThere(t *testing.T) {
 		first, second := seg(0), seg(8*page)
 		put(t, q, "abc")
 		synctest.Wait()
-		require.Equal(t, map[string][]int64{first: {1, 2, 3}, second: {0, 1, 2, 3}}, zeroed)
+		require.Equal(t, map[string][]int64{first: {1, 2, 3}}, zeroed)
 		put(t, q, strings.Repeat("x", 5*page))
 		synctest.Wait()
-		require.Equal(t, map[string][]int64{first: {1, 2, 3, 6, 7}, second: {0, 1, 2, 3, 4, 5, 6, 7}}, zeroed, "the next one as a whole")
+		require.Equal(t, map[string][]int64{first: {1, 2, 3, 6, 7}}, zeroed)
 		require.Equal(t, "abc"+strings.Repeat("x", 5*page), string(readFile(t, fsys, "log/"+first)[:5*page+3]))
 
 		require.NoError(t, q.Fill([]byte("blank")))
 		put(t, q, "in the next one")
+		synctest.Wait()
 		put(t, q, strings.Repeat("y", 3*page))
 		synctest.Wait()
-		require.Equal(t, []int64{0, 1, 2, 3, 4, 5, 6, 7}, zeroed[second], "not once more")
+		require.Equal(t, []int64{1, 2, 3, 4, 5, 6}, zeroed[second], "each page once")
 		require.Equal(t, "in the next one"+strings.Repeat("y", 3*page), string(readFile(t, fsys, "log/"+second)[:15+3*page]))
 		require.NoError(t, q.Close())
 	})
@@ -109,7 +111,7 @@ func TestASegmentIsTakenBetweenItsZeros(t *testing.T) {
 			}
 		}}
 		q := open(t, fsys, "log", mappedfile.Options{
-			SegmentSize: size, Mode: mappedfile.Pwrite, Ahead: true, ZeroAhead: 16 * page, Reserve: mappedfile.ReserveWhole,
+			SegmentSize: size, Mode: mappedfile.Pwrite, Ahead: true, Populate: 32 * page, Reserve: mappedfile.ReserveWhole,
 		})
 		put(t, q, strings.Repeat("x", 20*page))
 		<-zeroing
@@ -207,30 +209,21 @@ func (m *populatesMapping) Advise(_, n int, a mappedfile.Advice) error {
 	return nil
 }
 
-// The next segment is zeroed in small steps, even when a large part is due.
-func TestZerosOfTheNextSegmentComeFewAtATime(t *testing.T) {
-	const size, line = 4 << 20, 16 << 10
+// An append that catches up with the zeros continues after one step, although the next step begins at once.
+func TestAnAppendWaitsForOneStepOfZeros(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		since, most, all := 0, 0, 0
-		fsys := &writes{memfs.New(), func(name string, _ int64, b []byte) {
-			if name == seg(size) {
-				since, all = since+len(b), all+len(b)
-				most = max(most, since)
-			}
+		var steps atomic.Int32
+		fsys := &writes{memfs.New(), func(string, int64, []byte) {
+			time.Sleep(time.Second)
+			steps.Add(1)
 		}}
-		q := open(t, fsys, "log", mappedfile.Options{
-			SegmentSize: size, Mode: mappedfile.Pwrite, Ahead: true, ZeroAhead: 1 << 20, Reserve: mappedfile.ReserveWhole,
-		})
-		for range size / line {
-			since = 0
-			_, err := q.Append(bytes.Repeat([]byte("y"), line))
-			require.NoError(t, err)
-			time.Sleep(time.Millisecond)
-			synctest.Wait()
-		}
-		require.Equal(t, size, all)
-		require.LessOrEqual(t, most, 128<<10)
+		q := open(t, fsys, "log", mappedfile.Options{SegmentSize: 64 * page, Ahead: true, ZeroAhead: 16 * page, Reserve: mappedfile.ReserveWhole})
+		put(t, q, "abc")
+		synctest.Wait()
+		put(t, q, "def")
+		got := steps.Load()
 		require.NoError(t, q.Close())
+		require.EqualValues(t, 1, got)
 	})
 }
 

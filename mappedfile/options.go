@@ -24,8 +24,7 @@ type Options struct {
 	// [ReserveStep], they are zeroed first. It requires Ahead. Default 0: none.
 	Populate int64
 	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time, a quarter at once. Syncing data over
-	// flushed zeros changes no metadata. The next segment is zeroed completely, at the pace of the appends. It requires
-	// Ahead and a Reserve other than [ReserveStep]. Default 0: none.
+	// flushed zeros changes no metadata. It requires Ahead and a Reserve other than [ReserveStep]. Default 0: none.
 	ZeroAhead int64
 	// LockMemory keeps new segments in memory (mlock) until they are unmapped. A failure is only logged.
 	LockMemory bool

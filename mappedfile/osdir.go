@@ -276,9 +276,6 @@ func (f *osFile) Allocate(off, n int64) error {
 
 func (f *osFile) Sync() error { return syncFile(f.File) }
 
-// StartSync starts the writeback of n bytes at off without waiting. Where that is unsupported, it calls Sync.
-func (f *osFile) StartSync(off, n int64) error { return startSync(f.File, off, n) }
-
 func (f *osFile) NextData(off int64) (int64, bool) { return nextData(f.File, off) }
 
 func (f *osFile) Map(size int64, access Access) (Mapping, error) {
