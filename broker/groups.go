@@ -13,7 +13,6 @@ import (
 type group struct {
 	enabled, broadcast, notify bool
 	retryQueues, retryMax      int32
-	slowBroker                 int64
 }
 
 // groups is config/subscriptionGroup.json in memory.
@@ -50,7 +49,7 @@ func (g *groups) get(name string) (group, bool) {
 	}
 	return group{
 		enabled: c.ConsumeEnable, broadcast: c.ConsumeBroadcastEnable, notify: c.NotifyConsumerIDsChanged,
-		retryQueues: c.RetryQueues, retryMax: c.RetryMaxTimes, slowBroker: c.WhichBrokerWhenConsumeSlowly,
+		retryQueues: c.RetryQueues, retryMax: c.RetryMaxTimes,
 	}, true
 }
 

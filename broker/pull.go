@@ -27,7 +27,6 @@ type pullRequest struct {
 	count        int
 	filter       filter
 	wait         time.Duration // 0: do not wait
-	slowBroker   int64
 }
 
 // maxPullWait bounds the wait that a client may ask for.
@@ -68,7 +67,6 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.slowBroker = g.slowBroker
 	t, exists := b.topics.get(p.topic)
 	switch {
 	case !known:
@@ -162,7 +160,7 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 	}
 	if len(readable.Records) == 0 && len(res.Records) > 0 {
 		res.Release()
-		return pullFields(req.Refuse(remoting.PullRetryImmediately, "no right to read these messages"), 0, readable.Next, readable.Min, readable.Max), nil
+		return pullFields(req.Refuse(remoting.PullRetryImmediately, "no right to read these messages"), readable.Next, readable.Min, readable.Max), nil
 	}
 	body := b.bodies.Get().(*[]byte)
 	defer b.keepBody(body) // by then the connection's buffer has a copy
@@ -211,28 +209,26 @@ func (b *Broker) skipDamage(ctx context.Context, req *remoting.Command, get rock
 		return nil, err
 	}
 	res.Release()
-	return pullFields(req.Refuse(remoting.PullRetryImmediately, "messages cannot be read"), 0, get.Offset, res.Min, res.Max), nil
+	return pullFields(req.Refuse(remoting.PullRetryImmediately, "messages cannot be read"), get.Offset, res.Min, res.Max), nil
 }
 
-func pullFields(resp *remoting.Command, suggest, next, first, end int64) *remoting.Command {
+// pullFields never suggests a slave. A Java client would keep asking it, and the other members of a group serve no reads.
+func pullFields(resp *remoting.Command, next, first, end int64) *remoting.Command {
 	resp.Fields = remoting.Fields{
-		remoting.Int("suggestWhichBrokerId", suggest), remoting.Int("nextBeginOffset", next), remoting.Int("minOffset", first), remoting.Int("maxOffset", end),
+		remoting.Int("suggestWhichBrokerId", 0), remoting.Int("nextBeginOffset", next), remoting.Int("minOffset", first), remoting.Int("maxOffset", end),
 	}
 	return resp
 }
 
 // pullReply builds the response for res. It appends the records to body, which must be empty.
 func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketstore.GetResult, body []byte) *remoting.Command {
-	code, suggest, next := pullCode(res.Status, p.offset), int64(0), res.Next
+	code, next := pullCode(res.Status, p.offset), res.Next
 	resp := req.Reply(code)
 	resp.Remark = res.Status.String()
 	if code == remoting.Success {
-		n, slow := b.countFitting(res)
+		n := b.countFitting(res)
 		if n < len(res.Records) {
 			next = res.Offsets[n-1] + 1
-		}
-		if slow {
-			suggest = p.slowBroker
 		}
 		size := 0
 		for i := range n {
@@ -252,15 +248,14 @@ func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketsto
 			b.opts.Hooks.Pulled(p.group, p.topic, p.queueID, n)
 		}
 	}
-	return pullFields(resp, suggest, next, res.Min, res.Max)
+	return pullFields(resp, next, res.Min, res.Max)
 }
 
 // answerHeader is an upper bound for the header of a pull response, in bytes.
 const answerHeader = 1 << 10
 
 // countFitting returns how many records fit into one response, given the frame size and the limits for reads from disk.
-// slow reports that the consumer lags far enough to read from a slave.
-func (b *Broker) countFitting(res *rocketstore.GetResult) (n int, slow bool) {
+func (b *Broker) countFitting(res *rocketstore.GetResult) (n int) {
 	o := b.live()
 	_, end := b.store.Bounds()
 	near := o.Memory / 100 * int64(o.MemoryRatio)
@@ -274,7 +269,7 @@ func (b *Broker) countFitting(res *rocketstore.GetResult) (n int, slow bool) {
 			break
 		}
 	}
-	return n, n > 0 && b.opts.ID == 0 && end-res.Records[n-1].PhysicalOffset > near
+	return n
 }
 
 // pullCode maps the store's outcomes to response codes.

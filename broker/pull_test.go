@@ -140,7 +140,7 @@ func TestLimitsOfOnePull(t *testing.T) {
 		resp := p.pull(pulling{topic: "T"})
 		require.Len(t, records(t, resp), 8)
 		require.Equal(t, "8", resp.Fields.Get("nextBeginOffset"))
-		require.Equal(t, "1", resp.Fields.Get("suggestWhichBrokerId"))
+		require.Equal(t, "0", resp.Fields.Get("suggestWhichBrokerId"), "the other members of a group serve no reads")
 	})
 }
 
