@@ -17,7 +17,7 @@ import (
 // slowDisk takes its time to sync a commit log.
 type slowDisk struct {
 	mappedfile.FS
-	delay atomic.Int64 // of the next one, nanoseconds
+	delay atomic.Int64 // nanoseconds
 }
 
 func (d *slowDisk) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
@@ -28,7 +28,7 @@ func (d *slowDisk) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile
 	return slowFile{f, d}, nil
 }
 
-func (d *slowDisk) wait() { time.Sleep(time.Duration(d.delay.Swap(0))) }
+func (d *slowDisk) wait() { time.Sleep(time.Duration(d.delay.Load())) }
 
 type slowFile struct {
 	mappedfile.File
