@@ -20,16 +20,16 @@ import (
 	"github.com/rocketstore/rocketstore/replica"
 )
 
-// measuresFollow reports whether to run a measurement in this process. Measurements only log their figures.
-func measuresFollow(t *testing.T) bool {
-	if os.Getenv("INTEROP_FOLLOW_BENCH") == "" {
-		t.Skip("a measurement: set INTEROP_FOLLOW_BENCH=1")
+// measures reports whether to run a measurement in this process. Measurements only log their figures.
+func measures(t *testing.T, variable string) bool {
+	if os.Getenv(variable) == "" {
+		t.Skipf("a measurement: set %s=1", variable)
 	}
 	return inNamespace(t)
 }
 
 func TestSpeedOfACopyFromARealMaster(t *testing.T) {
-	if !measuresFollow(t) {
+	if !measures(t, "INTEROP_FOLLOW_BENCH") {
 		return
 	}
 	p := newReplicaPair(t, wireLines()[1])
@@ -97,7 +97,7 @@ func timeDiscard(t *testing.T, n int64) time.Duration {
 
 // Two masters receive the same bursts in turn, so that other load on the machine affects both alike.
 func TestCostOfAFollowerForOurMaster(t *testing.T) {
-	if !measuresFollow(t) {
+	if !measures(t, "INTEROP_FOLLOW_BENCH") {
 		return
 	}
 	const bursts, senders, each = 40, 16, 250

@@ -4,7 +4,6 @@ package interop_test
 
 import (
 	"context"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -22,18 +21,10 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 )
 
-// measuresMembers reports whether to run a measurement in this process. Measurements only log their figures.
-func measuresMembers(t *testing.T) bool {
-	if os.Getenv("INTEROP_MEMBERS_BENCH") == "" {
-		t.Skip("a measurement: set INTEROP_MEMBERS_BENCH=1")
-	}
-	return inNamespace(t)
-}
-
 // TestFailoverTimes logs the time from the leader's death to each client's next acknowledgment. The clients keep their
 // default route interval. SIGSTOP stands for a machine that fails without closing its connections.
 func TestFailoverTimes(t *testing.T) {
-	if !measuresMembers(t) {
+	if !measures(t, "INTEROP_MEMBERS_BENCH") {
 		return
 	}
 	g := newTrio(t, smallMemberFiles()...)
@@ -60,7 +51,7 @@ func TestFailoverTimes(t *testing.T) {
 // TestRateOfThreeMembers sends 1 KiB messages to three real 4.9.7 brokers in DLedger mode, and then to three of ours.
 // Both use their default settings: ours sync before they answer, and the real ones do not.
 func TestRateOfThreeMembers(t *testing.T) {
-	if !measuresMembers(t) {
+	if !measures(t, "INTEROP_MEMBERS_BENCH") {
 		return
 	}
 	t.Run("dledger", func(t *testing.T) {
