@@ -39,25 +39,27 @@ func (c *Change) reset() {
 }
 
 // appendRun stores encoded records: directly, or through the group.
-func (s *Store) appendRun(ctx context.Context, run []byte, seq commitlog.Sequence, wait bool) (commitlog.Result, error) {
+func (s *Store) appendRun(ctx context.Context, run []byte, seq commitlog.Sequence, wait bool, res *commitlog.Result) error {
 	m := s.opts.machine
 	if m == nil {
-		return s.log.Append(ctx, run, seq, wait)
+		return s.log.AppendInto(ctx, run, seq, wait, res)
 	}
 	c := m.newChange()
 	defer m.changes.Put(c)
 	if err := s.endRun(c, append(c.Records, run...)); err != nil {
-		return commitlog.Result{}, err
+		return err
 	}
 	if err := m.group.Append(c); err != nil {
-		return commitlog.Result{}, err
+		return err
 	}
-	return c.Results[0], nil
+	*res = c.Results[0]
+	return nil
 }
 
 // stage adds a message to a change and returns its store host.
 func (s *Store) stage(c *Change, m *message.Message) (message.Host, error) {
-	records, host, err := s.encode(c.Records, m)
+	host := *s.storeHost(m)
+	records, err := s.encode(c.Records, m)
 	if err != nil {
 		return host, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"math"
 	"strconv"
 	"strings"
 
@@ -43,39 +42,40 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // The error matches [ErrMessageIllegal] for a message that cannot be stored, and [ErrDiskFull] on a full disk. Puts work
 // again once there is room. If the wait for the disk ends with [ErrSyncTimeout] or the error of ctx, the result has a
 // Size: the message is stored, but may not be durable yet.
-func (s *Store) Put(ctx context.Context, m *message.Message) (PutResult, error) {
-	if err := s.admitNew(m); err != nil {
-		return PutResult{}, err
+func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err error) {
+	if err = s.admitNew(m); err == nil {
+		err = s.put(ctx, m, &res)
 	}
-	return s.put(ctx, m)
+	return res, err
 }
 
 // PutAgain is Put for a copy of a message that the store accepted before, such as a retry or a dead letter.
 // [Options.MaxMessageSize] does not apply to it.
-func (s *Store) PutAgain(ctx context.Context, m *message.Message) (PutResult, error) {
-	if err := s.admit(m); err != nil {
-		return PutResult{}, err
+func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult, err error) {
+	if err = s.admit(m); err == nil {
+		err = s.put(ctx, m, &res)
 	}
-	return s.put(ctx, m)
+	return res, err
 }
 
 // PutNow is Put that ignores the DELAY property. Use it for a delivered or committed message that still has one.
-func (s *Store) PutNow(ctx context.Context, m *message.Message) (PutResult, error) {
-	if err := s.admitNew(m); err != nil {
-		return PutResult{}, err
+func (s *Store) PutNow(ctx context.Context, m *message.Message) (res PutResult, err error) {
+	if err = s.admitNew(m); err == nil {
+		err = s.putTo(ctx, m, waits(m), &res)
 	}
-	return s.putTo(ctx, m, waits(m))
+	return res, err
 }
 
 // PutLoose is Put without waiting for a sync. A 4.9 broker needs it, because it does not store WAIT=false.
-func (s *Store) PutLoose(ctx context.Context, m *message.Message) (PutResult, error) {
+func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult, err error) {
 	if err := s.admitNew(m); err != nil {
 		return PutResult{}, err
 	}
 	if isPrepared(m) || s.delayLevel(m) > 0 {
 		return s.Put(ctx, m) // these messages keep their WAIT property
 	}
-	return s.putTo(ctx, m, false)
+	err = s.putTo(ctx, m, false, &res)
+	return res, err
 }
 
 // PutBatch appends consecutive messages to one queue, all or none. The results are in the order of the messages.
@@ -105,13 +105,14 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		before := len(rec)
-		if rec, results[i].StoreHost, err = s.encode(rec, m); err != nil {
+		if rec, err = s.encode(rec, m); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
-		results[i].Size = len(rec) - before
+		results[i].Size, results[i].StoreHost = len(rec)-before, *s.storeHost(m)
 	}
 	*buf = rec
-	res, err := s.appendRun(ctx, rec, queue, waits(batch[0]))
+	var res commitlog.Result
+	err = s.appendRun(ctx, rec, queue, waits(batch[0]), &res)
 	at := res.PhysicalOffset
 	for i := range results {
 		results[i].PhysicalOffset, results[i].QueueOffset, results[i].StoreTimestamp = at, res.QueueOffset+int64(i), res.StoreTimestamp
@@ -180,24 +181,29 @@ func (s *Store) checkWritable() error {
 	return nil
 }
 
-func (s *Store) put(ctx context.Context, m *message.Message) (PutResult, error) {
-	a := readPutProperties(m.Properties)
+// put stores an admitted message. It and the functions below it fill res, because passing a result up through each of
+// them costs a tenth of a small put.
+func (s *Store) put(ctx context.Context, m *message.Message, res *PutResult) (err error) {
+	var a putProperties
+	a.read(m.Properties)
 	if a.prepares(m) {
-		return s.engine.put(ctx, *m)
+		*res, err = s.engine.put(ctx, *m)
+		return err
 	}
 	if level := s.levelOf(m.Topic, a.delay); level > 0 {
-		return s.putDelayed(ctx, m, level)
+		*res, err = s.putDelayed(ctx, m, level)
+		return err
 	}
-	return s.putTo(ctx, m, a.waits())
+	return s.putTo(ctx, m, a.waits(), res)
 }
 
 // putTo appends a message to its queue.
-func (s *Store) putTo(ctx context.Context, m *message.Message, wait bool) (PutResult, error) {
+func (s *Store) putTo(ctx context.Context, m *message.Message, wait bool, res *PutResult) error {
 	queue, err := s.queue(m.Topic, m.QueueID)
 	if err != nil {
-		return PutResult{}, err
+		return err
 	}
-	return s.append(ctx, s.withoutTransaction(m), queue, wait)
+	return s.appendInto(ctx, s.withoutTransaction(m), queue, wait, res)
 }
 
 // delayLevel returns the delay level of a message, capped at the highest level, or 0 for no delay.
@@ -236,19 +242,25 @@ func (s *Store) putDelayed(ctx context.Context, m *message.Message, level int) (
 }
 
 // append encodes a message and appends its record.
-func (s *Store) append(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool) (PutResult, error) {
-	if err := s.prepareAppend(ctx); err != nil {
-		return PutResult{}, err
+func (s *Store) append(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool) (res PutResult, err error) {
+	err = s.appendInto(ctx, m, seq, wait, &res)
+	return res, err
+}
+
+func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *PutResult) error {
+	err := s.prepareAppend(ctx)
+	if err != nil {
+		return err
 	}
 	buf := s.buffers.Get().(*[]byte)
-	defer s.buffers.Put(buf)
-	rec, host, err := s.encode((*buf)[:0], m)
-	if err != nil {
-		return PutResult{}, err
+	if *buf, err = s.encode((*buf)[:0], m); err == nil {
+		var at commitlog.Result
+		err = s.appendRun(ctx, *buf, seq, wait, &at)
+		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
+		res.StoreHost = *s.storeHost(m)
 	}
-	*buf = rec
-	res, err := s.appendRun(ctx, rec, seq, wait)
-	return putResult(res, host), err
+	s.buffers.Put(buf)
+	return err
 }
 
 // appendRecord appends a modified copy of a stored record without waiting for a sync. The slices of r may point into
@@ -268,7 +280,8 @@ func (s *Store) appendRecord(ctx context.Context, r *commitlog.Record, seq commi
 			return PutResult{}, err
 		}
 	}
-	res, err := s.appendRun(ctx, *buf, seq, false)
+	var res commitlog.Result
+	err := s.appendRun(ctx, *buf, seq, false, &res)
 	return putResult(res, r.StoreHost), err
 }
 
@@ -311,25 +324,26 @@ func (s *Store) withoutTransaction(m *message.Message) *message.Message {
 	return &o
 }
 
+// storeHost returns the store host of the message's record.
+func (s *Store) storeHost(m *message.Message) *message.Host {
+	if m.StoreHost.IsZero() {
+		return &s.opts.StoreHost
+	}
+	return &m.StoreHost
+}
+
 // encode appends the message's record to b.
-func (s *Store) encode(b []byte, m *message.Message) ([]byte, message.Host, error) {
-	full := *m
-	full.StoreHost = m.StoreHost.Or(s.opts.StoreHost)
-	full.BornHost = m.BornHost.Or(full.StoreHost)
-	if full.BornTimestamp == 0 {
-		full.BornTimestamp = commitlog.BornWhenStored
-	}
+func (s *Store) encode(b []byte, m *message.Message) ([]byte, error) {
 	if !s.shape.recordCRC {
-		b, err := commitlog.AppendMessage(b, &full, s.dialect, math.MaxInt32)
-		return b, full.StoreHost, err
+		return commitlog.AppendMessageAt(b, m, s.dialect, s.storeHost(m))
 	}
-	full.Properties = m.Properties.Delete(message.PropertyCRC32) // the old CRC covers another record
-	from := len(b)
-	b, err := commitlog.AppendMessage(b, &full, s.dialect, math.MaxInt32)
-	if err == nil {
-		b, err = commitlog.ReservePropertyCRC(b, from)
+	plain, from := *m, len(b)
+	plain.Properties = m.Properties.Delete(message.PropertyCRC32) // the old CRC covers another record
+	b, err := commitlog.AppendMessageAt(b, &plain, s.dialect, s.storeHost(m))
+	if err != nil {
+		return b, err
 	}
-	return b, full.StoreHost, err
+	return commitlog.ReservePropertyCRC(b, from)
 }
 
 // withProperties returns p with the given pairs set. It terminates the list as the dialect's broker does.
@@ -344,49 +358,4 @@ func (s *Store) withProperties(p message.Properties, namesAndValues ...string) (
 		p = message.Properties(strings.TrimSuffix(string(p), "\x02"))
 	}
 	return p, nil
-}
-
-// putProperties holds the message properties that control a put.
-type putProperties struct {
-	prepared, delay, wait string
-	hasWait               bool
-}
-
-// readPutProperties extracts the properties in one pass, because every put needs them.
-func readPutProperties(p message.Properties) (a putProperties) {
-	for name, value := range p.All() {
-		switch name {
-		case message.PropertyTransactionPrepared:
-			a.prepared = value
-		case message.PropertyDelay:
-			a.delay = value
-		case message.PropertyWait:
-			a.wait, a.hasWait = value, true
-		}
-	}
-	return a
-}
-
-// waits reports whether the put waits for a sync: WAIT is absent or "true".
-func (a *putProperties) waits() bool { return !a.hasWait || a.wait == "true" }
-
-func waits(m *message.Message) bool {
-	a := readPutProperties(m.Properties)
-	return a.waits()
-}
-
-// isPrepared reports whether a flag or property of m begins a transaction. Retries and dead letters never begin one,
-// although they may still carry those marks.
-func isPrepared(m *message.Message) bool {
-	a := readPutProperties(m.Properties)
-	return a.prepares(m)
-}
-
-func (a *putProperties) prepares(m *message.Message) bool {
-	kind := m.SysFlag.Transaction()
-	if kind == message.FlagCommit || kind == message.FlagRollback ||
-		strings.HasPrefix(m.Topic, systopic.RetryPrefix) || strings.HasPrefix(m.Topic, systopic.DeadLetterPrefix) {
-		return false
-	}
-	return kind == message.FlagPrepared || a.prepared == "true"
 }

@@ -1,9 +1,11 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/dialect"
@@ -40,51 +42,72 @@ const recordAllowance = 64 << 10
 // The dialect's limits apply; a non-zero maxMessageSize (bytes) replaces its default size limit. On error, b is returned
 // unchanged and the error matches [ErrMessageIllegal].
 func AppendMessage(b []byte, m *message.Message, d *dialect.Dialect, maxMessageSize int32) ([]byte, error) {
-	magic, size := layoutOf(m, d)
-	if err := checkFormat(m, d); err != nil {
+	return appendMessage(b, m, d, &origin{&m.BornHost, &m.StoreHost, m.BornTimestamp}, maxMessageSize)
+}
+
+// AppendMessageAt is [AppendMessage] for a message that the store at host has accepted. The record gets that store host. A
+// message without a born host or born time gets host or [BornWhenStored]. Only the format limits the size.
+func AppendMessageAt(b []byte, m *message.Message, d *dialect.Dialect, host *message.Host) ([]byte, error) {
+	o := origin{&m.BornHost, host, cmp.Or(m.BornTimestamp, BornWhenStored)}
+	if m.BornHost.IsZero() {
+		o.born = host
+	}
+	return appendMessage(b, m, d, &o, math.MaxInt32)
+}
+
+// origin holds the fields of a record that the store may supply in place of the message.
+type origin struct {
+	born, store *message.Host
+	bornTime    int64
+}
+
+func appendMessage(b []byte, m *message.Message, d *dialect.Dialect, o *origin, maxMessageSize int32) ([]byte, error) {
+	hosts := hostFlags(o.born, o.store)
+	magic, size := layoutOf(m, d, hosts)
+	if err := checkFormat(m, d, hosts); err != nil {
 		return b, err
 	}
 	if err := checkSize(m, size, d, maxMessageSize); err != nil {
 		return b, err
 	}
 	var r Record // set field by field, because a literal would be built elsewhere and copied
-	r.Magic, r.QueueID, r.Flag, r.SysFlag = magic, m.QueueID, m.Flag, sysFlagOf(m)
-	r.BornTimestamp, r.ReconsumeTimes, r.PreparedTransactionOffset = m.BornTimestamp, m.ReconsumeTimes, m.PreparedTransactionOffset
-	r.BornHost = m.BornHost
-	r.StoreHost = m.StoreHost
-	r.Body, r.BodyCRC = m.Body, message.CRC(m.Body)
+	r.BodyCRC = message.CRC(m.Body)
+	r.Magic, r.QueueID, r.Flag, r.Body = magic, m.QueueID, m.Flag, m.Body
+	r.SysFlag = m.SysFlag&^(message.FlagBornHostIPv6|message.FlagStoreHostIPv6) | hosts
+	r.BornTimestamp, r.ReconsumeTimes, r.PreparedTransactionOffset = o.bornTime, m.ReconsumeTimes, m.PreparedTransactionOffset
+	r.BornHost = *o.born
+	r.StoreHost = *o.store
 	return appendTexts(r.appendHead(b, size), magic, m.Topic, m.Properties), nil
 }
 
 // CheckSize returns the error that [AppendMessage] would return for a message larger than maxMessageSize.
 func CheckSize(m *message.Message, d *dialect.Dialect, maxMessageSize int32) error {
-	_, size := layoutOf(m, d)
+	_, size := layoutOf(m, d, hostFlags(&m.BornHost, &m.StoreHost))
 	return checkSize(m, size, d, maxMessageSize)
 }
 
-// layoutOf returns the magic of the message's record, and its size in bytes.
-func layoutOf(m *message.Message, d *dialect.Dialect) (magic uint32, size int) {
-	magic, topicWidth := MagicV1, 1
+// layoutOf returns the magic of the message's record, and its size in bytes. hosts comes from hostFlags.
+func layoutOf(m *message.Message, d *dialect.Dialect, hosts message.SysFlag) (magic uint32, size int) {
+	size = fixedSize + ipv6Extra*bits.OnesCount32(uint32(hosts)) + len(m.Body) + len(m.Topic) + len(m.Properties)
 	if len(m.Topic) > math.MaxInt8 && d.WritesV2 {
-		magic, topicWidth = MagicV2, 2
+		return MagicV2, size + 1
 	}
-	return magic, minSize(topicWidth, m.BornHost.Is6(), m.StoreHost.Is6()) + len(m.Body) + len(m.Topic) + len(m.Properties)
+	return MagicV1, size
 }
 
-// sysFlagOf returns the message's system flag, with the IPv6 bits set from its hosts.
-func sysFlagOf(m *message.Message) message.SysFlag {
-	flag := m.SysFlag &^ (message.FlagBornHostIPv6 | message.FlagStoreHostIPv6)
-	if m.BornHost.Is6() {
-		flag |= message.FlagBornHostIPv6
+// hostFlags returns the IPv6 bits of the system flag.
+func hostFlags(born, store *message.Host) (flags message.SysFlag) {
+	if born.Addr.Is6() {
+		flags |= message.FlagBornHostIPv6
 	}
-	if m.StoreHost.Is6() {
-		flag |= message.FlagStoreHostIPv6
+	if store.Addr.Is6() {
+		flags |= message.FlagStoreHostIPv6
 	}
-	return flag
+	return flags
 }
 
 // checkFormat checks the limits of the record's format.
-func checkFormat(m *message.Message, d *dialect.Dialect) error {
+func checkFormat(m *message.Message, d *dialect.Dialect, hosts message.SysFlag) error {
 	most := d.MaxTopicLength
 	if len(m.Topic) > len(systopic.RetryPrefix) && strings.HasPrefix(m.Topic, systopic.RetryPrefix) {
 		most = d.MaxRetryTopicLength
@@ -98,7 +121,7 @@ func checkFormat(m *message.Message, d *dialect.Dialect) error {
 		return &LimitError{What: "properties", Size: int64(len(m.Properties)), Limit: math.MaxInt16}
 	case m.QueueID < 0:
 		return &LimitError{What: "queue id", Text: fmt.Sprintf("%d is negative", m.QueueID)}
-	case !d.HasIPv6 && (m.BornHost.Is6() || m.StoreHost.Is6()):
+	case !d.HasIPv6 && hosts != 0:
 		return &LimitError{What: "host", Text: "dialect " + d.Name + " has no IPv6 addresses"}
 	}
 	return nil

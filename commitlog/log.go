@@ -169,24 +169,28 @@ func (l *Log) startAt(offset int64) error {
 // A [LimitError] means that run is too large for a segment. On a full disk the error matches syscall.ENOSPC, nothing is
 // written, and a later append may succeed. After [ErrSyncTimeout] or a context error, the records are stored. After a
 // failed sync, every append returns that sync's error.
-func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (Result, error) {
-	if int64(len(run))+BlankSize > l.opts.SegmentSize {
-		return Result{}, &LimitError{What: "record", Size: int64(len(run)), Limit: l.opts.SegmentSize - BlankSize}
-	}
+func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (res Result, err error) {
+	err = l.AppendInto(ctx, run, seq, wait, &res)
+	return res, err
+}
+
+// AppendInto is [Log.Append] without the cost of copying the result.
+func (l *Log) AppendInto(ctx context.Context, run []byte, seq Sequence, wait bool, res *Result) error {
 	l.appendMu.Lock()
-	res, err := l.append(run, seq)
+	err := l.append(run, seq, res)
 	l.appendMu.Unlock()
+	if err == nil {
+		err = l.afterAppend(wait)
+	}
 	if err != nil {
 		l.signalGrown() // a blank may have moved the end to the next segment
-		return Result{}, err
+		*res = Result{}
+		return err
 	}
-	if err := l.afterAppend(wait); err != nil {
-		return Result{}, err
+	if !wait || l.opts.Sync != SyncGroup {
+		return nil
 	}
-	if wait {
-		err = l.Wait(ctx, res.PhysicalOffset+int64(res.Size))
-	}
-	return res, err
+	return l.Wait(ctx, res.PhysicalOffset+int64(res.Size))
 }
 
 // afterAppend wakes the dispatcher. It also writes buffered records that no caller waits for, so that they survive a kill.
@@ -200,16 +204,20 @@ func (l *Log) afterAppend(waits bool) error {
 	return nil
 }
 
-func (l *Log) append(run []byte, seq Sequence) (Result, error) {
+func (l *Log) append(run []byte, seq Sequence, res *Result) error {
+	if int64(len(run))+BlankSize > l.opts.SegmentSize {
+		return &LimitError{What: "record", Size: int64(len(run)), Limit: l.opts.SegmentSize - BlankSize}
+	}
 	if err := l.refused(); err != nil {
-		return Result{}, err
+		return err
 	}
 	if int64(len(run))+BlankSize > l.queue.Remaining() {
 		if err := l.endSegment(); err != nil {
-			return Result{}, err
+			return err
 		}
 	}
-	res := Result{PhysicalOffset: l.queue.Written(), Size: len(run), StoreTimestamp: l.opts.Now(), QueueOffset: -1}
+	res.StoreTimestamp = l.opts.Now()
+	res.PhysicalOffset, res.Size, res.QueueOffset = l.queue.Written(), len(run), -1
 	if seq != nil {
 		res.QueueOffset = seq.NextOffset()
 	}
@@ -218,13 +226,13 @@ func (l *Log) append(run []byte, seq Sequence) (Result, error) {
 		res.QueueOffset = int64(binary.BigEndian.Uint64(run[posQueueOffset:]))
 	}
 	if _, err := l.queue.Append(run); err != nil {
-		return Result{}, err
+		return err
 	}
 	l.lastTime = res.StoreTimestamp
 	if seq != nil {
 		seq.Advance(int64(res.Records))
 	}
-	return res, nil
+	return nil
 }
 
 // Wait blocks until the bytes before upTo are durable, under [SyncGroup]. Under other policies it returns at once. It

@@ -243,13 +243,23 @@ func (r *Record) appendHead(b []byte, size int) []byte {
 	binary.BigEndian.PutUint64(h[posPhysicalOffset:], uint64(r.PhysicalOffset))
 	binary.BigEndian.PutUint32(h[posSysFlag:], uint32(r.SysFlag))
 	binary.BigEndian.PutUint64(h[posBornTimestamp:], uint64(r.BornTimestamp))
-	b = r.BornHost.AppendTo(b[:len(b)+posBornHost])
-	b = binary.BigEndian.AppendUint64(b, uint64(r.StoreTimestamp))
-	b = r.StoreHost.AppendTo(b)
-	b = binary.BigEndian.AppendUint32(b, uint32(r.ReconsumeTimes))
-	b = binary.BigEndian.AppendUint64(b, uint64(r.PreparedTransactionOffset))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(r.Body)))
-	return append(b, r.Body...)
+	h = putHost(b[len(b)+posBornHost:cap(b)], &r.BornHost)
+	binary.BigEndian.PutUint64(h, uint64(r.StoreTimestamp))
+	h = putHost(h[8:], &r.StoreHost)
+	binary.BigEndian.PutUint32(h[12:16], uint32(len(r.Body)))
+	binary.BigEndian.PutUint64(h[4:12], uint64(r.PreparedTransactionOffset))
+	binary.BigEndian.PutUint32(h, uint32(r.ReconsumeTimes))
+	return append(b[:cap(b)-len(h)+16], r.Body...)
+}
+
+// putHost writes a host at the start of b and returns the rest of b.
+func putHost(b []byte, h *message.Host) []byte {
+	if !h.Addr.Is4() {
+		return b[len(h.AppendTo(b[:0])):]
+	}
+	*(*[4]byte)(b) = h.Addr.As4()
+	binary.BigEndian.PutUint32(b[4:8], uint32(h.Port))
+	return b[8:]
 }
 
 // appendTexts appends the topic and the properties, each prefixed with its length.

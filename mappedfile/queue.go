@@ -110,7 +110,11 @@ func (q *Queue) Flushed() int64 { return q.flushed.Load() }
 
 // Remaining returns the free bytes in the last segment, or the segment size if the next append starts a new one.
 func (q *Queue) Remaining() int64 {
-	return q.opts.SegmentSize - q.written.Load()%q.opts.SegmentSize
+	size, end := q.opts.SegmentSize, q.written.Load()
+	if size&(size-1) == 0 { // spares the log a division
+		return size - end&(size-1)
+	}
+	return size - end%size
 }
 
 // Stats returns the counters.
@@ -298,6 +302,9 @@ func (q *Queue) find(off int64) *segment {
 	segs, size := q.list(), q.opts.SegmentSize
 	if len(segs) == 0 || off < segs[0].start {
 		return nil
+	}
+	if last := segs[len(segs)-1]; off >= last.start && off-last.start < size { // spares appends a division
+		return last
 	}
 	// Without gaps, the index can be computed.
 	if i := (off - segs[0].start) / size; i < int64(len(segs)) && segs[i].start <= off && off-segs[i].start < size {

@@ -2,10 +2,12 @@ package message
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"iter"
 	"maps"
 	"strings"
+	"unsafe"
 )
 
 // Names of properties that the store and the clients use.
@@ -52,25 +54,40 @@ func NewProperties(namesAndValues ...string) (Properties, error) {
 	if len(namesAndValues)%2 != 0 {
 		return "", ErrProperty
 	}
-	size := 0
+	size := len(namesAndValues)
 	for _, s := range namesAndValues {
-		if !storable(s) {
+		size += len(s)
+	}
+	b := make([]byte, size)
+	rest := b
+	for i, s := range namesAndValues {
+		if !copyStorable(rest, s) {
 			return "", ErrProperty
 		}
-		size += len(s) + 1
+		rest[len(s)] = nameEnd + byte(i&1) // valueEnd after every second text
+		rest = rest[len(s)+1:]
 	}
-	var b strings.Builder
-	b.Grow(size)
-	for i := 0; i < len(namesAndValues); i += 2 {
-		b.WriteString(namesAndValues[i])
-		b.WriteByte(nameEnd)
-		b.WriteString(namesAndValues[i+1])
-		b.WriteByte(valueEnd)
-	}
-	return Properties(b.String()), nil
+	return Properties(unsafe.String(unsafe.SliceData(b), size)), nil // b is never written again
 }
 
-// storable reports whether s can be a name or a value. The loop beats strings.ContainsAny in BenchmarkNewProperties.
+// copyStorable copies s to dst and reports whether it is storable. It checks four bytes at a time; see
+// BenchmarkNewProperties.
+func copyStorable(dst []byte, s string) bool {
+	if len(s) < 4 {
+		copy(dst, s)
+		return storable(s)
+	}
+	low := uint32(0) // gets the top bit of a byte if any byte is below 3
+	for i := 0; i < len(s); i += 4 {
+		at := min(i, len(s)-4)
+		word := binary.LittleEndian.Uint32([]byte(s[at : at+4]))
+		binary.LittleEndian.PutUint32(dst[at:at+4], word)
+		low |= (word - 0x03030303) &^ word
+	}
+	return low&0x80808080 == 0 || storable(s)
+}
+
+// storable reports whether s can be a name or a value.
 func storable(s string) bool {
 	for i := range len(s) {
 		if s[i]-nameEnd <= valueEnd-nameEnd { // one comparison for both separators

@@ -4,11 +4,17 @@ package message
 // name. The length limit depends on the dialect.
 func ValidTopic(topic string) bool {
 	for i := range len(topic) {
-		switch c := topic[i]; {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '%', c == '|', c == '-', c == '_':
-		default:
+		if !inTopic[topic[i]] {
 			return false
 		}
 	}
 	return topic != ""
 }
+
+// inTopic marks the bytes that a topic may contain. Every put checks its topic, and a table is the quickest way.
+var inTopic = func() (ok [256]bool) {
+	for _, c := range "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%|-_" {
+		ok[c] = true
+	}
+	return ok
+}()
