@@ -77,7 +77,7 @@ type dispatcher struct {
 func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slog.Logger) *dispatcher {
 	d := &dispatcher{log: p.Log, live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
 	d.idleJobs, d.limitMoved = make(chan func()), make(chan struct{}, 1)
-	d.changed.L, d.pace = &d.mu, newPacer()
+	d.changed.L, d.pace = &d.mu, newPacer(p.Log.Queue().Populate)
 	d.tails = queueWatch{queues: p.Queues, stopped: d.done, signals: make(map[queueKey]*growthSignal)}
 	d.offset.Store(offset)
 	if live == nil {

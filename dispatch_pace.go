@@ -17,13 +17,15 @@ type pacer struct {
 	count   int64     // records dispatched before it
 	timer   *time.Timer
 	hurried chan struct{}
+	chore   func() (more bool) // done before a pause
 }
 
-func newPacer() pacer {
-	return pacer{timer: time.NewTimer(0), hurried: make(chan struct{}, 1)}
+func newPacer(chore func() bool) pacer {
+	return pacer{timer: time.NewTimer(0), hurried: make(chan struct{}, 1), chore: chore}
 }
 
-// rest pauses if the latest records form a stream. dispatched is the number of all records so far.
+// rest pauses if the latest records form a stream and the chore is finished. dispatched is the number of all records
+// so far.
 func (p *pacer) rest(dispatched int64) {
 	n := dispatched - p.count
 	if n < streamRecords {
@@ -32,7 +34,7 @@ func (p *pacer) rest(dispatched int64) {
 	now := time.Now()
 	took := now.Sub(p.since)
 	p.since, p.count = now, dispatched
-	if took <= 0 || took >= time.Duration(n)*streamGap {
+	if took <= 0 || took >= time.Duration(n)*streamGap || p.chore() {
 		return
 	}
 	p.timer.Reset(streamRest)

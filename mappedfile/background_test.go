@@ -220,7 +220,7 @@ func TestAnAppendWaitsForOneStepOfZeros(t *testing.T) {
 		q := open(t, fsys, "log", mappedfile.Options{SegmentSize: 64 * page, Ahead: true, ZeroAhead: 16 * page, Reserve: mappedfile.ReserveWhole})
 		put(t, q, "abc")
 		synctest.Wait()
-		put(t, q, "def")
+		put(t, q, strings.Repeat("x", page))
 		got := steps.Load()
 		require.NoError(t, q.Close())
 		require.EqualValues(t, 1, got)

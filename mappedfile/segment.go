@@ -51,6 +51,8 @@ type handle struct {
 	unstaged bool
 	// noReadAhead is set by limitReadAhead. Queue.mu guards it once the handle is shared.
 	noReadAhead bool
+	// noReadAheadAtEnd is set by stopReadAheadAtEnd.
+	noReadAheadAtEnd atomic.Bool
 
 	budget     *Budget // the one that counts this handle, or nil
 	prev, next *handle // guarded by Budget.mu

@@ -113,6 +113,9 @@ func (q *Queue) syncSegment(s *segment, from, to int64) error {
 			return err
 		}
 	}
+	if h.noReadAheadAtEnd.Load() {
+		_ = h.m.Advise(0, int(to), Normal) // a failure only costs speed
+	}
 	if hi == 0 && to-from >= worthUnmapping {
 		// Syncing mapped pages interrupts all processors once per page. Dropping the finished range from the page tables
 		// does so only once. Readers fault it in again, sixteen pages at a time. A failure only costs speed.

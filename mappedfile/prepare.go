@@ -1,0 +1,241 @@
+package mappedfile
+
+const (
+	// zerosAtOnce is the most bytes that one step zeroes. An append that catches up waits for one step.
+	zerosAtOnce = 256 << 10
+	// syncedZeroWrite is the length of one write of Options.ZeroAhead. Longer writes get larger pages, which make small
+	// syncs slower.
+	syncedZeroWrite = 64 << 10
+	// populatePiece bytes are used up before the goroutine prepares more.
+	populatePiece = 1 << 20
+	// stepsOfHelp is the most steps in one call of Queue.Populate: about half a millisecond.
+	stepsOfHelp = 8
+)
+
+// zeroBytes is only read.
+var zeroBytes [zerosAtOnce]byte
+
+// Populate prepares some of the pages of [Options].Populate on the caller's goroutine, and reports whether there may be
+// more. While the calls keep up with the appends, the queue's own goroutine sleeps. A reader that follows a fast writer
+// can call it between its rounds: on two processors, a third busy goroutine would stall the writer.
+func (q *Queue) Populate() (more bool) {
+	if q.bg == nil || q.opts.Populate == 0 || !q.mayZero() {
+		return false
+	}
+	q.bg.helpedUpTo.Store(q.written.Load() + q.opts.Populate/2)
+	for range stepsOfHelp {
+		if !q.bg.populateSome() {
+			return false
+		}
+	}
+	return true
+}
+
+// helped reports whether Queue.Populate was called recently.
+func (g *background) helped() bool {
+	left := g.helpedUpTo.Load() - g.q.written.Load()
+	return left > 0 && left <= g.q.opts.Populate/2 // more is left only after a truncation
+}
+
+// noteAppend wakes the goroutine when the appends have used up another part of Options.Populate or ZeroAhead.
+func (g *background) noteAppend(from, to int64) {
+	if g == nil || !g.q.opts.Ahead {
+		return
+	}
+	part := g.populatePart()
+	if ahead := g.q.opts.ZeroAhead / 4; ahead > 0 {
+		part = min(ahead, zerosAtOnce)
+	} else if g.helped() {
+		return
+	}
+	if part > 0 && from/part != to/part {
+		g.signal()
+	}
+}
+
+// populatePart returns how many prepared bytes the appends use up before more are faulted in.
+func (g *background) populatePart() int64 { return min(g.q.opts.Populate/4, populatePiece) }
+
+// claimUpTo blocks until bytes before end can be written without being overwritten by zeros.
+func (g *background) claimUpTo(end int64) {
+	if g == nil || !g.q.mayZero() || end <= g.readied.Load() {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for g.zeroing && end > g.readied.Load() {
+		g.idle.Wait()
+	}
+	g.advanceReadied(end)
+}
+
+// advanceReadied never moves readied back, because appends rely on the value that they saw. The caller holds mu.
+func (g *background) advanceReadied(offset int64) { g.readied.Store(max(g.readied.Load(), offset)) }
+
+// hold pauses zeroing until release is called, so that a truncation can read the same bytes.
+func (g *background) hold() (release func()) {
+	if g == nil {
+		return func() {}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.held = true
+	for g.zeroing {
+		g.idle.Wait()
+	}
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.held = false
+	}
+}
+
+// readyStart faults in the first pages of a prepared segment.
+func (g *background) readyStart(s *segment) {
+	n := min(g.q.opts.Populate, g.q.opts.SegmentSize)
+	if n == 0 {
+		return
+	}
+	if g.q.mayZero() {
+		_ = g.writeZeros(s, 0, n) // a failure only costs speed
+	}
+	g.populateSegment(s, 0, n)
+	s.readied = n
+}
+
+// populate prepares the pages that will be written next.
+func (g *background) populate() {
+	if g.q.opts.Populate == 0 || !g.q.opts.Ahead {
+		return
+	}
+	for !g.helped() && g.populateSome() {
+	}
+}
+
+// populateSome prepares one piece. Where it may, it creates the pages by writing zeros, which is cheaper than
+// faults.
+func (g *background) populateSome() bool {
+	q := g.q
+	if q.mayZero() {
+		return g.zeroSome(q.opts.Populate, min(g.populatePart(), zerosAtOnce))
+	}
+	end := q.written.Load()
+	s := q.find(end)
+	if s == nil {
+		return false
+	}
+	from := max(end, min(g.readied.Load(), s.end()))
+	to := min(from+populatePiece, end+q.opts.Populate, s.end())
+	if from >= to || to < s.end() && to-from < g.populatePart() {
+		return false // wait for the next wake-up instead of making a system call per append
+	}
+	g.populateSegment(s, from-s.start, to-from)
+	g.mu.Lock()
+	g.advanceReadied(to)
+	g.mu.Unlock()
+	return true
+}
+
+// mayZero reports whether the blocks after the end are reserved, so that zeroing cannot fill the disk.
+func (q *Queue) mayZero() bool {
+	return q.opts.Ahead && q.opts.Reserve != ReserveStep && q.opts.ZeroAhead+q.opts.Populate > 0
+}
+
+// zeroAhead writes zeros where the next appends will go, so that the next sync flushes those blocks early.
+func (g *background) zeroAhead() {
+	ahead := g.q.opts.ZeroAhead
+	if !g.q.mayZero() || ahead == 0 {
+		return
+	}
+	for g.zeroSome(ahead, min(ahead/4, zerosAtOnce)) {
+	}
+}
+
+// zeroSome zeroes up to n bytes, in whole pages that no append has reached. It stays inside the segment and within ahead
+// bytes of the end. A failure only costs speed.
+func (g *background) zeroSome(ahead, n int64) bool {
+	q := g.q
+	g.mu.Lock()
+	end := q.written.Load()
+	s := q.find(end)
+	if s == nil || g.zeroing || g.held || g.stopped {
+		g.mu.Unlock()
+		return false
+	}
+	pos := max(end+g.headStart(), g.readied.Load()) - s.start
+	pos += -pos & (PageSize - 1)
+	n = min(n-pos%max(n, 1), q.opts.SegmentSize-pos) // aligned writes get larger pages
+	if n <= 0 || s.start+pos+n > end+ahead {
+		g.mu.Unlock()
+		return false
+	}
+	g.zeroing = true
+	g.advanceReadied(s.start + pos)
+	g.mu.Unlock()
+	err := g.writeZeros(s, pos, n)
+	if err == nil && q.opts.Populate > 0 {
+		g.populateSegment(s, pos, n)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err == nil {
+		g.advanceReadied(s.start + pos + n)
+	}
+	g.zeroing = false
+	g.idle.Broadcast()
+	return err == nil
+}
+
+// headStart returns how many bytes after the end are left to the appends. When pages come more slowly than they are used,
+// the appends fault some in themselves instead of waiting.
+func (g *background) headStart() int64 {
+	if g.q.opts.Mode != Mapped {
+		return 0
+	}
+	return g.q.opts.Populate / 16
+}
+
+// writeZeros writes n zero bytes to s at pos.
+func (g *background) writeZeros(s *segment, pos, n int64) error {
+	h, err := s.acquire()
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	if h.shared {
+		return ErrReadOnly
+	}
+	zeros := zeroBytes[:]
+	if g.q.opts.Mode != Mapped {
+		zeros = zeros[:syncedZeroWrite]
+	} else if g.q.opts.Populate > 0 {
+		h.stopReadAheadAtEnd()
+	}
+	err = writeZeros(h.file, pos, pos+n, zeros)
+	if err != nil {
+		g.q.opts.Logger.Debug("writing zeros ahead", "file", s.name, "offset", pos, "err", err)
+	}
+	return err
+}
+
+func (g *background) populateSegment(s *segment, pos, n int64) {
+	if n <= 0 {
+		return
+	}
+	h, err := s.acquire()
+	if err != nil {
+		return
+	}
+	defer h.release()
+	if err := h.m.Advise(int(pos), int(n), Populate); err != nil {
+		g.q.opts.Logger.Debug("faulting pages in", "file", s.name, "err", err)
+	}
+}
+
+// stopReadAheadAtEnd turns off read-ahead for the unwritten part of the mapping. Otherwise one fault there would create
+// megabytes of pages while an append waits. Each sync turns it on again for the part that it covers.
+func (h *handle) stopReadAheadAtEnd() {
+	if end := int(max(h.seg.q.written.Load()-h.seg.start, 0)); !h.noReadAheadAtEnd.Swap(true) {
+		_ = h.m.Advise(end, max(len(h.bytes)-end, 0), Random) // a failure only costs speed
+	}
+}
