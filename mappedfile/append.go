@@ -30,7 +30,9 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 		return 0, err
 	}
 	q.advance(off + int64(len(b)))
-	q.bg.noteAppend(off, off+int64(len(b)))
+	if q.opts.Mode != Staged {
+		q.bg.noteAppend(off, off+int64(len(b)))
+	}
 	return off, nil
 }
 

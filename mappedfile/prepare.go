@@ -37,7 +37,8 @@ func (g *background) helped() bool {
 	return left > 0 && left <= g.q.opts.Populate/2 // more is left only after a truncation
 }
 
-// noteAppend wakes the goroutine when the appends have used up another part of Options.Populate or ZeroAhead.
+// noteAppend wakes the goroutine when the appends have used up another part of Options.Populate or ZeroAhead. Staged
+// bytes count once they are committed, so that their write does not queue behind the zeros.
 func (g *background) noteAppend(from, to int64) {
 	if g == nil || !g.q.opts.Ahead {
 		return
@@ -208,9 +209,8 @@ func (g *background) writeZeros(s *segment, pos, n int64) error {
 	zeros := zeroBytes[:]
 	if g.q.opts.Mode != Mapped {
 		zeros = zeros[:syncedZeroWrite]
-	} else if g.q.opts.Populate > 0 {
-		h.stopReadAheadAtEnd()
 	}
+	h.stopReadAheadAtEnd()
 	err = writeZeros(h.file, pos, pos+n, zeros)
 	if err != nil {
 		g.q.opts.Logger.Debug("writing zeros ahead", "file", s.name, "offset", pos, "err", err)
@@ -233,9 +233,20 @@ func (g *background) populateSegment(s *segment, pos, n int64) {
 }
 
 // stopReadAheadAtEnd turns off read-ahead for the unwritten part of the mapping. Otherwise one fault there would create
-// megabytes of pages while an append waits. Each sync turns it on again for the part that it covers.
+// megabytes of pages while an append waits.
 func (h *handle) stopReadAheadAtEnd() {
 	if end := int(max(h.seg.q.written.Load()-h.seg.start, 0)); !h.noReadAheadAtEnd.Swap(true) {
 		_ = h.m.Advise(end, max(len(h.bytes)-end, 0), Random) // a failure only costs speed
+	}
+}
+
+// resumeReadAhead turns read-ahead on again behind a sync of the bytes [from, to), for readers that come much later. It
+// does so in whole pieces, so that small syncs rarely pay for it.
+func (h *handle) resumeReadAhead(from, to int64) {
+	if to < int64(len(h.bytes)) {
+		to -= to % populatePiece
+	}
+	if to > from && h.noReadAheadAtEnd.Load() {
+		_ = h.m.Advise(0, int(to), Normal) // a failure only costs speed
 	}
 }

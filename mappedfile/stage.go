@@ -133,10 +133,11 @@ func (q *Queue) commitLocked() error {
 
 // committedTo makes the bytes before off readable.
 func (q *Queue) committedTo(off int64) {
-	q.committed.Store(off)
+	from := q.committed.Swap(off)
 	if q.opts.Committed != nil {
 		q.opts.Committed()
 	}
+	q.bg.noteAppend(from, off)
 }
 
 func (q *Queue) writeStaged(s *segment, b []byte, off int64) error {

@@ -105,6 +105,7 @@ func (q *Queue) syncSegment(s *segment, from, to int64) error {
 		return err
 	}
 	defer h.release()
+	defer h.resumeReadAhead(from, to)
 	if q.opts.Mode != Mapped {
 		return h.file.Sync()
 	}
@@ -112,9 +113,6 @@ func (q *Queue) syncSegment(s *segment, from, to int64) error {
 		if err := h.file.Sync(); err != nil {
 			return err
 		}
-	}
-	if h.noReadAheadAtEnd.Load() {
-		_ = h.m.Advise(0, int(to), Normal) // a failure only costs speed
 	}
 	if hi == 0 && to-from >= worthUnmapping {
 		// Syncing mapped pages interrupts all processors once per page. Dropping the finished range from the page tables
