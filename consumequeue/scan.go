@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -46,13 +48,26 @@ func Scan(file string, base int64, r io.ReaderAt, size int64) iter.Seq2[Entry, e
 // scanMany is how many units Scan decodes at a time.
 const scanMany = 64
 
+// scanRoom holds the buffers of one scan. Reusing them pays with thousands of short queues.
+type scanRoom struct {
+	bytes []byte
+	units []Entry
+}
+
+var scanRooms = sync.Pool{New: func() any { return new(scanRoom) }}
+
 // ScanMany is Scan for callers that read millions of units. It yields up to n units at a time, which are valid until the
 // next ones. An error belongs to the last unit of the slice or, if the slice is empty, comes from reading. It ends the
 // scan.
 func ScanMany(file string, base int64, r io.ReaderAt, size int64, n int) iter.Seq2[[]Entry, error] {
 	return func(yield func([]Entry, error) bool) {
-		w := window{file: file, src: r, size: size}
-		many := make([]Entry, 0, max(n, 1))
+		room := scanRooms.Get().(*scanRoom)
+		w := window{file: file, src: r, size: size, buf: room.bytes[:0]}
+		many := slices.Grow(room.units[:0], max(n, 1))
+		defer func() {
+			room.bytes, room.units = w.buf, many
+			scanRooms.Put(room)
+		}()
 		for pos := int64(0); pos < size; {
 			b, err := w.unit(pos, UnitSize)
 			if err != nil {
@@ -73,7 +88,7 @@ func ScanMany(file string, base int64, r io.ReaderAt, size int64, n int) iter.Se
 					yield(append(many, e), w.corrupt(pos, fmt.Errorf("%w: offset %d, size %d", errUnit, e.PhysicalOffset, e.Size)))
 					return
 				}
-				if many = append(many, e); len(many) == cap(many) {
+				if many = append(many, e); len(many) >= n {
 					if !yield(many, nil) {
 						return
 					}

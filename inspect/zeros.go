@@ -18,8 +18,9 @@ var zeroBuffers = sync.Pool{New: func() any { return new(zeroBuffer) }}
 func nextByte(f *file, pos, size int64) (int64, error) {
 	buf := zeroBuffers.Get().(*zeroBuffer)
 	defer zeroBuffers.Put(buf)
-	for pos < size {
-		step := int64(len(buf)) - pos%int64(len(buf)) // a hole usually follows an aligned read
+	// A hole usually follows the first page. Reading into it would fill the page cache with zeros.
+	for piece := int64(mappedfile.PageSize); pos < size; piece = int64(len(buf)) {
+		step := piece - pos%piece
 		n, err := f.ReadAt(buf[:min(step, size-pos)], pos)
 		if !mappedfile.AllZero(buf[:n]) {
 			return pos + int64(n-len(bytes.TrimLeft(buf[:n], "\x00"))), nil
