@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
+	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
@@ -84,7 +86,7 @@ func (s *opener) identify() error {
 	if h := note.Clean; h != nil {
 		s.shape.hint = &recovery.Hint{
 			LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
-			SameBoot: h.Boot != "" && h.Boot == mappedfile.BootID(s.fsys),
+			SameBoot: h.Boot != "" && h.Boot == mappedfile.BootID(s.fsys), Saved: noteTime(s.fsys),
 		}
 		if m := h.Index; m != nil && !s.ignoreIndexMark {
 			if head, err := index.DecodeHeader(m.Header); err == nil {
@@ -93,6 +95,17 @@ func (s *opener) identify() error {
 		}
 	}
 	return nil
+}
+
+// noteTime returns the modification time of the store's note, or zero.
+func noteTime(fsys mappedfile.FS) time.Time {
+	entries, _ := fsys.ReadDir(path.Dir(config.MarkerFile)) // the note itself was readable, and is enough
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && e.Name() == path.Base(config.MarkerFile) {
+			return info.ModTime()
+		}
+	}
+	return time.Time{}
 }
 
 func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {

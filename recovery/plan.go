@@ -147,6 +147,9 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 	pl.warnOfNotices()
 	pl.warnOfRocksDBTransactions()
 	err := pl.decide(ctx)
+	if err == nil && pl.touched && pl.d.Refused != nil {
+		return planDespiteTimes(ctx, p, o, pl.d.Refused)
+	}
 	if err == nil && pl.opts.Foresee && !replay {
 		err = pl.predictWarnings(ctx)
 	}
@@ -172,6 +175,7 @@ type planner struct {
 	unindexed int64                         // first unindexed record before the walk, or -1
 	proof     *index.Proof                  // of the index file that resumes at the last checkpoint, or nil
 	changed   bool                          // derived files changed since the clean stop, but the log did not
+	touched   bool                          // only the times of files speak against the clean stop
 
 	gapsWithUnits int // number of log gaps that queues point into
 }
