@@ -147,8 +147,8 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 	pl.warnOfNotices()
 	pl.warnOfRocksDBTransactions()
 	err := pl.decide(ctx)
-	if err == nil && pl.touched && pl.d.Refused != nil {
-		return planDespiteTimes(ctx, p, o, pl.d.Refused)
+	if err == nil && pl.touched && pl.contradictsNote() {
+		return pl.believeNote(ctx)
 	}
 	if err == nil && pl.opts.Foresee && !replay {
 		err = pl.predictWarnings(ctx)

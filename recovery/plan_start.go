@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -34,33 +33,8 @@ func (p *planner) trusted() bool {
 	if p.changed || slices.ContainsFunc(p.d.Warnings, short) { // only a full recovery pads files
 		return false
 	}
-	p.touched = !h.Saved.IsZero() && p.writtenAfter(h.Saved)
+	p.touched = p.newerThanNote()
 	return !p.touched
-}
-
-// writtenAfter reports whether a queue or transaction file was modified after t. Log and index need no such test,
-// because each read checks the record that it finds.
-func (p *planner) writtenAfter(t time.Time) bool {
-	later := func(f mappedfile.SegmentInfo) bool { return f.ModTime.After(t) }
-	for q := range p.Queues.All() {
-		if slices.ContainsFunc(q.Segments(), later) {
-			return true
-		}
-	}
-	return p.Tx != nil && slices.ContainsFunc(append(p.Tx.States.Segments(), p.Tx.Redo.Segments()...), later)
-}
-
-// planDespiteTimes plans as if no file were newer than the note, and turns the refusal into a warning. Copying a store
-// changes the times of its files, and the copy must open if the original does.
-func planDespiteTimes(ctx context.Context, p *Parts, o *Options, refused *RefusedError) (*Decision, error) {
-	parts, hint := *p, *p.Hint
-	parts.Hint, hint.Saved = &hint, time.Time{}
-	d, err := Plan(ctx, &parts, o)
-	d.warn(Warning{
-		Kind: refused.Kind, File: refused.File, Offset: refused.Offset,
-		Text: `left as it is, because the store ends as it did at its clean stop; run "storectl check DIR"`,
-	})
-	return d, err
 }
 
 // chooseStart returns the offset where the walk begins, and the reason.

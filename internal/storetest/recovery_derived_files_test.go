@@ -278,7 +278,8 @@ func TestAUnitOfAnotherTopicIsNotServed(t *testing.T) {
 				unit, err = consumequeue.Decode(b)
 				require.NoError(t, err)
 			}
-			writeAt(t, queueFile(dir, "B/0", 1), 100, unit.AppendTo(nil)) // inside, where a clean stop of our own is trusted
+			writeAt(t, queueFile(dir, "B/0", 1), 100, unit.AppendTo(nil))                          // inside, where a clean stop of our own is trusted
+			require.NoError(t, os.Chtimes(queueFile(dir, "B/0", 1), time.Time{}, time.Unix(1, 0))) // a failing disk sets no time
 			s := open(t, dir, nil)
 			var got []string
 			failed := 0
