@@ -33,6 +33,9 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 	if q.opts.Mode != Staged {
 		q.bg.noteAppend(off, off+int64(len(b)))
 	}
+	if q.opts.Many && off/settleEvery != (off+int64(len(b)))/settleEvery {
+		q.settleSoon(off + int64(len(b)))
+	}
 	return off, nil
 }
 

@@ -19,6 +19,8 @@ type Budget struct {
 	over   atomic.Bool // unreleased views keep the count above the limit; stored under mu
 
 	detached *Budget // for further mappings that keep no descriptor, or nil; constant
+
+	settling atomic.Int32 // goroutines of Queue.settleSoon
 }
 
 // NewBudget returns a budget of maxMapped segments, at least 1.

@@ -135,6 +135,32 @@ func (q *Queue) Settle() error {
 	return q.syncNewSegments()
 }
 
+const (
+	// settleEvery is how many bytes a queue grows between two calls of settleSoon.
+	settleEvery = 1 << 20
+	// maxSettling limits the goroutines of settleSoon among the queues of a budget.
+	maxSettling = 8
+)
+
+// settleSoon runs Settle in the background for a queue that may fill its segment before the next sync. The roll would
+// otherwise do it, which takes seconds while the disk is busy.
+func (q *Queue) settleSoon(end int64) {
+	b := q.opts.Budget
+	if b == nil || !q.anyFresh.Load() || end%q.opts.SegmentSize < settleEvery {
+		return
+	}
+	if b.settling.Add(1) > maxSettling {
+		b.settling.Add(-1)
+		return
+	}
+	go func() {
+		defer b.settling.Add(-1)
+		q.syncMu.Lock() // makes Close and removals wait
+		defer q.syncMu.Unlock()
+		_ = q.Settle() // the next append or roll meets the same failure
+	}()
+}
+
 // syncNewSegments implements Settle without its precondition check.
 func (q *Queue) syncNewSegments() error {
 	if !q.anyFresh.Load() {

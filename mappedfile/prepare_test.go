@@ -1,0 +1,114 @@
+package mappedfile_test
+
+import (
+	"bytes"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+func populated(size, ahead int64) mappedfile.Options {
+	return mappedfile.Options{SegmentSize: size, Ahead: true, Populate: ahead, Reserve: mappedfile.ReserveWhole}
+}
+
+func TestTheGoroutinePreparesPagesOnlyWhenItsHelperStaysAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		steps := 0
+		q := open(t, &populates{memfs.New(), func(int) { steps++ }}, "log", populated(256*page, 64*page))
+		stepsAfter := func(pages int) int {
+			steps = 0
+			put(t, q, strings.Repeat("x", pages*page))
+			synctest.Wait()
+			return steps
+		}
+		require.Positive(t, stepsAfter(1))
+		require.False(t, q.Populate())
+		require.Zero(t, stepsAfter(20))
+		require.False(t, q.Populate())
+		require.Equal(t, 1, steps, "the helper does the work")
+		require.Positive(t, stepsAfter(40))
+		require.NoError(t, q.Close())
+		require.False(t, q.Populate())
+	})
+}
+
+// If an append waited here, the test would end in a deadlock.
+func TestAppendsGoOnWhileLaterPagesAreZeroed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		goOn := make(chan struct{})
+		fsys := &writes{memfs.New(), func(name string, _ int64, _ []byte) {
+			if name == seg(0) {
+				<-goOn
+			}
+		}}
+		q := open(t, fsys, "log", populated(256*page, 64*page))
+		put(t, q, "x")
+		synctest.Wait()
+		put(t, q, strings.Repeat("x", 4*page))
+		close(goOn)
+		require.NoError(t, q.Close())
+		require.Equal(t, 4*page+1, bytes.Count(readFile(t, fsys, "log/"+seg(0)), []byte("x")))
+	})
+}
+
+func TestHelpersNeverZeroAppendedBytes(t *testing.T) {
+	const size, segments, line = 200 * page, 20, 1600
+	fsys := memfs.New()
+	q := open(t, fsys, "log", populated(size, 32*page))
+	grown := make(chan struct{}, 1)
+	var helpers sync.WaitGroup
+	for range 2 {
+		helpers.Go(func() {
+			for range grown {
+				q.Populate()
+			}
+		})
+	}
+	for i := range size * segments / line {
+		put(t, q, strings.Repeat("x", line))
+		if i%300 < 200 { // in between, the goroutine takes over
+			grown <- struct{}{}
+		}
+	}
+	close(grown)
+	require.NoError(t, q.Close())
+	helpers.Wait()
+	for i := range int64(segments) {
+		require.Equal(t, size, bytes.Count(readFile(t, fsys, "log/"+seg(i*size)), []byte("x")))
+	}
+}
+
+// folderSyncs counts the calls of SyncDir.
+type folderSyncs struct {
+	mappedfile.FS
+	count int
+}
+
+func (f *folderSyncs) SyncDir(name string) error {
+	f.count++
+	return f.FS.SyncDir(name)
+}
+
+func TestABusyQueueRollsWithoutWaitingForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 2 << 20
+		fsys := &folderSyncs{FS: memfs.New()}
+		q := open(t, fsys, "queue", mappedfile.Options{SegmentSize: size, Many: true, Budget: mappedfile.NewBudget(8)})
+		for range 2 {
+			put(t, q, strings.Repeat("x", size/2))
+			synctest.Wait()
+		}
+		before := fsys.count
+		require.Positive(t, before)
+		put(t, q, "in the next segment")
+		synctest.Wait()
+		require.Equal(t, before, fsys.count)
+		require.NoError(t, q.Close())
+	})
+}
