@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 
+	"github.com/rocketstore/rocketstore/internal/prefetch"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -112,6 +113,9 @@ func (s *Scanner) nextInto(rec *Record) bool {
 	}
 	var wrongBody error
 	if b, err = s.record(); err == nil {
+		if s.src == nil && !s.CheckCRC && len(b) >= longRecord {
+			s.fetchAhead(len(b))
+		}
 		wrongBody, err = rec.decodeChecked(b, s.CheckCRC)
 	}
 	if err != nil {
@@ -131,6 +135,18 @@ func (s *Scanner) nextInto(rec *Record) bool {
 		}
 	}
 	return true
+}
+
+// longRecord is the size in bytes from which Scanner.fetchAhead pays.
+const longRecord = 512
+
+// fetchAhead prefetches where a later record ends and the next begins, if all have the given size. A scan that skips the
+// bodies jumps too far for the processor's own prefetch.
+func (s *Scanner) fetchAhead(size int) {
+	const records, before, after = 6, 64, MinRecordSize
+	if at := s.pos - s.winAt + records*int64(size); at >= before && at+after <= int64(len(s.win)) {
+		prefetch.Bytes(s.win[at-before : at+after])
+	}
 }
 
 // stop records damage at the current position.
