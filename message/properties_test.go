@@ -166,6 +166,21 @@ func TestPropertiesFollowASimpleModel(t *testing.T) {
 	})
 }
 
+func TestNewPropertiesRefusesExactlyTheSeparatorsAtAnyPlace(t *testing.T) {
+	for length := 1; length <= 13; length++ {
+		for i := range length * 256 {
+			value, c := []byte("abcdefghijklm"[:length]), byte(i)
+			value[i/256] = c
+			p, err := message.NewProperties("NAME", string(value))
+			if c == 1 || c == 2 {
+				require.ErrorIs(t, err, message.ErrProperty)
+			} else {
+				require.Equal(t, "NAME\x01"+string(value)+"\x02", string(p))
+			}
+		}
+	}
+}
+
 func TestNewPropertiesKeepsTheOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		words := rapid.SliceOf(rapid.StringMatching(`[A-Za-z_ #汉]{1,8}`)).Draw(t, "words")
