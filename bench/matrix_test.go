@@ -77,28 +77,34 @@ func group(b *testing.B, name string) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			b.SetBytes(c.Bytes * c.Ops)
-			b.ReportAllocs()
-			b.ResetTimer()
-			res, err := c.Drive(run, func(begun int64) bool { return begun < int64(b.N) })
-			b.StopTimer()
-			if err != nil {
-				b.Fatal(err)
-			}
-			b.ReportMetric(float64(res.P50.Nanoseconds()), "p50-ns")
-			b.ReportMetric(float64(res.P99.Nanoseconds()), "p99-ns")
-			b.ReportMetric(float64(res.P999.Nanoseconds()), "p999-ns")
-			b.ReportMetric(100*res.Stalled, "%stalled")
-			if c.Ops > 1 {
-				b.ReportMetric(res.Seconds*1e9/float64(res.Ops), "ns/each")
-			}
-			if run.Syncs != nil {
-				b.ReportMetric(res.Syncs, "syncs/op")
-			}
-			if err := run.Close(); err != nil {
-				b.Fatal(err)
-			}
+			drive(b, &c, run)
 		})
+	}
+}
+
+// drive runs b.N steps, reports their figures and closes the run.
+func drive(b *testing.B, c *bench.Case, run *bench.Run) {
+	b.Helper()
+	b.SetBytes(c.Bytes * c.Ops)
+	b.ReportAllocs()
+	b.ResetTimer()
+	res, err := c.Drive(run, func(begun int64) bool { return begun < int64(b.N) })
+	b.StopTimer()
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(float64(res.P50.Nanoseconds()), "p50-ns")
+	b.ReportMetric(float64(res.P99.Nanoseconds()), "p99-ns")
+	b.ReportMetric(float64(res.P999.Nanoseconds()), "p999-ns")
+	b.ReportMetric(100*res.Stalled, "%stalled")
+	if c.Ops > 1 {
+		b.ReportMetric(res.Seconds*1e9/float64(res.Ops), "ns/each")
+	}
+	if run.Syncs != nil {
+		b.ReportMetric(res.Syncs, "syncs/op")
+	}
+	if err := run.Close(); err != nil {
+		b.Fatal(err)
 	}
 }
 

@@ -1,0 +1,54 @@
+package bench_test
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/bench"
+)
+
+// BenchmarkBare appends records to a new file without a store, and syncs every 500 ms. It shows which rates and stalls of
+// BenchmarkStore are the machine's. synced-MB/s includes the last sync; no store can keep up a higher rate for long.
+func BenchmarkBare(b *testing.B) {
+	const overhead = 128 // bytes of a record besides its body
+	for _, buffer := range []int{1, 32 << 10} {
+		for _, body := range []int{128, 1 << 10, 4 << 10} {
+			b.Run(fmt.Sprintf("buffered=%t/body=%d", buffer > 1, body), func(b *testing.B) {
+				f, err := os.Create(filepath.Join(newDir(b), "log"))
+				require.NoError(b, err)
+				w, record := bufio.NewWriterSize(f, buffer), (&bench.Workload{Body: body + overhead}).BodyOf()
+				began, stop := time.Now(), syncEvery(f, 500*time.Millisecond)
+				drive(b, &bench.Case{Ops: 1, Bytes: int64(len(record))}, &bench.Run{
+					Step:   func(int) error { _, err := w.Write(record); return err },
+					Finish: w.Flush,
+					Close:  func() error { return errors.Join(stop(), f.Sync(), f.Close()) },
+				})
+				b.ReportMetric(float64(b.N)*float64(len(record))/1e6/time.Since(began).Seconds(), "synced-MB/s")
+			})
+		}
+	}
+}
+
+// syncEvery syncs a file in the background until stop is called.
+func syncEvery(f *os.File, period time.Duration) (stop func() error) {
+	result := make(chan error)
+	go func() {
+		var err error
+		for tick := time.Tick(period); ; {
+			select {
+			case <-tick:
+				err = errors.Join(err, f.Sync())
+			case result <- err:
+				return
+			}
+		}
+	}()
+	return func() error { return <-result }
+}
