@@ -114,13 +114,35 @@ func (q *Queue) syncSegment(s *segment, from, to int64) error {
 			return err
 		}
 	}
-	if hi == 0 && to-from >= worthUnmapping {
-		// Syncing mapped pages interrupts all processors once per page. Dropping the finished range from the page tables
-		// does so only once. Readers fault it in again, sixteen pages at a time. A failure only costs speed.
-		_ = h.m.Advise(int(from), int(to-from), DontNeed)
+	if hi > 0 {
+		return h.m.SyncRange(int(from), int(to-from))
 	}
-	return h.m.SyncRange(int(from), int(to-from))
+	return h.syncAppended(from, to)
 }
+
+// syncAppended syncs the bytes [from, to), which will not be written again.
+func (h *handle) syncAppended(from, to int64) error {
+	for from < to {
+		n := to - from
+		if n > syncPiece {
+			n = syncPiece - from%syncPiece
+		}
+		if n >= worthUnmapping {
+			// Syncing mapped pages interrupts all processors once per page. Dropping the range from the page tables does
+			// so only once. Readers fault it in again, sixteen pages at a time. A failure only costs speed.
+			_ = h.m.Advise(int(from), int(n), DontNeed)
+		}
+		if err := h.m.SyncRange(int(from), int(n)); err != nil {
+			return err
+		}
+		from += n
+	}
+	return nil
+}
+
+// syncPiece is the most bytes that go to the disk at once. Other syncs wait behind them, such as those that create the
+// next segment.
+const syncPiece = 32 << 20
 
 // worthUnmapping is the smallest range, in bytes, that is dropped from the page tables before a sync.
 const worthUnmapping = 64 << 10
