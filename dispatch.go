@@ -62,8 +62,8 @@ type dispatcher struct {
 	failure atomic.Pointer[error] // why dispatch is stalled; puts are refused meanwhile
 	tornEnd atomic.Int64          // a log end or limit inside a record; all earlier records are dispatched
 
-	idleJobs   chan func()   // run by the goroutine when it has caught up, so they may move it back
-	limitMoved chan struct{} // capacity 1
+	idleJobs chan func()   // run by the goroutine when it has caught up, so they may move it back
+	nudged   chan struct{} // capacity 1
 
 	_       [64]byte     // keeps the fields that change often off the cache line above
 	offset  atomic.Int64 // all records before it are dispatched; the goroutine raises it
@@ -76,7 +76,7 @@ type dispatcher struct {
 
 func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slog.Logger) *dispatcher {
 	d := &dispatcher{log: p.Log, live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
-	d.idleJobs, d.limitMoved = make(chan func()), make(chan struct{}, 1)
+	d.idleJobs, d.nudged = make(chan func()), make(chan struct{}, 1)
 	d.changed.L, d.pace = &d.mu, newPacer(p.Log.Queue().Populate)
 	d.tails = queueWatch{queues: p.Queues, stopped: d.done, signals: make(map[queueKey]*growthSignal)}
 	d.offset.Store(offset)
@@ -136,7 +136,7 @@ func (d *dispatcher) run(ctx context.Context) {
 			return
 		case <-d.log.Grown():
 		case <-retry.C:
-		case <-d.limitMoved:
+		case <-d.nudged:
 		case job := <-d.idleJobs:
 			job()
 		case job := <-d.jobs:
@@ -200,6 +200,7 @@ func (d *dispatcher) waitUntil(ctx context.Context, done func() bool) error {
 	d.waiters.Add(1)
 	defer d.waiters.Add(-1)
 	d.pace.hurry()
+	d.nudge() // the log may signal its last record only after a sync
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for !done() {
@@ -217,6 +218,14 @@ func (d *dispatcher) waitUntil(ctx context.Context, done func() bool) error {
 		}
 	}
 	return nil
+}
+
+// nudge makes dispatch look at the log and the limit again.
+func (d *dispatcher) nudge() {
+	select {
+	case d.nudged <- struct{}{}:
+	default:
+	}
 }
 
 func (d *dispatcher) wake() {

@@ -44,10 +44,7 @@ func (s *Store) WaitAppended(ctx context.Context, upTo int64) error {
 
 func (d *dispatcher) setLimit(offset int64) {
 	d.live.SetLimit(offset)
-	select {
-	case d.limitMoved <- struct{}{}:
-	default:
-	}
+	d.nudge()
 }
 
 // holdsBack reports whether the limit keeps dispatch from the end of the log.

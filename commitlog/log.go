@@ -54,6 +54,7 @@ type Log struct {
 	closed   bool       // guarded by appendMu
 	sealed   bool       // guarded by appendMu: appends are refused
 
+	quiet   atomic.Bool  // Grown is signalled when the running sync ends; see syncForGroup
 	foreign atomic.Bool  // AppendRaw was called, so some records were encoded elsewhere
 	began   atomic.Int64 // offset passed to Begin; readers before it skip ahead
 
@@ -73,7 +74,7 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 	}
 	q, err := mappedfile.Open(fsys, opts.Dir, &mappedfile.Options{
 		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: opts.Reserve, Ahead: !opts.NoAhead, Populate: opts.Populate, ZeroAhead: opts.ZeroAhead,
-		Mode: opts.Write, Committed: l.signalGrown, Budget: opts.Budget, FileMode: opts.FileMode, DirMode: opts.DirMode, Logger: opts.Logger,
+		Mode: opts.Write, Committed: l.noteCommit, Budget: opts.Budget, FileMode: opts.FileMode, DirMode: opts.DirMode, Logger: opts.Logger,
 		// Write size and magic last, because 3.1.4's recovery would accept a record whose end is missing.
 		HeadLast: BlankSize,
 	})
@@ -81,11 +82,31 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 		return nil, err
 	}
 	l.queue = q
-	l.group = newGroup(func() (int64, error) {
-		err := q.Sync(0)
-		return q.Flushed(), err
-	})
+	l.group = newGroup(l.syncForGroup)
 	return l, nil
+}
+
+// syncForGroup writes and syncs for the waiting appends. For a lone writer on a fast disk it wakes the dispatcher only
+// afterwards, together with that writer: waking a thread in between costs a tenth of the put.
+func (l *Log) syncForGroup() (durable int64, err error) {
+	l.quiet.Store(l.gathers && l.group.loneAndFast())
+	err = l.queue.Sync(0)
+	if l.quiet.Swap(false) {
+		l.signalGrown()
+	}
+	return l.queue.Flushed(), err
+}
+
+func (l *Log) noteCommit() {
+	if !l.quiet.Load() {
+		l.signalGrown()
+	}
+}
+
+// commit writes the buffered records and signals them, even while a sync hangs.
+func (l *Log) commit() error {
+	defer l.signalGrown()
+	return l.queue.Commit()
 }
 
 // Start begins the background sync. The owner calls it once, after recovery.
@@ -199,7 +220,7 @@ func (l *Log) afterAppend(waits bool) error {
 	case !l.gathers:
 		l.signalGrown()
 	case !waits:
-		return l.queue.Commit()
+		return l.commit()
 	}
 	return nil
 }
@@ -243,7 +264,7 @@ func (l *Log) Wait(ctx context.Context, upTo int64) error {
 	}
 	err := l.group.Wait(ctx, upTo, l.opts.SyncTimeout)
 	if err != nil && l.gathers { // the record must be stored even if its caller gives up
-		if err := l.queue.Commit(); err != nil {
+		if err := l.commit(); err != nil {
 			return err
 		}
 	}
@@ -353,7 +374,7 @@ func (l *Log) appendRaw(offset int64, b []byte) error {
 }
 
 // Grown returns a channel that is signalled when bytes are appended or become readable. Signals coalesce, so it supports
-// only one receiver.
+// only one receiver. For an append that waits for a sync, the signal may come when that wait ends.
 func (l *Log) Grown() <-chan struct{} { return l.grown }
 
 func (l *Log) signalGrown() {

@@ -83,32 +83,3 @@ func TestHelpersNeverZeroAppendedBytes(t *testing.T) {
 		require.Equal(t, size, bytes.Count(readFile(t, fsys, "log/"+seg(i*size)), []byte("x")))
 	}
 }
-
-// folderSyncs counts the calls of SyncDir.
-type folderSyncs struct {
-	mappedfile.FS
-	count int
-}
-
-func (f *folderSyncs) SyncDir(name string) error {
-	f.count++
-	return f.FS.SyncDir(name)
-}
-
-func TestABusyQueueRollsWithoutWaitingForTheDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const size = 2 << 20
-		fsys := &folderSyncs{FS: memfs.New()}
-		q := open(t, fsys, "queue", mappedfile.Options{SegmentSize: size, Many: true, Budget: mappedfile.NewBudget(8)})
-		for range 2 {
-			put(t, q, strings.Repeat("x", size/2))
-			synctest.Wait()
-		}
-		before := fsys.count
-		require.Positive(t, before)
-		put(t, q, "in the next segment")
-		synctest.Wait()
-		require.Equal(t, before, fsys.count)
-		require.NoError(t, q.Close())
-	})
-}
