@@ -157,6 +157,7 @@ func (q *Queue) searchFile(s mappedfile.SegmentInfo) (e *edges, err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	buffer := q.table.buffers.Get().(*searchBuffer)
 	defer q.table.buffers.Put(buffer)
+	mappedfile.SetReadAhead(f, false)
 	size := dataEnd(f, s.Length)
 	search := endSearch{file: io.NewSectionReader(f, 0, size), b: buffer[:]}
 	err = search.run(min(size/UnitSize+1, s.Length/UnitSize))

@@ -58,8 +58,9 @@ func (w *unitWalk[U]) walk(ctx context.Context, segs []Segment) bool {
 
 // A file is scanned in growing parts, so that a short queue needs only small reads and buffers.
 const (
-	firstPart  = 48 // units
-	partGrowth = 8
+	firstPart     = 48 // units
+	partGrowth    = 8
+	readAheadFrom = 64 << 10 // bytes
 )
 
 // segment walks one file.
@@ -70,6 +71,7 @@ func (w *unitWalk[U]) segment(ctx context.Context, seg Segment) error {
 	}
 	defer f.close()
 	for pos := int64(0); seg.Length-pos >= w.size; {
+		mappedfile.SetReadAhead(f.ReaderAt, pos >= readAheadFrom)
 		end := min(seg.Length, pos*partGrowth+firstPart*w.size)
 		if seg.Length-end < w.size {
 			end = seg.Length // the scan reports a unit that is cut short

@@ -2,6 +2,7 @@ package mappedfile
 
 import (
 	"errors"
+	"io"
 	"os"
 )
 
@@ -37,6 +38,7 @@ func (q *Queue) ReadAt(b []byte, off int64) error {
 	if err != nil {
 		return err
 	}
+	SetReadAhead(f, false)
 	_, err = f.ReadAt(b, off-s.start)
 	return errors.Join(err, f.Close())
 }
@@ -83,6 +85,14 @@ func (s *segment) writeUnmapped(b []byte, pos int64) (bool, error) {
 		s.needsFileSync.Store(true)
 	}
 	return true, errors.Join(err, f.Close())
+}
+
+// SetReadAhead turns the kernel's read-ahead for an open file on or off. It ignores files that are not the operating
+// system's. In a nearly empty queue file, read-ahead would cache about 100 KiB of zeros.
+func SetReadAhead(f io.ReaderAt, on bool) {
+	if f, ok := f.(interface{ Fd() uintptr }); ok {
+		setReadAhead(f.Fd(), on)
+	}
 }
 
 // readAheadFrom is how many bytes a segment must hold before its mapping uses read-ahead. In a nearly empty file,

@@ -63,6 +63,14 @@ func nextData(f *os.File, off int64) (int64, bool) {
 	return next, true
 }
 
+func setReadAhead(fd uintptr, on bool) {
+	advice := unix.FADV_RANDOM
+	if on {
+		advice = unix.FADV_NORMAL
+	}
+	_ = unix.Fadvise(int(fd), 0, 0, advice) // a failure only costs memory
+}
+
 func msync(m mmap.MMap, lo, hi int) error {
 	return retry(func() error { return unix.Msync(m[lo:hi], unix.MS_SYNC) })
 }
