@@ -8,7 +8,7 @@ const (
 	syncedZeroWrite = 64 << 10
 	// populatePiece bytes are used up before the goroutine prepares more.
 	populatePiece = 1 << 20
-	// stepsOfHelp is the most steps in one call of Queue.Populate: about half a millisecond.
+	// stepsOfHelp is the most steps in one call of Queue.Populate, whose caller has other work.
 	stepsOfHelp = 8
 )
 

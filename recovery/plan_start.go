@@ -51,6 +51,9 @@ func (p *planner) chooseStart() (int64, string, error) {
 		return segments[0].Start, "queues, index or transactions changed since the clean stop", nil
 	}
 	start, reason := p.verifyStart(segments)
+	if p.touched {
+		reason += ", because a queue file is newer than the clean stop"
+	}
 	if !p.Unclean {
 		return start, reason, nil
 	}

@@ -29,7 +29,7 @@ func TestAQueueWrittenAfterTheCleanStopIsComparedWithTheLog(t *testing.T) {
 	ageNote(t, dir)
 
 	s := open(t, dir, nil)
-	require.False(t, s.Report().Trusted)
+	require.Contains(t, s.Report().Reason, "a queue file is newer")
 	require.NoError(t, s.Close(t.Context()))
 	require.Equal(t, want, harm.Read(file))
 	require.True(t, open(t, dir, nil).Report().Trusted)
