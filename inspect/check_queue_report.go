@@ -35,7 +35,7 @@ func (c *checkQueues) spans() map[queueKey]queueSpan {
 	if c.notRead {
 		return nil
 	}
-	spans := make(map[queueKey]queueSpan)
+	spans := make(map[queueKey]queueSpan, c.log.stats.Queues)
 	for topic, ids := range c.absent {
 		for id, a := range ids {
 			spans[queueKey{topic, id}] = queueSpan{end: a.to}

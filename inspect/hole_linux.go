@@ -14,7 +14,7 @@ const seekData = 3 // SEEK_DATA of lseek(2)
 func nextData(f *file, pos int64) (off int64, known bool) {
 	s, ok := f.closer.(interface {
 		io.Seeker
-		syscall.Conn // only files of the operating system know SEEK_DATA
+		Fd() uintptr // only files of the operating system know SEEK_DATA
 	})
 	if !ok {
 		return 0, false

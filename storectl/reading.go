@@ -11,6 +11,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // reading holds the flags that the read-only verbs share: the log's directories and the expected file sizes.
@@ -55,7 +57,7 @@ func (r *reading) with(name string, f func(*inspect.Dir) error) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	fsys := dirFS(name)
+	fsys := mappedfile.ReadFS(name, recovery.QueueDir)
 	if info.Mode().IsRegular() {
 		archive, err := os.Open(name)
 		if err != nil {

@@ -1,0 +1,101 @@
+package mappedfile
+
+import (
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// standardFS is what os.DirFS implements.
+type standardFS interface {
+	fs.ReadDirFS
+	fs.ReadLinkFS
+	fs.StatFS
+}
+
+// readFS lists and reads the files of queues with bare system calls. It leaves other files, and every error in listing
+// or opening, to package os. See BenchmarkCheckOfManyQueues in storectl.
+type readFS struct {
+	standardFS
+	dir, prefix string
+}
+
+func newReadFS(dir, queues string) fs.FS {
+	return readFS{os.DirFS(dir).(standardFS), dir, queues + "/"}
+}
+
+// The levels of consumequeue/TOPIC/QUEUE/SEGMENT.
+const (
+	queueLevel   = 2
+	segmentLevel = 3
+)
+
+// openInQueues opens a name if it is on the given level below the folder of the queues.
+func (s readFS) openInQueues(name string, level, flags int) (fd int, ok bool) {
+	if !strings.HasPrefix(name, s.prefix) || strings.Count(name, "/") != level || !fs.ValidPath(name) {
+		return 0, false
+	}
+	fd, err := unix.Open(s.dir+"/"+name, unix.O_RDONLY|unix.O_CLOEXEC|flags, 0)
+	return fd, err == nil
+}
+
+// ReadDir implements fs.ReadDirFS.
+func (s readFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	if fd, ok := s.openInQueues(name, queueLevel, unix.O_DIRECTORY); ok {
+		entries, ok := listRegular(fd)
+		_ = unix.Close(fd) // the folder was only read
+		if ok {
+			return entries, nil
+		}
+	}
+	return s.standardFS.ReadDir(name)
+}
+
+// listRegular lists an open folder. It fails unless all entries are regular files.
+func listRegular(fd int) (entries []fs.DirEntry, ok bool) {
+	var buf [1024]byte
+	var names []string
+	for n := 1; n > 0; {
+		var err error
+		if n, err = unix.Getdents(fd, buf[:]); err != nil {
+			return nil, false
+		}
+		_, _, names = unix.ParseDirent(buf[:n], -1, names)
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		var s unix.Stat_t
+		if unix.Fstatat(fd, name, &s, unix.AT_SYMLINK_NOFOLLOW) != nil || s.Mode&unix.S_IFMT != unix.S_IFREG {
+			return nil, false
+		}
+		entries = append(entries, fs.FileInfoToDirEntry(&regularInfo{name, s.Size, fs.FileMode(s.Mode).Perm(), s.Mtim}))
+	}
+	return entries, true
+}
+
+// regularInfo is the fs.FileInfo of a regular file.
+type regularInfo struct {
+	name     string
+	size     int64
+	perm     fs.FileMode
+	modified unix.Timespec
+}
+
+func (i *regularInfo) Name() string       { return i.name }
+func (i *regularInfo) Size() int64        { return i.size }
+func (i *regularInfo) Mode() fs.FileMode  { return i.perm }
+func (i *regularInfo) ModTime() time.Time { return time.Unix(i.modified.Unix()) }
+func (i *regularInfo) IsDir() bool        { return false }
+func (i *regularInfo) Sys() any           { return nil }
+
+// Open implements fs.FS.
+func (s readFS) Open(name string) (fs.File, error) {
+	if fd, ok := s.openInQueues(name, segmentLevel, 0); ok {
+		return &bareFile{fd, name, s.standardFS}, nil
+	}
+	return s.standardFS.Open(name)
+}
