@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"syscall"
 
@@ -26,10 +28,10 @@ func (j *Journal) stageAll(ctx context.Context, fsys mappedfile.FS) error {
 	}
 	for i := range j.Steps {
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return j.discard(fsys, ctx.Err())
 		}
 		if err := j.stage(fsys, i); err != nil {
-			return fmt.Errorf("%s: %w", j.Steps[i].File, err)
+			return j.discard(fsys, fmt.Errorf("%s: %w", j.Steps[i].File, err))
 		}
 	}
 	// The folder must be durable before the journal in it.
@@ -37,6 +39,17 @@ func (j *Journal) stageAll(ctx context.Context, fsys mappedfile.FS) error {
 		return err
 	}
 	return j.save(fsys, Begun)
+}
+
+// discard removes the folder of a repair that failed before its first step, and returns the cause. A leftover only
+// costs space.
+func (j *Journal) discard(fsys mappedfile.FS, cause error) error {
+	entries, _ := fsys.ReadDir(j.Dir())
+	for _, e := range entries {
+		_ = fsys.Remove(path.Join(j.Dir(), e.Name()))
+	}
+	_ = fsys.Remove(j.Dir())
+	return fmt.Errorf("%w; nothing was changed", cause)
 }
 
 // stage writes what step i needs into the journal's folder.
@@ -108,20 +121,34 @@ func copyBytes(fsys mappedfile.FS, src io.ReaderAt, off, n int64, to string) (er
 	if err := dst.Truncate(n); err != nil {
 		return err
 	}
-	b := make([]byte, min(n, chunk))
-	for at := int64(0); at < n; {
-		part := b[:min(int64(len(b)), n-at)]
-		if got, err := src.ReadAt(part, off+at); got < len(part) {
+	var b []byte
+	// The reads start with one page and grow, because most queue files hold no more.
+	for at, step := skipHole(src, off, n, 0), int64(mappedfile.PageSize); at < n; step = min(4*step, chunk) {
+		b = slices.Grow(b[:0], int(step))[:min(step, n-at)]
+		if got, err := src.ReadAt(b, off+at); got < len(b) {
 			return errors.Join(io.ErrUnexpectedEOF, err)
 		}
-		if !mappedfile.AllZero(part) {
-			if _, err := dst.WriteAt(part, at); err != nil {
+		if !mappedfile.AllZero(b) {
+			if _, err := dst.WriteAt(bytes.TrimRight(b, "\x00"), at); err != nil {
 				return err
 			}
 		}
-		at += int64(len(part))
+		at = skipHole(src, off, n, at+int64(len(b)))
 	}
 	return dst.Sync()
+}
+
+// skipHole returns the first position from at on that may hold data, in the n bytes of src that start at off.
+func skipHole(src io.ReaderAt, off, n, at int64) int64 {
+	seeker, ok := src.(interface{ NextData(off int64) (int64, bool) })
+	if !ok {
+		return at
+	}
+	next, more := seeker.NextData(off + at)
+	if !more {
+		return n
+	}
+	return max(at, next-off)
 }
 
 // applyAll applies all steps, including those that ran before a crash.

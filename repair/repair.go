@@ -116,6 +116,9 @@ func (r *Repair) run(ctx context.Context, kind, next string, steps []Step) (*Jou
 	if len(steps) == 0 {
 		return nil, ErrNothing
 	}
+	if err := checkObstacles(r.fsys, steps); err != nil {
+		return nil, err
+	}
 	j := &Journal{Number: number, Kind: kind, Steps: steps, Next: next}
 	if r.DryRun || r.dry {
 		return j, nil
