@@ -3,6 +3,7 @@ package inspect
 import (
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -103,6 +104,7 @@ var adviceByKind = map[Kind][2]string{
 		"RocketMQ follows the link; opening for writing does not, so that it never writes outside the store",
 		"replace the link with its target, or mount the disk there; only the folder commitlog may link out of the store",
 	},
+	HalfRepaired:     {"files may be missing or half changed, which causes other findings", derive.UnfinishedRepairAdvice},
 	WrongUnit:        {"consumers get a wrong message there, or none", doRebuild},
 	UnitBeyond:       {"the log lost its end or was cut; consumers get nothing there, and later wrong data", doLogEnd},
 	UnitOfDamage:     {"consumers cannot read that message", doLog},

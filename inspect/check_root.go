@@ -3,10 +3,11 @@ package inspect
 import (
 	"io/fs"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// checkRoot reports unknown top-level names, and known names of the wrong file type.
+// checkRoot reports unknown top-level names, known names of the wrong file type, and unfinished repairs.
 func checkRoot(d *Dir, out *reporter) error {
 	entries, err := d.list(".")
 	if err != nil {
@@ -36,6 +37,9 @@ func checkRoot(d *Dir, out *reporter) error {
 		}
 		out.misplaced[e.name] = true
 		out.report(f)
+	}
+	for _, dir := range derive.UnfinishedRepairs(d.mapped()) {
+		out.report(Finding{Kind: HalfRepaired, Severity: Error, File: dir, Text: "the store is only partly repaired"})
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -102,6 +103,11 @@ func Diff(ctx context.Context, a, b *Dir, o DiffOptions, report func(Finding)) (
 		o.Max = maxDiffItems
 	}
 	d := &differ{a: a, b: b, o: o, report: report, seen: make(map[storeFinding]bool), out: &DiffResult{At: time.Now().UnixMilli(), Different: [][2]Fingerprint{}, Compared: []string{}, Files: []FileDiff{}}}
+	for _, dir := range []*Dir{a, b} {
+		if _, err := ReadRebuilt(dir.fsys); errors.Is(err, ErrInterrupted) {
+			d.damageReporter(dir)(Finding{Kind: BadFile, Severity: Warning, File: RebuiltFile, Text: err.Error() + "; repeat it to resume it"})
+		}
+	}
 	places := true
 	if a.hasLog() && b.hasLog() {
 		if err := d.compare(ctx, messages(d.damageReporter)); err != nil {

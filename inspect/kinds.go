@@ -7,6 +7,8 @@ const (
 	// Linked: a symbolic link that RocketMQ follows but opening for writing does not. The commitlog folder may be a
 	// link.
 	Linked Kind = "symbolic link"
+	// HalfRepaired: a repair or its undo stopped halfway.
+	HalfRepaired Kind = "unfinished repair"
 	// WrongField: an impossible value in a record's header, which no checksum covers.
 	WrongField Kind = "impossible field in a record"
 	// WrongUnit: a queue unit points to the wrong record or to none.

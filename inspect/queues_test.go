@@ -8,6 +8,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
 func TestUnitsAreNumberedByTheirPlace(t *testing.T) {
@@ -121,4 +123,12 @@ func TestAnExtensionEndsAtItsFirstInvalidUnit(t *testing.T) {
 	}
 	require.Equal(t, []int64{0, 1024}, got)
 	require.Equal(t, []string{"impossible queue unit|consumequeue_ext/TopicA/0/00000000000000000000|22"}, c.brief())
+}
+
+func TestZerosAtTheEndOfATooLongFileAreNoSkippedUnits(t *testing.T) {
+	h := planted.New(t, golden.Unpack(t, store49))
+	h.Cut(normal, 4000)
+	found := kinds(check(t, open(t, h.Dir), inspect.CheckOptions{}))
+	require.Positive(t, found[inspect.WrongSize])
+	require.Zero(t, found[inspect.Zeros])
 }

@@ -183,13 +183,17 @@ func (w *unitWalk[U]) endGapAt(index int64) {
 
 // close reports the open range.
 func (w *unitWalk[U]) close() {
-	if w.open.To-w.open.From == 1 {
-		w.open.Text += fmt.Sprintf("; unit %d of %s is skipped", w.open.From, w.of)
-	} else {
-		w.open.Text += fmt.Sprintf("; units %d to %d of %s are skipped", w.open.From, w.open.To-1, w.of)
-	}
-	w.report(*w.open)
+	f := *w.open
 	w.open = nil
+	switch {
+	case f.To <= f.From: // the end of a file that is too long, which has its own finding
+		return
+	case f.To == f.From+1:
+		f.Text += fmt.Sprintf("; unit %d of %s is skipped", f.From, w.of)
+	default:
+		f.Text += fmt.Sprintf("; units %d to %d of %s are skipped", f.From, f.To-1, w.of)
+	}
+	w.report(f)
 }
 
 // corruption converts a CorruptError to a finding.

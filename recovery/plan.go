@@ -144,6 +144,9 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 		badBlanks: make(map[int64]bool), ends: make(map[*consumequeue.Queue]int64), fits: make(map[index.Header]bool),
 	}
 	pl.d.Unclean, pl.d.TruncatedAt, pl.d.LastRecord = p.Unclean, -1, -1
+	for _, dir := range derive.UnfinishedRepairs(p.FS) {
+		pl.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired: " + derive.UnfinishedRepairAdvice})
+	}
 	pl.warnOfNotices()
 	pl.warnOfRocksDBTransactions()
 	err := pl.decide(ctx)

@@ -52,6 +52,7 @@ const (
 	KindIdleQueues    = "note of queues damaged"    // the next offsets of queues without files are unknown
 	KindNoPrepared    = "prepared not readable"     // a prepared message is damaged
 	KindDelayLevels   = "delay levels guessed"      // delivery times that were computed with the default levels
+	KindHalfRepaired  = "unfinished repair"         // a repair or its undo stopped halfway
 	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
 )
 

@@ -18,7 +18,7 @@ import (
 )
 
 // LostAndFound is the directory in the store's root that keeps cut and skipped bytes.
-const LostAndFound = "lost+found"
+const LostAndFound = derive.LostAndFound
 
 // Permissions of files and directories that recovery makes.
 const (

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -81,8 +82,8 @@ func (j *Journal) Dir() string {
 }
 
 const (
-	journalPrefix = "repair."
-	journalFile   = "journal.json"
+	journalPrefix = derive.JournalPrefix
+	journalFile   = derive.JournalFile
 	filePerm      = 0o640
 	dirPerm       = 0o750
 	// maxJournal is the largest journal in bytes.

@@ -187,14 +187,18 @@ func withRepairAdvice(err error) error {
 	return err
 }
 
-// orderAdvice makes the advice of a check work from top to bottom. Repairs of the log come first, because the other files are
-// derived from it. Only the first rebuild is spelled out, and none after a repair of the log, which may make it unnecessary.
+// orderAdvice makes the advice of a check work from top to bottom. An unfinished repair comes first. Repairs of the log follow,
+// because the other files are derived from it. Only the first rebuild is spelled out, and none after a repair, which may make
+// it unnecessary.
 func orderAdvice(kinds []*kindCount) {
 	var log, rest []*kindCount
 	for _, k := range kinds {
-		if k.Severity != inspect.Info && (k.Kind == inspect.EmptyLog || strings.Contains(k.Todo, "--on-damage")) {
+		switch {
+		case k.Kind == inspect.HalfRepaired:
+			log = slices.Insert(log, 0, k)
+		case k.Severity != inspect.Info && (k.Kind == inspect.EmptyLog || strings.Contains(k.Todo, "--on-damage")):
 			log = append(log, k)
-		} else {
+		default:
 			rest = append(rest, k)
 		}
 	}

@@ -40,7 +40,7 @@ Each difference is a finding with a file and an offset, and makes the exit statu
 					if a.json {
 						return a.line(result)
 					}
-					return a.diffText(result)
+					return a.diffText(result, o.Max)
 				})
 			})
 		},
@@ -58,10 +58,14 @@ func (a *app) printDifference(f inspect.Finding) {
 	a.show(f)
 }
 
-func (a *app) diffText(d *inspect.DiffResult) error {
+func (a *app) diffText(d *inspect.DiffResult, most int) error {
 	if len(d.Different) > 0 {
 		t := a.table(column{"DIFFERENT", 36}, column{"COUNT", -10}, column{"FIRST", -10}, column{"END", -10}, column{"FINGERPRINT", 16})
-		for _, pair := range d.Different {
+		for n, pair := range d.Different {
+			if n == most && most > 0 {
+				fmt.Fprintf(a.out, "and %d more\n", len(d.Different)-n)
+				break
+			}
 			for i, f := range pair {
 				name := f.Queue
 				if i == 1 {

@@ -190,6 +190,9 @@ func (out *outcome) content(ctx context.Context, s *rocketstore.Store, count boo
 	return nil
 }
 
+// screenLines is the longest list of queues that does not push the warnings off the screen.
+const screenLines = 40
+
 // outcome prints what recovery did as text.
 func (a *app) outcome(out *outcome) {
 	if out.Error != nil {
@@ -209,7 +212,11 @@ func (a *app) outcome(out *outcome) {
 		a.recoveryLine("messages", "%d", *out.Messages)
 	}
 	a.recoveryLine("open", "%d transactions", len(out.OpenTransactions))
-	a.printLosses(out.Lost, out.Warnings)
+	if len(out.Queues) <= screenLines {
+		a.printLosses(out.Lost, out.Warnings)
+	} else {
+		defer a.printLosses(out.Lost, out.Warnings)
+	}
 	for _, name := range slices.Sorted(maps.Keys(out.Queues)) {
 		q := out.Queues[name]
 		readable := ""

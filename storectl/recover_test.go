@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,4 +35,16 @@ func TestRecoverRefusesAFileOfNoSize(t *testing.T) {
 		require.Contains(t, out.Error.Text, "1383")
 		require.Empty(t, stderr.String())
 	}
+}
+
+func TestALongListOfQueuesDoesNotHideTheWarnings(t *testing.T) {
+	out := &outcome{Queues: map[string]*queueRow{}, Warnings: []warningRow{{Text: "look here"}}}
+	for i := range 100 {
+		out.Queues[strconv.Itoa(i)] = &queueRow{}
+	}
+	var text bytes.Buffer
+	a := newApp(&text, &text)
+	a.outcome(out)
+	require.NoError(t, a.out.Flush())
+	require.Regexp(t, "look here\n$", text.String())
 }

@@ -182,6 +182,10 @@ func (a *app) repairing(ctx context.Context, dir string, logDirs []string, dry b
 		a.missing(err)
 		err = nil
 	}
+	if err != nil && j != nil {
+		const advice = `remove the cause, then run "storectl repair DIR --finish" or "storectl repair DIR --undo"`
+		return fmt.Errorf("%w; the store is partly changed: %s", err, withPaths(advice, a.verb))
+	}
 	if err != nil || j == nil {
 		return withRepairAdvice(err)
 	}

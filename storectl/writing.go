@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
@@ -130,7 +131,7 @@ func (w *writing) must(dir string) error {
 	if errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil // opening the store reports the damage
 	}
-	if err == nil && id.Empty {
+	if err == nil && id.Empty && !errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) {
 		err = withStoreHint(dir, fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir))
 	}
 	return err

@@ -1,0 +1,47 @@
+package derive
+
+import (
+	"os"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// The journal of a repair is LostAndFound/JournalPrefix<number>/JournalFile.
+const (
+	LostAndFound  = "lost+found"
+	JournalPrefix = "repair."
+	JournalFile   = "journal.json"
+)
+
+// UnfinishedRepairAdvice is the way out of an unfinished repair.
+const UnfinishedRepairAdvice = `run "storectl repair DIR --finish" or "storectl repair DIR --undo" before the store is opened for writing; ` +
+	"if it was opened since, move the journal away instead"
+
+// unfinishedState matches the start of a journal whose steps are only partly done, or partly undone.
+var unfinishedState = regexp.MustCompile(`"state":\s*"(begun|undoing)"`)
+
+// UnfinishedRepairs returns the folders of the repairs that stopped halfway. It skips what it cannot read, because the
+// lost+found of a file system belongs to root.
+func UnfinishedRepairs(fsys mappedfile.FS) (dirs []string) {
+	entries, _ := fsys.ReadDir(LostAndFound)
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), JournalPrefix) {
+			continue
+		}
+		dir := path.Join(LostAndFound, e.Name())
+		f, err := fsys.OpenFile(path.Join(dir, JournalFile), os.O_RDONLY, 0)
+		if err != nil {
+			continue
+		}
+		var head [256]byte // the state comes before the steps, which can take megabytes
+		n, _ := f.ReadAt(head[:], 0)
+		_ = f.Close() // it was only read
+		if unfinishedState.Match(head[:n]) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
