@@ -1,7 +1,6 @@
 package mappedfile
 
 import (
-	"errors"
 	"io"
 	"io/fs"
 
@@ -33,17 +32,14 @@ func (f *bareFile) ReadAt(b []byte, off int64) (n int, err error) {
 
 // read makes a system call that fills b, and converts its result.
 func (f *bareFile) read(b []byte, call func() (int, error)) (int, error) {
-	for {
-		switch n, err := call(); {
-		case errors.Is(err, unix.EINTR):
-		case err != nil:
-			return 0, f.pathError("read", err)
-		case n == 0 && len(b) > 0:
-			return 0, io.EOF
-		default:
-			return n, nil
-		}
+	var n int
+	if err := retry(func() (err error) { n, err = call(); return err }); err != nil {
+		return 0, f.pathError("read", err)
 	}
+	if n == 0 && len(b) > 0 {
+		return 0, io.EOF
+	}
+	return n, nil
 }
 
 // Seek implements io.Seeker. It also accepts SEEK_DATA.

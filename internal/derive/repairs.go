@@ -21,7 +21,8 @@ const UnfinishedRepairAdvice = `run "storectl repair DIR --finish" or "storectl 
 	"if it was opened since, move the journal away instead"
 
 // unfinishedState matches the start of a journal whose steps are only partly done, or partly undone.
-var unfinishedState = regexp.MustCompile(`"state":\s*"(begun|undoing)"`)
+// It is compiled on use, because few stores have a journal.
+const unfinishedState = `"state":\s*"(begun|undoing)"`
 
 // UnfinishedRepairs returns the folders of the repairs that stopped halfway. It skips what it cannot read, because the
 // lost+found of a file system belongs to root.
@@ -39,7 +40,7 @@ func UnfinishedRepairs(fsys mappedfile.FS) (dirs []string) {
 		var head [256]byte // the state comes before the steps, which can take megabytes
 		n, _ := f.ReadAt(head[:], 0)
 		_ = f.Close() // it was only read
-		if unfinishedState.Match(head[:n]) {
+		if regexp.MustCompile(unfinishedState).Match(head[:n]) {
 			dirs = append(dirs, dir)
 		}
 	}
