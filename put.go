@@ -252,15 +252,30 @@ func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlo
 	if err != nil {
 		return err
 	}
-	buf := s.buffers.Get().(*[]byte)
-	if *buf, err = s.encode((*buf)[:0], m); err == nil {
-		var at commitlog.Result
-		err = s.appendRun(ctx, *buf, seq, wait, &at)
-		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
-		res.StoreHost = *s.storeHost(m)
+	var at commitlog.Result
+	host := s.storeHost(m)
+	if len(m.Body) <= longBody && s.opts.machine == nil && !s.shape.recordCRC {
+		err = s.log.Put(ctx, m, s.dialect, host, seq, wait, &at)
+	} else {
+		err = s.encodeAndAppend(ctx, m, seq, wait, &at)
 	}
-	s.buffers.Put(buf)
+	if at.Size > 0 {
+		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
+		res.StoreHost = *host
+	}
 	return err
+}
+
+// longBody is the length in bytes above which a message is encoded before the append lock is taken.
+const longBody = 64 << 10
+
+func (s *Store) encodeAndAppend(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *commitlog.Result) (err error) {
+	buf := s.buffers.Get().(*[]byte)
+	defer s.buffers.Put(buf)
+	if *buf, err = s.encode((*buf)[:0], m); err != nil {
+		return err
+	}
+	return s.appendRun(ctx, *buf, seq, wait, res)
 }
 
 // appendRecord appends a modified copy of a stored record without waiting for a sync. The slices of r may point into

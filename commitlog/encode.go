@@ -42,42 +42,45 @@ const recordAllowance = 64 << 10
 // The dialect's limits apply; a non-zero maxMessageSize (bytes) replaces its default size limit. On error, b is returned
 // unchanged and the error matches [ErrMessageIllegal].
 func AppendMessage(b []byte, m *message.Message, d *dialect.Dialect, maxMessageSize int32) ([]byte, error) {
-	return appendMessage(b, m, d, &origin{&m.BornHost, &m.StoreHost, m.BornTimestamp}, maxMessageSize)
+	r := draft{m: m, born: &m.BornHost, store: &m.StoreHost, bornTime: m.BornTimestamp}
+	if err := r.complete(d, maxMessageSize); err != nil {
+		return b, err
+	}
+	return r.appendTo(b), nil
 }
 
 // AppendMessageAt is [AppendMessage] for a message that the store at host has accepted. The record gets that store host. A
 // message without a born host or born time gets host or [BornWhenStored]. Only the format limits the size.
 func AppendMessageAt(b []byte, m *message.Message, d *dialect.Dialect, host *message.Host) ([]byte, error) {
-	o := origin{&m.BornHost, host, cmp.Or(m.BornTimestamp, BornWhenStored)}
-	if m.BornHost.IsZero() {
-		o.born = host
-	}
-	return appendMessage(b, m, d, &o, math.MaxInt32)
-}
-
-// origin holds the fields of a record that the store may supply in place of the message.
-type origin struct {
-	born, store *message.Host
-	bornTime    int64
-}
-
-func appendMessage(b []byte, m *message.Message, d *dialect.Dialect, o *origin, maxMessageSize int32) ([]byte, error) {
-	hosts := hostFlags(o.born, o.store)
-	magic, size := layoutOf(m, d, hosts)
-	if err := checkFormat(m, d, hosts); err != nil {
+	r := acceptedAt(m, host)
+	if err := r.complete(d, math.MaxInt32); err != nil {
 		return b, err
 	}
-	if err := checkSize(m, size, d, maxMessageSize); err != nil {
-		return b, err
+	return r.appendTo(b), nil
+}
+
+// acceptedAt begins the draft of a message that the store at host has accepted.
+func acceptedAt(m *message.Message, host *message.Host) draft {
+	born := &m.BornHost
+	if born.IsZero() {
+		born = host
 	}
-	var r Record // set field by field, because a literal would be built elsewhere and copied
-	r.BodyCRC = message.CRC(m.Body)
-	r.Magic, r.QueueID, r.Flag, r.Body = magic, m.QueueID, m.Flag, m.Body
-	r.SysFlag = m.SysFlag&^(message.FlagBornHostIPv6|message.FlagStoreHostIPv6) | hosts
-	r.BornTimestamp, r.ReconsumeTimes, r.PreparedTransactionOffset = o.bornTime, m.ReconsumeTimes, m.PreparedTransactionOffset
-	r.BornHost = *o.born
-	r.StoreHost = *o.store
-	return appendTexts(r.appendHead(b, size), magic, m.Topic, m.Properties), nil
+	return draft{m: m, born: born, store: host, bornTime: cmp.Or(m.BornTimestamp, BornWhenStored)}
+}
+
+// complete checks the limits and sets the fields that follow from the message and its hosts.
+func (d *draft) complete(dl *dialect.Dialect, maxMessageSize int32) error {
+	m, hosts := d.m, hostFlags(d.born, d.store)
+	d.magic, d.size = layoutOf(m, dl, hosts)
+	if err := checkFormat(m, dl, hosts); err != nil {
+		return err
+	}
+	if err := checkSize(m, d.size, dl, maxMessageSize); err != nil {
+		return err
+	}
+	d.crc = message.CRC(m.Body)
+	d.sysFlag = m.SysFlag&^(message.FlagBornHostIPv6|message.FlagStoreHostIPv6) | hosts
+	return nil
 }
 
 // CheckSize returns the error that [AppendMessage] would return for a message larger than maxMessageSize.

@@ -53,6 +53,7 @@ type Log struct {
 	lastTime int64      // guarded by appendMu: store time of the last record appended, 0 before the first
 	closed   bool       // guarded by appendMu
 	sealed   bool       // guarded by appendMu: appends are refused
+	scratch  []byte     // guarded by appendMu: a record of Put that cannot be encoded in place
 
 	quiet   atomic.Bool  // Grown is signalled when the running sync ends; see syncForGroup
 	foreign atomic.Bool  // AppendRaw was called, so some records were encoded elsewhere
@@ -200,6 +201,11 @@ func (l *Log) AppendInto(ctx context.Context, run []byte, seq Sequence, wait boo
 	l.appendMu.Lock()
 	err := l.append(run, seq, res)
 	l.appendMu.Unlock()
+	return l.finish(ctx, err, wait, res)
+}
+
+// finish does what follows an append that ended with err, outside the lock.
+func (l *Log) finish(ctx context.Context, err error, wait bool, res *Result) error {
 	if err == nil {
 		err = l.afterAppend(wait)
 	}
@@ -225,17 +231,23 @@ func (l *Log) afterAppend(waits bool) error {
 	return nil
 }
 
-func (l *Log) append(run []byte, seq Sequence, res *Result) error {
-	if int64(len(run))+BlankSize > l.opts.SegmentSize {
-		return &LimitError{What: "record", Size: int64(len(run)), Limit: l.opts.SegmentSize - BlankSize}
+// makeRoom ends the last segment if size bytes do not fit in it. The caller holds appendMu.
+func (l *Log) makeRoom(size int) error {
+	if int64(size)+BlankSize > l.opts.SegmentSize {
+		return &LimitError{What: "record", Size: int64(size), Limit: l.opts.SegmentSize - BlankSize}
 	}
 	if err := l.refused(); err != nil {
 		return err
 	}
-	if int64(len(run))+BlankSize > l.queue.Remaining() {
-		if err := l.endSegment(); err != nil {
-			return err
-		}
+	if int64(size)+BlankSize > l.queue.Remaining() {
+		return l.endSegment()
+	}
+	return nil
+}
+
+func (l *Log) append(run []byte, seq Sequence, res *Result) error {
+	if err := l.makeRoom(len(run)); err != nil {
+		return err
 	}
 	res.StoreTimestamp = l.opts.Now()
 	res.PhysicalOffset, res.Size, res.QueueOffset = l.queue.Written(), len(run), -1

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
+	"unsafe"
 
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -227,50 +227,19 @@ func (r *Record) CheckBody() error {
 // AppendTo appends the encoded record to b. It computes the size and the length fields, and writes all other fields
 // unchanged. Magic selects the width of the topic length. The IPv6 bits of SysFlag must match the hosts.
 func (r *Record) AppendTo(b []byte) []byte {
-	return appendTexts(r.appendHead(b, r.EncodedSize()), r.Magic, r.Topic, r.Properties)
-}
-
-// appendHead grows b for a record of the given size and appends everything before the topic's length.
-func (r *Record) appendHead(b []byte, size int) []byte {
-	b = slices.Grow(b, size)
-	h := b[len(b) : len(b)+posBornHost]
-	binary.BigEndian.PutUint32(h, uint32(size))
-	binary.BigEndian.PutUint32(h[posMagic:], r.Magic)
-	binary.BigEndian.PutUint32(h[posBodyCRC:], r.BodyCRC)
-	binary.BigEndian.PutUint32(h[posQueueID:], uint32(r.QueueID))
-	binary.BigEndian.PutUint32(h[posFlag:], uint32(r.Flag))
-	binary.BigEndian.PutUint64(h[posQueueOffset:], uint64(r.QueueOffset))
-	binary.BigEndian.PutUint64(h[posPhysicalOffset:], uint64(r.PhysicalOffset))
-	binary.BigEndian.PutUint32(h[posSysFlag:], uint32(r.SysFlag))
-	binary.BigEndian.PutUint64(h[posBornTimestamp:], uint64(r.BornTimestamp))
-	h = putHost(b[len(b)+posBornHost:cap(b)], &r.BornHost)
-	binary.BigEndian.PutUint64(h, uint64(r.StoreTimestamp))
-	h = putHost(h[8:], &r.StoreHost)
-	binary.BigEndian.PutUint32(h[12:16], uint32(len(r.Body)))
-	binary.BigEndian.PutUint64(h[4:12], uint64(r.PreparedTransactionOffset))
-	binary.BigEndian.PutUint32(h, uint32(r.ReconsumeTimes))
-	return append(b[:cap(b)-len(h)+16], r.Body...)
-}
-
-// putHost writes a host at the start of b and returns the rest of b.
-func putHost(b []byte, h *message.Host) []byte {
-	if !h.Addr.Is4() {
-		return b[len(h.AppendTo(b[:0])):]
+	m := message.Message{
+		Topic: alias(r.Topic), QueueID: r.QueueID, Flag: r.Flag, ReconsumeTimes: r.ReconsumeTimes,
+		PreparedTransactionOffset: r.PreparedTransactionOffset, Body: r.Body, Properties: message.Properties(alias(r.Properties)),
 	}
-	*(*[4]byte)(b) = h.Addr.As4()
-	binary.BigEndian.PutUint32(b[4:8], uint32(h.Port))
-	return b[8:]
+	d := draft{
+		m: &m, born: &r.BornHost, store: &r.StoreHost, size: r.EncodedSize(), magic: r.Magic, crc: r.BodyCRC, sysFlag: r.SysFlag,
+		bornTime: r.BornTimestamp, storeTime: r.StoreTimestamp, queueOffset: r.QueueOffset, physicalOffset: r.PhysicalOffset,
+	}
+	return d.appendTo(b)
 }
 
-// appendTexts appends the topic and the properties, each prefixed with its length.
-func appendTexts[T, P []byte | string | message.Properties](b []byte, magic uint32, topic T, properties P) []byte {
-	if magic == MagicV2 {
-		b = append(b, byte(len(topic)>>8))
-	}
-	b = append(append(b, byte(len(topic))), topic...)
-	b = append(b, byte(len(properties)>>8), byte(len(properties)))
-	return append(b, properties...)
-}
+// alias returns b as a string without copying it. The string must not outlive a change of b.
+func alias(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // EncodedSize returns the number of bytes that AppendTo appends.
 func (r *Record) EncodedSize() int {

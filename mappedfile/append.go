@@ -24,8 +24,7 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 		return off, nil
 	}
 	end := off + int64(len(b))
-	if q.runway.write(b, off, min(q.opts.HeadLast, len(b))) {
-		q.advance(end)
+	if q.fillRunway(len(b), func(dst []byte) { copyHeadLast(dst, b, min(q.opts.HeadLast, len(b))) }) {
 		return off, nil
 	}
 	if int64(len(b)) > q.Remaining() {
@@ -163,11 +162,17 @@ func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 		_, err := h.file.WriteAt(b, pos)
 		return err
 	}
-	if err := copyGuarded(s.name, h.bytes[pos:], b, head); err != nil {
+	if err := fillGuarded(s.name, h.bytes[pos:], func(dst []byte) { copyHeadLast(dst, b, head) }); err != nil {
 		return WriteFault(h.file, int64(len(h.bytes)), err)
 	}
 	prefetchNext(h.bytes[pos:], len(b))
 	return nil
+}
+
+// copyHeadLast copies src to dst, which must be long enough. It copies the first head bytes last.
+func copyHeadLast(dst, src []byte, head int) {
+	copy(dst[head:len(src)], src[head:])
+	copy(dst[:head], src[:head])
 }
 
 // prefetchNext prepares for the append after the first n bytes of rest, which usually has the same length.

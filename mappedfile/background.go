@@ -34,6 +34,7 @@ type background struct {
 	held    bool // zeroing is paused
 
 	helpedUpTo atomic.Int64 // until the appends get there, a caller of Queue.Populate prepares the pages
+	unmapped   atomic.Int64 // where unmapBehind continues
 }
 
 // newBackground returns nil if the options need no background work.

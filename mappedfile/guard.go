@@ -20,16 +20,15 @@ func Guard(file string, f func() error) (err error) {
 	return f()
 }
 
-// copyGuarded copies src to dst, which must be long enough. It copies the first head bytes last.
-func copyGuarded(file string, dst, src []byte, head int) (err error) {
+// fillGuarded is Guard for a function that writes to dst. It saves an append the call of a second closure.
+func fillGuarded(file string, dst []byte, fill func([]byte)) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
 			err = faultError(file, r)
 		}
 	}()
-	copy(dst[head:len(src)], src[head:])
-	copy(dst[:head], src[:head])
+	fill(dst)
 	return nil
 }
 

@@ -16,6 +16,8 @@ const (
 	// helpFactor is how many times further than Options.Populate a helper prepares. While a sync blocks, Go can leave
 	// the helper without a processor for 20 ms, and a fast writer uses 50 MiB in that time.
 	helpFactor = 4
+	// keptMapped is how many bytes behind a fast writer stay in the page tables, for readers that follow it.
+	keptMapped = 8 << 20
 )
 
 // zeroBytes is only read.
@@ -29,6 +31,7 @@ func (q *Queue) Populate() (more bool) {
 		return false
 	}
 	q.bg.helpedUpTo.Store(q.written.Load() + q.opts.Populate/2)
+	q.bg.unmapBehind()
 	ahead, step := helpFactor*q.opts.Populate, min(q.bg.populatePart(), zerosAtOnce)
 	for range hugePage / zerosAtOnce {
 		if at := q.bg.readied.Load(); at%hugePage == 0 && at-q.written.Load() >= hugeLead {
@@ -39,6 +42,25 @@ func (q *Queue) Populate() (more bool) {
 		}
 	}
 	return true
+}
+
+// unmapBehind drops appended pages from the page tables once they are keptMapped bytes behind the end. A sync does that
+// too, but a fast writer outruns it. The kernel then writes the pages itself, and interrupts all processors for each.
+func (g *background) unmapBehind() {
+	q := g.q
+	to := (q.written.Load() - keptMapped) &^ (keptMapped - 1)
+	for from := max(g.unmapped.Swap(to), q.flushed.Load()); from < to; {
+		s := q.find(from)
+		if s == nil {
+			return
+		}
+		n := min(to, s.end()) - from
+		if h := s.h.Load(); h != nil && h.tryAcquire() {
+			_ = h.m.Advise(int(from-s.start), int(n), DontNeed) // a failure only costs speed
+			h.release()
+		}
+		from += n
+	}
 }
 
 // helped reports whether Queue.Populate was called recently.

@@ -21,16 +21,27 @@ func (q *Queue) findRunway(off int64) runway {
 	return runway{h, min(s.end(), q.bg.readied.Load(), off-off%part+part)}
 }
 
-// write copies b to off, its first head bytes last. If it returns false, the caller must append b the ordinary way, which
-// also deals with faults.
-func (r *runway) write(b []byte, off int64, head int) bool {
-	h := r.h
-	if int64(len(b)) >= r.end-off || h.seg.h.Load() != h || !h.tryAcquire() {
+// AppendInPlace appends n bytes that fill writes straight into the mapping. It works only on prepared pages. If it returns
+// false, nothing is appended, though fill may have run: pass the same bytes to [Queue.Append], which also reports errors.
+// The function fill must not keep b or use the queue. [Options].HeadLast is its concern.
+func (q *Queue) AppendInPlace(n int, fill func(b []byte)) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return n > 0 && q.writable() == nil && q.fillRunway(n, fill)
+}
+
+// fillRunway is AppendInPlace for a caller that holds mu.
+func (q *Queue) fillRunway(n int, fill func(b []byte)) bool {
+	h, off := q.runway.h, q.written.Load()
+	if int64(n) >= q.runway.end-off || h.seg.h.Load() != h || !h.tryAcquire() {
 		return false
 	}
 	rest := h.bytes[off-h.seg.start:]
-	err := copyGuarded(h.seg.name, rest, b, head)
-	prefetchNext(rest, len(b))
+	err := fillGuarded(h.seg.name, rest[:n:n], fill)
+	prefetchNext(rest, n)
 	h.release()
+	if err == nil {
+		q.advance(off + int64(n))
+	}
 	return err == nil
 }
