@@ -156,23 +156,24 @@ func (f *file) touch(hashes []int32) (all int32) {
 
 // put writes the next entry: first the entry, then its slot, then the header, so that readers never see an entry that is
 // not there yet. The file must have room and reserved blocks.
-func (f *file) put(r rules, hash int32, k *Hashed) {
+func (f *file) put(r *rules, hash int32, k *Hashed) {
 	n, slot := f.head.IndexCount, Slot(hash, f.shape.Slots)
 	previous, pos := f.previous(slot, n), f.shape.entryPos(n)
 	e := Entry{hash, k.PhysicalOffset, r.timeDiff(k.StoreTimestamp, f.head.BeginTimestamp), previous}
 	e.put(f.b[pos:])
 	binary.BigEndian.PutUint32(f.b[f.shape.slotPos(slot):], uint32(n))
-	h := f.head
-	if n <= 1 {
-		h.BeginOffset, h.BeginTimestamp = k.PhysicalOffset, k.StoreTimestamp
-	}
+	h, slots := &f.head, f.head.SlotCount
 	if r.countsAll || previous == 0 {
-		h.SlotCount++
+		slots++
 	}
-	h.IndexCount++
-	h.EndOffset, h.EndTimestamp = k.PhysicalOffset, k.StoreTimestamp
-	h.put(f.b)
-	f.head = h
+	begin, beginTime := h.BeginOffset, h.BeginTimestamp
+	if n <= 1 {
+		begin, beginTime = k.PhysicalOffset, k.StoreTimestamp
+	}
+	// Field by field, because copying a Header took a third of this function. After a fault, f.head is unchanged.
+	putHeader(f.b, beginTime, k.StoreTimestamp, begin, k.PhysicalOffset, slots, n+1)
+	h.BeginTimestamp, h.EndTimestamp, h.BeginOffset, h.EndOffset = beginTime, k.StoreTimestamp, begin, k.PhysicalOffset
+	h.SlotCount, h.IndexCount = slots, n+1
 	if !f.dirty || f.dirtyTo == 0 {
 		f.dirtyFrom = pos
 	}

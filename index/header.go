@@ -68,13 +68,17 @@ func (h Header) AppendTo(b []byte) []byte {
 
 // put writes the header's bytes to the start of b.
 func (h Header) put(b []byte) {
+	putHeader(b, h.BeginTimestamp, h.EndTimestamp, h.BeginOffset, h.EndOffset, h.SlotCount, h.IndexCount)
+}
+
+func putHeader(b []byte, beginTime, endTime, begin, end int64, slots, count int32) {
 	_ = b[HeaderSize-1]
-	binary.BigEndian.PutUint64(b, uint64(h.BeginTimestamp))
-	binary.BigEndian.PutUint64(b[8:], uint64(h.EndTimestamp))
-	binary.BigEndian.PutUint64(b[16:], uint64(h.BeginOffset))
-	binary.BigEndian.PutUint64(b[24:], uint64(h.EndOffset))
-	binary.BigEndian.PutUint32(b[posSlotCount:], uint32(h.SlotCount))
-	binary.BigEndian.PutUint32(b[posIndexCount:], uint32(h.IndexCount))
+	binary.BigEndian.PutUint64(b, uint64(beginTime))
+	binary.BigEndian.PutUint64(b[8:], uint64(endTime))
+	binary.BigEndian.PutUint64(b[16:], uint64(begin))
+	binary.BigEndian.PutUint64(b[24:], uint64(end))
+	binary.BigEndian.PutUint32(b[posSlotCount:], uint32(slots))
+	binary.BigEndian.PutUint32(b[posIndexCount:], uint32(count))
 }
 
 // Check returns an error if the header is impossible for a file of that shape. It does not check times, because clocks can

@@ -92,7 +92,7 @@ func (x *Index) putBehind(records []Hashed) (n int, err error) {
 				touched |= f.touch(records[next].Hashes)
 			}
 			for _, hash := range h.Hashes {
-				f.put(x.rules, hash, h)
+				f.put(&x.rules, hash, h)
 			}
 		}
 		return nil
@@ -107,15 +107,30 @@ func (x *Index) putBehind(records []Hashed) (n int, err error) {
 // AppendHashes appends the hashes of a record's keys to dst, in the order and the form in which the index stores them. Any
 // goroutine may call it at any time.
 func (x *Index) AppendHashes(dst []int32, k Keys) []int32 {
+	return x.appendHashes(dst, k.Topic, k.UniqueKey, k.Keys) // once inlined, this spares the caller a copy of k
+}
+
+func (x *Index) appendHashes(dst []int32, topic, unique, keys []byte) []int32 {
 	if !x.rules.uniqueKey {
-		k.UniqueKey = nil
+		unique = nil
 	}
-	if len(k.UniqueKey)+len(k.Keys) == 0 {
+	if len(unique)+len(keys) == 0 {
 		return dst
 	}
-	topic := topicHash(k.Topic)
-	for word := k.next(); len(word) > 0; word = k.next() {
-		dst = append(dst, x.rules.stored(keyHash(topic, word)))
+	prefix := topicHash(topic)
+	if len(unique) > 0 {
+		dst = append(dst, x.rules.stored(keyHash(prefix, unique)))
+	}
+	for len(keys) > 0 {
+		word := keys
+		if i := bytes.IndexByte(keys, ' '); i >= 0 {
+			word, keys = keys[:i], keys[i+1:]
+		} else {
+			keys = nil
+		}
+		if len(word) > 0 {
+			dst = append(dst, x.rules.stored(keyHash(prefix, word)))
+		}
 	}
 	return dst
 }
@@ -143,26 +158,6 @@ func (x *Index) put(h Hashed) error {
 	for len(h.Hashes) > 0 {
 		if err := x.putSome(&h); err != nil {
 			return err
-		}
-	}
-	return nil
-}
-
-// next removes the next key from k and returns it, or an empty slice if there is none.
-func (k *Keys) next() []byte {
-	if word := k.UniqueKey; len(word) > 0 {
-		k.UniqueKey = nil
-		return word
-	}
-	for len(k.Keys) > 0 {
-		word := k.Keys
-		if i := bytes.IndexByte(word, ' '); i >= 0 {
-			word, k.Keys = word[:i], word[i+1:]
-		} else {
-			k.Keys = nil
-		}
-		if len(word) > 0 {
-			return word
 		}
 	}
 	return nil
@@ -212,7 +207,7 @@ func (x *Index) putSome(h *Hashed) error {
 	n := min(len(h.Hashes), f.fit())
 	err = mappedfile.Guard(f.path, func() error {
 		for _, hash := range h.Hashes[:n] {
-			f.put(x.rules, hash, h)
+			f.put(&x.rules, hash, h)
 		}
 		return nil
 	})

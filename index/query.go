@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // Hit is an entry whose hash matches a key. Its record must be read to see whether the key is the same.
@@ -46,7 +47,7 @@ func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error]
 		hash := KeyHash(topic, key)
 		q := search{
 			x: x, begin: begin, end: end,
-			signed: rules{signedHash: true}.stored(hash), absolute: rules{}.stored(hash), slot: Slot(hash, x.shape.Slots),
+			signed: (&rules{signedHash: true}).stored(hash), absolute: message.AbsHash(hash), slot: Slot(hash, x.shape.Slots),
 		}
 		for _, f := range slices.Backward(files) {
 			q.f, q.next, q.started = f, 0, false

@@ -37,7 +37,7 @@ func rulesOf(d *dialect.Dialect) rules {
 }
 
 // stored returns the hash in the form of an entry. Slot returns the same slot for both forms.
-func (r rules) stored(hash int32) int32 {
+func (r *rules) stored(hash int32) int32 {
 	if r.signedHash && hash != math.MinInt32 {
 		return hash
 	}
@@ -48,7 +48,7 @@ func (r rules) stored(hash int32) int32 {
 const maxDiffMillis = math.MaxInt32 / 1000
 
 // timeDiff returns an entry's TimeDiff: whole seconds from begin to storeTime, both in ms, and at least 0.
-func (r rules) timeDiff(storeTime, begin int64) int32 {
+func (r *rules) timeDiff(storeTime, begin int64) int32 {
 	diff, most := (storeTime-begin)/1000, int64(math.MaxInt32)
 	if r.clampsMillis {
 		most = maxDiffMillis

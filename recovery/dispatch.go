@@ -463,7 +463,9 @@ func (s *indexSink) applyBatch(b *batch) error {
 		}
 		n := len(s.hashes)
 		s.hashes = s.index.AppendHashes(s.hashes, index.Keys{Topic: r.Topic, UniqueKey: x.Unique, Keys: x.Keys})
-		s.hashed = append(s.hashed, index.Hashed{Hashes: s.hashes[n:], PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp})
+		s.hashed = append(s.hashed, index.Hashed{})
+		h := &s.hashed[len(s.hashed)-1] // set field by field, because a literal would be built elsewhere and copied
+		h.Hashes, h.PhysicalOffset, h.StoreTimestamp = s.hashes[n:], r.PhysicalOffset, r.StoreTimestamp
 	}
 	return s.index.PutRun(s.hashed)
 }
