@@ -38,6 +38,7 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	if d.Refused != nil {
 		return &d.Report, nil, d.Refused
 	}
+	derive.NoteOpening(p.FS)
 	began := time.Now()
 	r := &runner{Parts: p, d: d, opts: o.withDefaults()}
 	live, err := r.run(ctx)

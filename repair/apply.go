@@ -184,13 +184,18 @@ func (j *Journal) applyStep(fsys mappedfile.FS, s *Step) error {
 	return nil
 }
 
-// undo undoes all steps, the last one first.
-func (j *Journal) undo(fsys mappedfile.FS) error {
+// undo undoes all steps, the last one first. With force, it skips changes inside files that the store has deleted since.
+func (j *Journal) undo(fsys mappedfile.FS, force bool) error {
 	if err := j.save(fsys, Undoing); err != nil {
 		return err
 	}
 	for i := len(j.Steps) - 1; i >= 0; i-- {
 		s := &j.Steps[i]
+		if force && (s.Op == Patch || s.Op == Resize) {
+			if there, err := exists(fsys, s.File); err == nil && !there {
+				continue
+			}
+		}
 		if err := j.revertStep(fsys, s); err != nil {
 			return fmt.Errorf("undo of step %d, %s %s: %w", i, s.Op, s.File, err)
 		}

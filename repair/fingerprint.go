@@ -26,7 +26,10 @@ const smallFile = 64 << 10
 // checkUnchanged returns an error that matches ErrOpened if the store changed after the repair. It ignores file times, so
 // it also works on a copy.
 func (j *Journal) checkUnchanged(fsys mappedfile.FS) error {
-	if j.State != Done || j.After == "" {
+	if j.State != Done {
+		return j.checkNotOvertaken(fsys)
+	}
+	if j.After == "" {
 		return nil
 	}
 	now, err := fingerprint(fsys)

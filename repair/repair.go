@@ -129,7 +129,8 @@ func (r *Repair) run(ctx context.Context, kind, next string, steps []Step) (*Jou
 	return j, j.applyAll(r.fsys)
 }
 
-// Finish completes an interrupted repair or undo. It returns [ErrNothing] if there is none.
+// Finish completes an interrupted repair or undo. It returns [ErrNothing] if there is none. If the store was
+// written since the interruption, the error matches [ErrOpened].
 func (r *Repair) Finish() (*Journal, error) {
 	if r.dry {
 		return nil, errDry
@@ -139,13 +140,16 @@ func (r *Repair) Finish() (*Journal, error) {
 		return nil, err
 	}
 	for _, j := range all {
-		switch j.State {
-		case Begun:
-			return j, j.applyAll(r.fsys)
-		case Undoing:
-			return j, j.undo(r.fsys)
-		case Done, Undone:
+		if j.State != Begun && j.State != Undoing {
+			continue
 		}
+		if err := j.checkNotOvertaken(r.fsys); err != nil {
+			return nil, err
+		}
+		if j.State == Undoing {
+			return j, j.undo(r.fsys, r.Force)
+		}
+		return j, j.applyAll(r.fsys)
 	}
 	return nil, ErrNothing
 }
@@ -171,7 +175,7 @@ func (r *Repair) Undo() (*Journal, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		return j, j.undo(r.fsys)
+		return j, j.undo(r.fsys, r.Force)
 	}
 	return nil, ErrNothing
 }

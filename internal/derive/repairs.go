@@ -14,6 +14,8 @@ const (
 	LostAndFound  = "lost+found"
 	JournalPrefix = "repair."
 	JournalFile   = "journal.json"
+	// OpenedFile beside a journal says that the store was opened for writing while the repair was unfinished.
+	OpenedFile = "opened"
 )
 
 // UnfinishedRepairAdvice is the way out of an unfinished repair.
@@ -45,4 +47,14 @@ func UnfinishedRepairs(fsys mappedfile.FS) (dirs []string) {
 		}
 	}
 	return dirs
+}
+
+// NoteOpening creates OpenedFile for each unfinished repair. It ignores failures, because the store must open all the same.
+func NoteOpening(fsys mappedfile.FS) {
+	for _, dir := range UnfinishedRepairs(fsys) {
+		if f, err := fsys.OpenFile(path.Join(dir, OpenedFile), os.O_RDWR|os.O_CREATE, 0o640); err == nil {
+			_ = f.Close()
+			_ = fsys.SyncDir(dir)
+		}
+	}
 }
