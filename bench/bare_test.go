@@ -36,6 +36,23 @@ func BenchmarkBare(b *testing.B) {
 	}
 }
 
+// BenchmarkPageCache fills the page cache as fast as the machine can: all processors write pieces of 2 MiB, each to its own
+// file, and nothing is synced. No store that keeps its log cached takes more MB/s. Use -benchtime 1000x to stay below the
+// amount at which the kernel makes writers wait for the disk.
+func BenchmarkPageCache(b *testing.B) {
+	dir, piece := newDir(b), make([]byte, 2<<20)
+	b.SetBytes(int64(len(piece)))
+	b.RunParallel(func(pb *testing.PB) {
+		f, err := os.CreateTemp(dir, "")
+		for err == nil && pb.Next() {
+			_, err = f.Write(piece)
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			b.Error(err)
+		}
+	})
+}
+
 // syncEvery syncs a file in the background until stop is called.
 func syncEvery(f *os.File, period time.Duration) (stop func() error) {
 	result := make(chan error)

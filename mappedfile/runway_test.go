@@ -81,3 +81,18 @@ func TestShortAppendsAreNeverOverwrittenByZeros(t *testing.T) {
 		require.Equal(t, n, strings.Count(text(t, q, runwaySegment+2, n*len(record)), record))
 	})
 }
+
+func TestAppendInPlaceAppendsAllOrNothing(t *testing.T) {
+	onRunway(t, func(t *testing.T, q *mappedfile.Queue, file string) {
+		fill := func(b []byte) { copy(b, "cdef") }
+		require.True(t, q.AppendInPlace(2, fill))
+		require.False(t, q.AppendInPlace(runwaySegment/2, fill), "these pages are not prepared")
+		require.False(t, q.AppendInPlace(-1, fill))
+		require.Equal(t, "abcd\x00", string(read(t, filepath.Dir(file), filepath.Base(file))[:5]))
+		require.NoError(t, os.Truncate(file, 0))
+		require.False(t, q.AppendInPlace(2, fill), "a fault")
+		require.EqualValues(t, runwaySegment+4, q.Written())
+		require.NoError(t, q.Abandon())
+		require.False(t, q.AppendInPlace(2, fill), "closed")
+	})
+}
