@@ -54,7 +54,7 @@ func TestPutWritesWhatEncodingAndAppendingWrite(t *testing.T) {
 				}
 				require.Greater(t, len(put.Queue().Segments()), 2)
 				for _, s := range put.Queue().Segments() {
-					require.True(t, golden.ReadFile(t, byAppend, s.Name) == golden.ReadFile(t, byPut, s.Name), s.Name)
+					require.Equal(t, golden.ReadFile(t, byAppend, s.Name), golden.ReadFile(t, byPut, s.Name), s.Name)
 				}
 			})
 		})

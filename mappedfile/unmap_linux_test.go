@@ -38,6 +38,6 @@ func TestPagesFarBehindAHelpedWriterLeaveThePageTables(t *testing.T) {
 		require.Equal(t, mapped, inPageTables(t, q, off), "offset %d", off)
 	}
 	for off := int64(0); off < 26*mib; off += mib {
-		require.True(t, text(t, q, off, mib) == piece, "the bytes at %d are kept", off)
+		require.Equal(t, mib, strings.Count(text(t, q, off, mib), "x"), "the bytes at %d are kept", off)
 	}
 }

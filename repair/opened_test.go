@@ -60,7 +60,7 @@ func TestAnInterruptedRepairDoesNotOverwriteLaterMessages(t *testing.T) {
 			require.ErrorContains(t, err, "move "+j.Dir()+" out of the store")
 			_, err = r.Undo()
 			require.ErrorIs(t, err, repair.ErrOpened)
-			require.True(t, before == golden.ReadFile(t, fsys, log0), "the log is unchanged")
+			require.Equal(t, before, golden.ReadFile(t, fsys, log0), "the log is unchanged")
 			r.Force = true
 			_, err = r.Undo()
 			require.NoError(t, err)
