@@ -162,7 +162,7 @@ func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 		_, err := h.file.WriteAt(b, pos)
 		return err
 	}
-	if err := fillGuarded(s.name, h.bytes[pos:], func(dst []byte) { copyHeadLast(dst, b, head) }); err != nil {
+	if err := Guard(s.name, func() error { copyHeadLast(h.bytes[pos:], b, head); return nil }); err != nil {
 		return WriteFault(h.file, int64(len(h.bytes)), err)
 	}
 	prefetchNext(h.bytes[pos:], len(b))

@@ -20,18 +20,6 @@ func Guard(file string, f func() error) (err error) {
 	return f()
 }
 
-// fillGuarded is Guard for a function that writes to dst. It saves an append the call of a second closure.
-func fillGuarded(file string, dst []byte, fill func([]byte)) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if r := recover(); r != nil {
-			err = faultError(file, r)
-		}
-	}()
-	fill(dst)
-	return nil
-}
-
 // faultError converts a recovered memory fault to an error. It panics again with any other value.
 func faultError(file string, r any) error {
 	// A fault in a mapping has an Addr method; a nil dereference does not.

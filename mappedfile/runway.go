@@ -37,7 +37,7 @@ func (q *Queue) fillRunway(n int, fill func(b []byte)) bool {
 		return false
 	}
 	rest := h.bytes[off-h.seg.start:]
-	err := fillGuarded(h.seg.name, rest[:n:n], fill)
+	err := Guard(h.seg.name, func() error { fill(rest[:n:n]); return nil })
 	prefetchNext(rest, n)
 	h.release()
 	if err == nil {
