@@ -2,16 +2,21 @@ package mappedfile_test
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
+
+const mib = 1 << 20
 
 func populated(size, ahead int64) mappedfile.Options {
 	return mappedfile.Options{SegmentSize: size, Ahead: true, Populate: ahead, Reserve: mappedfile.ReserveWhole}
@@ -25,7 +30,6 @@ func help(q *mappedfile.Queue) {
 
 func TestAHelperPreparesFarAheadInHugePages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const mib = 1 << 20
 		var huge []int64
 		fsys := &writes{memfs.New(), func(_ string, off int64, b []byte) {
 			if len(b) > 256<<10 {
@@ -38,7 +42,7 @@ func TestAHelperPreparesFarAheadInHugePages(t *testing.T) {
 		synctest.Wait()
 		require.Empty(t, huge, "a slow writer gets no huge pages")
 		help(q)
-		require.Equal(t, []int64{8, 10, 12, 14}, huge)
+		require.Equal(t, []int64{4, 6, 8, 10, 12, 14}, huge)
 		require.NoError(t, q.Close())
 	})
 }
@@ -53,7 +57,7 @@ func TestTheGoroutinePreparesPagesOnlyWhenItsHelperStaysAway(t *testing.T) {
 			synctest.Wait()
 			return steps
 		}
-		require.Positive(t, stepsAfter(1))
+		require.Positive(t, stepsAfter(20))
 		help(q)
 		require.Zero(t, stepsAfter(20))
 		help(q)
@@ -107,5 +111,104 @@ func TestHelpersNeverZeroAppendedBytes(t *testing.T) {
 	helpers.Wait()
 	for i := range int64(segments) {
 		require.Equal(t, size, bytes.Count(readFile(t, fsys, "log/"+seg(i*size)), []byte("x")))
+	}
+}
+
+func TestAnAppendPreparesAGapWhileItsHelperMakesSlowPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var pieces []int64
+		fsys := &writes{memfs.New(), func(_ string, off int64, b []byte) {
+			if len(b) == 2*mib {
+				time.Sleep(time.Second)
+			} else if len(b) <= 32<<10 {
+				pieces = append(pieces, off>>10)
+			}
+		}}
+		q := open(t, fsys, "log", populated(32*mib, 4*mib))
+		put(t, q, "x")
+		synctest.Wait()
+		require.True(t, q.Populate(), "from 4 to 6 MiB, which shows that pages come slowly")
+		go q.Populate() // from 8 to 10 MiB
+		synctest.Wait()
+		began := time.Now()
+		for q.Written() < 6*mib+90<<10 {
+			put(t, q, strings.Repeat("x", 1000))
+		}
+		require.Equal(t, began, time.Now(), "no append waited for the helper")
+		require.Equal(t, []int64{6144, 6176, 6208}, pieces)
+		require.NoError(t, q.Close())
+		require.EqualValues(t, q.Written(), bytes.Count(readFile(t, fsys, "log/"+seg(0)), []byte("x")))
+	})
+}
+
+// The helper comes and goes, so the appends meet huge pages, zeros, gaps and unprepared pages.
+func TestRealFilesKeepEveryAppendHoweverTheirPagesWereMade(t *testing.T) {
+	const size = 9*mib + 100
+	q, r := open(t, openDir(t, t.TempDir()), "log", populated(size, 4*mib)), rand.New(rand.NewPCG(1, 2))
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	var want []byte
+	for i := 0; len(want) < 5*size; i++ {
+		b := bytes.Repeat([]byte{byte(i | 1)}, min(1+r.IntN(1<<r.IntN(20)), int(q.Remaining())))
+		put(t, q, string(b))
+		want = append(want, b...)
+		switch n := r.IntN(1000); {
+		case n < 20:
+			helpers.Go(func() { q.Populate() })
+		case n == 20:
+			want = want[:max(len(want)-r.IntN(mib), 0)]
+			require.NoError(t, q.TruncateAfter(int64(len(want))))
+		case n == 21:
+			require.NoError(t, second(q.DropAhead()))
+		}
+	}
+	for off := 0; off < len(want); off += size {
+		part := want[off:min(off+size, len(want))]
+		require.Zero(t, strings.Compare(string(part), text(t, q, int64(off), len(part))), "segment at %d", off)
+	}
+}
+
+func TestDropAheadWaitsForZerosInItsSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var zeroing atomic.Bool
+		fsys := &writes{memfs.New(), func(name string, _ int64, _ []byte) {
+			if name == seg(16*page) {
+				zeroing.Store(true)
+				time.Sleep(time.Second)
+				zeroing.Store(false)
+			}
+		}}
+		q := open(t, fsys, "log", populated(16*page, 32*page))
+		put(t, q, "x")
+		synctest.Wait()
+		require.True(t, zeroing.Load())
+		began := time.Now()
+		dropped, err := q.DropAhead()
+		require.NoError(t, err)
+		require.True(t, dropped)
+		require.NotEqual(t, began, time.Now())
+		require.NoError(t, q.Close())
+	})
+}
+
+func TestZerosForSyncedWritesComeInLongStepsOnlyAfterLongWrites(t *testing.T) {
+	for write, step := range map[int]int{16 << 10: 256 << 10, 64 << 10: mib} {
+		synctest.Test(t, func(t *testing.T) {
+			zeros := 0
+			fsys := &writes{memfs.New(), func(_ string, _ int64, b []byte) { zeros += bytes.Count(b, []byte{0}) }}
+			q := open(t, fsys, "log", mappedfile.Options{
+				SegmentSize: 16 * mib, Mode: mappedfile.Pwrite, Ahead: true, ZeroAhead: 4 * mib, Reserve: mappedfile.ReserveWhole,
+			})
+			for q.Written() < 4*mib {
+				zeros = 0
+				for range step / write {
+					put(t, q, strings.Repeat("x", write))
+					synctest.Wait()
+					require.Equal(t, q.Written()%int64(step) == 0 || q.Written() < int64(step), zeros > 0, "at %d", q.Written())
+				}
+			}
+			require.Equal(t, step, zeros)
+			require.NoError(t, q.Close())
+		})
 	}
 }

@@ -28,7 +28,6 @@ func inPageTables(t *testing.T, q *mappedfile.Queue, off int64) bool {
 }
 
 func TestPagesFarBehindAHelpedWriterLeaveThePageTables(t *testing.T) {
-	const mib = 1 << 20
 	q, piece := open(t, openDir(t, t.TempDir()), "log", populated(12*mib, mib)), strings.Repeat("x", mib)
 	for range 26 {
 		put(t, q, piece)
