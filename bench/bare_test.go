@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,26 +15,39 @@ import (
 	"github.com/rocketstore/rocketstore/bench"
 )
 
-// BenchmarkBare appends records to a new file without a store, and syncs every 500 ms. It shows which rates and stalls of
-// BenchmarkStore are the machine's. synced-MB/s includes the last sync; no store can keep up a higher rate for long.
+// BenchmarkBare appends records to a new file without a store, and syncs every 500 ms. Writers take turns under a mutex.
+// It shows which rates and stalls of BenchmarkStore are the machine's. synced-MB/s includes the last sync; no store can
+// keep up a higher rate for long.
 func BenchmarkBare(b *testing.B) {
-	const overhead = 128 // bytes of a record besides its body
 	for _, buffer := range []int{1, 32 << 10} {
 		for _, body := range []int{128, 1 << 10, 4 << 10} {
-			b.Run(fmt.Sprintf("buffered=%t/body=%d", buffer > 1, body), func(b *testing.B) {
-				f, err := os.Create(filepath.Join(newDir(b), "log"))
-				require.NoError(b, err)
-				w, record := bufio.NewWriterSize(f, buffer), (&bench.Workload{Body: body + overhead}).BodyOf()
-				began, stop := time.Now(), syncEvery(f, 500*time.Millisecond)
-				drive(b, &bench.Case{Ops: 1, Bytes: int64(len(record))}, &bench.Run{
-					Step:   func(int) error { _, err := w.Write(record); return err },
-					Finish: w.Flush,
-					Close:  func() error { return errors.Join(stop(), f.Sync(), f.Close()) },
+			for _, writers := range []int{1, 4} {
+				b.Run(fmt.Sprintf("buffered=%t/body=%d/writers=%d", buffer > 1, body, writers), func(b *testing.B) {
+					appendBare(b, buffer, body, writers)
 				})
-				b.ReportMetric(float64(b.N)*float64(len(record))/1e6/time.Since(began).Seconds(), "synced-MB/s")
-			})
+			}
 		}
 	}
+}
+
+func appendBare(b *testing.B, buffer, body, writers int) {
+	const overhead = 128 // bytes of a record besides its body
+	f, err := os.Create(filepath.Join(newDir(b), "log"))
+	require.NoError(b, err)
+	var mu sync.Mutex
+	w, record := bufio.NewWriterSize(f, buffer), (&bench.Workload{Body: body + overhead}).BodyOf()
+	began, stop := time.Now(), syncEvery(f, 500*time.Millisecond)
+	drive(b, &bench.Case{Ops: 1, Bytes: int64(len(record)), Writers: writers}, &bench.Run{
+		Step: func(int) error {
+			mu.Lock()
+			defer mu.Unlock()
+			_, err := w.Write(record)
+			return err
+		},
+		Finish: w.Flush,
+		Close:  func() error { return errors.Join(stop(), f.Sync(), f.Close()) },
+	})
+	b.ReportMetric(float64(b.N)*float64(len(record))/1e6/time.Since(began).Seconds(), "synced-MB/s")
 }
 
 // BenchmarkPageCache fills the page cache as fast as the machine can: all processors write pieces of 2 MiB, each to its own

@@ -170,7 +170,7 @@ func (f *file) put(r *rules, hash int32, k *Hashed) {
 	if n <= 1 {
 		begin, beginTime = k.PhysicalOffset, k.StoreTimestamp
 	}
-	// Field by field, because copying a Header took a third of this function. After a fault, f.head is unchanged.
+	// Field by field: copying a Header makes BenchmarkPut a tenth slower. After a fault, f.head is unchanged.
 	putHeader(f.b, beginTime, k.StoreTimestamp, begin, k.PhysicalOffset, slots, n+1)
 	h.BeginTimestamp, h.EndTimestamp, h.BeginOffset, h.EndOffset = beginTime, k.StoreTimestamp, begin, k.PhysicalOffset
 	h.SlotCount, h.IndexCount = slots, n+1
