@@ -33,10 +33,6 @@ type background struct {
 	zeroing bool
 	held    bool // zeroing is paused
 
-	gaps     gaps
-	zeroTime time.Duration // guarded by mu: the longest that zeroing a piece took lately
-	zeroStep atomic.Int64  // bytes of Options.ZeroAhead to zero at once
-
 	helpedUpTo atomic.Int64 // until the appends get there, a caller of Queue.Populate prepares the pages
 	unmapped   atomic.Int64 // where unmapBehind continues
 }
@@ -95,6 +91,7 @@ func (g *background) claimSegment(start int64) *segment {
 		return nil
 	}
 	g.ready = nil
+	g.advanceReadied(start + s.readied)
 	return s
 }
 
@@ -105,7 +102,7 @@ func (g *background) cancelSegment() *segment {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.busy || g.zeroing {
+	for g.busy {
 		g.idle.Wait()
 	}
 	g.want = -1
@@ -179,6 +176,8 @@ func (g *background) makeAhead() {
 	}
 	if err != nil {
 		g.q.opts.Logger.Warn("making a segment ahead", "file", g.q.pathOf(start), "err", err)
+	} else {
+		g.readyStart(s)
 	}
 	g.mu.Lock()
 	g.ready, g.busy = s, false

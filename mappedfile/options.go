@@ -23,7 +23,7 @@ type Options struct {
 	// Populate is the number of bytes past the end that are faulted in ahead of time. Unless Reserve is
 	// [ReserveStep], they are zeroed first. It requires Ahead. Default 0: none.
 	Populate int64
-	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time, in steps. Syncing data over
+	// ZeroAhead is the number of bytes past the end that are zeroed ahead of time, a quarter at once. Syncing data over
 	// flushed zeros changes no metadata. It requires Ahead and a Reserve other than [ReserveStep]. Default 0: none.
 	ZeroAhead int64
 	// LockMemory keeps new segments in memory (mlock) until they are unmapped. A failure is only logged.

@@ -18,7 +18,7 @@ func (q *Queue) findRunway(off int64) runway {
 	if h == nil || h.shared || !s.whole || part == 0 {
 		return runway{}
 	}
-	return runway{h, min(s.end(), q.bg.readied.Load(), q.bg.gaps.next(), off-off%part+part)}
+	return runway{h, min(s.end(), q.bg.readied.Load(), off-off%part+part)}
 }
 
 // AppendInPlace appends n bytes that fill writes straight into the mapping. It works only on prepared pages. If it returns
