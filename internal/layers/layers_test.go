@@ -64,7 +64,8 @@ var (
 
 // table has every package of the module. Test files may import any package of it: the compiler refuses cycles.
 var table = map[string]layer{
-	"message":                  {},
+	"message":                  {[]string{"internal/crc"}, nil},
+	"internal/crc":             {nil, []string{xsys}},
 	"dialect":                  {},
 	"advice":                   {},
 	"internal/safefile":        {},
