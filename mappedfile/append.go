@@ -19,7 +19,7 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 	if err := q.writable(); err != nil {
 		return 0, err
 	}
-	off = q.written.Load()
+	off = q.Written()
 	if len(b) == 0 {
 		return off, nil
 	}
@@ -40,7 +40,7 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 	if q.opts.Many && off/settleEvery != end/settleEvery {
 		q.settleSoon(end)
 	}
-	q.runway = q.findRunway(end)
+	q.startRunway(end)
 	return off, nil
 }
 
@@ -51,13 +51,14 @@ func (q *Queue) Fill(b []byte) error {
 	if err := q.writable(); err != nil {
 		return err
 	}
-	off, left := q.written.Load(), q.Remaining()
+	off, left := q.Written(), q.Remaining()
 	if len(b) == 0 && left == q.opts.SegmentSize {
 		return nil
 	}
 	if int64(len(b)) > left {
 		return ErrSegmentFull
 	}
+	q.endRunway()
 	q.bg.claimUpTo(off + left) // keeps zeros from overwriting a later WriteAt
 	if len(b) > 0 {
 		if err := q.put(b, off); err != nil {
@@ -70,7 +71,7 @@ func (q *Queue) Fill(b []byte) error {
 			return err
 		}
 		q.stage.reset(off + left)
-		q.written.Store(off + left)
+		q.staged.Store(off + left)
 		q.committedTo(off + left)
 		return nil
 	}
@@ -86,7 +87,7 @@ func (q *Queue) WriteAt(b []byte, off int64) error {
 	if err := q.writable(); err != nil {
 		return err
 	}
-	end, s := q.written.Load(), q.find(off)
+	end, s := q.Written(), q.find(off)
 	if s == nil || off+int64(len(b)) > min(end, s.end()) {
 		return q.outOfRange(off, len(b))
 	}
@@ -110,7 +111,7 @@ func (q *Queue) WriteAt(b []byte, off int64) error {
 
 // put writes b at the end, creating the segment if needed. The caller has checked that b fits.
 func (q *Queue) put(b []byte, off int64) error {
-	q.runway = runway{}
+	q.endRunway()
 	s := q.find(off)
 	if s == nil {
 		var err error

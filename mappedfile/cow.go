@@ -40,7 +40,7 @@ func (q *Queue) writeAtEnd(s *segment, b []byte, off int64, head int) error {
 // eraseTorn zeroes the remains of a failed append, which a shorter append would leave after the end. It writes only
 // pages that hold something. The caller holds mu.
 func (q *Queue) eraseTorn() error {
-	at := q.written.Load()
+	at := q.Written()
 	if s := q.find(at); s != nil && at < q.tornEnd {
 		h, err := s.acquire()
 		if err != nil {

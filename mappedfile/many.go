@@ -101,7 +101,7 @@ const readAheadFrom = 64 << 10
 
 // limitReadAhead turns off read-ahead for the new mapping of a nearly empty segment.
 func (h *handle) limitReadAhead() {
-	if q := h.seg.q; q.opts.Many && q.written.Load()-h.seg.start < readAheadFrom {
+	if q := h.seg.q; q.opts.Many && q.Written()-h.seg.start < readAheadFrom {
 		h.noReadAhead = h.m.Advise(0, len(h.bytes), Random) == nil
 	}
 }

@@ -30,11 +30,11 @@ func (q *Queue) Populate() (more bool) {
 	if q.bg == nil || q.opts.Populate == 0 || !q.mayZero() {
 		return false
 	}
-	q.bg.helpedUpTo.Store(q.written.Load() + q.opts.Populate/2)
+	q.bg.helpedUpTo.Store(q.Written() + q.opts.Populate/2)
 	q.bg.unmapBehind()
 	ahead, step := helpFactor*q.opts.Populate, min(q.bg.populatePart(), zerosAtOnce)
 	for range hugePage / zerosAtOnce {
-		if at := q.bg.readied.Load(); at%hugePage == 0 && at-q.written.Load() >= hugeLead {
+		if at := q.bg.readied.Load(); at%hugePage == 0 && at-q.Written() >= hugeLead {
 			return q.bg.zeroSome(ahead, hugePage)
 		}
 		if !q.bg.zeroSome(ahead, step) {
@@ -48,7 +48,7 @@ func (q *Queue) Populate() (more bool) {
 // too, but a fast writer outruns it. The kernel then writes the pages itself, and interrupts all processors for each.
 func (g *background) unmapBehind() {
 	q := g.q
-	to := (q.written.Load() - keptMapped) &^ (keptMapped - 1)
+	to := (q.Written() - keptMapped) &^ (keptMapped - 1)
 	for from := max(g.unmapped.Swap(to), q.flushed.Load()); from < to; {
 		s := q.find(from)
 		if s == nil {
@@ -65,7 +65,7 @@ func (g *background) unmapBehind() {
 
 // helped reports whether Queue.Populate was called recently.
 func (g *background) helped() bool {
-	left := g.helpedUpTo.Load() - g.q.written.Load()
+	left := g.helpedUpTo.Load() - g.q.Written()
 	return left > 0 && left <= g.q.opts.Populate/2 // more is left only after a truncation
 }
 
@@ -152,7 +152,7 @@ func (g *background) populateSome() bool {
 	if q.mayZero() {
 		return g.zeroSome(q.opts.Populate, min(g.populatePart(), zerosAtOnce))
 	}
-	end := q.written.Load()
+	end := q.Written()
 	s := q.find(end)
 	if s == nil {
 		return false
@@ -192,7 +192,7 @@ func (g *background) zeroStep() int64 { return min(g.q.opts.ZeroAhead/4, 1<<20) 
 func (g *background) zeroSome(ahead, n int64) bool {
 	q := g.q
 	g.mu.Lock()
-	end := q.written.Load()
+	end := q.Written()
 	s := q.find(end)
 	if s == nil || g.zeroing || g.held || g.stopped {
 		g.mu.Unlock()
@@ -270,7 +270,7 @@ func (g *background) populateSegment(s *segment, pos, n int64) {
 // stopReadAheadAtEnd turns off read-ahead for the unwritten part of the mapping. Otherwise one fault there would create
 // megabytes of pages while an append waits.
 func (h *handle) stopReadAheadAtEnd() {
-	if end := int(max(h.seg.q.written.Load()-h.seg.start, 0)); !h.noReadAheadAtEnd.Swap(true) {
+	if end := int(max(h.seg.q.Written()-h.seg.start, 0)); !h.noReadAheadAtEnd.Swap(true) {
 		_ = h.m.Advise(end, max(len(h.bytes)-end, 0), Random) // a failure only costs speed
 	}
 }

@@ -34,9 +34,9 @@ type Queue struct {
 	runway    runway     // guarded by mu
 	asked     int64      // guarded by mu; start of the segment last requested from bg
 	tornEnd   int64      // guarded by mu; end of a failed append that is not erased yet, or 0
-	// Storing written or committed requires mu. Storing flushed requires syncMu.
-	written   atomic.Int64 // end of the appended bytes
-	committed atomic.Int64 // end of the readable bytes; differs from written only in Staged mode
+	// Storing staged or committed requires mu. Storing flushed requires syncMu.
+	staged    atomic.Int64 // end of the appended bytes, in Staged mode only
+	committed atomic.Int64 // end of the readable bytes
 
 	_ [64]byte
 
@@ -104,14 +104,22 @@ func (q *Queue) Bounds() (start, end int64) {
 }
 
 // Written returns the end of the appended bytes, including staged ones.
-func (q *Queue) Written() int64 { return q.written.Load() }
+func (q *Queue) Written() int64 { return q.appended().Load() }
+
+// appended returns the position that an append moves. Moving one instead of two saves an atomic operation.
+func (q *Queue) appended() *atomic.Int64 {
+	if q.opts.Mode == Staged {
+		return &q.staged
+	}
+	return &q.committed
+}
 
 // Flushed returns the end of the durable bytes. It never exceeds the end of [Queue.Bounds].
 func (q *Queue) Flushed() int64 { return q.flushed.Load() }
 
 // Remaining returns the free bytes in the last segment, or the segment size if the next append starts a new one.
 func (q *Queue) Remaining() int64 {
-	size, end := q.opts.SegmentSize, q.written.Load()
+	size, end := q.opts.SegmentSize, q.Written()
 	if size&(size-1) == 0 { // spares the log a division
 		return size - end&(size-1)
 	}
@@ -234,6 +242,7 @@ func (q *Queue) end() {
 	if q.closed.Swap(true) {
 		return
 	}
+	q.endRunway()
 	for _, s := range q.list() {
 		s.retire(ErrClosed)
 	}
@@ -249,23 +258,21 @@ func (q *Queue) list() []*segment {
 // setPositions sets the end and the flushed position. The caller holds syncMu and mu.
 func (q *Queue) setPositions(off, flushed int64) {
 	q.stage.reset(off)
-	q.asked, q.runway = -1, runway{}
+	q.endRunway()
+	q.asked = -1
 	// Lower flushed first but raise it last, so that it never exceeds the end.
 	if flushed < q.flushed.Load() {
 		q.flushed.Store(flushed)
 	}
-	q.written.Store(off)
+	q.staged.Store(off)
 	q.committed.Store(off)
 	q.flushed.Store(flushed)
 }
 
 // advance moves the end after an append. The caller holds mu.
 func (q *Queue) advance(off int64) {
-	invariant.Check(off >= q.written.Load(), "the end only grows by appending")
-	q.written.Store(off)
-	if q.opts.Mode != Staged {
-		q.committed.Store(off)
-	}
+	invariant.Check(off >= q.Written(), "the end only grows by appending")
+	q.appended().Store(off)
 }
 
 // writable returns an error if the queue cannot be written.
@@ -330,7 +337,7 @@ func (q *Queue) find(off int64) *segment {
 func (q *Queue) holds(off int64) bool {
 	segs := q.list()
 	if len(segs) == 0 {
-		return off == q.written.Load()
+		return off == q.Written()
 	}
 	if s := q.find(off); s != nil {
 		return off-s.start <= s.length.Load()

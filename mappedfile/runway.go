@@ -4,21 +4,27 @@ package mappedfile
 // reserved, no zeros will be written there, and the background needs no signal. BenchmarkStore in package bench shows the
 // gain for short records. The zero value is empty. Guarded by Queue.mu.
 type runway struct {
-	h   *handle // holds no reference
+	h   *handle // holds a reference, which spares each append two atomic operations
 	end int64
 }
 
-// findRunway returns the runway after a successful append that ended at off.
-func (q *Queue) findRunway(off int64) runway {
+// startRunway finds the runway after a successful append that ended at off. The old one must have ended.
+func (q *Queue) startRunway(off int64) {
 	if q.opts.Mode != Mapped || q.opts.Many || q.opts.ZeroAhead > 0 || !q.mayZero() {
-		return runway{}
+		return
 	}
 	s, part := q.find(off-1), q.bg.populatePart()
-	h := s.h.Load()
-	if h == nil || h.shared || !s.whole || part == 0 {
-		return runway{}
+	if h := s.h.Load(); h != nil && !h.shared && s.whole && part > 0 && h.tryAcquire() {
+		q.runway = runway{h, min(s.end(), q.bg.readied.Load(), off-off%part+part)}
 	}
-	return runway{h, min(s.end(), q.bg.readied.Load(), off-off%part+part)}
+}
+
+// endRunway releases the runway's mapping.
+func (q *Queue) endRunway() {
+	if q.runway.h != nil {
+		q.runway.h.release()
+		q.runway = runway{}
+	}
 }
 
 // AppendInPlace appends n bytes that fill writes straight into the mapping. It works only on prepared pages. If it returns
@@ -32,14 +38,13 @@ func (q *Queue) AppendInPlace(n int, fill func(b []byte)) bool {
 
 // fillRunway is AppendInPlace for a caller that holds mu.
 func (q *Queue) fillRunway(n int, fill func(b []byte)) bool {
-	h, off := q.runway.h, q.written.Load()
-	if int64(n) >= q.runway.end-off || h.seg.h.Load() != h || !h.tryAcquire() {
+	h, off := q.runway.h, q.Written()
+	if int64(n) >= q.runway.end-off || h.seg.h.Load() != h {
 		return false
 	}
 	rest := h.bytes[off-h.seg.start:]
 	err := Guard(h.seg.name, func() error { fill(rest[:n:n]); return nil })
 	prefetchNext(rest, n)
-	h.release()
 	if err == nil {
 		q.advance(off + int64(n))
 	}

@@ -66,7 +66,7 @@ func (q *Queue) stageBytes(s *segment, b []byte, off int64) error {
 			return err
 		}
 		st.off = off + int64(len(b))
-		q.written.Store(st.off)
+		q.staged.Store(st.off)
 		q.committedTo(st.off)
 		return nil
 	}
