@@ -135,6 +135,7 @@ func (q *Queue) put(b []byte, off int64) error {
 	if q.opts.Mode == Staged {
 		return q.stageBytes(s, b, off)
 	}
+	q.bg.prepareGap(s, off, off+int64(len(b)))
 	return q.writeAtEnd(s, b, off, min(q.opts.HeadLast, len(b)))
 }
 

@@ -33,6 +33,9 @@ type background struct {
 	zeroing bool
 	held    bool // zeroing is paused
 
+	gaps     gaps
+	zeroTime time.Duration // guarded by mu: the longest that zeroing a piece took lately
+
 	helpedUpTo atomic.Int64 // until the appends get there, a caller of Queue.Populate prepares the pages
 	unmapped   atomic.Int64 // where unmapBehind continues
 }
@@ -44,6 +47,7 @@ func newBackground(q *Queue) *background {
 	}
 	g := &background{q: q, want: -1, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
 	g.idle.L = &g.mu
+	g.gaps.publish()
 	return g
 }
 
@@ -91,7 +95,6 @@ func (g *background) claimSegment(start int64) *segment {
 		return nil
 	}
 	g.ready = nil
-	g.advanceReadied(start + s.readied)
 	return s
 }
 
@@ -102,7 +105,7 @@ func (g *background) cancelSegment() *segment {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.busy {
+	for g.busy || g.zeroing {
 		g.idle.Wait()
 	}
 	g.want = -1
@@ -176,8 +179,6 @@ func (g *background) makeAhead() {
 	}
 	if err != nil {
 		g.q.opts.Logger.Warn("making a segment ahead", "file", g.q.pathOf(start), "err", err)
-	} else {
-		g.readyStart(s)
 	}
 	g.mu.Lock()
 	g.ready, g.busy = s, false

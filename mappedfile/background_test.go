@@ -60,8 +60,8 @@ func (f *writesTo) WriteAt(b []byte, off int64) (int, error) {
 	return f.File.WriteAt(b, off)
 }
 
-// The blocks for the next appends are zeroed and flushed in advance. Zeroing never touches appended bytes and stops at the
-// segment's end.
+// The blocks for the next appends are zeroed and flushed in advance. Zeroing never touches appended bytes, and goes on in
+// the next segment.
 func TestZerosAreWrittenAheadOfTheEndAndNeverOverWhatIsThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		zeroed := map[string][]int64{} // file -> pages
@@ -83,7 +83,7 @@ func TestZerosAreWrittenAheadOfTheEndAndNeverOverWhatIsThere(t *testing.T) {
 		require.Equal(t, map[string][]int64{first: {1, 2, 3}}, zeroed)
 		put(t, q, strings.Repeat("x", 5*page))
 		synctest.Wait()
-		require.Equal(t, map[string][]int64{first: {1, 2, 3, 6, 7}}, zeroed)
+		require.Equal(t, map[string][]int64{first: {1, 2, 3, 6, 7}, second: {0}}, zeroed)
 		require.Equal(t, "abc"+strings.Repeat("x", 5*page), string(readFile(t, fsys, "log/"+first)[:5*page+3]))
 
 		require.NoError(t, q.Fill([]byte("blank")))
@@ -91,7 +91,7 @@ func TestZerosAreWrittenAheadOfTheEndAndNeverOverWhatIsThere(t *testing.T) {
 		synctest.Wait()
 		put(t, q, strings.Repeat("y", 3*page))
 		synctest.Wait()
-		require.Equal(t, []int64{1, 2, 3, 4, 5, 6}, zeroed[second], "each page once")
+		require.Equal(t, []int64{0, 1, 2, 3, 4, 5, 6}, zeroed[second], "each page once")
 		require.Equal(t, "in the next one"+strings.Repeat("y", 3*page), string(readFile(t, fsys, "log/"+second)[:15+3*page]))
 		require.NoError(t, q.Close())
 	})
@@ -113,7 +113,7 @@ func TestASegmentIsTakenBetweenItsZeros(t *testing.T) {
 		q := open(t, fsys, "log", mappedfile.Options{
 			SegmentSize: size, Mode: mappedfile.Pwrite, Ahead: true, Populate: 32 * page, Reserve: mappedfile.ReserveWhole,
 		})
-		put(t, q, strings.Repeat("x", 20*page))
+		put(t, q, strings.Repeat("x", 60*page))
 		<-zeroing
 		require.NoError(t, q.Fill([]byte("blank")))
 		done := make(chan struct{})
@@ -220,7 +220,7 @@ func TestAnAppendWaitsForOneStepOfZeros(t *testing.T) {
 		q := open(t, fsys, "log", mappedfile.Options{SegmentSize: 64 * page, Ahead: true, ZeroAhead: 16 * page, Reserve: mappedfile.ReserveWhole})
 		put(t, q, "abc")
 		synctest.Wait()
-		put(t, q, strings.Repeat("x", page))
+		put(t, q, strings.Repeat("x", 9*page)) // past the gap of two steps
 		got := steps.Load()
 		require.NoError(t, q.Close())
 		require.EqualValues(t, 1, got)
@@ -277,7 +277,7 @@ func TestPagesAreFaultedInAPartAtATime(t *testing.T) {
 		}
 		time.Sleep(time.Millisecond)
 		require.NoError(t, q.Close())
-		require.InDelta(t, size+ahead, in, ahead/4, "all of the segment but what the first appends were quicker with, and the start of the next")
+		require.InDelta(t, size+ahead*3/4, in, ahead/4+line, "all of the segment but what the first appends were quicker with, and the start of the next")
 		require.LessOrEqual(t, calls, (size+ahead)/(ahead/4))
 	})
 }
@@ -306,7 +306,7 @@ func TestZerosAreWrittenWherePagesComeSlowly(t *testing.T) {
 			if reserve == mappedfile.ReserveStep { // its blocks may not be reserved
 				require.Zero(t, zeros)
 			} else {
-				require.Greater(t, zeros, 32<<20)
+				require.Greater(t, zeros, 16<<20)
 			}
 			first, second := readFile(t, fsys, "log/"+seg(0)), readFile(t, fsys, "log/"+seg(size))
 			require.Equal(t, size/chunk*chunk, bytes.Count(first, []byte("y")))

@@ -1,18 +1,20 @@
 package mappedfile
 
+import "time"
+
 const (
-	// zerosAtOnce is the usual step of Options.Populate, in bytes. An append that catches up waits for one step.
+	// zerosAtOnce is the usual step of Options.Populate, in bytes.
 	zerosAtOnce = 256 << 10
 	// syncedZeroWrite is the length of one write of Options.ZeroAhead. Longer writes get larger pages, which make small
 	// syncs slower.
 	syncedZeroWrite = 64 << 10
 	// populatePiece bytes are used up before the goroutine prepares more.
 	populatePiece = 1 << 20
-	// hugePage is the most bytes that one call of Queue.Populate prepares. Written at once, they can become one page
+	// hugePage is the most bytes that one call of Queue.Populate prepares. Made at once, they can become one page
 	// of that size, which is cheaper to make, map and sync. A slow writer would have it synced again and again.
 	hugePage = 2 << 20
-	// hugeLead is how far ahead of the appends a huge page must start. Closer, they might have to wait for it.
-	hugeLead = 3 * hugePage
+	// topSpeed is the most bytes that appends copy into prepared pages in a nanosecond.
+	topSpeed = 6
 	// helpFactor is how many times further than Options.Populate a helper prepares. While a sync blocks, Go can leave
 	// the helper without a processor for 20 ms, and a fast writer uses 50 MiB in that time.
 	helpFactor = 4
@@ -32,16 +34,7 @@ func (q *Queue) Populate() (more bool) {
 	}
 	q.bg.helpedUpTo.Store(q.Written() + q.opts.Populate/2)
 	q.bg.unmapBehind()
-	ahead, step := helpFactor*q.opts.Populate, min(q.bg.populatePart(), zerosAtOnce)
-	for range hugePage / zerosAtOnce {
-		if at := q.bg.readied.Load(); at%hugePage == 0 && at-q.Written() >= hugeLead {
-			return q.bg.zeroSome(ahead, hugePage)
-		}
-		if !q.bg.zeroSome(ahead, step) {
-			return false
-		}
-	}
-	return true
+	return q.bg.zeroSome(helpFactor*q.opts.Populate, min(hugePage, q.opts.Populate/2))
 }
 
 // unmapBehind drops appended pages from the page tables once they are keptMapped bytes behind the end. A sync does that
@@ -123,19 +116,6 @@ func (g *background) hold() (release func()) {
 	}
 }
 
-// readyStart faults in the first pages of a prepared segment.
-func (g *background) readyStart(s *segment) {
-	n := min(g.q.opts.Populate, g.q.opts.SegmentSize)
-	if n == 0 {
-		return
-	}
-	if g.q.mayZero() {
-		_ = g.writeZeros(s, 0, n, zerosAtOnce) // a failure only costs speed
-	}
-	g.populateSegment(s, 0, n)
-	s.readied = n
-}
-
 // populate prepares the pages that will be written next.
 func (g *background) populate() {
 	if g.q.opts.Populate == 0 || !g.q.opts.Ahead {
@@ -152,12 +132,14 @@ func (g *background) populateSome() bool {
 	if q.mayZero() {
 		return g.zeroSome(q.opts.Populate, min(g.populatePart(), zerosAtOnce))
 	}
+	g.mu.Lock()
 	end := q.Written()
-	s := q.find(end)
+	from := max(end, g.readied.Load())
+	s := g.segmentAt(from)
+	g.mu.Unlock()
 	if s == nil {
 		return false
 	}
-	from := max(end, min(g.readied.Load(), s.end()))
 	to := min(from+populatePiece, end+q.opts.Populate, s.end())
 	if from >= to || to < s.end() && to-from < g.populatePart() {
 		return false // wait for the next wake-up instead of making a system call per append
@@ -187,52 +169,70 @@ func (g *background) zeroAhead() {
 // zeroStep returns how many bytes of Options.ZeroAhead are zeroed at once. The next sync is slower, so steps should be rare.
 func (g *background) zeroStep() int64 { return min(g.q.opts.ZeroAhead/4, 1<<20) }
 
-// zeroSome zeroes up to n bytes, in whole pages that no append has reached. It stays inside the segment and within ahead
-// bytes of the end. A failure only costs speed.
+// zeroSome zeroes up to n bytes of one segment, in whole pages that no append has reached. It stays within ahead bytes of
+// the end. A failure only costs speed.
 func (g *background) zeroSome(ahead, n int64) bool {
 	q := g.q
 	g.mu.Lock()
 	end := q.Written()
-	s := q.find(end)
+	from := g.nextToZero(end, ahead, n)
+	s := g.segmentAt(from)
 	if s == nil || g.zeroing || g.held || g.stopped {
 		g.mu.Unlock()
 		return false
 	}
-	pos := max(end+g.headStart(), g.readied.Load()) - s.start
-	pos += -pos & (PageSize - 1)
+	pos := from - s.start
 	n = min(n-pos%max(n, 1), q.opts.SegmentSize-pos) // aligned writes get larger pages
-	if n <= 0 || s.start+pos+n > end+ahead {
+	if n <= 0 || from+n > end+ahead {
 		g.mu.Unlock()
 		return false
 	}
 	g.zeroing = true
-	g.advanceReadied(s.start + pos)
-	g.mu.Unlock()
-	err := g.writeZeros(s, pos, n, n)
-	if err == nil && q.opts.Populate > 0 {
-		g.populateSegment(s, pos, n)
+	if n == hugePage { // a write of zeros would lock the file against the appends' own
+		g.gaps.add(max(end, g.readied.Load()), from)
 	}
+	g.advanceReadied(from)
+	g.mu.Unlock()
+	began := time.Now()
+	err := g.makePages(s, pos, n)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.zeroTime = max(time.Since(began), g.zeroTime-g.zeroTime/8)
 	if err == nil {
-		g.advanceReadied(s.start + pos + n)
+		g.advanceReadied(from + n)
 	}
 	g.zeroing = false
 	g.idle.Broadcast()
 	return err == nil
 }
 
-// headStart returns how many bytes after the end are left to the appends. When pages come more slowly than they are used,
-// the appends fault some in themselves instead of waiting.
-func (g *background) headStart() int64 {
-	if g.q.opts.Mode != Mapped {
-		return 0
+// nextToZero returns where the next n zeros go. If mapped appends could get there before that is done, it leaves them a
+// gap to prepare themselves, so that they slow down instead of waiting. The caller holds mu.
+func (g *background) nextToZero(end, ahead, n int64) int64 {
+	from := max(end, g.readied.Load())
+	if g.q.opts.Mode == Mapped {
+		safe := max(n, min(topSpeed*g.zeroTime.Nanoseconds(), ahead/2))
+		if lead := from - end; lead < safe/2 {
+			from += 2 * n
+		} else if lead < safe {
+			from += n
+		}
 	}
-	return g.q.opts.Populate / 16
+	size := g.q.opts.SegmentSize
+	pos := from % size
+	return from + min(-pos&(PageSize-1), size-pos) // the next page or segment
 }
 
-// writeZeros writes n zero bytes to s at pos, at most piece bytes at once.
-func (g *background) writeZeros(s *segment, pos, n, piece int64) error {
+// segmentAt returns the segment that holds off, even if it is not yet in use, or nil. The caller holds mu.
+func (g *background) segmentAt(off int64) *segment {
+	if s := g.ready; s != nil && s.start <= off && off < s.end() {
+		return s
+	}
+	return g.q.find(off)
+}
+
+// makePages creates n bytes of pages at pos of s, and maps them if Options.Populate is set. It may write zeros there.
+func (g *background) makePages(s *segment, pos, n int64) error {
 	h, err := s.acquire()
 	if err != nil {
 		return err
@@ -241,17 +241,24 @@ func (g *background) writeZeros(s *segment, pos, n, piece int64) error {
 	if h.shared {
 		return ErrReadOnly
 	}
-	zeros := zeroBytes[:piece]
-	if g.q.opts.Mode != Mapped {
-		zeros = zeros[:syncedZeroWrite]
-	}
 	h.stopReadAheadAtEnd()
-	err = writeZeros(h.file, pos, pos+n, zeros)
+	zeros := zeroBytes[:min(n, hugePage)]
+	if g.q.opts.Mode != Mapped {
+		zeros = zeroBytes[:syncedZeroWrite]
+	}
+	if f, ok := h.file.(hugeCacher); !ok || n != hugePage || f.cacheHuge(pos, n) != nil {
+		err = writeZeros(h.file, pos, pos+n, zeros)
+	}
 	if err != nil {
 		g.q.opts.Logger.Debug("writing zeros ahead", "file", s.name, "offset", pos, "err", err)
+	} else if g.q.opts.Populate > 0 {
+		g.populateSegment(s, pos, n)
 	}
 	return err
 }
+
+// hugeCacher is a file that can create a huge page without a write.
+type hugeCacher interface{ cacheHuge(off, n int64) error }
 
 func (g *background) populateSegment(s *segment, pos, n int64) {
 	if n <= 0 {

@@ -5,8 +5,10 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -40,7 +42,7 @@ func TestAHelperPreparesFarAheadInHugePages(t *testing.T) {
 		synctest.Wait()
 		require.Empty(t, huge, "a slow writer gets no huge pages")
 		help(q)
-		require.Equal(t, []int64{8, 10, 12, 14}, huge)
+		require.Equal(t, []int64{4, 6, 8, 10, 12, 14}, huge)
 		require.NoError(t, q.Close())
 	})
 }
@@ -55,7 +57,7 @@ func TestTheGoroutinePreparesPagesOnlyWhenItsHelperStaysAway(t *testing.T) {
 			synctest.Wait()
 			return steps
 		}
-		require.Positive(t, stepsAfter(1))
+		require.Positive(t, stepsAfter(20))
 		help(q)
 		require.Zero(t, stepsAfter(20))
 		help(q)
@@ -112,7 +114,34 @@ func TestHelpersNeverZeroAppendedBytes(t *testing.T) {
 	}
 }
 
-// The helper comes and goes, so the appends meet long and short steps of zeros, and unprepared pages.
+func TestAnAppendPreparesAGapWhileItsHelperMakesSlowPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var pieces []int64
+		fsys := &writes{memfs.New(), func(_ string, off int64, b []byte) {
+			if len(b) == 2*mib {
+				time.Sleep(time.Second)
+			} else if len(b) <= 32<<10 {
+				pieces = append(pieces, off>>10)
+			}
+		}}
+		q := open(t, fsys, "log", populated(32*mib, 4*mib))
+		put(t, q, "x")
+		synctest.Wait()
+		require.True(t, q.Populate(), "from 4 to 6 MiB, which shows that pages come slowly")
+		go q.Populate() // from 8 to 10 MiB
+		synctest.Wait()
+		began := time.Now()
+		for q.Written() < 6*mib+90<<10 {
+			put(t, q, strings.Repeat("x", 1000))
+		}
+		require.Equal(t, began, time.Now(), "no append waited for the helper")
+		require.Equal(t, []int64{6144, 6176, 6208}, pieces)
+		require.NoError(t, q.Close())
+		require.EqualValues(t, q.Written(), bytes.Count(readFile(t, fsys, "log/"+seg(0)), []byte("x")))
+	})
+}
+
+// The helper comes and goes, so the appends meet huge pages, zeros, gaps and unprepared pages.
 func TestRealFilesKeepEveryAppendHoweverTheirPagesWereMade(t *testing.T) {
 	const size = 9*mib + 100
 	q, r := open(t, openDir(t, t.TempDir()), "log", populated(size, 4*mib)), rand.New(rand.NewPCG(1, 2))
@@ -137,4 +166,27 @@ func TestRealFilesKeepEveryAppendHoweverTheirPagesWereMade(t *testing.T) {
 		part := want[off:min(off+size, len(want))]
 		require.Zero(t, strings.Compare(string(part), text(t, q, int64(off), len(part))), "segment at %d", off)
 	}
+}
+
+func TestDropAheadWaitsForZerosInItsSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var zeroing atomic.Bool
+		fsys := &writes{memfs.New(), func(name string, _ int64, _ []byte) {
+			if name == seg(16*page) {
+				zeroing.Store(true)
+				time.Sleep(time.Second)
+				zeroing.Store(false)
+			}
+		}}
+		q := open(t, fsys, "log", populated(16*page, 32*page))
+		put(t, q, "x")
+		synctest.Wait()
+		require.True(t, zeroing.Load())
+		began := time.Now()
+		dropped, err := q.DropAhead()
+		require.NoError(t, err)
+		require.True(t, dropped)
+		require.NotEqual(t, began, time.Now())
+		require.NoError(t, q.Close())
+	})
 }

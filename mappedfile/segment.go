@@ -28,7 +28,6 @@ type segment struct {
 
 	whole    bool     // blocks of the whole file are reserved; guarded by Queue.mu
 	reserved []uint64 // one bit per reserved Step; guarded by Queue.mu
-	readied  int64    // bytes zeroed or faulted in ahead of time; guarded by background.mu
 
 	unmappedUses  atomic.Uint32 // see staysUnmapped
 	needsFileSync atomic.Bool   // bytes were written without the mapping, so its sync may miss them

@@ -1,0 +1,26 @@
+package mappedfile
+
+import (
+	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// cacheHuge puts n bytes at off into the page cache, as one huge page if the file system can. Unlike a write, it leaves
+// the file unlocked meanwhile. It uses a mapping of its own, because the advice would stay and make later reads huge too.
+func (f *osFile) cacheHuge(off, n int64) error {
+	if os.Getpagesize() != PageSize { // a huge page would have 32 MiB or more
+		return errors.ErrUnsupported
+	}
+	b, err := unix.Mmap(int(f.Fd()), off, int(n), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return err
+	}
+	for _, advice := range [...]int{unix.MADV_RANDOM, unix.MADV_HUGEPAGE, unix.MADV_POPULATE_READ} {
+		if err == nil {
+			err = unix.Madvise(b, advice)
+		}
+	}
+	return errors.Join(err, unix.Munmap(b))
+}
