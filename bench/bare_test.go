@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,6 +65,33 @@ func BenchmarkPageCache(b *testing.B) {
 		if err := errors.Join(err, f.Close()); err != nil {
 			b.Error(err)
 		}
+	})
+}
+
+// BenchmarkPauses times steps that do nothing. Meanwhile a second goroutine is busy, as dispatch is, and writes at most
+// 1 MiB each millisecond to a file that is synced every 500 ms. The stalls are the machine's: some hosts stop a whole
+// virtual machine when its processors and its disk together have used up their share.
+func BenchmarkPauses(b *testing.B) {
+	f, err := os.Create(filepath.Join(newDir(b), "log"))
+	require.NoError(b, err)
+	var finished atomic.Bool
+	written, stop := make(chan error), syncEvery(f, 500*time.Millisecond)
+	go func() {
+		var err error
+		for piece, due := make([]byte, 1<<20), time.Now(); err == nil && !finished.Load(); {
+			if time.Now().After(due) {
+				due = time.Now().Add(time.Millisecond)
+				_, err = f.Write(piece)
+			}
+		}
+		written <- err
+	}()
+	drive(b, &bench.Case{Ops: 1, Writers: 1}, &bench.Run{
+		Step: func(int) error { return nil },
+		Close: func() error {
+			finished.Store(true)
+			return errors.Join(<-written, stop(), f.Close())
+		},
 	})
 }
 

@@ -54,7 +54,8 @@ func (s *segment) openToRead() (f File, err error) {
 }
 
 // Evict unmaps the segment that contains off, once its views are released. A pass over many segments calls it to free
-// their page tables, which take 2 MiB for each GiB. The next use maps the segment again.
+// their page tables, which take 2 MiB for each GiB. The next use maps the segment again. The segment that is
+// being appended to may stay mapped until the next append.
 func (q *Queue) Evict(off int64) {
 	if s := q.find(off); s != nil {
 		s.drop()
