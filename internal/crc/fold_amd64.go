@@ -10,9 +10,10 @@ var canFold = cpu.X86.HasAVX512VPCLMULQDQ && cpu.X86.HasAVX512BW && cpu.X86.HasA
 
 // fold returns the CRC of at least four bytes. The method is from Intel's paper "Fast CRC Computation for Generic
 // Polynomials Using PCLMULQDQ Instruction": a multiplication moves 16 bytes forward in the text without changing its CRC.
-//
+func fold(b []byte) uint32 { return foldWith(b, &table) }
+
 //go:noescape
-func fold(b []byte) uint32
+func foldWith(b []byte, f *factors) uint32
 
 // factors holds the constants of fold. As in the CRC itself, the lowest bit is the highest power of x.
 type factors struct {
@@ -24,7 +25,7 @@ type factors struct {
 	start       [192]byte // the CRC's initial value, with zeros around it
 }
 
-var table = factors{ //nolint:unused // fold reads it
+var table = factors{
 	by256: forward(256), by64: forward(64),
 	toEnd: [4][2]uint64{forward(56), forward(40), forward(24), forward(8)},
 	x64:   power(64), quotient: 0x1F7011641, polynomial: crc32.IEEE<<1 | 1,

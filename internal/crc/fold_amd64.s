@@ -7,11 +7,11 @@
 	VPCLMULQDQ $0x11, by, sum, sum \
 	VPTERNLOGD $0x96, next, Z4, sum
 
-// func fold(b []byte) uint32
-TEXT ·fold(SB), NOSPLIT, $0-28
+// func foldWith(b []byte, f *factors) uint32
+TEXT ·foldWith(SB), NOSPLIT, $0-36
 	MOVQ b_base+0(FP), SI
 	MOVQ b_len+8(FP), DI
-	LEAQ ·table(SB), BX
+	MOVQ f+24(FP), BX
 
 	// Begin the first block of 64 bytes with CX zeros, so that the text ends with a whole block.
 	MOVQ        DI, CX
@@ -90,5 +90,5 @@ reduce:
 	VPEXTRD    $1, X0, AX
 	VZEROUPPER
 	NOTL       AX
-	MOVL       AX, ret+24(FP)
+	MOVL       AX, ret+32(FP)
 	RET
