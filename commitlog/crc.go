@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"math"
 	"slices"
 
@@ -34,7 +33,7 @@ func PropertyCRC(record []byte) (stored, computed uint32, ok bool) {
 		return 0, 0, false
 	}
 	digits := property[len(message.PropertyCRC32)+1 : PropertyCRCSize-1]
-	return parseReversed(digits), propertyCRC(record[:at]), true
+	return parseReversed(digits), message.CRC(record[:at]), true
 }
 
 // endsProperties reports whether one of the record's properties starts at position at.
@@ -46,8 +45,6 @@ func endsProperties(record []byte, at int) bool {
 	start := len(record) - len(r.Properties)
 	return at == start || at > start && record[at-1] == 0x02
 }
-
-func propertyCRC(b []byte) uint32 { return crc32.ChecksumIEEE(b) & math.MaxInt32 }
 
 func parseReversed(digits []byte) uint32 {
 	n := uint64(0)
@@ -63,7 +60,7 @@ func parseReversed(digits []byte) uint32 {
 // AppendPropertyCRC appends the __CRC32# property to an otherwise complete record. The record's size and properties length
 // must already include [PropertyCRCSize]. Any other properties must end with 0x02.
 func AppendPropertyCRC(record []byte) []byte {
-	n := propertyCRC(record)
+	n := message.CRC(record)
 	record = append(record, message.PropertyCRC32+"\x01"...)
 	for range propertyCRCDigits {
 		record = append(record, '0'+byte(n%10))

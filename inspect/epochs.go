@@ -3,11 +3,11 @@ package inspect
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
-	"math"
 	"strconv"
 	"strings"
+
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // epochFile lists the elections of a broker in controller mode. Its lines are the number of epochs, a CRC of the
@@ -34,7 +34,7 @@ func epochProblem(lines []string) string {
 		return fmt.Sprintf("the first line is %.20q, but %d epochs follow", lines[0], max(len(lines)-2, 0))
 	}
 	for _, newline := range []string{"\n", "\r\n"} { // the broker uses its platform's line end
-		sum := crc32.ChecksumIEEE([]byte(strings.Join(lines[2:], newline)+newline)) & math.MaxInt32
+		sum := message.CRC([]byte(strings.Join(lines[2:], newline) + newline))
 		if lines[1] == "0" || lines[1] == decimal(int64(sum)) {
 			return ""
 		}

@@ -84,7 +84,8 @@ func AbsHash(h int32) int32 {
 	return h
 }
 
-// CRC returns the BODYCRC of a record: CRC-32 (IEEE) without its top bit, 0 for an empty body.
+// CRC returns the BODYCRC of a record: CRC-32 (IEEE) without its top bit, 0 for an empty body. RocketMQ uses the same sum
+// for whole records, registrations and its list of epochs.
 func CRC(b []byte) uint32 { return crc.IEEE(b) & 0x7FFFFFFF }
 
 // TagsCode returns the third field of a consume queue unit for a tag: the sign-extended hash of the tag, 0 for no tag.

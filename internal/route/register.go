@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // wrapperSince is the version ordinal (3.0.11) from which the body of a registration has more than the topics.
@@ -38,7 +38,7 @@ type RegistrationForm struct {
 }
 
 // Checksum returns the extension field bodyCrc32 for a body as it is sent.
-func Checksum(body []byte) int32 { return int32(crc32.ChecksumIEEE(body) & 0x7FFFFFFF) }
+func Checksum(body []byte) int32 { return int32(message.CRC(body)) }
 
 // ParseRegistration reads a body. An empty body has no topics and a zero version. Errors match [ErrRegistration].
 func ParseRegistration(body []byte, f RegistrationForm) (*Registration, error) {
