@@ -242,7 +242,7 @@ func (g *background) makePages(s *segment, pos, n int64) error {
 		return ErrReadOnly
 	}
 	h.stopReadAheadAtEnd()
-	zeros := zeroBytes[:min(n, hugePage)]
+	zeros := zeroBytes[:]
 	if g.q.opts.Mode != Mapped {
 		zeros = zeroBytes[:syncedZeroWrite]
 	}
