@@ -71,7 +71,7 @@ type dispatcher struct {
 	mu      sync.Mutex
 	changed sync.Cond // on mu: offset, failure or done has changed
 	tails   queueWatch
-	pace    pacer
+	pace    *pacer
 }
 
 func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slog.Logger) *dispatcher {
@@ -97,6 +97,7 @@ func (d *dispatcher) installHooks(queued func(QueuedUnit)) {
 	if queued == nil {
 		return
 	}
+	d.pace.follow()
 	d.live.OnApplied(func(r *commitlog.Record, x *derive.Derived) {
 		_ = x.Units(r, func(p derive.Placement) error {
 			queued(QueuedUnit{p.Topic, p.QueueID, p.QueueOffset, p.Unit.TagsCode})

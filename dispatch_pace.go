@@ -1,6 +1,9 @@
 package rocketstore
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 const (
 	// A stream is at least streamRecords records that arrived less than streamGap apart on average.
@@ -11,6 +14,10 @@ const (
 	streamBytes = 1500
 	// streamRest is how long dispatch lets a stream run ahead.
 	streamRest = time.Millisecond
+	// Without followers, dispatch also rests behind records that are less than briskGap apart. Each would otherwise wake
+	// a thread. BenchmarkSteadyPuts in package bench shows the gain.
+	briskGap  = time.Millisecond
+	briskRest = 4 * time.Millisecond
 )
 
 // pacer lets dispatch follow a fast stream of puts in large steps. Close behind the writer, dispatch would occupy a
@@ -23,25 +30,43 @@ type pacer struct {
 	hurried chan struct{}
 	chore   func() (more bool) // done before a pause
 	busy    bool               // the chore is unfinished
+	brisk   bool               // the last measurement found less than briskGap
+
+	followers atomic.Int32 // see follow
 }
 
-func newPacer(chore func() bool) pacer {
-	return pacer{timer: time.NewTimer(0), hurried: make(chan struct{}, 1), chore: chore}
+func newPacer(chore func() bool) *pacer {
+	return &pacer{timer: time.NewTimer(0), hurried: make(chan struct{}, 1), chore: chore}
 }
 
-// rest does the chore and then pauses, if the latest records form a stream. It reports whether the chore is unfinished;
-// the next call then continues it. dispatched is the number of all records so far, offset their end in the log.
+// rest does the chore if the latest records form a stream, and then pauses if that pays. It reports whether the chore is
+// unfinished; the next call then continues it. dispatched is the number of all records so far, offset their end in the log.
 func (p *pacer) rest(dispatched, offset int64) (busy bool) {
 	stream := p.measure(dispatched, offset)
 	p.busy = (stream || p.busy) && p.chore()
-	if stream && !p.busy {
-		p.timer.Reset(streamRest)
-		select {
-		case <-p.timer.C:
-		case <-p.hurried:
-		}
+	switch {
+	case p.busy:
+	case stream:
+		p.pause(streamRest)
+	case p.brisk && p.followers.Load() == 0:
+		p.pause(briskRest)
 	}
 	return p.busy
+}
+
+func (p *pacer) pause(d time.Duration) {
+	p.timer.Reset(d)
+	select {
+	case <-p.timer.C:
+	case <-p.hurried:
+	}
+}
+
+// follow registers a reader that wants each record at once, until it calls leave. Any goroutine may call it.
+func (p *pacer) follow() (leave func()) {
+	p.followers.Add(1)
+	p.hurry()
+	return func() { p.followers.Add(-1) }
 }
 
 // measure reports whether the records since the last measurement form a stream.
@@ -53,7 +78,8 @@ func (p *pacer) measure(dispatched, offset int64) bool {
 	now := time.Now()
 	took := now.Sub(p.since)
 	p.since, p.count, p.offset = now, dispatched, offset
-	return took > 0 && took/time.Duration(n) < streamGap
+	p.brisk = took > 0 && took/time.Duration(n) < briskGap
+	return p.brisk && took/time.Duration(n) < streamGap
 }
 
 // hurry ends the current or the next pause, because a reader is waiting. Any goroutine may call it.

@@ -1,14 +1,19 @@
 package rocketstore
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 )
 
-func TestDispatchRestsOnlyBehindAFastStream(t *testing.T) {
+func TestFollowedDispatchRestsOnlyBehindAFastStream(t *testing.T) {
 	for _, tt := range []struct {
 		name                   string
 		records, size          int64
@@ -26,6 +31,7 @@ func TestDispatchRestsOnlyBehindAFastStream(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPacer(func() bool { return tt.chores })
+			p.followers.Add(1)
 			p.rest(streamRecords, 1<<30)
 			time.Sleep(tt.within)
 			if tt.hurried {
@@ -34,6 +40,78 @@ func TestDispatchRestsOnlyBehindAFastStream(t *testing.T) {
 			before := time.Now() // the clock is simulated
 			p.rest(streamRecords+tt.records, 1<<30+tt.records*tt.size)
 			require.Equal(t, tt.rests, time.Now().After(before), tt.name)
+		})
+	}
+}
+
+// putBriskly puts 200 messages, ten in each millisecond of the simulated clock. It calls check after each.
+func putBriskly(t *testing.T, s *Store, check func(offset int64)) {
+	t.Helper()
+	for range 200 {
+		res, err := s.Put(t.Context(), &message.Message{Topic: "T"})
+		require.NoError(t, err)
+		synctest.Wait()
+		check(res.QueueOffset)
+		time.Sleep(100 * time.Microsecond)
+	}
+}
+
+func openInMemory(t *testing.T, queued func(QueuedUnit)) *Store {
+	t.Helper()
+	s, err := Open("", &Options{FS: memfs.New(), SegmentSize: 1 << 20, NoIndex: true, Queued: queued})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.Close(context.Background())) })
+	return s
+}
+
+// queueEnd returns the end of the queue without waking dispatch.
+func queueEnd(s *Store) int64 {
+	_, end := bounds(s.queues.Lookup("T", 0))
+	return end
+}
+
+func TestDispatchTakesBriskPutsInStepsIfNobodyFollows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, behind := openInMemory(t, nil), int64(0)
+		for range s.Tail(t.Context(), "T", 0, 1) { // a loop that has ended does not count
+		}
+		putBriskly(t, s, func(offset int64) { behind = max(behind, offset+1-queueEnd(s)) })
+		require.InDelta(t, 40, behind, 1)
+		time.Sleep(briskRest)
+		require.EqualValues(t, 200, queueEnd(s), "the last puts need no reader to get into their queue")
+	})
+}
+
+func TestNoReaderWaitsForTheRestBehindBriskPuts(t *testing.T) {
+	for _, reader := range []string{"Get", "Tail", "Queued"} {
+		synctest.Test(t, func(t *testing.T) {
+			var seen atomic.Int64
+			var hook func(QueuedUnit)
+			if reader == "Queued" {
+				hook = func(u QueuedUnit) { seen.Store(u.QueueOffset) }
+			}
+			s := openInMemory(t, hook)
+			putBriskly(t, s, func(int64) {})
+			require.NoError(t, s.waitReadable(t.Context()))
+			synctest.Wait() // the reader comes during a rest
+			if reader == "Tail" {
+				go func() {
+					for r := range s.Tail(t.Context(), "T", 0, FromEnd) {
+						seen.Store(r.QueueOffset)
+					}
+				}()
+				synctest.Wait()
+			}
+			putBriskly(t, s, func(offset int64) {
+				if before := time.Now(); reader == "Get" {
+					res, err := s.Get(t.Context(), GetRequest{Topic: "T", Offset: offset})
+					require.NoError(t, err)
+					require.Zero(t, time.Since(before)) // the clock is simulated
+					seen.Store(res.Next - 1)
+					res.Release()
+				}
+				require.Equal(t, offset, seen.Load(), reader)
+			})
 		})
 	}
 }

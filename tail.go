@@ -77,6 +77,8 @@ type tailer struct {
 // run yields records until the loop breaks, and then returns nil. Otherwise it returns the final error.
 func (t *tailer) run(ctx context.Context, from int64) error {
 	s := t.store
+	leave := s.dispatch.pace.follow()
+	defer leave()
 	at, err := t.startOffset(ctx, from)
 	reportGap := from != FromOldest
 	for ; err == nil; err = ctx.Err() {
