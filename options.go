@@ -65,8 +65,8 @@ type Options struct {
 
 	// Sync decides when a put is acknowledged. Default [SyncInterval].
 	Sync commitlog.SyncPolicy
-	// SyncTimeout bounds the wait of a put under commitlog.SyncGroup, which then fails with ErrSyncTimeout. Default 5 s. Java:
-	// syncFlushTimeout.
+	// SyncTimeout bounds the wait of a put under commitlog.SyncGroup, which then fails with ErrSyncTimeout. Default 5 s.
+	// [NoTimeout] makes a lone writer faster. Java: syncFlushTimeout.
 	SyncTimeout time.Duration
 	// FlushEvery bounds what a power cut may lose under SyncInterval. Default: the dialect's, 500 ms or 1 s.
 	FlushEvery time.Duration
@@ -112,6 +112,10 @@ const (
 	// SyncGroup acknowledges a put when its record is on the disk. Concurrent puts share one sync.
 	SyncGroup = commitlog.SyncGroup
 )
+
+// NoTimeout as [Options].SyncTimeout lets a put wait for the disk without limit. A lone writer whose context cannot end,
+// such as context.Background, then does the sync itself. That is faster on a fast disk, and blocks for good on a hung one.
+const NoTimeout = commitlog.NoTimeout
 
 func (o *Options) withDefaults() (Options, error) {
 	var c Options

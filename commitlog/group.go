@@ -11,6 +11,7 @@ import (
 
 // group implements group commit. The first waiter starts a sync, which covers everything written by then. Later waiters
 // are served by that sync or the next. Syncs run in a separate goroutine, so waiters can time out on a hung device.
+// A lone waiter that can never give up takes that goroutine's place for one sync, and so wakes no thread.
 // Waiters are reused, so the steady state allocates nothing.
 type group struct {
 	// sync makes everything written so far durable and returns the end offset.
@@ -47,8 +48,8 @@ func newGroup(device func() (int64, error)) *group {
 	return g
 }
 
-// enter puts a waiter on the list.
-func (g *group) enter(upTo int64, timeout time.Duration) (w *waiter) {
+// enter puts a waiter on the list. If first is set, no sync is running, and the caller must start one.
+func (g *group) enter(upTo int64, timeout time.Duration) (w *waiter, first bool) {
 	deadline := time.Now().Add(timeout)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -62,11 +63,8 @@ func (g *group) enter(upTo int64, timeout time.Duration) (w *waiter) {
 	if g.next.IsZero() || deadline.Before(g.next) {
 		g.setAlarm(deadline, timeout)
 	}
-	if !g.busy {
-		g.busy = true
-		go g.work()
-	}
-	return w
+	first, g.busy = !g.busy, true
+	return w, first
 }
 
 // setWaiting stores the list. The caller holds mu.
@@ -120,14 +118,25 @@ func (g *group) Wait(ctx context.Context, upTo int64, timeout time.Duration) err
 	if g.durable.Load() >= upTo {
 		return nil
 	}
-	w := g.enter(upTo, timeout)
+	w, first := g.enter(upTo, timeout)
 	defer g.done(w)
+	if first {
+		g.start(timeout == NoTimeout && ctx.Done() == nil)
+	}
 	select {
 	case err := <-w.wake:
 		return err
 	case <-ctx.Done():
 		return g.leave(w, ctx.Err())
 	}
+}
+
+// start begins to sync. If the caller may block and was alone last time, it does the first sync itself.
+func (g *group) start(mayBlock bool) {
+	if mayBlock && g.crowd <= 1 && !g.round() {
+		return
+	}
+	go g.work()
 }
 
 // leave removes a waiter that gave up. A result that arrived in the meantime takes precedence.
@@ -196,28 +205,30 @@ func (g *group) loneAndFast() bool { return g.crowd == 1 && g.took < fastSync }
 
 // run syncs and wakes the covered waiters until none are left.
 func (g *group) run() {
-	for {
-		g.gather()
-		began := time.Now()
-		durable, err := g.sync()
-		g.took = time.Since(began)
-		if durable > g.durable.Load() {
-			g.durable.Store(durable)
-		}
-		g.split(durable, err != nil)
-		for _, w := range g.served { // outside the lock, which each waiter takes next
-			w.wake <- err
-		}
-		clear(g.served)
-		g.mu.Lock()
-		if len(g.waiting) == 0 {
-			g.busy = false
-			g.idle.Broadcast()
-			g.mu.Unlock()
-			return
-		}
-		g.mu.Unlock()
+	for g.round() {
 	}
+}
+
+// round syncs once and wakes the covered waiters. If more are left, the caller must see to the next round.
+func (g *group) round() (more bool) {
+	g.gather()
+	began := time.Now()
+	durable, err := g.sync()
+	g.took = time.Since(began)
+	if durable > g.durable.Load() {
+		g.durable.Store(durable)
+	}
+	g.split(durable, err != nil)
+	for _, w := range g.served { // outside the lock, which each waiter takes next
+		w.wake <- err
+	}
+	clear(g.served)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.busy = len(g.waiting) > 0; !g.busy {
+		g.idle.Broadcast()
+	}
+	return g.busy
 }
 
 // split moves the waiters that a sync covered to served.

@@ -1,10 +1,16 @@
 package commitlog_test
 
 import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
 	"runtime"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -37,4 +43,49 @@ func TestOneSyncServesAllWhoWriteAgain(t *testing.T) {
 	}
 	group.Wait()
 	require.LessOrEqual(t, syncs.Load(), int64(puts+puts/5))
+}
+
+func TestOnlyAWaiterThatCannotGiveUpSyncsItself(t *testing.T) {
+	broken := errors.New("the device is gone")
+	for _, tt := range []struct {
+		name    string
+		ctx     context.Context
+		timeout time.Duration
+		result  error
+		itself  bool
+	}{
+		{"nothing ends the wait", context.Background(), commitlog.NoTimeout, nil, true},
+		{"the sync fails", context.Background(), commitlog.NoTimeout, broken, true},
+		{"a timeout", context.Background(), time.Hour, nil, false},
+		{"a context that can end", t.Context(), commitlog.NoTimeout, nil, false},
+	} {
+		var stack []byte
+		g := commitlog.NewGroup(func() (int64, error) { stack = debug.Stack(); return 1, tt.result })
+		require.Equal(t, tt.result, g.Wait(tt.ctx, 1, tt.timeout), tt.name)
+		require.Equal(t, tt.itself, bytes.Contains(stack, []byte("(*group).Wait")), tt.name)
+	}
+}
+
+// A waiter that syncs itself returns after its own sync. Those who came meanwhile get the next one, and may give up.
+func TestWaiterThatSyncsItselfHandsOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		synced, results := make(chan int64), make(chan string, 3)
+		g := commitlog.NewGroup(func() (int64, error) { return <-synced, nil })
+		wait := func(ctx context.Context, upTo int64) {
+			go func() { results <- fmt.Sprint(upTo, g.Wait(ctx, upTo, commitlog.NoTimeout)) }()
+			synctest.Wait()
+		}
+		impatient, cancel := context.WithTimeout(t.Context(), 1000*time.Hour)
+		defer cancel()
+		wait(context.Background(), 1)
+		wait(context.Background(), 2)
+		wait(impatient, 3)
+		require.Equal(t, "3 context deadline exceeded", <-results)
+		for upTo := range int64(2) {
+			require.Empty(t, results)
+			synced <- upTo + 1
+			require.Equal(t, fmt.Sprint(upTo+1, nil), <-results)
+			synctest.Wait()
+		}
+	})
 }

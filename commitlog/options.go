@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -20,6 +21,10 @@ const (
 	// SyncGroup acknowledges once the record is durable. Concurrent appends share a sync. Java: SYNC_FLUSH.
 	SyncGroup
 )
+
+// NoTimeout as [Options].SyncTimeout lets an append wait as long as its sync takes. A lone writer whose context cannot end
+// then does the sync itself, which is faster on a fast disk.
+const NoTimeout time.Duration = math.MaxInt64
 
 // Options configure a [Log]. The zero value, and nil, mean the defaults below.
 type Options struct {
@@ -38,7 +43,7 @@ type Options struct {
 	FlushPages int
 	// FlushThorough is the interval at which the background sync ignores FlushPages. Default 10 s.
 	FlushThorough time.Duration
-	// SyncTimeout limits how long an append waits under SyncGroup. Default 5 s. Java: syncFlushTimeout.
+	// SyncTimeout limits how long an append waits under SyncGroup. Default 5 s; see also [NoTimeout]. Java: syncFlushTimeout.
 	SyncTimeout time.Duration
 	// Write selects how bytes reach the file. Default mappedfile.Mapped. With mappedfile.Pwrite and SyncGroup, waiting
 	// appends share one write just before their sync and become readable then.

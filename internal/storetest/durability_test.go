@@ -50,12 +50,14 @@ func TestAcknowledgedUnderSyncGroupIsOnTheDevice(t *testing.T) {
 		disk := crashfs.New(memfs.New())
 		o := small()
 		o.FS, o.Write, o.Sync, o.FlushEvery, o.CheckpointEvery = disk, write, rocketstore.SyncGroup, time.Hour, time.Hour
+		o.SyncTimeout = rocketstore.NoTimeout
 		s, err := rocketstore.Open("", o)
 		require.NoError(t, err)
 		want := []string{}
 		for i := range 100 { // across several segments
 			want = append(want, string(rune('a'+i%26)))
-			_, err = s.Put(t.Context(), msg("T", 0, want[i], "", ""))
+			ctx := []context.Context{t.Context(), context.Background()}[i%2] // with the second, the put syncs by itself
+			_, err = s.Put(ctx, msg("T", 0, want[i], "", ""))
 			require.NoError(t, err)
 		}
 		_, err = s.Put(t.Context(), with(msg("T", 0, "does not wait", "", ""), "WAIT", "false"))

@@ -45,6 +45,9 @@ func (v *victim) options() *rocketstore.Options {
 	if v.Table {
 		o.Transactions = rocketstore.StateTable
 	}
+	if v.Round%2 == 1 {
+		o.SyncTimeout = rocketstore.NoTimeout
+	}
 	return o
 }
 
