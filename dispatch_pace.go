@@ -30,7 +30,7 @@ type pacer struct {
 	hurried chan struct{}
 	chore   func() (more bool) // done before a pause
 	busy    bool               // the chore is unfinished
-	brisk   bool               // the last measurement found less than briskGap
+	brisk   bool               // the last measurement was between streamGap and briskGap
 
 	followers atomic.Int32 // see follow
 }
@@ -78,8 +78,9 @@ func (p *pacer) measure(dispatched, offset int64) bool {
 	now := time.Now()
 	took := now.Sub(p.since)
 	p.since, p.count, p.offset = now, dispatched, offset
-	p.brisk = took > 0 && took/time.Duration(n) < briskGap
-	return p.brisk && took/time.Duration(n) < streamGap
+	gap := took / time.Duration(n)
+	p.brisk = streamGap <= gap && gap < briskGap // a stream could use up its prepared pages during the longer rest
+	return took > 0 && gap < streamGap
 }
 
 // hurry ends the current or the next pause, because a reader is waiting. Any goroutine may call it.

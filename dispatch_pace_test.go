@@ -116,6 +116,22 @@ func TestNoReaderWaitsForTheRestBehindBriskPuts(t *testing.T) {
 	}
 }
 
+func TestRestWithoutFollowersDependsOnTheRate(t *testing.T) {
+	for gap, want := range map[time.Duration]time.Duration{
+		time.Microsecond: streamRest, 100 * time.Microsecond: 2 * briskRest, 2 * time.Millisecond: 0,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPacer(func() bool { return false })
+			p.rest(streamRecords, 0)
+			time.Sleep(1000 * gap)
+			before := time.Now() // the clock is simulated
+			p.rest(streamRecords+1000, 0)
+			p.rest(streamRecords+1001, 0) // too few records for a new measurement
+			require.Equal(t, want, time.Since(before), gap)
+		})
+	}
+}
+
 func TestDispatchFinishesItsChoreWithoutNewRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		left := 3
