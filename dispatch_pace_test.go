@@ -73,7 +73,8 @@ func queueEnd(s *Store) int64 {
 func TestDispatchTakesBriskPutsInStepsIfNobodyFollows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, behind := openInMemory(t, nil), int64(0)
-		for range s.Tail(t.Context(), "T", 0, 1) { // a loop that has ended does not count
+		for _, err := range s.Tail(t.Context(), "T", 0, 1) { // a loop that has ended does not count
+			require.ErrorAs(t, err, new(*OffsetError))
 		}
 		putBriskly(t, s, func(offset int64) { behind = max(behind, offset+1-queueEnd(s)) })
 		require.InDelta(t, 40, behind, 1)
@@ -96,8 +97,10 @@ func TestNoReaderWaitsForTheRestBehindBriskPuts(t *testing.T) {
 			synctest.Wait() // the reader comes during a rest
 			if reader == "Tail" {
 				go func() {
-					for r := range s.Tail(t.Context(), "T", 0, FromEnd) {
-						seen.Store(r.QueueOffset)
+					for r, err := range s.Tail(t.Context(), "T", 0, FromEnd) {
+						if err == nil {
+							seen.Store(r.QueueOffset)
+						}
 					}
 				}()
 				synctest.Wait()
