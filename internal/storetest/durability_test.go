@@ -46,21 +46,26 @@ func TestAnIntervalIsAllThatAPowerCutTakes(t *testing.T) {
 
 // Under SyncGroup a finished put is durable, including its file names, unless it has WAIT=false.
 func TestAcknowledgedUnderSyncGroupIsOnTheDevice(t *testing.T) {
+	t.Run("the log syncs", func(t *testing.T) { cutPowerAfterPuts(t.Context(), t, 0) })
+	t.Run("the put syncs", func(t *testing.T) { cutPowerAfterPuts(context.Background(), t, rocketstore.NoTimeout) })
+}
+
+func cutPowerAfterPuts(ctx context.Context, t *testing.T, timeout time.Duration) {
+	t.Helper()
 	for _, write := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite, mappedfile.Staged} {
 		disk := crashfs.New(memfs.New())
 		o := small()
 		o.FS, o.Write, o.Sync, o.FlushEvery, o.CheckpointEvery = disk, write, rocketstore.SyncGroup, time.Hour, time.Hour
-		o.SyncTimeout = rocketstore.NoTimeout
+		o.SyncTimeout = timeout
 		s, err := rocketstore.Open("", o)
 		require.NoError(t, err)
 		want := []string{}
 		for i := range 100 { // across several segments
 			want = append(want, string(rune('a'+i%26)))
-			ctx := []context.Context{t.Context(), context.Background()}[i%2] // with the second, the put syncs by itself
 			_, err = s.Put(ctx, msg("T", 0, want[i], "", ""))
 			require.NoError(t, err)
 		}
-		_, err = s.Put(t.Context(), with(msg("T", 0, "does not wait", "", ""), "WAIT", "false"))
+		_, err = s.Put(ctx, with(msg("T", 0, "does not wait", "", ""), "WAIT", "false"))
 		require.NoError(t, err)
 		image := disk.Image(0)
 		require.NoError(t, s.Abandon())
