@@ -19,16 +19,16 @@ type group struct {
 	// work caches the method value g.run, so that starting the goroutine does not allocate.
 	work func()
 
-	durable  atomic.Int64  // first offset not known to be on the device; stored by the goroutine, never goes back
+	durable  atomic.Int64  // first offset not known to be on the device; stored by round, never goes back
 	here     atomic.Int64  // len(waiting), stored under mu
-	crowd    int64         // goroutine only: number of waiters, served or not, when the last sync ended
-	served   []*waiter     // goroutine only: waiters covered by the last sync
-	took     time.Duration // goroutine only: duration of the last sync
-	patience time.Duration // goroutine only: how long gather waits
+	crowd    int64         // round only: number of waiters, served or not, when the last sync ended
+	served   []*waiter     // round only: waiters covered by the last sync
+	took     time.Duration // round only: duration of the last sync
+	patience time.Duration // round only: how long gather waits
 
 	mu      sync.Mutex
 	idle    *sync.Cond  // on mu: busy has become false
-	busy    bool        // guarded by mu: the goroutine is running; it exits when nobody waits
+	busy    bool        // guarded by mu: one goroutine runs rounds; it stops when nobody waits
 	waiting []*waiter   // guarded by mu
 	free    []*waiter   // guarded by mu: waiters for reuse
 	alarm   *time.Timer // guarded by mu: shared, because a timer per waiter would slow every put
