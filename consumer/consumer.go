@@ -164,15 +164,16 @@ func (c *Consumer) start(ctx context.Context) error {
 	c.recordEnds(ctx, c.subscriptions())
 	c.isOpen.Store(true)
 	c.work.Go(c.rebalanceLoop)
-	c.work.Go(func() { remoting.Every(c.ctx, 2*c.opts.SaveEvery, c.opts.SaveEvery, nil, func() { c.save(c.ctx) }) })
-	switch {
-	case !c.opts.Orderly:
+	if c.locksQueues() { // each queue has its own save loop
+		c.work.Go(func() { remoting.Every(c.ctx, time.Second, lockEvery, nil, c.renewLocks) })
+	} else {
+		c.work.Go(func() { remoting.Every(c.ctx, 2*c.opts.SaveEvery, c.opts.SaveEvery, nil, func() { c.save(c.ctx) }) })
+	}
+	if !c.opts.Orderly {
 		for range c.opts.Workers {
 			c.work.Go(c.worker)
 		}
 		c.work.Go(func() { remoting.Every(c.ctx, timeoutEvery, timeoutEvery, nil, c.sendBackOverdue) })
-	case !c.opts.Broadcast:
-		c.work.Go(func() { remoting.Every(c.ctx, time.Second, lockEvery, nil, c.renewLocks) })
 	}
 	return nil
 }

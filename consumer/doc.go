@@ -33,6 +33,6 @@
 //
 // # Goroutines
 //
-// A consumer runs one goroutine per queue, the workers, and three loops for rebalancing, offsets, and locks or timeouts.
-// [Consumer.Close] stops them all.
+// A consumer runs one goroutine per queue (up to three if it is orderly), the workers, and loops for rebalancing, offsets,
+// and locks or timeouts. [Consumer.Close] stops them all.
 package consumer

@@ -186,6 +186,11 @@ func (f *fake) find(queue int32, ms int64) int64 {
 func (f *fake) pull(ctx context.Context, req *remoting.Command) *remoting.Command {
 	fields := req.Fields.Reader()
 	queue, offset, count := fields.Int32("queueId"), fields.Int64("queueOffset"), int(fields.Int32("maxMsgNums"))
+	if fields.Int32("sysFlag")&1 != 0 {
+		f.mu.Lock()
+		f.offsets[queue] = fields.Int64("commitOffset")
+		f.mu.Unlock()
+	}
 	timer := time.NewTimer(15 * time.Second)
 	defer timer.Stop()
 	for {

@@ -19,6 +19,9 @@ const (
 	lockRetry = 3 * time.Second
 )
 
+// locksQueues reports whether this member locks its queues on the brokers.
+func (c *Consumer) locksQueues() bool { return c.opts.Orderly && !c.opts.Broadcast }
+
 // isLocked reports whether this member's lock on the queue is still valid.
 func (p *queueState) isLocked() bool {
 	at := p.lockedAt.Load()

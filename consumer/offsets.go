@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
 // offsetStore keeps the offsets of a group.
@@ -110,6 +111,20 @@ func (c *Consumer) save(ctx context.Context) {
 	if err := c.store.write(ctx, offsets, false); err != nil {
 		c.reportError("offsets not stored", err)
 	}
+}
+
+// saveLoop stores a locked queue's offset after each pull with messages, and periodically, until the queue is released.
+//
+// Brokers handle requests in any order, so an offset that travels with a pull or without an acknowledgement could
+// overwrite the last one, and the next member would repeat messages. This loop waits for each acknowledgement, and the
+// release waits for the loop.
+func (c *Consumer) saveLoop(p *queueState) {
+	ctx := context.WithoutCancel(p.ctx) // a cancelled request may still take effect
+	remoting.Every(p.ctx, 2*c.opts.SaveEvery, c.opts.SaveEvery, p.pulled, func() {
+		if err := c.store.write(ctx, map[Queue]int64{p.queue: p.at.Load()}, true); err != nil {
+			c.reportError("offset not stored", err, "queue", p.queue.String())
+		}
+	})
 }
 
 // noOffset reports whether err means that no offset is stored.

@@ -183,3 +183,53 @@ func TestOrderlyMembersHandQueuesOverInOrder(t *testing.T) {
 		require.Len(t, s.bodies(), 40+160+8)
 	})
 }
+
+// A broker handles requests on many threads, so one that was sent earlier may take effect later.
+func TestAnOlderOffsetDoesNotOvertakeTheLastOne(t *testing.T) {
+	for name, busy := range map[string]time.Duration{
+		"sent for a pull":      10 * time.Millisecond,
+		"sent by the schedule": 9100 * time.Millisecond, // the first save is due after 10 s
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFake(t, 1, func(t *testing.T, w *world, b *fake) {
+				b.offsets[0] = 1
+				b.put(0, "consumed before")
+				o := w.options("one", nil, "T")
+				o.Orderly = true
+				o.Listener = func(context.Context, *consumer.Batch) error {
+					time.Sleep(busy)
+					return nil
+				}
+				c := w.consume(o)
+				settle(time.Second)
+				b.tell(func(req *remoting.Command) *remoting.Command {
+					if req.Fields.Get("commitOffset") == "1" {
+						time.Sleep(500 * time.Millisecond)
+					}
+					return nil
+				})
+				b.put(0, "m")
+				settle(busy)
+				require.NoError(t, c.Close(context.Background()))
+				settle(time.Second)
+				require.Equal(t, int64(2), b.committed()[0])
+			})
+		})
+	}
+}
+
+// Otherwise the next member would repeat the work of several seconds after a crash.
+func TestABusyOrderlyQueueStoresItsOffsetBetweenSaves(t *testing.T) {
+	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
+		o := w.options("one", &seen{}, "T")
+		o.Orderly, o.SaveEvery = true, time.Minute
+		w.consume(o)
+		for i := range int64(5) {
+			b.put(0, "m")
+			settle(100 * time.Millisecond)
+			require.GreaterOrEqual(t, b.committed()[0], i)
+		}
+		settle(2 * time.Minute)
+		require.Equal(t, int64(5), b.committed()[0])
+	})
+}

@@ -56,7 +56,7 @@ func (c *Consumer) pullLoop(p *queueState) {
 			waitFor(p.ctx, room, pullFull)
 			continue
 		}
-		if c.opts.Orderly && !c.opts.Broadcast && !p.isLocked() {
+		if c.locksQueues() && !p.isLocked() {
 			if !c.relock(p) {
 				sleep(p.ctx, lockRetry)
 			}
@@ -124,7 +124,7 @@ func (c *Consumer) pullRequest(p *queueState, offset int64, slave bool) *remotin
 		flags |= pullSubscribe
 	} else {
 		version = c.version(sub.Topic)
-		if at := p.at.Load(); !c.opts.Broadcast && at > 0 {
+		if at := p.at.Load(); !c.opts.Broadcast && !c.locksQueues() && at > 0 { // see saveLoop
 			commit = at
 			if !slave { // slaves store no offsets
 				flags |= pullCommits

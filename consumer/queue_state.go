@@ -25,7 +25,8 @@ type queueState struct {
 
 	ctx    context.Context // ends when the queue is released or the consumer stops
 	cancel context.CancelFunc
-	work   sync.WaitGroup // the pull loop, and the loop of an orderly listener
+	work   sync.WaitGroup // the pull loop, and an orderly consumer's listener and save loops
+	pulled chan struct{}  // holds a token for the save loop after a pull with messages
 
 	// at is the offset to commit, or -1 if there is none. Only a reset lowers it.
 	at atomic.Int64
@@ -56,7 +57,7 @@ type queueState struct {
 }
 
 func newQueueState(ctx context.Context, q Queue, s *Subscription, offset int64) *queueState {
-	p := &queueState{queue: q, next: offset, last: offset - 1}
+	p := &queueState{queue: q, next: offset, last: offset - 1, pulled: make(chan struct{}, 1)}
 	p.sub.Store(s)
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	p.at.Store(offset)
@@ -95,6 +96,7 @@ func (p *queueState) addPulled(epoch, next int64, list []*message.Received) (num
 	}
 	if len(list) > 0 {
 		wake(&p.arrived)
+		signal(p.pulled)
 	}
 	if p.count == 0 {
 		p.commit(next) // the skipped messages were filtered out
@@ -153,6 +155,14 @@ func (p *queueState) pause(paused bool) {
 		p.abort()
 	}
 	wake(&p.room)
+}
+
+// signal leaves a token in c, unless one is there.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 // wake notifies the waiters on c. The caller holds mu.

@@ -68,12 +68,7 @@ func (c *Consumer) version(topic string) int64 {
 }
 
 // rebalanceSoon wakes the rebalance loop.
-func (c *Consumer) rebalanceSoon() {
-	select {
-	case c.kick <- struct{}{}:
-	default:
-	}
-}
+func (c *Consumer) rebalanceSoon() { signal(c.kick) }
 
 // rebalanceRetry is the pause after an incomplete rebalance.
 const rebalanceRetry = time.Second
@@ -191,7 +186,7 @@ func (c *Consumer) applyShare(ctx context.Context, s *Subscription, share []Queu
 	}
 	complete = true
 	var locked map[Queue]time.Time
-	if c.opts.Orderly && !c.opts.Broadcast {
+	if c.locksQueues() {
 		locked = c.lockNew(ctx, share)
 	}
 	for _, q := range share {
@@ -233,6 +228,9 @@ func (c *Consumer) acquireQueue(ctx context.Context, q Queue, s *Subscription, l
 	p.work.Go(func() { c.pullLoop(p) })
 	if c.opts.Orderly {
 		p.work.Go(func() { c.consumeInOrder(p) })
+	}
+	if c.locksQueues() {
+		p.work.Go(func() { c.saveLoop(p) })
 	}
 	return true, true
 }
@@ -285,8 +283,8 @@ func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<
 	c.rebalanceSoon() // the queue may have been reassigned to this member
 }
 
-// storeLast stores a released queue's offset for the next member. It reads the offset back, because a pull in flight may
-// overwrite it with an older one.
+// storeLast stores a released queue's offset for the next member. It reads the offset back, because a request in flight
+// may overwrite it with an older one. That makes repeats rare; [Consumer.saveLoop] rules them out for locked queues.
 func (c *Consumer) storeLast(ctx context.Context, p *queueState) {
 	at := p.at.Load()
 	err := c.store.write(ctx, map[Queue]int64{p.queue: at}, true)
