@@ -82,7 +82,7 @@ func (c *Consumer) appendRunningInfo(b []byte) []byte {
 		b = strconv.AppendInt(b, p.Committed, 10)
 		b = strconv.AppendInt(append(b, `,"cachedMsgCount":`...), int64(p.Cached), 10)
 		b = append(b, `,"droped":false,"lastConsumeTimestamp":0,"lastLockTimestamp":0,"lastPullTimestamp":0,"locked":`...)
-		b = strconv.AppendBool(b, c.opts.Orderly && !c.opts.Broadcast)
+		b = strconv.AppendBool(b, c.locksQueues())
 		b = append(b, `,"transactionMsgCount":0,"tryUnlockTimes":0}`...)
 	}
 	b = append(b, `},"properties":{`...)

@@ -31,7 +31,7 @@ func (c *Consumer) consumeInOrder(p *queueState) {
 
 // consumeFirst consumes the batch at the head of a queue and returns the pause before the next.
 func (c *Consumer) consumeFirst(p *queueState, number int64, list []*message.Received) time.Duration {
-	if !c.opts.Broadcast && !p.isLocked() && !c.relock(p) {
+	if c.locksQueues() && !p.isLocked() && !c.relock(p) {
 		return lockRetry
 	}
 	if p.dropped() || !p.markStarted(number, len(list), time.Now()) {

@@ -124,7 +124,7 @@ func (c *Consumer) pullRequest(p *queueState, offset int64, slave bool) *remotin
 		flags |= pullSubscribe
 	} else {
 		version = c.version(sub.Topic)
-		if at := p.at.Load(); !c.opts.Broadcast && !c.locksQueues() && at > 0 { // see saveLoop
+		if at := p.at.Load(); !c.opts.Broadcast && !c.opts.Orderly && at > 0 { // saveLoop says why not if orderly
 			commit = at
 			if !slave { // slaves store no offsets
 				flags |= pullCommits

@@ -273,7 +273,7 @@ func (c *Consumer) releaseQueue(ctx context.Context, p *queueState) {
 func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<- struct{}) {
 	p.work.Wait()
 	c.storeLast(ctx, p)
-	if !c.opts.Broadcast {
+	if c.locksQueues() {
 		c.unlock(ctx, p.queue)
 	}
 	c.mu.Lock()
@@ -284,7 +284,7 @@ func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<
 }
 
 // storeLast stores a released queue's offset for the next member. It reads the offset back, because a request in flight
-// may overwrite it with an older one. That makes repeats rare; [Consumer.saveLoop] rules them out for locked queues.
+// may overwrite it with an older one. A locked queue has no such request, unless a save has timed out.
 func (c *Consumer) storeLast(ctx context.Context, p *queueState) {
 	at := p.at.Load()
 	err := c.store.write(ctx, map[Queue]int64{p.queue: at}, true)
