@@ -158,11 +158,10 @@ func (q *Queue) beginAt(first int64) error {
 	}
 	q.edges.Store(nil)
 	if q.files { // the other segments have no units
-		start, _ := q.segs.Bounds()
-		if err := q.segs.TruncateAfter(start); err != nil {
+		err := q.segs.Clear(first * UnitSize)
+		if q.files = len(q.segs.Segments()) > 0; err != nil {
 			return err
 		}
-		q.files = false
 	}
 	if err := q.segs.Begin(first * UnitSize); err != nil {
 		return err

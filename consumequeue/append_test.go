@@ -297,3 +297,15 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	requireUnits(t, q, 0, 2)
 	appendRange(t, other, 2, 3)
 }
+
+func TestEmptyQueueMovesOnAfterALackOfDescriptors(t *testing.T) {
+	disk := memfs.New()
+	writeFile(t, disk, segmentName(0), make([]byte, 100))
+	fsys := crashfs.New(disk)
+	q := ensure(t, openTable(t, fsys, &consumequeue.Options{SegmentSize: 100}), "T", 0)
+	fsys.Fail(crashfs.OpSyncDir, "", syscall.EMFILE)
+	require.ErrorIs(t, q.Append(12, nth(12)), syscall.EMFILE)
+	fsys.Fail(crashfs.OpSyncDir, "", nil)
+	appendRange(t, q, 12, 14)
+	requireUnits(t, q, 12, 14)
+}
