@@ -119,7 +119,8 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	return nil
 }
 
-// resumeQueues makes the queues whose records are all deleted continue at the group's offsets.
+// resumeQueues makes the queues whose records are all deleted continue at the group's offsets. It saves each
+// offset that the queue's files do not show.
 func (m *StateMachine) resumeQueues(ctx context.Context, next map[string]map[int32]int64) error {
 	s, r := m.store, m.store.retention
 	r.mu.Lock()
@@ -134,12 +135,14 @@ func (m *StateMachine) resumeQueues(ctx context.Context, next map[string]map[int
 				s.deriver.Next.Raise(topic, id, at)
 				q, err := s.queue(topic, id)
 				if err == nil && len(q.Segments()) == 0 {
-					key := config.IdleKey(topic, id)
-					r.idle[key], changed = at, changed || r.idle[key] != at
 					err = q.Resume(at)
 				}
 				if err != nil {
 					return err
+				}
+				if _, end := q.Bounds(); at > end || len(q.Segments()) == 0 {
+					key := config.IdleKey(topic, id)
+					r.idle[key], changed = at, changed || r.idle[key] != at
 				}
 			}
 		}

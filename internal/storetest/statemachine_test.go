@@ -80,3 +80,21 @@ func TestStateMachineChangesOnlyThroughItsGroup(t *testing.T) {
 		require.Equal(t, "expire", <-g.changes)
 	})
 }
+
+func TestRestoredOffsetAfterAHoleOutlastsTheGroup(t *testing.T) {
+	opts := &rocketstore.Options{FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true}
+	putAlone := func() int64 {
+		s, err := rocketstore.Open("", opts)
+		require.NoError(t, err)
+		res, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("x")})
+		require.NoError(t, err)
+		require.NoError(t, s.Close(t.Context()))
+		return res.QueueOffset
+	}
+	require.Zero(t, putAlone())
+	m, err := rocketstore.OpenStateMachine(t.Context(), "", opts, &agreeingGroup{})
+	require.NoError(t, err)
+	require.NoError(t, m.Restore(t.Context(), rocketstore.State{Next: map[string]map[int32]int64{"T": {0: 5}}}))
+	require.NoError(t, m.Store().Close(t.Context()))
+	require.EqualValues(t, 5, putAlone())
+}
