@@ -5,9 +5,9 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/filter"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -61,19 +61,13 @@ func (b *Broker) consumerConnections(_ context.Context, _ *remoting.Conn, req *r
 }
 
 func appendSubscription(text []byte, topic string, s *subscription) []byte {
-	kind := "TAG"
-	if s.sql {
-		kind = "SQL92"
-	}
-	tags := []string{}
-	for tag := range strings.SplitSeq(s.expression, "||") {
-		if tag = strings.TrimSpace(tag); tag != "" && tag != "*" && !s.sql {
-			tags = append(tags, tag)
-		}
+	kind, tags := "SQL92", []string{}
+	if !s.sql {
+		kind, tags = "TAG", slices.AppendSeq(tags, filter.Tags(s.expression))
 	}
 	o := fastjson.OpenObject(text)
 	o.Bool("classFilterMode", false)
-	o.B = fastjson.AppendArray(o.Key("codeSet"), slices.Sorted(maps.Keys(s.filter.codes)), func(text []byte, code int32) []byte {
+	o.B = fastjson.AppendArray(o.Key("codeSet"), slices.Sorted(maps.Keys(s.filter)), func(text []byte, code int32) []byte {
 		return appendInt(text, int64(code))
 	})
 	o.Text("expressionType", kind)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/filter"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -29,7 +30,7 @@ type member struct {
 type subscription struct {
 	version    int64 // ms in Java, ns in the Go client
 	expression string
-	filter     filter
+	filter     filter.Codes
 	sql        bool
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/filter"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -33,7 +34,7 @@ func (d *consumerData) size() int64 {
 	const group, each, code = 512, 256, 16
 	n := group + len(d.group) + len(d.kind) + len(d.model) + len(d.from)
 	for topic, s := range d.subscriptions {
-		n += each + len(topic) + len(s.expression) + code*len(s.filter.codes)
+		n += each + len(topic) + len(s.expression) + code*len(s.filter)
 	}
 	return int64(n)
 }
@@ -131,11 +132,11 @@ func readSubscription(r *fastjson.Reader) (topic string, s *subscription) {
 		case "topic":
 			topic = r.Clone()
 		case "subString":
-			s.expression = strings.Clone(strings.TrimSpace(r.Text()))
+			s.expression = r.Clone()
 		case "codeSet":
-			r.Array(func() { s.filter.add(r.Int32()) })
+			r.Array(func() { s.filter.Add(r.Int32()) })
 		case "tagsSet":
-			r.Array(func() { s.filter.add(message.HashString(r.Text())) })
+			r.Array(func() { s.filter.Add(message.HashString(r.Text())) })
 		case "subVersion":
 			s.version = r.Int64()
 		case "expressionType":
@@ -144,44 +145,12 @@ func readSubscription(r *fastjson.Reader) (topic string, s *subscription) {
 		}
 	})
 	switch {
-	case s.expression == "" || s.expression == "*":
-		s.filter = filter{}
-	case len(s.filter.codes) == 0:
-		s.filter = parseTags(s.expression)
+	case filter.All(s.expression):
+		s.filter = nil
+	case len(s.filter) == 0:
+		s.filter = filter.Parse(s.expression)
 	}
 	return topic, s
-}
-
-// filter selects messages by tag hash. The zero value matches everything.
-type filter struct{ codes map[int32]struct{} }
-
-func (f *filter) add(code int32) {
-	if f.codes == nil {
-		f.codes = map[int32]struct{}{}
-	}
-	f.codes[code] = struct{}{}
-}
-
-// matches reports whether a unit's tags code passes the filter. As in Java, only the low 32 bits count.
-func (f *filter) matches(tagsCode int64) bool {
-	if f.codes == nil {
-		return true
-	}
-	_, ok := f.codes[int32(tagsCode)]
-	return ok
-}
-
-// parseTags reads "a || b". An expression without tags matches everything.
-func parseTags(expression string) (f filter) {
-	if expression = strings.TrimSpace(expression); expression == "" || expression == "*" {
-		return f
-	}
-	for tag := range strings.SplitSeq(expression, "||") {
-		if tag = strings.TrimSpace(tag); tag != "" {
-			f.add(message.HashString(tag))
-		}
-	}
-	return f
 }
 
 // heartbeat serves 34.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/filter"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -25,7 +26,7 @@ type pullRequest struct {
 	queueID      int32
 	offset       int64
 	count        int
-	filter       filter
+	filter       filter.Codes
 	wait         time.Duration // 0: do not wait
 }
 
@@ -98,29 +99,29 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 }
 
 // pullFilter returns the pull's own filter, or else its group's subscription.
-func (b *Broker) pullFilter(p *pullRequest, g *group, req *remoting.Command, flags int32, version int64) (filter, error) {
+func (b *Broker) pullFilter(p *pullRequest, g *group, req *remoting.Command, flags int32, version int64) (filter.Codes, error) {
 	if flags&pullSubscribe != 0 {
 		if kind := req.Fields.Get("expressionType"); kind != "" && kind != "TAG" {
-			return filter{}, refused(remoting.SystemError, "%s", noSQL)
+			return nil, refused(remoting.SystemError, "%s", noSQL)
 		}
 		expression := req.Fields.Get("subscription")
 		if expression != "" && strings.ReplaceAll(expression, "||", "") == "" {
-			return filter{}, refused(remoting.SubscriptionParseFailed, "parse the consumer's subscription failed: %s", expression)
+			return nil, refused(remoting.SubscriptionParseFailed, "parse the consumer's subscription failed: %s", expression)
 		}
-		return parseTags(expression), nil
+		return filter.Parse(expression), nil
 	}
 	s, broadcast, connected := b.clients.subscription(p.group, p.topic)
 	switch {
 	case !connected:
-		return filter{}, refused(remoting.SubscriptionNotExist, "the consumer's group info not exist, %s", p.group)
+		return nil, refused(remoting.SubscriptionNotExist, "the consumer's group info not exist, %s", p.group)
 	case broadcast && !g.broadcast:
-		return filter{}, refused(remoting.NoPermission, "the consumer group[%s] can not consume by broadcast way", p.group)
+		return nil, refused(remoting.NoPermission, "the consumer group[%s] can not consume by broadcast way", p.group)
 	case s == nil:
-		return filter{}, refused(remoting.SubscriptionNotExist, "the consumer's subscription not exist, group %s topic %s", p.group, p.topic)
+		return nil, refused(remoting.SubscriptionNotExist, "the consumer's subscription not exist, group %s topic %s", p.group, p.topic)
 	case s.version < version:
-		return filter{}, refused(remoting.SubscriptionNotLatest, "the consumer's subscription not latest, group %s topic %s", p.group, p.topic)
+		return nil, refused(remoting.SubscriptionNotLatest, "the consumer's subscription not latest, group %s topic %s", p.group, p.topic)
 	case s.sql:
-		return filter{}, refused(remoting.SystemError, "%s", noSQL)
+		return nil, refused(remoting.SystemError, "%s", noSQL)
 	}
 	return s.filter, nil
 }
@@ -140,8 +141,8 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 	get := rocketstore.GetRequest{
 		Topic: p.topic, QueueID: p.queueID, Offset: p.offset, Max: min(max(p.count, 1), o.CountInMemory), MaxBytes: o.BytesInMemory,
 	}
-	if p.filter.codes != nil {
-		get.Filter = p.filter.matches
+	if p.filter != nil {
+		get.Filter = p.filter.Matches
 	}
 	began := time.Now()
 	res, err := b.store.Get(ctx, get)

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/filter"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
 // heldPull is a pull that waits for a message.
 type heldPull struct {
 	offset int64
-	filter filter
+	filter filter.Codes
 	weight int64         // how many pulls it counts as
 	wake   chan struct{} // holds a token when a message has arrived
 }
@@ -37,7 +38,7 @@ func newHeld(limit int64) *held {
 
 // add parks a pull. It returns nil if too many are waiting.
 func (h *held) add(p *pullRequest) *heldPull {
-	x := &heldPull{offset: p.offset, filter: p.filter, weight: 1 + int64(len(p.filter.codes)/tagsPerPull), wake: make(chan struct{}, 1)}
+	x := &heldPull{offset: p.offset, filter: p.filter, weight: 1 + int64(len(p.filter)/tagsPerPull), wake: make(chan struct{}, 1)}
 	if h.count.Add(x.weight) > h.limit {
 		h.count.Add(-x.weight)
 		return nil
@@ -78,7 +79,7 @@ func (h *held) queued(u rocketstore.QueuedUnit) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for x := range h.pulls[string(u.Topic)][u.QueueID] {
-		if u.QueueOffset < x.offset || !x.filter.matches(u.TagsCode) {
+		if u.QueueOffset < x.offset || !x.filter.Matches(u.TagsCode) {
 			continue
 		}
 		select {

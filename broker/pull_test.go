@@ -308,3 +308,18 @@ func TestOneConnectionHoldsManyPulls(t *testing.T) {
 		}
 	})
 }
+
+func TestTagsAreTrimmedAsInJava(t *testing.T) {
+	for expression, want := range map[string]string{"a\u3000": "a\u3000", "\u00a0a || b": "\u00a0a", "\u3000": "\u3000", " a\t": "a"} {
+		inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+			p := w.peer()
+			for _, tag := range []string{"a", "a\u3000", "\u00a0a", "\u3000"} {
+				p.put(outgoing{topic: "T", body: tag, properties: message.Properties("TAGS\x01" + tag)})
+			}
+			require.Equal(t, []string{want}, bodies(t, p.pull(pulling{topic: "T", tags: expression})))
+			p.beat(heartbeat("one", "CG", "CLUSTERING", 1, "T", expression))
+			require.Equal(t, []string{want}, bodies(t, p.pull(pulling{topic: "T", flags: 1})))
+			require.Contains(t, p.call(remoting.Success, remoting.GetConsumerConnections, "consumerGroup", "CG"), `"tagsSet":["`+want+`"`)
+		})
+	}
+}

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/filter"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -32,13 +32,12 @@ type Subscription struct {
 // tag. An error matches [ErrExpression].
 func ParseSubscription(topic, expression string) (*Subscription, error) {
 	s := &Subscription{Topic: topic, Expression: expression}
-	if expression == "" || expression == everything {
+	if filter.All(expression) {
 		s.Expression = everything
 		return s, nil
 	}
-	for tag := range strings.SplitSeq(expression, "||") {
-		tag = strings.TrimFunc(tag, func(r rune) bool { return r <= ' ' }) // Java's trim
-		if tag != "" && !slices.Contains(s.Tags, tag) {
+	for tag := range filter.Tags(expression) {
+		if !slices.Contains(s.Tags, tag) {
 			s.Tags = append(s.Tags, tag)
 			s.Codes = append(s.Codes, message.HashString(tag))
 		}

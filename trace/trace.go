@@ -115,8 +115,8 @@ func (c *Context) Keys(yield func(string) bool) {
 				return
 			}
 		}
-		for key := range strings.FieldsSeq(b.Keys) {
-			if !yield(key) {
+		for key := range strings.SplitSeq(b.Keys, " ") { // other white space is part of a key
+			if key != "" && !yield(key) {
 				return
 			}
 		}

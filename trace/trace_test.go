@@ -225,3 +225,8 @@ func ExampleTimeline_WriteText() {
 	// 1970-01-01 00:00:00.020  consumed     group CG, attempt 1, no end known
 	// 1970-01-01 00:00:00.050  consumed     group CG, attempt 2, 10 ms, success
 }
+
+func TestOnlyASpaceSeparatesKeys(t *testing.T) {
+	c := trace.Context{Beans: []trace.Bean{{Keys: "a\u3000b c\td"}}}
+	require.Equal(t, []string{"a\u3000b", "c\td"}, slices.Collect(c.Keys))
+}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/properties"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -95,7 +96,7 @@ func (r *Route) ordered(conf string) (queues []Queue) {
 	for item := range strings.SplitSeq(conf, ";") {
 		broker, count, _ := strings.Cut(item, ":")
 		if n, err := strconv.ParseInt(strings.TrimSpace(count), 10, 32); err == nil {
-			queues = r.appendQueues(queues, strings.TrimSpace(broker), n)
+			queues = r.appendQueues(queues, properties.Trim(broker), n)
 		}
 	}
 	return queues

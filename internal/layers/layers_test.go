@@ -24,7 +24,7 @@ var (
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/invariant"}
 	// leaves import nothing of the module, so every package may import them.
 	leaves  = []string{"advice", "internal/safefile", "internal/systopic"}
-	network = join(machinery, "message", "dialect", "config", "trace")
+	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 )
 
 // layer is what one package may import besides the standard library.
@@ -74,6 +74,7 @@ var table = map[string]layer{
 	"internal/invariant":       {},
 	"internal/prefetch":        {},
 	"internal/fastjson":        {},
+	"internal/filter":          {[]string{"message", "internal/properties"}, nil},
 	"internal/properties":      {},
 	"trace":                    {[]string{"message"}, nil},
 	"mappedfile":               {[]string{"internal/invariant", "internal/prefetch"}, []string{mmap, xsys}},
