@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"strings"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
@@ -14,7 +15,8 @@ import (
 func (b *Broker) queryConsumerOffset(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	group, topic, id := f.Text("consumerGroup"), f.Text("topic"), f.Int32("queueId")
-	strict := req.Fields.Get("setZeroIfNotFound") == "false"
+	// 4.9.7 does not know this field. Client 5.0.0 always sends false, and would skip a new group's earlier messages.
+	strict := b.rules.ReportsAsV5 && strings.EqualFold(req.Fields.Get("setZeroIfNotFound"), "false")
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
@@ -51,7 +53,7 @@ func (b *Broker) wholeQueueInMemory(ctx context.Context, topic string, id int32)
 	return false, nil
 }
 
-// updateConsumerOffset serves 15.
+// updateConsumerOffset serves 15. It stores a group's offset in one queue.
 func (b *Broker) updateConsumerOffset(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	group, topic, id, offset := f.Text("consumerGroup"), f.Text("topic"), f.Int32("queueId"), f.Int64("commitOffset")
@@ -80,7 +82,7 @@ func readQueueFields(f *remoting.FieldReader) (topic string, id int32) {
 	return f.Text("topic"), f.Int32("queueId")
 }
 
-// queueBound serves 30 and 31.
+// queueBound serves 30 and 31. It returns a queue's end or its first offset.
 func (b *Broker) queueBound(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic, id := readQueueFields(f)
@@ -97,8 +99,8 @@ func (b *Broker) queueBound(ctx context.Context, _ *remoting.Conn, req *remoting
 	return req.Reply(remoting.Success, remoting.Int("offset", offset)), nil
 }
 
-// searchOffset serves 29. It finds the first message stored at or after a time, or the end. With 5.x's boundary
-// UPPER, it finds the last message stored at or before the time.
+// searchOffset serves 29 as the version that the broker reports. 4.9.7 finds the message nearest to a time. 5.3.3 finds
+// the first message stored at or after it, or the end; with the boundary UPPER, the last one stored at or before it.
 func (b *Broker) searchOffset(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic, id := readQueueFields(f)
@@ -106,24 +108,38 @@ func (b *Broker) searchOffset(ctx context.Context, _ *remoting.Conn, req *remoti
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	upper := req.Fields.Get("boundaryType") == "UPPER" || req.Fields.Get("boundaryType") == "upper"
+	upper := b.rules.ReportsAsV5 && strings.EqualFold(req.Fields.Get("boundaryType"), "UPPER")
 	if upper && at < math.MaxInt64 {
 		at++
 	}
 	offset, err := b.store.OffsetAt(ctx, topic, id, at)
 	if errors.Is(err, rocketstore.ErrNotFound) {
-		offset, err = 0, nil
-	} else if upper && err == nil {
-		first, _, boundsErr := b.bounds(ctx, topic, id)
-		offset, err = max(offset-1, first), boundsErr
+		return req.Reply(remoting.Success, remoting.Int("offset", 0)), nil
 	}
 	if err != nil {
 		return nil, err
 	}
+	first, end, err := b.bounds(ctx, topic, id)
+	if err != nil {
+		return nil, err
+	}
+	if offset > first && (upper || !b.rules.ReportsAsV5 && b.previousIsNearer(ctx, queueName{topic, id}, offset, end, at)) {
+		offset--
+	}
 	return req.Reply(remoting.Success, remoting.Int("offset", offset)), nil
 }
 
-// earliestStoreTime serves 32.
+// previousIsNearer reports whether the message before offset is readable and at least as near to a time as the message
+// at offset.
+func (b *Broker) previousIsNearer(ctx context.Context, q queueName, offset, end, at int64) bool {
+	before := b.storeTime(ctx, q, offset-1)
+	if before == 0 || before >= at { // a read at a filler returns a later message
+		return false
+	}
+	return offset >= end || at-before <= b.storeTime(ctx, q, offset)-at
+}
+
+// earliestStoreTime serves 32. It returns the store time of a queue's oldest message.
 func (b *Broker) earliestStoreTime(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic, id := readQueueFields(f)

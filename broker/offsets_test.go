@@ -16,7 +16,7 @@ func queueFields(topic string, queue int64, more ...remoting.Field) []remoting.F
 }
 
 func TestConsumerOffsets(t *testing.T) {
-	o := small("4.9")
+	o := small("5.3")
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a", "b")
@@ -55,7 +55,7 @@ func TestConsumerOffsets(t *testing.T) {
 }
 
 func TestQueueBoundsAndTimes(t *testing.T) {
-	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
 		p := w.peer()
 		began := time.Now().UnixMilli()
 		for range 3 {
@@ -79,6 +79,28 @@ func TestQueueBoundsAndTimes(t *testing.T) {
 		}
 		require.Equal(t, "0", get(remoting.SearchOffsetByTimestamp, 3, "offset", remoting.Int("timestamp", began)))
 	})
+}
+
+func TestABrokerThatReports497AnswersOffsetQueriesAs497(t *testing.T) {
+	for _, dialect := range []string{"3.1", "4.9"} {
+		inWorld(t, small(dialect), func(t *testing.T, w *world) {
+			p := w.peer()
+			began := time.Now().UnixMilli()
+			for range 3 {
+				p.puts("T", "x")
+				time.Sleep(10 * time.Second)
+			}
+			offset := func(code int32, more ...remoting.Field) string {
+				return p.ask(code, queueFields("T", 0, more...)...).Fields.Get("offset")
+			}
+			require.Equal(t, "0", offset(remoting.QueryConsumerOffset, remoting.Bool("setZeroIfNotFound", false)))
+			for after, want := range map[int64]string{-1: "0", 0: "0", 5000: "0", 5001: "1", 10_000: "1", 19_999: "2", 20_001: "2", 1 << 62: "2"} {
+				at := remoting.Int("timestamp", began+after)
+				require.Equal(t, want, offset(remoting.SearchOffsetByTimestamp, at), after)
+				require.Equal(t, want, offset(remoting.SearchOffsetByTimestamp, at, remoting.String("boundaryType", "UPPER")), after)
+			}
+		})
+	}
 }
 
 func TestTheQuestionForAnOffsetIsNeverAnsweredWithAnError(t *testing.T) {

@@ -32,7 +32,7 @@ func TestEachBroadcastMemberGetsEverythingAndKeepsItsPlace(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, string(text), "\"queueId\":0,\n\t\t\t\"topic\":\"T\"\n\t\t}:5")
 		require.NoError(t, c.Close(context.Background()))
-		require.Equal(t, "-22", w.stored("a", "CG", "T", 0))
+		require.Equal(t, "none", w.stored("a", "CG", "T", 0))
 
 		more := w.fill("T", "more", 4)
 		require.NoError(t, os.WriteFile(file, nil, 0o600)) // a crash of another program; the backup helps

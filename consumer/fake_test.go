@@ -195,7 +195,7 @@ func (f *fake) pull(ctx context.Context, req *remoting.Command) *remoting.Comman
 	defer timer.Stop()
 	for {
 		resp, came := f.tryPull(req, queue, offset, count)
-		if resp.Code != remoting.PullNotFound {
+		if resp.Code != remoting.PullNotFound || fields.Int32("sysFlag")&2 == 0 {
 			return resp
 		}
 		select {

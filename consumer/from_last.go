@@ -82,6 +82,6 @@ func (c *Consumer) endOf(ctx context.Context, q Queue) (int64, error) {
 	if err != nil || end == 0 || !known {
 		return end, err
 	}
-	since, err := c.net.OffsetAt(ctx, q, noted.at.UnixMilli())
+	since, err := c.net.OffsetSince(ctx, q, c.group, noted.at.UnixMilli())
 	return min(end, since), err
 }

@@ -134,16 +134,14 @@ func (w *world) fill(topic, prefix string, n int) (bodies []string) {
 	return bodies
 }
 
-// stored returns a group's offset on a broker, or the negated response code.
+// stored returns a group's offset on a broker, or "none".
 func (w *world) stored(name, group, topic string, queue int32) string {
-	w.t.Helper()
-	resp, err := w.sender.Call(w.t.Context(), w.brokers[name].addr(), remoting.NewRequest(remoting.QueryConsumerOffset,
-		remoting.String("consumerGroup", group), remoting.String("topic", topic), remoting.Int("queueId", int64(queue)), remoting.String("setZeroIfNotFound", "false")))
-	require.NoError(w.t, err)
-	if resp.Code != remoting.Success {
-		return strconv.Itoa(-int(resp.Code))
+	synctest.Wait() // commits may be oneway
+	offset, ok := w.brokers[name].broker.Store().ConsumerOffset(topic, group, queue)
+	if !ok {
+		return "none"
 	}
-	return resp.Fields.Get("offset")
+	return strconv.FormatInt(offset, 10)
 }
 
 // bodies returns the stored bodies in queue 0 of a topic.

@@ -161,6 +161,6 @@ func (c *Consumer) firstOffset(ctx context.Context, q Queue) (int64, error) {
 	case c.opts.From == FromLast:
 		return c.endOf(ctx, q)
 	default:
-		return c.net.OffsetAt(ctx, q, c.opts.Since.UnixMilli())
+		return c.net.OffsetSince(ctx, q, c.group, c.opts.Since.UnixMilli())
 	}
 }

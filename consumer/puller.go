@@ -282,7 +282,7 @@ func (p *Puller) SeekToEnd(ctx context.Context, q Queue) error {
 
 // SeekToTime seeks to the first message stored at or after the given time, or to the end if there is none.
 func (p *Puller) SeekToTime(ctx context.Context, q Queue, at time.Time) error {
-	return p.seek(q, func() (int64, error) { return p.c.net.OffsetAt(ctx, q, at.UnixMilli()) })
+	return p.seek(q, func() (int64, error) { return p.c.net.OffsetSince(ctx, q, p.c.group, at.UnixMilli()) })
 }
 
 func (p *Puller) seek(q Queue, where func() (int64, error)) error {

@@ -93,7 +93,37 @@ func (c *Client) MinOffset(ctx context.Context, q Queue) (int64, error) {
 	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.GetMinOffset, q)))
 }
 
-// OffsetAt returns the offset of the first message stored at or after ms (Unix milliseconds).
+// OffsetAt returns the broker's offset for ms (Unix milliseconds). A 5.x broker finds the first message stored at or
+// after that time. Older brokers find the nearest message.
 func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error) {
 	return offsetOf(c.callMaster(ctx, q, queueRequest(remoting.SearchOffsetByTimestamp, q, remoting.Int("timestamp", ms))))
+}
+
+// OffsetSince returns the offset of the first message stored at or after ms, or the queue's end. It pulls one message
+// for the group, because [Client.OffsetAt] may find the message before that time.
+func (c *Client) OffsetSince(ctx context.Context, q Queue, group string, ms int64) (int64, error) {
+	offset, err := c.OffsetAt(ctx, q, ms)
+	if err != nil {
+		return 0, err
+	}
+	const carriesExpression = 4 // the pull neither commits nor waits
+	resp, err := c.callMaster(ctx, q, queueRequest(remoting.PullMessage, q,
+		remoting.String("consumerGroup", group), remoting.Int("queueOffset", offset), remoting.Int("maxMsgNums", 1),
+		remoting.Int("sysFlag", carriesExpression), remoting.String("subscription", "*"), remoting.String("expressionType", "TAG"),
+		remoting.Int("subVersion", 0), remoting.Int("commitOffset", 0), remoting.Int("suspendTimeoutMillis", 0)))
+	if e, ok := errors.AsType[*BrokerError](err); ok {
+		switch e.Code {
+		case remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved:
+			return offset, nil
+		}
+	}
+	if err != nil {
+		return 0, err
+	}
+	for m := range DecodeRecords(resp.Body, c.Options().MaxBody) { // a message with a damaged body still has its time
+		if m != nil && m.StoreTimestamp < ms {
+			return offset + 1, nil
+		}
+	}
+	return offset, nil
 }
