@@ -37,7 +37,7 @@ func (b *Broker) runtimeInfo(_ context.Context, _ *remoting.Conn, req *remoting.
 		"putLatency999":            fmt.Sprintf("%.2f", s.Puts.Percentile(0.999).Seconds()*1000),
 		"remainHowManyDataToFlush": byteSize(unsynced),
 		"dispatchBehindBytes":      strconv.FormatInt(undispatched, 10),
-		"commitLogDirCapacity":     fmt.Sprintf("Total : %s, Free : %s.", byteSize(disk.Total), byteSize(disk.Total-disk.Used)),
+		"commitLogDirCapacity":     b.capacityText(disk),
 		"commitLogDiskRatio":       ratio,
 		"consumeQueueDiskRatio":    ratio,
 	}
@@ -132,6 +132,15 @@ func (b *Broker) addDiskRatios(table map[string]string) {
 			table[key] = diskRatioText(disk)
 		}
 	}
+}
+
+// capacityText formats a disk's size and free space. 5.3.3 counts the reserved blocks as free, and 4.9.7 does not.
+func (b *Broker) capacityText(disk mappedfile.Usage) string {
+	free := disk.Total - disk.Used
+	if b.rules.ReportsAsV5 {
+		free += disk.Reserved
+	}
+	return fmt.Sprintf("Total : %s, Free : %s.", byteSize(disk.Total+disk.Reserved), byteSize(free))
 }
 
 func diskRatioText(disk mappedfile.Usage) string {

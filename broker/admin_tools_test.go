@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -227,4 +228,30 @@ func TestNewerToolsResetAGroupThatNeverConnected(t *testing.T) {
 		require.Zero(t, reset(remoting.Success, "0", "false"))
 		require.Zero(t, reset(remoting.Success, "-1", "false"), "only a forced reset moves forward")
 	})
+}
+
+func TestAParkedPullCountsAsOneMiss(t *testing.T) {
+	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+		p := w.peer()
+		time.Sleep(55500 * time.Millisecond)
+		p.puts("T", "a")
+		time.AfterFunc(time.Second, func() { p.puts("T", "b") })
+		require.Equal(t, []string{"b"}, bodies(t, p.pull(pulling{topic: "T", offset: 1, flags: 6, wait: time.Minute})))
+		time.Sleep(5 * time.Second)
+		info := p.body(remoting.GetBrokerRuntimeInfo)
+		require.Contains(t, info, `"getMissTps":"0.10 `)
+		require.Contains(t, info, `"getFoundTps":"0.10 `)
+	})
+}
+
+func TestTheDiskSizeIncludesReservedBlocks(t *testing.T) {
+	for dialect, want := range map[string]string{"4.9": "Total : 100 B, Free : 72 B.", "5.3": "Total : 100 B, Free : 82 B."} {
+		o := small(dialect)
+		o.Store.Retention.Usage = func() (mappedfile.Usage, error) { return mappedfile.Usage{Used: 18, Total: 90, Reserved: 10}, nil }
+		inWorld(t, o, func(t *testing.T, w *world) {
+			info := w.peer().body(remoting.GetBrokerRuntimeInfo)
+			require.Contains(t, info, want)
+			require.Contains(t, info, `"commitLogDiskRatio":"0.2000"`)
+		})
+	}
 }

@@ -28,6 +28,7 @@ type pullRequest struct {
 	count        int
 	filter       filter.Codes
 	wait         time.Duration // 0: do not wait
+	rechecking   bool          // the read repeats one whose miss is already counted
 }
 
 // maxPullWait bounds the wait that a client may ask for.
@@ -146,7 +147,9 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 	}
 	began := time.Now()
 	res, err := b.store.Get(ctx, get)
-	b.counters.countRead(len(res.Records) > 0, time.Since(began))
+	if found := len(res.Records) > 0; found || !p.rechecking {
+		b.counters.countRead(found, time.Since(began))
+	}
 	if errors.Is(err, rocketstore.ErrCorrupt) {
 		return b.skipDamage(ctx, req, get, res, err)
 	}

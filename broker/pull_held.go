@@ -99,7 +99,9 @@ func (b *Broker) hold(ctx context.Context, c *remoting.Conn, req *remoting.Comma
 		return req.Refuse(remoting.SystemBusy, "[OVERLOAD]more than %d pulls are waiting", b.opts.MaxHeld), nil
 	}
 	// Read again: a message that arrived before the pull was parked did not wake it.
+	p.rechecking = true
 	resp, err := b.answerPull(ctx, c, req, p)
+	p.rechecking = false
 	if err != nil || resp == nil || resp.Code != remoting.PullNotFound {
 		b.held.remove(p, x)
 		return resp, err

@@ -10,6 +10,8 @@ import (
 type Usage struct {
 	Used  int64 // bytes in use
 	Total int64 // Used plus the bytes available to an ordinary user, as in df
+	// Reserved is the free bytes that only root may use. Total plus Reserved is the size of the file system.
+	Reserved int64
 }
 
 // Ratio returns the used fraction, from 0 to 1. It is 0 if the total is unknown.

@@ -13,5 +13,6 @@ func fileSystemUsage(f *os.File) (Usage, error) {
 	}
 	block := int64(st.Frsize) //nolint:unconvert // its width depends on the architecture
 	used := int64(st.Blocks-st.Bfree) * block
-	return Usage{Used: used, Total: used + int64(st.Bavail)*block}, nil
+	total := used + int64(st.Bavail)*block
+	return Usage{Used: used, Total: total, Reserved: max(int64(st.Blocks)*block-total, 0)}, nil
 }
