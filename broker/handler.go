@@ -74,9 +74,9 @@ func (b *Broker) placeOf(req *remoting.Command) remoting.Place {
 
 func (b *Broker) handle(ctx context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command {
 	op := operationOf(req.Code)
-	b.counters.count(req.Code, op != nil)
+	b.counters.requests.Add(req.Code, op != nil)
 	if op == nil {
-		return remoting.NotSupported(req)
+		return b.noteRefusal(c, req, remoting.NotSupported(req))
 	}
 	if req.Code == remoting.QueryConsumerOffset {
 		return b.serveOrDisconnect(ctx, c, req, op)
@@ -86,7 +86,10 @@ func (b *Broker) handle(ctx context.Context, c *remoting.Conn, req *remoting.Com
 		return b.refuse(c, req, err)
 	}
 	if resp != nil && len(resp.Body) > largeAnswer && !req.IsOneway() {
-		return b.sendLarge(ctx, c, req, resp)
+		resp = b.sendLarge(ctx, c, req, resp)
+	}
+	if isRefusal(req, resp) {
+		return b.noteRefusal(c, req, resp)
 	}
 	return resp
 }
@@ -105,13 +108,36 @@ func (b *Broker) serveAuthorized(ctx context.Context, c *remoting.Conn, req *rem
 	return op(b, ctx, c, req)
 }
 
+// refuse turns an operation's error into a response, which it counts and logs.
 func (b *Broker) refuse(c *remoting.Conn, req *remoting.Command, err error) *remoting.Command {
-	resp := req.Refuse(remoting.SystemError, "%v", err)
-	b.opts.Logger.Warn("request refused", "code", req.Code, "peer", c.RemoteAddr(), "err", resp.Remark) // the remark is truncated, unlike err
 	if errors.Is(err, rocketstore.ErrClosed) {
-		return req.Refuse(remoting.ServiceNotAvailable, "the broker is shutting down")
+		return b.noteRefusal(c, req, req.Refuse(remoting.ServiceNotAvailable, "the broker is shutting down"))
 	}
+	return b.noteRefusal(c, req, req.Refuse(remoting.SystemError, "%v", err))
+}
+
+// noteRefusal counts a refusal, logs the first of its kind on the connection, and returns resp.
+func (b *Broker) noteRefusal(c *remoting.Conn, req, resp *remoting.Command) *remoting.Command {
+	b.counters.refusals.Add(req.Code, operationOf(req.Code) != nil)
+	c.LogRefusal(req, resp)
 	return resp
+}
+
+// isRefusal reports whether an operation's response refuses the request. A lookup that finds nothing is not refused.
+func isRefusal(req, resp *remoting.Command) bool {
+	if resp == nil {
+		return false
+	}
+	switch resp.Code {
+	case remoting.Success, remoting.FlushDiskTimeout, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout,
+		remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved, remoting.QueryNotFound:
+		return false
+	case remoting.ConsumerNotOnline:
+		return req.Code != remoting.GetConsumerConnections
+	case remoting.SystemError: // these lookups have no code for "not found"
+		return req.Code != remoting.ViewBrokerStats && req.Code != remoting.GetProducerConnections && req.Code != remoting.GetConsumerListByGroup
+	}
+	return true
 }
 
 // serveOrDisconnect returns op's response. If op fails, it closes the connection instead of sending an error.
@@ -128,6 +154,7 @@ func (b *Broker) serveOrDisconnect(ctx context.Context, c *remoting.Conn, req *r
 		return b.refuse(c, req, err) // the client may not read the queue either, so it skips no message
 	}
 	if err != nil {
+		b.counters.refusals.Add(req.Code, true)
 		b.opts.Logger.Warn("request failed, closing the connection", "code", req.Code, "peer", c.RemoteAddr(), "err", req.Refuse(0, "%v", err).Remark)
 		c.Close()
 		return nil

@@ -141,6 +141,8 @@ func (b *Broker) answerHeld(c *remoting.Conn, req *remoting.Command, p *pullRequ
 		return
 	case err != nil:
 		resp = b.refuse(c, req, err)
+	case isRefusal(req, resp):
+		b.noteRefusal(c, req, resp)
 	}
 	if err := c.Respond(b.ctx, req, resp); err != nil && b.ctx.Err() == nil {
 		b.opts.Logger.Debug("answer to a held pull dropped", "peer", c.RemoteAddr(), "err", err)

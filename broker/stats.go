@@ -20,8 +20,9 @@ type Stats struct {
 	Accepted, Refused, FrameErrors int64
 	// BytesWaiting counts the response bytes that clients have not read yet.
 	BytesWaiting int64
-	// Requests counts requests by code. Unsupported codes count under -1.
-	Requests map[int32]int64
+	// Requests counts requests by code, and Refusals those that were refused. After 64 different unsupported codes,
+	// further ones count under -1.
+	Requests, Refusals map[int32]int64
 	// Sent counts stored messages, SentBytes their body bytes, SendsRefused failed sends, and Sends the sends in
 	// progress.
 	Sent, SentBytes, SendsRefused, Sends int64
@@ -52,20 +53,8 @@ type counters struct {
 	longestPut, longestGet longest
 	putClasses             putClasses
 
-	puts     remoting.LatencyCounter
-	requests [maxCountedCode]atomic.Int64 // by code
-	others   atomic.Int64                 // unsupported codes
-}
-
-// maxCountedCode is above every code that is served.
-const maxCountedCode = 4096
-
-func (f *counters) count(code int32, served bool) {
-	if served && code >= 0 && code < maxCountedCode {
-		f.requests[code].Add(1)
-		return
-	}
-	f.others.Add(1)
+	puts               remoting.LatencyCounter
+	requests, refusals remoting.CodeCounter
 }
 
 func (f *counters) countRead(found bool, took time.Duration) {
@@ -75,20 +64,6 @@ func (f *counters) countRead(found bool, took time.Duration) {
 		f.missed.Add(1)
 	}
 	f.longestGet.add(took)
-}
-
-// byCode returns the request counts.
-func (f *counters) byCode() map[int32]int64 {
-	counts := map[int32]int64{}
-	for code := range f.requests {
-		if n := f.requests[code].Load(); n > 0 {
-			counts[int32(code)] = n
-		}
-	}
-	if n := f.others.Load(); n > 0 {
-		counts[-1] = n
-	}
-	return counts
 }
 
 // Stats returns the current counters.
@@ -108,6 +83,6 @@ func (b *Broker) Stats() Stats {
 		s.Followers++
 		s.FollowerLag = max(s.FollowerLag, s.LogEnd-max(f.From, f.Acknowledged))
 	}
-	s.Requests = b.counters.byCode()
+	s.Requests, s.Refusals = b.counters.requests.Load(), b.counters.refusals.Load()
 	return s
 }

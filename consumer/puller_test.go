@@ -174,3 +174,21 @@ func TestAFreshPullerBeginsWhereItIsTold(t *testing.T) {
 		}
 	})
 }
+
+// A broker that reports 4.9.7 finds the nearest message.
+func TestSeekToTimeSkipsANearerMessageBeforeTheTime(t *testing.T) {
+	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
+		began := time.Now()
+		w.fill("T", "m", 1)
+		time.Sleep(time.Minute)
+		w.send("a", "T", 0, "", "late")
+		p := w.puller(consumer.PullOptions{})
+		all, err := p.Queues(t.Context(), "T")
+		require.NoError(t, err)
+		require.NoError(t, p.Assign(t.Context(), "*", all[0]))
+		for after, want := range map[time.Duration][]string{0: {"m0", "late"}, time.Second: {"late"}, time.Hour: nil} {
+			require.NoError(t, p.SeekToTime(t.Context(), all[0], began.Add(after)))
+			require.Equal(t, want, polled(t, p), after)
+		}
+	})
+}

@@ -130,8 +130,8 @@ func TestAFloodOfUnknownCodesFromManyPeers(t *testing.T) {
 		}
 		require.NotNil(t, w.route("T1"))
 		synctest.Wait()
-		require.Equal(t, int64(2000), w.server.Stats().Requests[-1])
-		require.Len(t, w.server.Stats().Requests, 3) // the flood does not fill the table of figures
+		require.Equal(t, int64(20*(100-64)), w.server.Stats().Requests[-1])
+		require.Len(t, w.server.Stats().Requests, 3+64) // the flood does not fill the table of figures
 	})
 }
 

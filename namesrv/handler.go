@@ -55,18 +55,24 @@ func operationOf(code int32) operation {
 	return nil
 }
 
-// handle answers one request.
+// handle answers one request, and logs a refusal. A lookup that finds nothing is not refused.
 func (s *Server) handle(_ context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command {
+	resp := s.answer(c, req)
+	if resp != nil && resp.Code != remoting.Success && resp.Code != remoting.TopicNotExist && resp.Code != remoting.QueryNotFound {
+		c.LogRefusal(req, resp)
+	}
+	return resp
+}
+
+func (s *Server) answer(c *remoting.Conn, req *remoting.Command) *remoting.Command {
 	op := operationOf(req.Code)
-	s.figures.count(req.Code, op != nil)
+	s.figures.requests.Add(req.Code, op != nil)
 	if op == nil {
 		return remoting.NotSupported(req)
 	}
 	resp, err := op(s, c, req)
 	if err != nil {
-		resp := req.Refuse(remoting.SystemError, "%v", err)
-		s.opts.Logger.Warn("request refused", "code", req.Code, "peer", c.RemoteAddr(), "err", resp.Remark) // the remark has a limited length, the request does not
-		return resp
+		return req.Refuse(remoting.SystemError, "%v", err)
 	}
 	return resp
 }

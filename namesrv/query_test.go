@@ -2,6 +2,8 @@ package namesrv_test
 
 import (
 	"encoding/json"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -120,7 +122,7 @@ func TestUnknownCodesAreRefused(t *testing.T) {
 			require.Equal(t, remoting.RequestCodeNotSupported, resp.Code)
 			require.Contains(t, resp.Remark, "not supported")
 		}
-		require.Equal(t, map[int32]int64{-1: 6}, w.server.Stats().Requests)
+		require.Equal(t, map[int32]int64{0: 1, 10: 1, 34: 1, 999: 1, 200050: 1, -5: 1}, w.server.Stats().Requests)
 	})
 }
 
@@ -150,5 +152,20 @@ func TestAServerThatWaitsForItsTablesSaysSo(t *testing.T) {
 		require.Equal(t, "name server not ready", resp.Remark)
 		time.Sleep(45 * time.Second)
 		require.NotNil(t, w.route("T1"))
+	})
+}
+
+func TestARefusalIsLoggedOnceForEachClient(t *testing.T) {
+	log := &lines{}
+	inWorld(t, &namesrv.Options{Logger: slog.New(slog.NewTextHandler(log, nil))}, func(t *testing.T, w *world) {
+		for range 2 {
+			p := w.peer()
+			for range 3 {
+				p.ask(999)
+				p.ask(remoting.GetRouteByTopic, remoting.String("topic", "Absent"))
+			}
+		}
+		require.Equal(t, 2, strings.Count(log.String(), "request refused"))
+		require.Contains(t, log.String(), "code=999 response=3")
 	})
 }

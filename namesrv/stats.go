@@ -1,9 +1,9 @@
 package namesrv
 
 import (
-	"maps"
-	"sync"
 	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
 // figures count events since the start.
@@ -12,20 +12,7 @@ type figures struct {
 	routes atomic.Int64                    // requests for a route
 	absent atomic.Int64                    // requests for a route that was not found
 
-	mu       sync.Mutex
-	requests map[int32]int64 // by request code; unknown codes as -1
-}
-
-func (f *figures) count(code int32, known bool) {
-	if !known {
-		code = -1
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.requests == nil {
-		f.requests = map[int32]int64{}
-	}
-	f.requests[code]++
+	requests remoting.CodeCounter
 }
 
 // Stats are the figures of a server.
@@ -36,7 +23,7 @@ type Stats struct {
 	// since the start.
 	Connections                    int
 	Accepted, Refused, FrameErrors int64
-	// Requests counts requests by code; -1 stands for all unknown codes.
+	// Requests counts requests by code. After 64 different unsupported codes, further ones count under -1.
 	Requests map[int32]int64
 	// Registered, Unregistered, Lost and Expired count the events.
 	Registered, Unregistered, Lost, Expired int64
@@ -54,8 +41,6 @@ func (s *Server) Stats() Stats {
 		Routes: s.figures.routes.Load(), RoutesAbsent: s.figures.absent.Load(),
 	}
 	st.Topics, st.BrokerNames, st.Clusters, st.Brokers = s.tables.sizes()
-	s.figures.mu.Lock()
-	st.Requests = maps.Clone(s.figures.requests)
-	s.figures.mu.Unlock()
+	st.Requests = s.figures.requests.Load()
 	return st
 }

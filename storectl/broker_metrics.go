@@ -76,8 +76,12 @@ func (f *brokerMetric) desc() *prometheus.Desc {
 	return prometheus.NewDesc(brokerPrefix+f.name, f.help, nil, nil)
 }
 
+func brokerRefusals() *prometheus.Desc {
+	return prometheus.NewDesc(brokerPrefix+"refusals_total", "Refused requests by request code.", []string{"code"}, nil)
+}
+
 func brokerRequests() *prometheus.Desc {
-	return prometheus.NewDesc(brokerPrefix+"requests_total", "Requests by code; unsupported codes count as -1.", []string{"code"}, nil)
+	return prometheus.NewDesc(brokerPrefix+"requests_total", "Requests by code; unsupported codes after the first 64 count as -1.", []string{"code"}, nil)
 }
 
 func brokerPuts() *prometheus.Desc {
@@ -111,6 +115,7 @@ func (c *brokerCollector) Describe(descs chan<- *prometheus.Desc) {
 		descs <- f.desc()
 	}
 	descs <- brokerRequests()
+	descs <- brokerRefusals()
 	descs <- brokerPuts()
 	behind, oldest, dead := brokerLabelled()
 	descs <- behind
@@ -132,6 +137,9 @@ func (c *brokerCollector) Collect(metrics chan<- prometheus.Metric) {
 	stats := b.Stats()
 	for _, f := range brokerMetrics() {
 		metrics <- prometheus.MustNewConstMetric(f.desc(), f.kind, float64(f.value(&stats)))
+	}
+	for code, n := range stats.Refusals {
+		metrics <- prometheus.MustNewConstMetric(brokerRefusals(), prometheus.CounterValue, float64(n), strconv.Itoa(int(code)))
 	}
 	for code, n := range stats.Requests {
 		metrics <- prometheus.MustNewConstMetric(brokerRequests(), prometheus.CounterValue, float64(n), strconv.Itoa(int(code)))

@@ -45,7 +45,7 @@ func (f *namesrvMetric) desc() *prometheus.Desc {
 }
 
 func namesrvRequests() *prometheus.Desc {
-	return prometheus.NewDesc(namesrvPrefix+"requests_total", "Requests by code; unsupported codes count as -1.", []string{"code"}, nil)
+	return prometheus.NewDesc(namesrvPrefix+"requests_total", "Requests by code; unsupported codes after the first 64 count as -1.", []string{"code"}, nil)
 }
 
 // Describe implements prometheus.Collector.

@@ -104,7 +104,7 @@ func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) {
 	require.Equal(t, "ok\n", n.get(t, "/readyz"))
 	metrics := n.get(t, "/metrics")
 	require.Contains(t, metrics, "\nrocketstore_namesrv_connections 1\n")
-	require.Contains(t, metrics, "\nrocketstore_namesrv_requests_total{code=\"-1\"} 1\n")
+	require.Contains(t, metrics, "\nrocketstore_namesrv_requests_total{code=\"4711\"} 1\n")
 	require.Contains(t, metrics, "\ngo_goroutines ")
 
 	self, err := os.FindProcess(os.Getpid())

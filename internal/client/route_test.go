@@ -99,13 +99,13 @@ func TestAnOrderConfigurationIsTheQueueList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := mqtest.New(t)
 		n.ServeNames("ns1:9876").SetRoute("T", &route.Topic{
-			OrderConf: "b:1;a:2",
+			OrderConf: "b\u3000:1; a:2",
 			Queues:    []route.QueueData{{BrokerName: "a", ReadQueueNums: 8, WriteQueueNums: 8, Perm: 6}},
 			Brokers:   []route.BrokerData{{BrokerName: "a", Addrs: map[int64]string{0: brokerA}}},
 		})
 		r, err := newClient(t, n, client.Options{}).Route(t.Context(), "T", nil)
 		require.NoError(t, err)
-		require.Equal(t, []client.Queue{{"T", "b", 0}, {"T", "a", 0}, {"T", "a", 1}}, r.Write)
+		require.Equal(t, []client.Queue{{"T", "b\u3000", 0}, {"T", "a", 0}, {"T", "a", 1}}, r.Write)
 	})
 }
 

@@ -100,7 +100,7 @@ var table = map[string]layer{
 	"report":                   {[]string{"inspect", "message"}, above},
 	"internal/remoting":        {[]string{"message", "config", "internal/fastjson"}, above},
 	"internal/route":           {[]string{"message", "internal/fastjson"}, above},
-	"internal/client":          {[]string{"internal/remoting", "internal/route", "internal/fastjson", "message", "dialect"}, above},
+	"internal/client":          {[]string{"internal/remoting", "internal/route", "internal/properties", "internal/fastjson", "message", "dialect"}, above},
 	"namesrv":                  {network, above},
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files

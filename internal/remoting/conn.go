@@ -44,6 +44,7 @@ type Conn struct {
 	unsent     bool          // answerHere has left something in the buffer; used by the reading goroutine only
 	handlers   sync.WaitGroup
 	slots      chan struct{} // one token for each request being handled
+	refusals   refusals
 
 	once sync.Once // guards err
 	err  error     // why the connection was closed; readable after ctx has ended
@@ -338,7 +339,9 @@ func (c *Conn) dispatch(req *Command, held int64) bool {
 	if !add(&c.limits.requests, 1, c.limits.maxRequests) {
 		<-c.slots
 		c.limits.bytes.Add(-held)
-		c.answer(req, req.Refuse(SystemBusy, "[OVERLOAD]more than %d requests at once", c.limits.maxRequests), true)
+		busy := req.Refuse(SystemBusy, "[OVERLOAD]more than %d requests at once", c.limits.maxRequests)
+		c.LogRefusal(req, busy)
+		c.answer(req, busy, true)
 		return true
 	}
 	c.handlers.Add(1)
