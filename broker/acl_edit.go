@@ -72,8 +72,8 @@ func (a *acl) edit(change func(*rules) error) error {
 	if saved, err := parseRules(string(text)); err != nil || !reflect.DeepEqual(saved.plain(), r.plain()) {
 		return errors.Join(fmt.Errorf("cannot make this change to %s safely: check the values, or edit the file by hand", a.file), err)
 	}
-	if err := safefile.WriteFileWithBackup(a.file, text, 0o600); err != nil {
-		return err
+	if err := safefile.WriteFileWithBackup(a.file, text, 0o600); err != nil { // a restart would undo an unsaved change of rights
+		return fmt.Errorf("cannot save the access rules: %w: make the file writable, or edit it by hand", err)
 	}
 	return a.read()
 }

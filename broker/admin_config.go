@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -14,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
-// updateConfig serves 25. It applies all properties or none, and none if it cannot save them.
+// updateConfig serves 25. It applies all properties or none. A read-only settings file does not prevent the change.
 func (b *Broker) updateConfig(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	b.configMu.Lock()
 	defer b.configMu.Unlock()
@@ -30,7 +31,9 @@ func (b *Broker) updateConfig(_ context.Context, c *remoting.Conn, req *remoting
 	if err != nil {
 		return nil, err
 	}
-	if err := b.saveConfig(string(req.Body)); err != nil {
+	if err := b.saveConfig(string(req.Body)); safefile.Unwritable(err) {
+		b.opts.Logger.Warn("cannot save the change, so it lasts until the broker stops: also make it in the settings file", "file", b.opts.ConfigFile, "err", err)
+	} else if err != nil {
 		return nil, err
 	}
 	b.current.Store(&changed)
@@ -58,6 +61,9 @@ func (b *Broker) saveConfig(changes string) error {
 	live, err := properties.LivePairs(remoteSettings(), changes)
 	if err != nil || len(live) == 0 {
 		return err
+	}
+	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() && !info.IsDir() { // reading a pipe again would block
+		return fmt.Errorf("not a regular file: %w", fs.ErrPermission)
 	}
 	text, err := properties.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -126,7 +126,7 @@ func (kv *kvStore) change(namespace string, edit func(m map[string]string) bool)
 	next[strings.Clone(namespace)] = m
 	if kv.path != "" {
 		if err := safefile.WriteFileWithBackup(kv.path, appendKV(nil, next), 0o640); err != nil {
-			return fmt.Errorf("key-value configuration: %w", err)
+			return fmt.Errorf("key-value configuration: %w: kvConfigPath must name a writable file", err)
 		}
 	}
 	kv.mu.Lock()

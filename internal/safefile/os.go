@@ -21,7 +21,8 @@ func WriteFile(path string, content []byte, perm fs.FileMode) error {
 }
 
 // WriteFileWithBackup is like [WriteFile], but keeps the previous content in PATH.bak, as RocketMQ does. An empty file
-// does not replace the backup. Missing directories are created.
+// does not replace the backup. Missing directories are created. A file in a read-only directory is written in place,
+// without a backup.
 func WriteFileWithBackup(path string, content []byte, perm fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return err
@@ -31,11 +32,14 @@ func WriteFileWithBackup(path string, content []byte, perm fs.FileMode) error {
 		return err
 	}
 	if old, err := os.ReadFile(path); err == nil && len(old) > 0 {
-		if err := d.replace(name+".bak", old, perm); err != nil {
+		if err := d.replace(name+".bak", old, perm); err != nil && !readOnly(err) {
 			return err
 		}
 	}
-	return d.replace(name, content, perm)
+	if err = d.replace(name, content, perm); readOnly(err) && d.existing != nil {
+		return d.overwrite(name, content)
+	}
+	return err
 }
 
 // osDir implements [FS] for the directory of one file.
@@ -60,11 +64,22 @@ func locate(path string) (d osDir, name string, err error) {
 }
 
 func (d osDir) replace(name string, content []byte, perm fs.FileMode) error {
-	err := Replace(d, name, content, perm)
+	err := replaceByRename(d, name, content, perm)
 	if err != nil {
 		d.removeFile(name + tempSuffix)
 	}
+	if isMountPoint(err) {
+		return d.overwrite(name, content)
+	}
 	return err
+}
+
+func (d osDir) overwrite(name string, content []byte) error {
+	f, err := os.OpenFile(d.dir+name, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return overwrite(f, content)
 }
 
 // removeFile removes a leftover temporary file. If that fails, the next exclusive create reports the problem.

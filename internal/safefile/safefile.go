@@ -2,6 +2,8 @@
 //
 // The new content is written to NAME.tmp, synced and renamed to NAME; then the directory is synced. After a crash or a
 // power cut, NAME holds either all of the old content or all of the new. Callers must not replace one file concurrently.
+//
+// A file that is a mount point, as in a container, cannot be replaced. It is written in place, which is not atomic.
 package safefile
 
 import (
@@ -31,6 +33,18 @@ type File interface {
 
 // Replace creates or replaces a file of a store. The name is slash-separated, and its directory must exist.
 func Replace[F File](fsys FS[F], name string, content []byte, perm fs.FileMode) error {
+	err := replaceByRename(fsys, name, content, perm)
+	if !isMountPoint(err) {
+		return err
+	}
+	f, err := fsys.OpenFile(name, os.O_RDWR, perm)
+	if err != nil {
+		return err
+	}
+	return overwrite(f, content)
+}
+
+func replaceByRename[F File](fsys FS[F], name string, content []byte, perm fs.FileMode) error {
 	temp := name + tempSuffix
 	f, err := fsys.OpenFile(temp, os.O_RDWR|os.O_CREATE, perm)
 	if err != nil {
