@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -56,6 +57,9 @@ type acl struct {
 // aclCheckInterval is the interval between checks of the file.
 const aclCheckInterval = time.Second
 
+// maxACLFile bounds the bytes of the file. An account takes a few hundred.
+const maxACLFile = 16 << 20
+
 // openACL reads the rules. An error names the file and the line.
 func openACL(file string) (*acl, error) {
 	a := &acl{file: file}
@@ -78,7 +82,7 @@ func (a *acl) read() error {
 
 // parseFile returns the rules in the file, and its text.
 func (a *acl) parseFile() (r *rules, text []byte, err error) {
-	if text, err = os.ReadFile(a.file); err != nil {
+	if text, err = safefile.ReadFile(a.file, maxACLFile); err != nil {
 		return nil, nil, err
 	}
 	if r, err = parseRules(string(text)); err != nil {

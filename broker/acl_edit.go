@@ -69,6 +69,9 @@ func (a *acl) edit(change func(*rules) error) error {
 	if text, err = rewriteRules(string(text), before, r.plain()); err != nil {
 		return err
 	}
+	if err := safefile.CheckSize(a.file, text, maxACLFile); err != nil {
+		return err
+	}
 	if saved, err := parseRules(string(text)); err != nil || !reflect.DeepEqual(saved.plain(), r.plain()) {
 		return errors.Join(fmt.Errorf("cannot make this change to %s safely: check the values, or edit the file by hand", a.file), err)
 	}

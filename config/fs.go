@@ -3,7 +3,6 @@ package config
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -42,19 +41,10 @@ func readFile[F File](fsys FS[F], name string, limit int64) (b []byte, err error
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
+	if b, err = safefile.ReadSized(name, f, limit); errors.Is(err, safefile.ErrTooLarge) {
+		return nil, damage(name, errors.Unwrap(err))
 	}
-	if size > limit {
-		return nil, damage(name, fmt.Errorf("%d bytes, more than %d", size, limit))
-	}
-	b = make([]byte, size)
-	n, err := f.ReadAt(b, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	return b[:n], nil
+	return b, err
 }
 
 // readJSON decodes one of rocketstore's own files, which are standard JSON unless somebody edited them. It returns a

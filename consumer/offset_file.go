@@ -131,14 +131,7 @@ func (l *localOffsets) loadOr(other string) (map[Queue]int64, error) {
 }
 
 func (l *localOffsets) read(name string) (map[Queue]int64, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, err
-	}
-	if info.Size() > maxLocalOffsets {
-		return nil, fmt.Errorf("%s: %d bytes, at most %d are expected", name, info.Size(), maxLocalOffsets)
-	}
-	b, err := os.ReadFile(name)
+	b, err := safefile.ReadFile(name, maxLocalOffsets)
 	if err != nil {
 		return nil, err
 	}
@@ -158,8 +151,8 @@ func (l *localOffsets) save(offsets map[Queue]int64) error {
 		return err
 	}
 	name := filepath.Join(l.dir, localOffsetsFile)
-	old, err := os.ReadFile(name)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	old, err := safefile.ReadFile(name, maxLocalOffsets)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, safefile.ErrTooLarge) { // too large counts as damaged
 		return err
 	}
 	b := AppendOffsets(nil, offsets)

@@ -95,8 +95,8 @@ func keepShared(dir string) error {
 		return nil
 	}
 	for _, name := range []string{localOffsetsFile, localOffsetsBackup} {
-		b, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		b, err := safefile.ReadFile(filepath.Join(dir, name), maxLocalOffsets)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, safefile.ErrTooLarge) {
 			return err
 		}
 		if _, damaged := ParseOffsets(b); err == nil && damaged == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -81,7 +82,13 @@ func (c *conversion) load(t config.Table) bool {
 
 // reportMember lists a setting that only 5.x knows, if a file has values under the given path.
 func (c *conversion) reportMember(file, prefix, what string) {
-	b, _ := fs.ReadFile(c.source.FS(), file) // copySetting has reported the error
+	const limit = 256 << 20 // as for every file under config
+	f, err := c.source.FS().Open(file)
+	if err != nil {
+		return // copySetting has reported the error
+	}
+	defer func() { _ = f.Close() }() // only read
+	b, _ := safefile.ReadAll(file, f, 0, limit)
 	values, _ := config.Values(file, b)
 	for name := range values {
 		if strings.HasPrefix(name, prefix) {

@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -151,11 +153,12 @@ func (d *differ) addFile(f Finding, diff FileDiff) {
 
 // readConfig returns the content of a config file of at most maxConfig bytes.
 func (d *Dir) readConfig(name string) ([]byte, error) {
-	b, err := d.readPrefix(name, maxConfig+1)
-	if len(b) > maxConfig {
-		return nil, fmt.Errorf("%s: larger than %d bytes", name, maxConfig)
+	f, err := d.open(name)
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	defer f.close()
+	return safefile.ReadAll(name, io.NewSectionReader(f, 0, f.size), f.size, maxConfig)
 }
 
 // compare records the differing values. It ignores dataVersion, which only counts changes.

@@ -15,7 +15,7 @@ import (
 const epochFile = "epochFileCheckpoint"
 
 func (d *Dir) checkEpochs(report func(Finding)) error {
-	b, err := d.readPrefix(epochFile, maxConfig)
+	b, err := d.readConfig(epochFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path"
 	"slices"
@@ -88,12 +86,19 @@ func loadProgress(to mappedfile.FS, o RebuildOptions) (*rebuildProgress, error) 
 	return p, nil
 }
 
+// maxProgress bounds the bytes of a rebuild's notes.
+const maxProgress = 256 << 20
+
 func readJSON(fsys mappedfile.FS, name string, v any) error {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
-	return errors.Join(json.NewDecoder(io.NewSectionReader(f, 0, math.MaxInt32)).Decode(v), f.Close())
+	b, err := safefile.ReadSized(name, f, maxProgress)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return json.Unmarshal(b, v)
 }
 
 func writeJSON(fsys mappedfile.FS, name string, v any) error {

@@ -9,10 +9,12 @@ import (
 	"os"
 	"path"
 	"sync"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // IOFS reads a store from any fs.FS, such as a zip archive or an embedded image. Writes return [ErrReadOnly]. A file
-// without ReadAt is loaded into memory on first use. Map copies to the heap.
+// without ReadAt is loaded into memory on first use, up to 2 GiB. Map copies to the heap.
 func IOFS(fsys fs.FS) FS { return ioFS{fsys} }
 
 type ioFS struct{ fs fs.FS }
@@ -45,6 +47,9 @@ func (d ioFS) Remove(name string) error                  { return refuse("remove
 func (d ioFS) SyncDir(name string) error                 { return refuse("sync", name) }
 func (d ioFS) Lock(name string) (io.Closer, error)       { return nil, refuse("lock", name) }
 
+// maxLoaded bounds the bytes of a file that is loaded into memory. RocketMQ cannot map a larger file.
+const maxLoaded = 2 << 30
+
 type ioFile struct {
 	name string
 	size int64
@@ -70,7 +75,10 @@ func (f *ioFile) readerAt() (io.ReaderAt, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.at == nil {
-		b, err := io.ReadAll(f.f) // does not trust the size that the archive claims
+		b, err := safefile.ReadAll(f.name, f.f, f.size, maxLoaded)
+		if errors.Is(err, safefile.ErrTooLarge) {
+			return nil, err
+		}
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", f.name, err)
 		}

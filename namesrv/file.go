@@ -4,17 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/properties"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // loadFile reads a file with parse. If the file is missing or a crash damaged it, the .bak file is used, and damage says why.
 // If neither file exists, parse is not called. If both are damaged or cannot be read, that is an error.
 func loadFile(path string, parse func(content []byte) error) (damage, err error) {
 	err = readInto(path, parse)
-	if err == nil || errors.Is(err, errMistyped) {
+	if err == nil || errors.Is(err, errMistyped) || errors.Is(err, safefile.ErrTooLarge) {
 		return nil, err
 	}
 	bakErr := readInto(path+".bak", parse)
@@ -32,8 +32,11 @@ func loadFile(path string, parse func(content []byte) error) (damage, err error)
 // errMistyped marks a file that is complete but invalid. Someone edited it, and the backup would undo that edit.
 var errMistyped = errors.New("correct the file, or remove it to use its .bak")
 
+// maxTableFile bounds the bytes of a table on disk.
+const maxTableFile = 256 << 20
+
 func readInto(path string, parse func(content []byte) error) error {
-	b, err := os.ReadFile(path)
+	b, err := safefile.ReadFile(path, maxTableFile)
 	if err != nil {
 		return err
 	}

@@ -125,7 +125,11 @@ func (kv *kvStore) change(namespace string, edit func(m map[string]string) bool)
 	next := maps.Clone(kv.table) // only this method changes it, under writing
 	next[strings.Clone(namespace)] = m
 	if kv.path != "" {
-		if err := safefile.WriteFileWithBackup(kv.path, appendKV(nil, next), 0o640); err != nil {
+		text := appendKV(nil, next)
+		if err := safefile.CheckSize(kv.path, text, maxTableFile); err != nil {
+			return err
+		}
+		if err := safefile.WriteFileWithBackup(kv.path, text, 0o640); err != nil {
 			return fmt.Errorf("key-value configuration: %w: kvConfigPath must name a writable file", err)
 		}
 	}

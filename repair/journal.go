@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -139,15 +138,11 @@ func readJournal(fsys mappedfile.FS, name string) (j *Journal, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := f.Size()
+	b, err := safefile.ReadSized(name, f, maxJournal)
+	if errors.Is(err, safefile.ErrTooLarge) {
+		return nil, &mappedfile.CorruptError{File: name, Offset: maxJournal, Err: errors.Unwrap(err)}
+	}
 	if err != nil {
-		return nil, err
-	}
-	if size > maxJournal {
-		return nil, &mappedfile.CorruptError{File: name, Offset: maxJournal, Err: errors.New("too long for a repair journal")}
-	}
-	b := make([]byte, size)
-	if n, err := f.ReadAt(b, 0); err != nil && (!errors.Is(err, io.EOF) || n < len(b)) {
 		return nil, err
 	}
 	j = &Journal{}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore"
@@ -37,9 +36,12 @@ type identity struct {
 // IsMember reports whether a store directory belongs to a member of a group.
 func IsMember(dir string) bool { return exists(filepath.Join(dir, rocketstore.MemberFile)) }
 
+// maxIdentity bounds the bytes of a member's identity file.
+const maxIdentity = 1 << 20
+
 func readIdentity(dir string) (id identity, err error) {
 	name := filepath.Join(dir, rocketstore.MemberFile)
-	text, err := os.ReadFile(name)
+	text, err := safefile.ReadFile(name, maxIdentity)
 	if err != nil {
 		return id, err
 	}

@@ -17,12 +17,15 @@ import (
 // cursorFile is the path of a JSON file in which a verb records its progress. With an empty path, nothing is recorded.
 type cursorFile string
 
+// maxProgressFile bounds the bytes of a cursor or a journal of copies. Both can grow with the number of queues.
+const maxProgressFile = 256 << 20
+
 // load decodes the file into state and reports whether it did. It refuses other JSON files, which save would overwrite.
 func (f cursorFile) load(state any) (bool, error) {
 	if f == "" {
 		return false, nil
 	}
-	b, err := os.ReadFile(string(f))
+	b, err := safefile.ReadFile(string(f), maxProgressFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

@@ -104,6 +104,9 @@ func (s *sending) message(body string) (*message.Message, error) {
 	return m, errors.Join(m.SetTag(s.tag), m.SetKeys(keys...))
 }
 
+// maxSendLine bounds the bytes of a line of --file.
+const maxSendLine = 8 << 20
+
 // bodies yields each body --count times.
 func (s *sending) bodies(ctx context.Context, stdin io.Reader, args []string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
@@ -128,15 +131,18 @@ func (s *sending) bodies(ctx context.Context, stdin io.Reader, args []string) it
 		in, release := interruptible(ctx, in)
 		defer release()
 		lines := bufio.NewScanner(in)
-		lines.Buffer(nil, 8<<20)
-		for lines.Scan() && lines.Err() == nil { // after an error, the last line may be incomplete
+		lines.Buffer(nil, maxSendLine)
+		n := 1
+		for ; lines.Scan() && lines.Err() == nil; n++ { // after an error, the last line may be incomplete
 			for range s.count {
 				if !yield(lines.Text(), nil) {
 					return
 				}
 			}
 		}
-		if err := lines.Err(); err != nil {
+		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+			yield("", fmt.Errorf("--file %s: line %d is longer than the limit of %d MiB: each line must be one message", s.file, n, maxSendLine>>20))
+		} else if err != nil {
 			yield("", err)
 		}
 	}

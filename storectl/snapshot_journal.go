@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // copyJournal lists the complete and durable copies of a snapshot in progress, as JSON lines. The last line about a file
@@ -35,7 +37,7 @@ func describeCopy(path, name, version string) (finishedCopy, error) {
 
 // loadCopyJournal reads a journal, which may be missing. It skips lines that a crash has torn.
 func loadCopyJournal(path string) (*copyJournal, error) {
-	text, err := os.ReadFile(path)
+	text, err := safefile.ReadFile(path, maxProgressFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

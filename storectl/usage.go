@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -104,7 +104,7 @@ func withStoreHint(path string, err error) error {
 	if errors.Is(err, fs.ErrPermission) || strings.Contains(err.Error(), hint) {
 		return err
 	}
-	if job, readErr := os.ReadFile(filepath.Join(path, jobFile)); readErr == nil && exists(filepath.Join(path, jobLockFile)) {
+	if job, readErr := safefile.ReadFile(filepath.Join(path, jobFile), maxJobFile); readErr == nil && exists(filepath.Join(path, jobLockFile)) {
 		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, job)
 	}
 	candidates := []string{filepath.Join(path, "store")}

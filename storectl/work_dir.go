@@ -50,13 +50,16 @@ func openWorkDir(path, job string) (*workDir, error) {
 	return w, nil
 }
 
+// maxJobFile bounds the bytes of the file that names the unfinished command.
+const maxJobFile = 1 << 20
+
 func (w *workDir) claim(job string) error {
 	lock, err := w.fsys.Lock(jobLockFile)
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.path, err)
 	}
 	w.lock = lock
-	saved, err := os.ReadFile(w.file(jobFile))
+	saved, err := safefile.ReadFile(w.file(jobFile), maxJobFile)
 	switch w.resumed = err == nil; {
 	case errors.Is(err, fs.ErrNotExist):
 		err = safefile.WriteFile(w.file(jobFile), []byte(job), 0o640)

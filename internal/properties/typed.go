@@ -3,13 +3,13 @@ package properties
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // MaxSize is the size limit of a text in bytes. A file with every setting of a 5.x broker has about 20 KiB.
@@ -19,13 +19,8 @@ var errTooLarge = fmt.Errorf("%w: larger than the limit of %d MiB: check that th
 
 // ReadFile returns the text of a settings file. It refuses a file larger than [MaxSize] without reading all of it.
 func ReadFile(name string) (text string, err error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return "", err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	b, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
-	if len(b) > MaxSize {
+	b, err := safefile.ReadFile(name, MaxSize)
+	if errors.Is(err, safefile.ErrTooLarge) {
 		return "", fmt.Errorf("%s: %w", name, errTooLarge)
 	}
 	return string(b), err

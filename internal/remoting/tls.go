@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
 // TLSMode defines which connections a server accepts, like Java's tls.server.mode.
@@ -201,8 +203,23 @@ func clientAuth(s string) (tls.ClientAuthType, error) {
 	return 0, fmt.Errorf("client authentication %q is not none, optional or require", s)
 }
 
+// maxPEMFile bounds the bytes of a file of certificates or keys. A system's whole trust store has about 200 KiB.
+const maxPEMFile = 4 << 20
+
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := safefile.ReadFile(certFile, maxPEMFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := safefile.ReadFile(keyFile, maxPEMFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
 func loadPool(file string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(file)
+	pem, err := safefile.ReadFile(file, maxPEMFile)
 	if err != nil {
 		return nil, fmt.Errorf("trusted certificates: %w", err)
 	}
@@ -261,7 +278,7 @@ func (r *certReloader) logExpired(now time.Time) {
 
 // reload loads changed files and keeps the result if it is valid. The caller holds mu.
 func (r *certReloader) reload(stamp [2]fileStamp) {
-	cert, err := tls.LoadX509KeyPair(r.files.CertFile, r.files.KeyFile)
+	cert, err := loadKeyPair(r.files.CertFile, r.files.KeyFile)
 	r.stamp = stamp
 	if err != nil {
 		r.files.Logger.Warn("certificate not reloaded", "file", r.files.CertFile, "err", err)
@@ -279,7 +296,7 @@ func (r *certReloader) load() (*tls.Certificate, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stamp, r.checked = r.stamps(), time.Now()
-	cert, err := tls.LoadX509KeyPair(r.files.CertFile, r.files.KeyFile)
+	cert, err := loadKeyPair(r.files.CertFile, r.files.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("certificate: %w", err)
 	}

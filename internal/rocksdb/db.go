@@ -129,7 +129,7 @@ func (db *DB) readFile(name string) (b []byte, err error) {
 		return nil, err
 	}
 	if size > maxLogSize {
-		return nil, errorAt(name, 0, unsupported("a log of %d bytes", size))
+		return nil, errorAt(name, 0, unsupported("a log of %d bytes; the limit is 2 GiB", size))
 	}
 	return io.ReadAll(io.NewSectionReader(f, 0, size))
 }

@@ -20,6 +20,9 @@ func WriteFile(path string, content []byte, perm fs.FileMode) error {
 	return d.replace(name, content, perm)
 }
 
+// maxBackup bounds the bytes of a file that is copied to its backup.
+const maxBackup = 256 << 20
+
 // WriteFileWithBackup is like [WriteFile], but keeps the previous content in PATH.bak, as RocketMQ does. An empty file
 // does not replace the backup. Missing directories are created. A file in a read-only directory is written in place,
 // without a backup.
@@ -31,7 +34,11 @@ func WriteFileWithBackup(path string, content []byte, perm fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	if old, err := os.ReadFile(path); err == nil && len(old) > 0 {
+	old, err := ReadFile(path, maxBackup)
+	if errors.Is(err, ErrTooLarge) {
+		return err
+	}
+	if err == nil && len(old) > 0 {
 		if err := d.replace(name+".bak", old, perm); err != nil && !readOnly(err) {
 			return err
 		}

@@ -11,6 +11,8 @@ import (
 // maxObject bounds one JSON object: the largest record in base64, with room for escapes and the plain fields.
 const maxObject = MaxRecord * 3 / 2
 
+var errLongLine = fmt.Errorf("%w, or its line the limit of %d MiB: check that this is the right file", ErrTooLarge, maxObject>>20)
+
 // jsonReader splits text into JSON objects. Unlike json.Decoder, it limits their size, counts lines, and accepts what
 // joined files have between objects: byte-order marks, comments and the brackets of several arrays.
 type jsonReader struct {
@@ -37,7 +39,7 @@ func (j *jsonReader) next() (Record, error) {
 
 // skipToObject stops before the next opening brace.
 func (j *jsonReader) skipToObject() error {
-	for {
+	for column := 0; column <= maxObject; column++ {
 		c, _, err := j.r.ReadRune()
 		if errors.Is(err, io.EOF) && j.arrays > 0 {
 			return errors.New("the input ends inside an array: copy or export it again")
@@ -53,8 +55,9 @@ func (j *jsonReader) skipToObject() error {
 		case ']':
 			j.arrays--
 		case '\n':
-			j.line++
+			j.line, column = j.line+1, 0
 		case '#', '/':
+			column = 0
 			if err := j.skipComment(c); err != nil {
 				return err
 			}
@@ -63,6 +66,7 @@ func (j *jsonReader) skipToObject() error {
 			return fmt.Errorf(`found %q instead of a JSON object: import reads the output of "storectl export"`, c)
 		}
 	}
+	return errLongLine
 }
 
 // skipComment skips the rest of a line that starts with # or //. The character first has already been read.
@@ -71,8 +75,11 @@ func (j *jsonReader) skipComment(first rune) error {
 	if first == '/' && !bytes.HasPrefix(text, []byte("/")) {
 		return errors.New("a comment must start with # or //")
 	}
-	for errors.Is(err, bufio.ErrBufferFull) {
-		_, err = j.r.ReadSlice('\n')
+	for size := len(text); errors.Is(err, bufio.ErrBufferFull); size += len(text) {
+		if size > maxObject {
+			return errLongLine
+		}
+		text, err = j.r.ReadSlice('\n')
 	}
 	j.line++
 	if errors.Is(err, io.EOF) {
@@ -106,7 +113,7 @@ func (j *jsonReader) readObject() ([]byte, error) {
 		}
 		size += len(part)
 	}
-	return nil, ErrTooLarge
+	return nil, errLongLine
 }
 
 // nesting tracks the braces and strings of JSON text.

@@ -169,3 +169,17 @@ func FuzzRead(f *testing.F) {
 		require.Equal(t, accepted, again)
 	})
 }
+
+// cycle is a reader that repeats its text for ever.
+type cycle string
+
+func (c cycle) Read(b []byte) (int, error) { return copy(b, c), nil }
+
+func TestAnEndlessCommentIsRefused(t *testing.T) {
+	var last error
+	for _, err := range Read(cycle(strings.Repeat("#", 1<<16))) {
+		last = err
+	}
+	require.ErrorContains(t, last, "line 1: ")
+	require.ErrorContains(t, last, "limit of 96 MiB")
+}

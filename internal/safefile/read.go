@@ -1,0 +1,70 @@
+package safefile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// ErrTooLarge reports a file that exceeds the limit for its kind. docs/storectl.md lists the limits.
+var ErrTooLarge = errors.New("larger than the limit")
+
+// ReadFile is like [os.ReadFile], but refuses a file of more than limit bytes, as [ReadAll] does.
+func ReadFile(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // only read
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.IsDir() { // its size means nothing, and reading reports the mistake
+		return ReadAll(path, f, 0, limit)
+	}
+	return ReadAll(path, f, info.Size(), limit)
+}
+
+// Sized is an open file of a store.
+type Sized interface {
+	io.ReaderAt
+	Size() (int64, error)
+}
+
+// ReadSized is [ReadAll] for an open file of a store.
+func ReadSized(name string, f Sized, limit int64) ([]byte, error) {
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	return ReadAll(name, io.NewSectionReader(f, 0, size), size, limit)
+}
+
+// ReadAll returns the content of the file name from r. If the stated size exceeds limit, it reads nothing. Pipes and
+// devices state no size, so it also stops one byte after the limit. Both errors match [ErrTooLarge].
+func ReadAll(name string, r io.Reader, size, limit int64) ([]byte, error) {
+	if size <= limit {
+		if b, err := io.ReadAll(io.LimitReader(r, limit+1)); err != nil || int64(len(b)) <= limit {
+			return b, err
+		}
+	}
+	return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("%w of %s: check that this is the right file", ErrTooLarge, sizeText(limit))}
+}
+
+// CheckSize refuses new content for a file if [ReadAll] would not read it again.
+func CheckSize(name string, content []byte, limit int64) error {
+	if int64(len(content)) > limit {
+		return fmt.Errorf("%s was not changed: it would be %w of %s", name, ErrTooLarge, sizeText(limit))
+	}
+	return nil
+}
+
+func sizeText(n int64) string {
+	if n%(1<<20) == 0 {
+		return fmt.Sprintf("%d MiB", n>>20)
+	}
+	return fmt.Sprintf("%d bytes", n)
+}

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/golden"
+)
+
+func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
+	cert, key := loopbackCertificate(t)
+	const tls = "namesrv --port 0 --set tls.server.mode=enforcing --set tls.server.certPath="
+	for _, tt := range []struct{ command, file, limit string }{
+		{"broker --store STORE --port 0 --set aclEnable=true --set aclFile=FILE", "plain_acl.yml", "16"},
+		{"broker --print -c FILE", "broker.conf", "4"},
+		{"broker --print --tls-trust FILE", "trust.pem", "4"},
+		{tls + "FILE --set tls.server.keyPath=KEY", "cert.pem", "4"},
+		{tls + "CERT --set tls.server.keyPath=FILE", "key.pem", "4"},
+		{"namesrv --port 0 --set kvConfigPath=FILE", "kvConfig.json", "256"},
+		{"cat STORE --cursor FILE", "place", "256"},
+		{"check STORE --cursor FILE", "place", "256"},
+		{"check STORE", "config/topics.json", "256"},
+		{"check STORE", "epochFileCheckpoint", "64"},
+		{"repair STORE --list", "lost+found/repair.1/journal.json", "256"},
+		{"members recover STORE --plain", "raft/member.json", "1"},
+		{"send -t T --file FILE -n " + startBroker(t), "bodies", "8"},
+	} {
+		t.Run(tt.file, func(t *testing.T) {
+			dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
+			file := filepath.Join(dir, tt.file)
+			require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o750))
+			require.NoError(t, os.WriteFile(file, nil, 0o600))
+			require.NoError(t, os.Truncate(file, 257<<20))
+			args := strings.Fields(tt.command)
+			for i := range args {
+				args[i] = strings.NewReplacer("STORE", dir, "FILE", file, "CERT", cert, "KEY", key).Replace(args[i])
+			}
+			status, out, errOut := call(t, args...)
+			require.NotEqual(t, statusFine, status)
+			require.Regexp(t, filepath.Base(file)+".* the limit of "+tt.limit+" MiB", out+errOut)
+		})
+	}
+}
