@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/batchbody"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -11,7 +12,7 @@ import (
 
 // ReadBatch, ReadHeartbeat and ReadLocks decode a body and return its number of entries.
 func ReadBatch(b []byte) (int, error) {
-	items, err := readBatch(b)
+	items, err := batchbody.Decode(b)
 	return len(items), err
 }
 

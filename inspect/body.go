@@ -67,9 +67,11 @@ func RedactedBody(body []byte) []byte {
 	return fmt.Appendf(nil, "redacted: %d bytes, xxh64 %016x", len(body), xxhash.Sum64(body))
 }
 
+// packing holds the bits of the system flag that describe compression.
+const packing = message.FlagCompressed | message.FlagZLIB | 0x400
+
 // WithPlainBody encodes a record with a different, uncompressed body. It updates the lengths and CRCs.
 func WithPlainBody(r *commitlog.Record, body []byte) []byte {
-	const packing = message.FlagCompressed | message.FlagZLIB | 0x400
 	_, _, signed := commitlog.PropertyCRC(r.AppendTo(nil))
 	n := *r
 	n.Body, n.BodyCRC, n.SysFlag = body, message.CRC(body), r.SysFlag&^packing

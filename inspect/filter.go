@@ -27,18 +27,46 @@ type Filter struct {
 	Since, Until int64
 	// Transaction is the required transaction type. A pointer to 0 selects records outside transactions.
 	Transaction *message.SysFlag
+	// OneOf holds lists of alternatives, such as one filter for each of several topics. One filter of each list must match.
+	OneOf [][]Filter
 }
 
-// Match reports whether the record r of d matches f. It uses the fields of a damaged record as they are.
+// Match reports whether the record r of d matches f. It uses the fields of a damaged record as they are. A batch of 5.x
+// also matches if a message inside it does.
 func (d *Dir) Match(f *Filter, r *LogRecord) bool {
+	return d.matchOne(f, r) || r.isPacked() && f.allowsTopic(string(r.Topic)) && len(d.Messages(f, r)) > 0
+}
+
+// allowsTopic reports whether records of a topic can match f.
+func (f *Filter) allowsTopic(topic string) bool {
+	return (f.Topic == "" || f.Topic == topic) && f.eachListHas(func(other *Filter) bool { return other.allowsTopic(topic) })
+}
+
+// eachListHas reports whether ok accepts a filter in each list of OneOf.
+func (f *Filter) eachListHas(ok func(*Filter) bool) bool {
+	for _, list := range f.OneOf {
+		found := false
+		for i := range list {
+			found = found || ok(&list[i])
+		}
+		if !found {
+			return false
+		}
+	}
+	return true
+}
+
+// matchOne is Match without a look inside a batch.
+func (d *Dir) matchOne(f *Filter, r *LogRecord) bool {
 	switch {
 	case f.Topic != "" && f.Topic != string(r.Topic),
 		f.Queue != nil && *f.Queue != r.QueueID,
-		f.FromQueueOffset > 0 && r.QueueOffset < f.FromQueueOffset,
+		f.FromQueueOffset > 0 && r.lastQueueOffset() < f.FromQueueOffset,
 		f.ToQueueOffset > 0 && r.QueueOffset >= f.ToQueueOffset,
 		f.Since > 0 && r.StoreTimestamp < f.Since,
 		f.Until > 0 && r.StoreTimestamp > f.Until,
-		f.Transaction != nil && *f.Transaction != r.SysFlag.Transaction():
+		f.Transaction != nil && *f.Transaction != r.SysFlag.Transaction(),
+		!f.eachListHas(func(other *Filter) bool { return d.matchOne(other, r) }):
 		return false
 	case f.Key == "" && f.Tag == "" && f.UniqueKey == "" && f.ID == "" && len(f.Properties) == 0:
 		return true
@@ -51,9 +79,9 @@ func (d *Dir) Match(f *Filter, r *LogRecord) bool {
 			return false
 		}
 	}
-	return (f.Tag == "" || p[message.PropertyTags] == f.Tag) && (f.Key == "" || hasKey(p, f.Key)) &&
-		(f.UniqueKey == "" || p[message.PropertyUniqueKey] == f.UniqueKey) &&
-		(f.ID == "" || p[message.PropertyUniqueKey] == f.ID || strings.EqualFold(r.ID(), f.ID))
+	return (f.Tag == "" || p[message.PropertyTags] == f.Tag) && (f.Key == "" || hasKey(p, f.Key) || r.idInBatch() == f.Key) &&
+		(f.UniqueKey == "" || p[message.PropertyUniqueKey] == f.UniqueKey || r.idInBatch() == f.UniqueKey) &&
+		(f.ID == "" || p[message.PropertyUniqueKey] == f.ID || r.idInBatch() == f.ID || strings.EqualFold(r.ID(), f.ID))
 }
 
 // hasKey reports whether key is one of the KEYS or the unique key.

@@ -47,6 +47,8 @@ type FindOptions struct {
 	MaxScan int64
 	// Looked, if not nil, is updated during the search.
 	Looked *Looked
+	// Unpack yields the matching messages inside a batch of 5.x instead of its record; see [Dir.Messages].
+	Unpack bool
 
 	skipTopic func(string) bool // optional; excludes topics from an index lookup in all topics
 }
@@ -78,11 +80,12 @@ type search struct {
 	looked *Looked
 	report func(Finding)
 	yield  func(LogRecord, error) bool
+	unpack bool
 	found  bool
 }
 
 func (d *Dir) newSearch(f *Filter, o FindOptions, report func(Finding), yield func(LogRecord, error) bool) *search {
-	s := &search{dir: d, filter: f, looked: o.Looked, report: report, yield: yield}
+	s := &search{dir: d, filter: f, looked: o.Looked, report: report, yield: yield, unpack: o.Unpack}
 	if s.looked == nil {
 		s.looked = &Looked{}
 	}
@@ -100,6 +103,14 @@ func (s *search) run(strategy func(*search) error) {
 // emit yields a record or an error.
 func (s *search) emit(r LogRecord, err error) error {
 	s.found = s.found || err == nil
+	if err == nil && s.unpack && r.isPacked() {
+		for _, m := range s.dir.Messages(s.filter, &r) {
+			if !s.yield(m, nil) {
+				return errStop
+			}
+		}
+		return nil
+	}
 	if !s.yield(r, err) {
 		return errStop
 	}
@@ -146,6 +157,9 @@ func (s *search) byIndex(ctx context.Context, skipTopic func(string) bool) error
 		topics = slices.DeleteFunc(topics, skipTopic)
 	}
 	offsets, err := s.dir.lookUpKey(ctx, key, topics, s.looked, s.report)
+	if len(offsets) > 0 { // without a hit, the scan covers the batches
+		offsets, err = s.dir.withBatches(ctx, offsets, topics)
+	}
 	if err != nil {
 		if err := s.emit(LogRecord{}, err); err != nil {
 			return err

@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"iter"
+	"math"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/dledger"
@@ -87,22 +88,22 @@ func (d *Dir) UnitAt(topic string, queueID int32, queueOffset int64) (QueueUnit,
 // ByPlace yields the record at a queue offset. If the unit is missing or wrong, it scans the log as far as o allows.
 func (d *Dir) ByPlace(ctx context.Context, topic string, queueID int32, queueOffset int64, o FindOptions, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return func(yield func(LogRecord, error) bool) {
-		u, ok, err := d.UnitAt(topic, queueID, queueOffset)
-		if err != nil && !yield(LogRecord{}, err) {
-			return
-		}
-		if ok && u.Valid() && !u.IsFiller() {
-			r, ok, err := d.RecordAt(u.PhysicalOffset, report)
-			if err != nil || ok && string(r.Topic) == topic && r.QueueID == queueID && r.QueueOffset == queueOffset {
-				yield(r, err)
-				return
-			}
-		}
-		if queueOffset < 0 {
+		if queueOffset < 0 || queueOffset == math.MaxInt64 {
 			return
 		}
 		f := Filter{Topic: topic, Queue: &queueID, FromQueueOffset: queueOffset, ToQueueOffset: queueOffset + 1}
-		d.newSearch(&f, o, report, yield).run(func(s *search) error { return s.byScan(ctx, o.MaxScan) })
+		d.newSearch(&f, o, report, yield).run(func(s *search) error {
+			u, ok, err := d.unitCovering(ctx, topic, queueID, queueOffset)
+			if err != nil && !yield(LogRecord{}, err) {
+				return nil
+			}
+			if ok && u.Valid() && !u.IsFiller() {
+				if r, ok, err := d.RecordAt(u.PhysicalOffset, report); err != nil || ok && d.Match(&f, &r) {
+					return s.emit(r, err)
+				}
+			}
+			return s.byScan(ctx, o.MaxScan)
+		})
 	}
 }
 

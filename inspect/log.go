@@ -24,6 +24,9 @@ type LogRecord struct {
 	// Damaged is "" for an intact record and [DamagedCRC] otherwise. Any field of a damaged record may be wrong. Fields
 	// that could not be decoded are empty.
 	Damaged string
+	// InBatch marks a message that [Dir.Messages] took out of a batch. Its queue offset, flag, body and properties are its
+	// own. The other fields describe the batch's record.
+	InBatch bool
 }
 
 // LogRange bounds a walk over the commit log. The zero value is the whole log.

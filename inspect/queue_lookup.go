@@ -9,16 +9,7 @@ import (
 
 // queueEnd returns the next offset of a consume queue or batch queue, or 0 if the queue has no units.
 func (d *Dir) queueEnd(ctx context.Context, topic string, queueID int32) (int64, error) {
-	_, end, err := d.queueBounds(topic, queueID)
-	if end > 0 || err != nil {
-		return end, err
-	}
-	d.batchQueues(ctx, QueueFilter{Topic: topic, Queue: &queueID}, func(Finding) {}, func(u QueueUnit, failed error) bool {
-		if err = failed; err == nil {
-			end = max(end, u.Batch.BaseOffset+int64(u.Batch.BatchSize))
-		}
-		return err == nil
-	})
+	_, end, err := d.messageBounds(ctx, topic, queueID)
 	return end, err
 }
 

@@ -414,7 +414,7 @@ func (s *statCounter) computeLags(ctx context.Context) error {
 	}
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
-		if s.o.Filter.Topic != "" && s.o.Filter.Topic != topic {
+		if !s.o.Filter.allowsTopic(topic) {
 			continue
 		}
 		for queue, offset := range table.All() {

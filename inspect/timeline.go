@@ -106,7 +106,7 @@ func (t *timeline) addRecord(r *LogRecord) {
 	case topic == systopic.Timer:
 		what = "given to the timer"
 	case strings.HasPrefix(topic, systopic.RetryPrefix):
-		what, more = ", attempt %d", fmt.Sprintf(", time %d", r.ReconsumeTimes)
+		what, more = "retried", fmt.Sprintf(", retry %d", r.ReconsumeTimes)
 	case strings.HasPrefix(topic, systopic.DeadLetterPrefix):
 		what, more = "given up", fmt.Sprintf(", after %d attempts", r.ReconsumeTimes)
 	case r.SysFlag.Transaction() == message.FlagPrepared:

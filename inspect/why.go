@@ -138,10 +138,14 @@ func (w *tracer) follow(ctx context.Context) error {
 	if r == nil {
 		return w.step("record", StepBroken, "", 0, "the message never reached its topic: the topic has no record of it")
 	}
-	for _, part := range []func(*LogRecord) error{w.checkRecord, w.checkUnit, w.checkSettings} {
-		if err := part(r); err != nil {
-			return err
-		}
+	if err := w.checkRecord(r); err != nil {
+		return err
+	}
+	if err := w.checkUnit(ctx, r); err != nil {
+		return err
+	}
+	if err := w.checkSettings(r); err != nil {
+		return err
 	}
 	return w.checkGroups(ctx, r)
 }
@@ -158,7 +162,7 @@ func (w *tracer) keep(r *LogRecord) {
 // locate finds the records of the message.
 func (w *tracer) locate(ctx context.Context) error {
 	looked := &Looked{}
-	o := FindOptions{MaxScan: w.q.MaxScan, Looked: looked}
+	o := FindOptions{MaxScan: w.q.MaxScan, Looked: looked, Unpack: true}
 	found := w.dir.ByPlace(ctx, w.q.Topic, w.q.QueueID, w.q.QueueOffset, o, w.report)
 	if w.q.ID != "" {
 		found = w.dir.Find(ctx, Filter{Topic: w.q.Topic, ID: w.q.ID}, o, w.report)
@@ -172,27 +176,30 @@ func (w *tracer) locate(ctx context.Context) error {
 		unique = string(message.Lookup(r.Properties, message.PropertyUniqueKey))
 	}
 	if len(w.copies) == 0 {
-		return w.explainAbsence(looked)
+		return w.explainAbsence(ctx, looked)
 	}
 	if unique == "" || unique == w.q.ID {
 		return nil
 	}
 	// The other records of the message, such as the half message of a committed one.
-	o = FindOptions{MaxScan: w.q.MaxScan}
-	if own := string(w.copies[0].Topic); !holdsCopies(own) {
+	o = FindOptions{MaxScan: w.q.MaxScan, Unpack: true}
+	first := w.copies[0]
+	if own := string(first.Topic); !holdsCopies(own) {
 		o.skipTopic = func(topic string) bool { return topic != own && !holdsCopies(topic) }
 	}
 	for r, err := range w.dir.Find(ctx, Filter{UniqueKey: unique}, o, w.report) {
 		if err != nil {
 			return err
 		}
-		w.keep(&r)
+		if !first.isSibling(&r) {
+			w.keep(&r)
+		}
 	}
 	return nil
 }
 
 // explainAbsence explains why no record was found.
-func (w *tracer) explainAbsence(looked *Looked) error {
+func (w *tracer) explainAbsence(ctx context.Context, looked *Looked) error {
 	segs, err := w.dir.segmentsIn(commitLogDir, func(Finding) {})
 	if err != nil {
 		return err
@@ -207,11 +214,11 @@ func (w *tracer) explainAbsence(looked *Looked) error {
 	if w.q.ID != "" {
 		return w.step("record", StepBroken, "", 0, "no record has that id (%s): it was never stored here, or was removed", looked)
 	}
-	first, end, err := w.dir.queueBounds(w.q.Topic, w.q.QueueID)
+	first, end, err := w.dir.messageBounds(ctx, w.q.Topic, w.q.QueueID)
 	if err != nil {
 		return err
 	}
-	u, ok, err := w.dir.UnitAt(w.q.Topic, w.q.QueueID, w.q.QueueOffset)
+	u, ok, err := w.dir.unitCovering(ctx, w.q.Topic, w.q.QueueID, w.q.QueueOffset)
 	switch {
 	case err != nil:
 		return err
@@ -241,9 +248,9 @@ func isTransit(topic string) bool {
 func holdsCopies(topic string) bool { return isTransit(topic) || !needsTopicEntry(topic) }
 
 // target returns the record that consumers receive: the requested record if it is deliverable, otherwise the last
-// deliverable copy.
+// deliverable copy. If only retries are left, it is the first of them.
 func (w *tracer) target() *LogRecord {
-	var last *LogRecord
+	var last, retry *LogRecord
 	for i := range w.copies {
 		r := &w.copies[i]
 		if w.isRequested(r) && r.SysFlag.Transaction() != message.FlagPrepared && string(r.Topic) != systopic.Half && string(r.Topic) != systopic.Schedule && string(r.Topic) != systopic.Timer {
@@ -252,8 +259,11 @@ func (w *tracer) target() *LogRecord {
 		if !isTransit(string(r.Topic)) && r.SysFlag.Transaction() != message.FlagPrepared && r.SysFlag.Transaction() != message.FlagRollback {
 			last = r
 		}
+		if retry == nil && bytes.HasPrefix(r.Topic, []byte(systopic.RetryPrefix)) {
+			retry = r
+		}
 	}
-	return last
+	return cmp.Or(last, retry)
 }
 
 // isRequested reports whether the request names exactly this record.
@@ -277,15 +287,12 @@ func (w *tracer) checkRecord(r *LogRecord) error {
 }
 
 // checkUnit checks the record's queue unit.
-func (w *tracer) checkUnit(r *LogRecord) error {
-	if r.SysFlag.Has(message.FlagInnerBatch) {
-		return w.stepAt(r, "queue unit", StepNote, "a batch: its unit is in the batch queue")
-	}
-	u, ok, err := w.dir.UnitAt(string(r.Topic), r.QueueID, r.QueueOffset)
+func (w *tracer) checkUnit(ctx context.Context, r *LogRecord) error {
+	u, ok, err := w.dir.unitCovering(ctx, string(r.Topic), r.QueueID, r.QueueOffset)
 	if err != nil {
 		return err
 	}
-	first, end, err := w.dir.queueBounds(string(r.Topic), r.QueueID)
+	first, end, err := w.dir.messageBounds(ctx, string(r.Topic), r.QueueID)
 	if err != nil {
 		return err
 	}
@@ -305,6 +312,9 @@ func (w *tracer) checkUnit(r *LogRecord) error {
 	}
 	if err := w.step("queue unit", StepOK, u.File, u.Offset, "points to the record"); err != nil {
 		return err
+	}
+	if r.SysFlag.Has(message.FlagInnerBatch) {
+		return w.stepAt(r, "tags code", StepNote, "a batch: its unit has one tags code for all its messages")
 	}
 	return w.checkTags(r, u)
 }

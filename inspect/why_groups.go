@@ -2,11 +2,13 @@ package inspect
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // checkSettings checks that the topic and group settings allow reading the record.
@@ -66,6 +68,8 @@ func (w *tracer) checkGroups(ctx context.Context, r *LogRecord) error {
 			return w.step(what, StepBroken, w.offsets.File(), 0, "none stored for queue %d: the group does not read this queue or has not finished a message in it", r.QueueID)
 		case next <= r.QueueOffset:
 			err = w.step(what, StepWaiting, w.offsets.File(), 0, "%d: the group has %s to finish before this one", next, countText(r.QueueOffset-max(next, 0), "message", "messages"))
+		case next <= r.lastQueueOffset():
+			err = w.step(what, StepWaiting, w.offsets.File(), 0, "%d: the group has finished only a part of the batch", next)
 		case next > end && end > r.QueueOffset:
 			err = w.step(what, StepBroken, w.offsets.File(), 0, "%d is past the end of the queue (%d): the group gets nothing until its offset is reset", next, end)
 		default:
@@ -82,30 +86,71 @@ func (w *tracer) checkGroups(ctx context.Context, r *LogRecord) error {
 	if w.q.Group == "" && read && w.why.Break >= 0 {
 		return nil // the first group that has not read the message is the break
 	}
-	return w.checkRetries()
+	return w.checkRetries(waiting)
 }
 
-// checkRetries traces the message after a consumer sent it back.
-func (w *tracer) checkRetries() error {
+// checkRetries traces the message after a consumer sent it back or did not acknowledge it.
+func (w *tracer) checkRetries(waiting *Waiting) error {
+	stopped := make(map[string]bool)
 	for i := range w.copies {
 		r := &w.copies[i]
-		topic := string(r.Topic)
-		group, back := strings.CutPrefix(topic, systopic.RetryPrefix)
-		if dead, ok := strings.CutPrefix(topic, systopic.DeadLetterPrefix); ok && (w.q.Group == "" || w.q.Group == dead) {
-			return w.stepAt(r, "retry", StepBroken, "group %s gave up on it: %s, after %d attempts", dead, describeRecord(&r.Record), r.ReconsumeTimes)
-		}
-		if !back || w.q.Group != "" && w.q.Group != group {
-			continue
-		}
-		next, ok := w.offsets.At(topic, group, r.QueueID)
-		if !ok || next <= r.QueueOffset {
-			if err := w.stepAt(r, "retry", StepWaiting, "group %s sent it back (%d times): %s, and has not read it again", group, r.ReconsumeTimes, describeRecord(&r.Record)); err != nil {
-				return err
-			}
-		}
-		if err := w.stepAt(r, "retry", StepOK, "group %s sent it back (%d times) and read it again: %s", group, r.ReconsumeTimes, describeRecord(&r.Record)); err != nil {
-			return err
+		group, popped := w.retryGroup(r)
+		if group != "" && !stopped[group] && (w.q.Group == "" || w.q.Group == group) {
+			stopped[group] = w.checkRetry(r, group, popped, waiting) != nil
 		}
 	}
 	return nil
+}
+
+// checkRetry adds the step for a record in a group's retry topic or dead-letter topic.
+func (w *tracer) checkRetry(r *LogRecord, group string, popped bool, waiting *Waiting) error {
+	topic, where := string(r.Topic), describeRecord(&r.Record)
+	if strings.HasPrefix(topic, systopic.DeadLetterPrefix) {
+		return w.stepAt(r, "retry", StepBroken, "group %s gave up on it: %s, after %d attempts", group, where, r.ReconsumeTimes)
+	}
+	cause := fmt.Sprintf("group %s sent it back (%d times)", group, r.ReconsumeTimes)
+	if popped {
+		cause = fmt.Sprintf("group %s did not acknowledge it (%d times)", group, r.ReconsumeTimes)
+	}
+	if due, ok := waiting.Popped[PoppedMessage{group, topic, r.QueueID, r.QueueOffset}]; ok {
+		return w.stepAt(r, "retry", StepWaiting, "%s: %s, popped again but not acknowledged; it comes back at %s", cause, where, timeText(due))
+	}
+	if next, ok := w.offsets.At(topic, group, r.QueueID); !ok || next <= r.QueueOffset {
+		return w.stepAt(r, "retry", StepWaiting, "%s: %s, and has not read it again", cause, where)
+	}
+	return w.stepAt(r, "retry", StepOK, "%s and read it again: %s", cause, where)
+}
+
+// propertyFirstPop holds the time at which a message was first popped.
+const propertyFirstPop = "1ST_POP_TIME"
+
+// retryGroup returns the group whose retry topic or dead-letter topic holds r, or "". Popped reports a retry topic of POP,
+// which is %RETRY%GROUP+TOPIC or %RETRY%GROUP_TOPIC. Groups and topics may contain "_" too, so the name alone does not decide.
+func (w *tracer) retryGroup(r *LogRecord) (group string, popped bool) {
+	topic := string(r.Topic)
+	if group, ok := strings.CutPrefix(topic, systopic.DeadLetterPrefix); ok {
+		return group, false
+	}
+	name, ok := strings.CutPrefix(topic, systopic.RetryPrefix)
+	if !ok {
+		return "", false
+	}
+	if group, _, ok := strings.Cut(name, "+"); ok {
+		return group, true
+	}
+	_, readsIt := w.offsets.At(topic, name, r.QueueID)
+	if message.Lookup(r.Properties, propertyFirstPop) == nil && (readsIt || message.Lookup(r.Properties, message.PropertyRetryTopic) != nil) {
+		return name, false
+	}
+	for i := range w.copies {
+		if group, ok := strings.CutSuffix(name, "_"+string(w.copies[i].Topic)); ok {
+			return group, true
+		}
+	}
+	for key := range w.offsets.Table.All() { // retention has removed the original
+		if read, group := config.SplitKey(key); name == group+"_"+read {
+			return group, true
+		}
+	}
+	return name, false
 }

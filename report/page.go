@@ -95,10 +95,13 @@ func render(t *template.Template, name string, v *view) ([]byte, error) {
 		return nil, err
 	}
 	page := make([]byte, 0, text.Len())
-	for _, r := range text.String() {
-		if unicode.IsGraphic(r) || r == '\n' || r == '\r' || r == '\t' {
+	for i, r := range text.String() {
+		switch rest := text.String()[i:]; {
+		case r == utf8.RuneError && !strings.HasPrefix(rest, "\ufffd"):
+			page = fmt.Appendf(page, `\x%02x`, rest[0])
+		case unicode.IsGraphic(r) || r == '\n' || r == '\r' || r == '\t':
 			page = utf8.AppendRune(page, r)
-		} else {
+		default:
 			page = append(page, strings.Trim(strconv.QuoteRune(r), "'")...)
 		}
 	}

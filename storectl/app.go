@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -30,6 +31,8 @@ type app struct {
 	status int            // the highest exit status so far
 	verb   *cobra.Command // the running command
 	shown  map[inspect.Finding]bool
+
+	notUTF8 sync.Once // guards the remark about bytes that JSON cannot hold
 }
 
 func newApp(stdout, stderr io.Writer) *app {
@@ -77,10 +80,11 @@ that file.`,
 		Version:       version(),
 	}
 	root.PersistentFlags().BoolVar(&a.json, "json", false, "print JSON, one object per line")
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		a.verb = cmd
 		a.warnOfFutureStart(cmd)
 		a.warnOfEmptyRange(cmd)
+		return a.checkRepeats(cmd, args)
 	}
 	root.SetFlagErrorFunc(explainNumber)
 	root.SetArgs(args)

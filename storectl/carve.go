@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,8 @@ type carvedRow struct {
 
 func (a *app) carve() *cobra.Command {
 	var o inspect.CarveOptions
-	var topic, body, export string
+	var topics several[string]
+	var body, export string
 	cmd := &cobra.Command{
 		Use:   "carve FILE…",
 		Short: "Recover messages from damaged files and disk images",
@@ -44,7 +46,7 @@ The exit status is 1 if no record was found, or if some were damaged.`,
 				return err
 			}
 			p.columns = append([]column{{"AT", -12}}, p.columns...)
-			c := &carving{app: a, table: p, o: o, topic: topic, export: export}
+			c := &carving{app: a, table: p, o: o, topics: topics.orZero(), export: export}
 			for _, name := range args {
 				if err := c.file(cmd, name); err != nil {
 					if cmd.Context().Err() != nil {
@@ -57,7 +59,7 @@ The exit status is 1 if no record was found, or if some were damaged.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&topic, "topic", "", "only records of this topic")
+	severalFlag(cmd, &topics, "topic", "only records of this topic")
 	f.StringVar(&export, "export", "", "write the records for import: lines or raw")
 	f.BoolVar(&o.Damaged, "damaged", false, "also list records with a wrong body CRC")
 	f.Int64Var(&o.MaxRecord, "max-record", 16<<20, "largest record in bytes")
@@ -70,7 +72,7 @@ type carving struct {
 	app    *app
 	table  *records
 	o      inspect.CarveOptions
-	topic  string
+	topics []string // "" means any
 	export string
 	total  inspect.CarveStats
 }
@@ -99,7 +101,7 @@ func (c *carving) file(cmd *cobra.Command, name string) error {
 		if err != nil {
 			return err
 		}
-		if c.topic != "" && c.topic != string(r.Topic) {
+		if !slices.Contains(c.topics, "") && !slices.Contains(c.topics, string(r.Topic)) {
 			continue
 		}
 		if err := c.print(&r); err != nil {

@@ -24,7 +24,7 @@ With --cursor FILE, the next call continues where this one stopped, and lists on
 broker may be running on the store, standard error shows when the store was read.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.prepare(cmd); err != nil {
+			if err := s.prepare(); err != nil {
 				return err
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {

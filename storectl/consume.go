@@ -24,9 +24,9 @@ import (
 type consuming struct {
 	*app
 	network  network
-	topic    string
+	topics   several[string]
 	group    string
-	tags     string
+	tags     several[string]
 	from     string
 	count    int
 	lagEvery time.Duration
@@ -40,8 +40,9 @@ type consuming struct {
 	printed map[place]int64 // by queue, the offset after the last printed message
 }
 
-// place is a queue of the topic.
+// place is a queue of a topic.
 type place struct {
+	topic  string
 	broker string
 	queue  int32
 }
@@ -79,9 +80,10 @@ queues of the topic.`,
 	}
 	c.network.flags(cmd)
 	f := cmd.Flags()
-	f.StringVarP(&c.topic, "topic", "t", "", "the topic")
+	f.VarP(&c.topics, "topic", "t", "the topic; may be repeated")
 	f.StringVarP(&c.group, "group", "g", "", "consume as a member of this group")
-	f.StringVar(&c.tags, "tag", "*", `tags to receive, such as "a || b"`)
+	severalFlag(cmd, &c.tags, "tag", `tags to receive, such as "a || b"`)
+	f.Lookup("tag").DefValue = "*"
 	f.StringVar(&c.from, "from", "last", "where to start: first, last, or a time ("+timeForms+")")
 	f.IntVar(&c.count, "count", 0, "stop after this many messages (0: no limit)")
 	f.DurationVar(&c.lagEvery, "lag-every", 10*time.Second, "interval between lag reports (0: only at exit)")
@@ -122,8 +124,31 @@ func (c *consuming) prepare() (err error) {
 		return errors.New("--count and --lag-every must not be negative")
 	}
 	o.ClientOptions = c.network.options()
-	o.Group, o.Topics = c.group, map[string]string{c.topic: c.tags}
+	o.Group, o.Topics = c.group, make(map[string]string)
+	for _, topic := range c.topics {
+		o.Topics[topic] = c.expression()
+	}
 	return nil
+}
+
+// expression joins the values of --tag.
+func (c *consuming) expression() string {
+	if slices.Contains(c.tags.orZero(), "") || slices.Contains(c.tags, "*") {
+		return "*"
+	}
+	return strings.Join(c.tags, "||")
+}
+
+// ofTopics joins the answers for all topics.
+func ofTopics[T any](ctx context.Context, topics []string, ask func(context.Context, string) ([]T, error)) (all []T, _ error) {
+	for _, topic := range topics {
+		list, err := ask(ctx, topic)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, list...)
+	}
+	return all, nil
 }
 
 // parseFrom reads --from.
@@ -186,9 +211,9 @@ func (c *consuming) consumeWithoutGroup(ctx context.Context) (err error) {
 	defer func() {
 		err = errors.Join(err, c.shutDown(ctx, p.Close))
 	}()
-	queues, err := p.Queues(ctx, c.topic)
+	queues, err := ofTopics(ctx, c.topics, p.Queues)
 	if err == nil {
-		err = p.Assign(ctx, c.tags, queues...)
+		err = p.Assign(ctx, c.expression(), queues...)
 	}
 	if err != nil {
 		return err
@@ -250,16 +275,17 @@ func (c *consuming) shutDown(ctx context.Context, end func(context.Context) erro
 
 // consumed is a message in JSON. A body that is not UTF-8 is in base64.
 type consumed struct {
-	Topic      string            `json:"topic"`
-	Broker     string            `json:"broker"`
-	Queue      int32             `json:"queue"`
-	Offset     int64             `json:"offset"`
-	ID         string            `json:"id"`
-	Stored     string            `json:"stored"`
-	Tries      int32             `json:"tries,omitempty"`
-	Properties map[string]string `json:"properties,omitempty"`
-	Body       string            `json:"body,omitempty"`
-	Bytes      []byte            `json:"bytes,omitempty"`
+	Topic            string            `json:"topic"`
+	Broker           string            `json:"broker"`
+	Queue            int32             `json:"queue"`
+	Offset           int64             `json:"offset"`
+	ID               string            `json:"id"`
+	Stored           string            `json:"stored"`
+	Tries            int32             `json:"tries,omitempty"`
+	Properties       map[string]string `json:"properties,omitempty"`
+	Body             string            `json:"body,omitempty"`
+	Bytes            []byte            `json:"bytes,omitempty"`
+	PropertiesBase64 []byte            `json:"propertiesBase64,omitempty"`
 }
 
 // print prints a message and flushes the output.
@@ -268,7 +294,7 @@ func (c *consuming) print(m *message.Received) error {
 	c.markPrinted(m)
 	v := consumed{
 		Topic: m.Topic, Broker: m.BrokerName, Queue: m.QueueID, Offset: m.QueueOffset, ID: m.ID(), Stored: clock(m.StoreTimestamp),
-		Tries: m.ReconsumeTimes, Properties: m.Properties.Map(),
+		Tries: m.ReconsumeTimes, Properties: m.Properties.Map(), PropertiesBase64: unlessUTF8([]byte(m.Properties)),
 	}
 	if utf8.Valid(m.Body) {
 		v.Body = string(m.Body)
@@ -288,7 +314,7 @@ func (c *consuming) markPrinted(m *message.Received) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	at := place{m.BrokerName, m.QueueID}
+	at := place{m.Topic, m.BrokerName, m.QueueID}
 	c.printed[at] = max(c.printed[at], m.QueueOffset+1)
 }
 
@@ -326,7 +352,7 @@ func (c *consuming) printFinalLag(ctx context.Context, ask progressFunc) error {
 
 // printLag prints the number of unconsumed messages. A broker that does not answer is reported, but is not an error.
 func (c *consuming) printLag(ctx context.Context, ask progressFunc) error {
-	list, err := ask(ctx, c.topic)
+	list, err := ofTopics(ctx, c.topics, ask)
 	if ctx.Err() != nil && err != nil {
 		return ctx.Err()
 	}
@@ -337,7 +363,7 @@ func (c *consuming) printLag(ctx context.Context, ask progressFunc) error {
 	var lag int64
 	c.mu.Lock()
 	for _, p := range list {
-		p.Committed = max(p.Committed, c.printed[place{p.Queue.BrokerName, p.Queue.QueueID}])
+		p.Committed = max(p.Committed, c.printed[place{p.Queue.Topic, p.Queue.BrokerName, p.Queue.QueueID}])
 		lag += p.Lag()
 	}
 	c.mu.Unlock()

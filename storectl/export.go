@@ -37,7 +37,7 @@ To resume after an interruption, pass the same --cursor FILE each time. Alternat
 the last line's physicalOffset plus 1.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.prepare(cmd); err != nil {
+			if err := s.prepare(); err != nil {
 				return err
 			}
 			if format != "lines" && format != "raw" {
@@ -87,5 +87,5 @@ func (a *app) exportRecord(r *inspect.LogRecord, body, format string) error {
 		return err
 	}
 	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
-	return writeJSON(a.out, transfer.NewLine(&r.Record, b), func(rune) bool { return false })
+	return a.writeJSON(a.out, transfer.NewLine(&r.Record, b), func(rune) bool { return false })
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,15 +23,12 @@ const defaultScan = 8 << 30
 
 // getFlags holds the flags of get.
 type getFlags struct {
-	find        inspect.FindOptions
-	topic       string
-	key         string
-	id          string
-	offset      int64
-	queue       int32
-	queueOffset int64
-	time        int64
-	limit       int64
+	queueChoice
+	find                  inspect.FindOptions
+	keys, ids             several[string]
+	offsets, queueOffsets several[int64]
+	time                  int64
+	limit                 int64
 }
 
 func (a *app) get() *cobra.Command {
@@ -47,7 +45,9 @@ get uses the index and the queues, and verifies each match against the record. I
 match, it searches the last --scan bytes of the log and reports that range on standard error. MSGID
 is the broker's id (store host and physical offset) or the client's id (UNIQ_KEY).
 
-The exit status is 1 if no record matches.`,
+A message inside a batch of 5.x is printed by itself, with the offset and size of the batch.
+
+The exit status is 1 if no record matches, or none for one of several keys, ids or offsets.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			what, err := g.searchFlag(cmd)
@@ -59,9 +59,9 @@ The exit status is 1 if no record matches.`,
 				if err != nil {
 					return err
 				}
-				g.find.Looked = &inspect.Looked{}
+				g.find.Looked, g.find.Unpack = &inspect.Looked{}, true
 				began := time.Now()
-				err = a.print(cmd.Context(), p, a.search(cmd, d, &g, what), &g)
+				err = a.print(cmd.Context(), p, a.search(a.lookups(cmd.Context(), d, &g, what), g.find.Looked), &g)
 				a.reportOmittedMatches(cmd, d, &g, what)
 				if !a.json || !g.find.Looked.Scanned() { // the report of a scan already has the time
 					a.seen(d, began)
@@ -72,12 +72,12 @@ The exit status is 1 if no record matches.`,
 	}
 	r.flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&g.topic, "topic", "", "topic to search")
-	f.StringVar(&g.key, "key", "", "key: a word of KEYS, or UNIQ_KEY")
-	f.StringVar(&g.id, "id", "", "message id")
-	f.Int64Var(&g.offset, "offset", 0, "physical offset")
-	f.Int32Var(&g.queue, "queue", 0, "queue id")
-	f.Int64Var(&g.queueOffset, "queue-offset", 0, "offset in the queue")
+	severalFlag(cmd, &g.topics, "topic", "topic to search")
+	severalFlag(cmd, &g.keys, "key", "key: a word of KEYS, or UNIQ_KEY")
+	severalFlag(cmd, &g.ids, "id", "message id")
+	severalFlag(cmd, &g.offsets, "offset", "physical offset")
+	severalFlag(cmd, &g.queues, "queue", "queue id")
+	severalFlag(cmd, &g.queueOffsets, "queue-offset", "offset in the queue")
 	f.Var((*moment)(&g.time), "time", "store time: "+timeForms)
 	f.Int64Var(&g.limit, "limit", 0, "stop after this many records (0: one with --time, otherwise all)")
 	f.Int64Var(&g.find.MaxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
@@ -93,29 +93,29 @@ func (g *getFlags) searchFlag(cmd *cobra.Command) (string, error) {
 			by = append(by, name)
 		}
 	}
-	queue := cmd.Flags().Changed("queue")
+	topic, queue := !slices.Contains(g.topics.orZero(), ""), len(g.queues) > 0
 	if len(by) != 1 {
 		return "", errGet
 	}
 	ok := false
 	switch by[0] {
 	case "key":
-		ok = g.topic != "" && g.key != "" && !queue
+		ok = topic && !slices.Contains(g.keys, "") && !queue
 	case "id":
-		ok = g.id != "" && !queue
+		ok = !slices.Contains(g.ids, "") && !queue
 	case "offset":
-		ok = g.topic == "" && !queue
+		ok = !topic && !queue
 	case "queue-offset":
-		ok = g.topic != "" && queue
+		ok = topic && queue
 	case "time":
-		ok = g.topic != "" || !queue
+		ok = topic || !queue
 		if g.limit == 0 {
 			g.limit = 1
 		}
 	}
 	switch {
 	case ok:
-	case g.topic == "" && (by[0] == "key" || by[0] == "queue-offset"):
+	case !topic && (by[0] == "key" || by[0] == "queue-offset"):
 		return "", fmt.Errorf("--%s needs --topic\n%w", by[0], errGet)
 	case by[0] == "queue-offset":
 		return "", fmt.Errorf("--queue-offset needs --queue\n%w", errGet)
@@ -125,32 +125,83 @@ func (g *getFlags) searchFlag(cmd *cobra.Command) (string, error) {
 	return by[0], nil
 }
 
-// search yields the matching records.
-func (a *app) search(cmd *cobra.Command, d *inspect.Dir, g *getFlags, by string) iter.Seq2[inspect.LogRecord, error] {
-	f := inspect.Filter{Topic: g.topic, Key: g.key, ID: g.id}
-	switch by {
-	case "offset":
-		return a.recordAt(d, g.offset)
-	case "queue-offset":
-		return d.ByPlace(cmd.Context(), g.topic, g.queue, g.queueOffset, g.find, a.finding)
-	case "time":
-		if cmd.Flags().Changed("queue") {
-			f.Queue = &g.queue
+// lookup holds the searches for one key, id, offset or time.
+type lookup struct {
+	name     string
+	searches []iter.Seq2[inspect.LogRecord, error]
+}
+
+// lookups returns one lookup for each value of the flag to search by.
+func (a *app) lookups(ctx context.Context, d *inspect.Dir, g *getFlags, by string) (all []lookup) {
+	type found = iter.Seq2[inspect.LogRecord, error]
+	add := func(value any, search func(inspect.QueueFilter) found) {
+		l := lookup{name: fmt.Sprintf("--%s %v", by, value)}
+		for _, p := range g.places() {
+			l.searches = append(l.searches, search(p))
 		}
-		return d.FromTime(cmd.Context(), g.time, f, a.finding)
+		all = append(all, l)
 	}
-	return d.Find(cmd.Context(), f, g.find, a.finding)
+	for _, key := range g.keys {
+		add(key, func(p inspect.QueueFilter) found {
+			return d.Find(ctx, inspect.Filter{Topic: p.Topic, Key: key}, g.find, a.finding)
+		})
+	}
+	for _, id := range g.ids {
+		add(id, func(p inspect.QueueFilter) found {
+			return d.Find(ctx, inspect.Filter{Topic: p.Topic, ID: id}, g.find, a.finding)
+		})
+	}
+	for _, offset := range g.offsets {
+		add(offset, func(inspect.QueueFilter) found { return a.recordAt(d, offset) })
+	}
+	for _, offset := range g.queueOffsets {
+		add(offset, func(p inspect.QueueFilter) found { return d.ByPlace(ctx, p.Topic, *p.Queue, offset, g.find, a.finding) })
+	}
+	if by == "time" {
+		var f inspect.Filter
+		g.narrow(&f)
+		all = append(all, lookup{searches: []found{d.FromTime(ctx, g.time, f, a.finding)}})
+	}
+	return all
+}
+
+// search yields the matches of all lookups, each once. Among several lookups, it names those without a match.
+// Each search overwrites looked, so search leaves the last scan there.
+func (a *app) search(lookups []lookup, looked *inspect.Looked) iter.Seq2[inspect.LogRecord, error] {
+	return func(yield func(inspect.LogRecord, error) bool) {
+		seen := make(map[[2]int64]bool)
+		for _, l := range lookups {
+			empty := true
+			for _, search := range l.searches {
+				before := *looked
+				for r, err := range search {
+					empty = false
+					if at := [2]int64{r.PhysicalOffset, r.QueueOffset}; err == nil && len(lookups) > 1 {
+						if seen[at] {
+							continue
+						}
+						seen[at] = true
+					}
+					if !yield(r, err) {
+						return
+					}
+				}
+				if !looked.Scanned() {
+					*looked = before
+				}
+			}
+			if empty && len(lookups) > 1 {
+				a.missing(fmt.Errorf("%s: %w", l.name, errNoRecord))
+			}
+		}
+	}
 }
 
 // reportOmittedMatches warns if further matches may lie in parts of the store that are not read. A key or a time can have
 // older matches than those in the log. The other searches name one message, so they are complete once it is found.
 func (a *app) reportOmittedMatches(cmd *cobra.Command, d *inspect.Dir, g *getFlags, by string) {
-	f := inspect.Filter{Topic: g.topic, Since: g.time}
-	if cmd.Flags().Changed("queue") {
-		f.Queue = &g.queue
-	}
 	if by == "key" || by == "time" || a.status != statusFine {
-		a.reportOmitted(cmd.Context(), d, &f, 0)
+		a.reportOmitted(cmd.Context(), d, &g.queueChoice, 0, g.time)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -188,6 +189,9 @@ func (i *brokerImport) prepare(n int64, r *transfer.Record) (o *outgoing, err er
 	}
 	if o.msg.Body, err = inspect.PlainBody(&r.Record); err != nil {
 		return nil, i.refuse(o, err)
+	}
+	if !utf8.Valid(r.Properties) {
+		i.app.missing(fmt.Errorf("%s: its properties are not UTF-8, so the broker gets U+FFFD for those bytes; import into a directory keeps them", o.name))
 	}
 	o.msg.Body = slices.Clone(o.msg.Body) // the next record reuses the buffer
 	return o, nil

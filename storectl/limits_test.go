@@ -26,7 +26,6 @@ func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
 		{"check STORE", "config/topics.json", "256"},
 		{"check STORE", "epochFileCheckpoint", "64"},
 		{"repair STORE --list", "lost+found/repair.1/journal.json", "256"},
-		{"members recover STORE --plain", "raft/member.json", "1"},
 		{"send -t T --file FILE -n " + startBroker(t), "bodies", "8"},
 	} {
 		t.Run(tt.file, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -11,32 +12,76 @@ import (
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/rocketstore/rocketstore/internal/transfer"
 )
 
 // line prints v as one line of JSON on standard output.
-func (a *app) line(v any) error { return writeJSON(a.out, v, unicode.IsPrint) }
+func (a *app) line(v any) error { return a.writeJSON(a.out, v, unicode.IsPrint) }
 
 // note prints v as one line of JSON on standard error.
 func (a *app) note(v any) {
-	_ = writeJSON(a.errOut, v, unicode.IsPrint) // there is nowhere left to report an error
+	_ = a.writeJSON(a.errOut, v, unicode.IsPrint) // there is nowhere left to report an error
 }
 
 // writeJSON writes v as one line. It escapes each character from U+007F up unless keep accepts it.
-func writeJSON(w io.Writer, v any, keep func(rune) bool) error {
-	e := json.NewEncoder(jsonEscaper{w, keep})
+func (a *app) writeJSON(w io.Writer, v any, keep func(rune) bool) error {
+	escaper := &jsonEscaper{w: w, keep: keep}
+	e := json.NewEncoder(escaper)
 	e.SetEscapeHTML(false)
-	return e.Encode(v)
+	err := e.Encode(v)
+	if escaper.replaced {
+		a.notUTF8.Do(func() {
+			a.remark("some text is not UTF-8, and JSON shows U+FFFD for those bytes; " + exactBytesHint(v))
+		})
+	}
+	return err
+}
+
+// exactBytesHint says where to find the bytes that the JSON text of v has lost.
+func exactBytesHint(v any) string {
+	switch v.(type) {
+	case recordRow, carvedRow:
+		return "bodyBase64, propertiesBase64 and topicBase64 keep them, and --body plain-base64 encodes every body"
+	case consumed:
+		return "propertiesBase64 keeps them"
+	case transfer.Line:
+		return `the field "record" keeps them for import`
+	}
+	return `without --json they appear as \xNN`
+}
+
+// unlessUTF8 returns b, or nil if a JSON string can hold it.
+func unlessUTF8(b []byte) []byte {
+	if utf8.Valid(b) {
+		return nil
+	}
+	return b
+}
+
+// hasReplacement reports whether package json has replaced an invalid byte. It writes an escape only for those, and leaves
+// a real U+FFFD as it is.
+func hasReplacement(text []byte) bool {
+	for {
+		_, escape, _ := bytes.Cut(text, []byte(`\`))
+		if len(escape) == 0 || bytes.HasPrefix(escape, []byte("ufffd")) {
+			return len(escape) > 0
+		}
+		text = escape[1:]
+	}
 }
 
 // jsonEscaper rewrites characters of JSON text as \uXXXX. Package json leaves DEL, C1 controls and direction overrides
 // raw, and terminals act on them.
 type jsonEscaper struct {
-	w    io.Writer
-	keep func(rune) bool
+	w        io.Writer
+	keep     func(rune) bool
+	replaced bool // the value had bytes that are not UTF-8
 }
 
 // Write implements io.Writer. The text must consist of whole characters.
-func (e jsonEscaper) Write(text []byte) (int, error) {
+func (e *jsonEscaper) Write(text []byte) (int, error) {
+	e.replaced = e.replaced || hasReplacement(text)
 	if !slices.ContainsFunc(text, func(c byte) bool { return c >= unicode.MaxASCII }) {
 		return e.w.Write(text)
 	}

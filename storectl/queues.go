@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"encoding/hex"
+	"iter"
 	"math"
 
 	"github.com/spf13/cobra"
@@ -45,8 +47,7 @@ type fillerRow struct {
 
 func (a *app) queues() *cobra.Command {
 	var r reading
-	var filter inspect.QueueFilter
-	var queue int32
+	var chosen queueChoice
 	var ext bool
 	cmd := &cobra.Command{
 		Use:   "queues DIR",
@@ -59,30 +60,27 @@ Zeroed units are skipped; they are a finding if other units follow them.
 code -9223372036854775808 + extOffset.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("queue") {
-				filter.Queue = &queue
-			}
 			return a.readDerived(&r, args[0], func(d *inspect.Dir) error {
-				a.warnOfUnread(d, filter.Topic, filter.Queue)
+				a.warnOfChosen(d, &chosen)
 				if ext {
-					return a.extensions(cmd, d, filter)
+					return a.extensions(cmd, d, chosen.places())
 				}
-				return a.units(cmd, d, filter)
+				return a.units(cmd, d, chosen.places())
 			})
 		},
 	}
 	r.flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&filter.Topic, "topic", "", "only queues of this topic")
-	f.Int32Var(&queue, "queue", 0, "only queues with this id")
+	severalFlag(cmd, &chosen.topics, "topic", "only queues of this topic")
+	severalFlag(cmd, &chosen.queues, "queue", "only queues with this id")
 	f.BoolVar(&ext, "ext", false, "list the extensions of the queues")
 	return cmd
 }
 
-func (a *app) units(cmd *cobra.Command, d *inspect.Dir, filter inspect.QueueFilter) error {
+func (a *app) units(cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
 	t := a.table(column{"TOPIC", 28}, column{"QUEUE", -5}, column{"INDEX", -9}, column{"OFFSET", -14}, column{"SIZE", -10}, column{"TAGSCODE", -20}, column{"", 0})
 	empty := true
-	for u, err := range d.Queues(cmd.Context(), filter, a.finding) {
+	for u, err := range inPlaces(cmd.Context(), d.Queues, places, a.finding) {
 		empty = false
 		if err != nil {
 			a.trouble(err)
@@ -99,7 +97,7 @@ func (a *app) units(cmd *cobra.Command, d *inspect.Dir, filter inspect.QueueFilt
 			return err
 		}
 	}
-	if empty && filter != (inspect.QueueFilter{}) {
+	if empty && places[0] != (inspect.QueueFilter{}) {
 		a.remark("no unit matches; check --topic and --queue, or omit them to list all queues")
 	}
 	return nil
@@ -120,9 +118,9 @@ func describeUnit(u *inspect.QueueUnit) string {
 	return ""
 }
 
-func (a *app) extensions(cmd *cobra.Command, d *inspect.Dir, filter inspect.QueueFilter) error {
+func (a *app) extensions(cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
 	t := a.table(column{"TOPIC", 28}, column{"QUEUE", -5}, column{"EXTOFFSET", -10}, column{"SIZE", -5}, column{"TAGSCODE", -12}, column{"STORED", 24}, column{"BITMAP", 0})
-	for u, err := range d.Extensions(cmd.Context(), filter, a.finding) {
+	for u, err := range inPlaces(cmd.Context(), d.Extensions, places, a.finding) {
 		if err != nil {
 			a.trouble(err)
 			continue
@@ -137,4 +135,20 @@ func (a *app) extensions(cmd *cobra.Command, d *inspect.Dir, filter inspect.Queu
 		}
 	}
 	return nil
+}
+
+// queueWalk is a method of [inspect.Dir] that yields the units of some queues.
+type queueWalk[U any] func(context.Context, inspect.QueueFilter, func(inspect.Finding)) iter.Seq2[U, error]
+
+// inPlaces runs walk for each place in turn.
+func inPlaces[U any](ctx context.Context, walk queueWalk[U], places []inspect.QueueFilter, report func(inspect.Finding)) iter.Seq2[U, error] {
+	return func(yield func(U, error) bool) {
+		for _, p := range places {
+			for u, err := range walk(ctx, p, report) {
+				if !yield(u, err) {
+					return
+				}
+			}
+		}
+	}
 }

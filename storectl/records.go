@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -37,6 +38,12 @@ type recordRow struct {
 	Properties                map[string]string `json:"properties"`
 	Body                      *string           `json:"body,omitempty"`
 	Damaged                   string            `json:"damaged,omitempty"`
+	InBatch                   bool              `json:"inBatch,omitempty"`
+
+	// The exact bytes of the fields that are not UTF-8.
+	TopicBase64      []byte `json:"topicBase64,omitempty"`
+	PropertiesBase64 []byte `json:"propertiesBase64,omitempty"`
+	BodyBase64       []byte `json:"bodyBase64,omitempty"`
 }
 
 // records prints records of the commit log.
@@ -107,10 +114,13 @@ func (p *records) json(r *inspect.LogRecord) recordRow {
 		StoreHost: r.StoreHost.String(), ReconsumeTimes: r.ReconsumeTimes,
 		PreparedTransactionOffset: r.PreparedTransactionOffset, BodyCRC: r.BodyCRC, BodyLength: len(r.Body),
 		BodyMD5: hex.EncodeToString(sum[:]), MsgID: r.ID(), Properties: p.properties(r), Damaged: r.Damaged,
+		InBatch: r.InBatch, TopicBase64: unlessUTF8(r.Topic), PropertiesBase64: unlessUTF8(r.Properties),
 	}
 	if p.body != "" {
 		body := p.bodyOf(r)
-		row.Body = &body
+		if row.Body = &body; !utf8.ValidString(body) {
+			row.BodyBase64 = []byte(body)
+		}
 	}
 	return row
 }
@@ -148,6 +158,8 @@ func state(r *inspect.LogRecord) string {
 		return "commit"
 	case r.SysFlag.Transaction() == message.FlagRollback:
 		return "rollback"
+	case r.InBatch:
+		return "in batch"
 	case r.SysFlag.Has(message.FlagInnerBatch):
 		return "batch"
 	}

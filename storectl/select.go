@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,49 +16,56 @@ import (
 
 // selection holds the flags that choose records from the log.
 type selection struct {
-	filter      inspect.Filter
-	limits      inspect.LogRange
-	queue       int32
-	transaction string
-	properties  []string
-	limit       int64
-	cursor      cursorFile
+	queueChoice
+	filter          inspect.Filter
+	limits          inspect.LogRange
+	keys, tags, ids several[string]
+	transactions    several[string]
+	properties      []string
+	limit           int64
+	cursor          cursorFile
 }
 
 func (s *selection) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&s.filter.Topic, "topic", "", "only records of this topic")
-	f.Int32Var(&s.queue, "queue", 0, "only records of this queue id")
+	severalFlag(cmd, &s.topics, "topic", "only records of this topic")
+	severalFlag(cmd, &s.queues, "queue", "only records of this queue id")
 	f.Int64Var(&s.limits.From, "from", 0, "only records that start at or after this physical offset")
 	f.Int64Var(&s.limits.To, "to", 0, "only records that start before this physical offset")
 	f.Int64Var(&s.filter.FromQueueOffset, "from-queue-offset", 0, "only records at or after this queue offset")
 	f.Int64Var(&s.filter.ToQueueOffset, "to-queue-offset", 0, "only records before this queue offset")
-	f.StringVar(&s.filter.Key, "key", "", "only records with this key: a word of KEYS, or UNIQ_KEY")
-	f.StringVar(&s.filter.Tag, "tag", "", "only records with this tag")
-	f.StringVar(&s.filter.ID, "id", "", "only records with this message id, the broker's or the client's (UNIQ_KEY)")
+	severalFlag(cmd, &s.keys, "key", "only records with this key: a word of KEYS, or UNIQ_KEY")
+	severalFlag(cmd, &s.tags, "tag", "only records with this tag")
+	severalFlag(cmd, &s.ids, "id", "only records with this message id, the broker's or the client's (UNIQ_KEY)")
 	f.StringArrayVar(&s.properties, "property", nil, "only records with this property: NAME or NAME=VALUE; may be given more than once")
 	timeRangeFlags(cmd, &s.filter)
-	f.StringVar(&s.transaction, "transaction", "", "only records with this transaction type: none, prepared, commit or rollback")
+	severalFlag(cmd, &s.transactions, "transaction", "only records with this transaction type: none, prepared, commit or rollback")
 	f.Int64Var(&s.limit, "limit", 0, "stop after this many records (0: no limit)")
 	f.StringVar((*string)(&s.cursor), "cursor", "", "file that records the position in the log, so that the next call can resume")
 }
 
 // prepare builds the filter from the flags and reads the cursor.
-func (s *selection) prepare(cmd *cobra.Command) error {
-	if cmd.Flags().Changed("queue") {
-		s.filter.Queue = &s.queue
+func (s *selection) prepare() error {
+	f := &s.filter
+	s.narrow(f)
+	var types []*message.SysFlag
+	for _, name := range s.transactions {
+		t, err := transactionFlag(name)
+		if err != nil {
+			return err
+		}
+		types = append(types, t)
 	}
+	requireOneOf(f, types, func(t *message.SysFlag) inspect.Filter { return inspect.Filter{Transaction: t} })
+	requireOneOf(f, s.keys, func(key string) inspect.Filter { return inspect.Filter{Key: key} })
+	requireOneOf(f, s.tags, func(tag string) inspect.Filter { return inspect.Filter{Tag: tag} })
+	requireOneOf(f, s.ids, func(id string) inspect.Filter { return inspect.Filter{ID: id} })
+	byName := make(map[string][]inspect.Filter)
 	for _, p := range s.properties {
 		name, value, _ := strings.Cut(p, "=")
-		if s.filter.Properties == nil {
-			s.filter.Properties = make(map[string]string)
-		}
-		s.filter.Properties[name] = value
+		byName[name] = append(byName[name], inspect.Filter{Properties: map[string]string{name: value}})
 	}
-	var err error
-	if s.filter.Transaction, err = transactionFlag(s.transaction); err != nil {
-		return err
-	}
+	f.OneOf = slices.AppendSeq(f.OneOf, maps.Values(byName))
 	var c logCursor
 	found, err := s.cursor.load(&c)
 	if found {
@@ -67,7 +76,7 @@ func (s *selection) prepare(cmd *cobra.Command) error {
 
 // each calls f for each selected record. It advances the cursor only after the output has been flushed.
 func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*inspect.LogRecord) error) error {
-	a.reportOmitted(ctx, d, &s.filter, s.limits.From)
+	a.reportOmitted(ctx, d, &s.queueChoice, s.limits.From, s.filter.Since)
 	next, n := s.limits.From, int64(0)
 	var failed error
 	for r, err := range d.Log(ctx, s.limits, a.finding) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
@@ -96,6 +97,9 @@ is 2 if any message was not stored.`,
 // message builds a message from a body and the flags.
 func (s *sending) message(body string) (*message.Message, error) {
 	m := &message.Message{Topic: s.topic, Body: []byte(body)}
+	if !utf8.ValidString(s.key) || !utf8.ValidString(s.tag) {
+		return nil, errors.New("--key and --tag must be UTF-8, because brokers change other bytes: convert them, for example with iconv")
+	}
 	var keys []string
 	if s.key != "" {
 		keys = []string{s.key}

@@ -13,8 +13,9 @@ import (
 
 // statFlags adds the flags that stat and top share.
 func statFlags(cmd *cobra.Command, o *inspect.StatOptions) {
-	f := cmd.Flags()
-	f.StringVar(&o.Filter.Topic, "topic", "", "only records of this topic")
+	var topics several[string]
+	cmd.PreRun = func(*cobra.Command, []string) { requireOneOf(&o.Filter, topics, ofTopic) }
+	severalFlag(cmd, &topics, "topic", "only records of this topic")
 	timeRangeFlags(cmd, &o.Filter)
 }
 

@@ -29,7 +29,7 @@ tail waits for a partly written record. It reports damage once complete records 
 starts at a physical offset, and --cursor starts where the previous call ended.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.prepare(cmd); err != nil {
+			if err := s.prepare(); err != nil {
 				return err
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
@@ -45,9 +45,9 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 					}
 				}
 				if enough {
-					a.warnOfUnread(d, s.filter.Topic, s.filter.Queue)
+					a.warnOfChosen(d, &s.queueChoice)
 				} else {
-					a.reportOmitted(cmd.Context(), d, &s.filter, s.limits.From)
+					a.reportOmitted(cmd.Context(), d, &s.queueChoice, s.limits.From, s.filter.Since)
 				}
 				if !follow {
 					defer a.seen(d, time.Now())

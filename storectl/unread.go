@@ -103,6 +103,14 @@ func (a *app) warnOfUnread(d *inspect.Dir, topic string, queue *int32) (holds bo
 	return holds
 }
 
+// warnOfChosen is warnOfUnread for all chosen queues.
+func (a *app) warnOfChosen(d *inspect.Dir, c *queueChoice) (holds bool) {
+	for _, p := range c.places() {
+		holds = a.warnOfUnread(d, p.Topic, p.Queue) || holds
+	}
+	return holds
+}
+
 // warnOfPart prints a warning without changing the exit status.
 func (a *app) warnOfPart(file, text string) {
 	a.show(inspect.Finding{Kind: inspect.NotRead, Severity: inspect.Warning, File: file, Text: text})
@@ -111,10 +119,10 @@ func (a *app) warnOfPart(file, text string) {
 // incomplete raises the exit status, because the output may lack messages that were asked for.
 func (a *app) incomplete() { a.status = max(a.status, statusFindings) }
 
-// reportOmitted warns of unread parts that may hold messages which match a filter at or after a physical offset. It raises the exit
+// reportOmitted warns of unread parts that may hold messages of the chosen queues from a physical offset and time on. It raises the exit
 // status unless the selection begins inside the log, which has every message from its first record on.
-func (a *app) reportOmitted(ctx context.Context, d *inspect.Dir, f *inspect.Filter, from int64) {
-	if a.warnOfUnread(d, f.Topic, f.Queue) && !beginsInLog(ctx, d, from, f.Since) {
+func (a *app) reportOmitted(ctx context.Context, d *inspect.Dir, c *queueChoice, from, since int64) {
+	if a.warnOfChosen(d, c) && !beginsInLog(ctx, d, from, since) {
 		a.incomplete()
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -17,6 +18,7 @@ var errWhy = errors.New("name the message after DIR: either TOPIC QUEUE OFFSET, 
 func (a *app) why() *cobra.Command {
 	var r reading
 	var q inspect.WhyRequest
+	var groups several[string]
 	cmd := &cobra.Command{
 		Use:   "why DIR TOPIC QUEUE OFFSET | why DIR MSGID",
 		Short: "Find out why a message has not reached its consumers",
@@ -45,31 +47,44 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 				} else {
 					a.warnOfUnread(d, "", nil)
 				}
-				w, err := d.Why(cmd.Context(), q, a.finding)
-				if err != nil {
-					return err
+				for _, q.Group = range groups.orZero() {
+					if len(groups) > 1 && !a.json {
+						fmt.Fprintf(a.out, "group %s:\n", printable(q.Group))
+					}
+					if err := a.answerWhy(cmd.Context(), d, q); err != nil {
+						return err
+					}
 				}
-				if w.Break == 0 && q.ID != "" && !looksLikeID(q.ID) {
-					a.remark(fmt.Sprintf("%q was read as a message id; if it is a topic, add QUEUE and OFFSET", q.ID))
-				}
-				if w.Break >= 0 {
-					a.status = max(a.status, statusFindings)
-				}
-				if a.json {
-					return a.line(w)
-				}
-				a.whyText(w)
 				return nil
 			})
 		},
 	}
 	r.flags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&q.Group, "group", "", "consumer group that waits for the message (default: all with a stored offset)")
+	severalFlag(cmd, &groups, "group", "consumer group that waits for the message (default: all with a stored offset)")
 	f.StringVar(&q.DelayLevels, "delay-levels", "", "messageDelayLevel of the broker")
 	f.Int64Var(&q.MaxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
 	f.Var((*moment)(&q.Now), "now", "time at which to evaluate delays (default: now)")
 	return cmd
+}
+
+// answerWhy prints the answer to one request.
+func (a *app) answerWhy(ctx context.Context, d *inspect.Dir, q inspect.WhyRequest) error {
+	w, err := d.Why(ctx, q, a.finding)
+	if err != nil {
+		return err
+	}
+	if w.Break == 0 && q.ID != "" && !looksLikeID(q.ID) {
+		a.remark(fmt.Sprintf("%q was read as a message id; if it is a topic, add QUEUE and OFFSET", q.ID))
+	}
+	if w.Break >= 0 {
+		a.status = max(a.status, statusFindings)
+	}
+	if a.json {
+		return a.line(w)
+	}
+	a.whyText(w)
+	return nil
 }
 
 // looksLikeID reports whether s has the form of a generated message id. Clients may also choose other ids.

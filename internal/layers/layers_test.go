@@ -23,7 +23,7 @@ var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/invariant"}
 	// leaves import nothing of the module, so every package may import them.
-	leaves  = []string{"advice", "internal/safefile", "internal/systopic"}
+	leaves  = []string{"advice", "internal/batchbody", "internal/safefile", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 )
 
@@ -72,6 +72,7 @@ var table = map[string]layer{
 	"internal/systopic":        {},
 	"config":                   {[]string{"internal/fastjson"}, nil},
 	"internal/invariant":       {},
+	"internal/batchbody":       {},
 	"internal/prefetch":        {},
 	"internal/fastjson":        {},
 	"internal/filter":          {[]string{"message", "internal/properties"}, nil},
