@@ -131,11 +131,7 @@ func (p *replicaPair) bootMaster() {
 
 // request sends a request whose fields are NAME=VALUE words.
 func (p *replicaPair) request(addr string, code int32, fields string, body []byte) (*remoting.Command, error) {
-	req := remoting.NewRequest(code)
-	for word := range strings.FieldsSeq(fields) {
-		name, value, _ := strings.Cut(word, "=")
-		req.Fields.Set(name, value)
-	}
+	req := requestOf(code, fields)
 	req.Body = body
 	ctx, cancel := context.WithTimeout(p.t.Context(), 30*time.Second)
 	defer cancel()

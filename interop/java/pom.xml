@@ -15,6 +15,8 @@
     <module>line31</module>
     <module>line49</module>
     <module>line53</module>
+    <module>spring22</module>
+    <module>spring23</module>
     <module>wire31</module>
     <module>wire44</module>
     <module>wire49</module>
