@@ -253,7 +253,7 @@ func (b *Broker) registration() (*remoting.Command, error) {
 		}
 		all.DataVersion.StateVersion = int64(b.term.Number()) // of two masters, name servers keep the higher one
 	}
-	if form.Compressed && !b.rules.NamesRegion { // 4.x name servers cannot read attributes in this form
+	if form.Compressed && !b.rules.ReportsAsV5 { // 4.x name servers cannot read attributes in this form
 		for i := range all.Topics {
 			all.Topics[i].Attributes = nil
 		}

@@ -205,7 +205,7 @@ func (t *topics) registration(permission int32, rules *dialect.Dialect) *route.R
 	for name, c := range t.entries.All() {
 		perm := c.Perm
 		if permission != permRead|permWrite {
-			if perm = permission; rules.NamesRegion { // 5.3
+			if perm = permission; rules.ReportsAsV5 {
 				perm = c.Perm & permission
 			}
 		}

@@ -93,7 +93,7 @@ func (b *Broker) checkRequest(r *rocketstore.CheckRequest) *remoting.Command {
 		req.Fields = append(req.Fields, remoting.String("msgId", string(id)), remoting.String("transactionId", string(id)))
 	}
 	req.Fields = append(req.Fields, remoting.String("offsetMsgId", message.OffsetID(r.Record.StoreHost, r.PhysicalOffset)))
-	if b.rules.NamesRegion { // 5.3
+	if b.rules.ReportsAsV5 {
 		req.Fields = append(req.Fields, remoting.String("topic", rocketstore.HalfTopicName), remoting.String("bname", b.opts.Name))
 	}
 	req.Body = r.Record.AppendTo(make([]byte, 0, r.Record.EncodedSize()))

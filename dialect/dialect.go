@@ -76,8 +76,8 @@ type Dialect struct {
 	ListsInternalTopics bool
 	// HasInvalidParameter: the broker refuses an invalid topic or queue with INVALID_PARAMETER instead of SYSTEM_ERROR.
 	HasInvalidParameter bool
-	// ReportsAsV5: the broker reports version 5.3.3, and answers queries for statistics and offsets as that version does.
-	// Otherwise it follows 4.9.7.
+	// ReportsAsV5: the broker reports version 5.3.3, and follows it in statistics, offset queries, registrations and
+	// transaction checks. Otherwise it follows 4.9.7.
 	ReportsAsV5 bool
 	// ClientMaxBody is the largest body that a producer of this line sends, in bytes.
 	ClientMaxBody int

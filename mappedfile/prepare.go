@@ -79,7 +79,7 @@ func (g *background) noteAppend(from, to int64) {
 	}
 }
 
-// populatePart returns how many prepared bytes the appends use up before more are faulted in.
+// populatePart returns the number of appended bytes between two rounds of preparing pages.
 func (g *background) populatePart() int64 { return min(g.q.opts.Populate/4, populatePiece) }
 
 // claimUpTo blocks until bytes before end can be written without being overwritten by zeros.

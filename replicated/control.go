@@ -26,7 +26,7 @@ func Add(ctx context.Context, via []string, addr string) error {
 	return callLeader(ctx, via, request{Verb: verbAdd, Addr: addr})
 }
 
-// Remove takes a member out of its group, unless the working members would be no majority afterwards.
+// Remove takes a member out of its group. It refuses if the group would lose its majority.
 func Remove(ctx context.Context, via []string, addr string) error {
 	return callLeader(ctx, via, request{Verb: verbRemove, Addr: addr})
 }

@@ -100,7 +100,7 @@ func (t *Table) cutBefore(logStart int64) (int64, error) {
 			return cut, err
 		}
 		if last < 0 {
-			continue // a file without a possible record is deleted only together with a later file
+			continue // keep a file with no valid record until a later file expires
 		}
 		end := s.Start + t.opts.SegmentSize
 		needed, err := t.needed(s.Start/RecordSize, end/RecordSize, logStart)
