@@ -198,6 +198,9 @@ func goPulls(t *testing.T, namesrvs, topic string, b *ourBroker, total int) {
 		require.Zero(t, at)
 		end, err := c.OffsetForTimestamp(q, time.Now().Add(time.Hour).UnixMilli())
 		require.NoError(t, err)
+		if !b.broker.Store().Dialect().ReportsAsV5 {
+			end++ // 4.9.7 finds the last message
+		}
 		for at < end {
 			result, err := c.PullFrom(ctx, q, at, 7)
 			require.NoError(t, err)
