@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -73,8 +74,8 @@ func findLog(dir string, o *Options) (*mappedfile.Folder, error) {
 		if noted.Store == resolved(dir) {
 			log.Dirs, log.ReadOnly = noted.Dirs, noted.ReadOnly
 		} else if files, err := logFiles(own); err != nil || len(files) == 0 { // else it is a copy with a log of its own
-			return nil, errors.Join(err, wrongLog("the log was in %v before the store was moved or copied from %s: name the directories (LogDirs)",
-				noted.Dirs, noted.Store))
+			return nil, errors.Join(err, wrongLog("the log was in %v before the store was moved or copied from %s: name the directories (%v)",
+				noted.Dirs, noted.Store, remedy.LogDirs))
 		}
 	}
 	if len(log.Dirs) == 0 {
@@ -95,16 +96,16 @@ func findLog(dir string, o *Options) (*mappedfile.Folder, error) {
 		return nil, err
 	}
 	if info, err := os.Stat(own); err != nil {
-		return nil, wrongLog("the log is missing: this is a symbolic link to %s, which is not there: mount its disk (%w)%s", target, err, misplacedLogHint(dir))
+		return nil, wrongLog("the log is missing: this is a symbolic link to %s, which is not there: mount its disk (%w)%v", target, err, misplacedLogHint(dir))
 	} else if !info.IsDir() {
 		return nil, wrongLog("is a symbolic link to %s, which is not a folder", target)
 	}
 	return log, checkLog(log, note, own)
 }
 
-// misplacedLogHint names the folders in dir that look like its log, or returns "".
-func misplacedLogHint(dir string) string {
-	return derive.MisplacedLogHint(mappedfile.IOFS(os.DirFS(dir)), derive.OpenWithLogDirs)
+// misplacedLogHint names the folders in dir that look like its log, if any.
+func misplacedLogHint(dir string) *remedy.Text {
+	return derive.MisplacedLogHint(mappedfile.IOFS(os.DirFS(dir)), derive.OpenWithLogDirs, remedy.Textf(""))
 }
 
 // directories returns absolute paths without duplicates.
@@ -141,7 +142,7 @@ func loadNote(dir string) (_ *config.Marker, err error) {
 }
 
 func wrongLog(format string, args ...any) error {
-	return &mappedfile.CorruptError{File: recovery.CommitLogDir, Err: fmt.Errorf(format, args...)}
+	return &mappedfile.CorruptError{File: recovery.CommitLogDir, Err: remedy.Errorf(format, args...)}
 }
 
 // checkLog fails if a log directory is missing or part of the log is elsewhere. Continuing would start an empty log,
@@ -159,7 +160,7 @@ func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			if d != own && slices.Contains(known, d) || slices.Contains(log.ReadOnly, d) {
-				return wrongLog("its directory %s is not there: mount its disk; or name the directories that hold the log now (LogDirs)", d)
+				return wrongLog("its directory %s is not there: mount its disk; or name the directories that hold the log now (%v)", d, remedy.LogDirs)
 			}
 		case err != nil:
 			return err
@@ -172,7 +173,7 @@ func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 	}
 	if len(starts) > 0 && empty != "" {
 		if lack := lacksAnEnd(note, slices.Min(starts), end); lack != "" {
-			return wrongLog("%s, and its directory %s is empty: mount its disk, or name only the other directories (LogDirs)", lack, empty)
+			return wrongLog("%s, and its directory %s is empty: mount its disk, or name only the other directories (%v)", lack, empty, remedy.LogDirs)
 		}
 	}
 	return checkLeftOut(known, chosen, starts)
@@ -208,8 +209,8 @@ func checkLeftOut(known, chosen []string, starts []int64) error {
 		}
 		for _, f := range files {
 			if f.start >= first && !slices.Contains(starts, f.start) {
-				return wrongLog("segment %s is in %s, which is not among the log directories %v: name it too (LogDirs), or move its files there",
-					mappedfile.SegmentName(f.start), d, chosen)
+				return wrongLog("segment %s is in %s, which is not among the log directories %v: name it too (%v), or move its files there",
+					mappedfile.SegmentName(f.start), d, chosen, remedy.LogDirs)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -169,7 +170,7 @@ func (o *Options) withDefaults() (Options, error) {
 		{"CheckpointEvery", int64(c.CheckpointEvery)},
 	} {
 		if s.value < 0 {
-			errs = append(errs, fmt.Errorf("rocketstore: %s is %d, want 0 or more", s.name, s.value))
+			errs = append(errs, remedy.Errorf("rocketstore: %v is %d, want 0 or more", remedy.Option(s.name), s.value))
 		}
 	}
 	return c, errors.Join(errs...)

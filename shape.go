@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -129,7 +130,7 @@ func (s *opener) chooseEngine(id *derive.Identity, note *config.Marker) error {
 
 // fileKind describes the sizes that one kind of file can have.
 type fileKind struct {
-	option                string
+	option                remedy.Option
 	standard, least, unit int64
 }
 
@@ -188,11 +189,11 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted in
 	case asked == 0 && cut && s.opts.ReadOnly: // any size will do for reading
 		return guess, nil
 	case asked == 0 && cut:
-		return 0, &mappedfile.CorruptError{File: shown.File, Offset: shown.Bytes, Err: fmt.Errorf(
-			"the file has %d bytes and was cut short; nothing shows its real length: copy it again, or open with %s %d "+
-				"(a guess: use the broker's size if you know it)", shown.Bytes, k.option, guess)}
+		return 0, &mappedfile.CorruptError{File: shown.File, Offset: shown.Bytes, Err: remedy.Errorf(
+			"the file has %d bytes and was cut short; nothing shows its real length: copy it again, or %v "+
+				"(a guess: use the broker's size if you know it)", shown.Bytes, remedy.Reopen{Size: k.option, Bytes: guess})}
 	case asked != 0 && shown.Bytes != 0 && asked != shown.Bytes:
-		return 0, &mappedfile.CorruptError{File: shown.File, Err: fmt.Errorf("the file has %d bytes, %s %d asked for", shown.Bytes, k.option, asked)}
+		return 0, &mappedfile.CorruptError{File: shown.File, Err: remedy.Errorf("the file has %d bytes, %v %d asked for", shown.Bytes, k.option, asked)}
 	case asked != 0 && shown.Bytes == 0 && noted != 0 && asked != noted:
 		return 0, contradiction(k.option, noted, asked)
 	}
@@ -200,13 +201,13 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted in
 }
 
 // contradiction returns the error for an option that contradicts the store's note.
-func contradiction(what string, noted, asked any) error {
-	return &mappedfile.CorruptError{File: config.MarkerFile, Err: fmt.Errorf("the store was made with %s %v, %v asked for", what, noted, asked)}
+func contradiction(what, noted, asked any) error {
+	return &mappedfile.CorruptError{File: config.MarkerFile, Err: remedy.Errorf("the store was made with %v %v, %v asked for", what, noted, asked)}
 }
 
 func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
 	for _, c := range []struct {
-		what         string
+		what         remedy.Option
 		asked, shown int32
 		noted        int32
 	}{{"IndexSlots", s.opts.IndexSlots, id.IndexSlots, note.IndexSlots}, {"IndexEntries", s.opts.IndexEntries, id.IndexEntries, note.IndexEntries}} {
@@ -214,7 +215,7 @@ func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
 		case c.asked != 0 && c.shown == 0 && c.noted != 0 && c.asked != c.noted:
 			return contradiction(c.what, c.noted, c.asked)
 		case c.asked != 0 && c.shown != 0 && c.asked != c.shown:
-			return &mappedfile.CorruptError{File: id.IndexFile, Err: fmt.Errorf("the file has %d, %s %d asked for", c.shown, c.what, c.asked)}
+			return &mappedfile.CorruptError{File: id.IndexFile, Err: remedy.Errorf("the file has %d, %v %d asked for", c.shown, c.what, c.asked)}
 		}
 	}
 	s.shape.indexSlots = cmp.Or(id.IndexSlots, s.opts.IndexSlots, note.IndexSlots, index.DefaultSlots)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/advice"
+	"github.com/rocketstore/rocketstore/inspect"
 )
 
 func ExampleFill() {
@@ -23,6 +24,16 @@ func ExampleFill() {
 	// damaged; make it again: storectl rebuild '/data/my store' --to '/data/my store.new' queues; storectl swap '/data/my store' --from '/data/my store.new'
 	// storectl rebuild '/data/my store' --to '/data/my store.new' queues
 	// storectl swap '/data/my store' --from '/data/my store.new'
+}
+
+func ExampleCommands() {
+	_, todo := inspect.WrongUnit.Advice()
+	for _, command := range advice.Commands(advice.Fill(todo, "store")) {
+		fmt.Println(command)
+	}
+	// Output:
+	// storectl rebuild store --to store.new
+	// storectl swap store --from store.new
 }
 
 func TestOnlyCommandsAreFilled(t *testing.T) {

@@ -2,12 +2,12 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"math"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -110,7 +110,7 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	var errs []error
 	if c.SegmentSize < MinSegmentSize {
-		errs = append(errs, fmt.Errorf("commitlog: SegmentSize %d: must be at least %d", c.SegmentSize, MinSegmentSize))
+		errs = append(errs, remedy.Errorf("commitlog: %v %d: must be at least %d", remedy.Option("SegmentSize"), c.SegmentSize, MinSegmentSize))
 	}
 	if c.FlushEvery < 0 || c.FlushPages < 0 || c.FlushThorough < 0 || c.SyncTimeout < 0 {
 		errs = append(errs, errors.New("commitlog: a flush option is negative"))

@@ -1,147 +1,218 @@
 package inspect
 
 import (
+	"context"
+	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Advice returns what a finding of kind k means for the store's users, and what to do about it. Commands stand in double quotes,
 // with DIR for the store, NEW for a new directory, and FILE OFFSET for the place of the finding.
 func (k Kind) Advice() (means, todo string) {
-	a := adviceByKind[k]
-	return a[0], a[1]
+	r := remedyByKind[k]
+	return r.Reason, r.TextFor(remedy.Store{})
 }
 
-// Advice is like [Kind.Advice] but also considers the file. Derived files can be rebuilt; the log cannot.
+// Advice is like [Kind.Advice] but also considers the file and, for a finding of [Dir.Check], the state of the store. A [Summary]
+// puts the advice of several findings in order.
 func (f Finding) Advice() (means, todo string) {
+	r := f.remedy()
+	return r.Reason, r.TextFor(remedy.Store{})
+}
+
+// circumstances holds what the remedy of a finding depends on, besides its kind and file.
+type circumstances struct {
+	logGoesOn bool // records follow the damage
+	tornTail  bool // the broker was killed, and no good record follows the damage
+	storeModes
+}
+
+// storeModes holds the modes that rule out some repairs.
+type storeModes struct{ ledgerOrRocksDB, rocksDBConfig, batchQueues, member bool }
+
+// withCircumstances returns a function that adds the circumstances to each finding and calls yield.
+func (d *Dir) withCircumstances(ctx context.Context, yield func(Finding, error) bool) func(Finding, error) bool {
+	modes := storeModes{member: d.exists(raftDir + "/member.json")}
+	if id, err := derive.IdentifyModes(d.stored().mapped()); err == nil { // the check reports what cannot be read
+		modes = storeModes{id.DLedger != "" || id.RocksDB, id.RocksDBConfig != "", id.BatchQueues, modes.member}
+	}
+	killed, lastGood := !d.Clean(), sync.OnceValue(func() int64 { return d.lastGoodRecord(ctx) })
+	return func(f Finding, err error) bool {
+		if err == nil {
+			damage := f.folder() == commitLogDir && f.To > f.From && f.remedyForFile().Action == remedy.SkipDamage
+			f.when.storeModes, f.when.tornTail = modes, killed && damage && lastGood() < f.From
+		}
+		return yield(f, err)
+	}
+}
+
+// lastGoodRecord returns the physical offset of the last intact record, or -1.
+func (d *Dir) lastGoodRecord(ctx context.Context) int64 {
+	last, ignore := int64(-1), func(Finding) {}
+	segs, _ := d.logSegments(ignore) // the check reports what cannot be read
+	for i := len(segs) - 1; i >= 0 && last < 0; i-- {
+		d.walkLog(ctx, LogRange{segs[i].Start, segs[i].End()}, ignore, func(r *LogRecord, err error) bool {
+			if err == nil && r.Damaged == "" {
+				last = r.PhysicalOffset
+			}
+			return true
+		})
+	}
+	return last
+}
+
+// remedy chooses the remedy of a finding.
+func (f Finding) remedy() remedy.Remedy {
+	r := f.remedyForFile()
+	switch a := r.Action; {
+	case !a.InPlace() || a == remedy.FinishRepair:
+	case f.when.member:
+		return byHand(r.Reason, "a member of a replicated broker is not repaired in place: if the other members work, start it on an empty directory")
+	case f.when.ledgerOrRocksDB && a != remedy.RestoreConfig, f.when.rocksDBConfig && a.Recovers():
+		return by(r.Reason, remedy.Convert)
+	case f.when.batchQueues && a.Recovers():
+		return byHand(r.Reason, "a store with batch queues is not recovered here: restore it from a replica, or keep a copy and let its broker recover it")
+	case f.when.tornTail:
+		return by(r.Reason, remedy.CutTail)
+	}
+	return r
+}
+
+// remedyForFile returns the remedy in a plain store. Derived files can be rebuilt; the log cannot.
+func (f Finding) remedyForFile() remedy.Remedy {
 	if f.isUnreadPart() {
-		return "these messages were not checked, and storectl and our broker do not serve them", "keep the store on RocketMQ 5 while these messages are needed"
+		return byHand("these messages were not checked, and rocketstore does not serve them", "keep the store on RocketMQ 5 while these messages are needed")
 	}
 	if f.Kind == NotRead && f.Severity != Info {
-		return "this part of the store could not be checked", "correct the cause that the finding names, or restore the folder from a backup"
+		return byHand("this part of the store could not be checked", "correct the cause that the finding names, or restore the folder from a backup")
 	}
-	means, todo = f.Kind.Advice()
-	switch top, _, _ := strings.Cut(f.File, "/"); top {
+	r := remedyByKind[f.Kind]
+	switch f.folder() {
 	case commitLogDir:
 		switch {
-		case f.Kind == Zeros, f.Kind == BadPlace && f.Severity == Error && strings.Contains(f.Text, logGoesOn):
-			return BadMagic.Advice()
+		case f.Kind == Zeros, f.Kind == BadPlace && f.Severity == Error && f.when.logGoesOn:
+			return remedyByKind[BadMagic]
 		case f.Kind == WrongSize:
-			todo = doFile + "; if it was cut short and there is no copy, " + runSkip
+			r.Action = remedy.CopyOrSkip
+		case f.Kind == Gap:
+			return byHand(r.Reason, "restore the missing files from a replica or a backup, or name their directories with --commitlog")
 		case f.Kind == ShortSegment:
-			todo = doLogEnd
+			r.Action = remedy.AcceptLoss
+		case f.Kind == Orphan && f.Severity != Info:
+			r.Task = ifCopyDiffers + "nothing"
+		case r.Action == remedy.Explain:
+			r.File, r.Offset = f.File, strconv.FormatInt(f.Offset, 10)
 		}
 	case queueDir, indexDir, transactionDir:
 		switch {
-		case f.Kind == Gap && top == queueDir:
-			return "a queue file is missing, and consumers stop before it", doRecover
-		case todo == doFile:
-			todo = doRebuild
+		case f.Kind == Gap && f.folder() == queueDir:
+			return by("a queue file is missing, and consumers stop before it", remedy.Recover)
+		case r.Action == remedy.Copy:
+			r.Action = remedy.RebuildFirst
+		case f.Kind == Orphan && f.Severity != Info:
+			return by(r.Reason, remedy.Rebuild)
 		}
 	case batchQueueDir, extDir: // neither rebuild nor recover writes these files
-		if f.Kind != WrongExt && strings.Contains(todo, `"storectl `) {
-			todo = doFile
+		if f.Kind != WrongExt && r.Action.InPlace() {
+			r.Action = remedy.Copy
 		}
 	case configDir:
 		if f.Kind == BadFile {
-			todo = "stop the broker and correct the file, or replace it with its .bak or another good copy"
+			return byHand(r.Reason, "stop the broker and correct the file, or replace it with its .bak or another good copy")
 		}
 	case recovery.CheckpointFile:
-		if todo == doFile {
-			return "recovery after a crash reads the whole log", doCheckpoint
+		if r.Action == remedy.Copy {
+			return by("recovery after a crash reads the whole log", remedy.RebuildCheckpoint)
 		}
 	}
-	return means, todo
+	return r
 }
 
-// Advice that several kinds share.
-const (
-	// Recover alone would not do: it does not read the part of the log that a clean stop or a checkpoint covers.
-	runSkip = `run "storectl repair DIR skip", then "storectl recover DIR --on-damage skip"`
+// folder returns the first element of the finding's path.
+func (f Finding) folder() string {
+	top, _, _ := strings.Cut(f.File, "/")
+	return top
+}
 
-	doRebuild    = `stop the broker, run "storectl rebuild DIR --to NEW", then "storectl swap DIR --from NEW"`
-	doCheckpoint = `stop the broker, run "storectl rebuild DIR --to NEW checkpoint", then "storectl swap DIR --from NEW"`
-	doRecover    = `stop the broker and run "storectl recover DIR"`
-	doRestore    = `stop the broker and run "storectl repair DIR restore"`
-	doLog        = "stop the broker and keep a copy; to keep all good records, " + runSkip + "; fetch the lost ones from a replica"
-	doLogEnd     = `if the log was copied incompletely, copy it again; otherwise stop the broker and run "storectl recover DIR --on-damage skip"`
-	doFile       = "restore the file from a replica or a backup of the same moment"
-	doNothing    = "nothing, unless this is unexpected"
-	doMoveAway   = "move it out of the directory"
+func by(reason string, a remedy.Action) remedy.Remedy {
+	return remedy.Remedy{Reason: reason, Action: a}
+}
+
+func byHand(reason, task string) remedy.Remedy { return remedy.Remedy{Reason: reason, Task: task} }
+
+// Tasks that several kinds share.
+const (
+	doNothing     = "nothing, unless this is unexpected"
+	ifCopyDiffers = "if a replica has another record there, restore the file from it; otherwise "
 )
 
-// adviceByKind holds the meaning and the remedy of each kind.
-var adviceByKind = map[Kind][2]string{
-	ForeignFile:  {"RocketMQ refuses to start, or stops reading the folder there", doMoveAway},
-	EmptySegment: {"the broker stopped before it sized a new file; 4.x does not start with it", "remove the file"},
-	ShortSegment: {"the file lost its end, or was never sized; RocketMQ refuses to start", doRecover},
-	WrongSize:    {"RocketMQ refuses to start, or leaves the file out", doFile},
-	Gap:          {"the messages in between are lost; rocketstore's readers continue after the gap, but RocketMQ's consumers may stop before it", doFile},
-	Overlap:      {"two files claim the same addresses", doFile},
-	BadMagic:     {"the message there is lost, and readers may stop at it", doLog},
-	BadSize:      {"the message there is lost, and readers may stop at it", doLog},
-	BadPlace:     {"left over from an earlier cut; RocketMQ may deliver it again", doLogEnd},
-	BadCRC:       {"the message has changed since it was stored", doLog},
-	BadBlank:     {"the marker at the end of the file states a wrong length; the file may have been resized", doFile},
-	Zeros:        {"something was never written, or lost in a crash", doRebuild},
-	BadUnit:      {"readers of the queue stop there", doRebuild},
-	BadIndex:     {"queries by key miss messages, or never end", doRebuild},
-	BadFile:      {"the file cannot be used", doFile},
-	BrokerMode:   {"the reading verbs work as on a plain store", "nothing; storectl convert makes a plain store"},
-	Uncommitted:  {"the next leader keeps or cuts these messages", "nothing; for storectl convert, choose with --uncommitted"},
-	DeletedTopic: {"consumers do not get these messages", "nothing; storectl export still finds them"},
-	NotRead:      {"this kind of data is recognized but not checked", doNothing},
-	More:         {"there are more of the same sort", "deal with the first ones and check again"},
-	Unreadable:   {"the file could not be read", "check permissions and the disk"},
-	EmptyLog: {
-		"the log is missing or kept elsewhere; a broker that starts now deletes the queues",
-		"start no broker; bring the log back: mount its disk, name its directories (--commitlog), or restore it from a replica or a backup",
-	},
-	WrongField: {
-		"no checksum covers the header, so other fields may be wrong too; the body is intact",
-		`decode the record with "storectl explain DIR FILE OFFSET" and compare it with a replica`,
-	},
-	Linked: {
-		"RocketMQ follows the link; opening for writing does not, so that it never writes outside the store",
-		"replace the link with its target, or mount the disk there; only the folder commitlog may link out of the store",
-	},
-	HalfRepaired:     {"files may be missing or half changed, which causes other findings", derive.UnfinishedRepairAdvice},
-	WrongUnit:        {"consumers get a wrong message there, or none", doRebuild},
-	UnitBeyond:       {"the log lost its end or was cut; consumers get nothing there, and later wrong data", doLogEnd},
-	lostEnd:          {"the log lost its end, and the messages there", doLogEnd},
-	UnitOfDamage:     {"consumers cannot read that message", doLog},
-	MissingUnits:     {"consumers do not get these messages", doRebuild},
-	MissingQueue:     {"consumers do not get these messages", doRebuild},
-	QueueBehind:      {"the last messages are not queued yet; 3.1 would reuse their queue offsets", doRecover},
-	OffsetTwice:      {"only one of the two messages is delivered", "export both and send the lost one again"},
-	Hole:             {"messages between were lost or never stored", doNothing},
-	HarmfulFiller:    {"consumers of a real RocketMQ broker miss good messages; rocketstore serves them", doRebuild},
-	WrongTime:        {"the message is delivered too early, too late or never", doRebuild},
-	WrongExt:         {"filters that use the extension misjudge the message", doRebuild},
-	WrongEntry:       {"a query by key finds a wrong message and not the right one", doRebuild},
-	EntryBeyond:      {"a query by key leads to nothing", doRebuild},
-	MissingKeys:      {"queries by these keys find nothing", doRebuild},
-	IndexBehind:      {"queries by the last keys find nothing", doRecover + ", if the index is switched on"},
-	WrongHeader:      {"queries skip the file, or new keys are left out of it", doRebuild},
-	CheckpointBeyond: {"recovery starts too late after a crash and misses records; or the log lost its end", doCheckpoint},
-	NoCheckpoint:     {"recovery after a crash reads the whole log", doNothing},
-	BackupInUse:      {"changes since the backup are lost", doRestore},
-	OffsetBeyond:     {"the consumer gets nothing until the queue has grown past it, or starts again at either end", "stop the broker and set the offset in this file to the end of the queue, or lower"},
-	OffsetBefore:     {"messages that the consumer had not read are removed", doNothing},
-	WrongState:       {"the answer of a producer does not find its transaction", doRebuild},
-	StateBehind:      {"a check-back asks for a transaction that is ended, or never asks for one that is open", doRebuild},
-	Renumbered:       {"the answer of a producer does not find its transaction", doRebuild},
-	MissingState:     {"nobody asks the producer for the end of the transaction", doRebuild},
-	Orphan:           {"nothing can be delivered for it", doNothing},
-	WrongRedo:        {"after a crash the transaction gets the wrong state", doRebuild},
-	RedoBeyond:       {"the log lost its end or was cut; 3.1 then ignores new events", doLogEnd},
-	MissingRedo:      {"after a crash the transaction is forgotten, or open again", doRebuild},
-	MissingConfig:    {"a broker starts without these topics, and groups without stored offsets lose their place", "copy the config folder from the original store or a backup, or create the topics again"},
-	MissingTopic:     {"consumers get no route to the topic", "create the topic on the broker with enough read queues, or restore config/topics.json from a backup"},
-	QueueHidden:      {"consumers do not get these messages", "raise the topic's readQueueNums, or allow reading in its perm, until the messages are consumed"},
-	MissingGroup:     {"the broker refuses the group if autoCreateSubscriptionGroup is false", "create the group on the broker"},
-	GroupDisabled:    {"the group gets no messages", "set the group's consumeEnable to true, unless it was paused on purpose"},
-	TimersWaiting:    {"RocketMQ 5 delivers these messages when they are due; rocketstore's broker does not", "keep the store on RocketMQ 5 until the last one is due, or send them again"},
+// remedyByKind holds the meaning and the remedy of each kind.
+var remedyByKind = map[Kind]remedy.Remedy{
+	ForeignFile:  byHand("RocketMQ refuses to start, or stops reading the folder there", "move it out of the directory"),
+	EmptySegment: byHand("the broker stopped before it sized a new file; 4.x does not start with it", "remove the file"),
+	ShortSegment: by("the file lost its end, or was never sized; RocketMQ refuses to start", remedy.Recover),
+	WrongSize:    by("RocketMQ refuses to start, or leaves the file out", remedy.Copy),
+	Gap:          by("the messages in between are lost; rocketstore's readers continue after the gap, but RocketMQ's consumers may stop before it", remedy.Copy),
+	Overlap:      by("two files claim the same addresses", remedy.Copy),
+	BadMagic:     by("the message there is lost, and readers may stop at it", remedy.SkipDamage),
+	BadSize:      by("the message there is lost, and readers may stop at it", remedy.SkipDamage),
+	BadPlace:     by("left over from an earlier cut; RocketMQ may deliver it again", remedy.AcceptLoss),
+	BadCRC:       by("the message has changed since it was stored", remedy.SkipDamage),
+	BadBlank:     by("the marker at the end of the file states a wrong length; the file may have been resized", remedy.Copy),
+	Zeros:        by("something was never written, or lost in a crash", remedy.Rebuild),
+	BadUnit:      by("readers of the queue stop there", remedy.Rebuild),
+	BadIndex:     by("queries by key miss messages, or never end", remedy.Rebuild),
+	BadFile:      by("the file cannot be used", remedy.Copy),
+	BrokerMode:   byHand("the reading verbs work as on a plain store", "nothing; the verb convert makes a plain store"),
+	Uncommitted:  byHand("the next leader keeps or cuts these messages", "nothing; for the verb convert, choose with --uncommitted"),
+	DeletedTopic: byHand("consumers do not get these messages", "nothing; the verb export still finds them"),
+	NotRead:      byHand("this kind of data is recognized but not checked", doNothing),
+	More:         byHand("there are more of the same sort", "deal with the first ones and check again"),
+	Unreadable:   byHand("the file could not be read", "check permissions and the disk"),
+	EmptyLog:     by("the log is missing or kept elsewhere; a broker that starts now deletes the queues", remedy.BringLogBack),
+	WrongField:   by("no checksum covers the header, so other fields may be wrong too; the body is intact", remedy.Explain),
+	Linked: byHand("RocketMQ follows the link; opening for writing does not, so that it never writes outside the store",
+		"replace the link with its target, or mount the disk there; only the folder commitlog may link out of the store"),
+	HalfRepaired:     by("files may be missing or half changed, which causes other findings", remedy.FinishRepair),
+	WrongUnit:        by("consumers get a wrong message there, or none", remedy.Rebuild),
+	UnitBeyond:       by("the log lost its end or was cut; consumers get nothing there, and later wrong data", remedy.AcceptLoss),
+	lostEnd:          by("the log lost its end, and the messages there", remedy.AcceptLoss),
+	UnitOfDamage:     by("consumers cannot read that message", remedy.SkipDamage),
+	MissingUnits:     by("consumers do not get these messages", remedy.Rebuild),
+	MissingQueue:     by("consumers do not get these messages", remedy.Rebuild),
+	QueueBehind:      by("the last messages are not queued yet; 3.1 would reuse their queue offsets", remedy.Recover),
+	OffsetTwice:      byHand("only one of the two messages is delivered", ifCopyDiffers+"export both and send the lost one again"),
+	Hole:             byHand("messages between were lost or never stored", doNothing),
+	HarmfulFiller:    by("consumers of a real RocketMQ broker miss good messages; rocketstore serves them", remedy.Rebuild),
+	WrongTime:        by("the message is delivered too early, too late or never", remedy.Rebuild),
+	WrongExt:         by("filters that use the extension misjudge the message", remedy.Rebuild),
+	WrongEntry:       by("a query by key finds a wrong message and not the right one", remedy.Rebuild),
+	EntryBeyond:      by("a query by key leads to nothing", remedy.Rebuild),
+	MissingKeys:      by("queries by these keys find nothing", remedy.Rebuild),
+	IndexBehind:      {Reason: "queries by the last keys find nothing", Action: remedy.Recover, Task: ", if the index is switched on"},
+	WrongHeader:      by("queries skip the file, or new keys are left out of it", remedy.Rebuild),
+	CheckpointBeyond: by("recovery starts too late after a crash and misses records; or the log lost its end", remedy.RebuildCheckpoint),
+	NoCheckpoint:     byHand("recovery after a crash reads the whole log", doNothing),
+	BackupInUse:      by("changes since the backup are lost", remedy.RestoreConfig),
+	OffsetBeyond:     byHand("the consumer gets nothing until the queue has grown past it, or starts again at either end", "stop the broker and set the offset in this file to the end of the queue, or lower"),
+	OffsetBefore:     byHand("messages that the consumer had not read are removed", doNothing),
+	WrongState:       by("the answer of a producer does not find its transaction", remedy.Rebuild),
+	StateBehind:      by("a check-back asks for a transaction that is ended, or never asks for one that is open", remedy.Rebuild),
+	Renumbered:       by("the answer of a producer does not find its transaction", remedy.Rebuild),
+	MissingState:     by("nobody asks the producer for the end of the transaction", remedy.Rebuild),
+	Orphan:           byHand("nothing can be delivered for it", doNothing),
+	WrongRedo:        by("after a crash the transaction gets the wrong state", remedy.Rebuild),
+	RedoBeyond:       by("the log lost its end or was cut; 3.1 then ignores new events", remedy.AcceptLoss),
+	MissingRedo:      by("after a crash the transaction is forgotten, or open again", remedy.Rebuild),
+	MissingConfig:    byHand("a broker starts without these topics, and groups without stored offsets lose their place", "copy the config folder from the original store or a backup, or create the topics again"),
+	MissingTopic:     byHand("consumers get no route to the topic", "create the topic on the broker with enough read queues, or restore config/topics.json from a backup"),
+	QueueHidden:      byHand("consumers do not get these messages", "raise the topic's readQueueNums, or allow reading in its perm, until the messages are consumed"),
+	MissingGroup:     byHand("the broker refuses the group if autoCreateSubscriptionGroup is false", "create the group on the broker"),
+	GroupDisabled:    byHand("the group gets no messages", "set the group's consumeEnable to true, unless it was paused on purpose"),
+	TimersWaiting:    byHand("RocketMQ 5 delivers these messages when they are due; rocketstore's broker does not", "keep the store on RocketMQ 5 until the last one is due, or send them again"),
 }

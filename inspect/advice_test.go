@@ -1,14 +1,28 @@
 package inspect_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
+
+func ExampleSummary() {
+	var s inspect.Summary // add the findings of Dir.Check
+	s.Add(inspect.Finding{Kind: inspect.QueueBehind, Severity: inspect.Warning})
+	s.Add(inspect.Finding{Kind: inspect.WrongUnit, Severity: inspect.Error})
+	for _, p := range s.Problems(advice.Store{Dir: "store"}) {
+		fmt.Println(p.Todo)
+	}
+	// Output:
+	// stop the broker, run "storectl rebuild store --to store.new", then "storectl swap store --from store.new"
+	// follow the advice above, then check again
+}
 
 // A record with a damaged physical offset that good records follow is damage, not a leftover of a cut.
 func TestTheAdviceForAWrongPlaceInTheMiddleIsThatOfDamage(t *testing.T) {

@@ -98,7 +98,7 @@ func (d *Dir) Check(ctx context.Context, o CheckOptions) iter.Seq2[Finding, erro
 
 // checkOnce runs one check and returns the error that ended it. It returns nil if the caller stopped the iteration.
 func (d *Dir) checkOnce(ctx context.Context, o CheckOptions, yield func(Finding, error) bool) error {
-	out := newReporter(yield, o.Max, o.Stats.Findings)
+	out := newReporter(d.withCircumstances(ctx, yield), o.Max, o.Stats.Findings)
 	dir := d.reportingLinks(out.report)
 	c := &checker{dir: dir, o: o, stats: o.Stats, out: out, log: &checkedLog{records: recordReader{dir: dir}, stats: o.Stats}}
 	defer c.close()
@@ -363,7 +363,7 @@ func (c *checker) checkEmptyLog(ctx context.Context) {
 	if end := max(c.queues.unitEnd, c.indexedUpTo()); !c.log.unread && len(c.log.damaged) == 0 && end > c.stats.LogEnd {
 		c.out.report(Finding{
 			Kind: EmptyLog, Severity: Error, File: commitLogDir, From: c.stats.LogEnd, To: end, Expected: fmt.Sprintf("records up to %d", end),
-			Found: "no record", Text: fmt.Sprintf("the log is empty, but queues, index or redo log refer to records up to %d%s", end, c.dir.misplacedLogHint()),
+			Found: "no record", Text: fmt.Sprintf("the log is empty, but queues, index or redo log refer to records up to %d%s", end, c.dir.misplacedLogHint("")),
 		})
 	} else if f, missing := c.dir.MissingLog(ctx); missing {
 		c.out.report(f)

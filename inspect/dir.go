@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/dledger"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -36,6 +37,9 @@ var ErrNoStore = errors.New("not a store directory: none of commitlog, consumequ
 
 // Dir is a read-only view of a store directory. It keeps no file open between calls.
 type Dir struct {
+	// Store, if set, puts real paths into the advice in the text of findings and in reports. Set it before the first call.
+	Store advice.Store
+
 	fsys fs.FS
 
 	// lineOf detects, on first use, which line of RocketMQ wrote the store.

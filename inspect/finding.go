@@ -81,6 +81,8 @@ type Finding struct {
 	// Expected and Found describe the correct and the actual content at Offset. They may be empty.
 	Expected string `json:"expected,omitempty"`
 	Found    string `json:"found,omitempty"`
+
+	when circumstances
 }
 
 // String formats the finding as one line.

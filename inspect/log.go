@@ -173,9 +173,6 @@ func (w *logWalk) record(l *logFile, r *commitlog.Record, damaged string) bool {
 	return w.yield(&w.rec, nil)
 }
 
-// logGoesOn appears in a finding's text if records follow the damage.
-const logGoesOn = "the log goes on at"
-
 // endGapAt ends and reports the open range, because valid data follows at off.
 func (w *logWalk) endGapAt(off int64) {
 	if w.open == nil {
@@ -183,7 +180,8 @@ func (w *logWalk) endGapAt(off int64) {
 	}
 	f := w.open
 	f.To = off
-	f.Text += fmt.Sprintf("%d bytes skipped, %s %d", f.To-f.From, logGoesOn, f.To)
+	f.Text += fmt.Sprintf("%d bytes skipped, the log goes on at %d", f.To-f.From, f.To)
+	f.when.logGoesOn = true
 	w.close()
 }
 

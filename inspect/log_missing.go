@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -9,11 +8,12 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // MissingLog returns a finding of kind [EmptyLog] if the commit log has no record, although queues or index refer to some. Its
-// text names the folders in the store that look like the log, with DIR for the store directory. MissingLog returns false for a
+// text names the folders in the store that look like the log, with the path of Dir.Store, or DIR. MissingLog returns false for a
 // store that never had a message, and for a log that cannot be read. On a sound store it reads only a few bytes.
 func (d *Dir) MissingLog(ctx context.Context) (Finding, bool) {
 	segs, err := d.logSegments(func(Finding) {})
@@ -33,7 +33,7 @@ func (d *Dir) MissingLog(ctx context.Context) (Finding, bool) {
 	if err != nil || slices.ContainsFunc(segs, func(s Segment) bool { return s.Length > 0 && !d.unused(s) }) {
 		return Finding{}, false
 	}
-	hint := cmp.Or(d.misplacedLogHint(), "; if the log is in another directory, name that with --commitlog")
+	hint := d.misplacedLogHint("; if the log is in another directory, name that with --commitlog")
 	return Finding{Kind: EmptyLog, Severity: Error, File: commitLogDir, Text: fmt.Sprintf(
 		"the log is missing (%s), but %s refers to records%s", d.stateOfEmptyLog(segs), witness, hint)}, true
 }
@@ -72,7 +72,7 @@ func (d *Dir) stateOfEmptyLog(segs []Segment) string {
 	return "there is no such folder"
 }
 
-// misplacedLogHint names the folders that look like the log, or returns "".
-func (d *Dir) misplacedLogHint() string {
-	return derive.MisplacedLogHint(d.stored().mapped(), func(dirs string) string { return "add --commitlog " + dirs })
+// misplacedLogHint names the folders that look like the log, or returns otherwise.
+func (d *Dir) misplacedLogHint(otherwise string) string {
+	return derive.MisplacedLogHint(d.stored().mapped(), derive.AddLog, remedy.Textf("%s", otherwise)).TextFor(d.Store)
 }

@@ -173,7 +173,8 @@ func (t *tailer) skipDamage(l *logFile) bool {
 		return false
 	}
 	f.To = l.s.Offset()
-	f.Text += fmt.Sprintf("; %d bytes skipped, %s %d", f.To-f.From, logGoesOn, f.To)
+	f.Text += fmt.Sprintf("; %d bytes skipped, the log goes on at %d", f.To-f.From, f.To)
+	f.when.logGoesOn = true
 	t.report(f)
 	l.s.SeekTo(f.To)
 	t.next, t.waited = f.To, 0

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -77,8 +78,8 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 		r.body = binary.BigEndian.AppendUint16(r.body, uint16(len(properties)))
 		r.body = append(r.body, properties...)
 		if len(r.body) > p.opts.MaxMessageSize {
-			return nil, tooLarge("a batch of more than %d bytes with message %d of %d (MaxMessageSize; the broker has a limit of its own)",
-				p.opts.MaxMessageSize, i+1, len(messages))
+			return nil, tooLarge("a batch of more than %d bytes with message %d of %d (%v; the broker has a limit of its own)",
+				p.opts.MaxMessageSize, i+1, len(messages), remedy.Option("MaxMessageSize"))
 		}
 	}
 	r.id = strings.Join(ids, ",")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -231,11 +232,11 @@ func (o *Options) check() error {
 		{"CheckQueue", int64(o.CheckQueue)},
 	} {
 		if v.n < 0 {
-			errs = append(errs, fmt.Errorf("%s is negative", v.name))
+			errs = append(errs, remedy.Errorf("%v is negative", remedy.Option(v.name)))
 		}
 	}
 	if o.CompressLevel < -1 || o.CompressLevel > 9 {
-		errs = append(errs, fmt.Errorf("CompressLevel %d must be between -1 and 9", o.CompressLevel))
+		errs = append(errs, remedy.Errorf("%v %d must be between -1 and 9", remedy.Option("CompressLevel"), o.CompressLevel))
 	}
 	if o.Compression < ZLIB || o.Compression > ZSTD {
 		errs = append(errs, fmt.Errorf("unknown Compression %d", o.Compression))

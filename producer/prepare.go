@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
@@ -45,14 +46,14 @@ func (p *Producer) checkBody(body []byte) error {
 		return fmt.Errorf("%w: the body is empty", ErrInvalidMessage)
 	}
 	if len(body) > p.opts.MaxMessageSize {
-		return tooLarge("body of %d bytes, this producer sends at most %d (MaxMessageSize; the broker has a limit of its own)",
-			len(body), p.opts.MaxMessageSize)
+		return tooLarge("body of %d bytes, this producer sends at most %d (%v; the broker has a limit of its own)",
+			len(body), p.opts.MaxMessageSize, remedy.Option("MaxMessageSize"))
 	}
 	return nil
 }
 
 func tooLarge(format string, args ...any) error {
-	return fmt.Errorf("%w: %w: %s", ErrInvalidMessage, ErrTooLarge, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %w: %w", ErrInvalidMessage, ErrTooLarge, remedy.Errorf(format, args...))
 }
 
 // prepared is a message made ready for the wire.

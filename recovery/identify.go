@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -37,17 +38,17 @@ func Identify(fsys mappedfile.FS) (*Identity, error) { return derive.Identify(fs
 
 // CheckWritable returns a [*RefusedError] if a store uses a format that this library only reads.
 func CheckWritable(id *Identity) error {
-	const convert = `, which this library only reads; nothing was changed: make a plain store with "storectl convert DIR --to NEW"`
+	convert := remedy.Textf(", which this library only reads; nothing was changed: make a plain store with %v", remedy.Run("convert", "--to", "NEW"))
 	const orMove = ", or move this folder away if the broker no longer uses it"
 	switch {
 	case id.DLedger != "":
-		return &RefusedError{Kind: KindDLedger, File: id.DLedger, Text: "the log, or its newest part, is in DLedger format" + convert + orMove}
+		return refuse(KindDLedger, id.DLedger, 0, "the log, or its newest part, is in DLedger format%v"+orMove, convert)
 	case id.BatchQueues:
 		return &RefusedError{Kind: KindBatchQueue, File: BatchQueueDir, Text: "the store has batch queues, which are read but not written; open it read-only"}
 	case id.RocksDB: // even beside plain queues, because new messages would be missing from the database
-		return &RefusedError{Kind: KindRocksDB, File: QueueDir, Text: "the queues are in a RocksDB database" + convert}
+		return refuse(KindRocksDB, QueueDir, 0, "the queues are in a RocksDB database%v", convert)
 	case id.RocksDBConfig != "":
-		return &RefusedError{Kind: KindRocksDBConfig, File: id.RocksDBConfig, Text: "topics, groups and offsets are in a RocksDB database" + convert + orMove}
+		return refuse(KindRocksDBConfig, id.RocksDBConfig, 0, "topics, groups and offsets are in a RocksDB database%v"+orMove, convert)
 	}
 	return nil
 }

@@ -2,13 +2,13 @@ package recovery
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -32,17 +32,15 @@ func (p *planner) handleDamage(c *mappedfile.CorruptError) error {
 		})
 		return nil
 	}
-	choices := "open with OnDamage cut-and-keep to end the log here and keep the rest aside"
+	choices := remedy.Textf("%v to end the log here and keep the rest aside", remedy.Reopen{OnDamage: "cut-and-keep"})
 	if p.w.canSkip() {
-		choices = "open with OnDamage skip to keep the good records, " + choices
+		choices = remedy.Textf("%v to keep the good records, %v", remedy.Reopen{OnDamage: "skip"}, choices)
 	}
 	if unwritten && p.unsynced() {
 		what += "; if the volume was lost and attached again without a restart of the system, these are writes that it lost, and cut-and-keep is right"
 	}
-	p.d.Refused = &RefusedError{
-		Kind: KindDamage, File: c.File, Offset: c.Offset, Err: c,
-		Text: what + "; nothing was changed: " + choices + ", or restore the bytes",
-	}
+	p.d.Refused = refuse(KindDamage, c.File, c.Offset, "%s; nothing was changed: %v, or restore the bytes", what, choices)
+	p.d.Refused.Err = c
 	return nil
 }
 
@@ -61,10 +59,10 @@ func (p *planner) checkEmptyLog() {
 			return
 		}
 		_, units := q.Bounds()
-		p.d.Refused = &RefusedError{Kind: KindEmptyLog, File: CommitLogDir, Text: fmt.Sprintf(
-			"no record in the log, but %s has %d units; nothing was changed: the log is missing, so bring it back%s; "+
-				"or open with StartAnew to drop queues and index", q.Dir(), units,
-			cmp.Or(derive.MisplacedLogHint(p.FS, derive.OpenWithLogDirs), "; if it lies in another directory, name that with LogDirs"))}
+		hint := derive.MisplacedLogHint(p.FS, derive.OpenWithLogDirs, remedy.Textf("; if it lies in another directory, name that with %v", remedy.LogDirs))
+		p.d.Refused = refuse(KindEmptyLog, CommitLogDir, 0,
+			"no record in the log, but %s has %d units; nothing was changed: the log is missing, so bring it back%v; or %v to drop queues and index",
+			q.Dir(), units, hint, remedy.Reopen{StartAnew: true})
 		return
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -45,15 +46,14 @@ func (p *planner) findMissing() error {
 	}
 	segments := p.Log.Queue().Segments()
 	last := segments[len(segments)-1]
-	choice := "open with OnDamage skip to continue without these messages"
+	choice, guess := remedy.Reopen{OnDamage: "skip"}, ""
 	if unsure {
-		choice = fmt.Sprintf("open with OnDamage skip and SegmentSize %d to continue without these messages "+
-			"(a guess, because this one file of %d bytes does not show the broker's size)",
-			derive.GuessSize(last.Start, last.Length, derive.DefaultLogSize, 1), last.Length)
+		choice.Size, choice.Bytes = "SegmentSize", derive.GuessSize(last.Start, last.Length, derive.DefaultLogSize, 1)
+		guess = fmt.Sprintf(" (a guess, because this one file of %d bytes does not show the broker's size)", last.Length)
 	}
-	text := fmt.Sprintf("the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
-		"name these directories with LogDirs; or %s", p.w.end, why, p.missingText(), choice)
-	p.d.Refused = &RefusedError{Kind: KindMissing, File: last.Name, Offset: max(0, p.w.end-last.Start), Text: text}
+	p.d.Refused = refuse(KindMissing, last.Name, max(0, p.w.end-last.Start),
+		"the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
+			"name these directories with %v; or %v to continue without these messages%s", p.w.end, why, p.missingText(), remedy.LogDirs, choice, guess)
 	return nil
 }
 
@@ -239,9 +239,11 @@ func (p *planner) reportMissing() {
 	}
 }
 
-// partialLogAdvice is the advice for a store that has only part of its log.
-const partialLogAdvice = "nothing was changed: name the other directories of the log with LogDirs, restore the files, " +
-	"or open with OnDamage skip to continue without them; reading still works"
+// partOfLog returns the refusal of a store that has only part of its log.
+func partOfLog(format string, args ...any) *RefusedError {
+	return refuse(KindPartOfLog, CommitLogDir, 0, "%s; nothing was changed: name the other directories of the log with %v, restore the files, "+
+		"or %v to continue without them; reading still works", fmt.Sprintf(format, args...), remedy.LogDirs, remedy.Reopen{OnDamage: "skip"})
+}
 
 // refusePartialLog refuses a killed store whose queues point past the last segment, unless a power cut explains that.
 // Another directory probably holds the rest. It reports whether the store was refused.
@@ -256,8 +258,7 @@ func (p *planner) refusePartialLog() bool {
 		if q.MaxPhysical() <= end {
 			continue
 		}
-		p.d.Refused = &RefusedError{Kind: KindPartOfLog, File: CommitLogDir, Text: fmt.Sprintf(
-			"the last log file here, %s, ends at %d, but %s has messages up to %d%s; %s", last.Name, end, q.Dir(), q.MaxPhysical(), p.missingText(), partialLogAdvice)}
+		p.d.Refused = partOfLog("the last log file here, %s, ends at %d, but %s has messages up to %d%s", last.Name, end, q.Dir(), q.MaxPhysical(), p.missingText())
 		return true
 	}
 	return false
@@ -277,8 +278,7 @@ func (p *planner) refuseSeveralGaps() {
 	if len(gaps) > 1 {
 		places = fmt.Sprintf("%d places, the first", len(gaps))
 	}
-	p.d.Refused = &RefusedError{Kind: KindPartOfLog, File: CommitLogDir, Text: fmt.Sprintf(
-		"log files are missing in %s from %d to %d, and queues have messages there; %s", places, gaps[0].From, gaps[0].To, partialLogAdvice)}
+	p.d.Refused = partOfLog("log files are missing in %s from %d to %d, and queues have messages there", places, gaps[0].From, gaps[0].To)
 }
 
 // findLost finds the queue offsets whose records lie in gaps of the log.
@@ -424,9 +424,9 @@ func (p *planner) refuseUnnamedFolders() error {
 		}
 	}
 	if len(folders) > 0 {
-		p.d.Refused = &RefusedError{Kind: KindPartOfLog, File: folders[0], Text: fmt.Sprintf(
-			"this folder holds further files of the log; nothing was changed: open with LogDirs DIR/%s,DIR/%s to use them all, "+
-				"or move the folder away if it belongs to another log", CommitLogDir, strings.Join(folders, ",DIR/"))}
+		p.d.Refused = refuse(KindPartOfLog, folders[0], 0,
+			"this folder holds further files of the log; nothing was changed: %v to use them all, "+
+				"or move the folder away if it belongs to another log", remedy.Reopen{LogFolders: append([]string{CommitLogDir}, folders...)})
 	}
 	return nil
 }

@@ -2,13 +2,16 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -66,6 +69,8 @@ type Warning struct {
 	From   int64  // physical range, where the kind has one
 	To     int64
 	Text   string
+	// Refused is set if a read-only opening warns of something that an opening for writing refuses.
+	Refused *RefusedError `json:"-"`
 }
 
 // RefusedError reports why a store was not opened for writing. Nothing was changed.
@@ -75,7 +80,26 @@ type RefusedError struct {
 	Offset int64  // in that file
 	Text   string // the problem and the ways out
 	Err    error  // the damage itself, or nil
+
+	advice error // Text as a value; may be nil
 }
+
+// refuse returns a refusal whose text holds advice.
+func refuse(kind, file string, offset int64, format string, args ...any) *RefusedError {
+	text := remedy.Errorf(format, args...)
+	return &RefusedError{Kind: kind, File: file, Offset: offset, Text: text.Error(), advice: text}
+}
+
+// TextFor returns Text with the ways out as storectl commands for a store.
+func (e *RefusedError) TextFor(s advice.Store) string {
+	if e.advice == nil {
+		return e.Text
+	}
+	return s.ErrorText(e.advice)
+}
+
+// As lets [errors.As] reach the ways out, which are not part of Err.
+func (e *RefusedError) As(target any) bool { return errors.As(e.advice, target) }
 
 func (e *RefusedError) Error() string {
 	return fmt.Sprintf("not opened for writing: %s: %s: offset %d: %s", e.Kind, e.File, e.Offset, e.Text)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -108,7 +109,9 @@ func (r *Repair) checkLog(ctx context.Context) error {
 		return err
 	}
 	if f, missing := r.dir.MissingLog(ctx); missing {
-		return fmt.Errorf(`%s: %s; if it is gone for good, run "storectl recover DIR --start-anew"`, f.File, f.Text)
+		hint := derive.MisplacedLogHint(r.fsys, derive.AddLog, remedy.Textf("; if it is in another directory, name that with %v", remedy.LogDirs))
+		return remedy.Errorf("%s: the log is missing, but queues or index refer to records%v; if it is gone for good, run %v",
+			f.File, hint, remedy.Run("recover", "--start-anew"))
 	}
 	return nil
 }

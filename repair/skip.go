@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -49,8 +49,8 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 			p.blank(segs[i], f)
 			blanked = append(blanked, f)
 		case f.To-f.From < commitlog.MinRecordSize:
-			return nil, fmt.Errorf(`%s: offset %d: %d damaged bytes are too few for a filler record: restore them, or run "storectl repair DIR cut"`,
-				f.File, f.Offset, f.To-f.From)
+			return nil, remedy.Errorf("%s: offset %d: %d damaged bytes are too few for a filler record: restore them, or run %v",
+				f.File, f.Offset, f.To-f.From, remedy.Run("repair", "cut"))
 		default:
 			p.fill(segs[i], f, times[f.From])
 		}
@@ -73,7 +73,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	}
 	j, err := p.run(ctx, "skip", nextOpen)
 	if errors.Is(err, ErrNothing) {
-		err = fmt.Errorf(`%w in the middle of the log; "storectl recover DIR --on-damage skip" handles a damaged end and missing files`, err)
+		err = remedy.Errorf("%w in the middle of the log; %v handles a damaged end and missing files", err, remedy.Run("recover", "--on-damage", "skip"))
 	}
 	return j, err
 }

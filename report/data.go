@@ -45,13 +45,19 @@ type Data struct {
 	Open     []inspect.Transaction // the first open transactions
 	OpenAll  int64                 // number of all open transactions
 	Errors   []string              // what could not be read
+
+	todo []inspect.Problem // covers the findings that are not listed too
 }
 
 // Collect reads a store. Data.Errors lists what could not be read; Collect itself fails only if ctx ends.
 func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
 	data := &Data{Dir: name}
 	var warnings []inspect.Finding
+	var all inspect.Summary
 	for f, err := range d.Check(ctx, inspect.CheckOptions{Max: maxFindings, Stats: &data.Check}) {
+		if err == nil {
+			all.Add(f)
+		}
 		switch {
 		case err != nil:
 			data.addError(err)
@@ -64,6 +70,9 @@ func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
 		}
 	}
 	data.Findings = append(data.Findings, warnings[:min(len(warnings), maxFindings-len(data.Findings))]...)
+	store := d.Store
+	store.Dir = cmp.Or(store.Dir, name)
+	data.todo = all.Problems(store)
 	stat, err := d.Stat(ctx, inspect.StatOptions{}, func(f inspect.Finding) {
 		if f.Kind == inspect.Unreadable {
 			data.addError(errors.New(f.Text))

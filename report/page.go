@@ -8,7 +8,6 @@ import (
 	"html/template"
 	"io"
 	"net/url"
-	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -31,7 +30,6 @@ var (
 func pages() (*template.Template, error) {
 	return template.New("").Funcs(template.FuncMap{
 		"time": clock, "bytes": bytesText, "percent": percent, "ratio": ratio,
-		"todo":        todo,
 		"recordlink":  func(off int64) string { return "/record?offset=" + strconv.FormatInt(off, 10) },
 		"recordslink": func(off int64) string { return "/records?from=" + strconv.FormatInt(off, 10) },
 		"hexlink":     hexLink,
@@ -39,17 +37,6 @@ func pages() (*template.Template, error) {
 			return "/queue?" + url.Values{"topic": {topic}, "id": {strconv.Itoa(int(id))}, "from": {strconv.FormatInt(from, 10)}}.Encode()
 		},
 	}).Parse(pageText)
-}
-
-// todo returns the advice for a finding, with the paths of the store in its commands.
-func todo(f inspect.Finding, dir string) string {
-	_, text := f.Advice()
-	sibling := path.Clean(dir)
-	if base := path.Base(sibling); base == "." || base == ".." {
-		sibling = path.Join(sibling, "..", "store")
-	}
-	place := advice.Quote(f.File) + " " + strconv.FormatInt(f.Offset, 10)
-	return strings.NewReplacer("DIR", advice.Quote(dir), "NEW", advice.Quote(sibling+".new"), "FILE OFFSET", place).Replace(text)
 }
 
 func hexLink(file string, offset int64) string {
@@ -112,6 +99,7 @@ func render(t *template.Template, name string, v *view) ([]byte, error) {
 type summary struct {
 	*Data
 	Live           bool
+	Todo           []inspect.Problem
 	Timeline       []bar
 	TimelineHeight int
 	From, Until    int64 // store times in milliseconds
@@ -136,6 +124,13 @@ type share struct {
 
 func newSummary(data *Data, live bool) *summary {
 	s := &summary{Data: data, Live: live, Topics: shares(data.Stat.Topics), Hours: shares(data.Stat.Hours), Lags: data.Stat.Lags}
+	if s.Todo = data.todo; s.Todo == nil { // the data is not from Collect
+		var all inspect.Summary
+		for _, f := range data.Findings {
+			all.Add(f)
+		}
+		s.Todo = all.Problems(advice.Store{Dir: data.Dir})
+	}
 	s.Lags = s.Lags[:min(len(s.Lags), maxRows)]
 	s.MoreSegments = max(0, len(data.Segments)-maxSegments)
 	s.ShownSegments = data.Segments[s.MoreSegments:]

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"archive/zip"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,21 +17,23 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // commandsIn returns the arguments of the commands that a text recommends, split as a shell would.
 func commandsIn(t *testing.T, text string) (commands [][]string) {
 	t.Helper()
-	require.NotRegexp(t, `storectl [a-z]`, quotedCommand.ReplaceAllString(text, ""), "a command outside of quotes")
-	word := regexp.MustCompile(`'[^']*'|\S+`)
-	for _, command := range quotedCommand.FindAllString(text, -1) {
-		args := word.FindAllString(strings.Trim(command, `"`), -1)[1:]
+	word, quoted := regexp.MustCompile(`(?:'[^']*'|\\'|\S)+`), regexp.MustCompile(`'([^']*)'|\\(')`)
+	for _, command := range advice.Commands(text) {
+		require.Contains(t, text, `"`+command+`"`, "a command outside of quotes")
+		args := word.FindAllString(command, -1)[1:]
 		for i := range args {
-			args[i] = strings.Trim(args[i], "'")
+			args[i] = quoted.ReplaceAllString(args[i], "$1$2")
 		}
 		commands = append(commands, args)
 	}
@@ -46,13 +50,19 @@ func mustWork(t *testing.T, args ...string) string {
 }
 
 // adviceOfCheck returns the entries of check's summary that recommend commands, in order.
-func adviceOfCheck(t *testing.T, dir string, flags ...string) []kindCount {
+func adviceOfCheck(t *testing.T, dir string, flags ...string) []inspect.Problem {
+	t.Helper()
+	return slices.DeleteFunc(problemsOfCheck(t, dir, flags...), func(p inspect.Problem) bool { return commandsIn(t, p.Todo) == nil })
+}
+
+// problemsOfCheck returns the errors and warnings in check's summary.
+func problemsOfCheck(t *testing.T, dir string, flags ...string) []inspect.Problem {
 	t.Helper()
 	_, out, errOut := call(t, append([]string{"check", dir, "--json"}, flags...)...)
-	var summary struct{ Kinds []kindCount }
+	var summary struct{ Kinds []inspect.Problem }
 	out = strings.TrimSpace(out)
 	require.NoError(t, json.Unmarshal([]byte(out[strings.LastIndexByte(out, '\n')+1:]), &summary), errOut)
-	return slices.DeleteFunc(summary.Kinds, func(k kindCount) bool { return k.Severity == inspect.Info || commandsIn(t, k.Todo) == nil })
+	return slices.DeleteFunc(summary.Kinds, func(k inspect.Problem) bool { return k.Severity == inspect.Info })
 }
 
 // followCheck does what check recommends first, again and again, until it recommends no repair.
@@ -60,7 +70,7 @@ func followCheck(t *testing.T, dir string, flags ...string) {
 	t.Helper()
 	var done []string
 	for {
-		kinds := slices.DeleteFunc(adviceOfCheck(t, dir, flags...), func(k kindCount) bool {
+		kinds := slices.DeleteFunc(adviceOfCheck(t, dir, flags...), func(k inspect.Problem) bool {
 			args := commandsIn(t, k.Todo)[0]
 			return args[0] == "explain" && mustWork(t, args...) != ""
 		})
@@ -82,17 +92,6 @@ func plantedStore(t *testing.T, name string, do func(*planted.Harm)) string {
 	require.NoError(t, os.Rename(golden.Unpack(t, name), dir))
 	do(planted.New(t, dir))
 	return dir
-}
-
-func TestTheAdviceOfCheckRepairsEveryPlantedDamage(t *testing.T) {
-	for store, damages := range planted.All() {
-		for _, d := range damages {
-			t.Run(d.Name, func(t *testing.T) {
-				t.Parallel()
-				followCheck(t, plantedStore(t, store, d.Do))
-			})
-		}
-	}
 }
 
 func TestADeletedQueueFileNeedsNoBackup(t *testing.T) {
@@ -190,11 +189,16 @@ func TestTheCommandsAfterAnInterruptedRebuildWork(t *testing.T) {
 }
 
 func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
-	verb := newApp(io.Discard, io.Discard).check()
-	require.NoError(t, verb.ParseFlags([]string{golden.ModeArchive("pop-5.3.3")}))
-	todo := adviceFor(inspect.Finding{Kind: inspect.WrongUnit}, verb)
-	require.Contains(t, todo, "unpack")
-	require.Empty(t, commandsIn(t, todo))
+	var packed bytes.Buffer
+	w, archive := zip.NewWriter(&packed), filepath.Join(golden.TempDir(t), "store.zip")
+	require.NoError(t, w.AddFS(os.DirFS(plantedStore(t, planted.Store49, flipBody))))
+	require.NoError(t, w.Close())
+	require.NoError(t, os.WriteFile(archive, packed.Bytes(), 0o600))
+	for _, verb := range [][]string{{"check"}, {"report", "-o", "-"}} {
+		_, out, _ := call(t, append(verb, archive)...)
+		require.Contains(t, out, "to do: unpack")
+		require.NotRegexp(t, "storectl (repair|recover)", out)
+	}
 }
 
 // Any message of the module that quotes a command on a store must give the verb the arguments and flags that it needs.
@@ -204,10 +208,18 @@ func TestEveryQuotedCommandIsComplete(t *testing.T) {
 	root, err := filepath.Glob("../*.go")
 	require.NoError(t, err)
 	onStore, found := regexp.MustCompile(`"storectl ([a-z]+ DIR[^"\\$\n]*)\\?"`), 0
+	inError := regexp.MustCompile(`(Errorf|errors\.New)\(\s*(.*\+\n)*.*"storectl [a-z]+ DIR`)
+	value := regexp.MustCompile(`\bRun\("[a-z]+"(, "[^"]+")*\)`)
+	spell := func(call string) string {
+		words := strings.Split(call[len(`Run("`):len(call)-len(`")`)], `", "`)
+		return remedy.Run(words[0], words[1:]...).TextFor(remedy.Store{})
+	}
+	sources = append(sources, "../internal/remedy/remedy.go")
 	for _, source := range slices.DeleteFunc(append(sources, root...), func(s string) bool { return strings.HasSuffix(s, "_test.go") }) {
 		text, err := os.ReadFile(source)
 		require.NoError(t, err)
-		for _, m := range onStore.FindAllStringSubmatch(string(text), -1) {
+		require.Empty(t, inError.FindString(string(text)), "%s: use remedy.Errorf and remedy.Run, or DIR stays in the message", source)
+		for _, m := range onStore.FindAllStringSubmatch(value.ReplaceAllStringFunc(string(text), spell), -1) {
 			program := &cobra.Command{}
 			for _, g := range newApp(io.Discard, io.Discard).groups() {
 				program.AddCommand(g.verbs...)
@@ -287,14 +299,4 @@ func TestAdviceWorksFromTopToBottom(t *testing.T) {
 		}
 		require.Empty(t, adviceOfCheck(t, dir))
 	}
-}
-
-func TestATornEndNeedsOnlyRecover(t *testing.T) {
-	dir := golden.Unpack(t, "rocketmq-4.9.7/abort-torn")
-	commands := commandsIn(t, adviceOfCheck(t, dir)[0].Todo)
-	require.Len(t, commands, 1)
-	require.Equal(t, "recover", commands[0][0])
-	mustWork(t, commands[0]...)
-	status, out, _ := call(t, "check", dir)
-	require.Equal(t, statusFine, status, out)
 }

@@ -176,17 +176,18 @@ type problem struct {
 	Text   string `json:"text"`
 }
 
-// stopped returns the text of an error, with plain words for a cancellation by Ctrl-C.
-func stopped(err error) string {
+// errorText returns the text of an error, with advice for the verb's store and plain words for a cancellation by Ctrl-C.
+func (a *app) errorText(err error) string {
+	text := a.store().ErrorText(err)
 	if !errors.Is(err, context.Canceled) {
-		return err.Error()
+		return text
 	}
-	return strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped before the end")
+	return strings.ReplaceAll(text, context.Canceled.Error(), "stopped before the end")
 }
 
 // complain prints an error without changing the exit status.
 func (a *app) complain(err error) {
-	p := problem{Text: inFlags(stopped(err), a.verb)}
+	p := problem{Text: a.errorText(err)}
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		p.Text = "disk full: " + strings.TrimPrefix(p.Text, "disk full: ") +
 			"\nfree some space on that disk; storectl expire deletes the oldest messages of a store"

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,7 +41,7 @@ transactions or batch queues is always checked from the start.`,
 					return err
 				}
 				began := time.Now()
-				kinds := make(map[adviceKey]*kindCount)
+				kinds := &inspect.Summary{}
 				for f, err := range d.Check(cmd.Context(), o) {
 					bar.clear()
 					switch {
@@ -61,7 +60,7 @@ transactions or batch queues is always checked from the start.`,
 					return err
 				}
 				a.seen(d, began)
-				return a.printSummary(stats, kinds, began)
+				return a.printSummary(stats, kinds.Problems(d.Store), began)
 			})
 		},
 	}
@@ -74,43 +73,9 @@ transactions or batch queues is always checked from the start.`,
 	return cmd
 }
 
-// kindCount counts the findings of one kind.
-type kindCount struct {
-	Kind     inspect.Kind     `json:"kind"`
-	Severity inspect.Severity `json:"severity"` // the worst
-	Count    int64            `json:"count"`
-	Means    string           `json:"means"`
-	Todo     string           `json:"todo"`
-}
-
-// adviceKey groups findings in the summary. The advice can differ within a kind.
-type adviceKey struct {
-	kind inspect.Kind
-	todo string
-}
-
-// rank orders severities.
-func rank(s inspect.Severity) int {
-	return slices.Index([]inspect.Severity{inspect.Info, inspect.Warning, inspect.Error}, s)
-}
-
 // countFinding prints and counts a finding.
-func (a *app) countFinding(f inspect.Finding, all bool, kinds map[adviceKey]*kindCount) error {
-	means, todo := f.Advice()
-	if f.Kind == inspect.EmptyLog {
-		dir, _ := storeOf(a.verb)
-		f.Text = withLogPaths(f.Text, dir)
-	}
-	at := adviceKey{f.Kind, todo}
-	k := kinds[at]
-	if k == nil {
-		k = &kindCount{Kind: f.Kind, Severity: f.Severity, Means: means, Todo: adviceFor(f, a.verb)}
-		kinds[at] = k
-	}
-	k.Count++
-	if rank(f.Severity) > rank(k.Severity) {
-		k.Severity = f.Severity
-	}
+func (a *app) countFinding(f inspect.Finding, all bool, kinds *inspect.Summary) error {
+	kinds.Add(f)
 	if f.Severity != inspect.Info {
 		a.found(f)
 	} else if !all {
@@ -128,23 +93,15 @@ func (a *app) countFinding(f inspect.Finding, all bool, kinds map[adviceKey]*kin
 	return nil
 }
 
-// maxKinds keeps the summary within one screen.
+// maxKinds keeps findings of severity info from pushing the summary off the screen.
 const maxKinds = 8
 
 // printSummary prints what was checked, and each kind of finding with its advice.
-func (a *app) printSummary(s *inspect.CheckStats, kinds map[adviceKey]*kindCount, at time.Time) error {
-	list := make([]*kindCount, 0, len(kinds))
-	for _, k := range kinds {
-		list = append(list, k)
-	}
-	slices.SortFunc(list, func(x, y *kindCount) int {
-		return cmp.Or(cmp.Compare(rank(y.Severity), rank(x.Severity)), cmp.Compare(y.Count, x.Count), cmp.Compare(x.Kind, y.Kind), cmp.Compare(x.Todo, y.Todo))
-	})
-	orderAdvice(list)
+func (a *app) printSummary(s *inspect.CheckStats, list []inspect.Problem, at time.Time) error {
 	if a.json {
 		return a.line(struct {
 			Summary *inspect.CheckStats `json:"summary"`
-			Kinds   []*kindCount        `json:"kinds"`
+			Kinds   []inspect.Problem   `json:"kinds"`
 			At      int64               `json:"at"` // when the check began, ms
 		}{s, list, at.UnixMilli()})
 	}
@@ -170,8 +127,8 @@ func (a *app) printSummary(s *inspect.CheckStats, kinds map[adviceKey]*kindCount
 		say("transactions", "%d state records, %d redo units", s.StateRecords, s.RedoUnits)
 	}
 	for i, k := range list {
-		if i == maxKinds {
-			say("", "and %d more kinds", len(list)-maxKinds)
+		if i >= maxKinds && k.Severity == inspect.Info {
+			say("", "and %d more kinds", len(list)-i)
 			break
 		}
 		say(string(k.Severity), "%s (%d): %s", k.Kind, k.Count, k.Means)
@@ -185,7 +142,7 @@ func (a *app) printSummary(s *inspect.CheckStats, kinds map[adviceKey]*kindCount
 }
 
 // verdict sums up a check. A part that is not read is no fault, but the store cannot be called healthy either.
-func (a *app) verdict(s *inspect.CheckStats, kinds []*kindCount) string {
+func (a *app) verdict(s *inspect.CheckStats, kinds []inspect.Problem) string {
 	faults, unread := s.Findings[inspect.Warning]+s.Findings[inspect.Error], int64(0)
 	for _, k := range kinds {
 		if k.Kind == inspect.NotRead && k.Severity == inspect.Warning {

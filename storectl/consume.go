@@ -377,7 +377,7 @@ func (c *consuming) printLag(ctx context.Context, ask progressFunc) error {
 
 // printThrottled prints an error unless the same error was printed recently.
 func (c *consuming) printThrottled(err error) {
-	if c.recent.due(stopped(err), time.Now()) {
+	if c.recent.due(err.Error(), time.Now()) {
 		c.complain(err)
 	}
 }

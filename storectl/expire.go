@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
 )
@@ -119,8 +120,8 @@ func (a *app) warnOfStaleCounts(ctx context.Context, dir string, opts *rocketsto
 	if d.Refused != nil || slices.ContainsFunc(changes, func(c recovery.Change) bool {
 		return strings.HasPrefix(c.File, recovery.QueueDir) || strings.HasPrefix(c.File, path.Dir(recovery.StateTableDir))
 	}) {
-		a.missing(errors.New(withPaths("the counts may be incomplete, because the store needs recovery; more delayed messages and "+
-			`transactions may wait: run "storectl recover DIR" first, then repeat the dry run`, a.verb)))
+		a.missing(remedy.Errorf("the counts may be incomplete, because the store needs recovery; more delayed messages and "+
+			"transactions may wait: run %v first, then repeat the dry run", remedy.Run("recover")))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
@@ -15,13 +16,13 @@ func TestOptionsAreNamedAsFlags(t *testing.T) {
 	bad := golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")
 	fine := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for want, args := range map[string][]string{
-		`run "storectl recover ` + shellPath(bad) + ` --on-damage cut-and-keep" to end the log`: {"plan", bad},
-		`--on-damage skip\" to keep`:                                              {"recover", bad, "--json"},
-		"skipped as requested and kept":                                           {"plan", bad, "--on-damage", "skip"},
-		`changed: run "storectl recover ` + shellPath(bad) + ` --on-damage skip"`: {"put", bad, "--topic", "T"},
-		"--segment-size 4096 asked for":                                           {"put", fine, "--topic", "T", "--segment-size", "4096"},
-		"--index-slots 7 asked for":                                               {"recover", fine, "--index-slots", "7"},
-		"--queue-segment-size is -5":                                              {"put", fine, "--topic", "T", "--queue-segment-size", "-5"},
+		`run "storectl recover ` + advice.Quote(bad) + ` --on-damage cut-and-keep" to end the log`: {"plan", bad},
+		`--on-damage skip\" to keep`:    {"recover", bad, "--json"},
+		"skipped as requested and kept": {"plan", bad, "--on-damage", "skip"},
+		`changed: run "storectl recover ` + advice.Quote(bad) + ` --on-damage skip"`: {"put", bad, "--topic", "T"},
+		"--segment-size 4096 asked for":                                              {"put", fine, "--topic", "T", "--segment-size", "4096"},
+		"--index-slots 7 asked for":                                                  {"recover", fine, "--index-slots", "7"},
+		"--queue-segment-size is -5":                                                 {"put", fine, "--topic", "T", "--queue-segment-size", "-5"},
 	} {
 		_, out, errOut := call(t, args...)
 		require.Contains(t, out+errOut, want)

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -62,11 +63,14 @@ func importJob(o *rocketstore.Options, logs []string) string {
 	for flag, value := range map[string]any{
 		"segment-size": o.SegmentSize, "queue-segment-size": o.QueueSegmentSize, "state-segment-size": o.StateSegmentSize,
 		"redo-segment-size": o.RedoSegmentSize, "index-slots": o.IndexSlots, "index-entries": o.IndexEntries,
-		"delay-levels": o.Recovery.DelayLevels, "dialect": o.Dialect, "commitlog": strings.Join(logs, ","),
+		"delay-levels": o.Recovery.DelayLevels, "dialect": o.Dialect,
 	} {
 		if text := fmt.Sprint(value); text != "" && text != "0" {
-			words = append(words, "--"+flag+" "+shellPath(text))
+			words = append(words, "--"+flag+" "+remedy.Quote(text))
 		}
+	}
+	if len(logs) > 0 {
+		words = append(words, "--commitlog "+remedy.QuoteList(logs...))
 	}
 	slices.Sort(words[1:])
 	return strings.Join(words, " ")

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -60,8 +61,7 @@ Plan takes no lock. Beside a running writer it shows what opening would do if th
 			if err != nil && !refusal(err) {
 				return err
 			}
-			p := plannedOf(d, changes, err)
-			a.inFlags(p.Warnings, p.Error)
+			p := a.plannedOf(d, changes, err)
 			if p.Error != nil || p.TruncatedAt != nil || gone(p.Lost, p.Warnings) {
 				a.status = max(a.status, statusFindings)
 			}
@@ -77,19 +77,19 @@ Plan takes no lock. Beside a running writer it shows what opening would do if th
 	return cmd
 }
 
-func plannedOf(d *recovery.Decision, changes []recovery.Change, err error) *planned {
+func (a *app) plannedOf(d *recovery.Decision, changes []recovery.Change, err error) *planned {
 	p := &planned{Open: "ok", Changes: []changeRow{}, Warnings: []warningRow{}}
 	if err != nil {
-		p.Open, p.Error = "refuse", refusalRow(err)
+		p.Open, p.Error = "refuse", a.refusalRow(err)
 		return p
 	}
 	var out outcome
-	out.report(&d.Report)
+	out.report(&d.Report, a.store())
 	p.Unclean, p.Start, p.Reason, p.LogStart, p.LogEnd = d.Unclean, d.Start, d.Reason, d.LogStart, d.LogEnd
 	p.Believed = unseen(&d.Report)
 	p.Records, p.Lost, p.Warnings = d.Records, out.Lost, append(p.Warnings, out.Warnings...)
 	if d.Refused != nil { // nothing is cut or changed
-		p.Open, p.Error = "refuse", refusalRow(d.Refused)
+		p.Open, p.Error = "refuse", a.refusalRow(d.Refused)
 		return p
 	}
 	p.TruncatedAt, p.CutBytes = out.TruncatedAt, out.CutBytes
@@ -125,7 +125,7 @@ func (a *app) planned(p *planned) {
 	a.recoveryLine("check", "from %d: %s; %d records", p.Start, p.Reason, p.Records)
 	a.recoveryLine("commit log", "%d to %d", p.LogStart, p.LogEnd)
 	if p.Believed > 0 {
-		a.recoveryLine("believed", "%s", withPaths(believed(p.LogStart, p.Believed, p.Unclean), a.verb))
+		a.recoveryLine("believed", "%s", a.believed(p.LogStart, p.Believed, p.Unclean))
 	}
 	if p.TruncatedAt != nil {
 		a.recoveryLine("cut", "at %d, %d bytes, %d whole records among them", *p.TruncatedAt, p.CutBytes, p.CutRecords)
@@ -150,13 +150,13 @@ func unseen(r *recovery.Report) int64 {
 }
 
 // believed explains why opening does not read a range of the log.
-func believed(from, bytes int64, unclean bool) string {
+func (a *app) believed(from, bytes int64, unclean bool) string {
 	why := "since the last stop was clean"
 	if unclean {
 		why = "since the checkpoint vouches for it"
 	}
 	return fmt.Sprintf("the log from %d to %d and its derived files, %s: damage there does not show here; "+
-		`"storectl check DIR" reads everything`, from, from+bytes, why)
+		"%s reads everything", from, from+bytes, why, remedy.Run("check").TextFor(a.store()))
 }
 
 // offsetsOf formats an inclusive range of queue offsets.

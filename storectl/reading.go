@@ -47,15 +47,21 @@ func (a *app) seen(d *inspect.Dir, at time.Time) {
 	}
 }
 
-// with opens a store directory, or a zip or tar archive of one, and calls f with it.
-func (r *reading) with(name string, f func(*inspect.Dir) error) (err error) {
+// withDir opens a store directory, or a zip or tar archive of one, and calls f with it.
+func (a *app) withDir(r *reading, name string, f func(*inspect.Dir) error) (err error) {
 	info, err := os.Stat(name)
 	if err != nil {
 		return err
 	}
+	store := a.store()
+	store.Dir, store.LogDirs, store.Archive, store.Reading = name, r.logDirs, info.Mode().IsRegular(), true
+	store.GuessSizes = func() map[string]int64 { return guessSizes(a.verb.Context(), name, r.logDirs) }
 	logs, err := r.logs(name)
+	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok { // print it now, because a verb may read several stores
+		err = &mappedfile.CorruptError{File: c.File, Offset: c.Offset, Err: errors.New(store.ErrorText(c.Err))}
+	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, forReader(err, name))
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	fsys := mappedfile.ReadFS(name, recovery.QueueDir)
 	if info.Mode().IsRegular() {
@@ -75,6 +81,7 @@ func (r *reading) with(name string, f func(*inspect.Dir) error) (err error) {
 	if err := d.Require(r.sizes); err != nil {
 		return err
 	}
+	d.Store = store
 	return f(d)
 }
 

@@ -77,10 +77,7 @@ func (a *app) rebuildInto(ctx context.Context, d *inspect.Dir, to string, o insp
 	if err != nil {
 		return err
 	}
-	made, err := d.Rebuild(ctx, fsys, o, func(f inspect.Finding) {
-		f.Text = inFlags(f.Text, a.verb)
-		a.finding(f)
-	})
+	made, err := d.Rebuild(ctx, fsys, o, a.finding)
 	if errors.Is(err, context.Canceled) {
 		err = resumable(err, to)
 	}

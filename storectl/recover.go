@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -86,7 +87,6 @@ The exit status is 1 if the store was refused or messages are missing, and other
 			if err != nil {
 				return err
 			}
-			a.inFlags(out.Warnings, out.Error)
 			if out.Error != nil || gone(out.Lost, out.Warnings) {
 				a.status = max(a.status, statusFindings)
 			}
@@ -116,27 +116,27 @@ func (a *app) recoverStore(ctx context.Context, dir string, o *rocketstore.Optio
 		return nil, err
 	}
 	if err != nil {
-		out.Open, out.Error = "refuse", refusalRow(err)
+		out.Open, out.Error = "refuse", a.refusalRow(err)
 		return out, nil
 	}
-	out.report(s.Report())
+	out.report(s.Report(), a.store())
 	err = out.content(ctx, s, count)
 	return out, errors.Join(err, s.Close(ctx))
 }
 
-func refusalRow(err error) *warningRow {
+func (a *app) refusalRow(err error) *warningRow {
 	if r, ok := errors.AsType[*recovery.RefusedError](err); ok {
-		return &warningRow{Kind: r.Kind, File: r.File, Offset: r.Offset, Text: r.Error()}
+		return &warningRow{Kind: r.Kind, File: r.File, Offset: r.Offset, Text: a.errorText(r)}
 	}
-	row := &warningRow{Kind: "contradiction", Text: err.Error()}
+	row := &warningRow{Kind: "contradiction", Text: a.errorText(err)}
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
 		row.File, row.Offset = c.File, c.Offset
-		row.Text += adviceForFile(c)
+		row.Text += a.adviceForFile(c)
 	}
 	return row
 }
 
-func (out *outcome) report(r *recovery.Report) {
+func (out *outcome) report(r *recovery.Report, store remedy.Store) {
 	out.Unclean, out.Start, out.Reason = r.Unclean, r.Start, r.Reason
 	out.LogStart, out.LogEnd, out.CutBytes, out.Replayed = r.LogStart, r.LogEnd, r.CutBytes, r.Dispatched
 	out.Believed = unseen(r)
@@ -144,7 +144,7 @@ func (out *outcome) report(r *recovery.Report) {
 		out.TruncatedAt = &r.TruncatedAt
 	}
 	for _, w := range r.Warnings {
-		out.Warnings = append(out.Warnings, warningRow{w.Kind, w.File, w.Offset, w.From, w.To, w.Text})
+		out.Warnings = append(out.Warnings, warningRow{w.Kind, w.File, w.Offset, w.From, w.To, store.Fill(w.Text)})
 	}
 	for _, l := range r.Lost {
 		out.Lost = append(out.Lost, lostRow{l.Topic, l.QueueID, l.From, l.To, l.NextReadable})
@@ -204,7 +204,7 @@ func (a *app) outcome(out *outcome) {
 	a.recoveryLine("checked", "from %d: %s", out.Start, out.Reason)
 	a.recoveryLine("commit log", "%d to %d, %d records replayed", out.LogStart, out.LogEnd, out.Replayed)
 	if out.Believed > 0 {
-		a.recoveryLine("believed", "%s", withPaths(believed(out.LogStart, out.Believed, out.Unclean), a.verb))
+		a.recoveryLine("believed", "%s", a.believed(out.LogStart, out.Believed, out.Unclean))
 	}
 	if out.TruncatedAt != nil {
 		a.recoveryLine("cut", "at %d, %d bytes", *out.TruncatedAt, out.CutBytes)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/repair"
 )
@@ -175,11 +176,8 @@ func (a *app) repairing(ctx context.Context, dir string, logDirs []string, dry b
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	j, err := f(r)
-	if err != nil && logFlagHint.MatchString(err.Error()) {
-		return errors.New(withLogPaths(err.Error(), dir))
-	}
 	if errors.Is(err, repair.ErrNothing) {
-		fmt.Fprintln(a.errOut, "storectl:", withPaths(err.Error(), a.verb))
+		fmt.Fprintln(a.errOut, "storectl:", a.errorText(err))
 		return nil
 	}
 	if errors.Is(err, repair.ErrNoBackup) { // the other files are restored
@@ -187,16 +185,12 @@ func (a *app) repairing(ctx context.Context, dir string, logDirs []string, dry b
 		err = nil
 	}
 	if err != nil && j != nil {
-		const advice = `remove the cause, then run "storectl repair DIR --finish" or "storectl repair DIR --undo"`
-		return fmt.Errorf("%w; the store is partly changed: %s", err, withPaths(advice, a.verb))
+		return remedy.Errorf("%w; the store is partly changed: remove the cause, then run %v", err, remedy.FinishOrUndo())
 	}
 	if err != nil || j == nil {
 		return withRepairAdvice(err)
 	}
-	if j.State == repair.Done {
-		j.Next = afterRepair(ctx, dir, o, j.Next)
-	}
-	j.Next = withPaths(j.Next, a.verb)
+	j.Next = a.afterRepair(ctx, dir, o, j)
 	return a.journal(j, dry)
 }
 

@@ -2,10 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"io/fs"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,9 +14,9 @@ import (
 
 // This file keeps an answer from looking complete when a store lacks its log, or holds messages in forms that are not read.
 
-// read is [reading.with] that first reports a missing commit log. The verb still runs, and shows what is left.
+// read is withDir that first reports a missing commit log. The verb still runs, and shows what is left.
 func (a *app) read(r *reading, name string, f func(*inspect.Dir) error) error {
-	return r.with(name, func(d *inspect.Dir) error {
+	return a.withDir(r, name, func(d *inspect.Dir) error {
 		a.reportMissingLog(d, name)
 		return f(d)
 	})
@@ -35,7 +32,7 @@ func (a *app) readAll(r *reading, name string, f func(*inspect.Dir) error) error
 
 // readDerived is read for a verb that can work on the result of a rebuild, which has no log.
 func (a *app) readDerived(r *reading, name string, f func(*inspect.Dir) error) error {
-	return r.with(name, func(d *inspect.Dir) error {
+	return a.withDir(r, name, func(d *inspect.Dir) error {
 		if !isRebuilt(d) {
 			a.reportMissingLog(d, name)
 		}
@@ -57,32 +54,8 @@ func (a *app) reportMissingLog(d *inspect.Dir, name string) {
 		if a.verb.Name() == "diff" {
 			f.Text = name + ": " + f.Text
 		}
-		f.Text = withLogPaths(f.Text, name)
 		a.finding(f)
 	}
-}
-
-// logFlagHint matches the advice of [inspect.Dir.MissingLog].
-var logFlagHint = regexp.MustCompile(`add --commitlog ('DIR/[^']*'|DIR/[^\s;]+)`)
-
-// withLogPaths puts the path of the store into the advice for a missing log.
-func withLogPaths(text, dir string) string {
-	return logFlagHint.ReplaceAllStringFunc(text, func(hint string) string {
-		if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-			return "unpack the archive, and name that folder with --commitlog"
-		}
-		return "add --commitlog " + pathsBelow(dir, logFlagHint.FindStringSubmatch(hint)[1])
-	})
-}
-
-// forReader rewrites the error about a log that cannot be opened, so that it recommends a flag instead of a recovery.
-func forReader(err error, dir string) error {
-	c, ok := errors.AsType[*mappedfile.CorruptError](err)
-	if !ok || !logChoice.MatchString(c.Err.Error()) {
-		return err
-	}
-	text := withLogPaths(logChoice.ReplaceAllString(c.Err.Error(), "add --commitlog $1"), dir)
-	return &mappedfile.CorruptError{File: c.File, Offset: c.Offset, Err: errors.New(text)}
 }
 
 // unreadParts returns the parts of a store that are not read.
@@ -175,13 +148,17 @@ func (a *app) reportNotCompared(names []string, dirs ...*inspect.Dir) {
 // warnOfOpened prints the warnings of an opening about messages that the store cannot show. The reports of recover include them.
 func (a *app) warnOfOpened(r *recovery.Report, readOnly bool) {
 	for _, w := range r.Warnings {
+		text := w.Text
+		if w.Refused != nil {
+			text = w.Refused.TextFor(a.store())
+		}
 		switch {
 		case w.Kind == recovery.KindNotRead && (a.verb == nil || a.verb.Name() != "recover"):
 			a.warnOfPart(w.File, w.Text)
 		case w.Kind == recovery.KindMissing && readOnly && !r.Unclean:
-			a.finding(inspect.Finding{Kind: recovery.KindMissing, Severity: inspect.Error, File: w.File, Text: inFlags(w.Text, a.verb)})
+			a.finding(inspect.Finding{Kind: recovery.KindMissing, Severity: inspect.Error, File: w.File, Text: text})
 		case w.Kind == recovery.KindEmptyLog && readOnly:
-			a.finding(inspect.Finding{Kind: inspect.EmptyLog, Severity: inspect.Error, File: w.File, Text: inFlags(w.Text, a.verb)})
+			a.finding(inspect.Finding{Kind: inspect.EmptyLog, Severity: inspect.Error, File: w.File, Text: text})
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
@@ -229,7 +230,7 @@ func TestRepairsRefuseAStoreWithoutItsLog(t *testing.T) {
 		status, _, errOut := call(t, "repair", dir, repair)
 		require.NotZero(t, status, repair)
 		require.Contains(t, errOut, "the log is missing")
-		require.Contains(t, errOut, "add --commitlog "+shellPath(filepath.Join(dir, "old")))
+		require.Contains(t, errOut, "add --commitlog "+advice.Quote(filepath.Join(dir, "old")))
 		require.NotContains(t, errOut, "DIR")
 	}
 	require.NoDirExists(t, filepath.Join(dir, "lost+found"))

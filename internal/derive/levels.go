@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -137,10 +138,10 @@ func (d *Deriver) LearnLevels(from LevelSources) error {
 
 func contradictedLevels(s ShownDelay, told time.Duration) error {
 	queue := path.Join(QueueDir, systopic.Schedule, strconv.Itoa(s.Level-1))
-	return &mappedfile.CorruptError{File: queue, Offset: s.QueueOffset * consumequeue.UnitSize, Err: fmt.Errorf(
-		"the message at %d waits for %s, but level %d of DelayLevels is %s; nothing was changed. "+
-			"Leave DelayLevels out to keep the delivery times, or move this folder away to have them computed again",
-		s.PhysicalOffset, levelText(s.Delay), s.Level, levelText(told))}
+	return &mappedfile.CorruptError{File: queue, Offset: s.QueueOffset * consumequeue.UnitSize, Err: remedy.Errorf(
+		"the message at %d waits for %s, but level %d of %v is %s; nothing was changed. "+
+			"Leave %[4]v out to keep the delivery times, or move this folder away to have them computed again",
+		s.PhysicalOffset, levelText(s.Delay), s.Level, remedy.Option("DelayLevels"), levelText(told))}
 }
 
 // GuessesLevel reports whether the delay of a queue of the schedule topic is only a guess.
@@ -152,7 +153,7 @@ func (d *Deriver) GuessesLevel(queueID int32) bool {
 func (d *Deriver) GuessText(queueID int32) string {
 	level := int(queueID) + 1
 	return fmt.Sprintf("delivery times of level %d were missing and are computed with the default delay of %s. "+
-		"If the broker's messageDelayLevel differs, move this folder away and run this again with DelayLevels",
+		"If the broker's messageDelayLevel differs, move this folder away and run this again with --delay-levels, or the option of that name",
 		level, levelText(time.Duration(d.Levels.DeliverAt(level, 0))*time.Millisecond))
 }
 

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -91,11 +92,14 @@ func isRecordHead(b []byte) bool {
 // maxLogHints limits the copies of a log that a message names.
 const maxLogHints = 4
 
-// MisplacedLogHint returns a text that names the folders that look like the log, or "". The text starts with "; ". use returns the
-// advice for a list of directories, such as DIR/old, that is quoted for a shell if necessary.
-func MisplacedLogHint(fsys mappedfile.FS, use func(dirs string) string) string {
-	var hint strings.Builder
+// MisplacedLogHint returns a text that starts with "; " and names the folders that look like the log, each with the advice of use.
+// Without such folders it returns otherwise.
+func MisplacedLogHint(fsys mappedfile.FS, use func(folders []string) remedy.Phrase, otherwise *remedy.Text) *remedy.Text {
 	logs := findMisplacedLogs(fsys)
+	if len(logs) == 0 {
+		return otherwise
+	}
+	hint := remedy.Textf("")
 	for _, folders := range logs[:min(len(logs), maxLogHints)] {
 		what := "the folder " + folders[0] + " looks"
 		switch {
@@ -104,18 +108,19 @@ func MisplacedLogHint(fsys mappedfile.FS, use func(dirs string) string) string {
 		case folders[0] == ".":
 			what = "the store directory itself looks"
 		}
-		dirs := "DIR/" + strings.Join(folders, ",DIR/")
-		todo := use(dirs)
-		switch {
-		case strings.ContainsAny(strings.Join(folders, ""), `,'"`+"\n") || slices.Contains(folders, "."): // a flag cannot name these
-			todo = "move the segments into " + CommitLogDir
-		case strings.ContainsFunc(dirs, func(c rune) bool { return c == ';' || unicode.IsSpace(c) }):
-			todo = use("'" + dirs + "'")
+		todo := use(folders)
+		if strings.ContainsFunc(what, func(c rune) bool { return c == '\'' || !unicode.IsPrint(c) }) || slices.Contains(folders, ".") { // not safe in a printed flag
+			todo = remedy.Textf("move the segments into %s", CommitLogDir)
 		}
-		hint.WriteString("; " + what + " like the log: " + todo)
+		hint = remedy.Textf("%v; %s like the log: %v", hint, what, todo)
 	}
-	return hint.String()
+	return hint
 }
 
+// AddLog is the advice of [MisplacedLogHint] for a command that can be repeated.
+func AddLog(folders []string) remedy.Phrase { return remedy.AddLog(folders) }
+
 // OpenWithLogDirs is the advice of [MisplacedLogHint] for an opening that was refused.
-func OpenWithLogDirs(dirs string) string { return "open with LogDirs " + dirs + " to use it" }
+func OpenWithLogDirs(folders []string) remedy.Phrase {
+	return remedy.Textf("%v to use it", remedy.Reopen{LogFolders: folders})
+}

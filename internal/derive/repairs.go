@@ -18,10 +18,6 @@ const (
 	OpenedFile = "opened"
 )
 
-// UnfinishedRepairAdvice is the way out of an unfinished repair.
-const UnfinishedRepairAdvice = `run "storectl repair DIR --finish" or "storectl repair DIR --undo" before the store is opened for writing; ` +
-	"if it was opened since, move the journal away instead"
-
 // unfinishedState matches the start of a journal whose steps are only partly done, or partly undone.
 // It is compiled on use, because few stores have a journal.
 const unfinishedState = `"state":\s*"(begun|undoing)"`

@@ -22,8 +22,8 @@ const module = "github.com/rocketstore/rocketstore"
 var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/invariant"}
-	// leaves import nothing of the module, so every package may import them.
-	leaves  = []string{"advice", "internal/batchbody", "internal/safefile", "internal/systopic"}
+	// leaves import only other leaves, so every package may import them.
+	leaves  = []string{"advice", "internal/batchbody", "internal/remedy", "internal/safefile", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 )
 
@@ -68,6 +68,7 @@ var table = map[string]layer{
 	"internal/crc":             {nil, []string{xsys}},
 	"dialect":                  {},
 	"advice":                   {},
+	"internal/remedy":          {},
 	"internal/safefile":        {},
 	"internal/systopic":        {},
 	"config":                   {[]string{"internal/fastjson"}, nil},

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -91,7 +92,7 @@ type queueEnd struct{ offset, physical int64 }
 func (b *builder) add(ctx context.Context, r *Record) error {
 	need := int64(r.Size) + commitlog.BlankSize
 	if need > b.segmentSize {
-		return fmt.Errorf("%d bytes do not fit into a segment of %d bytes: raise SegmentSize", r.Size, b.segmentSize)
+		return remedy.Errorf("%d bytes do not fit into a segment of %d bytes: raise %v", r.Size, b.segmentSize, remedy.Option("SegmentSize"))
 	}
 	if left := b.segmentSize - b.End%b.segmentSize; need > left {
 		if err := b.padSegment(ctx, left); err != nil {

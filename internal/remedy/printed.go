@@ -1,0 +1,67 @@
+package remedy
+
+import (
+	"regexp"
+	"strings"
+)
+
+// This file reads commands back from advice that exists only as a string, such as that in the journal of a repair.
+
+// program is how each command begins.
+const program = "storectl "
+
+// Replace returns the text with each command replaced by what f returns for it.
+func Replace(text string, f func(command string) string) string {
+	var b strings.Builder
+	for {
+		from := strings.Index(text, program)
+		if from < 0 {
+			return b.String() + text
+		}
+		b.WriteString(text[:from])
+		before := byte(' ')
+		if b.Len() > 0 {
+			before = b.String()[b.Len()-1]
+		}
+		text = text[from:]
+		ends := ";\n"
+		switch before {
+		case '"', '`':
+			ends = string(before)
+		case ' ', '\n', '(':
+		default: // the end of another word
+			b.WriteString(program)
+			text = text[len(program):]
+			continue
+		}
+		to := commandEnd(text, ends)
+		b.WriteString(f(text[:to]))
+		text = text[to:]
+	}
+}
+
+// commandEnd returns the index of the first of ends that is not quoted for a shell, or the length of the text.
+func commandEnd(text, ends string) int {
+	quoted, escaped := false, false
+	for i, c := range text {
+		switch {
+		case escaped:
+			escaped = false
+		case c == '\\' && !quoted:
+			escaped = true
+		case c == '\'':
+			quoted = !quoted
+		case !quoted && strings.ContainsRune(ends, c):
+			return i
+		}
+	}
+	return len(text)
+}
+
+// Fill completes the commands of a text as [Command.TextFor] does.
+func (s Store) Fill(text string) string {
+	return Replace(text, func(command string) string {
+		words := Command(strings.Fields(command)[1:])
+		return regexp.MustCompile(`\b(DIR|NEW)\b`).ReplaceAllStringFunc(command, s.path) + words.flagsFor(s)
+	})
+}

@@ -1,0 +1,112 @@
+package remedy
+
+import (
+	"cmp"
+	"maps"
+)
+
+// Action is a way to deal with a finding.
+type Action int
+
+// The actions, in the order in which to take them. Recovery refuses much of what needs work by hand, and the other files are
+// derived from the log.
+const (
+	FinishRepair Action = iota - 2
+	BringLogBack
+	ByHand // do Remedy.Task
+	Copy
+	Explain
+	RestoreConfig
+	RebuildFirst // for a file that recover refuses
+	CopyOrSkip
+	SkipDamage
+	AcceptLoss
+	CutTail
+	Convert
+	Rebuild
+	RebuildCheckpoint
+	Recover
+)
+
+// InPlace reports whether the action changes the store with storectl.
+func (a Action) InPlace() bool { return a >= RestoreConfig && a != Convert || a == FinishRepair }
+
+// Recovers reports whether the action runs recover.
+func (a Action) Recovers() bool { return CopyOrSkip <= a && a <= CutTail || a == Recover }
+
+// WaitsFor reports whether a should be left out after an earlier action, which may make it unnecessary or impossible.
+func (a Action) WaitsFor(earlier Action) bool {
+	switch {
+	case a <= Copy:
+		return false
+	case earlier < ByHand:
+		return true
+	case earlier == RebuildFirst:
+		return a == RebuildFirst || a >= Rebuild
+	}
+	return earlier >= CopyOrSkip && a >= CopyOrSkip
+}
+
+// Remedy is the advice for a finding.
+type Remedy struct {
+	Reason string // what the finding means for the users of the store
+	Action Action
+	Task   string // for ByHand; for another action, a condition that follows its text
+	// File and Offset are the arguments of Explain.
+	File, Offset string
+}
+
+// TextFor returns what to do.
+func (r Remedy) TextFor(s Store) string {
+	if s.Archive && r.Action.InPlace() {
+		return "unpack the archive and check the directory; an archive cannot be repaired"
+	}
+	if r.Action.Recovers() && s.GuessSizes != nil {
+		sizes := maps.Collect(maps.All(s.GuessSizes()))
+		if maps.Copy(sizes, s.Sizes); len(sizes) > len(s.Sizes) {
+			s.Sizes = sizes
+			r.Task += " (the size is a guess: use the broker's if you know it)"
+		}
+	}
+	return r.steps().TextFor(s) + r.Task
+}
+
+func (r Remedy) steps() *Text {
+	accept, swap := Run("recover", "--on-damage", "skip"), Run("swap", "--from", "NEW")
+	// Recover alone would not do: it does not read the part of the log that a clean stop or a checkpoint covers.
+	skip := Textf("run %v, then %v", Run("repair", "skip"), accept)
+	switch r.Action {
+	case FinishRepair:
+		return Textf("run %v before the store is opened for writing; if it was opened since, move the journal away instead", FinishOrUndo())
+	case BringLogBack:
+		return Textf("start no broker; bring the log back: mount its disk, name its directories (--commitlog), or restore it from a replica or a backup")
+	case Copy:
+		return Textf("restore the file from a replica or a backup of the same moment")
+	case Explain:
+		return Textf("decode the record with %v and compare it with a replica; if they differ, restore the file from there", Run("explain", Quote(cmp.Or(r.File, "FILE")), cmp.Or(r.Offset, "OFFSET")))
+	case RestoreConfig:
+		return Textf("stop the broker and run %v", Run("repair", "restore"))
+	case CopyOrSkip:
+		return Textf("%v; if it was cut short and there is no copy, %v", Remedy{Action: Copy}, skip)
+	case SkipDamage:
+		return Textf("stop the broker and keep a copy; to keep all good records, %v; fetch the lost ones from a replica", skip)
+	case AcceptLoss:
+		return Textf("if the log was copied incompletely, copy it again; otherwise stop the broker and run %v", accept)
+	case CutTail:
+		return Textf("stop the broker and run %v, which cuts the damaged end of the log", Run("recover"))
+	case Recover:
+		return Textf("stop the broker and run %v", Run("recover"))
+	case Convert:
+		return Textf("this kind of store is not repaired in place: restore it from a replica, or make a plain copy with %v", Run("convert", "--to", "NEW"))
+	case Rebuild, RebuildFirst:
+		return Textf("stop the broker, run %v, then %v", Run("rebuild", "--to", "NEW"), swap)
+	case RebuildCheckpoint:
+		return Textf("stop the broker, run %v, then %v", Run("rebuild", "--to", "NEW", "checkpoint"), swap)
+	}
+	return Textf("")
+}
+
+// FinishOrUndo returns the two commands that end an unfinished repair.
+func FinishOrUndo() *Text {
+	return Textf("%v or %v", Run("repair", "--finish"), Run("repair", "--undo"))
+}
