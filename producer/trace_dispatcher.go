@@ -30,7 +30,8 @@ type TraceOptions struct {
 	// PoolQueue limits the trace messages that wait for a worker. The pool has Workers workers and grows to MaxWorkers when
 	// its queue is full. Default 2048, 10 and 20.
 	PoolQueue, Workers, MaxWorkers int
-	// BatchSize and MaxBytes limit the contexts and bytes in one trace message. Default 100 and 118,000.
+	// BatchSize and MaxBytes limit the contexts and bytes in one trace message. Default 100 and 118,000. No message
+	// exceeds [trace.MaxMessage]. The contexts of each topic are gathered separately.
 	BatchSize, MaxBytes int
 	// Linger is the longest wait for a batch to fill. Default 500 ms.
 	Linger time.Duration
@@ -92,6 +93,7 @@ type AsyncDispatcher struct {
 	producer *Producer
 	queue    chan *trace.Context
 	pool     pool
+	batches  map[string]*traceBatch // the open ones, by topic; only run uses them
 
 	unsent    atomic.Int64 // contexts that are queued, batched or in flight
 	discarded atomic.Int64
@@ -100,7 +102,7 @@ type AsyncDispatcher struct {
 	mu      sync.Mutex
 	started bool
 	closed  bool
-	flush   chan struct{} // holds one token: send the current batch now
+	flush   chan struct{} // holds one token: send the open batches now
 	stop    chan struct{}
 	worker  sync.WaitGroup
 }
@@ -127,7 +129,7 @@ func NewAsyncDispatcher(group string, o TraceOptions) (*AsyncDispatcher, error) 
 	}
 	d := &AsyncDispatcher{
 		opts: o, producer: p, queue: make(chan *trace.Context, o.QueueSize), flush: make(chan struct{}, 1), stop: make(chan struct{}),
-		pool: pool{core: o.Workers, limit: o.MaxWorkers, queue: o.PoolQueue},
+		pool: pool{core: o.Workers, limit: o.MaxWorkers, queue: o.PoolQueue}, batches: map[string]*traceBatch{},
 	}
 	d.pool.around = func(work func()) {
 		pprof.Do(context.Background(), pprof.Labels("worker", "MQTraceSendThread_"+group), func(context.Context) { work() })
@@ -201,36 +203,36 @@ func (d *AsyncDispatcher) discard(n int, why string) {
 
 // run collects queued contexts into batches until shutdown.
 func (d *AsyncDispatcher) run() {
-	batch := &traceBatch{}
 	timer := time.NewTimer(time.Hour)
 	timer.Stop()
 	defer timer.Stop()
 	for {
 		select {
 		case c := <-d.queue:
-			if batch.count == 0 {
+			if len(d.batches) == 0 {
 				timer.Reset(d.opts.Linger)
 			}
-			batch = d.gather(batch, c)
+			d.gather(c)
 		case <-timer.C:
-			batch = d.submitBatch(batch)
+			d.submitAll()
 		case <-d.flush:
-			batch = d.submitBatch(d.drainQueue(batch))
+			d.drainQueue()
 		case <-d.stop:
-			d.submitBatch(d.drainQueue(batch))
+			d.drainQueue()
 			return
 		}
 	}
 }
 
-// drainQueue adds all queued contexts to batches without waiting.
-func (d *AsyncDispatcher) drainQueue(batch *traceBatch) *traceBatch {
+// drainQueue submits all queued and gathered contexts without waiting.
+func (d *AsyncDispatcher) drainQueue() {
 	for {
 		select {
 		case c := <-d.queue:
-			batch = d.gather(batch, c)
+			d.gather(c)
 		default:
-			return batch
+			d.submitAll()
+			return
 		}
 	}
 }
@@ -248,21 +250,31 @@ type traceBatch struct {
 // maxKeyBytes closes a batch well before its keys reach the 32,767-byte limit on properties.
 const maxKeyBytes = 16_000
 
-// gather adds a context to the batch. It first submits a batch that is full or belongs to another topic.
-func (d *AsyncDispatcher) gather(batch *traceBatch, c *trace.Context) *traceBatch {
-	record := c.AppendTo(nil)
-	if len(record) > d.opts.MaxBytes {
+// maxBatches limits the topics that are gathered at once, and so the memory.
+const maxBatches = 1024
+
+// gather adds a context to the batch of its topic, and submits full batches.
+func (d *AsyncDispatcher) gather(c *trace.Context) {
+	record, room := c.AppendTo(nil), min(d.opts.MaxBytes, trace.MaxMessage)
+	if len(record) > room {
 		d.discard(1, "a record is larger than a trace message")
-		return batch
+		return
 	}
 	topic := ""
 	if len(c.Beans) > 0 {
 		topic = c.Beans[0].Topic
 	}
-	if batch.count > 0 && (len(batch.body)+len(record) > d.opts.MaxBytes || batch.topic != topic || batch.keyBytes > maxKeyBytes) {
-		batch = d.submitBatch(batch)
+	if b := d.batches[topic]; b != nil && (len(b.body)+len(record) > room || b.keyBytes > maxKeyBytes) {
+		d.submit(b)
 	}
-	batch.topic = topic
+	batch := d.batches[topic]
+	if batch == nil {
+		if len(d.batches) == maxBatches {
+			d.submitAll()
+		}
+		batch = &traceBatch{topic: topic}
+		d.batches[topic] = batch
+	}
 	batch.body = append(batch.body, record...)
 	for key := range c.Keys {
 		if !slices.Contains(batch.keys, key) {
@@ -271,17 +283,22 @@ func (d *AsyncDispatcher) gather(batch *traceBatch, c *trace.Context) *traceBatc
 		}
 	}
 	if batch.count++; batch.count >= d.opts.BatchSize {
-		batch = d.submitBatch(batch)
+		d.submit(batch)
 	}
-	return batch
 }
 
-// submitBatch passes a batch to the pool and returns an empty batch.
-func (d *AsyncDispatcher) submitBatch(batch *traceBatch) *traceBatch {
-	if batch.count > 0 && !d.pool.submit(job(func() { d.send(batch) })) {
+// submit closes a batch and passes it to the pool.
+func (d *AsyncDispatcher) submit(batch *traceBatch) {
+	delete(d.batches, batch.topic)
+	if !d.pool.submit(job(func() { d.send(batch) })) {
 		d.discard(batch.count, "the pool is full")
 	}
-	return &traceBatch{}
+}
+
+func (d *AsyncDispatcher) submitAll() {
+	for _, batch := range d.batches {
+		d.submit(batch)
+	}
 }
 
 // send sends one trace message.

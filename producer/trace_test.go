@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -341,6 +342,7 @@ func TestAFullQueueDiscardsAtOnceAndCounts(t *testing.T) {
 type gate struct {
 	mu   sync.Mutex
 	shut chan struct{}
+	held atomic.Int32 // sends that have found it shut
 }
 
 func (g *gate) set(c chan struct{}) {
@@ -354,6 +356,7 @@ func (g *gate) BeforeRequest(_ string, req *remoting.Command) {
 	c := g.shut
 	g.mu.Unlock()
 	if c != nil && isSend(req.Code) {
+		g.held.Add(1)
 		<-c
 	}
 }
