@@ -105,6 +105,8 @@ const maxScan = 800
 //
 // Get never serves a damaged record. If the first record is damaged, Get returns a [*mappedfile.CorruptError], and Next
 // is the offset after it. One call may miss the newest messages, but following Next to the end finds every earlier put.
+//
+// While a full disk keeps messages out of the queues, a read at the end returns [ErrDiskFull] with the bounds so far.
 func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	if s.closed.Load() {
 		return GetResult{}, ErrClosed
@@ -120,7 +122,9 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	q := s.queues.Lookup(req.Topic, req.QueueID)
 	if _, end := bounds(q); req.Offset >= end && !s.opts.ReadOnly {
 		if err := s.waitReadable(ctx); err != nil {
-			return GetResult{}, err
+			res := GetResult{Next: req.Offset}
+			res.Min, res.Max = bounds(q)
+			return res, err
 		}
 		q = s.queues.Lookup(req.Topic, req.QueueID)
 	}

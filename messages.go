@@ -16,6 +16,7 @@ import (
 //
 // [FromEnd] starts at the end, as in Tail, so it yields nothing. So does an offset past the end. [FromOldest] and every
 // other offset before the first message start at that message. Unlike Tail, Messages yields no [*OffsetError].
+// While a full disk keeps newer messages out of the queues, the last value is [ErrDiskFull].
 func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		for e, err := range s.entries(queueKey{topic, queueID}, from) {
@@ -35,8 +36,9 @@ type queueEntry struct {
 // entries is Messages with the queue offsets.
 func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 	return func(yield func(queueEntry, error) bool) {
-		if err := s.waitReadable(context.Background()); err != nil {
-			yield(queueEntry{}, err)
+		stalled := s.waitReadable(context.Background())
+		if stalled != nil && !errors.Is(stalled, ErrDiskFull) {
+			yield(queueEntry{}, stalled)
 			return
 		}
 		q := s.queues.Lookup(k.topic, k.id)
@@ -52,6 +54,9 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 			if !yield(queueEntry{r, at}, err) || errors.Is(err, ErrClosed) {
 				return
 			}
+		}
+		if stalled != nil {
+			yield(queueEntry{}, stalled)
 		}
 	}
 }

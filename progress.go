@@ -53,7 +53,7 @@ func (s *Store) SaveConsumerOffsets() error {
 
 // SaveTable writes one of [Options.Tables] if it has changed. No other goroutine may change or save that table meanwhile.
 func (s *Store) SaveTable(t config.Table) error {
-	if err := s.checkWritable(); err != nil {
+	if err := s.checkOpenForWriting(); err != nil {
 		return err
 	}
 	if m := s.opts.machine; m != nil {

@@ -134,41 +134,6 @@ func (s *Store) admit(m *message.Message) error {
 	return s.checkTopic(m.Topic)
 }
 
-// checkAcceptsPuts is checkWritable plus the limit of [Retention].RefuseRatio.
-func (s *Store) checkAcceptsPuts() error {
-	if err := s.checkWritable(); err != nil {
-		return err
-	}
-	if full := s.retention.full.Load(); full != nil {
-		return full
-	}
-	return nil
-}
-
-func (s *Store) checkOpenForWriting() error {
-	switch {
-	case s.closed.Load():
-		return ErrClosed
-	case s.opts.ReadOnly:
-		return mappedfile.ErrReadOnly
-	}
-	return nil
-}
-
-// checkWritable returns an error if the store is closed or read-only, or dispatch is stalled.
-func (s *Store) checkWritable() error {
-	if err := s.checkOpenForWriting(); err != nil {
-		return err
-	}
-	if s.dispatch.failure.Load() == nil {
-		return nil
-	}
-	if err := s.dispatch.stillStalled(); err != nil {
-		return fmt.Errorf("puts are refused: %w", err)
-	}
-	return nil
-}
-
 // put stores an admitted message. It and the functions below it fill res, because passing a result up through each of
 // them costs a tenth of a small put.
 func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, res *PutResult) (err error) {

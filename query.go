@@ -2,6 +2,7 @@ package rocketstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -32,10 +33,10 @@ type QueryRequest struct {
 // Query yields the records of a topic that have a key, newest first. It filters out hash collisions and duplicates.
 // The records are copies that stay valid. Damage yields a [*mappedfile.CorruptError], and the rest follows.
 // A record with a damaged magic number or position is left out, because it looks like a stale index entry.
+// While a full disk keeps messages out of the index, [ErrDiskFull] comes first, and the older records follow.
 func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		if err := s.waitReadable(ctx); err != nil {
-			yield(commitlog.Record{}, err)
+		if err := s.waitReadable(ctx); err != nil && (!yield(commitlog.Record{}, err) || !errors.Is(err, ErrDiskFull)) {
 			return
 		}
 		if s.index == nil {
@@ -200,21 +201,28 @@ func (s *Store) IndexEnd() (storeTime, physicalOffset int64) {
 }
 
 // OffsetAt returns the queue offset of the first message stored at or after a time (ms), or the end of the queue if
-// all messages are older. It returns [ErrNotFound] for an unknown queue.
+// all messages are older. It returns [ErrNotFound] for an unknown queue. While a full disk keeps messages out of the
+// queues, it returns [ErrDiskFull] if the answer may be among them.
 func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time int64) (int64, error) {
-	if err := s.waitReadable(ctx); err != nil {
-		return 0, err
+	stalled := s.waitReadable(ctx)
+	if stalled != nil && !errors.Is(stalled, ErrDiskFull) {
+		return 0, stalled
 	}
 	q := s.queues.Lookup(topic, queueID)
 	if q == nil {
-		return 0, ErrNotFound
+		return 0, cmp.Or(stalled, ErrNotFound)
 	}
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
-	return q.OffsetAt(time, func(u consumequeue.Unit) (int64, error) {
+	_, end := q.Bounds()
+	at, err := q.OffsetAt(time, func(u consumequeue.Unit) (int64, error) {
 		h, err := s.log.Peek(u.PhysicalOffset)
 		return h.StoreTimestamp, err
 	})
+	if err == nil && at >= end {
+		err = stalled
+	}
+	return at, err
 }
 
 // QueueInfo holds the name and bounds of a queue.
@@ -225,10 +233,10 @@ type QueueInfo struct {
 }
 
 // Queues yields all queues, by topic and then by id. It sees every message whose put returned before the call.
+// While a full disk keeps messages out of the queues, [ErrDiskFull] comes first, and the queues follow without them.
 func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 	return func(yield func(QueueInfo, error) bool) {
-		if err := s.waitReadable(ctx); err != nil {
-			yield(QueueInfo{}, err)
+		if err := s.waitReadable(ctx); err != nil && (!yield(QueueInfo{}, err) || !errors.Is(err, ErrDiskFull)) {
 			return
 		}
 		for q := range s.queues.All() {

@@ -103,6 +103,9 @@ func (s *Store) Close(ctx context.Context) error {
 	// On a full disk the final writes need the space of the preallocated segment.
 	_, err := s.log.Queue().DropAhead()
 	if err == nil {
+		err = s.log.Queue().VerifyFiles(end)
+	}
+	if err == nil {
 		_, _, err = s.log.Sync()
 	}
 	if err == nil {
@@ -157,6 +160,7 @@ func (s *Store) startBackground() {
 	s.dispatch.installHooks(s.opts.Queued)
 	s.background.Go(func() { s.dispatch.run(ctx) })
 	s.background.Go(func() { s.checkpoints.run(ctx) })
+	s.background.Go(func() { s.watchLog(ctx) })
 	if s.opts.HoldDelayed || s.opts.machine != nil {
 		s.background.Go(func() { s.progress.saveChanges(ctx, s.saveProgress, s.opts.Logger) })
 	} else {

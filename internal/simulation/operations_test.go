@@ -87,6 +87,7 @@ func (w *world) answered(m *sent, res rocketstore.PutResult, err error) {
 	w.catchUp()
 	if w.ok("put", err) {
 		w.acknowledged(m.Flag, res, m.waited)
+		w.ok("Err", w.store.Err())
 	}
 }
 

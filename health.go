@@ -1,0 +1,77 @@
+package rocketstore
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Err returns the reason why the store refuses all puts, or nil. A put may fail although Err is nil, for example when
+// the log finds no room for its next file.
+//
+// An error that matches [ErrDiskFull] usually ends when there is room again. A failed sync lasts until the store is
+// opened again. So does the removal of the log file in use, which the store notices within two seconds.
+func (s *Store) Err() error {
+	if err := s.log.Queue().Err(); err != nil {
+		return err
+	}
+	return s.checkAcceptsPuts()
+}
+
+// watchEvery is the interval at which the store looks for its newest log files.
+const watchEvery = 2 * time.Second
+
+// watchLog makes the log refuse puts once another program has removed a file that they go to.
+func (s *Store) watchLog(ctx context.Context) {
+	tick := time.NewTicker(watchEvery)
+	defer tick.Stop()
+	for _, from := s.log.Bounds(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		_, end := s.log.Bounds()
+		if s.log.Queue().VerifyFiles(from) != nil {
+			return // the log has reported it
+		}
+		from = end
+	}
+}
+
+// checkAcceptsPuts is checkWritable plus the limit of [Retention].RefuseRatio.
+func (s *Store) checkAcceptsPuts() error {
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	if full := s.retention.full.Load(); full != nil {
+		return full
+	}
+	return nil
+}
+
+func (s *Store) checkOpenForWriting() error {
+	switch {
+	case s.closed.Load():
+		return ErrClosed
+	case s.opts.ReadOnly:
+		return mappedfile.ErrReadOnly
+	}
+	return nil
+}
+
+// checkWritable returns an error if the store is closed or read-only, or dispatch is stalled.
+func (s *Store) checkWritable() error {
+	if err := s.checkOpenForWriting(); err != nil {
+		return err
+	}
+	if s.dispatch.failure.Load() == nil {
+		return nil
+	}
+	if err := s.dispatch.stillStalled(); err != nil {
+		return fmt.Errorf("puts are refused: %w", err)
+	}
+	return nil
+}
