@@ -54,6 +54,7 @@ type Broker struct {
 	counters   counters
 	ready      atomic.Bool // all of the fields above are set
 	noChecks   atomic.Bool // transaction checks are off
+	moved      atomic.Bool // see watchDir
 	meter      meter
 	began      time.Time
 	configMu   sync.Mutex   // held by updateConfig
@@ -144,12 +145,7 @@ func (b *Broker) storeOptions() *rocketstore.Options {
 
 // prepare builds the parts that need the open store.
 func (b *Broker) prepare(ctx context.Context) error {
-	b.topics.attach(b.store)
-	b.groups.attach(b.store)
-	if err := b.adoptTopics(ctx); err != nil {
-		return err
-	}
-	if err := errors.Join(b.topics.addSystemTopics(&b.opts, b.rules), b.groups.create(systemGroups()), b.topics.save(), b.groups.save()); err != nil {
+	if err := b.prepareTables(ctx); err != nil {
 		return err
 	}
 	b.locks.restore(time.Now())
@@ -170,6 +166,21 @@ func (b *Broker) prepare(ctx context.Context) error {
 	}
 	if b.registrar, err = newRegistrar(b); err == nil {
 		b.ready.Store(true)
+	}
+	return err
+}
+
+// prepareTables adds the topics and groups that a broker starts with. On a full disk, they are saved later.
+func (b *Broker) prepareTables(ctx context.Context) error {
+	b.topics.attach(b.store)
+	b.groups.attach(b.store)
+	if err := b.adoptTopics(ctx); err != nil {
+		return err
+	}
+	err := errors.Join(b.topics.addSystemTopics(&b.opts, b.rules), b.groups.create(systemGroups()), b.topics.save(), b.groups.save())
+	if errors.Is(err, rocketstore.ErrDiskFull) {
+		b.opts.Logger.Warn("the disk is full: topics and groups are saved when there is room", "err", err)
+		return nil
 	}
 	return err
 }
@@ -294,11 +305,6 @@ func (b *Broker) serve(ctx context.Context, l net.Listener) error {
 
 func joinHostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// Ready reports whether the broker is serving requests.
-func (b *Broker) Ready() bool {
-	return b.serving.Ready()
-}
-
 // Shutdown unregisters, finishes pending requests, stops all goroutines, saves the consumer offsets and closes the
 // store. If ctx ends first, Shutdown aborts the remaining requests and returns the context's error; the store still
 // gets ten seconds to close cleanly. Further calls wait for the first one and return its result.
@@ -340,8 +346,9 @@ func (b *Broker) shutdown(ctx context.Context) error {
 func (b *Broker) startTimers() {
 	b.registrar.start()
 	b.tasks.Go(b.notifyLoop)
+	b.watchDir()
 	b.every(b.opts.ScanEvery, b.opts.ScanEvery, b.closeSilentClients)
-	b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.saveOffsets)
+	b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.newSaver())
 	b.every(time.Second, time.Second, func() { b.meter.sample(time.Now(), &b.counters) })
 	b.every(time.Minute, time.Minute, b.counters.putClasses.endMinute)
 	b.every(flowInterval, flowInterval, func() { b.flows.sample(time.Now()) })
@@ -352,9 +359,19 @@ func (b *Broker) every(first, period time.Duration, f func()) {
 	b.tasks.Go(func() { remoting.Every(b.ctx, first, period, nil, f) })
 }
 
-func (b *Broker) saveOffsets() {
-	if err := errors.Join(b.store.SaveConsumerOffsets(), b.locks.save(b.store)); err != nil {
-		b.opts.Logger.Error("cannot save consumer offsets or queue locks", "err", err)
+// newSaver returns the periodic task that saves consumer offsets, queue locks, and the tables whose last save has failed.
+// It logs a lasting failure once.
+func (b *Broker) newSaver() func() {
+	failing := false
+	return func() {
+		err := errors.Join(b.topics.saveEdits(), b.groups.saveEdits(), b.store.SaveConsumerOffsets(), b.locks.save(b.store))
+		switch {
+		case err != nil && !failing:
+			b.opts.Logger.Error("cannot save consumer offsets, queue locks, topics or groups; will retry", "err", err)
+		case err == nil && failing:
+			b.opts.Logger.Info("consumer offsets, queue locks, topics and groups are saved again")
+		}
+		failing = err != nil
 	}
 }
 

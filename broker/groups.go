@@ -63,7 +63,7 @@ func (g *groups) find(name string, create bool) (group, bool, error) {
 	return found, ok, err
 }
 
-// create creates the missing groups that have valid names.
+// create creates the missing groups that have valid names. On a full disk they may consume, and are saved later.
 func (g *groups) create(names []string) error {
 	if !slices.ContainsFunc(names, g.lacks) {
 		return nil
@@ -77,7 +77,7 @@ func (g *groups) create(names []string) error {
 		}
 		return changed
 	})
-	return err
+	return unlessDiskFull(err)
 }
 
 // put creates or updates groups. An existing entry keeps the fields that this broker does not know.

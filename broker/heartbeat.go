@@ -209,7 +209,8 @@ func (b *Broker) createGroups(consumers []*consumerData) (made bool, err error) 
 			retries = append(retries, plainTopic(systopic.RetryPrefix+name, max(g.retryQueues, 1)))
 		}
 	}
-	return b.topics.createAll(retries)
+	made, err = b.topics.createAll(retries)
+	return made, unlessDiskFull(err)
 }
 
 // unregisterClient serves 35.

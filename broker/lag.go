@@ -61,7 +61,7 @@ func (b *Broker) Lags(ctx context.Context) ([]Lag, error) {
 func (b *Broker) DeadLetters(ctx context.Context) (map[string]int64, error) {
 	counts := map[string]int64{}
 	for queue, err := range b.store.Queues(ctx) {
-		if err != nil {
+		if unlessDiskFull(err) != nil {
 			return nil, err
 		}
 		if group, ok := strings.CutPrefix(queue.Topic, systopic.DeadLetterPrefix); ok {

@@ -39,6 +39,9 @@ func (b *Broker) wholeQueueInMemory(ctx context.Context, topic string, id int32)
 	if errors.Is(err, rocketstore.ErrCorrupt) {
 		return false, nil
 	}
+	if errors.Is(err, rocketstore.ErrDiskFull) { // the queue is empty so far
+		return true, nil
+	}
 	if err != nil {
 		return false, err
 	}
@@ -71,10 +74,11 @@ func (b *Broker) updateConsumerOffset(_ context.Context, _ *remoting.Conn, req *
 	return req.Reply(remoting.Success), nil
 }
 
-// bounds returns a queue's first and end offsets, or zeros for a missing queue. It includes every completed put.
+// bounds returns a queue's first and end offsets, or zeros for a missing queue. It includes every completed put,
+// except those that a full disk keeps out of the queues.
 func (b *Broker) bounds(ctx context.Context, topic string, id int32) (first, end int64, err error) {
 	res, err := b.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: math.MaxInt64})
-	return res.Min, res.Max, err
+	return res.Min, res.Max, unlessDiskFull(err)
 }
 
 // readQueueFields reads the fields that requests 29 to 32 share.

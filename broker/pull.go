@@ -150,6 +150,9 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 	if found := len(res.Records) > 0; found || !p.rechecking {
 		b.counters.countRead(found, time.Since(began))
 	}
+	if errors.Is(err, rocketstore.ErrDiskFull) && p.offset >= res.Max { // more may come when there is room
+		res.Status, err = rocketstore.OffsetOverflowOne, nil
+	}
 	if errors.Is(err, rocketstore.ErrCorrupt) {
 		return b.skipDamage(ctx, req, get, res, err)
 	}

@@ -51,6 +51,9 @@ func (b *Broker) queryRecords(ctx context.Context, q rocketstore.QueryRequest, a
 			b.opts.Logger.Error("message cannot be read", "topic", q.Topic, "key", q.Key, "err", err)
 			continue
 		}
+		if errors.Is(err, rocketstore.ErrDiskFull) {
+			continue // the older records follow
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -137,7 +137,7 @@ const changedWait = time.Second
 // changed registers at once after a change of the topics, and returns when all name servers know, or after a second.
 func (n *registrar) changed() {
 	b := n.broker
-	if !b.Ready() || len(n.servers) == 0 {
+	if !b.serving.Ready() || len(n.servers) == 0 {
 		return // the first registration will include the change
 	}
 	version := b.topics.version()

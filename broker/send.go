@@ -78,6 +78,9 @@ func (b *Broker) endSend() {
 }
 
 func (b *Broker) sendChecked(ctx context.Context, c *remoting.Conn, req *remoting.Command, s *sendRequest) (*remoting.Command, error) {
+	if b.moved.Load() {
+		return nil, refused(remoting.ServiceNotAvailable, "service not available now: the store's folder was removed, moved or unmounted")
+	}
 	t, err := b.topicForSend(s)
 	if err != nil {
 		return nil, err
@@ -145,14 +148,16 @@ func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 	} else if !b.live().NoAutoTopics || s.defaultTopic != systopic.AutoCreate {
 		t, made, err = b.topics.inherit(s.topic, s.defaultTopic, s.defaultQueues)
 	}
+	if made { // also if it is not saved yet
+		b.opts.Logger.Info("topic created", "topic", s.topic, "queues", t.writeQueues)
+		b.registrar.changed()
+	}
 	switch {
 	case err != nil:
+		_, err = putCode(err, false)
 		return t, err
 	case t == topic{}:
 		return t, refused(remoting.TopicNotExist, "topic[%s] not exist, apply first please!", s.topic)
-	case made:
-		b.opts.Logger.Info("topic created", "topic", s.topic, "queues", t.writeQueues)
-		b.registrar.changed()
 	}
 	return t, nil
 }

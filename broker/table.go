@@ -36,17 +36,24 @@ func (t *table[T]) update(edit func() bool) (changed bool, err error) {
 		t.header.Version.Advance(time.Now().UnixMilli())
 		t.edits++
 	}
-	edits := t.edits
 	t.mu.Unlock()
 	if !changed {
 		return false, nil
 	}
+	return true, t.saveEdits()
+}
+
+// saveEdits writes the file if it lacks an edit.
+func (t *table[T]) saveEdits() error {
+	t.mu.RLock()
+	edits := t.edits
+	t.mu.RUnlock()
 	t.saveMu.Lock()
 	defer t.saveMu.Unlock()
 	if t.saved >= edits { // concurrent updates share one write
-		return true, nil
+		return nil
 	}
-	return true, t.write()
+	return t.write()
 }
 
 func (t *table[T]) lacks(name string) bool {

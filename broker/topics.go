@@ -76,7 +76,7 @@ func systemTopics(o *Options, rules *dialect.Dialect) []*config.Topic {
 // addSystemTopics adds the topics that every broker has. It removes TBW102 if automatic creation is off.
 func (t *topics) addSystemTopics(o *Options, rules *dialect.Dialect) error {
 	_, err := t.createAll(systemTopics(o, rules))
-	if err == nil && o.NoAutoTopics {
+	if unlessDiskFull(err) == nil && o.NoAutoTopics {
 		_, err = t.remove(systopic.AutoCreate)
 	}
 	return err
@@ -217,7 +217,7 @@ func (t *topics) registration(permission int32, rules *dialect.Dialect) *route.R
 // ensureTopic creates and registers a missing topic that the broker needs.
 func (b *Broker) ensureTopic(name string, queues int32) (topic, error) {
 	t, made, err := b.topics.ensure(name, queues, permRead|permWrite)
-	if err == nil && made {
+	if made {
 		b.opts.Logger.Info("topic created", "topic", name, "queues", queues)
 		b.registrar.changed()
 	}
@@ -234,7 +234,7 @@ func (b *Broker) adoptTopics(ctx context.Context) error {
 	}
 	queues := map[string]int32{}
 	for q, err := range b.store.Queues(ctx) {
-		if err != nil {
+		if unlessDiskFull(err) != nil {
 			return err
 		}
 		if message.ValidTopic(q.Topic) && q.QueueID < maxQueues && !b.isSystemTopic(q.Topic) && !strings.HasPrefix(q.Topic, systopic.LightQueuePrefix) {
@@ -252,5 +252,5 @@ func (b *Broker) adoptTopics(ctx context.Context) error {
 	if created {
 		b.opts.Logger.Warn("the store had no topic settings: created readable and writable topics for its queues", "topics", len(list))
 	}
-	return err
+	return unlessDiskFull(err)
 }

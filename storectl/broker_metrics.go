@@ -26,8 +26,11 @@ func (c *brokerCollector) serve(b *broker.Broker) { c.broker.Store(b) }
 // ready also holds for a member that votes and follows a leader, so that a rolling restart can wait for it.
 func (c *brokerCollector) ready() bool {
 	if m := c.member.Load(); m != nil {
+		if b := m.Broker(); b != nil {
+			return b.Ready()
+		}
 		s := m.Status()
-		return m.Broker() != nil || s.Role == replicated.Follower && s.Voter && s.Leader != ""
+		return s.Role == replicated.Follower && s.Voter && s.Leader != ""
 	}
 	b := c.broker.Load()
 	return b != nil && b.Ready()

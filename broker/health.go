@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// Ready reports whether the broker serves requests and its store works. A broker with a full disk is ready, so that
+// consumers still reach it.
+func (b *Broker) Ready() bool {
+	return b.serving.Ready() && !b.moved.Load() && unlessDiskFull(b.store.Err()) == nil
+}
+
+// unlessDiskFull returns err, or nil if its cause is a full disk.
+func unlessDiskFull(err error) error {
+	if errors.Is(err, rocketstore.ErrDiskFull) {
+		return nil
+	}
+	return err
+}
+
+// watchDir refuses sends while the store's path does not lead to the open store, because the next start would not find
+// their messages. The store itself works on in a folder that has moved.
+func (b *Broker) watchDir() {
+	if b.opts.Store.FS != nil {
+		return
+	}
+	dir, err := filepath.Abs(b.opts.Dir)
+	opened, statErr := os.Stat(dir)
+	if err = errors.Join(err, statErr); err != nil {
+		b.opts.Logger.Warn("cannot watch the store's folder", "dir", b.opts.Dir, "err", err)
+		return
+	}
+	b.every(time.Second, time.Second, func() {
+		now, err := os.Stat(dir)
+		moved := errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(opened, now)
+		switch was := b.moved.Swap(moved); {
+		case moved && !was:
+			b.opts.Logger.Error("the store's folder was removed, moved or unmounted: sends are refused until it is back", "dir", dir)
+		case was && !moved:
+			b.opts.Logger.Info("the store's folder is back", "dir", dir)
+		}
+	})
+}
