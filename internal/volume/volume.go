@@ -1,0 +1,63 @@
+// Package volume handles the folder lost+found that a file system keeps at its top. That folder belongs to root, and may
+// appear in a store directory, in any of its top-level folders, and in the target of a command.
+package volume
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// LostAndFound is the folder's name.
+const LostAndFound = "lost+found"
+
+// List calls readDir and leaves out the lost+found of a file system. That is one that may not be read, is empty, or holds
+// only what fsck has put there.
+func List(readDir func(name string) ([]fs.DirEntry, error), dir string) ([]fs.DirEntry, error) {
+	entries, err := readDir(dir)
+	i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == LostAndFound && e.IsDir() })
+	if err != nil || i < 0 {
+		return entries, err
+	}
+	inside, err := readDir(path.Join(dir, LostAndFound))
+	notFromFsck := func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), "#") }
+	if errors.Is(err, fs.ErrPermission) || err == nil && !slices.ContainsFunc(inside, notFromFsck) {
+		entries = slices.Concat(entries[:i], entries[i+1:])
+	}
+	return entries, nil
+}
+
+// ReadDir is [List] for an [fs.FS].
+func ReadDir(fsys fs.FS, dir string) ([]fs.DirEntry, error) {
+	return List(func(name string) ([]fs.DirEntry, error) { return fs.ReadDir(fsys, name) }, dir)
+}
+
+// RemoveAll is like [os.RemoveAll], but only empties a folder that is the top of a volume.
+func RemoveAll(dir string) error {
+	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
+		return os.RemoveAll(dir)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	entries, err := ReadDir(root.FS(), ".")
+	for _, e := range entries {
+		err = errors.Join(err, root.RemoveAll(e.Name()))
+	}
+	if err := errors.Join(err, root.Close()); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(filepath.Join(dir, LostAndFound)); err == nil {
+		return nil
+	}
+	if err := os.Remove(dir); !errors.Is(err, syscall.EBUSY) {
+		return err
+	}
+	return nil
+}
