@@ -86,7 +86,7 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	b.rules = b.store.Dialect()
 	b.logOpening(ctx)
 	if err := b.prepare(ctx); err != nil {
-		return nil, errors.Join(err, b.store.Close(ctx))
+		return nil, errors.Join(err, b.closeStore(ctx))
 	}
 	return b, nil
 }
@@ -334,12 +334,15 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	if b.term != nil {
 		return errors.Join(err, b.locks.save(b.store))
 	}
-	if ctx.Err() != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), storeGrace)
-		defer cancel()
-	}
-	return errors.Join(err, b.topics.save(), b.groups.save(), b.locks.save(b.store), b.store.SaveConsumerOffsets(), b.store.Close(ctx))
+	return errors.Join(err, b.topics.save(), b.groups.save(), b.locks.save(b.store), b.store.SaveConsumerOffsets(), b.closeStore(ctx))
+}
+
+// closeStore closes the store, and gives up storeGrace after the end of ctx.
+func (b *Broker) closeStore(ctx context.Context) error {
+	closing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(storeGrace, cancel) })()
+	return b.store.Close(closing)
 }
 
 // startTimers starts registration and the periodic tasks.

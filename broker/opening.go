@@ -81,13 +81,13 @@ func (b *Broker) logUnreadFiles(fsys mappedfile.FS) error {
 func isKnownFile(name string) bool {
 	switch name {
 	case logFolder, recovery.QueueDir, recovery.IndexDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile,
-		"transaction", "lost+found", "config", "config/topics.json", "config/subscriptionGroup.json",
+		"transaction", "config", "config/topics.json", "config/subscriptionGroup.json",
 		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json":
 		return true
 	case unread.CompactionDir: // every 5.x store has it, and the store warns if a topic uses it
 		return true
 	}
-	return strings.HasPrefix(name, "config/rocketstore") || strings.HasSuffix(name, ".bak")
+	return strings.HasPrefix(name, "config/rocketstore") || strings.HasPrefix(name, recovery.LostAndFound) || strings.HasSuffix(name, ".bak")
 }
 
 // maxTimerScan limits the records of systopic.Timer that a start reads.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
@@ -147,7 +148,7 @@ func (l *localOffsets) read(name string) (map[Queue]int64, error) {
 
 // save replaces the offset file atomically and keeps the previous version as the backup.
 func (l *localOffsets) save(offsets map[Queue]int64) error {
-	if err := os.MkdirAll(l.dir, 0o750); err != nil {
+	if err := owner.MkdirAll(l.dir, 0o750); err != nil {
 		return err
 	}
 	name := filepath.Join(l.dir, localOffsetsFile)

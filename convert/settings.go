@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -21,7 +22,7 @@ const configDir = "config"
 
 // writeSettings copies the files under config and adapts them to the result.
 func (c *conversion) writeSettings(ctx context.Context) error {
-	entries, err := fs.ReadDir(c.source.FS(), configDir)
+	entries, err := volume.ReadDir(c.source.FS(), configDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -74,7 +75,7 @@ func (c *conversion) reportWaiting(w *inspect.Waiting) {
 func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 	switch strings.TrimSuffix(name, ".bak") {
 	case recovery.CommitLogDir, recovery.QueueDir, recovery.ExtensionDir, recovery.IndexDir, configDir, c.layout.DLedger,
-		recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile, "lost+found", "rocksdbstore":
+		recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile, derive.LostAndFound, derive.OwnLostAndFound, "rocksdbstore":
 	case "timerwheel", timerLogDir:
 		return c.targetIs5()
 	case "kvStore":

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/dledger"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -101,9 +102,9 @@ func (folderInfo) ModTime() time.Time { return time.Time{} }
 func (folderInfo) Sys() any           { return nil }
 
 // list returns the entries of a folder sorted by name, or none if the folder is missing. It skips entries that
-// disappear meanwhile.
+// disappear meanwhile, and the lost+found of a volume.
 func (d *Dir) list(dir string) ([]entry, error) {
-	names, err := fs.ReadDir(d.fsys, dir)
+	names, err := volume.ReadDir(d.fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -17,7 +18,8 @@ type Recognised struct {
 func rootNames() map[string]string {
 	return map[string]string{
 		commitLogDir: "", queueDir: "", extDir: "", batchQueueDir: "", indexDir: "", transactionDir: "", configDir: "",
-		recovery.CheckpointFile: "", recovery.AbortFile: "", "abort.bak": "", recovery.LockFile: "", "lost+found": "",
+		recovery.CheckpointFile: "", recovery.AbortFile: "", "abort.bak": "", recovery.LockFile: "",
+		derive.LostAndFound: "", derive.OwnLostAndFound: "",
 		popStateDir: "", messageStateDir: "", raftDir: "",
 		"timerwheel":              "timer wheel",
 		"timerlog":                "timer log",

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -48,7 +49,7 @@ type fileExtent struct {
 
 // checkTarget returns an error unless a directory is empty or holds an interrupted rebuild.
 func checkTarget(to mappedfile.FS) error {
-	entries, err := to.ReadDir(".")
+	entries, err := volume.List(to.ReadDir, ".")
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -53,7 +54,7 @@ func rewindFile(to mappedfile.FS, name string, e fileExtent) (err error) {
 // removeUnsaved removes the files that the progress does not list, and empty folders. It returns how many entries of dir
 // it removed, and whether none is left.
 func (b *builder) removeUnsaved(dir string) (removed int, empty bool, err error) {
-	entries, err := b.to.ReadDir(dir)
+	entries, err := volume.List(b.to.ReadDir, dir)
 	if err != nil {
 		return 0, false, err
 	}

@@ -99,7 +99,7 @@ func (d *osFS) unshare(name string, f *os.File, flag int) (_ *os.File, err error
 		return nil, errors.Join(err, f.Close())
 	}
 	aside := d.asideOf(name, info)
-	to, err := d.root.OpenFile(d.path(aside), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
+	to, err := d.openInRoot(aside, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
 	if err != nil {
 		return nil, errors.Join(d.located(name, err), f.Close())
 	}

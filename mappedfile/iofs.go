@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/volume"
 )
 
 // IOFS reads a store from any fs.FS, such as a zip archive or an embedded image. Writes return [ErrReadOnly]. A file
@@ -39,7 +40,9 @@ func (d ioFS) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 	return r, nil
 }
 
-func (d ioFS) ReadDir(name string) ([]fs.DirEntry, error) { return fs.ReadDir(d.fs, path.Clean(name)) }
+func (d ioFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	return volume.ReadDir(d.fs, path.Clean(name))
+}
 
 func (d ioFS) MkdirAll(name string, _ fs.FileMode) error { return refuse("mkdir", name) }
 func (d ioFS) Rename(name, _ string) error               { return refuse("rename", name) }

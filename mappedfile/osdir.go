@@ -14,6 +14,9 @@ import (
 	"syscall"
 
 	"github.com/edsrzf/mmap-go"
+
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/volume"
 )
 
 // DirOptions configure [OpenDir]. Nil means the defaults.
@@ -29,6 +32,9 @@ type DirOptions struct {
 // OpenDir returns the file layer for an operating system directory, creating it unless ReadOnly is set. Names and symbolic
 // links cannot escape the directory; only DirOptions.Elsewhere leads outside. The result is also an io.Closer. Open files
 // stay usable after it is closed.
+//
+// If the process is root, new files and folders get the owner and the group of the store. A new directory gets those of
+// its parent.
 func OpenDir(dir string, o *DirOptions) (FS, error) {
 	var opts DirOptions
 	if o != nil {
@@ -37,7 +43,7 @@ func OpenDir(dir string, o *DirOptions) (FS, error) {
 	if opts.DirMode == 0 {
 		opts.DirMode = 0o750
 	}
-	d, err := openRoot(dir, "", &opts)
+	d, err := openRoot(dir, "", owner.OfStore(dir), &opts)
 	if err != nil || opts.Elsewhere == nil {
 		return d, err
 	}
@@ -45,9 +51,9 @@ func OpenDir(dir string, o *DirOptions) (FS, error) {
 }
 
 // openRoot opens a directory, creating it unless ReadOnly is set. Its files appear in the store's folder named by under.
-func openRoot(dir, under string, o *DirOptions) (*osFS, error) {
+func openRoot(dir, under string, account owner.Account, o *DirOptions) (*osFS, error) {
 	if !o.ReadOnly {
-		if err := makeRoot(dir, o.DirMode); err != nil {
+		if err := makeRoot(dir, account, o.DirMode); err != nil {
 			return nil, err
 		}
 	}
@@ -55,15 +61,15 @@ func openRoot(dir, under string, o *DirOptions) (*osFS, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFS{root: root, anchor: openAnchor(root), under: under, readOnly: o.ReadOnly}, nil
+	return &osFS{root: root, anchor: openAnchor(root), under: under, readOnly: o.ReadOnly, account: account}, nil
 }
 
 // makeRoot creates dir durably.
-func makeRoot(dir string, mode fs.FileMode) error {
+func makeRoot(dir string, account owner.Account, mode fs.FileMode) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.MkdirAll(dir, mode); err != nil {
+	if err := account.MkdirAll(dir, mode); err != nil {
 		return err
 	}
 	parent, err := os.Open(filepath.Dir(filepath.Clean(dir)))
@@ -78,6 +84,7 @@ type osFS struct {
 	anchor   anchor
 	under    string // the store's folder that this directory represents; "" for the whole store
 	readOnly bool
+	account  owner.Account // of new files
 
 	newCopies sync.Map // the names of the copies from unshare whose rename is not durable yet
 }
@@ -100,7 +107,13 @@ func (d *osFS) openInRoot(name string, flag int, perm fs.FileMode) (*os.File, er
 	if f := d.anchor.open(d.path(name), flag); f != nil {
 		return f, nil
 	}
-	return d.root.OpenFile(d.path(name), flag, perm)
+	f, err := d.root.OpenFile(d.path(name), flag, perm)
+	if err == nil && flag&os.O_CREATE != 0 {
+		if err := d.account.GiveIn(d.root, d.path(name)); err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
+	}
+	return f, err
 }
 
 // stat describes a file or folder that lies inside the directory.
@@ -196,7 +209,7 @@ func (d *osFS) MkdirAll(name string, perm fs.FileMode) error {
 	if d.readOnly {
 		return refuse("mkdir", name)
 	}
-	if err := d.root.MkdirAll(d.path(name), perm); err != nil {
+	if err := d.account.MkdirAllIn(d.root, d.path(name), perm); err != nil {
 		return d.located(name, err)
 	}
 	return nil
@@ -219,7 +232,15 @@ func (d *osFS) Remove(name string) error {
 	return nil
 }
 
+// ReadDir leaves out the lost+found of a folder that is a volume of its own.
 func (d *osFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	if path.Clean(name) == "." {
+		return d.readDir(name)
+	}
+	return volume.List(d.readDir, name)
+}
+
+func (d *osFS) readDir(name string) ([]fs.DirEntry, error) {
 	f, err := d.openFolder(name)
 	if err != nil {
 		return nil, err

@@ -65,7 +65,7 @@ func openElsewhere(root *osFS, o *DirOptions) (FS, error) {
 }
 
 func (d *splitFS) open(p *place) error {
-	files, err := openRoot(p.dir, d.folder, &d.opts)
+	files, err := openRoot(p.dir, d.folder, d.account, &d.opts)
 	if err == nil {
 		p.files.Store(files)
 	}

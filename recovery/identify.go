@@ -76,7 +76,7 @@ func CheckPlaces(fsys mappedfile.FS, files ...string) error {
 }
 
 func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []string) error {
-	folders := []string{CommitLogDir, QueueDir, IndexDir, "config", path.Dir(StateTableDir), LostAndFound}
+	folders := []string{CommitLogDir, QueueDir, IndexDir, "config", path.Dir(StateTableDir), LostAndFound, derive.OwnLostAndFound}
 	isFolder := slices.Contains(folders, name)
 	isFile := slices.Contains(files, strings.TrimSuffix(strings.TrimSuffix(name, ".bak"), ".tmp")) // config files have these siblings
 	dir, base := path.Split(name)

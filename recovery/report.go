@@ -268,7 +268,7 @@ func (d *Decision) logChanges(p *Parts, add func(file, format string, args ...an
 			}
 		}
 	}
-	aside := path.Join(LostAndFound, CommitLogDir)
+	aside := path.Join(derive.KeepDir(p.FS), CommitLogDir)
 	switch {
 	case d.keep.Records > 0:
 		add(aside, "created to keep %d records of %d bytes that are cut", d.keep.Records, d.keep.Bytes)

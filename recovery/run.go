@@ -17,7 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// LostAndFound is the directory in the store's root that keeps cut and skipped bytes.
+// LostAndFound is the directory in the store's root that keeps cut and skipped bytes. If it belongs to root and the store
+// does not, they go to "lost+found.rocketstore".
 const LostAndFound = derive.LostAndFound
 
 // Permissions of files and directories that recovery makes.
@@ -37,6 +38,9 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	}
 	if d.Refused != nil {
 		return &d.Report, nil, d.Refused
+	}
+	if d.Trusted || d.LogEnd == 0 { // little is left to do, and an interruption would leave the store unclean
+		ctx = context.WithoutCancel(ctx)
 	}
 	derive.NoteOpening(p.FS)
 	began := time.Now()
@@ -234,7 +238,7 @@ func (r *runner) saveCutBytes() error {
 	if len(runs) == 0 {
 		return nil
 	}
-	dir := path.Join(LostAndFound, CommitLogDir)
+	dir := path.Join(derive.KeepDir(r.FS), CommitLogDir)
 	if err := r.FS.MkdirAll(dir, dirPerm); err != nil {
 		return err
 	}
@@ -250,7 +254,7 @@ func (r *runner) saveCutBytes() error {
 			}
 		}
 	}
-	return errors.Join(r.FS.SyncDir(dir), r.FS.SyncDir(LostAndFound), r.FS.SyncDir("."))
+	return errors.Join(r.FS.SyncDir(dir), r.FS.SyncDir(path.Dir(dir)), r.FS.SyncDir("."))
 }
 
 // copyOut copies part of a segment to lost+found without losing an earlier copy. A partial copy of the same bytes is

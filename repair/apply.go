@@ -12,7 +12,6 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // chunk is how many bytes are copied at a time.
@@ -33,7 +32,7 @@ func (j *Journal) stageAll(ctx context.Context, fsys mappedfile.FS) error {
 		}
 	}
 	// The folder must be durable before the journal in it.
-	if err := errors.Join(fsys.SyncDir(j.Dir()), fsys.SyncDir(recovery.LostAndFound), fsys.SyncDir(".")); err != nil {
+	if err := errors.Join(fsys.SyncDir(j.Dir()), fsys.SyncDir(path.Dir(j.Dir())), fsys.SyncDir(".")); err != nil {
 		return err
 	}
 	return j.save(fsys, Begun)

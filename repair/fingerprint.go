@@ -11,6 +11,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -73,7 +74,7 @@ func fingerprint(fsys mappedfile.FS) (string, error) {
 			return nil
 		case err != nil || name == ".":
 			return err
-		case name == recovery.LostAndFound, name == recovery.LockFile, strings.HasPrefix(e.Name(), "."):
+		case name == recovery.LostAndFound, name == derive.OwnLostAndFound, name == recovery.LockFile, strings.HasPrefix(e.Name(), "."):
 			if e.IsDir() {
 				return fs.SkipDir
 			}

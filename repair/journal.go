@@ -87,11 +87,13 @@ type Journal struct {
 	After string `json:"after,omitempty"`
 	// Next tells the operator what to do next. In its commands, DIR stands for the store and NEW for a new directory.
 	Next string `json:"next,omitempty"`
+
+	keepDir string // the parent of Dir; "" means lost+found
 }
 
 // Dir returns the journal's folder in the store.
 func (j *Journal) Dir() string {
-	return path.Join(recovery.LostAndFound, journalPrefix+strconv.Itoa(j.Number))
+	return path.Join(cmp.Or(j.keepDir, recovery.LostAndFound), journalPrefix+strconv.Itoa(j.Number))
 }
 
 const (
@@ -106,29 +108,29 @@ const (
 // readJournals returns the journals of a store, oldest first, and the next free number. A folder without a journal
 // belongs to a repair that crashed before its first step; its number is not reused.
 func readJournals(fsys mappedfile.FS) (all []*Journal, next int, err error) {
-	entries, err := fsys.ReadDir(recovery.LostAndFound)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	dirs, err := derive.JournalDirs(fsys)
+	if err != nil {
 		return nil, 0, err
 	}
 	next = 1
-	for _, e := range entries {
-		digits, ok := strings.CutPrefix(e.Name(), journalPrefix)
+	for _, dir := range dirs {
+		digits := strings.TrimPrefix(path.Base(dir), journalPrefix)
 		n, err := strconv.ParseInt(digits, 10, 32)
-		if !ok || err != nil || n < 1 {
+		if err != nil || n < 1 {
 			continue
 		}
 		next = max(next, int(n)+1)
-		j, err := readJournal(fsys, path.Join(recovery.LostAndFound, e.Name(), journalFile))
+		j, err := readJournal(fsys, path.Join(dir, journalFile))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
 			return nil, 0, err
 		}
-		j.Number = int(n)
+		j.Number, j.keepDir = int(n), path.Dir(dir)
 		all = append(all, j)
 	}
-	slices.SortFunc(all, func(a, b *Journal) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortStableFunc(all, func(a, b *Journal) int { return cmp.Compare(a.Number, b.Number) })
 	return all, next, nil
 }
 

@@ -136,6 +136,7 @@ func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
 		return nil, err
 	}
 	j := &Journal{Number: number, Kind: kind, Steps: steps, Lost: p.lost, LostPrepared: p.lostPrepared, Next: next}
+	j.keepDir = derive.KeepDir(r.fsys)
 	if r.DryRun || r.dry {
 		return j, nil
 	}

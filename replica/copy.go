@@ -116,7 +116,14 @@ func (c *Copy) isNew() (bool, error) {
 		}
 	}
 	id, err := recovery.Identify(fsys)
-	return err == nil && id.Empty, err
+	if err != nil {
+		return false, err
+	}
+	// The folders of a new copy exist already if they are volumes of their own.
+	log, _ := fsys.ReadDir(recovery.CommitLogDir) // Identify has reported any error
+	queues, _ := fsys.ReadDir(recovery.QueueDir)
+	settings, _ := fsys.ReadDir("config")
+	return id.Empty || len(log)+len(queues)+len(settings) == 0, nil
 }
 
 // The pause before a reconnect doubles from minRetry to maxRetry.

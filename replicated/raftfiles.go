@@ -10,12 +10,14 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/volume"
 )
 
 // raftFiles holds raft's log, votes and snapshots. It stops the member when they fail, where raft would retry or panic.
 type raftFiles struct {
 	*writeAheadLog
-	snapshots *raft.FileSnapshotStore
+	snapshots snapshotFiles
 	cache     *raft.LogCache // the log as raft uses it
 	dir       string
 	fail      func(error)
@@ -24,7 +26,7 @@ type raftFiles struct {
 // createRaftFiles replaces the raft folder by an empty one.
 func (m *Member) createRaftFiles(layout *Layout) (*raftFiles, error) {
 	dir := filepath.Join(m.opts.Dir, raftDir)
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, dirPerm)); err != nil {
+	if err := errors.Join(volume.RemoveAll(dir), owner.OfStore(m.opts.Dir).MkdirAll(dir, dirPerm)); err != nil {
 		return nil, err
 	}
 	f := &raftFiles{dir: dir, fail: m.fail}
@@ -57,7 +59,8 @@ func checkDatabase(name string) error {
 func (f *raftFiles) open(layout *Layout, o *Options) (err error) {
 	logger := newRaftLogger(o.Logger)
 	f.cache, _ = raft.NewLogCache(cachedEntries, f) // the size is valid
-	if f.snapshots, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, logger); err == nil {
+	f.snapshots.dir = f.dir
+	if f.snapshots.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, logger); err == nil {
 		f.writeAheadLog, err = openWAL(f.dir, layout.raftSegmentSize(), logger)
 	}
 	return err

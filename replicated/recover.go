@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -56,7 +57,7 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		if err := errors.Join(fsys.Remove(rocketstore.MemberFile), fsys.SyncDir(raftDir)); err != nil {
 			return err
 		}
-		return os.RemoveAll(filepath.Join(dir, raftDir))
+		return volume.RemoveAll(filepath.Join(dir, raftDir))
 	})
 	if err != nil || o.Plain {
 		return out, err

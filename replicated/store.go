@@ -11,7 +11,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -57,19 +60,23 @@ func checkNoGaps(s *rocketstore.Store, advice string) error {
 func (m *Member) removeDerived() error {
 	var errs []error
 	for _, name := range []string{recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, config.IdleQueuesFile} {
-		errs = append(errs, os.RemoveAll(filepath.Join(m.opts.Dir, name)))
+		errs = append(errs, volume.RemoveAll(filepath.Join(m.opts.Dir, name)))
 	}
 	return errors.Join(errs...)
 }
 
 // cutDamage is cutStore that first keeps the bytes up to the physical offset end in lost+found.
 func (m *Member) cutDamage(at, end int64) error {
-	m.opts.Logger.Error("the log differs from the group's; cutting it, the rest comes from the group", "offset", at, "keptIn", recovery.LostAndFound)
-	dir, size := filepath.Join(m.opts.Dir, recovery.LostAndFound, recovery.CommitLogDir), m.Store().Layout().SegmentSize
+	var keep string
+	if err := m.withFiles(func(fsys mappedfile.FS) error { keep = derive.KeepDir(fsys); return nil }); err != nil {
+		return err
+	}
+	m.opts.Logger.Error("the log differs from the group's; cutting it, the rest comes from the group", "offset", at, "keptIn", keep)
+	dir, size := filepath.Join(m.opts.Dir, keep, recovery.CommitLogDir), m.Store().Layout().SegmentSize
 	for from := at; from < end; from += size - from%size {
 		err := m.Store().ReadRaw(from, int(min(size, end-from)), func(b []byte) error {
 			name := fmt.Sprintf("%s.%d.%d", mappedfile.SegmentName(from-from%size), from%size, checksum(b))
-			return errors.Join(os.MkdirAll(dir, dirPerm), safefile.WriteFile(filepath.Join(dir, name), b, filePerm))
+			return errors.Join(owner.OfStore(m.opts.Dir).MkdirAll(dir, dirPerm), safefile.WriteFile(filepath.Join(dir, name), b, filePerm))
 		})
 		if err != nil {
 			return err

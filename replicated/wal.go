@@ -23,7 +23,7 @@ type writeAheadLog struct {
 }
 
 func openWAL(dir string, segmentSize int64, logger hclog.Logger) (*writeAheadLog, error) {
-	meta := &walMeta{files: walFiles{segment.NewFiler(dir, walfs.New())}}
+	meta := &walMeta{files: walFiles{segment.NewFiler(dir, walfs.New()), dir}}
 	w, err := wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentFiler(meta.files), wal.WithSegmentSize(int(segmentSize)), wal.WithLogger(logger))
 	if err != nil {
 		return nil, errors.Join(err, meta.Close())
@@ -53,7 +53,10 @@ func (w *writeAheadLog) DeleteRange(from, to uint64) error {
 	return w.WAL.DeleteRange(from, to)
 }
 
-type walFiles struct{ *segment.Filer }
+type walFiles struct {
+	*segment.Filer
+	dir string
+}
 
 // Open scans a sealed segment that has no index. raft-wal leaves one when it cuts its tail, and cannot read it again.
 func (f walFiles) Open(info types.SegmentInfo) (types.SegmentReader, error) {
@@ -71,6 +74,7 @@ type walMeta struct {
 // Load completes a change of segment that a stop has interrupted. raft-wal would refuse all further appends.
 func (m *walMeta) Load(dir string) (types.PersistentState, error) {
 	s, err := m.BoltMetaDB.Load(dir)
+	err = errors.Join(err, giveRaftFiles(dir))
 	if err != nil || len(s.Segments) == 0 {
 		return s, err
 	}

@@ -1,36 +1,74 @@
 package derive
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path"
 	"regexp"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// The journal of a repair is LostAndFound/JournalPrefix<number>/JournalFile.
+// The journal of a repair is KeepDir/JournalPrefix<number>/JournalFile.
 const (
-	LostAndFound  = "lost+found"
+	LostAndFound  = volume.LostAndFound
 	JournalPrefix = "repair."
 	JournalFile   = "journal.json"
+	// OwnLostAndFound is used instead of a LostAndFound that belongs to root.
+	OwnLostAndFound = LostAndFound + ".rocketstore"
 	// OpenedFile beside a journal says that the store was opened for writing while the repair was unfinished.
 	OpenedFile = "opened"
 )
+
+// KeepDir returns the folder for new journals and cut bytes. Root and the store's owner get the same answer.
+func KeepDir(fsys mappedfile.FS) string {
+	entries, _ := fsys.ReadDir(".") // writing to the folder reports the error
+	ofRoot, otherOwner := false, false
+	for _, e := range entries {
+		switch info, err := e.Info(); {
+		case e.Name() == OwnLostAndFound:
+			return OwnLostAndFound
+		case err != nil:
+		case e.Name() == LostAndFound:
+			ofRoot = owner.IsRoot(info)
+		case !owner.IsRoot(info):
+			otherOwner = true
+		}
+	}
+	if _, err := fsys.ReadDir(LostAndFound); ofRoot && otherOwner || errors.Is(err, fs.ErrPermission) {
+		return OwnLostAndFound
+	}
+	return LostAndFound
+}
+
+// JournalDirs returns the paths that may be folders of journals. It skips a LostAndFound that it may not read.
+func JournalDirs(fsys mappedfile.FS) (dirs []string, failed error) {
+	for _, keep := range []string{LostAndFound, OwnLostAndFound} {
+		entries, err := fsys.ReadDir(keep)
+		if ofVolume := keep == LostAndFound && errors.Is(err, fs.ErrPermission); !ofVolume && !errors.Is(err, fs.ErrNotExist) {
+			failed = errors.Join(failed, err)
+		}
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), JournalPrefix) {
+				dirs = append(dirs, path.Join(keep, e.Name()))
+			}
+		}
+	}
+	return dirs, failed
+}
 
 // unfinishedState matches the start of a journal whose steps are only partly done, or partly undone.
 // It is compiled on use, because few stores have a journal.
 const unfinishedState = `"state":\s*"(begun|undoing)"`
 
-// UnfinishedRepairs returns the folders of the repairs that stopped halfway. It skips what it cannot read, because the
-// lost+found of a file system belongs to root.
+// UnfinishedRepairs returns the folders of the repairs that stopped halfway. It skips what it cannot read.
 func UnfinishedRepairs(fsys mappedfile.FS) (dirs []string) {
-	entries, _ := fsys.ReadDir(LostAndFound)
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), JournalPrefix) {
-			continue
-		}
-		dir := path.Join(LostAndFound, e.Name())
+	all, _ := JournalDirs(fsys)
+	for _, dir := range all {
 		f, err := fsys.OpenFile(path.Join(dir, JournalFile), os.O_RDONLY, 0)
 		if err != nil {
 			continue

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+
+	"github.com/rocketstore/rocketstore/internal/owner"
 )
 
 // WriteFile is like [os.WriteFile], but atomic and durable. An existing file keeps its permissions. If path is a symbolic
@@ -27,7 +29,7 @@ const maxBackup = 256 << 20
 // does not replace the backup. Missing directories are created. A file in a read-only directory is written in place,
 // without a backup.
 func WriteFileWithBackup(path string, content []byte, perm fs.FileMode) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+	if err := owner.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return err
 	}
 	d, name, err := locate(path)
@@ -96,17 +98,25 @@ func (d osDir) removeFile(name string) {
 	}
 }
 
-// OpenFile always creates a new file, because a leftover one may have wider permissions or be a link.
+// OpenFile always creates a new file, because a leftover one may have wider permissions or be a link. Root gives it
+// to the owner of the replaced file, or else of the directory.
 func (d osDir) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	d.removeFile(name)
+	account := owner.OfPath(d.dir)
 	if d.existing != nil {
-		perm = d.existing.Mode().Perm()
+		perm, account = d.existing.Mode().Perm(), owner.Of(d.existing)
 	}
 	f, err := os.OpenFile(d.dir+name, flag|os.O_EXCL, perm)
-	if err == nil && d.existing != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := account.Give(f); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	if d.existing != nil {
 		_ = f.Chmod(perm) // undoes the umask; some file systems have no permissions
 	}
-	return f, err
+	return f, nil
 }
 
 func (d osDir) Rename(oldname, newname string) error { return os.Rename(d.dir+oldname, d.dir+newname) }
