@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/outlet"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -32,11 +33,13 @@ type app struct {
 	verb   *cobra.Command // the running command
 	shown  map[inspect.Finding]bool
 
-	notUTF8 sync.Once // guards the remark about bytes that JSON cannot hold
+	notUTF8  sync.Once       // guards the remark about bytes that JSON cannot hold
+	terminal bool            // standard error is a terminal
+	outlets  []*outlet.Queue // the streams of a server
 }
 
 func newApp(stdout, stderr io.Writer) *app {
-	return &app{out: bufio.NewWriterSize(stdout, 64<<10), errOut: stderr}
+	return &app{out: bufio.NewWriterSize(stdout, 64<<10), errOut: stderr, terminal: isTerminal(stderr)}
 }
 
 // group is a section of verbs in the help.
@@ -80,8 +83,11 @@ that file.`,
 		Version:       version(),
 	}
 	root.PersistentFlags().BoolVar(&a.json, "json", false, "print JSON, one object per line")
+	release := func() {}
+	defer func() { release() }()
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		a.verb = cmd
+		release = a.guardOutput(cmd, stdout)
 		a.warnOfFutureStart(cmd)
 		a.warnOfEmptyRange(cmd)
 		return a.checkRepeats(cmd, args)

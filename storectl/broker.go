@@ -50,7 +50,7 @@ With --peers, three or five brokers of one name keep the same log and elect a le
 serves clients. A send succeeds once most of them have it on disk. Give each the same --name and
 --peers. They talk to each other on their port plus 3. See also "storectl help members".
 
-On SIGTERM or SIGINT the broker unregisters, finishes pending requests, closes the store and
+On SIGTERM, SIGINT or SIGHUP the broker unregisters, finishes pending requests, closes the store and
 exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
 until recovery is complete.`,
 		Args: cobra.NoArgs,
@@ -153,7 +153,7 @@ func (f *brokerFlags) options(cmd *cobra.Command) (o *broker.Options, unknown []
 // serveBroker runs the broker until ctx ends, and then stops it within the grace period.
 func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags, log *slog.Logger) error {
 	collector := &brokerCollector{}
-	metrics, err := serveMetrics(ctx, f.http, collector, collector.ready)
+	metrics, err := a.serveMetrics(ctx, f.http, collector, collector.ready)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags
 	b, err := startBrokerService(starting, o, collector)
 	cancel()
 	if err != nil {
-		return errors.Join(err, metrics.stop(ctx))
+		return errors.Join(unlessStopped(ctx, err), metrics.stop(context.WithoutCancel(ctx)))
 	}
 	if err := a.announce("broker", b.Addr(), metrics.addr); err != nil {
 		return errors.Join(err, b.Shutdown(ctx), metrics.stop(ctx))
@@ -169,6 +169,7 @@ func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags
 	var failure error
 	select {
 	case <-ctx.Done():
+		log.Info("asked to stop", "cause", context.Cause(ctx))
 	case <-b.Done():
 		failure = b.Err()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/convert"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/owner"
 )
 
 const convertHelp = `Convert a store with a DLedger log, RocksDB or several log directories into a plain store in the new directory NEW.
@@ -41,6 +42,9 @@ func (a *app) convert() *cobra.Command {
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				a.warnOfUnread(d, "", nil)
 				report, err := convert.Store(cmd.Context(), d, to, &o)
+				if err == nil {
+					err = owner.GiveCopy(args[0], to)
+				}
 				if err != nil {
 					return fmt.Errorf("convert %s: %w", args[0], err)
 				}

@@ -170,7 +170,7 @@ func (d *demo) recover(ctx context.Context) (err error) {
 		d.say("warning: %s: %s", w.Kind, w.Text)
 	}
 	err = d.commit(ctx, s)
-	return errors.Join(err, s.Close(ctx))
+	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
 
 func (d *demo) commit(ctx context.Context, s *rocketstore.Store) error {

@@ -57,7 +57,7 @@ func (a *app) runDev(ctx context.Context, o *rocketstoretest.Options) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("%w\nchoose another port with --port or --broker-port; 0 takes a free one", err)
 	} else if err != nil {
-		return err
+		return unlessStopped(ctx, err)
 	}
 	if a.json {
 		err = a.line(map[string]string{"namesrv": mq.NameServerAddr(), "broker": mq.BrokerAddr()})

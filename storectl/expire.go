@@ -99,7 +99,7 @@ func (a *app) expireStore(ctx context.Context, dir string, opts *rocketstore.Opt
 	}
 	done, err = s.Expire(ctx, o)
 	report := s.Report()
-	if err = errors.Join(err, s.Close(ctx)); err == nil && o.DryRun && !report.Trusted && report.Start < done.LogStart {
+	if err = errors.Join(err, s.Close(context.WithoutCancel(ctx))); err == nil && o.DryRun && !report.Trusted && report.Start < done.LogStart {
 		err = a.warnOfStaleCounts(ctx, dir, opts)
 	}
 	return done, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/replica"
 )
@@ -40,11 +41,12 @@ func (a *app) resolveFollowStop(ctx context.Context, f *followFlags, cause error
 
 func (a *app) moveCopyAside(dir string) error {
 	dir = filepath.Clean(dir)
+	account := owner.OfStore(dir)
 	if err := os.Rename(dir, dir+".old"); err != nil { // it never replaces a directory
 		return fmt.Errorf("%w; move the copy away yourself, or use an empty directory", err)
 	}
 	a.remark("the old copy is now " + dir + ".old")
-	return nil
+	return makeStoreDir(account, dir)
 }
 
 // cutCopyBack exports the records from a physical offset on, and then cuts them off with a journaled repair.
@@ -53,10 +55,10 @@ func (a *app) cutCopyBack(ctx context.Context, dir, file string, at int64) error
 	if err != nil {
 		return err
 	}
-	if err = a.exportTail(s, file, at); err == nil {
+	if err = a.exportTail(s, file, owner.OfStore(dir), at); err == nil {
 		err = lowerOffsetsToCut(s, at)
 	}
-	if err := errors.Join(err, s.Close(ctx)); err != nil {
+	if err := errors.Join(err, s.Close(context.WithoutCancel(ctx))); err != nil {
 		return err
 	}
 	return a.repairing(ctx, dir, nil, false, func(r *repair.Repair) (*repair.Journal, error) {
@@ -69,7 +71,7 @@ func (a *app) cutCopyBack(ctx context.Context, dir, file string, at int64) error
 }
 
 // exportTail writes the records from a physical offset on to a new file, in the format of export.
-func (a *app) exportTail(s *rocketstore.Store, file string, from int64) (err error) {
+func (a *app) exportTail(s *rocketstore.Store, file string, account owner.Account, from int64) (err error) {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("--cut-back: %w", err)
@@ -84,7 +86,7 @@ func (a *app) exportTail(s *rocketstore.Store, file string, from int64) (err err
 			return err
 		}
 	}
-	return errors.Join(to.out.Flush(), f.Sync())
+	return errors.Join(to.out.Flush(), account.Give(f), f.Sync())
 }
 
 // lowerOffsetsToCut moves each group back to the first message that a cut will remove, because the master reuses those

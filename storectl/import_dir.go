@@ -13,8 +13,10 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -35,13 +37,13 @@ func openImportDir(dir string, o *rocketstore.Options) (t *importDir, err error)
 	t = &importDir{dir: dir}
 	work := filepath.Join(dir, derive.ImportDir)
 	if !exists(work) {
-		if names, err := os.ReadDir(dir); err == nil && len(names) > 0 {
+		if names, err := volume.List(os.ReadDir, dir); err == nil && len(names) > 0 {
 			return nil, fmt.Errorf("%s: %w", dir, errNotNew)
 		}
 		if t.fresh, err = freshAt(dir, o.LogDirs); err != nil {
 			return nil, err
 		}
-		if err := os.MkdirAll(dir, 0o750); err != nil {
+		if err := owner.MkdirAll(work, 0o750); err != nil {
 			return nil, err
 		}
 	}
@@ -85,7 +87,7 @@ func absolutePath(name string) string {
 
 // takeBack undoes an interrupted publish. It refuses any other file beside the work directory.
 func (t *importDir) takeBack() error {
-	entries, err := os.ReadDir(t.dir)
+	entries, err := volume.List(os.ReadDir, t.dir)
 	if err != nil {
 		return err
 	}

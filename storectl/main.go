@@ -15,16 +15,11 @@
 package main
 
 import (
-	"context"
 	"os"
-	"os/signal"
-	"syscall"
+	_ "time/tzdata" // an image may have no zone files
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal kills the process
-	status := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	stop()
-	os.Exit(status)
+	ctx, _ := handleSignals() // they stay handled until the exit
+	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }

@@ -37,7 +37,7 @@ Settings use RocketMQ's property names. Later sources override earlier ones: the
 ROCKETMQ_HOME, --config, --tls-config, --set, the other flags. The default address is
 127.0.0.1:9876.
 
-On SIGTERM or SIGINT the server finishes pending requests and exits with status 0.
+On SIGTERM, SIGINT or SIGHUP the server finishes pending requests and exits with status 0.
 --http serves /metrics (Prometheus), /healthz and /readyz.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.runNamesrv(cmd, &f) },
@@ -105,7 +105,7 @@ func (a *app) serveNamesrv(ctx context.Context, o *namesrv.Options, f *namesrvFl
 	if err != nil {
 		return err
 	}
-	metrics, err := serveMetrics(ctx, f.http, namesrvCollector{s}, s.Ready)
+	metrics, err := a.serveMetrics(ctx, f.http, namesrvCollector{s}, s.Ready)
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -118,6 +118,7 @@ func (a *app) serveNamesrv(ctx context.Context, o *namesrv.Options, f *namesrvFl
 	case err = <-ended:
 		ended <- nil
 	case <-ctx.Done():
+		o.Logger.Info("asked to stop", "cause", context.Cause(ctx))
 	}
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.grace)
 	defer cancel()

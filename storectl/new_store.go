@@ -7,8 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -23,7 +26,7 @@ type freshStore struct {
 
 // emptyStoreNames returns the names that an empty store may have in its root.
 func emptyStoreNames() []string {
-	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, "config", recovery.LostAndFound}
+	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, "config"}
 }
 
 // freshAt examines a directory. It refuses one that has files but no store, because the path is probably a mistake.
@@ -34,7 +37,7 @@ func freshAt(dir string, logDirs []string) (*freshStore, error) {
 			n.logs = append(n.logs, d)
 		}
 	}
-	entries, err := os.ReadDir(dir)
+	entries, err := volume.List(os.ReadDir, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		for at := n.dir; errors.Is(err, fs.ErrNotExist); at = filepath.Dir(at) {
 			n.made = append(n.made, at)
@@ -58,7 +61,12 @@ func freshAt(dir string, logDirs []string) (*freshStore, error) {
 		return n, err
 	}
 	for _, e := range entries {
-		if !slices.Contains(emptyStoreNames(), e.Name()) {
+		if e.Name() == recovery.IndexDir {
+			if files, err := fsys.ReadDir(e.Name()); err == nil && len(files) == 0 {
+				continue // a volume of its own
+			}
+		}
+		if !slices.Contains(emptyStoreNames(), e.Name()) && !strings.HasPrefix(e.Name(), recovery.LostAndFound) {
 			return nil, withStoreHint(dir, fmt.Errorf("%s holds other files (%s) but no store: give an empty or new directory", dir, e.Name()))
 		}
 	}
@@ -89,4 +97,16 @@ func (n *freshStore) removeFolders() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// makeStoreDir durably creates a missing directory for the account of another store. Without an account it leaves that
+// to the opening.
+func makeStoreDir(account owner.Account, dir string) error {
+	if account == (owner.Account{}) {
+		return nil
+	}
+	if err := account.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	return syncFolder(filepath.Dir(filepath.Clean(dir)))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"time"
 
@@ -15,13 +16,15 @@ type progress struct {
 }
 
 // progress returns a bar that is visible only if standard error is a terminal.
-func (a *app) progress() *progress {
-	p := &progress{app: a}
-	if f, ok := a.errOut.(*os.File); ok {
-		info, err := f.Stat()
-		p.on = err == nil && info.Mode()&os.ModeCharDevice != 0
+func (a *app) progress() *progress { return &progress{app: a, on: a.terminal} }
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
 	}
-	return p
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
 // update shows that done of total bytes are complete.

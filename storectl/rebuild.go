@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -55,7 +57,7 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 					o.Queue = queue
 				}
 				a.warnOfRebuild(d, o.Topic, o.Queue)
-				return a.rebuildInto(cmd.Context(), d, to, o)
+				return a.rebuildInto(cmd.Context(), d, to, owner.OfStore(args[0]), o)
 			})
 		},
 	}
@@ -69,8 +71,8 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 }
 
 // rebuildInto runs or resumes a rebuild, and prints its totals.
-func (a *app) rebuildInto(ctx context.Context, d *inspect.Dir, to string, o inspect.RebuildOptions) error {
-	if err := os.MkdirAll(to, 0o750); err != nil {
+func (a *app) rebuildInto(ctx context.Context, d *inspect.Dir, to string, account owner.Account, o inspect.RebuildOptions) error {
+	if err := account.MkdirAll(to, 0o750); err != nil {
 		return err
 	}
 	fsys, err := mappedfile.OpenDir(to, nil)
@@ -78,6 +80,9 @@ func (a *app) rebuildInto(ctx context.Context, d *inspect.Dir, to string, o insp
 		return err
 	}
 	made, err := d.Rebuild(ctx, fsys, o, a.finding)
+	if err == nil {
+		err = giveEntries(account, to)
+	}
 	if errors.Is(err, context.Canceled) {
 		err = resumable(err, to)
 	}
@@ -93,4 +98,13 @@ func (a *app) rebuildInto(ctx context.Context, d *inspect.Dir, to string, o insp
 	return a.table(column{"RECORDS", -10}, column{"QUEUES", -8}, column{"UNITS", -10}, column{"INDEX FILES", -11}, column{"KEYS", -10},
 		column{"STATES", -8}, column{"REDO UNITS", -10}).
 		row(made, made.Records, made.Queues, made.Units, made.IndexFiles, made.Keys, made.States, made.RedoUnits)
+}
+
+// giveEntries gives the content of a folder to an account. The folder itself may be somebody else's.
+func giveEntries(account owner.Account, dir string) error {
+	entries, err := volume.List(os.ReadDir, dir)
+	for _, e := range entries {
+		err = errors.Join(err, account.GiveTree(dir, e.Name()))
+	}
+	return err
 }

@@ -121,7 +121,7 @@ func (a *app) recoverStore(ctx context.Context, dir string, o *rocketstore.Optio
 	}
 	out.report(s.Report(), a.store())
 	err = out.content(ctx, s, count)
-	return out, errors.Join(err, s.Close(ctx))
+	return out, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
 
 func (a *app) refusalRow(err error) *warningRow {

@@ -55,7 +55,7 @@ type metricsServer struct {
 }
 
 // serveMetrics listens on addr, if that is not empty, and serves what c collects.
-func serveMetrics(ctx context.Context, addr string, c prometheus.Collector, ready func() bool) (*metricsServer, error) {
+func (a *app) serveMetrics(ctx context.Context, addr string, c prometheus.Collector, ready func() bool) (*metricsServer, error) {
 	if addr == "" {
 		return &metricsServer{}, nil
 	}
@@ -69,6 +69,9 @@ func serveMetrics(ctx context.Context, addr string, c prometheus.Collector, read
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(c, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "rocketstore_log_lines_dropped_total", Help: "Lines of output that were dropped because nobody read them.",
+	}, a.droppedLines))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -205,7 +206,7 @@ func (s *snapshotDir) finish(name string) error {
 		}
 		return err
 	})
-	if err = errors.Join(err, s.save(), s.sync(folders, syncFolder)); err != nil {
+	if err = errors.Join(err, owner.GiveCopy(s.from, s.to), s.save(), s.sync(folders, syncFolder)); err != nil {
 		return err
 	}
 	if err := os.Rename(s.to, name); err != nil {

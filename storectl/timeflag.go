@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -75,14 +77,28 @@ func (a *age) Set(s string) error {
 // parseTime parses any of timeForms. A time without a zone is in the zone of now. A time before 2000 is refused, because
 // it is most likely a number in the wrong unit.
 func parseTime(s string, now time.Time) (time.Time, error) {
-	t, ok := parseAnyTime(strings.ToUpper(strings.Join(strings.Fields(s), " ")), now)
+	s = strings.ToUpper(strings.Join(strings.Fields(s), " "))
+	t, ok := parseAnyTime(s, now)
 	switch {
 	case !ok:
 		return t, errors.New("use " + timeForms)
 	case t.Year() < 2000:
 		return t, fmt.Errorf("that is %s, before the year 2000; use %s", t.UTC().Format(time.RFC3339), timeForms)
 	}
+	if elsewhere, _ := parseAnyTime(s, now.In(time.FixedZone("", 1))); !elsewhere.Equal(t) { // s names no zone
+		return t, checkTimeZone()
+	}
 	return t, nil
+}
+
+// checkTimeZone returns an error if package time has silently replaced the zone in TZ with UTC.
+func checkTimeZone() error {
+	tz := strings.TrimPrefix(os.Getenv("TZ"), ":")
+	meansUTC := []string{"", "UTC", "UTC0", "UTC+0", "UTC-0", "/etc/localtime"} // a machine without that file is in UTC
+	if time.Local.String() != "UTC" || slices.Contains(meansUTC, tz) {
+		return nil
+	}
+	return fmt.Errorf("cannot load the time zone TZ=%s: set TZ to a name such as Asia/Shanghai or UTC", tz)
 }
 
 // maxSeconds separates the two units of a number. In seconds it is the year 5138, and in ms the year 1973.

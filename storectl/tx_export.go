@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -94,12 +95,17 @@ func (a *app) moveTransactions(ctx context.Context, from, to string, w *writing,
 	if err != nil {
 		return nil, err
 	}
+	if !dryRun {
+		if err := makeStoreDir(owner.OfStore(from), to); err != nil {
+			return nil, err
+		}
+	}
 	target, err := a.openTarget(ctx, to, w, dryRun)
 	if err != nil {
 		return nil, err
 	}
 	if target != nil {
-		defer func() { err = errors.Join(err, target.Close(ctx)) }()
+		defer func() { err = errors.Join(err, target.Close(context.WithoutCancel(ctx))) }()
 	}
 	for _, offset := range open {
 		row, err := moveTransaction(ctx, source, target, offset, dryRun)
@@ -151,7 +157,7 @@ func (a *app) openTarget(ctx context.Context, dir string, w *writing, dryRun boo
 		return nil, err
 	}
 	if err := refuseStateTable(dir, s); err != nil { // a new store with --dialect 3.1
-		return nil, errors.Join(err, s.Close(ctx))
+		return nil, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 	}
 	return s, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/unread"
+	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -43,7 +44,7 @@ func (a *app) readDerived(r *reading, name string, f func(*inspect.Dir) error) e
 // isRebuilt reports whether a directory holds nothing but files that rebuild writes.
 func isRebuilt(d *inspect.Dir) bool {
 	written := []string{recovery.QueueDir, recovery.IndexDir, "transaction", recovery.CheckpointFile}
-	entries, err := fs.ReadDir(d.FS(), ".")
+	entries, err := volume.ReadDir(d.FS(), ".")
 	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return !slices.Contains(written, e.Name()) && !strings.HasPrefix(e.Name(), "rebuild")
 	})

@@ -69,7 +69,7 @@ func (w *workDir) claim(job string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.MkdirAll(w.file(resultFolder), 0o750), syncFolder(w.path), syncFolder(filepath.Dir(w.path)))
+	return errors.Join(w.fsys.MkdirAll(resultFolder, 0o750), syncFolder(w.path), syncFolder(filepath.Dir(w.path)))
 }
 
 // file returns the path of a name inside the directory.
