@@ -324,7 +324,7 @@ func (p *planner) completeDecision() error {
 	for _, h := range w.holes {
 		p.d.warn(Warning{
 			Kind: KindSkipped, File: h.why.File, Offset: h.why.Offset, From: h.from, To: h.to,
-			Text: fmt.Sprintf("%v; %d bytes are skipped as requested and kept in lost+found", h.why.Err, h.to-h.from),
+			Text: fmt.Sprintf("%v; %d bytes are skipped as requested and kept in %s", h.why.Err, h.to-h.from, derive.KeepDir(p.FS)),
 		})
 	}
 	if w.beyond.Stale > 0 && p.d.Refused == nil {

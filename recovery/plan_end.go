@@ -28,7 +28,7 @@ func (p *planner) handleDamage(c *mappedfile.CorruptError) error {
 		p.d.keep = b
 		p.d.warn(Warning{
 			Kind: KindCut, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
-			Text: what + "; cut as requested and kept in lost+found",
+			Text: what + "; cut as requested and kept in " + derive.KeepDir(p.FS),
 		})
 		return nil
 	}
@@ -374,6 +374,6 @@ func (p *planner) cutAsTail(c *mappedfile.CorruptError) {
 	p.d.warn(Warning{
 		Kind: KindLostPages, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
 		Text: fmt.Sprintf("the log ends here: %v; the power cut came before it was on the disk. %d records of %d bytes after it, at %d to %d, "+
-			"were not known to be durable either; they are cut and kept in lost+found", c.Err, b.Records, b.Bytes, b.First, b.Last),
+			"were not known to be durable either; they are cut and kept in %s", c.Err, b.Records, b.Bytes, b.First, b.Last, derive.KeepDir(p.FS)),
 	})
 }
