@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/settings"
 )
 
 // updateConfig serves 25. It applies all properties or none. A read-only settings file does not prevent the change.
@@ -21,7 +22,7 @@ func (b *Broker) updateConfig(_ context.Context, c *remoting.Conn, req *remoting
 	defer b.configMu.Unlock()
 	was := b.live()
 	changed := *b.effectiveOptions() // a tool may send back what getConfig returned
-	err := properties.Change(&changed, remoteSettings(), string(req.Body))
+	err := settings.Change(settings.Broker(), &changed, remoteSettings(), string(req.Body))
 	if err == nil {
 		err = errors.Join(changed.check()...)
 	}

@@ -81,10 +81,11 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 		return nil, err
 	}
 	if b.store, err = rocketstore.OpenContext(ctx, b.opts.Dir, b.storeOptions()); err != nil {
-		return nil, err
+		return nil, nameSizeSetting(err)
 	}
 	b.rules = b.store.Dialect()
 	b.logOpening(ctx)
+	b.opts.warnUnreplicated()
 	if err := b.prepare(ctx); err != nil {
 		return nil, errors.Join(err, b.closeStore(ctx))
 	}
@@ -103,6 +104,7 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err // opening an empty store would not notice
 	}
+	opts.resolveOldSizes()
 	b := &Broker{opts: opts, topics: newTopics(), groups: newGroups(), clients: newClients(), locks: newLocks(opts.LockTimeout), held: newHeld(opts.MaxHeld), flows: newFlows(), notices: newNotices()}
 	if opts.SendWorkers > 0 {
 		b.workers = make(chan struct{}, opts.SendWorkers)
@@ -130,6 +132,7 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 // storeOptions returns the store's options with this broker's tables and callbacks.
 func (b *Broker) storeOptions() *rocketstore.Options {
 	store := b.opts.Store
+	b.opts.disk.apply(&store.Retention)
 	store.Queued = b.held.queued
 	if hook := b.opts.Hooks.Queued; hook != nil {
 		store.Queued = func(u rocketstore.QueuedUnit) {
@@ -219,6 +222,9 @@ func start(ctx context.Context, o *Options, open func(context.Context, *Options)
 		return nil, errors.Join(err, closeAll(listeners))
 	}
 	b.addr = listeners[0].Addr()
+	if tcp, ok := b.addr.(*net.TCPAddr); ok {
+		b.opts.warnUnreachable(tcp.AddrPort().Addr().Unmap(), b.host.Load().Addr)
+	}
 	if ha != nil {
 		b.tasks.Go(func() { b.serveHA(ha) })
 	}

@@ -86,3 +86,22 @@ func (b *Broker) Stored(p message.Properties, drop string) (quick, slow message.
 
 // RegisteredAddr returns the address that the broker sends to name servers.
 func (b *Broker) RegisteredAddr() string { return b.identity().Get("brokerAddr") }
+
+// SettingNames returns the names that SetProperties applies.
+func SettingNames() (names []string) {
+	for _, s := range supportedSettings() {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// DiskRatios returns the ratios that the store has received.
+func (b *Broker) DiskRatios() []float64 {
+	r := b.storeOptions().Retention
+	return []float64{r.DiskRatio, r.ForceRatio, r.RefuseRatio}
+}
+
+// WarnUnreachable logs what Start logs about a pair of addresses.
+func (o *Options) WarnUnreachable(bound, advertised string) {
+	o.warnUnreachable(netip.MustParseAddr(bound), netip.MustParseAddr(advertised))
+}

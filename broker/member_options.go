@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 
@@ -82,9 +81,5 @@ func (o *Options) isOwnHost(ctx context.Context, host string) bool {
 	if bound, err := resolve(ctx, cmp.Or(o.BindAddress, o.AdvertisedIP, "0.0.0.0")); err == nil && !bound.IsUnspecified() {
 		return ip == bound
 	}
-	addrs, _ := net.InterfaceAddrs() // without them, the caller asks for Self
-	return ip.IsLoopback() || slices.ContainsFunc(addrs, func(a net.Addr) bool {
-		p, err := netip.ParsePrefix(a.String())
-		return err == nil && p.Addr() == ip
-	})
+	return isLocal(ip)
 }

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -10,9 +9,8 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"regexp"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -154,6 +152,15 @@ type Options struct {
 	Client *remoting.ClientOptions
 	// Logger receives the broker's events, never a line per message. Default: discard.
 	Logger *slog.Logger
+
+	// Only SetProperties sets the rest.
+	bindSetting        string // bindAddress
+	home, aclBelowHome string // the default of ACLFile
+	useTLS             bool   // NameServerTLS defaults to clientFiles
+	clientFiles        remoting.CertificateFiles
+	verifyCRC          bool
+	disk               diskSettings
+	logSize, queueSize spellings
 }
 
 // TLS holds the encryption settings, the same as in package namesrv.
@@ -191,7 +198,10 @@ func (o *Options) filled() (d Options, errs []error) {
 	fillRatios(&d.Store.Retention)
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	d.Store.Logger = cmp.Or(d.Store.Logger, d.Logger)
-	errs = d.check()
+	if err := d.fillAccess(); err != nil {
+		errs = append(errs, err)
+	}
+	errs = append(errs, d.check()...)
 	if host, err := d.advertised(); err != nil {
 		errs = append(errs, err)
 	} else {
@@ -214,6 +224,34 @@ func (o *Options) fillIdentity() {
 	o.DefaultTopicQueues = cmp.Or(o.DefaultTopicQueues, 8)
 	o.TraceTopicName = cmp.Or(o.TraceTopicName, systopic.Trace)
 	o.Region = cmp.Or(o.Region, "DefaultRegion")
+}
+
+// fillAccess derives ACLFile and NameServerTLS from RocketMQ's settings.
+func (o *Options) fillAccess() (err error) {
+	if o.ACL && o.ACLFile == "" && o.home+o.aclBelowHome != "" {
+		o.ACLFile = filepath.Join(o.home, cmp.Or(o.aclBelowHome, "conf/plain_acl.yml"))
+	}
+	if !o.useTLS || o.NameServerTLS != nil {
+		o.useTLS = o.NameServerTLS != nil
+		return nil
+	}
+	if o.clientFiles.TrustFile == "" {
+		return errors.New("useTLS (tls.enable) needs the name servers' certificates: set tls.client.trustCertPath or --tls-trust")
+	}
+	if o.NameServerTLS, err = o.clientFiles.ClientConfig(); err != nil {
+		return fmt.Errorf("useTLS with the files of tls.client.*: %w", err)
+	}
+	return nil
+}
+
+// warnUnreplicated logs the settings that suggest a replication that does not happen.
+func (o *Options) warnUnreplicated() {
+	if o.SyncMaster {
+		o.Logger.Warn("brokerRole=SYNC_MASTER waits for no slave, so sends get SLAVE_NOT_AVAILABLE: use --peers to replicate each send")
+	}
+	if o.ID != 0 {
+		o.Logger.Warn(`the broker registers as a slave, but copies nothing: use --peers or "storectl follow"`, "brokerId", o.ID)
+	}
 }
 
 func (o *Options) fillTimes() {
@@ -266,9 +304,12 @@ func (o *Options) check() (errs []error) {
 	if o.ACL && o.ACLFile == "" {
 		errs = append(errs, errors.New("ACL (aclEnable) needs ACLFile (aclFile), the path of a plain_acl.yml"))
 	}
+	if o.verifyCRC && !o.Store.RecordCRC {
+		errs = append(errs, errors.New("forceVerifyPropCRC needs enabledAppendPropCRC=true, which writes and verifies the checksums"))
+	}
 	for _, addr := range o.NameServers {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			errs = append(errs, fmt.Errorf("name server: %w", err))
+			errs = append(errs, fmt.Errorf("name server (namesrvAddr, NAMESRV_ADDR): %w", err))
 		}
 	}
 	for _, v := range []struct {
@@ -296,41 +337,4 @@ func (o *Options) check() (errs []error) {
 		}
 	}
 	return errs
-}
-
-// hostName matches a DNS name. Its last label is not a number, so a mistyped IP address does not match.
-var hostName = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
-
-// advertised returns the IP address or host name that clients connect to.
-func (o *Options) advertised() (string, error) {
-	text := cmp.Or(o.AdvertisedIP, o.BindAddress)
-	ip, err := netip.ParseAddr(text)
-	switch {
-	case hostName.MatchString(text):
-		return text, nil
-	case err != nil:
-		return "", fmt.Errorf("advertised address %q (brokerIP1) is not an IP address or a host name", text)
-	case ip.IsUnspecified():
-		return "", fmt.Errorf("clients cannot connect to %s: set the address to advertise (brokerIP1)", text)
-	}
-	return ip.String(), nil
-}
-
-// resolve returns the address of the advertised host, for records and message ids. It prefers IPv4, which 3.1 requires.
-func resolve(ctx context.Context, host string) (netip.Addr, error) {
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return ip, nil
-	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%w: brokerIP1: %w: give an IP address, or a name that this machine can resolve", ErrOptions, err)
-	}
-	i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() })
-	return ips[max(i, 0)].Unmap(), nil
-}
-
-// Address returns the host:port to listen on.
-func (o *Options) Address() (string, error) {
-	d, err := o.withDefaults()
-	return net.JoinHostPort(d.BindAddress, strconv.Itoa(max(d.Port, 0))), err
 }

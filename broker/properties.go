@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -13,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/properties"
+	"github.com/rocketstore/rocketstore/internal/settings"
 )
 
 type setting = properties.Setting[Options]
@@ -22,9 +25,37 @@ const (
 	maxInt64 = math.MaxInt64
 )
 
-// settings returns the supported properties, under RocketMQ's names where it has one.
-func settings() []setting {
-	return append(append(identitySettings(), serviceSettings()...), storeSettings()...)
+// supportedSettings returns the properties, under RocketMQ's names where it has one.
+func supportedSettings() []setting {
+	return slices.Concat(identitySettings(), serviceSettings(), storeSettings(), memberSettings(), homeSettings())
+}
+
+func memberSettings() []setting {
+	return []setting{
+		{Name: "memberPeers", Get: func(o *Options) string { return strings.Join(o.Peers, ",") }, Set: func(o *Options, v string) error {
+			o.Peers = splitList(v)
+			return nil
+		}},
+		properties.Text("memberSelf", func(o *Options) *string { return &o.Self }),
+		properties.Time("memberElectionTimeoutMillis", time.Millisecond, func(o *Options) *time.Duration { return &o.ElectionTimeout }),
+	}
+}
+
+// homeSettings returns the settings from which RocketMQ derives its default paths.
+func homeSettings() []setting {
+	unprinted := func(name string, set func(*Options, string)) setting {
+		return setting{Name: name, Set: func(o *Options, v string) error {
+			if v != "" {
+				set(o, v)
+			}
+			return nil
+		}}
+	}
+	return []setting{
+		unprinted("rocketmqHome", func(o *Options, v string) { o.home = v }),
+		unprinted("rocketmq.acl.plain.file", func(o *Options, v string) { o.aclBelowHome = v }),
+		unprinted("user.home", func(o *Options, v string) { o.Dir = cmp.Or(o.Dir, filepath.Join(v, "store")) }),
+	}
 }
 
 func identitySettings() []setting {
@@ -36,12 +67,15 @@ func identitySettings() []setting {
 		roleSetting(),
 		text("brokerIP1", func(o *Options) *string { return &o.AdvertisedIP }),
 		text("brokerIP2", func(o *Options) *string { return &o.AdvertisedHA }),
-		text("bindAddress", func(o *Options) *string { return &o.BindAddress }),
+		{Name: "bindAddress", Get: func(o *Options) string { return o.BindAddress }, Set: func(o *Options, v string) error {
+			o.BindAddress, o.bindSetting = v, v
+			return nil
+		}},
 		properties.Port("listenPort", func(o *Options) *int { return &o.Port }),
 		properties.Bool("vipChannelEnable", false, func(o *Options) *bool { return &o.VIP }),
 		properties.Bool("haEnable", false, func(o *Options) *bool { return &o.HA }),
 		haAllowedSetting(),
-		properties.Number("haListenPort", 1, 65535, func(o *Options) *int { return &o.HAPort }),
+		properties.Number("haListenPort", 0, 65535, func(o *Options) *int { return &o.HAPort }),
 		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
 			o.NameServers = splitList(v)
 			return nil
@@ -56,6 +90,10 @@ func identitySettings() []setting {
 		properties.Ignored[Options]("tls.server.keyPassword", ""),
 		text("tls.server.trustCertPath", func(o *Options) *string { return &o.TLS.TrustFile }),
 		text("tls.server.need.client.auth", func(o *Options) *string { return &o.TLS.ClientAuth }),
+		properties.Bool("useTLS", false, func(o *Options) *bool { return &o.useTLS }),
+		text("tls.client.trustCertPath", func(o *Options) *string { return &o.clientFiles.TrustFile }),
+		text("tls.client.certPath", func(o *Options) *string { return &o.clientFiles.CertFile }),
+		text("tls.client.keyPath", func(o *Options) *string { return &o.clientFiles.KeyFile }),
 	}
 }
 
@@ -69,7 +107,7 @@ func roleSetting() setting {
 		return async
 	}, Set: func(o *Options, v string) error {
 		if v = strings.ToUpper(v); v != async && v != sync {
-			return fmt.Errorf("allowed: %s, %s", async, sync)
+			return fmt.Errorf(`allowed: %s, %s; instead of a slave, use --peers for failover or "storectl follow" for a copy`, async, sync)
 		}
 		o.SyncMaster = v == sync
 		return nil
@@ -109,6 +147,8 @@ func serviceSettings() []setting {
 		properties.Live(properties.Number("maxTransferCountOnMessageInMemory", 1, maxInt32, func(o *Options) *int { return &o.CountInMemory })),
 		properties.Live(properties.Number("maxTransferBytesOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.BytesOnDisk })),
 		properties.Live(properties.Number("maxTransferCountOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.CountOnDisk })),
+		millis("channelExpiredTimeout", func(o *Options) *time.Duration { return &o.ClientTimeout }),
+		millis("rocketmq.broker.rebalance.lockMaxLiveTime", func(o *Options) *time.Duration { return &o.LockTimeout }),
 		properties.Time("serverChannelMaxIdleTimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.Idle }),
 		properties.Number("com.rocketmq.remoting.frameMaxLength", 1, maxInt32, func(o *Options) *int { return &o.MaxFrame }),
 		properties.Number("maxConnections", 1, maxInt32, func(o *Options) *int { return &o.MaxConns }),
@@ -122,8 +162,7 @@ func storeSettings() []setting {
 			o.Dir, o.dirNamed = v, true
 			return nil
 		}},
-		directories("storePathCommitLog", func(o *Options) *[]string { return &o.Store.LogDirs },
-			func(o *Options) string { return filepath.Join(o.Dir, logFolder) }),
+		directories("storePathCommitLog", func(o *Options) *[]string { return &o.Store.LogDirs }, defaultLogDir),
 		directories("readOnlyCommitLogStorePaths", func(o *Options) *[]string { return &o.Store.ReadOnlyLogDirs },
 			func(*Options) string { return "" }),
 		lmqSetting(),
@@ -142,32 +181,40 @@ func storeSettings() []setting {
 			}
 			return nil
 		}},
+		properties.Time("flushIntervalCommitLog", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.FlushEvery }),
 		properties.Time("syncFlushTimeout", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.SyncTimeout }),
 		properties.Number("maxMessageSize", 1, maxInt32, func(o *Options) *int32 { return &o.Store.MaxMessageSize }),
 		properties.Bool("enabledAppendPropCRC", false, func(o *Options) *bool { return &o.Store.RecordCRC }),
+		properties.Bool("forceVerifyPropCRC", false, func(o *Options) *bool { return &o.verifyCRC }),
 		properties.Text("messageDelayLevel", func(o *Options) *string { return &o.Store.DelayLevels }),
 		properties.Time("fileReservedTime", time.Hour, func(o *Options) *time.Duration { return &o.Store.Retention.MaxAge }),
 		{Name: "deleteWhen", Get: func(o *Options) string { return hoursText(o.Store.Retention.Hours) }, Set: setHours},
 		percent("diskMaxUsedSpaceRatio", func(o *Options) *float64 { return &o.Store.Retention.DiskRatio }),
+		percent("diskSpaceCleanForciblyRatio", func(o *Options) *float64 { return &o.disk.force }),
+		percent("diskSpaceWarningLevelRatio", func(o *Options) *float64 { return &o.disk.refuse }),
 		{Name: "cleanFileForciblyEnable", Get: func(o *Options) string { return strconv.FormatBool(o.Store.Retention.ForceRatio != 1) }, Set: setForce},
 		properties.Time("deleteCommitLogFilesInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Interval }),
 		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
 		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
 	}
-	for _, mapped := range []string{"mapped", "maped"} { // 3.1's spelling
-		list = append(list,
-			properties.Number(mapped+"FileSizeCommitLog", 4096, 1<<40, func(o *Options) *int64 { return &o.Store.SegmentSize }),
-			properties.Number(mapped+"FileSizeConsumeQueue", 20, 1<<40, func(o *Options) *int64 { return &o.Store.QueueSegmentSize }))
+	return slices.Concat(list, transactionSettings(),
+		sizeSettings("FileSizeCommitLog", 4096, func(o *Options) (*int64, *spellings) { return &o.Store.SegmentSize, &o.logSize }),
+		sizeSettings("FileSizeConsumeQueue", 20, func(o *Options) (*int64, *spellings) { return &o.Store.QueueSegmentSize, &o.queueSize }))
+}
+
+func transactionSettings() []setting {
+	every := properties.Time("transactionCheckInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.Every })
+	minAge := properties.Time("transactionTimeOut", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.MinAge })
+	in31 := func(name string, s setting) setting {
+		s.Name, s.YieldsTo = name, s.Name
+		return s
 	}
-	for _, names := range [][2]string{{"transactionCheckInterval", "transactionTimeOut"}, {"checkTransactionMessageTimerInterval", "checkTransactionMessageAtleastInterval"}} { // the second pair is from 3.1
-		list = append(list,
-			properties.Time(names[0], time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.Every }),
-			properties.Time(names[1], time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.MinAge }))
-	}
-	return append(list,
+	return []setting{
+		every, minAge, in31("checkTransactionMessageTimerInterval", every), in31("checkTransactionMessageAtleastInterval", minAge),
 		properties.Number("transactionCheckMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Checks.Max }),
 		properties.Number("tranStateTableMapedFileSize", 24, 1<<40, func(o *Options) *int64 { return &o.Store.StateSegmentSize }),
-		properties.Number("tranRedoLogMapedFileSize", 20, 1<<40, func(o *Options) *int64 { return &o.Store.RedoSegmentSize }))
+		properties.Number("tranRedoLogMapedFileSize", 20, 1<<40, func(o *Options) *int64 { return &o.Store.RedoSegmentSize }),
+	}
 }
 
 // lmqSetting returns enableLmq, which selects the file that holds the progress of all groups.
@@ -185,6 +232,13 @@ func lmqSetting() setting {
 
 // logFolder is the commit log's default directory within a store.
 const logFolder = "commitlog"
+
+func defaultLogDir(o *Options) string {
+	if o.Dir == "" {
+		return ""
+	}
+	return filepath.Join(o.Dir, logFolder)
+}
 
 // directories returns a setting of comma-separated paths. unset supplies the value to print for an empty list.
 func directories(name string, field func(*Options) *[]string, unset func(*Options) string) setting {
@@ -212,10 +266,14 @@ func flushName(p rocketstore.SyncPolicy) string {
 	return "ASYNC_FLUSH"
 }
 
-// percent returns a setting for a ratio, written as 1 to 100. The value 0 means not set.
+// percent returns a setting for a ratio, written as 1 to 100 or, as in Java's -D options, as a fraction such as 0.85.
+// The value 0 means not set.
 func percent(name string, field func(*Options) *float64) setting {
 	return setting{Name: name, Get: func(o *Options) string { return strconv.Itoa(int(math.Round(100 * *field(o)))) }, Set: func(o *Options, v string) error {
 		n, err := strconv.Atoi(v)
+		if f, fractionErr := strconv.ParseFloat(v, 64); err != nil && fractionErr == nil && f >= 0.01 && f <= 1 {
+			n, err = int(math.Round(100*f)), nil
+		}
 		if err != nil || n < 0 || n > 100 {
 			return errors.New("allowed: 0 (not set) to 100")
 		}
@@ -230,7 +288,7 @@ func setForce(o *Options, v string) error {
 	if err != nil {
 		return errors.New("allowed: true, false")
 	}
-	o.Store.Retention.ForceRatio = 0
+	o.Store.Retention.ForceRatio, o.disk.keepUnexpired = 0, !force
 	if !force {
 		o.Store.Retention.ForceRatio = 1
 	}
@@ -267,10 +325,14 @@ func hoursText(hours []int) string {
 	return strings.Join(words, ";")
 }
 
-// SetProperties reads the text of a RocketMQ .properties file into o, and returns the names of unknown properties.
+// SetProperties reads the text of a RocketMQ .properties file into o, and returns the names of the properties that have no
+// effect. It refuses those that promise what this broker does not do, such as authenticationEnabled=true.
 // Settings that the text omits keep their values. An error names the property, its value and what is allowed.
 func (o *Options) SetProperties(text string) (unknown []string, err error) {
-	unknown, err = properties.Apply(o, settings(), text)
+	if err := settings.Broker().Check(text); err != nil {
+		return nil, err
+	}
+	unknown, err = properties.Apply(o, supportedSettings(), text)
 	if dirs := o.Store.LogDirs; len(dirs) == 1 && filepath.Base(dirs[0]) == logFolder {
 		switch home := filepath.Dir(dirs[0]); {
 		case o.Dir == "": // a later source may still set the store directory
@@ -282,9 +344,14 @@ func (o *Options) SetProperties(text string) (unknown []string, err error) {
 	return unknown, err
 }
 
-// Properties returns the effective settings as the text of a .properties file. A size of 0 means the existing store's
-// size, or the default. The error lists invalid settings; Dir may be empty.
+// Properties returns the effective settings as a text that [Options.SetProperties] reads. An empty size means the existing
+// store's size, or the default. The error lists invalid settings; Dir may be empty.
 func (o *Options) Properties() (string, error) {
-	d, errs := o.filled()
-	return properties.Print(&d, settings()), optionsError(errs)
+	d := *cmp.Or(o, &Options{})
+	var memberErr error
+	if len(d.Peers) > 0 {
+		memberErr = d.takeOwnAddress(context.Background())
+	}
+	d, errs := d.filled()
+	return properties.PrintFile(&d, supportedSettings()), optionsError(append(errs, memberErr))
 }

@@ -7,15 +7,16 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/properties"
+	"github.com/rocketstore/rocketstore/internal/settings"
 )
 
 // ErrProperty means that the value of a property is not allowed, or that it cannot be changed.
 var ErrProperty = properties.ErrRefused
 
-// settings returns the supported properties in the order in which they are printed. The first names are Java's; those after
+// supportedSettings returns the properties in the order in which they are printed. The first names are Java's; those after
 // brokerTimeoutMillis are our own. The name servers of a product environment (clusterTest) and encrypted keys are not
 // supported.
-func settings() []properties.Setting[Options] {
+func supportedSettings() []properties.Setting[Options] {
 	text := properties.Text[Options]
 	live := func(name string, field func(*Options) *bool) properties.Setting[Options] {
 		return properties.Live(properties.Bool(name, false, field))
@@ -47,10 +48,14 @@ func settings() []properties.Setting[Options] {
 }
 
 // SetProperties reads the text of a .properties file with RocketMQ's names into o. Settings that the text does not name
-// stay. It returns the names of unknown properties. An error names the property, its value and what is allowed, and matches
-// [ErrProperty] or the syntax error.
+// stay. It returns the names of the properties that have no effect. It refuses those that promise what this server does
+// not do, such as enableControllerInNamesrv=true. An error names the property, its value and what is allowed, and
+// matches [ErrProperty] or the syntax error.
 func (o *Options) SetProperties(text string) (unknown []string, err error) {
-	return properties.Apply(o, settings(), text)
+	if err := settings.NameServer().Check(text); err != nil {
+		return nil, err
+	}
+	return properties.Apply(o, supportedSettings(), text)
 }
 
 // Properties returns the current settings as the text of a .properties file.
@@ -62,7 +67,7 @@ func (o *Options) Properties() (string, error) {
 	return d.properties(), nil
 }
 
-func (o *Options) properties() string { return properties.Print(o, settings()) }
+func (o *Options) properties() string { return properties.Print(o, supportedSettings()) }
 
 // Address returns the address to listen on, host:port.
 func (o *Options) Address() (string, error) {
@@ -73,6 +78,6 @@ func (o *Options) Address() (string, error) {
 // liveChange returns a running server's options with the changes of text. If one property is wrong, none is applied.
 func (o *Options) liveChange(text string) (Options, error) {
 	changed := *o
-	err := properties.Change(&changed, settings(), text)
+	err := settings.Change(settings.NameServer(), &changed, supportedSettings(), text)
 	return changed, err
 }

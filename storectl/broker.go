@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/settings"
 )
 
 type brokerFlags struct {
@@ -42,7 +43,10 @@ func (a *app) broker() *cobra.Command {
 		Long: `Run a broker for RocketMQ clients on a store directory.
 
 Settings use RocketMQ's property names. Later sources override earlier ones: the defaults,
---config, --tls-config, --set, the other flags. The default address is 127.0.0.1:10911.
+NAMESRV_ADDR, ROCKETMQ_HOME, -D options in JAVA_OPT and JAVA_OPT_EXT, --config, --tls-config,
+--set, the other flags. A setting that promises what this broker does not do stops the start.
+
+The default address is 127.0.0.1:10911.
 With --bind 0.0.0.0, also give the address that clients connect to (--advertise, brokerIP1).
 Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
 
@@ -120,21 +124,26 @@ func headroom(getenv func(name string) string) []byte {
 }
 
 // options gathers the settings from all sources.
-func (f *brokerFlags) options(cmd *cobra.Command) (o *broker.Options, unknown []string, err error) {
-	if len(f.peers) == 0 && (f.self != "" || f.election != 0) {
-		return nil, nil, errors.New("--self and --election-timeout go with --peers")
-	}
-	o = &broker.Options{ConfigFile: f.config, VIP: true, HA: true, Peers: f.peers, Self: f.self, ElectionTimeout: f.election}
-	unknown, err = readSettings(o.SetProperties, []string{f.config, f.tlsConfig}, f.set)
-	if err != nil {
-		return nil, nil, err
-	}
+func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Options, error) {
+	pairs := f.set
 	if f.namesrv != "" {
-		if _, err := o.SetProperties("namesrvAddr=" + f.namesrv); err != nil {
-			return nil, nil, err
-		}
+		pairs = append(pairs, "namesrvAddr="+f.namesrv)
 	}
-	o.NameServerTLS = f.trust.config
+	if f.trust.file != "" {
+		pairs = append(pairs, "useTLS=true", "tls.client.trustCertPath="+f.trust.file)
+	}
+	o := &broker.Options{ConfigFile: f.config, VIP: true, HA: true}
+	from := settings.Sources{Getenv: os.Getenv, Files: []string{f.config, f.tlsConfig}, Pairs: pairs}
+	if err := settings.Broker().Load(from, o.SetProperties, log); err != nil {
+		return nil, err
+	}
+	if len(f.peers) > 0 {
+		o.Peers = f.peers
+	}
+	o.Self, o.ElectionTimeout = cmp.Or(f.self, o.Self), cmp.Or(f.election, o.ElectionTimeout)
+	if len(o.Peers) == 0 && (o.Self != "" || o.ElectionTimeout != 0) {
+		return nil, errors.New("--self and --election-timeout go with --peers")
+	}
 	o.Dir = cmp.Or(f.dir, o.Dir)
 	if len(f.logDirs) > 0 {
 		o.Store.LogDirs = f.logDirs
@@ -147,7 +156,7 @@ func (f *brokerFlags) options(cmd *cobra.Command) (o *broker.Options, unknown []
 	if cmd.Flags().Changed("port") {
 		o.Port = cmp.Or(f.port, -1)
 	}
-	return o, unknown, nil
+	return o, nil
 }
 
 // serveBroker runs the broker until ctx ends, and then stops it within the grace period.

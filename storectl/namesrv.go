@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"os"
 	"os/signal"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/internal/settings"
 	"github.com/rocketstore/rocketstore/namesrv"
 )
 
@@ -34,8 +36,8 @@ func (a *app) namesrv() *cobra.Command {
 		Long: `Run a name server for RocketMQ brokers and clients.
 
 Settings use RocketMQ's property names. Later sources override earlier ones: the defaults,
-ROCKETMQ_HOME, --config, --tls-config, --set, the other flags. The default address is
-127.0.0.1:9876.
+ROCKETMQ_HOME, -D options in JAVA_OPT and JAVA_OPT_EXT, --config, --tls-config, --set, the other
+flags. The default address is 127.0.0.1:9876.
 
 On SIGTERM, SIGINT or SIGHUP the server finishes pending requests and exits with status 0.
 --http serves /metrics (Prometheus), /healthz and /readyz.`,
@@ -75,11 +77,11 @@ func (a *app) runNamesrv(cmd *cobra.Command, f *namesrvFlags) error {
 }
 
 // options gathers the settings from all sources.
-func (f *namesrvFlags) options(cmd *cobra.Command) (o *namesrv.Options, unknown []string, err error) {
-	o = &namesrv.Options{Home: os.Getenv("ROCKETMQ_HOME")}
-	unknown, err = readSettings(o.SetProperties, []string{f.config, f.tlsConfig}, f.set)
-	if err != nil {
-		return nil, nil, err
+func (f *namesrvFlags) options(cmd *cobra.Command, log *slog.Logger) (*namesrv.Options, error) {
+	o := &namesrv.Options{}
+	from := settings.Sources{Getenv: os.Getenv, Files: []string{f.config, f.tlsConfig}, Pairs: f.set}
+	if err := settings.NameServer().Load(from, o.SetProperties, log); err != nil {
+		return nil, err
 	}
 	o.BindAddress = cmp.Or(f.bind, o.BindAddress)
 	o.Home = cmp.Or(f.home, o.Home)
@@ -88,7 +90,7 @@ func (f *namesrvFlags) options(cmd *cobra.Command) (o *namesrv.Options, unknown 
 	if cmd.Flags().Changed("port") {
 		o.Port = cmp.Or(f.port, -1)
 	}
-	return o, unknown, nil
+	return o, nil
 }
 
 // serveNamesrv runs the server until ctx ends, and then stops it within the grace period.

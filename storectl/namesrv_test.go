@@ -82,7 +82,7 @@ func (n *runningNamesrv) get(t *testing.T, path string) string {
 func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) {
 	home := golden.TempDir(t)
 	file := filepath.Join(home, "namesrv.properties")
-	require.NoError(t, os.WriteFile(file, []byte("rocketmqHome="+home+"\norderMessageEnable=false\nserverWorkerThreads=8\n"), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte("rocketmqHome="+home+"\norderMessageEnable=false\nserverWorkerThreads=9\n"), 0o600))
 	n := startNamesrv(t, "-c", file, "--set", "orderMessageEnable=true")
 	c, err := remoting.NewClient(nil)
 	require.NoError(t, err)
@@ -111,7 +111,7 @@ func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, self.Signal(syscall.SIGTERM))
 	require.Equal(t, statusFine, <-n.status, n.log.String())
-	require.Contains(t, n.log.String(), "unknown property ignored")
+	require.Contains(t, n.log.String(), "have no effect here")
 	require.Contains(t, n.log.String(), "serverWorkerThreads")
 	_, err = c.Call(ctx, n.namesrv, remoting.NewRequest(remoting.GetClusterInfo))
 	require.Error(t, err)

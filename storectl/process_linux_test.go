@@ -12,23 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// programArgs names the variable that makes the test binary act as storectl.
-const programArgs = "STORECTL_PROGRAM_ARGS"
-
 // Flags for a new store with small files.
 const (
 	tinySizes  = " --segment-size 65536 --queue-segment-size 1000 --index-slots 20 --index-entries 40"
 	tinyBroker = " --set mappedFileSizeCommitLog=65536 --set maxHashSlotNum=20 --set maxIndexNum=40 --set haEnable=false" +
 		" --set vipChannelEnable=false --name shop"
 )
-
-func TestMain(m *testing.M) {
-	if args := os.Getenv(programArgs); args != "" {
-		os.Args = append(os.Args[:1], strings.Fields(args)...)
-		main()
-	}
-	m.Run()
-}
 
 // process is storectl as a child process.
 type process struct {

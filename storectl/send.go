@@ -27,7 +27,10 @@ type network struct {
 
 func (n *network) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVarP(&n.namesrv, "namesrv", "n", "127.0.0.1:9876", "the name servers, HOST:PORT;…")
+	f.StringVarP(&n.namesrv, "namesrv", "n", "127.0.0.1:9876", "the name servers, HOST:PORT;…; NAMESRV_ADDR changes the default")
+	if list := os.Getenv("NAMESRV_ADDR"); list != "" {
+		n.namesrv = list
+	}
 	f.Var(&n.trust, "tls-trust", "use TLS with name servers and brokers, and trust this PEM file")
 	f.StringVar(&n.accessKey, "access-key", "", "account to sign requests with")
 	f.StringVar(&n.secretKey, "secret-key", "", "the account's secret key (prefer the environment variable ROCKETSTORE_SECRET_KEY)")

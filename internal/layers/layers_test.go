@@ -21,7 +21,7 @@ const module = "github.com/rocketstore/rocketstore"
 // Short names of what the table repeats. "." is the root package.
 var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog"}
-	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/invariant"}
+	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves, so every package may import them.
 	leaves  = []string{"advice", "internal/batchbody", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
@@ -81,6 +81,7 @@ var table = map[string]layer{
 	"internal/fastjson":        {},
 	"internal/filter":          {[]string{"message", "internal/properties"}, nil},
 	"internal/properties":      {},
+	"internal/settings":        {[]string{"internal/properties"}, nil},
 	"trace":                    {[]string{"message"}, nil},
 	"mappedfile":               {[]string{"internal/invariant", "internal/prefetch"}, []string{mmap, xsys}},
 	"mappedfile/memfs":         {[]string{"mappedfile"}, nil},
@@ -118,7 +119,7 @@ var table = map[string]layer{
 	"internal/storetest":       {nil, below},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/properties", "internal/derive", "internal/unread", "internal/transfer"}, join(above, cobra, pflag, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},

@@ -13,11 +13,14 @@ import (
 // Setting is one setting of options O under its name in a .properties file.
 type Setting[O any] struct {
 	Name string
-	// Get returns the value as text. Set reads the value; its error says what is allowed.
+	// Get returns the value as text. Set reads the value; its error says what is allowed. A setting without Get only
+	// supplies the default of another one, and is not printed.
 	Get func(o *O) string
 	Set func(o *O, value string) error
 	// Live means that the setting may be changed while the server runs.
 	Live bool
+	// YieldsTo names a newer setting that overrides this one wherever it stands in the same text.
+	YieldsTo string
 }
 
 // Live marks a setting as one that may be changed while the server runs.
@@ -32,9 +35,9 @@ var ErrRefused = errors.New("property refused")
 // ErrNotLive means in addition that the change needs a restart.
 var ErrNotLive = errors.New("cannot be changed while the server runs")
 
-// refuse returns the error for a refused property. It never shows a password.
-func refuse(pair Pair, err error) error {
-	if strings.HasSuffix(pair.Name, "Password") {
+// Refuse returns the error for a refused property. It never shows a password.
+func Refuse(pair Pair, err error) error {
+	if strings.HasSuffix(pair.Name, "Password") || strings.Contains(pair.Value, "password") {
 		pair.Value = "…"
 	}
 	return fmt.Errorf("line %d: %w: %s = %q: %w", pair.Line, ErrRefused, pair.Name, pair.Value, err)
@@ -48,25 +51,36 @@ func Apply[O any](o *O, settings []Setting[O], text string) (unknown []string, e
 		return nil, err
 	}
 	byName := index(settings)
+	pairs = Effective(pairs)
+	for _, pair := range pairs {
+		switch s := byName[pair.Name]; {
+		case s == nil:
+			unknown = append(unknown, pair.Name)
+		case s.YieldsTo != "" && slices.ContainsFunc(pairs, func(p Pair) bool { return p.Name == s.YieldsTo && p.Value != "" }):
+		case strings.ContainsAny(pair.Value, "\t\n\r\f"):
+			return unknown, Refuse(pair, errors.New("the value has a tab or a line break; "+backslashAdvice))
+		default:
+			// As in Java, a number or switch without a value keeps its default.
+			if err := s.Set(o, pair.Value); err != nil && pair.Value != "" {
+				return unknown, Refuse(pair, err)
+			}
+		}
+	}
+	return unknown, nil
+}
+
+// Effective returns the pairs that no later pair of the same name overrides.
+func Effective(pairs []Pair) (effective []Pair) {
 	last := make(map[string]int, len(pairs))
 	for i, pair := range pairs {
 		last[pair.Name] = i
 	}
 	for i, pair := range pairs {
-		switch s := byName[pair.Name]; {
-		case last[pair.Name] != i: // a later line overrides this one
-		case s == nil:
-			unknown = append(unknown, pair.Name)
-		case strings.ContainsAny(pair.Value, "\t\n\r\f"):
-			return unknown, refuse(pair, errors.New("the value has a tab or a line break; "+backslashAdvice))
-		default:
-			// As in Java, a number or switch without a value keeps its default.
-			if err := s.Set(o, pair.Value); err != nil && pair.Value != "" {
-				return unknown, refuse(pair, err)
-			}
+		if last[pair.Name] == i {
+			effective = append(effective, pair)
 		}
 	}
-	return unknown, nil
+	return effective
 }
 
 func index[O any](settings []Setting[O]) map[string]*Setting[O] {
@@ -93,11 +107,11 @@ func Change[O any](o *O, settings []Setting[O], text string) error {
 			err = errors.New("no such property")
 		case s.Live:
 			err = s.Set(o, pair.Value)
-		case s.Get(o) != pair.Value:
+		case s.Get == nil || s.Get(o) != pair.Value:
 			err = ErrNotLive
 		}
 		if err != nil {
-			return refuse(pair, err)
+			return Refuse(pair, err)
 		}
 	}
 	return nil
@@ -119,9 +133,22 @@ func LivePairs[O any](settings []Setting[O], text string) (live []Pair, err erro
 func Print[O any](o *O, settings []Setting[O]) string {
 	var b []byte
 	for _, s := range settings {
-		b = Append(b, s.Name, s.Get(o))
+		if s.Get != nil {
+			b = Append(b, s.Name, s.Get(o))
+		}
 	}
 	return string(b)
+}
+
+// PrintFile is like [Print], but leaves a number empty if it is not set and 0 is not allowed. So [Apply] reads the text.
+func PrintFile[O any](o *O, settings []Setting[O]) string {
+	settings = slices.Clone(settings)
+	for i, s := range settings {
+		if s.Get != nil && s.Get(o) == "0" && s.Set(new(O), "0") != nil {
+			settings[i].Get = func(*O) string { return "" }
+		}
+	}
+	return Print(o, settings)
 }
 
 // Text returns a setting with any text as its value.

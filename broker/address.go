@@ -1,0 +1,97 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+// hostName matches a DNS name. Its last label is not a number, so a mistyped IP address does not match.
+var hostName = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
+
+// advertised returns the IP address or host name that clients connect to.
+func (o *Options) advertised() (string, error) {
+	text := cmp.Or(o.AdvertisedIP, o.BindAddress)
+	ip, err := netip.ParseAddr(text)
+	switch {
+	case hostName.MatchString(text):
+		return text, nil
+	case err != nil:
+		return "", fmt.Errorf("advertised address %q (brokerIP1) is not an IP address or a host name", text)
+	case ip.IsUnspecified() && o.AdvertisedIP == "" && o.bindSetting == text: // RocketMQ's default, with its meaning
+		return machineAddress().String(), nil
+	case ip.IsUnspecified():
+		return "", fmt.Errorf("clients cannot connect to %s: set the address to advertise (brokerIP1)", text)
+	}
+	return ip.String(), nil
+}
+
+// resolve returns the address of the advertised host, for records and message ids. It prefers IPv4, which 3.1 requires.
+func resolve(ctx context.Context, host string) (netip.Addr, error) {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip, nil
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("%w: brokerIP1: %w: give an IP address, or a name that this machine can resolve", ErrOptions, err)
+	}
+	i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() })
+	return ips[max(i, 0)].Unmap(), nil
+}
+
+// Address returns the host:port to listen on.
+func (o *Options) Address() (string, error) {
+	d, err := o.withDefaults()
+	return net.JoinHostPort(d.BindAddress, strconv.Itoa(max(d.Port, 0))), err
+}
+
+// localAddresses returns the addresses of this machine, or none if the system does not list them.
+func localAddresses() (ips []netip.Addr) {
+	addrs, _ := net.InterfaceAddrs()
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			ips = append(ips, p.Addr())
+		}
+	}
+	return ips
+}
+
+// machineAddress returns the first address that other machines may reach, preferably IPv4, or else 127.0.0.1.
+func machineAddress() netip.Addr {
+	ips := slices.DeleteFunc(localAddresses(), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() })
+	if len(ips) == 0 {
+		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	}
+	return ips[max(slices.IndexFunc(ips, netip.Addr.Is4), 0)]
+}
+
+func isLocal(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(localAddresses(), ip) }
+
+// warnUnreachable logs each advertised address that does not lead to the listener. A proxy may connect the two, so the
+// broker still starts. It does not listen more widely by itself, because by default it has no access rules.
+func (o *Options) warnUnreachable(bound, advertised netip.Addr) {
+	check := func(name string, ip netip.Addr) {
+		// An address of another machine may be a port mapping, but those do not reach the loopback interface.
+		if !bound.IsUnspecified() && ip.Unmap() != bound && (bound.IsLoopback() || isLocal(ip)) {
+			o.Logger.Warn("the broker does not listen on the address that it advertises: add --bind 0.0.0.0 or bindAddress=0.0.0.0",
+				name, ip.String(), "bindAddress", bound.String())
+		}
+	}
+	check("brokerIP1", advertised)
+	if ha, err := netip.ParseAddr(o.AdvertisedHA); err == nil && o.HA && ha != advertised {
+		check("brokerIP2", ha)
+	}
+	for _, addr := range o.NameServers {
+		host, _, _ := net.SplitHostPort(addr)
+		if ip, _ := netip.ParseAddr(host); advertised.IsLoopback() && !ip.IsLoopback() && host != "localhost" {
+			o.Logger.Warn("only clients on this machine can reach the broker: for others, set --bind and --advertise (bindAddress, brokerIP1)",
+				"brokerIP1", o.AdvertisedIP, "nameServer", addr)
+			return
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// programArgs names the variable that makes the test binary act as storectl.
+const programArgs = "STORECTL_PROGRAM_ARGS"
+
+func TestMain(m *testing.M) {
+	if args := os.Getenv(programArgs); args != "" {
+		os.Args = append(os.Args[:1], strings.Fields(args)...)
+		main()
+	}
+	// The tests must stay away from the developer's own RocketMQ.
+	for _, name := range []string{"NAMESRV_ADDR", "ROCKETMQ_HOME", "ROCKETMQ_ZONE", "JAVA_OPT", "JAVA_OPT_EXT", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"} {
+		_ = os.Unsetenv(name)
+	}
+	m.Run()
+}
