@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/rocketstore/rocketstore/internal/owner"
 )
 
 // tempRoot opens a new directory that holds the file f of one page.
@@ -18,7 +20,7 @@ func tempRoot(t *testing.T) (*osFS, string) {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "f"), make([]byte, PageSize), 0o600))
-	d, err := openRoot(dir, "", &DirOptions{})
+	d, err := openRoot(dir, "", owner.Account{}, &DirOptions{})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d, dir

@@ -51,7 +51,7 @@ func (a *app) guardOutput(cmd *cobra.Command, stdout io.Writer) (release func())
 	case "tail", "send":
 		return a.interruptOutput(cmd.Context(), stdout)
 	}
-	return func() {} // nothing needs closing, so SIGPIPE may end the verb quietly, as in "storectl cat DIR | head"
+	return func() {} // nothing needs closing, so SIGPIPE may end the verb quietly, as in a pipe to head
 }
 
 // surviveClosedPipes turns SIGPIPE into an error of the write.
