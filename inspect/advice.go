@@ -25,27 +25,26 @@ func (f Finding) Advice() (means, todo string) {
 	return r.Reason, r.TextFor(remedy.Store{})
 }
 
-// circumstances holds what the remedy of a finding depends on, besides its kind and file.
+// circumstances holds what the remedy of a finding depends on, besides its kind and file. Only a check sets it.
 type circumstances struct {
-	logGoesOn bool // records follow the damage
-	tornTail  bool // the broker was killed, and no good record follows the damage
-	storeModes
+	atLogEnd bool // the finding is damage in the log that no good record follows
+	killed   bool
+	// These modes rule out some repairs.
+	ledgerOrRocksDB, rocksDBConfig, batchQueues, member bool
 }
-
-// storeModes holds the modes that rule out some repairs.
-type storeModes struct{ ledgerOrRocksDB, rocksDBConfig, batchQueues, member bool }
 
 // withCircumstances returns a function that adds the circumstances to each finding and calls yield.
 func (d *Dir) withCircumstances(ctx context.Context, yield func(Finding, error) bool) func(Finding, error) bool {
-	modes := storeModes{member: d.exists(raftDir + "/member.json")}
+	store := circumstances{killed: !d.Clean(), member: d.exists(raftDir + "/member.json")}
 	if id, err := derive.IdentifyModes(d.stored().mapped()); err == nil { // the check reports what cannot be read
-		modes = storeModes{id.DLedger != "" || id.RocksDB, id.RocksDBConfig != "", id.BatchQueues, modes.member}
+		store.ledgerOrRocksDB, store.rocksDBConfig, store.batchQueues = id.DLedger != "" || id.RocksDB, id.RocksDBConfig != "", id.BatchQueues
 	}
-	killed, lastGood := !d.Clean(), sync.OnceValue(func() int64 { return d.lastGoodRecord(ctx) })
+	lastGood := sync.OnceValue(func() int64 { return d.lastGoodRecord(ctx) })
 	return func(f Finding, err error) bool {
 		if err == nil {
 			damage := f.folder() == commitLogDir && f.To > f.From && f.remedyForFile().Action == remedy.SkipDamage
-			f.when.storeModes, f.when.tornTail = modes, killed && damage && lastGood() < f.From
+			f.when = store
+			f.when.atLogEnd = damage && f.Severity != Info && lastGood() < f.From
 		}
 		return yield(f, err)
 	}
@@ -77,7 +76,7 @@ func (f Finding) remedy() remedy.Remedy {
 		return by(r.Reason, remedy.Convert)
 	case f.when.batchQueues && a.Recovers():
 		return byHand(r.Reason, "a store with batch queues is not recovered here: restore it from a replica, or keep a copy and let its broker recover it")
-	case f.when.tornTail:
+	case f.when.killed && f.when.atLogEnd:
 		return by(r.Reason, remedy.CutTail)
 	}
 	return r
@@ -95,7 +94,7 @@ func (f Finding) remedyForFile() remedy.Remedy {
 	switch f.folder() {
 	case commitLogDir:
 		switch {
-		case f.Kind == Zeros, f.Kind == BadPlace && f.Severity == Error && f.when.logGoesOn:
+		case f.Kind == Zeros, f.Kind == BadPlace && f.Severity == Error && !f.when.atLogEnd:
 			return remedyByKind[BadMagic]
 		case f.Kind == WrongSize:
 			r.Action = remedy.CopyOrSkip

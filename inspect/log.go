@@ -181,7 +181,6 @@ func (w *logWalk) endGapAt(off int64) {
 	f := w.open
 	f.To = off
 	f.Text += fmt.Sprintf("%d bytes skipped, the log goes on at %d", f.To-f.From, f.To)
-	f.when.logGoesOn = true
 	w.close()
 }
 

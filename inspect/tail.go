@@ -174,7 +174,6 @@ func (t *tailer) skipDamage(l *logFile) bool {
 	}
 	f.To = l.s.Offset()
 	f.Text += fmt.Sprintf("; %d bytes skipped, the log goes on at %d", f.To-f.From, f.To)
-	f.when.logGoesOn = true
 	t.report(f)
 	l.s.SeekTo(f.To)
 	t.next, t.waited = f.To, 0
