@@ -2,10 +2,10 @@ package remoting
 
 import (
 	"net"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 )
 
 // As in the Java client, heartbeats and the idle timeout find dead peers.
@@ -21,10 +21,10 @@ func TestClientSocketsHaveNoKeepAliveAndNoDelay(t *testing.T) {
 	raw, err := c.(*net.TCPConn).SyscallConn()
 	require.NoError(t, err)
 	option := func(level, name int) (value int) {
-		require.NoError(t, raw.Control(func(fd uintptr) { value, err = unix.GetsockoptInt(int(fd), level, name) }))
+		require.NoError(t, raw.Control(func(fd uintptr) { value, err = syscall.GetsockoptInt(int(fd), level, name) }))
 		require.NoError(t, err)
 		return value
 	}
-	require.Zero(t, option(unix.SOL_SOCKET, unix.SO_KEEPALIVE))
-	require.NotZero(t, option(unix.IPPROTO_TCP, unix.TCP_NODELAY))
+	require.Zero(t, option(syscall.SOL_SOCKET, syscall.SO_KEEPALIVE))
+	require.NotZero(t, option(syscall.IPPROTO_TCP, syscall.TCP_NODELAY))
 }
