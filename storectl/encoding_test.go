@@ -28,8 +28,13 @@ func TestNoVerbChangesOtherEncodingsSilently(t *testing.T) {
 	const log = "commitlog/00000000000000000000"
 	dir := storeWithText(t, gbk)
 	for _, args := range [][]string{
-		{"cat", dir}, {"tail", dir}, {"get", dir, "--topic", "Text", "--key", gbk}, {"carve", filepath.Join(dir, log)},
-		{"stat", dir}, {"top", dir, "--by", "tag"}, {"explain", dir, log, "0"},
+		{"cat", dir},
+		{"tail", dir},
+		{"get", dir, "--topic", "Text", "--key", gbk},
+		{"carve", filepath.Join(dir, log)},
+		{"stat", dir},
+		{"top", dir, "--by", "tag"},
+		{"explain", dir, log, "0"},
 	} {
 		require.Contains(t, output(t, statusFine, args...), `\xb6\xa9\xb5\xa5`, args)
 		_, _, errOut := call(t, append(args, "--json")...)

@@ -120,7 +120,7 @@ func (c *Client) OffsetSince(ctx context.Context, q Queue, group string, ms int6
 	if err != nil {
 		return 0, err
 	}
-	for m := range DecodeRecords(resp.Body, c.Options().MaxBody) { // a message with a damaged body still has its time
+	for m := range DecodeRecords(resp.Body, c.Options().MaxBody) { //nolint:errcheck // a message with a damaged body still has its time
 		if m != nil && m.StoreTimestamp < ms {
 			return offset + 1, nil
 		}
