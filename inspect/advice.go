@@ -44,7 +44,7 @@ func (d *Dir) withCircumstances(ctx context.Context, yield func(Finding, error) 
 		if err == nil {
 			damage := f.folder() == commitLogDir && f.To > f.From && f.remedyForFile().Action == remedy.SkipDamage
 			f.when = store
-			f.when.atLogEnd = damage && f.Severity != Info && lastGood() < f.From
+			f.when.atLogEnd = damage && f.Severity != Info && lastGood() <= f.From
 		}
 		return yield(f, err)
 	}

@@ -224,7 +224,7 @@ func (c *checker) close() {
 
 // scanLog reads the commit log and compares each record.
 func (c *checker) scanLog(ctx context.Context) error {
-	segs, _, err := c.dir.Segments(func(Finding) {})
+	segs, size, err := c.dir.Segments(func(Finding) {})
 	if err != nil {
 		c.log.unread = true
 		return c.out.handleError(ctx, err)
@@ -243,7 +243,8 @@ func (c *checker) scanLog(ctx context.Context) error {
 	}
 	file := ""
 	var ended error
-	c.dir.walkLog(ctx, LogRange{From: c.from}, c.reportLogFinding, func(r *LogRecord, err error) bool {
+	walk := &logWalk{limits: LogRange{From: c.from}, report: c.reportLogFinding, zeros: c.zeroRules(size), doubtsBlanks: true}
+	walk.run(ctx, c.dir, func(r *LogRecord, err error) bool {
 		if err == nil && r.File != file && file != "" {
 			c.save(r.PhysicalOffset)
 		}

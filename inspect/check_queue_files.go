@@ -24,7 +24,7 @@ func windowShare(queues int) int {
 // scan lists the queues, finds the bounds of their units, and reports the damage that shows without the log.
 func (c *checkQueues) scan(ctx context.Context) error {
 	for _, root := range []string{queueDir, batchQueueDir} {
-		queues, _, err := c.dir.queueTree(root, QueueFilter{}, func(f Finding) {
+		queues, size, err := c.dir.queueTree(root, QueueFilter{}, func(f Finding) {
 			c.notRead = c.notRead || f.Kind == NotRead && f.Severity != Info
 			c.out.report(f)
 		})
@@ -33,6 +33,9 @@ func (c *checkQueues) scan(ctx context.Context) error {
 		}
 		if err := c.out.handleError(ctx, err); err != nil {
 			return err
+		}
+		if root == queueDir {
+			checkQueueSize(queues, size, c.dir.note().QueueSegmentSize, c.out.report)
 		}
 		for _, files := range queues {
 			q := c.add(files, root == batchQueueDir)

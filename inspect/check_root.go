@@ -38,6 +38,7 @@ func checkRoot(d *Dir, out *reporter) error {
 		out.misplaced[e.name] = true
 		out.report(f)
 	}
+	checkPlaces(d, out.report)
 	for _, dir := range derive.UnfinishedRepairs(d.mapped()) {
 		out.report(Finding{Kind: HalfRepaired, Severity: Error, File: dir, Text: "the store is only partly repaired"})
 	}

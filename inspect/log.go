@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -82,20 +83,24 @@ func (d *Dir) Log(ctx context.Context, r LogRange, report func(Finding)) iter.Se
 
 // walkLog yields the records as Log does, and returns where the log ends. It reuses one LogRecord, and passes nil with an error.
 func (d *Dir) walkLog(ctx context.Context, r LogRange, report func(Finding), yield func(*LogRecord, error) bool) logEnd {
-	segs, size, err := d.Segments(report)
+	return (&logWalk{limits: r, report: report}).run(ctx, d, yield)
+}
+
+func (w *logWalk) run(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) logEnd {
+	segs, size, err := d.Segments(w.report)
 	if err != nil {
 		yield(nil, err)
 		return logEnd{}
 	}
-	if r.To <= 0 {
-		r.To = math.MaxInt64
+	w.yield = yield
+	if w.limits.To <= 0 {
+		w.limits.To = math.MaxInt64
 	}
-	w := &logWalk{limits: r, report: report, yield: yield}
 	for _, s := range segs {
-		if s.End() <= r.From && s.Length > 0 {
+		if s.End() <= w.limits.From && s.Length > 0 {
 			continue
 		}
-		if s.Start >= r.To || !w.segment(ctx, d, s) {
+		if s.Start >= w.limits.To || !w.segment(ctx, d, s) {
 			return logEnd{}
 		}
 	}
@@ -110,6 +115,10 @@ type logWalk struct {
 	rec    LogRecord // reused for each yield
 	// open is the current range of zeros or damage. Its end is not known yet.
 	open *Finding
+
+	// A check also applies the rules of opening.
+	zeros        *derive.ZeroRules // finds torn records, if not nil
+	doubtsBlanks bool              // looks for records after a blank
 }
 
 // segment walks one segment and reports whether to continue.
@@ -137,7 +146,7 @@ func (w *logWalk) segment(ctx context.Context, d *Dir, seg Segment) bool {
 				return false
 			}
 		default:
-			if more, ok := w.handleStop(l); !ok || !more {
+			if more, ok := w.handleStop(ctx, d, l); !ok || !more {
 				return ok
 			}
 		}
@@ -151,10 +160,15 @@ func (w *logWalk) yieldCurrent(l *logFile) bool {
 			return w.badCRC(l, f)
 		}
 	}
+	if w.zeros != nil && w.zeros.Suspects(l.s.Record()) {
+		if f, torn := l.checkZeros(w.zeros); torn {
+			return w.badCRC(l, f)
+		}
+	}
 	return w.record(l, l.s.Record(), "")
 }
 
-// badCRC reports and yields a record that fails a CRC.
+// badCRC reports and yields a record that fails a CRC or is torn.
 func (w *logWalk) badCRC(l *logFile, f Finding) bool {
 	w.endGapAt(f.From)
 	f.To = f.From + int64(l.s.Record().Size)
@@ -194,11 +208,15 @@ func (w *logWalk) close() {
 
 // handleStop handles the position where the scanner stopped. More reports whether to continue in this segment, and
 // ok whether to continue at all.
-func (w *logWalk) handleStop(l *logFile) (more, ok bool) {
+func (w *logWalk) handleStop(ctx context.Context, d *Dir, l *logFile) (more, ok bool) {
 	switch l.s.Ending() {
 	case commitlog.EndBlank:
 		w.endGapAt(l.s.Offset())
-		if f, bad := l.checkBlank(); bad {
+		f, bad := l.checkBlank()
+		if w.doubtsBlanks && l.s.ledger == nil && w.skipFalseBlank(ctx, d, l, bad) {
+			return true, true
+		}
+		if bad {
 			w.report(f)
 		}
 	case commitlog.EndZeros:

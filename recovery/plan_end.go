@@ -117,7 +117,7 @@ func (w *walk) scanRest(start, offset int64) error {
 		s.CheckTorn = w.unclean
 		s.SeekTo(offset)
 		for {
-			for w.zeros.next(s) {
+			for w.zeros.Next(s) {
 				w.countPastEnd(s.Record())
 			}
 			validBlank := s.Ending() == commitlog.EndBlank && w.validBlank(b, start, s.Offset())
@@ -202,7 +202,7 @@ func (w *walk) scanAfterBlank(p *segmentScan, file string, b []byte, start, offs
 	after.SeekTo(offset)
 	after.Next()
 	for after.Resume() {
-		for w.zeros.next(after) {
+		for w.zeros.Next(after) {
 			found.add(w.derive, after.Record(), p.lastTime)
 		}
 	}

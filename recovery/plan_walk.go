@@ -65,7 +65,7 @@ type walk struct {
 	skip   bool             // skip damage that good records follow
 	// unclean is true if a power cut may have left records with a missing sector.
 	unclean     bool
-	zeros       zeroRules
+	zeros       derive.ZeroRules
 	ownEnd      int64          // see planner.ownEnd
 	badBlanks   map[int64]bool // physical offsets of blanks that an earlier walk found to be damage
 	offsetTaken func(p Placement, end int64) bool
@@ -283,7 +283,7 @@ func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentSca
 	s.CheckTorn = w.unclean
 	s.SeekTo(offset)
 	p.err = mappedfile.Guard(v.File(), func() error {
-		for w.zeros.next(s) {
+		for w.zeros.Next(s) {
 			if s.Err() != nil {
 				p.zeroed = append(p.zeroed, s.Offset())
 			}

@@ -1,0 +1,96 @@
+package derive
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/dialect"
+)
+
+// sectorSize is the smallest unit that a disk writes atomically.
+const sectorSize = 512
+
+// ZeroRules tell legal zeros in a record's properties from a sector that was never written. Our records with such zeros
+// carry a CRC property, which decides. The rules are for the records of RocketMQ and of earlier releases.
+type ZeroRules struct {
+	segmentSize int64
+	// Records before this physical offset, or stored before this time in ms, were durable at the last checkpoint.
+	durableOffset, durableTime int64
+	// endsNonZero is true if zeros at the end of any record mean that it is torn, and lastEndsNonZero if they mean that
+	// for the last record.
+	endsNonZero, lastEndsNonZero bool
+}
+
+// Stop is what a store's note and checkpoint show about an unclean stop.
+type Stop struct {
+	Ours          bool  // this library was writing
+	SameBoot      bool  // the system has not restarted since
+	DurableOffset int64 // physical offset of our last checkpoint
+	DurableTime   int64 // the log's time in the checkpoint file, ms
+}
+
+// NewZeroRules returns the rules that both opening and checking apply after an unclean stop.
+func NewZeroRules(d *dialect.Dialect, segmentSize int64, stop Stop) ZeroRules {
+	z := ZeroRules{segmentSize: segmentSize, endsNonZero: d.EndsProperties}
+	if !stop.Ours {
+		z.durableTime = stop.DurableTime
+	} else { // a power cut, or a kill during a write, may have taken the CRC property
+		z.durableOffset, z.endsNonZero, z.lastEndsNonZero = stop.DurableOffset, z.endsNonZero || !stop.SameBoot, true
+	}
+	return z
+}
+
+// Suspects is a quick test for a record without a CRC property. If it reports false, [ZeroRules.Next] accepts the record.
+func (z *ZeroRules) Suspects(r *commitlog.Record) bool {
+	return bytes.IndexByte(r.Topic, 0) >= 0 || !z.durable(r) && bytes.IndexByte(r.Properties, 0) >= 0
+}
+
+// Next is s.Next, but it also accepts a record whose zeros no crash explains.
+func (z *ZeroRules) Next(s *commitlog.Scanner) bool {
+	return s.Next() || errors.Is(s.Err(), commitlog.ErrTorn) && z.legal(s)
+}
+
+// legal reports whether the zeros that made the scanner stop belong to the message.
+func (z *ZeroRules) legal(s *commitlog.Scanner) bool {
+	r := s.Record()
+	if _, _, hasCRC := commitlog.PropertyCRC(r.AppendTo(nil)); hasCRC || bytes.IndexByte(r.Topic, 0) >= 0 {
+		return false
+	}
+	if z.durable(r) {
+		return true
+	}
+	b := r.Properties
+	if b[len(b)-1] == 0 && (z.endsNonZero || z.lastEndsNonZero && isLast(*s)) {
+		return false
+	}
+	end := r.PhysicalOffset%z.segmentSize + int64(r.Size)
+	for i := bytes.IndexByte(b, 0); i >= 0; i = bytes.IndexByte(b, 0) {
+		from := end - int64(len(b)-i)
+		b = bytes.TrimLeft(b[i:], "\x00")
+		if lostSectors(from, end-int64(len(b)), end) {
+			return false
+		}
+	}
+	return true
+}
+
+func (z *ZeroRules) durable(r *commitlog.Record) bool {
+	return r.PhysicalOffset < z.durableOffset || r.StoreTimestamp < z.durableTime
+}
+
+// isLast reports whether only zeros follow the current record of a scanner.
+func isLast(s commitlog.Scanner) bool { return !s.Next() && s.Ending() == commitlog.EndZeros }
+
+// lostSectors reports whether a power cut explains the zeros at the file positions from up to to, in a record that ends at
+// end. A power cut loses whole sectors, but the zeros of a message start and end anywhere.
+func lostSectors(from, to, end int64) bool {
+	switch {
+	case to == end:
+		return from%sectorSize == 0
+	case to%sectorSize != 0 || to-from < sectorSize:
+		return false
+	}
+	// If the sector held the start of our CRC property, legal zeros may precede it.
+	return from%sectorSize == 0 || end-to <= int64(commitlog.PropertyCRCSize)
+}
