@@ -123,9 +123,11 @@ func (a *app) checkRepeats(cmd *cobra.Command, args []string) error {
 // namesData reports whether a flag says which data a verb reads, writes or deletes.
 func namesData(cmd *cobra.Command, flag string) bool {
 	switch flag {
-	case "topic", "queue", "key", "tag", "group", "file", "by", "from", "to", "from-queue-offset", "to-queue-offset",
+	case "topic", "queue", "key", "tag", "group", "file", "by", "from", "from-queue-offset", "to-queue-offset",
 		"since", "until", "time", "older-than", "max-bytes":
 		return true
+	case "to": // a bound in the log, not the directory for a result
+		return cmd.Flag(flag).Value.Type() == "int64"
 	}
 	return flag == "body" && cmd.Name() == "put"
 }

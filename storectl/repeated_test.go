@@ -58,6 +58,7 @@ func TestAFlagWithOneValueDropsNoneSilently(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, args := range [][]string{
 		{"cat", dir, "--from", "1", "--from=2"},
+		{"cat", dir, "--to", "1", "--to", "2"},
 		{"put", dir, "--topic", "T", "--body", "a", "--body", "b"},
 		{"rebuild", dir, "queues", "--to", newPath(t), "--topic", "A", "--topic", "B"},
 	} {
