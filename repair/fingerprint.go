@@ -33,9 +33,10 @@ func (j *Journal) checkUnchanged(fsys mappedfile.FS) error {
 	if j.After == "" {
 		return nil
 	}
-	now, err := fingerprint(fsys)
-	if err != nil || now == j.After {
-		return err
+	for _, withTemporary := range []bool{false, true} { // journals of older releases include them
+		if now, err := fingerprint(fsys, withTemporary); err != nil || now == j.After {
+			return err
+		}
 	}
 	return fmt.Errorf("%s: %w", j.Dir(), ErrOpened)
 }
@@ -65,8 +66,9 @@ func (j *Journal) moveNewerFiles(fsys mappedfile.FS) error {
 }
 
 // fingerprint hashes the names and lengths of all store files and the content of the small ones. It ignores
-// lost+found, the lock and dot files.
-func fingerprint(fsys mappedfile.FS) (string, error) {
+// lost+found, the lock and dot files. Temporary files count only on request: they are not synced, so a power cut may
+// change them.
+func fingerprint(fsys mappedfile.FS, withTemporary bool) (string, error) {
 	h := fnv.New128a()
 	err := fs.WalkDir(readFS{fsys}, ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
@@ -79,7 +81,7 @@ func fingerprint(fsys mappedfile.FS) (string, error) {
 				return fs.SkipDir
 			}
 			return nil
-		case !e.Type().IsRegular():
+		case !e.Type().IsRegular(), !withTemporary && (strings.HasSuffix(name, ".tmp") || strings.HasPrefix(name, "rocketstore.new.")):
 			return nil
 		}
 		if err := addFile(h, fsys, name); !errors.Is(err, fs.ErrNotExist) {

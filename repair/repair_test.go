@@ -336,6 +336,18 @@ func TestUndoIsRefusedWhenTheStoreWasOpenedSince(t *testing.T) {
 	require.Equal(t, before, content(t, dir), "also what had a new file in its way")
 }
 
+func TestUndoIgnoresATemporaryFileThatAPowerCutHasTaken(t *testing.T) {
+	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
+	leftover := filepath.Join(dir, "config", "topics.json.tmp")
+	require.NoError(t, os.WriteFile(leftover, []byte("{"), 0o600))
+	r := open(t, dir)
+	_, err := r.Cut(t.Context(), place(t, dir, "GoldenNormal", 3))
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(leftover))
+	_, err = r.Undo()
+	require.NoError(t, err)
+}
+
 func TestRepairsRefuseDLedgerAndRocksDB(t *testing.T) {
 	for _, name := range []string{"dledger-mixed-4.9.7", "rocksdb-5.3.3"} {
 		r := open(t, golden.UnpackMode(t, name))
