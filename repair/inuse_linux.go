@@ -110,11 +110,14 @@ func (s *storeFiles) add(file string) {
 	}
 }
 
-// has reports whether a path belongs to the store.
-func (s *storeFiles) has(file string) bool {
+// has reports whether a path, as a process sees it, belongs to the store.
+func (s *storeFiles) has(proc, file string) bool {
 	for _, tree := range s.trees {
 		if rest, ok := strings.CutPrefix(file, tree); ok && (rest == "" || rest[0] == '/') {
-			return true
+			// A container may have another store at the same path.
+			ours, err := os.Stat(tree)
+			theirs, theirErr := os.Stat(filepath.Join(proc, "root", tree))
+			return err != nil || theirErr != nil || os.SameFile(ours, theirs)
 		}
 	}
 	return false
@@ -128,7 +131,7 @@ func (s *storeFiles) writtenBy(proc string) (bool, error) {
 	}
 	for _, l := range links {
 		to, err := os.Readlink(filepath.Join(proc, "fd", l.Name()))
-		if err == nil && s.has(to) && openForWriting(filepath.Join(proc, "fdinfo", l.Name())) {
+		if err == nil && s.has(proc, to) && openForWriting(filepath.Join(proc, "fdinfo", l.Name())) {
 			return true, nil
 		}
 	}
@@ -144,7 +147,7 @@ func (s *storeFiles) writtenBy(proc string) (bool, error) {
 			continue
 		}
 		fields := strings.SplitN(string(rest), " ", 5)
-		if len(fields) == 5 && (s.inodes[fields[2]+" "+fields[3]] || s.has(strings.TrimLeft(fields[4], " "))) {
+		if len(fields) == 5 && (s.inodes[fields[2]+" "+fields[3]] || s.has(proc, strings.TrimLeft(fields[4], " "))) {
 			return true, nil
 		}
 	}
