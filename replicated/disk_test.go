@@ -85,3 +85,11 @@ func TestLeaderKeepsTheEntriesThatAJoinerNeeds(t *testing.T) {
 		require.Equal(t, tt.first, first)
 	}
 }
+
+func TestMemberWhoseRaftFolderIsRemovedStops(t *testing.T) {
+	g := startGroup(t)
+	leader := g.leader()
+	require.NoError(t, os.Rename(filepath.Join(g.opts[leader].Dir, raftDir), filepath.Join(t.TempDir(), "gone")))
+	require.ErrorContains(t, g.failure(leader), raftDir)
+	g.put("T", 1)
+}

@@ -56,6 +56,14 @@ func checkDatabase(name string) error {
 	return err
 }
 
+// checkPresent fails if raft's folder was removed under the member, which would forget what it acknowledges from then on.
+func (f *raftFiles) checkPresent() error {
+	if _, err := os.Stat(filepath.Join(f.dir, metadb.FileName)); errors.Is(err, os.ErrNotExist) {
+		return f.explain(fmt.Errorf("removed while the member runs: %w", err))
+	}
+	return nil
+}
+
 func (f *raftFiles) open(layout *Layout, o *Options) (err error) {
 	logger := newRaftLogger(o.Logger)
 	f.cache, _ = raft.NewLogCache(cachedEntries, f) // the size is valid
