@@ -24,7 +24,7 @@ type FS interface {
 	SyncDir(name string) error
 	// Lock locks byte 0 of a file exclusively, creating the file if needed. It does not wait: if any process, including
 	// this one, holds the lock, it returns [ErrLocked]. Close the result to unlock. On Linux the lock is F_OFD_SETLK,
-	// which conflicts with the record lock of RocketMQ 4.x.
+	// which conflicts with the record lock of RocketMQ 4.x. There, the file "lock" also locks the log's directories.
 	Lock(name string) (io.Closer, error)
 }
 

@@ -9,6 +9,15 @@ import (
 )
 
 func (d *osFS) Lock(name string) (io.Closer, error) {
+	file, err := d.lockNamed(name)
+	if err != nil || name != storeLock {
+		return file, err
+	}
+	return d.logLock.take(file, logFolder, d)
+}
+
+// lockNamed locks one file.
+func (d *osFS) lockNamed(name string) (io.Closer, error) {
 	if d.readOnly {
 		return nil, refuse("lock", name)
 	}

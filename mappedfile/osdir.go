@@ -86,6 +86,7 @@ type osFS struct {
 	readOnly bool
 	account  owner.Account // of new files
 
+	logLock   logLock
 	newCopies sync.Map // the names of the copies from unshare whose rename is not durable yet
 }
 
@@ -211,6 +212,9 @@ func (d *osFS) MkdirAll(name string, perm fs.FileMode) error {
 	}
 	if err := d.account.MkdirAllIn(d.root, d.path(name), perm); err != nil {
 		return d.located(name, err)
+	}
+	if name == logFolder {
+		return d.logLock.extend(logFolder, d)
 	}
 	return nil
 }

@@ -188,7 +188,7 @@ func (d *splitFS) MkdirAll(name string, perm fs.FileMode) error {
 			}
 		}
 	}
-	return nil
+	return d.logLock.extend(d.folder, d.layers()...)
 }
 
 // Rename renames a file within one layer. Between layers it returns a cross-device error.
@@ -203,36 +203,13 @@ func (d *splitFS) Rename(oldname, newname string) error {
 	return from.Rename(oldname, newname)
 }
 
-// locks are released together.
-type locks []io.Closer
-
-// Close releases all locks.
-func (l locks) Close() error {
-	var errs []error
-	for _, lock := range l {
-		errs = append(errs, lock.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// Lock also locks the folder's directories, because a copy of this store may point to them from another root.
+// Lock also locks the folder's directories.
 func (d *splitFS) Lock(name string) (io.Closer, error) {
-	root, err := d.osFS.Lock(name)
+	file, err := d.lockNamed(name)
 	if err != nil {
 		return nil, err
 	}
-	all := locks{root}
-	for _, files := range d.layers() {
-		f, err := files.openFolder(d.folder)
-		if err == nil {
-			all = append(all, heldLock{f, unlockFolder})
-			err = lockFolder(f)
-		}
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("lock %s: %w", files.root.Name(), err), all.Close())
-		}
-	}
-	return all, nil
+	return d.logLock.take(file, d.folder, d.layers()...)
 }
 
 func (d *splitFS) Remove(name string) error {
