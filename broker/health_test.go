@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -165,4 +167,28 @@ func TestBrokerStartsOnAFullDiskServesAndMakesRoom(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALogFileThatWasCutShortIsNoticed(t *testing.T) {
+	onDisk(t, func(t *testing.T, w *world, _ *peer) {
+		require.NoError(t, os.Truncate(w.opts.Dir+"/commitlog/00000000000000000000", 4096))
+		time.Sleep(2500 * time.Millisecond)
+		require.False(t, w.broker.Ready())
+		w.stopUncleanly()
+	})
+}
+
+func TestBrokerStartsWhereNoFileCanBeCreated(t *testing.T) {
+	o, disk := small("4.9"), crashfs.New(memfs.New())
+	o.Store.FS, o.Store.SegmentSize = disk, 128<<10
+	inWorld(t, o, func(t *testing.T, w *world) {
+		w.peer().puts("T", "one")
+		w.stop()
+		disk.Fail(crashfs.OpCreate, "", syscall.ENOSPC)
+		w.start()
+		require.Equal(t, []string{"one"}, bodies(t, w.peer().pull(pulling{group: "G", topic: "T", tags: "*"})))
+		_, err := disk.OpenFile("abort", os.O_RDONLY, 0)
+		require.NoError(t, err)
+		disk.Fail(crashfs.OpCreate, "", nil)
+	})
 }

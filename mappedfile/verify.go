@@ -9,7 +9,7 @@ import (
 // Err returns the failure after which the queue refuses all writes, or nil.
 func (q *Queue) Err() error { return q.failure() }
 
-// VerifyFiles checks that no other program has removed or replaced the last segment, or one that ends after from.
+// VerifyFiles checks that no other program has removed, replaced or cut the last segment, or one that ends after from.
 // Writes to such a file would succeed and be lost, so the queue then fails for good. Mapped bytes stay readable.
 //
 // Only a directory from [OpenDir] is checked.
@@ -25,13 +25,13 @@ func (q *Queue) VerifyFiles(from int64) error {
 			break
 		}
 		if s.displaced() {
-			return q.fail(fmt.Errorf("%s was removed or replaced while in use: read the remaining messages, then restart", s.name))
+			return q.fail(fmt.Errorf("%s was removed, replaced or cut short while in use: read the remaining messages, then restart", s.name))
 		}
 	}
 	return nil
 }
 
-// displaced reports whether the segment's name is known to lead to no file, or to another than the mapped one.
+// displaced reports whether the segment's name is known to lead to no file, a shorter one, or another than the mapped one.
 func (s *segment) displaced() bool {
 	s.openMu.Lock() // the queue itself removes and replaces no file meanwhile
 	defer s.openMu.Unlock()
@@ -43,6 +43,10 @@ func (s *segment) displaced() bool {
 		return isNotExist(err)
 	}
 	defer func() { _ = named.Close() }() // nothing was written through it
+	want := s.length.Load()              // first, because the queue may extend a short file meanwhile
+	if size, err := named.Size(); err == nil && size < want {
+		return true
+	}
 	h := s.h.Load()
 	if h == nil || !h.tryAcquire() {
 		return false

@@ -129,6 +129,12 @@ func Aborted(fsys mappedfile.FS) (bool, error) {
 // MarkOpen durably creates the abort file. It must precede every other change to the store.
 func MarkOpen(fsys mappedfile.FS, d *dialect.Dialect, perm fs.FileMode) (err error) {
 	f, err := fsys.OpenFile(AbortFile, os.O_RDWR|os.O_CREATE, perm)
+	if errors.Is(err, syscall.ENOSPC) {
+		if !derive.ReuseBackup(fsys, AbortFile) {
+			return fmt.Errorf(`%w; not even an empty file fits: see "df -i", and first remove one other file from that disk`, err)
+		}
+		f, err = fsys.OpenFile(AbortFile, os.O_RDWR, 0)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,24 @@
+package derive
+
+import (
+	"errors"
+	"os"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// ReuseBackup makes an empty file on a disk that refuses new files, for example for lack of inodes. It gives up the .bak
+// of a table that loads without it, and reports whether it found one.
+func ReuseBackup(fsys mappedfile.FS, name string) bool {
+	for _, t := range []config.Table{&config.DelayOffsets{}, &config.ConsumerOffsets{}, &config.SubscriptionGroups{}, &config.Topics{}} {
+		notice, err := config.Load[mappedfile.File](fsys, t)
+		if notice != nil || err != nil || fsys.Rename(t.File()+".bak", name) != nil {
+			continue
+		}
+		f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+		// Sync first, so that a power cut does not bring back an empty .bak.
+		return err == nil && errors.Join(fsys.SyncDir("config"), f.Truncate(0), f.Close()) == nil
+	}
+	return false
+}
