@@ -111,10 +111,18 @@ that file.`,
 	if errors.Is(err, inspect.ErrNoStore) && verb.Flags().NArg() > 0 {
 		err = withStoreHint(verb.Flags().Arg(0), err)
 	}
-	if err = errors.Join(err, a.out.Flush()); err != nil {
+	if err = joinOnce(err, a.out.Flush()); err != nil {
 		a.trouble(err)
 	}
 	return a.status
+}
+
+// joinOnce adds next to err unless err has it already. A buffered writer repeats its first error.
+func joinOnce(err, next error) error {
+	if errors.Is(err, next) {
+		return err
+	}
+	return errors.Join(err, next)
 }
 
 // finding prints a finding once and raises the exit status.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -103,7 +102,7 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 		if err == nil {
 			err = s.cursor.save(logCursor{next})
 		}
-		failed = errors.Join(failed, err)
+		failed = joinOnce(failed, err)
 	}
 	return failed
 }

@@ -47,11 +47,9 @@ func (a *app) guardOutput(cmd *cobra.Command, stdout io.Writer) (release func())
 	case "put", "import", "recover", "repair", "swap", "expire", "rebuild", "snapshot", "convert", "tx export",
 		"members recover", "demo", "bench", "consume":
 		surviveClosedPipes()
-		return a.interruptOutput(cmd.Context(), stdout)
-	case "tail", "send":
-		return a.interruptOutput(cmd.Context(), stdout)
+	default: // nothing needs closing, so SIGPIPE may end the verb quietly, as in a pipe to head
 	}
-	return func() {} // nothing needs closing, so SIGPIPE may end the verb quietly, as in a pipe to head
+	return a.interruptOutput(cmd.Context(), stdout)
 }
 
 // surviveClosedPipes turns SIGPIPE into an error of the write.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"go/build"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -113,6 +115,34 @@ func TestAClosedPipeEndsAListQuietly(t *testing.T) {
 	p := newProcess(t, golden.Unpack(t, "rocketmq-4.9.7/clean"), "cat .")
 	p.Stdout = deadPipe(t, true)
 	require.Empty(t, p.start().ends(-1))
+}
+
+// stalledReader raises the signal during a write, and accepts nothing until the test ends.
+type stalledReader struct {
+	t      *testing.T
+	signal func()
+}
+
+func (s stalledReader) Write([]byte) (int, error) {
+	s.signal()
+	<-s.t.Context().Done()
+	return 0, os.ErrClosed
+}
+
+func TestOneSignalEndsAVerbWhoseReaderStalls(t *testing.T) {
+	t.Parallel()
+	dir, cursor := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "cursor")
+	for _, args := range [][]string{
+		{"export", "--cursor", cursor}, {"export", "--cursor", cursor, "--limit", "1"}, {"cat", "--cursor", cursor}, {"queues"}, {"check"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			log := &guarded{}
+			require.Equal(t, statusTrouble, run(ctx, append(args, dir), stalledReader{t, cancel}, log))
+			require.Equal(t, 1, strings.Count(log.String(), "nobody reads the output"), log.String())
+			require.NoFileExists(t, cursor)
+		})
+	}
 }
 
 // cancelOnWrite stops a server as soon as it prints its address.
