@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -29,6 +30,7 @@ func (f Finding) Advice() (means, todo string) {
 type circumstances struct {
 	atLogEnd bool // the finding is damage in the log that no good record follows
 	killed   bool
+	segment  remedy.Remedy // see segmentRemedy
 	// These modes rule out some repairs.
 	ledgerOrRocksDB, rocksDBConfig, batchQueues, member bool
 }
@@ -40,11 +42,18 @@ func (d *Dir) withCircumstances(ctx context.Context, yield func(Finding, error) 
 		store.ledgerOrRocksDB, store.rocksDBConfig, store.batchQueues = id.DLedger != "" || id.RocksDB, id.RocksDBConfig != "", id.BatchQueues
 	}
 	lastGood := sync.OnceValue(func() int64 { return d.lastGoodRecord(ctx) })
+	segments := sync.OnceValue(func() []Segment {
+		segs, _ := d.logSegments(func(Finding) {}) // the check reports what cannot be read
+		return segs
+	})
 	return func(f Finding, err error) bool {
 		if err == nil {
 			damage := f.folder() == commitLogDir && f.To > f.From && f.remedyForFile().Action == remedy.SkipDamage
 			f.when = store
 			f.when.atLogEnd = damage && f.Severity != Info && lastGood() <= f.From
+			if (f.Kind == ForeignFile || f.Kind == WrongSize) && d.inLogFolder(f.File) {
+				f.when.segment = d.segmentRemedy(f, segments())
+			}
 		}
 		return yield(f, err)
 	}
@@ -67,7 +76,7 @@ func (d *Dir) lastGoodRecord(ctx context.Context) int64 {
 
 // remedy chooses the remedy of a finding.
 func (f Finding) remedy() remedy.Remedy {
-	r := f.remedyForFile()
+	r := cmp.Or(f.when.segment, f.remedyForFile())
 	switch a := r.Action; {
 	case !a.InPlace() || a == remedy.FinishRepair:
 	case f.when.member:

@@ -261,6 +261,7 @@ func (p *planner) decide(ctx context.Context) error {
 	if err := p.completeDecision(); err != nil {
 		return err
 	}
+	p.refuseRenamedSegment()
 	return p.refuseUnnamedFolders()
 }
 

@@ -410,6 +410,29 @@ func (p *planner) gapText() string {
 	return fmt.Sprintf("; gaps in the log lack %d more", total)
 }
 
+// refuseRenamedSegment names a file such as NAME.bak that may hold what the log lacks. At the end of the log OnDamage does not
+// override this, because new records would take the offsets of that file.
+func (p *planner) refuseRenamedSegment() {
+	kind := KindPartOfLog
+	if p.d.Refused != nil {
+		kind = p.d.Refused.Kind
+	}
+	if kind != KindPartOfLog && kind != KindMissing && kind != KindEmptyLog {
+		return
+	}
+	for _, n := range p.Log.Queue().Notices() {
+		start, ok := derive.RenamedSegment(n.File)
+		expired := start < p.d.LogStart && p.w.last >= 0
+		if !ok || expired || slices.ContainsFunc(p.Log.Queue().Segments(), func(s mappedfile.SegmentInfo) bool { return s.Start == start }) {
+			continue
+		}
+		if p.d.Refused != nil || len(p.d.lacking) > 0 && start > p.w.last {
+			p.d.Refused = refuse(kind, n.File, 0, "the log lacks the segment %s; nothing was changed: %s", mappedfile.SegmentName(start), remedy.RenameSegment)
+			return
+		}
+	}
+}
+
 // refuseUnnamedFolders refuses a store whose numbered folders, such as commitlog2, hold segments that the log lacks. OnDamage
 // does not override this, because nothing is lost yet.
 func (p *planner) refuseUnnamedFolders() error {

@@ -109,6 +109,8 @@ func doByHand(h, replica *planted.Harm, file, todo string) {
 	switch {
 	case says("move it out", "remove the file"):
 		h.Remove(file)
+	case says("truncate -s 262144 "):
+		h.Cut(file, 262144)
 	case says("there is no copy"): // the commands were run instead
 	case says("restore the missing files"):
 		h.Write(planted.Log1, replica.Read(planted.Log1))

@@ -23,6 +23,15 @@ func IsNumberedLogFolder(name string) bool {
 	return ok && err == nil && n < 64
 }
 
+// RenamedSegment returns the start of the segment that a file such as NAME.bak or NAME.gz is named after.
+func RenamedSegment(file string) (start int64, ok bool) {
+	name := path.Base(file)
+	if len(name) <= mappedfile.NameLength {
+		return 0, false
+	}
+	return mappedfile.ParseSegmentName(name[:mappedfile.NameLength])
+}
+
 // Bounds of the search for a misplaced log.
 const (
 	maxLogSearchDepth   = 8

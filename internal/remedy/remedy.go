@@ -11,7 +11,8 @@ type Action int
 // The actions, in the order in which to take them. Recovery refuses much of what needs work by hand, and the other files are
 // derived from the log.
 const (
-	FinishRepair Action = iota - 2
+	FinishRepair Action = iota - 3
+	MendSegment         // do Remedy.Task, which loses nothing
 	BringLogBack
 	ByHand // do Remedy.Task
 	Copy
@@ -28,6 +29,9 @@ const (
 	Recover
 )
 
+// RenameSegment is the task for a file that is named after a missing segment of the log.
+const RenameSegment = "rename or unpack the file, so that its name is only the 20 digits; move it away only if its messages are not wanted"
+
 // InPlace reports whether the action changes the store with storectl.
 func (a Action) InPlace() bool { return a >= RestoreConfig && a != Convert || a == FinishRepair }
 
@@ -38,7 +42,7 @@ func (a Action) Recovers() bool { return CopyOrSkip <= a && a <= CutTail || a ==
 func (a Action) WaitsFor(earlier Action) bool {
 	switch {
 	case a <= Copy:
-		return false
+		return a == Copy && earlier == MendSegment
 	case earlier < ByHand:
 		return true
 	case earlier == RebuildFirst:
@@ -51,7 +55,7 @@ func (a Action) WaitsFor(earlier Action) bool {
 type Remedy struct {
 	Reason string // what the finding means for the users of the store
 	Action Action
-	Task   string // for ByHand; for another action, a condition that follows its text
+	Task   string // for ByHand and MendSegment; for another action, a condition that follows its text
 	// File and Offset are the arguments of Explain.
 	File, Offset string
 }
