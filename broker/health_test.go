@@ -189,6 +189,10 @@ func TestBrokerStartsWhereNoFileCanBeCreated(t *testing.T) {
 		require.Equal(t, []string{"one"}, bodies(t, w.peer().pull(pulling{group: "G", topic: "T", tags: "*"})))
 		_, err := disk.OpenFile("abort", os.O_RDONLY, 0)
 		require.NoError(t, err)
+		for range 2 { // after a crash, a topic that is not saved would have no route
+			require.Equal(t, remoting.ServiceNotAvailable, w.peer().put(outgoing{topic: "New", body: "x"}).Code)
+		}
 		disk.Fail(crashfs.OpCreate, "", nil)
+		w.peer().puts("New", "x")
 	})
 }

@@ -136,6 +136,9 @@ func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 		return t, refused(remoting.NoPermission, "Sending message to topic[%s] is forbidden.", s.topic)
 	case t.compacted: // the store knows only the topics that it was opened with, and a member of a group receives more
 		return t, refused(remoting.MessageIllegal, "the message is illegal: %s", unread.Refusal(s.topic))
+	case t.unsaved:
+		_, err := putCode(b.topics.confirm(s.topic), false)
+		return t, err
 	case known:
 		return t, nil
 	}

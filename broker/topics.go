@@ -28,15 +28,18 @@ const maxTopicLength = 127
 // topic holds the topic settings that request handlers use.
 type topic struct {
 	readQueues, writeQueues, perm, sysFlag int32
-	order, compacted                       bool
+	order, compacted, unsaved              bool
 }
 
 // topics is config/topics.json in memory.
-type topics struct{ table[config.Topic] }
+type topics struct {
+	table[config.Topic]
+	unsaved map[string]bool // created for a message, and perhaps not in the file; guarded by mu
+}
 
 func newTopics() *topics {
 	file := &config.Topics{}
-	return &topics{table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}}
+	return &topics{table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, map[string]bool{}}
 }
 
 // systemTopics returns the topics that a broker creates at startup.
@@ -89,7 +92,9 @@ func (t *topics) get(name string) (topic, bool) {
 	if !ok {
 		return topic{}, false
 	}
-	return viewOf(c), true
+	view := viewOf(c)
+	view.unsaved = t.unsaved[name]
+	return view, true
 }
 
 func viewOf(c *config.Topic) topic {
@@ -98,7 +103,7 @@ func viewOf(c *config.Topic) topic {
 
 // ensure returns a topic, and reports whether it had to create it.
 func (t *topics) ensure(name string, queues, perm int32) (found topic, made bool, err error) {
-	if found, ok := t.get(name); ok {
+	if found, ok := t.get(name); ok && !found.unsaved {
 		return found, false, nil
 	}
 	c := config.NewTopic(strings.Clone(name)) // do not retain the request header
@@ -138,13 +143,31 @@ func (t *topics) inherit(name, from string, queues int32) (found topic, made boo
 	return t.add(c)
 }
 
+// add creates a topic for a message, unless it exists, and saves it.
 func (t *topics) add(c *config.Topic) (found topic, made bool, err error) {
-	made, err = t.createAll([]*config.Topic{c})
+	made, err = t.update(func() bool {
+		t.unsaved[c.Name] = true
+		return t.addMissing(c.Name, c)
+	})
+	if err == nil {
+		err = t.confirm(c.Name)
+	}
 	if err != nil {
 		err = fmt.Errorf("topic %s: %w", c.Name, err)
 	}
 	found, _ = t.get(c.Name)
 	return found, made, err
+}
+
+// confirm saves a new topic. No message may go to it before that, because it would have no route after a crash.
+func (t *topics) confirm(name string) error {
+	if err := t.saveEdits(); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.unsaved, name)
+	return nil
 }
 
 // put creates or updates topics, whose Attributes are changes. An existing entry keeps the fields that this broker does
