@@ -292,7 +292,8 @@ func (a *app) sendBar(s *sending) *progressbar.ProgressBar {
 	if s.quiet || a.json {
 		w = io.Discard
 	}
+	// The spinner turns with each update. With an interval, the library starts a goroutine that reads the bar without its lock.
 	return progressbar.NewOptions64(total, progressbar.OptionSetWriter(w), progressbar.OptionSetDescription("sent"),
 		progressbar.OptionShowCount(), progressbar.OptionShowIts(), progressbar.OptionThrottle(100*time.Millisecond),
-		progressbar.OptionClearOnFinish())
+		progressbar.OptionClearOnFinish(), progressbar.OptionSetSpinnerChangeInterval(0))
 }
