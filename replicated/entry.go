@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/rocketstore/rocketstore"
 )
 
@@ -69,9 +71,18 @@ func checkEntry(b []byte) error {
 
 func checkFormat(found int) error {
 	if found != format {
-		return fmt.Errorf("format %d, want %d: a newer release may have written it", found, format)
+		return fmt.Errorf("format %d, want %d: %w", found, format, errNewer)
 	}
 	return nil
+}
+
+// logEndAfter returns the end of the commit log after an entry, or 0 if the entry is not applied to it.
+func logEndAfter(l *raft.Log) int64 {
+	b := l.Data
+	if l.Type != raft.LogCommand || len(b) < entryHeaderSize || binary.BigEndian.Uint64(b[5:]) != l.Term {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64(b[13:])) + int64(binary.BigEndian.Uint32(b[21:]))
 }
 
 // decodeEntry returns an entry whose log bytes alias b.

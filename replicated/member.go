@@ -33,6 +33,7 @@ type Member struct {
 	raft    atomic.Pointer[raft.Raft]                // nil until raft runs
 	term    atomic.Pointer[Term]                     // nil unless the member leads
 	files   *raftFiles                               // set before raft
+	newest  atomic.Pointer[position]                 // of all members; see findGoal
 
 	appliedBytes atomic.Int64      // size of the entries since the last snapshot
 	written      map[string][]byte // content of the tables' files; only writeTables uses it
@@ -139,6 +140,7 @@ func (m *Member) run() error {
 	if err := m.startRaft(); err != nil {
 		return err
 	}
+	m.tasks.Go(m.regainVote)
 	m.tasks.Go(m.takeSnapshots)
 	m.tasks.Go(m.updateFiles)
 	m.tasks.Go(m.watchRemoval)
@@ -168,12 +170,12 @@ func (m *Member) startRaft() (err error) {
 	if m.files, err = m.openRaftFiles(); err != nil {
 		return err
 	}
-	if err := m.files.scan(func(*raft.Log) error { return nil }); err != nil {
+	if err := m.compareStore(); err != nil {
 		return m.files.explain(err)
 	}
 	c := m.raftConfig(m.identity.ID)
 	t := newTransport(m, c.Logger)
-	r, err := raft.NewRaft(c, fsm{m}, m.files.cache, m.files, m.files.snapshots, t)
+	r, err := raft.NewRaft(c, fsm{m}, m.files.cache, ballot{m.files, t.LocalAddr()}, m.files.snapshots, t)
 	if err != nil {
 		return errors.Join(m.files.explain(err), t.Close())
 	}

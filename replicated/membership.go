@@ -86,10 +86,10 @@ func (t *Term) voters() []raft.Server {
 	return slices.DeleteFunc(slices.Clone(t.member.servers()), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
-// working reports whether a member answered last time and takes entries.
+// working reports whether a member answered last time, takes entries and would vote.
 func (t *Term) working(s raft.Server) bool {
 	report := t.lastReports()[hostPort(s.Address)]
-	return report.ID == string(s.ID) && report.Role.takesEntries()
+	return report.ID == string(s.ID) && report.Role.takesEntries() && !report.Abstains
 }
 
 // changeMembers serves [Add], [Remove] and [Transfer].

@@ -1,6 +1,8 @@
 package replicated
 
 import (
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/volume"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // raftFiles holds raft's log, votes and snapshots. It stops the member when they fail, where raft would retry or panic.
@@ -19,6 +22,7 @@ type raftFiles struct {
 	*writeAheadLog
 	snapshots snapshotFiles
 	cache     *raft.LogCache // the log as raft uses it
+	witness   *witness
 	dir       string
 	fail      func(error)
 }
@@ -30,7 +34,7 @@ func (m *Member) createRaftFiles(layout *Layout) (*raftFiles, error) {
 		return nil, err
 	}
 	f := &raftFiles{dir: dir, fail: m.fail}
-	return f, f.open(layout, &m.opts)
+	return f, f.open(layout, m)
 }
 
 // openRaftFiles opens the existing raft folder.
@@ -38,7 +42,7 @@ func (m *Member) openRaftFiles() (*raftFiles, error) {
 	f := &raftFiles{dir: filepath.Join(m.opts.Dir, raftDir), fail: m.fail}
 	err := checkDatabase(filepath.Join(f.dir, metadb.FileName))
 	if err == nil {
-		err = f.open(&m.identity.Layout, &m.opts)
+		err = f.open(&m.identity.Layout, m)
 	}
 	if err != nil {
 		return nil, f.explain(err)
@@ -64,18 +68,30 @@ func (f *raftFiles) checkPresent() error {
 	return nil
 }
 
-func (f *raftFiles) open(layout *Layout, o *Options) (err error) {
-	logger := newRaftLogger(o.Logger)
+func (f *raftFiles) open(layout *Layout, m *Member) (err error) {
+	logger := newRaftLogger(m.opts.Logger)
 	f.cache, _ = raft.NewLogCache(cachedEntries, f) // the size is valid
 	f.snapshots.dir = f.dir
-	if f.snapshots.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, logger); err == nil {
-		f.writeAheadLog, err = openWAL(f.dir, layout.raftSegmentSize(), logger)
+	if f.snapshots.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, logger); err != nil {
+		return err
 	}
-	return err
+	if err := m.withFiles(func(fsys mappedfile.FS) error { f.witness, err = openWitness(fsys); return err }); err != nil {
+		return err
+	}
+	if f.writeAheadLog, err = openWAL(f.dir, layout.raftSegmentSize(), f.witness, logger); err != nil {
+		return errors.Join(err, f.witness.close())
+	}
+	if err := catchPanic(f.examine); err != nil {
+		return errors.Join(err, f.Close())
+	}
+	return nil
 }
 
+// Close closes the log and the witness.
+func (f *raftFiles) Close() error { return errors.Join(f.writeAheadLog.Close(), f.witness.close()) }
+
 func (f *raftFiles) explain(err error) error {
-	if errors.Is(err, rocketstore.ErrDiskFull) {
+	if errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, errNewer) {
 		return fmt.Errorf("%s: %w", f.dir, err)
 	}
 	return fmt.Errorf("%s: %w; %s", f.dir, err, rejoinAdvice)
@@ -88,6 +104,20 @@ func (f *raftFiles) lastSnapshot() (*raft.SnapshotMeta, error) {
 		return &raft.SnapshotMeta{}, err
 	}
 	return list[0], nil
+}
+
+// lastState returns the state in the newest snapshot, or an empty one.
+func (f *raftFiles) lastState() (*state, error) {
+	meta, err := f.lastSnapshot()
+	if err != nil || meta.Index == 0 {
+		return newState(), err
+	}
+	_, r, err := f.snapshots.Open(meta.ID)
+	if err != nil {
+		return nil, fmt.Errorf("snapshot %s: %w", meta.ID, err)
+	}
+	s, err := readState(r)
+	return s, errors.Join(err, r.Close())
 }
 
 // IsMonotonic keeps raft from deleting the whole log after it has installed a snapshot. alignLog deletes it if necessary.
@@ -143,15 +173,10 @@ func (f *raftFiles) scan(use func(*raft.Log) error) error {
 
 // read reads and checks an entry. raft-wal itself checks only its last write.
 func (f *raftFiles) read(index uint64, l *raft.Log) error {
-	switch err := f.WAL.GetLog(index, l); {
-	case err != nil:
+	if err := catchPanic(func() error { return f.WAL.GetLog(index, l) }); err != nil {
 		return err
-	case l.Index != index || l.Type > raft.LogConfiguration:
-		return errors.New("damaged header")
-	case l.Type == raft.LogCommand:
-		return checkEntry(l.Data)
 	}
-	return nil
+	return checkLog(l, index)
 }
 
 // GetLog implements raft.LogStore. For a damaged entry it stops the member, which then sends and applies nothing more.
@@ -170,18 +195,48 @@ func (f *raftFiles) GetLog(index uint64, l *raft.Log) error {
 
 // StoreLogs implements raft.LogStore.
 func (f *raftFiles) StoreLogs(logs []*raft.Log) error {
-	err := f.writeAheadLog.StoreLogs(logs)
+	var last position
+	var end int64
+	for _, l := range logs {
+		l.Extensions = headerSum(l)
+		last, end = position{l.Term, l.Index}, max(end, logEndAfter(l))
+	}
+	err := catchPanic(func() error { return f.writeAheadLog.StoreLogs(logs) })
+	if err == nil {
+		err = f.witness.note(func(t *testimony) {
+			if t.Last.before(last) {
+				t.Last, t.LogEnd = last, cmp.Or(end, t.LogEnd)
+			}
+		})
+	}
 	if err != nil {
 		f.fail(fmt.Errorf("write raft's log: %w", err))
 	}
 	return err
 }
 
-// SetUint64 implements raft.StableStore. It hides a failure, on which raft would panic. That is safe, because a stopped
+// DeleteRange implements raft.LogStore. If it deletes the newest entries it tells the witness first, because that is no loss.
+func (f *raftFiles) DeleteRange(from, to uint64) error {
+	last, err := f.LastIndex()
+	if err == nil && to >= last && !f.witness.says().Doubt {
+		err = f.witness.noteDurably(func(t *testimony) { t.Last, t.LogEnd = f.positionOf(max(from, 1)-1), 0 })
+	}
+	if err != nil {
+		return err
+	}
+	return catchPanic(func() error { return f.writeAheadLog.DeleteRange(from, to) })
+}
+
+// Set implements raft.StableStore. It hides a failure, on which raft would panic. That is safe, because a stopped
 // member sends nothing more.
-func (f *raftFiles) SetUint64(key []byte, value uint64) error {
-	if err := f.WAL.SetUint64(key, value); err != nil {
-		f.fail(fmt.Errorf("write raft's term: %w", err))
+func (f *raftFiles) Set(key, value []byte) error {
+	if err := catchPanic(func() error { return errors.Join(f.WAL.Set(key, value), f.noteVotes()) }); err != nil {
+		f.fail(f.explain(fmt.Errorf("write raft's term and vote: %w", err)))
 	}
 	return nil
+}
+
+// SetUint64 implements raft.StableStore, with the encoding of raft-wal.
+func (f *raftFiles) SetUint64(key []byte, value uint64) error {
+	return f.Set(key, binary.LittleEndian.AppendUint64(nil, value))
 }

@@ -87,12 +87,12 @@ func TestDamagedEntryIsNeverPassedOn(t *testing.T) {
 	f := newTestFiles(t)
 	f.add(1, 3, 10)
 	rewrite(t, filepath.Join(f.dir, "*.wal"), func(b []byte) []byte { return bytes.Replace(b, []byte("xxxx"), []byte("xyxx"), 1) })
-	_, err := f.reopen()
-	require.ErrorContains(t, err, "entry 1: wrong checksum")
 	var l raft.Log
 	require.NoError(t, f.GetLog(1, &l))
 	require.Empty(t, l.Data)
 	require.ErrorContains(t, f.member.Err(), "entry 1: wrong checksum")
+	f.requireEntries(0)
+	require.True(t, f.witness.says().Doubt)
 }
 
 func FuzzEntry(f *testing.F) {

@@ -34,7 +34,8 @@ type Recovered struct {
 	LogEnd        int64    `json:"logEnd"`
 	LastStoreTime int64    `json:"lastStoreTime"` // ms; 0 without messages
 	AddedBytes    int64    `json:"addedBytes"`    // taken from raft's log; perhaps never acknowledged
-	MissingBytes  int64    `json:"missingBytes"`  // that the group is known to have had after LogEnd
+	MissingBytes  int64    `json:"missingBytes"`  // that the group is known to have had after LogEnd; more may be missing
+	Complete      bool     `json:"complete"`      // nothing acknowledged is missing; only a group's sole voter can know that
 	Warnings      []string `json:"warnings"`      // what may be missing, and what to do
 }
 
@@ -106,13 +107,21 @@ func (m *Member) salvage() (Recovered, error) {
 		"Empty the directories of all other members before they start again, or they may continue as a second group.",
 	}}
 	_, before := m.Store().Bounds()
-	if err := m.replayAll(&out); errors.Is(err, rocketstore.ErrDiskFull) || m.ctx.Err() != nil {
+	if err := m.replayAll(&out); errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, errNewer) || m.ctx.Err() != nil {
 		return out, cmp.Or(err, context.Cause(m.ctx))
 	} else if err != nil {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("Not all of raft's files could be used, so more may be missing (%v).", err))
-		m.state.Tables = nil // the files may be newer
+		out.Complete, m.state.Tables = false, nil // the files may be newer
 	}
 	_, out.LogEnd = m.Store().Bounds()
+	if m.files != nil {
+		said := m.files.witness.says()
+		out.MissingBytes = max(out.MissingBytes, said.LogEnd-out.LogEnd)
+		if said.Doubt || out.LogEnd > m.state.End && out.Complete {
+			out.Warnings = append(out.Warnings, "Raft's log is damaged or torn, so this member may have lost messages that it had acknowledged.")
+			out.Complete, m.state.Tables = false, nil
+		}
+	}
 	out.AddedBytes, out.LastStoreTime = max(0, out.LogEnd-before), lastStoreTime(m.ctx, m.Store())
 	return out, nil
 }
@@ -125,12 +134,8 @@ func (m *Member) replayAll(out *Recovered) (err error) {
 	if err != nil || meta.Index == 0 {
 		return cmp.Or(err, errors.New("the member has no snapshot"))
 	}
-	_, r, err := m.files.snapshots.Open(meta.ID)
+	s, err := m.files.lastState()
 	if err != nil {
-		return err
-	}
-	s, err := readState(r)
-	if err := errors.Join(err, r.Close()); err != nil {
 		return err
 	}
 	out.Term, out.Index = meta.Term, meta.Index
@@ -144,7 +149,11 @@ func (m *Member) replayAll(out *Recovered) (err error) {
 	if err := (fsm{m}).install(s); err != nil {
 		return err
 	}
+	out.Complete = m.votesAlone(meta.Configuration)
 	return m.files.scan(func(l *raft.Log) error {
+		if l.Type == raft.LogConfiguration {
+			out.Complete = out.Complete && m.votesAlone(raft.DecodeConfiguration(l.Data))
+		}
 		if l.Type == raft.LogCommand {
 			if err := (fsm{m}).apply(l); err != nil && !errors.Is(err, errMisplaced) {
 				return err
@@ -153,4 +162,9 @@ func (m *Member) replayAll(out *Recovered) (err error) {
 		out.Term, out.Index = l.Term, l.Index
 		return nil
 	})
+}
+
+// votesAlone reports whether no other member votes in a configuration.
+func (m *Member) votesAlone(c raft.Configuration) bool {
+	return !slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && string(s.ID) != m.identity.ID })
 }

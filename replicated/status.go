@@ -46,6 +46,12 @@ type Status struct {
 	Waiting   string `json:"waiting,omitempty"` // what it waits for
 	Layout    Layout `json:"layout"`
 	Peers     []Peer `json:"peers"` // including itself
+
+	// Abstains is true while it takes no part in elections, because its disk may have lost entries.
+	Abstains bool `json:"abstains"`
+	// LastTerm and LastIndex name the newest entry that it has acknowledged.
+	LastTerm  uint64 `json:"lastTerm"`
+	LastIndex uint64 `json:"lastIndex"`
 }
 
 // Peer is one member in the list of a group. Only the leader fills the fields after Voter.
@@ -79,6 +85,8 @@ func (m *Member) Status() Status {
 	if r := m.raft.Load(); r != nil {
 		leader, _ := r.LeaderWithID()
 		s.Role, s.Term, s.Leader, s.Committed = Role(strings.ToLower(r.State().String())), r.CurrentTerm(), hostPort(leader), r.CommitIndex()
+		said := m.files.witness.says()
+		s.Abstains, s.LastTerm, s.LastIndex = said.Doubt, said.Last.Term, said.Last.Index
 	}
 	if m.ctx.Err() != nil {
 		s.Role = Stopped

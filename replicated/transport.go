@@ -86,6 +86,9 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, re
 // RequestPreVote retries until it has used up the idle connections. They may date from before a restart of the
 // other member, and each would cost a round of the election.
 func (t transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.member.abstains() {
+		return errAbstains
+	}
 	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, target, req, resp) })
 }
 

@@ -60,7 +60,7 @@ func (m *Member) updateFiles() {
 			err = machine.Expire(m.ctx, agreed)
 		}
 		if err == nil {
-			err = errors.Join(m.files.checkPresent(), m.writeTables())
+			err = errors.Join(m.files.checkPresent(), m.files.witness.sync(), m.writeTables())
 		}
 		if err != nil && !errors.Is(err, rocketstore.ErrClosed) { // cutStore closes the store
 			m.fail(err)

@@ -1,8 +1,11 @@
 package replicated
 
 import (
+	"encoding/binary"
 	"errors"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -13,18 +16,24 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// writeAheadLog is raft-wal with workarounds for four faults of its version 0.4.0. The methods in this file name them.
+// writeAheadLog is raft-wal with workarounds for the faults of its version 0.4.0. The methods in this file name them.
 type writeAheadLog struct {
 	*wal.WAL
 	meta    *walMeta
 	writing sync.Mutex
 }
 
-func openWAL(dir string, segmentSize int64, logger hclog.Logger) (*writeAheadLog, error) {
-	meta := &walMeta{files: walFiles{segment.NewFiler(dir, walfs.New()), dir}}
-	w, err := wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentFiler(meta.files), wal.WithSegmentSize(int(segmentSize)), wal.WithLogger(logger))
+func openWAL(dir string, segmentSize int64, witness *witness, logger hclog.Logger) (*writeAheadLog, error) {
+	meta := &walMeta{files: walFiles{segment.NewFiler(dir, walfs.New()), dir}, witness: witness}
+	var w *wal.WAL
+	err := catchPanic(func() (err error) {
+		w, err = wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentFiler(meta.files), wal.WithSegmentSize(int(segmentSize)), wal.WithLogger(logger))
+		return err
+	})
 	if err != nil {
 		return nil, errors.Join(err, meta.Close())
 	}
@@ -68,10 +77,19 @@ func (f walFiles) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 
 type walMeta struct {
 	metadb.BoltMetaDB
-	files walFiles
+	files   walFiles
+	witness *witness
 }
 
-// Load completes a change of segment that a stop has interrupted. raft-wal would refuse all further appends.
+// CommitState fails instead of panicking. raft-wal also calls it from a goroutine of its own.
+func (m *walMeta) CommitState(s types.PersistentState) error {
+	return catchPanic(func() error { return m.BoltMetaDB.CommitState(s) })
+}
+
+// Load begins a new segment if the last one cannot be continued.
+//
+// A stop may have interrupted a change of segment; raft-wal would then refuse all appends. Or the segment is torn or
+// damaged. raft-wal would end the log there in silence, and might later take the old bytes for new entries.
 func (m *walMeta) Load(dir string) (types.PersistentState, error) {
 	s, err := m.BoltMetaDB.Load(dir)
 	err = errors.Join(err, giveRaftFiles(dir))
@@ -81,21 +99,60 @@ func (m *walMeta) Load(dir string) (types.PersistentState, error) {
 	tail := &s.Segments[len(s.Segments)-1]
 	w, err := m.files.RecoverTail(*tail)
 	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil // raft-wal creates it
+		return s, m.suspectLoss(tail.BaseIndex - 1) // raft-wal creates it
 	} else if err != nil {
 		return s, err
 	}
-	last := w.LastIndex()
+	last := max(w.LastIndex(), tail.BaseIndex-1)
 	sealed, _, err := w.Sealed()
-	if err := errors.Join(err, w.Close()); err != nil || !sealed {
+	b, readErr := os.ReadFile(filepath.Join(dir, segment.FileName(*tail)))
+	if err := errors.Join(err, readErr, w.Close()); err != nil {
 		return s, err
 	}
-	if last == 0 { // its only write is torn
-		return s, m.files.Delete(tail.BaseIndex, tail.ID)
+	clean := len(b) >= int(tail.SizeLimit) && endsAfter(b, last+1-tail.BaseIndex)
+	if !clean {
+		err = m.suspectLoss(last)
+	}
+	if err != nil || clean && !sealed {
+		return s, err
 	}
 	next := *tail
 	next.ID, next.BaseIndex, next.MinIndex = s.NextSegmentID, last+1, last+1
-	tail.SealTime, tail.MaxIndex = time.Now(), last
+	if tail.SealTime, tail.MaxIndex = time.Now(), last; last < tail.MinIndex {
+		s.Segments = s.Segments[:len(s.Segments)-1] // raft-wal deletes the file
+	}
 	s.Segments, s.NextSegmentID = append(s.Segments, next), s.NextSegmentID+1
 	return s, m.CommitState(s)
+}
+
+// suspectLoss records a doubt, unless what followed the entry last was never acknowledged.
+func (m *walMeta) suspectLoss(last uint64) error {
+	if m.witness.vouchesFor(last) {
+		return nil
+	}
+	return m.witness.doubt(position{})
+}
+
+// endsAfter reports whether a segment holds only zeros after the write that completes a number of entries.
+//
+// Frames follow the file's header. Each has a type, three spare bytes and a length, and then a body that is padded to 8
+// bytes. A write ends with a commit frame, which has no body.
+func endsAfter(b []byte, entries uint64) bool {
+	const fileHeader, frameHeader = 32, 8
+	if entries == 0 {
+		return mappedfile.AllZero(b)
+	}
+	for at := int64(fileHeader); at+frameHeader <= int64(len(b)); at += frameHeader {
+		switch b[at] {
+		case segment.FrameCommit:
+			if entries == 0 {
+				return mappedfile.AllZero(b[at+frameHeader:])
+			}
+			continue
+		case segment.FrameEntry:
+			entries--
+		}
+		at += (int64(binary.LittleEndian.Uint32(b[at+4:])) + 7) &^ 7
+	}
+	return false
 }

@@ -56,8 +56,12 @@ func (a *app) printRecovered(r *replicated.Recovered) error {
 	if a.json {
 		return a.line(r)
 	}
+	var missing any = r.MissingBytes
+	if r.MissingBytes == 0 && !r.Complete {
+		missing = "cannot tell"
+	}
 	err := a.table(column{"LOG END", -14}, column{"LAST STORED", 24}, column{"BYTES ADDED", -12}, column{"KNOWN MISSING", -14}).
-		row(r, r.LogEnd, clock(r.LastStoreTime), r.AddedBytes, r.MissingBytes)
+		row(r, r.LogEnd, clock(r.LastStoreTime), r.AddedBytes, missing)
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(a.out, printable(warning))
 	}

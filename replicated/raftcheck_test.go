@@ -1,0 +1,112 @@
+package replicated
+
+import (
+	"bytes"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+)
+
+var flipEvery = flag.Int("flip.every", 97, "flip each nth bit of raft's files")
+
+// With any flipped bit, raft's files are refused, are doubted, or hold all entries and allow no second vote.
+func TestNoFlippedBitInRaftsFilesGoesUnnoticed(t *testing.T) {
+	f := newTestFiles(t)
+	f.add(1, 3, 10)
+	sink, err := f.snapshots.Create(1, 2, 1, raft.Configuration{Servers: []raft.Server{serverOf("A", "a:1")}}, 1, new(raft.InmemTransport))
+	require.NoError(t, err)
+	require.NoError(t, sink.Close())
+	require.NoError(t, f.StoreLogs([]*raft.Log{{Index: 4, Term: 5, Type: raft.LogNoop}, {Index: 5, Term: 5, Type: raft.LogBarrier}}))
+	require.NoError(t, f.SetUint64([]byte(keyTerm), 5))
+	require.NoError(t, f.Set([]byte(keyCandidate), []byte("B")))
+	want, err := entriesOf(f.raftFiles)
+	require.NoError(t, err)
+	m := newMember(t.Context(), Options{Dir: t.TempDir(), Logger: f.member.opts.Logger})
+	dir, doubted := filepath.Join(m.opts.Dir, raftDir), 0
+	for _, pattern := range []string{"*.wal", "wal-meta.db", "witness", "snapshots/*/meta.json"} {
+		names, _ := filepath.Glob(filepath.Join(f.dir, pattern))
+		b, err := os.ReadFile(names[0])
+		require.NoError(t, err)
+		for bit := 0; bit < 8*len(b); bit += *flipEvery {
+			if len(bytes.Trim(b[max(0, bit/8-8):bit/8+1], "\x00")) == 0 {
+				continue // unused space
+			}
+			require.NoError(t, os.RemoveAll(dir))
+			require.NoError(t, os.CopyFS(dir, os.DirFS(f.dir)))
+			rewrite(t, filepath.Join(dir, pattern), func(b []byte) []byte { b[bit/8] ^= 1 << (bit % 8); return b })
+			files, err := m.openRaftFiles()
+			if err != nil {
+				require.ErrorContains(t, err, rejoinAdvice)
+				continue
+			}
+			if got, err := entriesOf(files); files.witness.says().Doubt {
+				doubted++
+			} else if err == nil {
+				require.Equal(t, want, got[max(0, len(got)-len(want)):], "bit %d of %s", bit, pattern)
+			}
+			term, _ := files.GetUint64([]byte(keyTerm))
+			vote, _ := files.Get([]byte(keyCandidate))
+			require.True(t, term > 5 || term == 5 && string(vote) == "B", "bit %d of %s", bit, pattern)
+			require.NoError(t, files.Close())
+		}
+	}
+	require.Positive(t, doubted)
+}
+
+func entriesOf(f *raftFiles) (all []raft.Log, err error) {
+	err = f.scan(func(l *raft.Log) error {
+		all = append(all, raft.Log{Index: l.Index, Term: l.Term, Type: l.Type, Data: slices.Clone(l.Data)})
+		return nil
+	})
+	return all, err
+}
+
+func TestDamageIsFoundWithoutAWitness(t *testing.T) {
+	harms := walHarms()
+	delete(harms, "zeroed") // only the witness or the store can show that
+	harms["none"] = slices.Clone
+	for name, harm := range harms {
+		t.Run(name, func(t *testing.T) {
+			f := newTestFiles(t)
+			f.add(1, 5, 1000)
+			require.NoError(t, os.Truncate(filepath.Join(f.dir, "witness"), 0))
+			rewrite(t, filepath.Join(f.dir, "*.wal"), harm)
+			n, err := f.reopen()
+			require.NoError(t, err)
+			require.Equal(t, name != "none", f.witness.says().Doubt)
+			f.add(uint64(n+1), uint64(n+1), 1000)
+			f.requireEntries(n + 1) // the old entries after it stay away
+		})
+	}
+}
+
+func TestEntriesThatRaftDeletesAreNoLoss(t *testing.T) {
+	f := newTestFiles(t)
+	f.add(1, 5, 10)
+	require.NoError(t, f.DeleteRange(4, 5))
+	f.requireEntries(3)
+	require.False(t, f.witness.says().Doubt)
+}
+
+func TestAWriteThatAKillHasTornIsNoLoss(t *testing.T) {
+	f := newTestFiles(t)
+	f.add(1, 5, 10)
+	rewrite(t, filepath.Join(f.dir, "*.wal"), func(b []byte) []byte { b[5000] = 1; return b })
+	f.requireEntries(5)
+	require.Equal(t, f.witness.boot == 0, f.witness.says().Doubt, "without a boot id, it may have been a power cut")
+}
+
+func FuzzRaftFiles(f *testing.F) {
+	f.Add((&testimony{Last: position{1, 2}, Doubt: true}).encode(), uint64(1))
+	f.Fuzz(func(t *testing.T, b []byte, entries uint64) {
+		require.False(t, endsAfter(b, entries) && endsAfter(append(slices.Clone(b), 1), entries))
+		if said, ok := decodeTestimony(b); ok {
+			require.Equal(t, b, said.encode())
+		}
+	})
+}

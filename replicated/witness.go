@@ -1,0 +1,131 @@
+package replicated
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// position names an entry of raft's log.
+type position struct{ Term, Index uint64 }
+
+// before orders positions as raft does in an election.
+func (p position) before(q position) bool {
+	return p.Term < q.Term || p.Term == q.Term && p.Index < q.Index
+}
+
+func later(p, q position) position {
+	if p.before(q) {
+		return q
+	}
+	return p
+}
+
+// testimony is the content of the witness file: a CRC-32C, and then these fields, big-endian.
+type testimony struct {
+	Last   position // the newest entry that the member has acknowledged
+	LogEnd int64    // end of the commit log after that entry; 0 if unknown
+	Term   uint64   // raft's current term
+	Votes  uint32   // checksum of the term and the last vote
+	Boot   uint32   // checksum of the kernel's boot id; 0 if unknown
+	Doubt  bool     // raft's log may lack entries that the member has acknowledged
+}
+
+func (t *testimony) encode() []byte {
+	b, _ := binary.Append(make([]byte, 4), binary.BigEndian, t) // all fields have a fixed size
+	binary.BigEndian.PutUint32(b, checksum(b[4:]))
+	return b
+}
+
+// decodeTestimony returns the zero value and false unless b is intact.
+func decodeTestimony(b []byte) (t testimony, ok bool) {
+	if _, err := binary.Decode(b[min(4, len(b)):], binary.BigEndian, &t); err != nil || !bytes.Equal(b, t.encode()) {
+		return testimony{}, false
+	}
+	return t, true
+}
+
+const witnessFile = raftDir + "/witness"
+
+// witness keeps a second record of what raft's files must hold, because raft-wal takes a damaged log for a shorter one.
+//
+// It is written before each acknowledgement, but synced in the background: a second sync would halve the group's speed.
+// So it is exact after a kill, and may lag a little after a power cut.
+type witness struct {
+	file     mappedfile.File
+	boot     uint32
+	now      atomic.Pointer[testimony]
+	unsynced atomic.Bool
+	writing  sync.Mutex
+}
+
+// openWitness creates the file if it is missing, as in the directory of an older release.
+func openWitness(fsys mappedfile.FS) (*witness, error) {
+	file, err := fsys.OpenFile(witnessFile, os.O_RDWR|os.O_CREATE, filePerm)
+	if err != nil {
+		return nil, err
+	}
+	b := new(testimony).encode()
+	n, err := file.ReadAt(b, 0)
+	if errors.Is(err, io.EOF) {
+		err = fsys.SyncDir(raftDir)
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	t, intact := decodeTestimony(b[:n])
+	t.Doubt = t.Doubt || n > 0 && !intact
+	w := &witness{file: file, boot: checksum([]byte(mappedfile.BootID(fsys)))}
+	w.now.Store(&t)
+	return w, nil
+}
+
+// says returns the testimony. It never waits for the disk.
+func (w *witness) says() testimony { return *w.now.Load() }
+
+// vouchesFor reports whether the member has surely acknowledged no entry after index.
+func (w *witness) vouchesFor(index uint64) bool {
+	t := w.says()
+	return t.Boot != 0 && t.Boot == w.boot && t.Last.Index == index
+}
+
+// note changes the testimony.
+func (w *witness) note(change func(*testimony)) error {
+	w.writing.Lock()
+	defer w.writing.Unlock()
+	t := w.says()
+	change(&t)
+	t.Boot = w.boot
+	if _, err := w.file.WriteAt(t.encode(), 0); err != nil {
+		return fmt.Errorf("write %s: %w", witnessFile, err)
+	}
+	w.now.Store(&t)
+	w.unsynced.Store(true)
+	return nil
+}
+
+// noteDurably is note with a sync.
+func (w *witness) noteDurably(change func(*testimony)) error {
+	return errors.Join(w.note(change), w.file.Sync())
+}
+
+// doubt records that entries may be lost. The member is known to have had those up to a position, which may be zero.
+func (w *witness) doubt(had position) error {
+	return w.noteDurably(func(t *testimony) { t.Doubt, t.Last = true, later(t.Last, had) })
+}
+
+func (w *witness) sync() error {
+	if w.unsynced.Swap(false) {
+		return w.file.Sync()
+	}
+	return nil
+}
+
+func (w *witness) close() error { return errors.Join(w.sync(), w.file.Close()) }
