@@ -175,6 +175,11 @@ func (m *StateMachine) Expire(ctx context.Context, before int64) error {
 	return r.expire(ctx, run)
 }
 
+// Progress returns the physical offsets up to which the log is synced and dispatched. It never waits for the disk.
+func (m *StateMachine) Progress() (synced, dispatched int64) {
+	return m.store.log.Flushed(), m.store.dispatch.offset.Load()
+}
+
 // DiskSpace measures the disk of the log, whatever [Retention].Usage says.
 func (m *StateMachine) DiskSpace() (mappedfile.Usage, error) {
 	return mappedfile.FolderUsage(m.store.fsys, recovery.CommitLogDir)

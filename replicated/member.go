@@ -38,6 +38,7 @@ type Member struct {
 	appliedBytes atomic.Int64      // size of the entries since the last snapshot
 	written      map[string][]byte // content of the tables' files; only writeTables uses it
 
+	health health
 	warned sync.Map // texts that warnOnce has logged
 
 	mu       sync.Mutex // never held while waiting for the disk or the network
@@ -141,6 +142,7 @@ func (m *Member) run() error {
 		return err
 	}
 	m.tasks.Go(m.regainVote)
+	m.watchHealth()
 	m.tasks.Go(m.takeSnapshots)
 	m.tasks.Go(m.updateFiles)
 	m.tasks.Go(m.watchRemoval)
@@ -175,7 +177,7 @@ func (m *Member) startRaft() (err error) {
 	}
 	c := m.raftConfig(m.identity.ID)
 	t := newTransport(m, c.Logger)
-	r, err := raft.NewRaft(c, fsm{m}, m.files.cache, ballot{m.files, t.LocalAddr()}, m.files.snapshots, t)
+	r, err := m.newWatchedRaft(c, fsm{m}, m.files.cache, ballot{m.files, t.LocalAddr()}, m.files.snapshots, t)
 	if err != nil {
 		return errors.Join(m.files.explain(err), t.Close())
 	}
@@ -199,10 +201,10 @@ func (m *Member) release() error {
 	return errors.Join(errs...)
 }
 
-// leads reports whether raft is the leader in a term.
+// leads reports whether raft is the leader in a term that the member has not given up.
 func (m *Member) leads(term uint64) bool {
 	r := m.raft.Load()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && term > m.health.resigned.Load()
 }
 
 // servers returns the members in raft's newest configuration.

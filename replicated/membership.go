@@ -89,7 +89,7 @@ func (t *Term) voters() []raft.Server {
 // working reports whether a member answered last time, takes entries and would vote.
 func (t *Term) working(s raft.Server) bool {
 	report := t.lastReports()[hostPort(s.Address)]
-	return report.ID == string(s.ID) && report.Role.takesEntries() && !report.Abstains
+	return report.ID == string(s.ID) && report.canVote()
 }
 
 // changeMembers serves [Add], [Remove] and [Transfer].

@@ -44,6 +44,13 @@ type Options struct {
 	Lead func(ctx context.Context, t *Term) error
 	// Logger receives elections, changes of members and failures. Default: discard.
 	Logger *slog.Logger
+	// Findable reports whether clients could find this member if it led. It must not block. A leader for which it stays
+	// false hands over to a member for which it is true. Default: no such handover.
+	Findable func() bool
+
+	// Tests set these to simulate a hung disk.
+	patience   time.Duration
+	beforeWork func(name string)
 }
 
 const minElectionTimeout = 10 * time.Millisecond

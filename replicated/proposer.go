@@ -168,11 +168,14 @@ func (p *proposer) place(c *rocketstore.Change) {
 // send passes the entry to raft, waits until it is applied, and begins the next entry.
 func (p *proposer) send() error {
 	e := &p.entry
-	future := p.term.raft.Apply(e.encode(), 0)
+	data := e.encode()
 	e.place, e.log = e.place+int64(len(e.log)), e.log[:0]
-	err := future.Error()
-	if err == nil {
-		err, _ = future.Response().(error)
-	}
-	return notLeader(err)
+	return notLeader(p.term.await(func() error {
+		future := p.term.raft.Apply(data, 0)
+		err := future.Error()
+		if err == nil {
+			err, _ = future.Response().(error)
+		}
+		return err
+	}))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -47,6 +48,13 @@ type Status struct {
 	Layout    Layout `json:"layout"`
 	Peers     []Peer `json:"peers"` // including itself
 
+	Listed   int           `json:"listed"`           // length of its [Options].Peers
+	Stuck    string        `json:"stuck,omitempty"`  // the work in which its disk hangs
+	DiskWait time.Duration `json:"diskWait"`         // the longest stall of its disk that was seen in the last seconds
+	Behind   string        `json:"behind,omitempty"` // describes its lag, if it does not keep up with its leader
+	Findable bool          `json:"findable"`         // [Options].Findable returns true
+	Hidden   bool          `json:"hidden"`           // [Options].Findable returns false
+
 	// Abstains is true while it takes no part in elections, because its disk may have lost entries.
 	Abstains bool `json:"abstains"`
 	// LastTerm and LastIndex name the newest entry that it has acknowledged.
@@ -66,7 +74,7 @@ type Peer struct {
 	Lag       int64  `json:"lag"` // bytes behind the leader; 0 unless Reachable
 }
 
-// Status returns the member's current view.
+// Status returns the member's current view. It also answers while the disk hangs.
 func (m *Member) Status() Status {
 	m.mu.Lock()
 	s := Status{
@@ -77,7 +85,7 @@ func (m *Member) Status() Status {
 	m.mu.Unlock()
 	if store := m.Store(); store != nil {
 		s.LogStart, s.LogEnd = store.Bounds()
-		if u, err := m.ownDisk(); err == nil && u.Total > 0 {
+		if u := m.lastUsage(); u.Total > 0 {
 			s.DiskUsed, s.DiskTotal, s.Short = u.Used, u.Total, m.isShort(u, &s.Layout)
 		}
 	}
@@ -99,6 +107,7 @@ func (m *Member) Status() Status {
 	if peers == nil {
 		peers = m.opts.Peers
 	}
+	m.describeHealth(&s)
 	m.describePeers(&s, peers)
 	return s
 }

@@ -25,6 +25,8 @@ type Term struct {
 	machine  *rocketstore.StateMachine
 	number   uint64
 	proposer *proposer
+	kept     context.Context // ends when the member gives the term up, because its disk hangs
+	abandon  context.CancelFunc
 	serving  atomic.Bool
 	reports  atomic.Pointer[map[string]Status] // the members that answered last, by address
 	noRoom   atomic.Pointer[error]             // why records are refused
@@ -40,7 +42,8 @@ func (t *Term) Store() *rocketstore.Store { return t.machine.Store() }
 
 // Verify asks a majority whether this member still leads. It returns nil or [ErrNotLeader].
 func (t *Term) Verify() error {
-	if t.member.term.Load() != t || t.raft.VerifyLeader().Error() != nil || !t.member.leads(t.number) {
+	verify := func() error { return t.raft.VerifyLeader().Error() }
+	if t.member.term.Load() != t || t.await(verify) != nil || !t.member.leads(t.number) {
 		return ErrNotLeader
 	}
 	return nil
@@ -77,6 +80,7 @@ func (m *Member) lead(number uint64) error {
 		}
 	})
 	tasks.Go(func() { t.watchMembers(ctx) })
+	tasks.Go(func() { t.yieldWhileHidden(serving) })
 	err = t.serve(serving)
 	if m.leaving.Load() && ctx.Err() == nil {
 		if err := t.transfer(""); err != nil {
@@ -109,6 +113,7 @@ func (m *Member) beginTerm(number uint64) (*Term, error) {
 	if err := t.machine.Restore(m.ctx, s.forStore()); err != nil {
 		return nil, err
 	}
+	t.kept, t.abandon = context.WithCancel(context.Background())
 	t.proposer = newProposer(t, s)
 	m.term.Store(t)
 	m.opts.Logger.Info("this member leads", "term", number, "logEnd", end)

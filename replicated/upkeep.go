@@ -35,7 +35,7 @@ func (m *Member) compact() error {
 	keep := previous.Index
 	if t := m.term.Load(); t != nil && !m.Status().Short {
 		for _, s := range t.lastReports() {
-			if s.Applied > 0 {
+			if s.Applied > 0 && s.DiskWait < time.Minute { // a dead disk must not fill the leader's
 				keep = min(keep, s.Applied)
 			}
 		}

@@ -23,7 +23,7 @@ var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves, so every package may import them.
-	leaves  = []string{"advice", "internal/batchbody", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/systopic"}
+	leaves  = []string{"advice", "internal/batchbody", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 )
 
@@ -88,6 +88,7 @@ var table = map[string]layer{
 	"mappedfile/crashfs":       {[]string{"mappedfile", "mappedfile/memfs"}, nil},
 	"commitlog":                {[]string{"message", "dialect", "mappedfile", "internal/invariant", "internal/prefetch"}, below},
 	"index":                    {[]string{"message", "dialect", "mappedfile", "internal/invariant"}, below},
+	"internal/stall":           {},
 	"internal/slots":           {[]string{"mappedfile"}, nil},
 	"consumequeue":             {[]string{"dialect", "mappedfile", "internal/invariant"}, below},
 	"txstate":                  {[]string{"dialect", "mappedfile", "internal/invariant", "internal/slots"}, below},
