@@ -226,13 +226,28 @@ func (b *Broker) lockQueues(_ context.Context, _ *remoting.Conn, req *remoting.C
 	var got []brokerQueue
 	if len(known) > 0 {
 		got = b.locks.acquire(strings.Clone(l.group), strings.Clone(l.client), known, time.Now())
-		if err := b.locks.save(b.store); err != nil { // a full disk must not keep the group from consuming
-			b.opts.Logger.Error("queue locks not written: another client may get them after a restart", "group", l.group, "err", err)
+		if err := b.confirmLocks(l.group); err != nil {
+			return nil, refused(remoting.ServiceNotAvailable, "no lock is granted or renewed: %v", err)
 		}
 	}
 	o := fastjson.OpenObject(nil)
 	o.B = fastjson.AppendArray(o.Key("lockOKMQSet"), got, appendBrokerQueue)
 	return withBody(req, o.Close())
+}
+
+// confirmLocks saves the locks, and returns an error if they must not be granted. A member also asks a majority whether it
+// still leads, because a renewal saves nothing.
+func (b *Broker) confirmLocks(group string) error {
+	err := b.locks.save(b.store)
+	switch {
+	case b.term != nil && err == nil:
+		return b.term.Verify()
+	case b.term != nil:
+		return err
+	case err != nil: // a full disk must not keep the group from consuming
+		b.opts.Logger.Error("queue locks not written: another client may get them after a restart", "group", group, "err", err)
+	}
+	return nil
 }
 
 // unlockQueues serves 42.

@@ -253,6 +253,8 @@ func putCode(err error, lacksSlave bool) (int32, error) {
 		return remoting.Success, nil
 	case errors.Is(err, rocketstore.ErrSyncTimeout):
 		return remoting.FlushDiskTimeout, nil
+	case errors.Is(err, replicated.ErrUnknownOutcome): // first, because it may wrap any cause
+		return 0, refused(remoting.ServiceNotAvailable, "the broker lost the lead of its group during the send; %s", remoting.UnknownOutcome)
 	case errors.Is(err, rocketstore.ErrMessageIllegal):
 		return 0, refused(remoting.MessageIllegal, "the message is illegal: %v", err)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, rocketstore.ErrDiskFull):

@@ -62,12 +62,18 @@ type SendError struct {
 	Elapsed time.Duration
 	// Err is the last try's error.
 	Err error
+	// MayBeStored is true if the outcome of any try is unknown, as after a timeout or a change of leader.
+	MayBeStored bool
 }
 
 // Error implements error.
 func (e *SendError) Error() string {
-	return fmt.Sprintf("send to topic %s: %d tries in %d ms at [%s]: %v", e.Topic, e.Tries, e.Elapsed.Milliseconds(),
+	text := fmt.Sprintf("send to topic %s: %d tries in %d ms at [%s]: %v", e.Topic, e.Tries, e.Elapsed.Milliseconds(),
 		strings.Join(e.Brokers, " "), e.Err)
+	if e.MayBeStored && !strings.Contains(text, remoting.UnknownOutcome) {
+		text += "; " + remoting.UnknownOutcome
+	}
+	return text
 }
 
 // Unwrap returns the last try's error.

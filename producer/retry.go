@@ -3,14 +3,26 @@ package producer
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
 // isNetwork reports whether err means that a broker was unreachable or did not respond.
 func isNetwork(err error) bool {
 	return errors.Is(err, ErrConnect) || errors.Is(err, ErrNotSent) || errors.Is(err, ErrTimeout) || errors.Is(err, ErrDisconnected)
+}
+
+// mayBeStored reports whether a try may have stored the message. addr is empty if the try found no broker.
+func mayBeStored(addr string, resp *remoting.Command, err error) bool {
+	if err == nil {
+		_, stored := statusOf(resp.Code)
+		return stored || strings.HasSuffix(resp.Remark, remoting.UnknownOutcome)
+	}
+	_, refused := errors.AsType[*BrokerError](err)
+	return addr != "" && !refused && !errors.Is(err, ErrConnect) && !errors.Is(err, ErrNotSent) && !errors.Is(err, ErrTooManyRequests)
 }
 
 // A retry needs at least 1/leastShare of the budget. With less, it would time out and only store a duplicate.

@@ -38,6 +38,7 @@ type send struct {
 	stored   *Result // the last result that was not OK; returned if the retries fail
 	queueFor Queue   // of the last try
 	kept     bool    // the next try reuses queueFor
+	unknown  bool    // a failed try may have stored the message
 
 	budget budget           // all tries together
 	share  budget           // the last try's part of it
@@ -318,6 +319,7 @@ func (p *Producer) route(ctx context.Context, topic string) (*client.Route, erro
 // evaluateTry converts the outcome of a try into a result or an error, and reports whether to retry.
 func (s *send) evaluateTry(addr string, resp *remoting.Command, err error, took time.Duration) (Result, error, bool) {
 	p := s.p
+	s.unknown = s.unknown || mayBeStored(addr, resp, err)
 	if err != nil {
 		if isNetwork(err) {
 			p.noteFailure(s.last, err, took)
@@ -375,6 +377,7 @@ func (s *send) finish(r Result, err error) (Result, error) {
 		}
 		err = &SendError{
 			Topic: s.prepared.topic, MessageID: s.prepared.id, Tries: s.tries, Brokers: slices.Clone(s.brokers), Elapsed: time.Since(s.began), Err: err,
+			MayBeStored: s.unknown,
 		}
 	}
 	took := time.Since(s.began)

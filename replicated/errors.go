@@ -4,8 +4,10 @@ import "errors"
 
 // Errors to test for with errors.Is.
 var (
-	// ErrNotLeader reports that a member does not lead, or lost the lead during a change. The change may still take effect.
+	// ErrNotLeader reports that a member does not lead, or lost the lead during a change.
 	ErrNotLeader = errors.New("this member does not lead its group")
+	// ErrUnknownOutcome comes with ErrNotLeader if the next leader may still store the messages or the table.
+	ErrUnknownOutcome = errors.New("the change may still take effect")
 	// ErrNotAllowed reports that a member refuses the caller's address; see [Options].Allowed.
 	ErrNotAllowed = errors.New("not among the allowed addresses")
 	// ErrDiverged reports that a member has stopped, because its log differs from what the majority agreed on.

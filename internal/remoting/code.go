@@ -170,3 +170,7 @@ const (
 	// Version is the version that we send in every frame, unless the frame says otherwise.
 	Version = Version497
 )
+
+// UnknownOutcome ends the remark of a failed send that may still be stored. RocketMQ's codes for such a send all count as
+// a success, after which no client would repeat it.
+const UnknownOutcome = "the outcome is unknown: the message may be stored"
