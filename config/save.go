@@ -29,6 +29,7 @@ func SaveChanges[F File](fsys FS[F], t Table) error { return save(fsys, t, true)
 
 func save[F File](fsys FS[F], t Table, keepEdit bool) error {
 	v := t.encode()
+	setFence(fsys, t, &v)
 	content := format(&v)
 	if err := checkLimits(t.File(), &v, len(content)); err != nil {
 		return err
@@ -56,6 +57,8 @@ func update[F File](fsys FS[F], t Table, content []byte, last checksum, keepEdit
 		return nil
 	case same: // a failed save may have left the right content under a name that is not durable
 		return errors.Join(fsys.SyncDir(configDir), fsys.SyncDir("."))
+	case gainsFence(t, old, content): // the backup needs it too, or the first release would use that
+		return errors.Join(replaceFile(fsys, backup(name), content), replaceFile(fsys, name, content))
 	case checkNotBlank(old) != nil:
 		return replaceFile(fsys, name, content)
 	}

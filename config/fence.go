@@ -1,0 +1,32 @@
+package config
+
+import (
+	"bytes"
+	"os"
+	"slices"
+)
+
+// The first release knows no groups, and would write into a member's directory. So a member's file of delay offsets holds
+// a fence: a text in single quotes. RocketMQ and all later releases read that, but the first release refuses the store.
+const (
+	memberFile = "raft/member.json"
+	fenceName  = "memberOfGroup"
+	fenceText  = "'only a member of the group may write to this store'"
+)
+
+// setFence adds the fence to the content of a table's file, or removes it, as the store needs.
+func setFence[F File](fsys FS[F], t Table, v *value) {
+	if t.File() != new(DelayOffsets).File() {
+		return
+	}
+	v.members = slices.DeleteFunc(slices.Clone(v.members), func(m member) bool { return m.name == fenceName })
+	if f, err := fsys.OpenFile(memberFile, os.O_RDONLY, 0); err == nil {
+		_ = f.Close() // nothing was written
+		v.set(fenceName, value{text: fenceText})
+	}
+}
+
+// gainsFence reports whether the new content of a table's file has the fence, and the old content lacks it.
+func gainsFence(t Table, old, content []byte) bool {
+	return t.File() == new(DelayOffsets).File() && bytes.Contains(content, []byte(fenceText)) && !bytes.Contains(old, []byte(fenceText))
+}
