@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -15,7 +16,7 @@ import (
 //
 //	offset  size  field
 //	0       4     CRC-32C of all later bytes
-//	4       1     format, 1
+//	4       1     format: 1, or 2 if the edit has a kind
 //	5       8     term in which the leader computed the entry
 //	13      8     place: physical offset of the log bytes
 //	21      4     n
@@ -31,11 +32,13 @@ type entry struct {
 const (
 	// format is the version of entries, snapshots and the member file.
 	format          = 1
+	formatWithKinds = 2
 	entryHeaderSize = 25
 )
 
 // edit is a change of anything but the log's bytes.
 type edit struct {
+	Kind    string                         `json:"kind,omitempty"` // see knownKinds
 	Delay   *rocketstore.DelayProgress     `json:"delay,omitempty"`
 	Offsets []rocketstore.ConsumerProgress `json:"offsets,omitempty"`
 	Dropped []rocketstore.ConsumerProgress `json:"dropped,omitempty"`
@@ -50,6 +53,9 @@ func (e *entry) encode() []byte {
 		text, _ = json.Marshal(e.edit) // plain data cannot fail
 	}
 	b := append(make([]byte, 4, entryHeaderSize+len(e.log)+len(text)), format)
+	if e.edit != nil && e.edit.Kind != "" {
+		b[4] = formatWithKinds
+	}
 	b = binary.BigEndian.AppendUint64(b, e.term)
 	b = binary.BigEndian.AppendUint64(b, uint64(e.place))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(e.log)))
@@ -70,8 +76,8 @@ func checkEntry(b []byte) error {
 }
 
 func checkFormat(found int) error {
-	if found != format {
-		return fmt.Errorf("format %d, want %d: %w", found, format, errNewer)
+	if found != format && found != formatWithKinds {
+		return fmt.Errorf("format %d, want %d or %d: %w", found, format, formatWithKinds, errNewer)
 	}
 	return nil
 }
@@ -96,5 +102,10 @@ func decodeEntry(b []byte) (entry, error) {
 		return e, nil
 	}
 	e.edit = new(edit)
-	return e, json.Unmarshal(b[end:], e.edit)
+	d := json.NewDecoder(bytes.NewReader(b[end:]))
+	d.DisallowUnknownFields()
+	if err := d.Decode(e.edit); err != nil {
+		return e, fmt.Errorf("%w: %w", err, errNewer)
+	}
+	return e, nil
 }

@@ -35,6 +35,9 @@ func (f fsm) Apply(l *raft.Log) any {
 
 func (f fsm) apply(l *raft.Log) error {
 	e, err := decodeEntry(l.Data)
+	if err == nil && e.edit != nil {
+		err = f.checkKind(e.edit.Kind)
+	}
 	if err != nil {
 		return err
 	}
@@ -152,6 +155,9 @@ func (f fsm) Restore(r io.ReadCloser) error {
 
 // install makes a snapshot the member's state.
 func (f fsm) install(s *state) error {
+	if err := f.checkKind(s.Kinds...); err != nil {
+		return err
+	}
 	if err := f.machine.Load().Restore(f.ctx, s.forStore()); err != nil {
 		return err
 	}

@@ -138,6 +138,9 @@ func (m *Member) run() error {
 	if err := checkNoGaps(m.Store(), rejoinAdvice); err != nil {
 		return err
 	}
+	if err := m.Store().SaveConsumerOffsets(); err != nil { // also writes the fence of package config
+		m.opts.Logger.Warn("consumer offsets not saved; will retry", "err", err)
+	}
 	if err := m.startRaft(); err != nil {
 		return err
 	}
@@ -156,7 +159,7 @@ func (m *Member) run() error {
 	return errClosed
 }
 
-// cachedEntries is how many of the newest entries stay in memory, and how many travel in one call.
+// cachedEntries is how many of the newest entries stay in memory, and the most that travel in one call.
 const cachedEntries = 32
 
 func (m *Member) raftConfig(id string) *raft.Config {
@@ -220,7 +223,7 @@ func (m *Member) current() state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state
-	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers}
+	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers, Kinds: s.Kinds}
 }
 
 // setWaiting records and logs what the member waits for.

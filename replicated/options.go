@@ -51,6 +51,8 @@ type Options struct {
 	// Tests set these to simulate a hung disk.
 	patience   time.Duration
 	beforeWork func(name string)
+
+	kinds []string // of change that the member can apply; tests add their own
 }
 
 const minElectionTimeout = 10 * time.Millisecond
@@ -60,6 +62,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if o != nil {
 		c = *o
 	}
+	c.kinds = append(knownKinds(), c.kinds...)
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, 750*time.Millisecond)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Store.Logger = cmp.Or(c.Store.Logger, c.Logger)

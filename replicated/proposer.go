@@ -3,9 +3,13 @@ package replicated
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -42,7 +46,7 @@ func (r replicator) SaveTable(t config.Table) error {
 	r.member.mu.Lock()
 	agreed := r.member.state.Tables[t.File()]
 	r.member.mu.Unlock()
-	if bytes.Equal(text, agreed) {
+	if t := r.member.term.Load(); bytes.Equal(text, agreed) && t != nil && !t.proposer.failed.Load() {
 		return nil
 	}
 	return r.propose(nil, &edit{Tables: map[string][]byte{t.File(): text}})
@@ -71,6 +75,7 @@ type proposer struct {
 	term      *Term
 	waiting   chan *proposal // unbuffered, so that nothing is left in it at the end
 	ended     chan struct{}
+	failed    atomic.Bool // an entry has failed, and may yet change the state
 	proposals sync.Pool
 
 	// Only run uses these.
@@ -94,6 +99,9 @@ func newProposer(t *Term, s *state) *proposer {
 
 // propose returns once the change is applied or the term has ended.
 func (p *proposer) propose(c *rocketstore.Change, e *edit) error {
+	if err := p.term.admit(e); err != nil {
+		return err
+	}
 	w := p.proposals.Get().(*proposal)
 	defer p.proposals.Put(w)
 	w.change, w.edit = c, e
@@ -117,6 +125,7 @@ func (p *proposer) run(ctx context.Context) {
 			batch = p.gather(batch[:0], first)
 		}
 		err = p.send()
+		p.failed.Store(err != nil)
 		for _, w := range batch {
 			w.done <- err
 		}
@@ -170,12 +179,16 @@ func (p *proposer) send() error {
 	e := &p.entry
 	data := e.encode()
 	e.place, e.log = e.place+int64(len(e.log)), e.log[:0]
-	return notLeader(p.term.await(func() error {
+	err := p.term.await(func() error {
 		future := p.term.raft.Apply(data, 0)
 		err := future.Error()
 		if err == nil {
 			err, _ = future.Response().(error)
 		}
 		return err
-	}))
+	})
+	if err == nil || errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, errMisplaced) {
+		return notLeader(err)
+	}
+	return fmt.Errorf("%w; %w", notLeader(err), ErrUnknownOutcome)
 }

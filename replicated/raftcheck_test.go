@@ -5,6 +5,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -32,10 +33,7 @@ func TestNoFlippedBitInRaftsFilesGoesUnnoticed(t *testing.T) {
 		names, _ := filepath.Glob(filepath.Join(f.dir, pattern))
 		b, err := os.ReadFile(names[0])
 		require.NoError(t, err)
-		for bit := 0; bit < 8*len(b); bit += *flipEvery {
-			if len(bytes.Trim(b[max(0, bit/8-8):bit/8+1], "\x00")) == 0 {
-				continue // unused space
-			}
+		for _, bit := range bitsToFlip(pattern, b) {
 			require.NoError(t, os.RemoveAll(dir))
 			require.NoError(t, os.CopyFS(dir, os.DirFS(f.dir)))
 			rewrite(t, filepath.Join(dir, pattern), func(b []byte) []byte { b[bit/8] ^= 1 << (bit % 8); return b })
@@ -56,6 +54,22 @@ func TestNoFlippedBitInRaftsFilesGoesUnnoticed(t *testing.T) {
 		}
 	}
 	require.Positive(t, doubted)
+}
+
+// bitsToFlip samples the used part of a file. Of the database it takes the two first pages and the values. A wrong pointer in
+// another page can end the process, which loses nothing but cannot be tested here.
+func bitsToFlip(name string, b []byte) (bits []int) {
+	spans := [][]int{{0, len(bytes.TrimRight(b, "\x00"))}}
+	if page := os.Getpagesize(); name == "wal-meta.db" {
+		values := regexp.MustCompile(`\{"Next[ -~]*\]\}|CurrentTerm\x05|LastVoteCandB`)
+		spans = append(values.FindAllIndex(b, -1), []int{16, 80}, []int{page + 16, page + 80})
+	}
+	for _, span := range spans {
+		for bit := 8 * span[0]; bit < 8*span[1]; bit += *flipEvery {
+			bits = append(bits, bit)
+		}
+	}
+	return bits
 }
 
 func entriesOf(f *raftFiles) (all []raft.Log, err error) {

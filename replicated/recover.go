@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -58,7 +59,7 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		if err := errors.Join(fsys.Remove(rocketstore.MemberFile), fsys.SyncDir(raftDir)); err != nil {
 			return err
 		}
-		return volume.RemoveAll(filepath.Join(dir, raftDir))
+		return errors.Join(volume.RemoveAll(filepath.Join(dir, raftDir)), removeFence(fsys))
 	})
 	if err != nil || o.Plain {
 		return out, err
@@ -68,6 +69,15 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		m.opts.Peers = append(m.opts.Peers, others...)
 	}
 	return out, m.found()
+}
+
+// removeFence saves the delay offsets as those of a plain store, which the first release may open again.
+func removeFence(fsys mappedfile.FS) error {
+	t := new(config.DelayOffsets)
+	if _, err := config.Load[mappedfile.File](fsys, t); err != nil {
+		return err
+	}
+	return config.Save[mappedfile.File](fsys, t)
 }
 
 // openSurvivor opens a member's store without its network.

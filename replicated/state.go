@@ -23,11 +23,12 @@ type state struct {
 	Time   int64  `json:"time"` // store time of the last record
 
 	Sums    segmentSums                       `json:"sums"`
-	Peers   []string                          `json:"peers"`   // addresses that may be members
-	Next    queueOffsets                      `json:"next"`    // by topic
-	Offsets queueOffsets                      `json:"offsets"` // by topic@group
-	Delays  map[int]rocketstore.DelayProgress `json:"delays"`  // by level
-	Tables  map[string][]byte                 `json:"tables"`  // by file name
+	Peers   []string                          `json:"peers"`           // addresses that may be members
+	Next    queueOffsets                      `json:"next"`            // by topic
+	Offsets queueOffsets                      `json:"offsets"`         // by topic@group
+	Delays  map[int]rocketstore.DelayProgress `json:"delays"`          // by level
+	Tables  map[string][]byte                 `json:"tables"`          // by file name
+	Kinds   []string                          `json:"kinds,omitempty"` // that the group has used
 }
 
 func newState() *state {
@@ -85,6 +86,9 @@ func blankSize(b []byte) int {
 }
 
 func (s *state) edit(e *edit) {
+	if e.Kind != "" && !slices.Contains(s.Kinds, e.Kind) {
+		s.Format, s.Kinds = formatWithKinds, append(slices.Clip(s.Kinds), e.Kind)
+	}
 	if e.Delay != nil {
 		s.Delays[e.Delay.Level] = *e.Delay
 	}

@@ -60,6 +60,8 @@ type Status struct {
 	// LastTerm and LastIndex name the newest entry that it has acknowledged.
 	LastTerm  uint64 `json:"lastTerm"`
 	LastIndex uint64 `json:"lastIndex"`
+	// Kinds names the kinds of change that its release knows, beyond those of the first release with groups.
+	Kinds []string `json:"kinds,omitempty"`
 }
 
 // Peer is one member in the list of a group. Only the leader fills the fields after Voter.
@@ -79,7 +81,7 @@ func (m *Member) Status() Status {
 	m.mu.Lock()
 	s := Status{
 		Name: m.opts.Name, Group: m.identity.Group, ID: m.identity.ID, Addr: m.opts.Self, Role: Starting,
-		Applied: m.state.Index, Waiting: m.waiting, Layout: m.identity.Layout,
+		Applied: m.state.Index, Waiting: m.waiting, Layout: m.identity.Layout, Kinds: slices.Clone(m.opts.kinds),
 	}
 	peers, copying := m.state.Peers, m.copying
 	m.mu.Unlock()

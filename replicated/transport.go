@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"iter"
 	"net"
 	"slices"
 	"strings"
@@ -55,7 +56,7 @@ func (s streams) Dial(target raft.ServerAddress, _ time.Duration) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	return s.member.own(conn), nil
+	return s.member.own(newPatientConn(conn)), nil
 }
 
 // transport is raft's TCP transport with quicker retries.
@@ -66,13 +67,45 @@ type transport struct {
 
 func newTransport(m *Member, logger hclog.Logger) transport {
 	return transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streams{m, make(chan struct{})}, Logger: logger, MaxPool: maxIdleConns, MaxRPCsInFlight: 1, Timeout: callTimeout,
+		Stream: streams{m, make(chan struct{})}, Logger: logger, MaxPool: maxIdleConns, MaxRPCsInFlight: 1,
 	}), m}
 }
 
-// AppendEntries repeats a failed call other than a heartbeat. Raft itself would pause for up to ten seconds, during which
-// a member that has come back is of no use.
+// AppendEntries sends entries in parts, so that a break on a slow link costs only the last part.
 func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	for part := range partsOf(req) {
+		if part.PrevLogEntry > req.PrevLogEntry && !t.member.leads(req.Term) {
+			return ErrNotLeader
+		}
+		if err := t.appendPart(id, target, part, resp); err != nil || !resp.Success {
+			return err
+		}
+	}
+	return nil
+}
+
+// partsOf splits a call into calls with up to fullEntry bytes, or with one larger entry.
+func partsOf(req *raft.AppendEntriesRequest) iter.Seq[*raft.AppendEntriesRequest] {
+	return func(yield func(*raft.AppendEntriesRequest) bool) {
+		part, rest := *req, req.Entries
+		for {
+			n := 0
+			for size := 0; n < len(rest) && (n == 0 || size+len(rest[n].Data) <= fullEntry); n++ {
+				size += len(rest[n].Data)
+			}
+			// A follower would also commit the entries that it has after this part, which may be another leader's.
+			part.LeaderCommitIndex = min(req.LeaderCommitIndex, part.PrevLogEntry+uint64(n))
+			if part.Entries = rest[:n]; !yield(&part) || n == len(rest) {
+				return
+			}
+			part.PrevLogEntry, part.PrevLogTerm, rest = rest[n-1].Index, rest[n-1].Term, rest[n:]
+		}
+	}
+}
+
+// appendPart repeats a failed call other than a heartbeat. Raft itself would pause for up to ten seconds, during which
+// a member that has come back is of no use.
+func (t transport) appendPart(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	m := t.member
 	for {
 		err := t.NetworkTransport.AppendEntries(id, target, req, resp)

@@ -143,7 +143,7 @@ func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
 		m.stop()
 	}
 	requireWritersRefuse(t, d.dir)
-	require.Contains(t, succeeds(t, "members", "recover", d.dir, "--new-group"), "LAST STORED")
+	require.Regexp(t, "LAST STORED.*\n.*cannot tell\n", succeeds(t, "members", "recover", d.dir, "--new-group"))
 	b.dir, c.dir = golden.TempDir(t), golden.TempDir(t)
 	for _, m := range all[1:] {
 		m.start(t, peersOf(b, c, d))

@@ -112,7 +112,7 @@ var table = map[string]layer{
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
 	"replica":                  {join(network, ".", "commitlog", "recovery", "mappedfile"), nil},
-	"replicated":               {join(formats, ".", "replica", "recovery", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog}},
+	"replicated":               {join(formats, ".", "replica", "recovery", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
 	"broker":                   {join(network, ".", "replica", "replicated", "recovery", "mappedfile", "internal/unread"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/eventlog":        {[]string{"public"}, nil},

@@ -1,0 +1,66 @@
+package replicated
+
+import (
+	"encoding/binary"
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestANewKindOfChangeWaitsForEveryMember(t *testing.T) {
+	g := startGroup(t, func(i int, o *Options) {
+		if i < 2 {
+			o.kinds = []string{"colours"}
+		}
+	})
+	change := func(t *Term) error { return t.proposer.propose(nil, &edit{Kind: "colours"}) }
+	err := g.try(change)
+	require.ErrorIs(t, err, errors.ErrUnsupported)
+	require.ErrorContains(t, err, `"colours"`)
+	require.ErrorContains(t, err, g.opts[2].Self)
+	g.put("T", 1)
+
+	g.kill(2)
+	require.ErrorIs(t, g.try(change), errors.ErrUnsupported, "a silent member may be an old one")
+	g.opts[2].kinds = g.opts[0].kinds
+	g.start(2)
+	g.await("the change", func() bool { return g.try(change) == nil })
+	g.requireEqual(0, 1, 2)
+
+	g.kill(2)
+	require.NoError(t, g.try(change), "a kind in use needs only a majority")
+	g.opts[2].kinds = nil
+	g.start(2)
+	require.ErrorContains(t, g.failure(2), `unknown kind of change "colours"`)
+}
+
+func TestOnlyChangesWithAKindStopTheFirstRelease(t *testing.T) {
+	s := newState()
+	for i, e := range []*edit{{Start: 1}, {Kind: "colours"}} {
+		s.edit(e)
+		require.Equal(t, i+1, s.Format)
+		require.EqualValues(t, i+1, (&entry{edit: e}).encode()[4])
+	}
+}
+
+func TestAnUnknownFieldOfAnEditIsRefusedByName(t *testing.T) {
+	b := append(new(entry).encode(), `{"colour":"red"}`...)
+	binary.BigEndian.PutUint32(b, checksum(b[4:]))
+	_, err := decodeEntry(b)
+	require.ErrorContains(t, err, `"colour"`)
+}
+
+// A new field needs the tag kind:"NAME", and its edits must name that kind.
+func TestEachNewFieldOfAnEditHasAKind(t *testing.T) {
+	var without []string
+	for field := range reflect.TypeFor[edit]().Fields() {
+		if kind, ok := field.Tag.Lookup("kind"); ok {
+			require.Contains(t, knownKinds(), kind)
+		} else {
+			without = append(without, field.Name)
+		}
+	}
+	require.Equal(t, []string{"Kind", "Delay", "Offsets", "Dropped", "Tables", "Start", "Peers"}, without)
+}

@@ -1,0 +1,66 @@
+package replicated
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/message"
+)
+
+func TestCallsAreBoundedByBytes(t *testing.T) {
+	req := &raft.AppendEntriesRequest{PrevLogEntry: 9, PrevLogTerm: 1, LeaderCommitIndex: 99}
+	for i, size := range []int{4 << 20, 10, 10, 1 << 20, 10} {
+		req.Entries = append(req.Entries, &raft.Log{Index: uint64(10 + i), Term: 2, Data: make([]byte, size)})
+	}
+	var got [][4]uint64
+	for part := range partsOf(req) {
+		got = append(got, [4]uint64{part.PrevLogTerm, part.PrevLogEntry, uint64(len(part.Entries)), part.LeaderCommitIndex})
+	}
+	require.Equal(t, [][4]uint64{{1, 9, 1, 10}, {2, 10, 2, 12}, {2, 12, 1, 13}, {2, 13, 1, 14}}, got)
+}
+
+func TestACallTimesOutOnlyWithoutProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		call := make([]byte, 16<<20)
+		go func() {
+			for range len(call) / slowestLink {
+				time.Sleep(time.Second)
+				_, _ = io.CopyN(io.Discard, far, slowestLink)
+			}
+			_, _ = far.Write([]byte{1})
+		}()
+		conn := newPatientConn(near)
+		_, err := conn.Write(call)
+		require.NoError(t, err)
+		_, err = conn.Read(call)
+		require.NoError(t, err)
+		_, err = conn.Write(call)
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	})
+}
+
+func TestAPutSaysWhetherItMayBeStored(t *testing.T) {
+	g := startGroup(t)
+	g.await("a put that reaches raft before the leader notices its loss", func() bool {
+		leader, term := g.term()
+		g.kill((leader+1)%3, (leader+2)%3)
+		defer g.start((leader+1)%3, (leader+2)%3)
+		_, first := term.Store().Put(t.Context(), &message.Message{Topic: "T", Body: []byte("x")})
+		require.ErrorIs(t, first, ErrNotLeader)
+		_, second := term.Store().Put(t.Context(), &message.Message{Topic: "Refused", Body: []byte("x")})
+		require.ErrorIs(t, second, ErrNotLeader)
+		require.NotErrorIs(t, second, ErrUnknownOutcome)
+		return errors.Is(first, ErrUnknownOutcome)
+	})
+	require.Zero(t, g.queueEnd("Refused"))
+}
