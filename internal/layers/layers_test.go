@@ -118,6 +118,7 @@ var table = map[string]layer{
 	"examples/eventlog":        {[]string{"public"}, nil},
 	"examples/workqueue":       {[]string{"public"}, nil},
 	"internal/storetest":       {nil, below},
+	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
 	"storectl":                 {[]string{"public", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer"}, join(above, cobra, pflag, prometheus, progress)},
