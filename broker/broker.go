@@ -329,6 +329,8 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	// A member only disconnects: a 4.x name server would unregister whichever broker has id 0 by now.
 	if b.term == nil {
 		b.registrar.unregister(ctx)
+	} else {
+		b.registrar.close() // first, because the rest may wait for a hung disk
 	}
 	over := context.AfterFunc(ctx, b.cancel) // releases the sends that wait for a worker
 	err := b.net.Shutdown(ctx)

@@ -19,6 +19,7 @@ type Member struct {
 	group   *replicated.Member
 	serving atomic.Pointer[Broker]
 	hooks   atomic.Pointer[rocketstore.Options] // the store's callbacks into the newest Broker
+	reach   reach
 	done    chan struct{}
 
 	mu      sync.Mutex // held for a whole term; guards the fields below
@@ -40,6 +41,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	m.group, err = replicated.Start(ctx, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Store: m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
+		Findable: m.reach.findable(&opts),
 	})
 	if err != nil {
 		return nil, err
@@ -141,6 +143,7 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 // standBy keeps the member registered as a slave between its terms.
 func (m *Member) standBy() {
 	defer close(m.done)
+	defer m.reach.start(&m.opts)()
 	tick := time.NewTicker(retryFirst / 10)
 	defer tick.Stop()
 	for {

@@ -1,11 +1,11 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -26,7 +26,8 @@ type nameServer struct {
 	kick  chan struct{} // a token requests an immediate registration
 	tried chan struct{} // closed after the first attempt
 
-	sending chan struct{} // holds a token while a registration is in progress
+	sending    chan struct{} // holds a token while a registration is in progress
+	unanswered atomic.Bool   // the last registration may still be on its way
 
 	mu    sync.Mutex
 	known *config.DataVersion // the last registered version of the topics; nil while unregistered
@@ -34,15 +35,10 @@ type nameServer struct {
 
 func newRegistrar(b *Broker) (*registrar, error) {
 	n := &registrar{broker: b}
-	var o remoting.ClientOptions
-	if b.opts.Client != nil {
-		o = *b.opts.Client
-	}
-	o.TLS = cmp.Or(b.opts.NameServerTLS, o.TLS)
+	o := b.opts.nameServerClient()
 	o.OnClose = n.lost
-	o.Logger = b.opts.Logger
 	var err error
-	n.client, err = remoting.NewClient(&o)
+	n.client, err = remoting.NewClient(o)
 	for _, addr := range b.opts.NameServers {
 		n.servers = append(n.servers, &nameServer{addr: addr, kick: make(chan struct{}, 1), tried: make(chan struct{}), sending: make(chan struct{}, 1)})
 	}
@@ -73,26 +69,34 @@ func (n *registrar) await(ctx context.Context) {
 }
 
 // retryFirst is the minimum interval between registrations. After failures, the interval doubles up to the regular
-// period.
+// period, or up to reachEvery while the name server is unreachable.
 const retryFirst = time.Second
 
 // keepRegistered registers with one name server at startup, periodically, on request and after failures. The backoff
 // also applies to a server that accepts connections and drops them.
 func (n *registrar) keepRegistered(s *nameServer) {
 	b, pause := n.broker, retryFirst
+	var warned time.Time
 	for first := true; ; first = false {
 		wait := b.opts.RegisterEvery
 		least := min(retryFirst, wait)
+		began := time.Now()
 		err := n.register(b.ctx, s, nil)
 		if first {
 			close(s.tried)
 		}
 		if err != nil && b.ctx.Err() == nil {
-			b.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
+			if time.Since(warned) >= wait {
+				b.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
+				warned = time.Now()
+			}
+			if unreachable(err, time.Since(began)) {
+				pause = min(pause, reachEvery)
+			}
 			wait = min(pause, wait)
 			least, pause = wait, 2*wait
 		} else {
-			pause = retryFirst
+			pause, warned = retryFirst, time.Time{}
 		}
 		if !sleep(b.ctx, least, nil) || !sleep(b.ctx, wait-least, s.kick) {
 			return
@@ -176,9 +180,7 @@ func (n *registrar) register(ctx context.Context, s *nameServer, needed *config.
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.opts.RegisterTimeout)
-	defer cancel()
-	resp, err := n.client.Call(ctx, s.addr, req)
+	resp, err := n.send(ctx, s, req)
 	if err != nil {
 		return err
 	}
@@ -193,6 +195,22 @@ func (n *registrar) register(ctx context.Context, s *nameServer, needed *config.
 		b.opts.Logger.Info("registered", "namesrv", s.addr, "as", b.advertisedAddr())
 	}
 	return n.applyOrder(resp.Body)
+}
+
+// send sends a registration. After a timeout it drops the connection, because TCP's pauses between retransmissions grow to
+// two minutes, and would outlast the outage.
+func (n *registrar) send(ctx context.Context, s *nameServer, req *remoting.Command) (*remoting.Command, error) {
+	deadline := time.Now().Add(n.broker.opts.RegisterTimeout)
+	attempt, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	s.unanswered.Store(true)
+	resp, err := n.client.Call(attempt, s.addr, req)
+	if err == nil {
+		s.unanswered.Store(false)
+	} else if !time.Now().Before(deadline) {
+		n.client.Reset(s.addr)
+	}
+	return resp, err
 }
 
 // applyOrder applies the name server's list of ordered topics.
@@ -299,7 +317,15 @@ func (n *registrar) unregister(ctx context.Context) {
 	all.Wait()
 }
 
-func (n *registrar) close() { n.client.Close() }
+// close disconnects. A registration that arrived after that could displace the broker's successor.
+func (n *registrar) close() {
+	for _, s := range n.servers {
+		if s.unanswered.Load() {
+			n.client.Reset(s.addr)
+		}
+	}
+	n.client.Close()
+}
 
 // queuesOf returns a topic's queues from the first name server that knows the topic. Each server gets one second.
 func (n *registrar) queuesOf(ctx context.Context, topic string) (queues []route.QueueData, failed error) {

@@ -34,8 +34,8 @@ func withNameServer(t *testing.T, dial func() (net.Conn, error), f func(t *testi
 	})
 }
 
-func TestADeadNameServerIsTriedOnceInAPeriod(t *testing.T) {
-	refused := func() (net.Conn, error) { return nil, errors.New("connection refused") }
+func TestAFailureOutsideTheNetworkIsRetriedOnceInAPeriod(t *testing.T) {
+	refused := func() (net.Conn, error) { return nil, errors.New("the certificate is refused") }
 	withNameServer(t, refused, func(t *testing.T, w *world, dials *atomic.Int64) {
 		time.Sleep(time.Hour)
 		require.Greater(t, dials.Load(), int64(100))

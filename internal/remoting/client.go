@@ -246,6 +246,24 @@ func (c *Client) Disconnect(addr string) {
 	}
 }
 
+// Reset is Disconnect for a peer that does not answer. It discards what TCP has not delivered, which could otherwise
+// arrive minutes later.
+func (c *Client) Reset(addr string) {
+	var nc net.Conn
+	c.mu.Lock()
+	if l := c.links[addr]; l != nil && l.conn != nil {
+		nc = l.conn.nc
+	}
+	c.mu.Unlock()
+	if secured, ok := nc.(*tls.Conn); ok {
+		nc = secured.NetConn()
+	}
+	if tcp, ok := nc.(*net.TCPConn); ok {
+		_ = errors.Join(tcp.SetLinger(0), tcp.Close()) // it may be closed already
+	}
+	c.Disconnect(addr)
+}
+
 // Call sends a request and waits for the answer, whatever its code is. The errors are those of [Client.Conn] and
 // [Conn.Call].
 func (c *Client) Call(ctx context.Context, addr string, req *Command) (*Command, error) {
