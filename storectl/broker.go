@@ -56,7 +56,7 @@ serves clients. A send succeeds once most of them have it on disk. Give each the
 
 On SIGTERM, SIGINT or SIGHUP the broker unregisters, finishes pending requests, closes the store and
 exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
-until recovery is complete.`,
+until recovery is complete, and for a member that lags, is stuck, or lacks a leader or voters.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.runBroker(cmd, &f) },
 	}
@@ -162,7 +162,7 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 // serveBroker runs the broker until ctx ends, and then stops it within the grace period.
 func (a *app) serveBroker(ctx context.Context, o *broker.Options, f *brokerFlags, log *slog.Logger) error {
 	collector := &brokerCollector{}
-	metrics, err := a.serveMetrics(ctx, f.http, collector, collector.ready)
+	metrics, err := a.serveMetrics(ctx, f.http, collector, collector.problem)
 	if err != nil {
 		return err
 	}

@@ -23,17 +23,16 @@ type brokerCollector struct {
 
 func (c *brokerCollector) serve(b *broker.Broker) { c.broker.Store(b) }
 
-// ready also holds for a member that votes and follows a leader, so that a rolling restart can wait for it.
-func (c *brokerCollector) ready() bool {
-	if m := c.member.Load(); m != nil {
-		if b := m.Broker(); b != nil {
-			return b.Ready()
-		}
-		s := m.Status()
-		return s.Role == replicated.Follower && s.Voter && s.Leader != ""
-	}
+// problem returns why the broker is not ready, or "". A follower can be ready, so that a rolling restart can wait for it.
+func (c *brokerCollector) problem() string {
 	b := c.broker.Load()
-	return b != nil && b.Ready()
+	if m := c.member.Load(); m != nil {
+		if s := m.Status(); s.Problem() != "" || s.Role != replicated.Leader {
+			return s.Problem()
+		}
+		b = m.Broker()
+	}
+	return unlessServing(b != nil && b.Ready())
 }
 
 // brokerMetric is a metric without labels.
@@ -131,8 +130,11 @@ func (c *brokerCollector) Describe(descs chan<- *prometheus.Desc) {
 func (c *brokerCollector) Collect(metrics chan<- prometheus.Metric) {
 	b := c.broker.Load()
 	if m := c.member.Load(); m != nil {
-		collectMember(m.Status(), metrics)
-		b = m.Broker()
+		s := m.Status()
+		collectMember(s, metrics)
+		if s.Stuck == "" { // the broker's figures need the disk
+			b = m.Broker()
+		}
 	}
 	if b == nil {
 		return

@@ -87,7 +87,7 @@ func (a *app) runFollow(ctx context.Context, f *followFlags) (err error) {
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	metrics, err := a.serveMetrics(ctx, f.http, followCollector{f.Status}, func() bool { return f.Status().State == replica.Following })
+	metrics, err := a.serveMetrics(ctx, f.http, followCollector{f.Status}, func() string { return unlessServing(f.Status().State == replica.Following) })
 	if err != nil {
 		return err
 	}

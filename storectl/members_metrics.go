@@ -25,6 +25,12 @@ func ownGauges() []memberGauge[replicated.Status] {
 		{"has_leader", "1 if this member knows a leader.", func(s *status) int64 { return oneIf(s.Leader != "") }},
 		{"voter", "1 if this member votes.", func(s *status) int64 { return oneIf(s.Voter) }},
 		{"voters", "Members that have a vote, running or not.", countVoters},
+		{"voters_wanted", "Members in the group's list or in --peers, whichever is longer.", func(s *status) int64 { return int64(max(s.Listed, len(s.Peers))) }},
+		{"ready", "1 if this member serves or keeps up, in a group with all its voters.", func(s *status) int64 { return oneIf(s.Problem() == "") }},
+		{"behind", "1 if this member does not keep up with its leader.", func(s *status) int64 { return oneIf(s.Behind != "") }},
+		{"abstains", "1 if this member may have lost entries, and does not vote.", func(s *status) int64 { return oneIf(s.Abstains) }},
+		{"hidden", "1 if this member reaches none of its name servers.", func(s *status) int64 { return oneIf(s.Hidden) }},
+		{"disk_stuck", "1 if this member's disk hangs.", func(s *status) int64 { return oneIf(s.Stuck != "") }},
 		{"disk_short", "1 if this member is short of disk space.", func(s *status) int64 { return oneIf(s.Short) }},
 		{"log_end_offset", "Physical offset at which this member's commit log ends.", func(s *status) int64 { return s.LogEnd }},
 	}

@@ -22,8 +22,9 @@ func (a *app) membersStatus() *cobra.Command {
 		Short: "Show each member's role, vote and lag",
 		Long: `Show each member's role, vote and lag. LAG is the bytes of the leader's log that a member lacks.
 
-The exit status is 0 if a leader serves clients and all members answer, vote and have disk space.
-It is 2 if no member answers, and 1 otherwise.`,
+The exit status is 0 if a leader serves clients and all members answer, vote, keep up and have
+a working disk with space. The group needs as many voters as the brokers' own --peers list.
+The status is 2 if no member answers, and 1 otherwise.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := surveyMembers(cmd.Context(), peers)
@@ -138,14 +139,14 @@ func (s memberSurvey) rows() (rows []memberRow) {
 			r = memberRow{Addr: p.Addr, ID: p.ID, Role: unreachable, Voter: p.Voter, LogEnd: -1, Lag: -1, Problem: m.err.Error()}
 		case m.Group != "" && newest.Group != "" && m.Group != newest.Group:
 			r.Problem = "belongs to another raft group than " + newest.Addr
-		case m.Waiting != "":
-			r.Problem = "waits for " + m.Waiting
-		case m.Short:
+		case m.Short && m.Stuck == "" && m.Waiting == "":
 			r.Problem = "short of disk space"
+		case m.Problem() != "":
+			r.Problem = m.Problem()
 		case !r.Voter:
 			r.Problem = "does not vote yet"
-		case m.Role != replicated.Leader && (m.Role != replicated.Follower || m.Leader == ""):
-			r.Problem = "does not follow a leader yet"
+		case m.Hidden && slices.ContainsFunc(newest.Peers, func(p replicated.Peer) bool { return s[p.Addr].Findable }):
+			r.Problem = "reaches no name server, although another member does"
 		}
 		rows = append(rows, r)
 	}

@@ -107,7 +107,7 @@ func (a *app) serveNamesrv(ctx context.Context, o *namesrv.Options, f *namesrvFl
 	if err != nil {
 		return err
 	}
-	metrics, err := a.serveMetrics(ctx, f.http, namesrvCollector{s}, s.Ready)
+	metrics, err := a.serveMetrics(ctx, f.http, namesrvCollector{s}, func() string { return unlessServing(s.Ready()) })
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}

@@ -54,8 +54,9 @@ type metricsServer struct {
 	ended chan error
 }
 
-// serveMetrics listens on addr, if that is not empty, and serves what c collects.
-func (a *app) serveMetrics(ctx context.Context, addr string, c prometheus.Collector, ready func() bool) (*metricsServer, error) {
+// serveMetrics listens on addr, if that is not empty, and serves what c collects. /readyz fails with the text of problem,
+// unless that is empty. /healthz never fails: a server that a restart would help exits by itself.
+func (a *app) serveMetrics(ctx context.Context, addr string, c prometheus.Collector, problem func() string) (*metricsServer, error) {
 	if addr == "" {
 		return &metricsServer{}, nil
 	}
@@ -76,8 +77,8 @@ func (a *app) serveMetrics(ctx context.Context, addr string, c prometheus.Collec
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if !ready() {
-			http.Error(w, "not serving", http.StatusServiceUnavailable)
+		if why := problem(); why != "" {
+			http.Error(w, why, http.StatusServiceUnavailable)
 			return
 		}
 		fmt.Fprintln(w, "ok")
@@ -88,6 +89,14 @@ func (a *app) serveMetrics(ctx context.Context, addr string, c prometheus.Collec
 	}
 	go func() { f.ended <- f.http.Serve(l) }()
 	return f, nil
+}
+
+// unlessServing returns the problem of a server that does not serve, or "".
+func unlessServing(serving bool) string {
+	if serving {
+		return ""
+	}
+	return "not serving"
 }
 
 func (f *metricsServer) stop(ctx context.Context) error {
