@@ -210,6 +210,9 @@ func start(ctx context.Context, o *Options, open func(context.Context, *Options)
 		return nil, err
 	}
 	opts := *o
+	if err := opts.loadHAKeys(); err != nil {
+		return nil, errors.Join(err, closeAll(listeners))
+	}
 	ha := listenHA(ctx, &opts)
 	if tcp, ok := listeners[0].Addr().(*net.TCPAddr); ok {
 		opts.Port = tcp.Port

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -12,9 +13,22 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/replica"
 )
+
+// Protection names the credentials for the HA port and the port of a group. Set SecretFile to a file with at least 32
+// random characters, or TLSDir to a folder with ca.crt, tls.crt and tls.key. The zero value means no protection.
+type Protection = protect.Files
+
+// loadHAKeys reads the files of HAProtection once, so that a member does not need them at a failover.
+func (o *Options) loadHAKeys() (err error) {
+	if o.haKeys == nil {
+		o.haKeys, err = protect.Load(o.HAProtection, o.Logger)
+	}
+	return optionsError([]error{err})
+}
 
 // maxFollowers limits the connections to the HA port.
 const maxFollowers = 64
@@ -56,8 +70,8 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 	}
 	o.HA = false
 	d, _ := o.filled() // New reports invalid options
-	if d.restrictsAccess() && len(d.HAAllowed) == 0 {
-		d.Logger.Info("the HA port stays closed, because it has no access rules and no TLS: list followers in haAllowedAddresses to open it")
+	if d.haBypassesAccess() {
+		d.Logger.Info("the HA port stays closed, because it has no access rules and no TLS: set haSecretFile, haTLSDir or haAllowedAddresses to open it")
 		return nil
 	}
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", joinHostPort(d.BindAddress, d.HAPort))
@@ -69,19 +83,21 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 	return l
 }
 
-// restrictsAccess reports whether the client port has a protection that the HA port would bypass.
-func (o *Options) restrictsAccess() bool {
+// haBypassesAccess reports whether the client port has a protection that the HA port would bypass.
+func (o *Options) haBypassesAccess() bool {
 	mode, _ := remoting.ParseTLSMode(cmp.Or(o.TLS.Mode, "permissive")) // New reports an invalid mode
-	return o.ACL || o.Hooks.Before != nil || mode == remoting.TLSEnforcing
+	restricted := o.ACL || o.Hooks.Before != nil || mode == remoting.TLSEnforcing
+	return restricted && len(o.HAAllowed) == 0 && o.HAProtection == Protection{}
 }
 
 // serveHA feeds the followers that connect to l, until the broker stops.
 func (b *Broker) serveHA(l net.Listener) {
-	b.opts.Logger.Info("HA port listening", "addr", l.Addr().String())
+	b.opts.Logger.Info("HA port listening", "addr", l.Addr().String(), "protected", b.opts.haKeys != nil)
 	b.tasks.Go(func() {
 		<-b.ctx.Done()
 		_ = l.Close() // ends Accept
 	})
+	var refusals protect.Refusals
 	slots := make(chan struct{}, maxFollowers)
 	for {
 		conn, err := l.Accept()
@@ -91,19 +107,39 @@ func (b *Broker) serveHA(l net.Listener) {
 		case err != nil:
 			b.opts.Logger.Warn("cannot accept a follower", "err", err)
 			time.Sleep(time.Second)
-		case !b.allowsFollower(conn):
-			b.opts.Logger.Warn("follower refused: not in haAllowedAddresses", "peer", conn.RemoteAddr().String())
-			_ = conn.Close()
-		case len(slots) == maxFollowers:
-			b.opts.Logger.Warn("follower refused: too many connections", "peer", conn.RemoteAddr().String())
-			_ = conn.Close()
 		default:
-			slots <- struct{}{}
 			b.tasks.Go(func() {
-				b.feed(conn)
-				<-slots
+				if err := b.admitFollower(conn, slots); err != nil && b.ctx.Err() == nil && !errors.Is(err, io.EOF) {
+					refusals.Log(b.opts.Logger, "HA", conn.RemoteAddr(), err)
+				}
+				_ = conn.Close()
 			})
 		}
+	}
+}
+
+// admitFollower feeds a follower, or returns why it is refused. Only a caller with the right credentials takes a slot.
+func (b *Broker) admitFollower(conn net.Conn, slots chan struct{}) error {
+	if !b.allowsFollower(conn) {
+		return errors.New("the follower is not in haAllowedAddresses")
+	}
+	if b.opts.haKeys != nil {
+		secured, protected, err := protect.Accept(b.ctx, b.opts.haKeys, conn)
+		if err != nil {
+			return err
+		}
+		if !protected {
+			return fmt.Errorf("%w; a RocketMQ slave cannot use this port", protect.ErrMissing)
+		}
+		conn = secured
+	}
+	select {
+	case slots <- struct{}{}:
+		b.feed(conn)
+		<-slots
+		return nil
+	default:
+		return errors.New("too many connections")
 	}
 }
 

@@ -40,7 +40,8 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	}
 	m.group, err = replicated.Start(ctx, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
-		Store: m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
+		Protection: opts.HAProtection,
+		Store:      m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
 		Findable: m.reach.findable(&opts),
 	})
 	if err != nil {

@@ -25,11 +25,14 @@ func (o *Options) forMember(ctx context.Context) (Options, error) {
 	if d.ID != 0 {
 		errs = append(errs, errors.New("a group assigns brokerId itself: remove the setting"))
 	}
-	if d.restrictsAccess() && len(d.HAAllowed) == 0 {
-		errs = append(errs, errors.New("the group's port has no access rules and no TLS: list the members in haAllowedAddresses"))
+	if d.haBypassesAccess() {
+		errs = append(errs, errors.New("the group's port has no access rules and no TLS: set haSecretFile or haTLSDir, or list the members in haAllowedAddresses"))
 	}
 	if len(errs) > 0 {
 		return d, optionsError(errs)
+	}
+	if err := d.loadHAKeys(); err != nil {
+		return d, err
 	}
 	d.Peers, d.SyncMaster, d.Store.Sync = nil, false, rocketstore.SyncGroup // every send waits for a majority's disks
 	return d.withDefaults()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
@@ -41,11 +42,15 @@ type Options struct {
 	AdvertisedIP, AdvertisedHA string
 	HAPort                     int
 	// HA makes Start listen on HAPort, where slaves and live copies read the whole log. If the port is taken, Start logs
-	// a warning and continues. The port has no authentication and no encryption. With ACL, Hooks.Before or enforced TLS,
-	// it therefore opens only if HAAllowed is set. Setting: haEnable.
+	// a warning and continues. ACL, Hooks.Before and enforced TLS do not cover the port. With one of them, it therefore
+	// opens only if HAProtection or HAAllowed is set. Setting: haEnable.
 	HA bool
 	// HAAllowed lists the networks that may connect to the HA port. Default: all. Setting: haAllowedAddresses.
 	HAAllowed []netip.Prefix
+	// HAProtection makes the HA port and the port of a group encrypt, and require credentials. RocketMQ's slaves cannot
+	// use such a port. Settings: haSecretFile, haTLSDir.
+	HAProtection Protection
+	haKeys       *protect.Keys // loaded from HAProtection
 	// NameServers are the host:port of all name servers to register with. Java: namesrvAddr.
 	NameServers []string
 

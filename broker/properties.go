@@ -30,12 +30,15 @@ func supportedSettings() []setting {
 	return slices.Concat(identitySettings(), serviceSettings(), storeSettings(), memberSettings(), homeSettings())
 }
 
+// memberSettings returns the settings of replication that the client port neither shows nor changes.
 func memberSettings() []setting {
 	return []setting{
 		{Name: "memberPeers", Get: func(o *Options) string { return strings.Join(o.Peers, ",") }, Set: func(o *Options, v string) error {
 			o.Peers = splitList(v)
 			return nil
 		}},
+		properties.Text("haSecretFile", func(o *Options) *string { return &o.HAProtection.SecretFile }),
+		properties.Text("haTLSDir", func(o *Options) *string { return &o.HAProtection.TLSDir }),
 		properties.Text("memberSelf", func(o *Options) *string { return &o.Self }),
 		properties.Time("memberElectionTimeoutMillis", time.Millisecond, func(o *Options) *time.Duration { return &o.ElectionTimeout }),
 	}

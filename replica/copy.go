@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -22,6 +23,10 @@ type Credentials = remoting.Credentials
 
 // CertificateFiles names the PEM files from which a TLS configuration is built.
 type CertificateFiles = remoting.CertificateFiles
+
+// Protection names the credentials for a protected HA port. Set SecretFile to the file with the broker's secret, or TLSDir
+// to a folder with ca.crt, tls.crt and tls.key.
+type Protection = protect.Files
 
 // Copy keeps a store directory equal to that of a running broker. Master and Dir are required. Do not change the fields
 // during [Copy.Run].
@@ -39,14 +44,17 @@ type Copy struct {
 	UntilCaughtUp bool
 	// TablesEvery is the interval between copies of topics, groups, offsets and delay progress. Default 5 s.
 	TablesEvery time.Duration
-	// Credentials and TLS apply to requests on the client port. The HA port has neither.
+	// Credentials and TLS apply to requests on the client port.
 	Credentials *Credentials
 	TLS         *tls.Config
+	// Protection applies to the HA port. With it, the copy refuses an unprotected master.
+	Protection Protection
 	// Dial opens the connections to both ports. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logger receives breaks of the connection. Default: discard.
 	Logger *slog.Logger
 
+	keys    *protect.Keys // loaded from Protection
 	tracker tracker
 }
 
@@ -62,6 +70,11 @@ func (c *Copy) Run(ctx context.Context) error {
 	if c.Master == "" || c.Dir == "" && c.Store.FS == nil || c.TablesEvery < 0 {
 		return errors.New("replica: a Copy needs Master and Dir, and TablesEvery must not be negative")
 	}
+	keys, err := protect.Load(c.Protection, c.Logger)
+	if err != nil {
+		return err
+	}
+	c.keys = keys
 	c.tracker.setState(Connecting)
 	defer c.tracker.setState(Stopped)
 	client, err := remoting.NewClient(&remoting.ClientOptions{Dial: c.Dial, TLS: c.TLS, Credentials: c.Credentials})
@@ -172,10 +185,20 @@ func (c *Copy) dialHA(ctx context.Context, m *master) (conn net.Conn, err error)
 	if err != nil {
 		return nil, err
 	}
+	switch protected := settings.Get("haProtected") == "true"; {
+	case protected && c.keys == nil:
+		return nil, fmt.Errorf("the HA port %s: %w", addr, protect.ErrMissing)
+	case !protected && c.keys != nil: // the next leader of a group that is switching may have them
+		return nil, linkError{fmt.Errorf("%w: the HA port %s is not protected; set haSecretFile or haTLSDir at the master, or follow without",
+			ErrCredentials, addr)}
+	}
 	if c.Dial != nil {
 		conn, err = c.Dial(ctx, addr)
 	} else {
 		conn, err = (&net.Dialer{Timeout: silenceLimit}).DialContext(ctx, "tcp", addr)
+	}
+	if err == nil && c.keys != nil {
+		conn, err = c.keys.Client(ctx, conn, addr)
 	}
 	if err != nil {
 		return nil, linkError{fmt.Errorf("connect to the master's HA port: %w", err)}

@@ -15,5 +15,6 @@
 // if the master's log differs, it stops with a [*DivergedError]. To continue, cut the copy after the last common record
 // with [rocketstore.Store.Truncate]. [rocketstore.Store.LimitDispatch] hides messages until a follower has them.
 //
-// The protocol has no authentication and no encryption. Every peer of Feed can read all messages.
+// The protocol has no authentication and no encryption. Every peer of Feed can read all messages. A rocketstore broker
+// can wrap it in TLS; see [Protection].
 package replica

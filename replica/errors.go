@@ -5,11 +5,14 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/protect"
 )
 
 var (
 	// ErrBehind means that the master has deleted the part of its log that the copy needs next.
 	ErrBehind = errors.New("the copy is too far behind")
+	// ErrCredentials means that the copy and the HA port do not have matching credentials; see [Protection].
+	ErrCredentials = protect.ErrCredentials
 	// ErrInvalid means that the peer sent a damaged record or broke the protocol. The invalid bytes are not stored.
 	ErrInvalid = errors.New("invalid data from the peer")
 	// ErrUnsupported means that the broker's mode or settings do not allow a follower.

@@ -52,7 +52,7 @@ func (l *link) run(ctx context.Context) error {
 	}
 	err = runTogether(ctx, conn, f.receive, f.sendReports, l.watchMaster, l.copyTables)
 	l.answered = f.answered
-	if _, broken := errors.AsType[linkError](err); broken && !l.answered {
+	if _, broken := errors.AsType[linkError](err); broken && !l.answered && !errors.Is(err, ErrCredentials) {
 		return fmt.Errorf("the HA port %s sent nothing; does the master allow this address? %w", conn.RemoteAddr(), err)
 	}
 	return err

@@ -4,17 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/protect"
 )
 
 // StatusOf asks a running member for its status. It waits two seconds at most.
 func StatusOf(ctx context.Context, addr string) (Status, error) {
-	resp, err := callStatus(ctx, nil, addr)
-	return resp.Status, err
+	return new(Client).StatusOf(ctx, addr)
 }
 
-func callStatus(ctx context.Context, from net.Addr, addr string) (response, error) {
+func callStatus(ctx context.Context, from *caller, addr string) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	return call(ctx, from, addr, request{Verb: verbStatus})
@@ -23,39 +23,91 @@ func callStatus(ctx context.Context, from net.Addr, addr string) (response, erro
 // Add admits an address to a group. A member that starts there, before or afterwards, copies the log and then votes.
 // Like [Remove] and [Transfer], Add finds the leader through any member in via, and waits for one until ctx ends.
 func Add(ctx context.Context, via []string, addr string) error {
-	return callLeader(ctx, via, request{Verb: verbAdd, Addr: addr})
+	return new(Client).Add(ctx, via, addr)
 }
 
 // Remove takes a member out of its group. It refuses if the group would lose its majority.
 func Remove(ctx context.Context, via []string, addr string) error {
-	return callLeader(ctx, via, request{Verb: verbRemove, Addr: addr})
+	return new(Client).Remove(ctx, via, addr)
 }
 
 // Transfer makes the member at addr the leader. With an empty addr, the leader picks its successor.
 func Transfer(ctx context.Context, via []string, addr string) error {
+	return new(Client).Transfer(ctx, via, addr)
+}
+
+// Client calls the members of a protected group. The zero value has no credentials.
+type Client struct{ keys *protect.Keys }
+
+// NewClient reads the credentials that p names.
+func NewClient(p Protection) (*Client, error) {
+	keys, err := protect.Load(p, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{keys}, nil
+}
+
+// StatusOf is [StatusOf] with credentials. It also takes the answer of an unprotected member, and marks it [ProtectionOff].
+func (c *Client) StatusOf(ctx context.Context, addr string) (Status, error) {
+	resp, err := callStatus(ctx, &caller{keys: c.keys, lenient: ctx}, addr)
+	return resp.Status, err
+}
+
+// Add is [Add] with credentials. Like the other changes, it fails if the leader has none.
+func (c *Client) Add(ctx context.Context, via []string, addr string) error {
+	return c.callLeader(ctx, via, request{Verb: verbAdd, Addr: addr})
+}
+
+// Remove is [Remove] with credentials.
+func (c *Client) Remove(ctx context.Context, via []string, addr string) error {
+	return c.callLeader(ctx, via, request{Verb: verbRemove, Addr: addr})
+}
+
+// Transfer is [Transfer] with credentials.
+func (c *Client) Transfer(ctx context.Context, via []string, addr string) error {
 	req := request{Verb: verbTransfer, Addr: addr}
-	if err := callLeader(ctx, via, req); err != nil {
+	if err := c.callLeader(ctx, via, req); err != nil {
 		return err
 	}
 	if addr == "" {
 		req.Verb = verbVerify
 	}
-	return callLeader(ctx, via, req) // waits for the new leader, which has nothing to do
+	err := c.callLeader(ctx, via, req)  // waits for the new leader, which has nothing to do
+	if errors.Is(err, ErrCredentials) { // the group is switching, and only one of the two leaders has credentials
+		return new(Client).callLeader(ctx, via, request{Verb: verbVerify})
+	}
+	return err
+}
+
+// call sends a request to the leader. It tells a leader without credentials from one that has just stopped.
+func (c *Client) call(ctx context.Context, leader string, req request) (response, error) {
+	resp, err := call(ctx, &caller{keys: c.keys}, leader, req)
+	if errors.Is(err, protect.ErrNoHandshake) {
+		if s, err := c.StatusOf(ctx, leader); err == nil && s.Protection == ProtectionOff {
+			return response{Final: true}, fmt.Errorf("%w: the leader %s has none; restart it with them, or call it without", ErrCredentials, leader)
+		}
+	}
+	return resp, err
 }
 
 const retryLeader = 100 * time.Millisecond
 
-func callLeader(ctx context.Context, via []string, req request) error {
+func (c *Client) callLeader(ctx context.Context, via []string, req request) error {
 	if len(via) == 0 {
 		return errors.New("no member to ask: give the address of at least one")
 	}
 	last := errors.New("no answer")
-	for i := 0; ; i++ {
-		resp, err := callStatus(ctx, nil, via[i%len(via)])
-		if err == nil && resp.Status.Leader == "" {
+	for i, refusals := 0, 0; ; i++ {
+		resp, err := callStatus(ctx, &caller{keys: c.keys, lenient: ctx}, via[i%len(via)])
+		if errors.Is(err, ErrCredentials) { // one member with wrong credentials must not prevent its own removal
+			refusals++
+			resp.Final = refusals >= len(via)
+		} else if err == nil && resp.Status.Leader == "" {
 			err = fmt.Errorf("member %s knows no leader; a majority must be running", resp.Status.Addr)
 		} else if err == nil {
-			resp, err = call(ctx, nil, resp.Status.Leader, req)
+			refusals = 0
+			resp, err = c.call(ctx, resp.Status.Leader, req)
 		}
 		if err == nil || resp.Final {
 			return err

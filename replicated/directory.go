@@ -58,6 +58,11 @@ func readIdentity(dir string) (id identity, err error) {
 }
 
 func (m *Member) saveIdentity(id identity) error {
+	if m.guard.state() == ProtectionOn {
+		if err := m.saveProtected(); err != nil {
+			return err
+		}
+	}
 	text, _ := json.MarshalIndent(id, "", "\t") // plain data cannot fail
 	err := m.withFiles(func(fsys mappedfile.FS) error {
 		return errors.Join(safefile.Replace(fsys, rocketstore.MemberFile, text, filePerm), fsys.SyncDir("."))

@@ -15,6 +15,6 @@
 // Each member's directory is an ordinary store with one more folder, raft. The commit logs are equal byte for byte, and
 // hold only what a majority has agreed on. Consumer offsets reach the other members once a second.
 //
-// Members talk on one TCP port, [PortOffset] above the port in their address. It has no authentication and no
-// encryption; see [Options].Allowed.
+// Members talk on one TCP port, [PortOffset] above the port in their address. It has authentication and encryption
+// only with [Options].Protection. Tools then call it through a [Client].
 package replicated

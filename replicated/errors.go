@@ -1,6 +1,10 @@
 package replicated
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/rocketstore/rocketstore/internal/protect"
+)
 
 // Errors to test for with errors.Is.
 var (
@@ -10,6 +14,8 @@ var (
 	ErrUnknownOutcome = errors.New("the change may still take effect")
 	// ErrNotAllowed reports that a member refuses the caller's address; see [Options].Allowed.
 	ErrNotAllowed = errors.New("not among the allowed addresses")
+	// ErrCredentials reports that a member and its caller do not have matching credentials; see [Protection].
+	ErrCredentials = protect.ErrCredentials
 	// ErrDiverged reports that a member has stopped, because its log differs from what the majority agreed on.
 	ErrDiverged = errors.New("this member's log differs from the group's")
 )

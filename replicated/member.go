@@ -18,8 +18,9 @@ import (
 // Member is one running member of a group. Its methods may be called from many goroutines.
 type Member struct {
 	opts     Options
-	from     net.Addr // the source of its connections; nil if it listens on all addresses
-	hasData  bool     // the directory had messages or topics, but no group
+	from     *caller // its side of the connections that it opens
+	guard    guard
+	hasData  bool // the directory had messages or topics, but no group
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	tasks    sync.WaitGroup
@@ -59,13 +60,19 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 	if err := m.examineDirectory(); err != nil {
 		return nil, err
 	}
+	if err := m.loadProtection(); err != nil {
+		return nil, err
+	}
 	addr, _ := groupAddr(opts.Self, opts.BindAddress) // withDefaults has checked it
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("open the group's port: %w", err)
 	}
-	if own := l.Addr().(*net.TCPAddr); !own.IP.IsUnspecified() {
-		m.from = &net.TCPAddr{IP: own.IP, Zone: own.Zone}
+	own := l.Addr().(*net.TCPAddr)
+	m.warnIfExposed(own)
+	m.from = &caller{keys: m.guard.keys, lenient: m.guard.lenient}
+	if !own.IP.IsUnspecified() {
+		m.from.addr = &net.TCPAddr{IP: own.IP, Zone: own.Zone}
 	}
 	m.tasks.Go(func() { m.accept(l) })
 	go func() {
@@ -79,6 +86,7 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 func newMember(ctx context.Context, opts Options) *Member {
 	m := &Member{opts: opts, state: newState(), incoming: make(chan net.Conn), done: make(chan struct{})}
 	m.ctx, m.stop = context.WithCancelCause(ctx)
+	m.guard.lenient, m.guard.enforce = context.WithCancel(context.Background())
 	return m
 }
 
@@ -149,6 +157,7 @@ func (m *Member) run() error {
 	m.tasks.Go(m.takeSnapshots)
 	m.tasks.Go(m.updateFiles)
 	m.tasks.Go(m.watchRemoval)
+	m.tasks.Go(m.finishSwitching)
 	for !m.leaving.Load() && sleep(m.ctx, m.tick()) {
 		if number := m.raft.Load().CurrentTerm(); m.leads(number) {
 			if err := m.lead(number); err != nil && !errors.Is(err, ErrNotLeader) {

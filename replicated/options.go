@@ -34,6 +34,9 @@ type Options struct {
 	BindAddress string
 	// Allowed lists the networks that may connect. Default: all.
 	Allowed []netip.Prefix
+	// Protection makes the member encrypt its connections and require credentials. A running group gets it by a restart of
+	// one member after the other; see [ProtectionState]. Default: none.
+	Protection Protection
 	// Store holds the store's options. A new member takes unset sizes, the dialect and the delay levels from the group.
 	// FS and ReadOnly are not supported; instead of Tables, use [Term.LoadTable].
 	Store rocketstore.Options

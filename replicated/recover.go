@@ -103,6 +103,9 @@ func openSurvivor(ctx context.Context, dir string, o *RecoverOptions) (*Member, 
 	}
 	m := newMember(ctx, opts)
 	m.identity = id
+	if wasProtected(dir) {
+		m.guard.enforce() // the new group is protected too
+	}
 	if err := m.openStore(); err != nil {
 		m.stop(err)
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
@@ -28,8 +29,17 @@ func (m *Member) accept(l net.Listener) {
 	}
 }
 
-func (m *Member) serve(conn net.Conn) {
-	switch m.answer(conn) {
+func (m *Member) serve(raw net.Conn) {
+	conn, protected, err := protect.Accept(m.ctx, m.guard.keys, raw)
+	if err != nil {
+		m.logRefusal(raw, err)
+		_ = raw.Close()
+		return
+	}
+	if !protected && m.guard.state() == ProtectionSwitching {
+		conn = closeAfter(m.guard.lenient, conn)
+	}
+	switch m.answer(conn, protected) {
 	case verbRaft:
 		select {
 		case m.incoming <- conn:
@@ -43,13 +53,14 @@ func (m *Member) serve(conn net.Conn) {
 }
 
 // answer handles the first request of a connection. It returns the verb, or "" after a failure.
-func (m *Member) answer(conn net.Conn) string {
+func (m *Member) answer(conn net.Conn, protected bool) string {
 	var req request
 	if errors.Join(conn.SetDeadline(time.Now().Add(callTimeout)), readFrame(conn, &req)) != nil {
 		return ""
 	}
 	var resp response
-	err := m.checkAllowed(conn)
+	err := m.checkAllowed(conn, protected, req.Verb)
+	m.logRefusal(conn, err)
 	if err == nil {
 		resp.Status, err = m.handle(req)
 	}
@@ -62,10 +73,20 @@ func (m *Member) answer(conn net.Conn) string {
 	return req.Verb
 }
 
-func (m *Member) checkAllowed(conn net.Conn) error {
+// logRefusal logs err if it is about the caller's credentials or address.
+func (m *Member) logRefusal(conn net.Conn, err error) {
+	if errors.Is(err, ErrCredentials) || errors.Is(err, ErrNotAllowed) {
+		m.guard.refusals.Log(m.opts.Logger, "group", conn.RemoteAddr(), err)
+	}
+}
+
+func (m *Member) checkAllowed(conn net.Conn, protected bool, verb string) error {
 	ip := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
 	if len(m.opts.Allowed) > 0 && !slices.ContainsFunc(m.opts.Allowed, func(p netip.Prefix) bool { return p.Contains(ip) }) {
 		return fmt.Errorf("%s is %w", ip, ErrNotAllowed)
+	}
+	if !protected {
+		return m.checkUnprotected(ip, verb)
 	}
 	return nil
 }

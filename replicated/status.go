@@ -2,12 +2,15 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore/internal/protect"
 )
 
 // Role is what a member does at present.
@@ -55,6 +58,9 @@ type Status struct {
 	Findable bool          `json:"findable"`         // [Options].Findable returns true
 	Hidden   bool          `json:"hidden"`           // [Options].Findable returns false
 
+	// Protection is how it treats callers without credentials.
+	Protection ProtectionState `json:"protection"`
+
 	// Abstains is true while it takes no part in elections, because its disk may have lost entries.
 	Abstains bool `json:"abstains"`
 	// LastTerm and LastIndex name the newest entry that it has acknowledged.
@@ -81,7 +87,7 @@ func (m *Member) Status() Status {
 	m.mu.Lock()
 	s := Status{
 		Name: m.opts.Name, Group: m.identity.Group, ID: m.identity.ID, Addr: m.opts.Self, Role: Starting,
-		Applied: m.state.Index, Waiting: m.waiting, Layout: m.identity.Layout, Kinds: slices.Clone(m.opts.kinds),
+		Applied: m.state.Index, Waiting: m.waiting, Layout: m.identity.Layout, Protection: m.guard.state(), Kinds: slices.Clone(m.opts.kinds),
 	}
 	peers, copying := m.state.Peers, m.copying
 	m.mu.Unlock()
@@ -144,7 +150,7 @@ func (m *Member) survey(ctx context.Context, addrs []string) map[string]Status {
 		all.Go(func() {
 			resp, err := callStatus(ctx, m.from, addr)
 			if err != nil {
-				if resp.Final {
+				if resp.Final || errors.Is(err, protect.ErrNoHandshake) {
 					m.warnOnce(err)
 				}
 				return

@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -12,10 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/protect"
 )
 
 // A connection begins with one request and one response, each a big-endian 32-bit length and JSON. After verbRaft it
-// carries raft's protocol, and after verbLog that of package replica.
+// carries raft's protocol, and after verbLog that of package replica. With credentials, all of this travels inside TLS.
 const (
 	verbRaft     = "raft"
 	verbLog      = "log"
@@ -76,15 +79,39 @@ func dial(ctx context.Context, from net.Addr, target string) (net.Conn, error) {
 	return conn, err
 }
 
+// caller is the calling side of connections. A nil caller has no credentials and no fixed address.
+type caller struct {
+	addr    net.Addr        // nil: the system chooses
+	keys    *protect.Keys   // nil: no credentials
+	lenient context.Context // until it ends, a caller with keys also talks to unprotected members; nil: never
+}
+
+// open connects to a member's port, and reports whether the connection is protected.
+func (c *caller) open(ctx context.Context, target string) (_ net.Conn, protected bool, err error) {
+	c = cmp.Or(c, &caller{})
+	conn, err := dial(ctx, c.addr, target)
+	if err != nil || c.keys == nil {
+		return conn, false, err
+	}
+	conn, err = c.keys.Client(ctx, conn, target)
+	if !errors.Is(err, protect.ErrNoHandshake) || c.lenient == nil || c.lenient.Err() != nil {
+		return conn, err == nil, err
+	}
+	if conn, err = dial(ctx, c.addr, target); err != nil {
+		return nil, false, err
+	}
+	return closeAfter(c.lenient, conn), false, nil
+}
+
 // connect sends a request to a member. Unless there is an error, the caller closes the connection.
-func connect(ctx context.Context, from net.Addr, addr string, req request) (net.Conn, response, error) {
+func connect(ctx context.Context, from *caller, addr string, req request) (net.Conn, response, error) {
 	target, err := groupAddr(addr, "")
 	if err != nil {
 		return nil, response{Final: true}, err
 	}
-	conn, err := dial(ctx, from, target)
+	conn, protected, err := from.open(ctx, target)
 	if err != nil {
-		return nil, response{}, fmt.Errorf("member %s: %w", addr, err)
+		return nil, response{Final: errors.Is(err, ErrCredentials)}, fmt.Errorf("member %s: %w", addr, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -93,22 +120,28 @@ func connect(ctx context.Context, from net.Addr, addr string, req request) (net.
 	if err = writeFrame(conn, req); err == nil {
 		err = readFrame(conn, &resp)
 	}
+	if s := &resp.Status; s.Addr != "" && (s.Protection == "" || !protected && from != nil && from.keys != nil) {
+		s.Protection = ProtectionOff // earlier releases state nothing, and a mere claim is no proof
+	}
 	if !keep() {
 		err = ctx.Err()
 	} else if who, ok := strings.CutSuffix(resp.Error, ErrNotAllowed.Error()); ok {
 		err = fmt.Errorf("%s%w", who, ErrNotAllowed)
+	} else if why, ok := strings.CutPrefix(resp.Error, ErrCredentials.Error()); ok {
+		err = fmt.Errorf("%w%s", ErrCredentials, why)
 	} else if resp.Error != "" {
 		err = errors.New(resp.Error)
 	}
 	if err != nil {
 		_ = conn.Close() // the cause matters more
+		resp.Final = resp.Final || errors.Is(err, ErrCredentials)
 		return nil, resp, fmt.Errorf("member %s: %w", addr, err)
 	}
 	return conn, resp, nil
 }
 
 // call is connect for a request that ends with its response.
-func call(ctx context.Context, from net.Addr, addr string, req request) (response, error) {
+func call(ctx context.Context, from *caller, addr string, req request) (response, error) {
 	conn, resp, err := connect(ctx, from, addr, req)
 	if err == nil {
 		_ = conn.Close() // the response is complete

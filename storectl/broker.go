@@ -28,6 +28,7 @@ type brokerFlags struct {
 	delayLevels         string
 	logDirs             []string
 	peers               peerList
+	protection          broker.Protection
 	self                string
 	election            time.Duration
 	set                 []string
@@ -53,6 +54,7 @@ Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
 With --peers, three or five brokers of one name keep the same log and elect a leader, which alone
 serves clients. A send succeeds once most of them have it on disk. Give each the same --name and
 --peers. They talk to each other on their port plus 3. See also "storectl help members".
+--ha-secret-file (haSecretFile) or --ha-tls-dir (haTLSDir) protects that port and the HA port.
 
 On SIGTERM, SIGINT or SIGHUP the broker unregisters, finishes pending requests, closes the store and
 exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
@@ -77,6 +79,7 @@ until recovery is complete, and for a member that lags, is stuck, or lacks a lea
 	flags.Var(&f.peers, "peers", "replicate among these brokers, including this one: HOST:PORT,…")
 	flags.StringVar(&f.self, "self", "", "this broker's entry in --peers (default: found by address and port)")
 	flags.DurationVar(&f.election, "election-timeout", 0, "with --peers: replace a leader that is silent for this long (default 750ms)")
+	protectionFlags(cmd, &f.protection)
 	flags.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT (default host 127.0.0.1)")
 	flags.StringArrayVar(&f.set, "set", nil, "set a property as NAME=VALUE; may be repeated")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
@@ -144,6 +147,7 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 	if len(o.Peers) == 0 && (o.Self != "" || o.ElectionTimeout != 0) {
 		return nil, errors.New("--self and --election-timeout go with --peers")
 	}
+	o.HAProtection = cmp.Or(f.protection, o.HAProtection)
 	o.Dir = cmp.Or(f.dir, o.Dir)
 	if len(f.logDirs) > 0 {
 		o.Store.LogDirs = f.logDirs

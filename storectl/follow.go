@@ -60,7 +60,8 @@ func (a *app) followMaster() *cobra.Command {
 	flags.StringVar(&f.http, "http", "", "serve metrics and health on this HOST:PORT (default host 127.0.0.1)")
 	flags.StringVar(&f.account.accessKey, "access-key", "", "sign requests with this account")
 	flags.StringVar(&f.account.secretKey, "secret-key", "", "the account's secret (default: $ROCKETSTORE_SECRET_KEY)")
-	flags.StringVar(&f.tls.TrustFile, "tls-trust", "", "use TLS on the client port and trust this PEM file; the log travels unencrypted")
+	flags.StringVar(&f.tls.TrustFile, "tls-trust", "", "use TLS on the client port and trust this PEM file; the HA port has its own flags")
+	protectionFlags(cmd, &f.Protection)
 	return cmd
 }
 

@@ -21,7 +21,8 @@ func (a *app) members() *cobra.Command {
 		Short: "Show and change the members of a replicated broker",
 		Long: `Show and change the members of a replicated broker, which "storectl broker --peers" starts.
 
-Write each address as in the brokers' --peers. These commands connect to that port plus 3.`,
+Write each address as in the brokers' --peers. These commands connect to that port plus 3.
+If the brokers run with --ha-secret-file or --ha-tls-dir, these commands need that flag too.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(*cobra.Command, []string) error {
 			return errors.New(`want status, add, remove, transfer or recover; see "storectl help members"`)
@@ -32,7 +33,7 @@ Write each address as in the brokers' --peers. These commands connect to that po
 }
 
 func (a *app) membersAdd() *cobra.Command {
-	return a.changeMembers(replicated.Add, &cobra.Command{
+	return a.changeMembers((*replicated.Client).Add, &cobra.Command{
 		Use:   "add HOST:PORT --peers LIST",
 		Short: "Admit a member at a new address",
 		Long: `Admit a member at a new address. Start its broker on an empty directory, before or after this command.
@@ -44,7 +45,7 @@ An empty broker at the address of a current member needs no command: it joins by
 }
 
 func (a *app) membersRemove() *cobra.Command {
-	return a.changeMembers(replicated.Remove, &cobra.Command{
+	return a.changeMembers((*replicated.Client).Remove, &cobra.Command{
 		Use:   "remove HOST:PORT --peers LIST",
 		Short: "Remove a member",
 		Long: `Remove a member, running or dead. Its directory stays as it is.
@@ -55,7 +56,7 @@ This needs a leader. If most members are lost for good, see "storectl help membe
 }
 
 func (a *app) membersTransfer() *cobra.Command {
-	return a.changeMembers(replicated.Transfer, &cobra.Command{
+	return a.changeMembers((*replicated.Client).Transfer, &cobra.Command{
 		Use:   "transfer [HOST:PORT] --peers LIST",
 		Short: "Make another member the leader",
 		Long: `Make the member at HOST:PORT the leader. Without an address, the leader chooses its successor.
@@ -65,8 +66,9 @@ Clients pause until they have read the new route from a name server.`,
 }
 
 // changeMembers completes a command that makes one change and then prints the members.
-func (a *app) changeMembers(change func(ctx context.Context, via []string, addr string) error, cmd *cobra.Command) *cobra.Command {
+func (a *app) changeMembers(change func(*replicated.Client, context.Context, []string, string) error, cmd *cobra.Command) *cobra.Command {
 	var peers peerList
+	var protection replicated.Protection
 	var timeout time.Duration
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		addr := ""
@@ -76,25 +78,30 @@ func (a *app) changeMembers(change func(ctx context.Context, via []string, addr 
 				return err
 			}
 		}
+		client, err := replicated.NewClient(protection)
+		if err != nil {
+			return err
+		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 		defer cancel()
-		before, err := surveyMembers(ctx, peers)
+		before, err := surveyMembers(ctx, client, peers)
 		if err != nil {
 			return err
 		}
 		via := before.addrs() // the change may remove the only member that --peers names
-		if err := change(ctx, via, addr); errors.Is(err, context.DeadlineExceeded) {
+		if err := change(client, ctx, via, addr); errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("no leader confirmed the change within %v; see \"storectl members status\"\n%w", timeout, err)
 		} else if err != nil {
 			return err
 		}
-		after, err := surveyMembers(cmd.Context(), via)
+		after, err := surveyMembers(cmd.Context(), client, via)
 		if err != nil {
 			return fmt.Errorf("the change is made, but %w", err)
 		}
 		return a.printMembers(after.rows())
 	}
 	peers.require(cmd)
+	protectionFlags(cmd, &protection)
 	cmd.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "time limit for finding the leader and making the change")
 	return cmd
 }

@@ -31,6 +31,7 @@ func ownGauges() []memberGauge[replicated.Status] {
 		{"abstains", "1 if this member may have lost entries, and does not vote.", func(s *status) int64 { return oneIf(s.Abstains) }},
 		{"hidden", "1 if this member reaches none of its name servers.", func(s *status) int64 { return oneIf(s.Hidden) }},
 		{"disk_stuck", "1 if this member's disk hangs.", func(s *status) int64 { return oneIf(s.Stuck != "") }},
+		{"protected", "1 if this member refuses callers without credentials.", func(s *status) int64 { return oneIf(s.Protection == replicated.ProtectionOn) }},
 		{"disk_short", "1 if this member is short of disk space.", func(s *status) int64 { return oneIf(s.Short) }},
 		{"log_end_offset", "Physical offset at which this member's commit log ends.", func(s *status) int64 { return s.LogEnd }},
 	}

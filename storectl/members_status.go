@@ -17,6 +17,7 @@ import (
 
 func (a *app) membersStatus() *cobra.Command {
 	var peers peerList
+	var protection replicated.Protection
 	cmd := &cobra.Command{
 		Use:   "status --peers LIST",
 		Short: "Show each member's role, vote and lag",
@@ -27,7 +28,11 @@ a working disk with space. The group needs as many voters as the brokers' own --
 The status is 2 if no member answers, and 1 otherwise.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := surveyMembers(cmd.Context(), peers)
+			client, err := replicated.NewClient(protection)
+			if err != nil {
+				return err
+			}
+			s, err := surveyMembers(cmd.Context(), client, peers)
 			if err != nil {
 				return err
 			}
@@ -38,10 +43,12 @@ The status is 2 if no member answers, and 1 otherwise.`,
 			if !s.newest().Serving {
 				a.missing(errors.New("no leader serves clients; more than half of the voting members must run and reach each other"))
 			}
+			a.remarkOnProtection(rows, protection)
 			return a.printMembers(rows)
 		},
 	}
 	peers.require(cmd)
+	protectionFlags(cmd, &protection)
 	return cmd
 }
 
@@ -54,10 +61,10 @@ type memberAnswer struct {
 }
 
 // surveyMembers asks the given members for their status, and then the members that those name.
-func surveyMembers(ctx context.Context, addrs []string) (memberSurvey, error) {
+func surveyMembers(ctx context.Context, client *replicated.Client, addrs []string) (memberSurvey, error) {
 	s := memberSurvey{}
 	for len(addrs) > 0 {
-		s.query(ctx, addrs)
+		s.query(ctx, client, addrs)
 		addrs = slices.DeleteFunc(s.addrs(), func(addr string) bool {
 			_, asked := s[addr]
 			return asked
@@ -75,17 +82,19 @@ func surveyMembers(ctx context.Context, addrs []string) (memberSurvey, error) {
 	if newest.Addr == "" {
 		if errors.Is(errors.Join(errs...), replicated.ErrNotAllowed) {
 			errs[0] = errors.New("the members refuse this command's address: add it to their haAllowedAddresses")
+		} else if errors.Is(errors.Join(errs...), replicated.ErrCredentials) {
+			errs[0] = errors.New("the group is protected: give this command the members' credentials with --ha-secret-file or --ha-tls-dir")
 		}
 		return nil, errors.Join(errs...)
 	}
 	return s, nil
 }
 
-func (s memberSurvey) query(ctx context.Context, addrs []string) {
+func (s memberSurvey) query(ctx context.Context, client *replicated.Client, addrs []string) {
 	answers := make([]memberAnswer, len(addrs))
 	var all sync.WaitGroup
 	for i, addr := range addrs {
-		all.Go(func() { answers[i].Status, answers[i].err = replicated.StatusOf(ctx, addr) })
+		all.Go(func() { answers[i].Status, answers[i].err = client.StatusOf(ctx, addr) })
 	}
 	all.Wait()
 	for i, addr := range addrs {
@@ -123,6 +132,8 @@ type memberRow struct {
 	LogEnd  int64           `json:"logEnd"`
 	Lag     int64           `json:"lag"`
 	Problem string          `json:"problem,omitempty"`
+
+	Protection replicated.ProtectionState `json:"protection,omitempty"`
 }
 
 // unreachable is the role shown for a member that does not answer.
@@ -133,10 +144,13 @@ func (s memberSurvey) rows() (rows []memberRow) {
 	for _, p := range newest.Peers {
 		m := s[p.Addr]
 		r := memberRow{Addr: p.Addr, ID: m.ID, Role: m.Role, Voter: p.Voter && p.ID == m.ID, Term: m.Term, LogEnd: m.LogEnd}
+		r.Protection = m.Protection
 		r.Lag = max(0, newest.LogEnd-r.LogEnd)
 		switch {
 		case m.err != nil:
 			r = memberRow{Addr: p.Addr, ID: p.ID, Role: unreachable, Voter: p.Voter, LogEnd: -1, Lag: -1, Problem: m.err.Error()}
+		case m.Protection == replicated.ProtectionOff && newest.Protection == replicated.ProtectionOn:
+			r.Problem = "runs without the group's credentials"
 		case m.Group != "" && newest.Group != "" && m.Group != newest.Group:
 			r.Problem = "belongs to another raft group than " + newest.Addr
 		case m.Short && m.Stuck == "" && m.Waiting == "":

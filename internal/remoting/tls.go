@@ -1,6 +1,7 @@
 package remoting
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -14,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 )
 
@@ -77,13 +79,10 @@ func (t *ServerTLS) secure(ctx context.Context, nc net.Conn, idle, handshake tim
 	if err := nc.SetReadDeadline(time.Now().Add(idle)); err != nil {
 		return nil, err
 	}
-	var first [1]byte
-	if _, err := nc.Read(first[:]); err != nil {
-		return nil, err
-	}
-	peeked := &peekedConn{Conn: nc, first: first[0], full: true}
-	encrypted := first[0] == handshakeRecord
+	peeked, encrypted, err := PeekTLS(nc)
 	switch {
+	case err != nil:
+		return nil, err
 	case encrypted && t.Mode == TLSDisabled:
 		return nil, errEncrypted
 	case !encrypted && t.Mode == TLSEnforcing:
@@ -104,7 +103,16 @@ func (t *ServerTLS) secure(ctx context.Context, nc net.Conn, idle, handshake tim
 	return c, nil
 }
 
-// peekedConn returns the byte that secure has read before all others.
+// PeekTLS waits for the first byte of nc and reports whether it begins a TLS handshake. Use the result instead of nc.
+func PeekTLS(nc net.Conn) (_ net.Conn, encrypted bool, err error) {
+	var first [1]byte
+	if _, err := nc.Read(first[:]); err != nil {
+		return nil, false, err
+	}
+	return &peekedConn{Conn: nc, first: first[0], full: true}, first[0] == handshakeRecord, nil
+}
+
+// peekedConn returns the byte that PeekTLS has read before all others.
 type peekedConn struct {
 	net.Conn
 	first byte
@@ -206,12 +214,19 @@ func clientAuth(s string) (tls.ClientAuthType, error) {
 // maxPEMFile bounds the bytes of a file of certificates or keys. A system's whole trust store has about 200 KiB.
 const maxPEMFile = 4 << 20
 
+// readPEM also reads files in UTF-16, and those with a byte order mark in front of each joined part.
+func readPEM(file string) ([]byte, error) {
+	text, err := safefile.ReadFile(file, maxPEMFile)
+	text, _ = fastjson.ToUTF8(text)
+	return bytes.ReplaceAll(text, []byte("\ufeff"), nil), err
+}
+
 func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := safefile.ReadFile(certFile, maxPEMFile)
+	cert, err := readPEM(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := safefile.ReadFile(keyFile, maxPEMFile)
+	key, err := readPEM(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -219,7 +234,7 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 }
 
 func loadPool(file string) (*x509.CertPool, error) {
-	pem, err := safefile.ReadFile(file, maxPEMFile)
+	pem, err := readPEM(file)
 	if err != nil {
 		return nil, fmt.Errorf("trusted certificates: %w", err)
 	}

@@ -1,0 +1,134 @@
+package replicated
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func newSecret(t *testing.T) Protection {
+	file := filepath.Join(t.TempDir(), "secret")
+	require.NoError(t, os.WriteFile(file, []byte(rand.Text()+rand.Text()), 0o600))
+	return Protection{SecretFile: file}
+}
+
+func (g *group) clientWith(p Protection) *Client {
+	c, err := NewClient(p)
+	require.NoError(g, err)
+	return c
+}
+
+func (g *group) restartWith(i int, p Protection) {
+	require.NoError(g, g.members[i].Close(g.Context()))
+	g.opts[i].Protection = p
+	g.start(i)
+}
+
+// requireRefused sends requests without credentials to a member.
+func (g *group) requireRefused(i int, verbs ...string) {
+	g.Helper()
+	for _, verb := range verbs {
+		_, err := call(g.Context(), nil, g.opts[i].Self, request{Verb: verb, ID: g.members[i].Status().ID, Addr: g.opts[2].Self})
+		require.ErrorIs(g, err, ErrCredentials, verb)
+	}
+}
+
+func TestAGroupSwitchesItsProtectionOnByARollingRestart(t *testing.T) {
+	g, secret := startGroup(t), newSecret(t)
+	for i := range 2 {
+		g.restartWith(i, secret)
+		g.put("T", 10)
+		g.requireEqual(0, 1, 2)
+		require.Equal(t, ProtectionSwitching, g.members[i].Status().Protection)
+		g.requireRefused(i, verbAdd, verbRemove, verbTransfer)
+	}
+	for _, to := range []int{2, 0} { // a leader without credentials, and one with them
+		g.await("the transfer", func() bool {
+			return g.clientWith(g.opts[g.leader()].Protection).Transfer(t.Context(), g.opts[0].Peers, g.opts[to].Self) == nil
+		})
+		g.put("T", 10)
+		g.requireEqual(0, 1, 2)
+	}
+	require.ErrorIs(t, g.members[0].checkUnprotected(netip.MustParseAddr("192.0.2.1"), verbRaft), ErrCredentials)
+	early, _, err := connect(t.Context(), nil, g.opts[0].Self, request{Verb: verbRaft, ID: g.members[0].Status().ID})
+	require.NoError(t, err)
+	defer early.Close()
+
+	g.restartWith(2, secret)
+	for i, m := range g.members {
+		g.await("the protection", func() bool { return m.Status().Protection == ProtectionOn })
+		g.requireRefused(i, verbStatus, verbRaft, verbLog, verbVerify, verbRemove)
+	}
+	_, err = early.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF, "a connection from before the switch")
+	g.put("T", 10)
+	g.requireEqual(0, 1, 2)
+
+	g.kill(0, 1, 2)
+	g.start(0)
+	g.requireRefused(0, verbStatus, verbRaft)
+	g.opts[1].Protection = Protection{}
+	_, err = Start(t.Context(), g.opts[1])
+	require.ErrorContains(t, err, "group is protected: set haSecretFile")
+	_, err = Recover(t.Context(), g.opts[2].Dir, nil)
+	require.NoError(t, err)
+	g.start(2)
+	g.requireRefused(2, verbStatus)
+}
+
+func TestAProtectedGroupAdmitsOnlyItsOwnSecret(t *testing.T) {
+	secret, other := newSecret(t), newSecret(t)
+	g := startGroup(t, func(_ int, o *Options) { o.Protection = secret })
+	peers := g.opts[0].Peers
+	g.put("T", 100)
+	for _, p := range []Protection{{}, other, secret} {
+		g.kill(0)
+		require.NoError(t, os.RemoveAll(g.opts[0].Dir))
+		if g.opts[0].Protection = p; p != secret {
+			require.ErrorIs(t, g.clientWith(p).Remove(t.Context(), peers[1:], peers[0]), ErrCredentials)
+			stranger, err := Start(t.Context(), g.opts[0])
+			require.NoError(t, err)
+			require.NotContains(t, g.members[1].survey(t.Context(), peers), peers[0])
+			require.Len(t, stranger.survey(t.Context(), peers), 1)
+			require.NoError(t, stranger.Close(t.Context()))
+		}
+	}
+	g.start(0)
+	g.requireRefused(0, verbStatus, verbRaft)
+	g.awaitVoters(0)
+	g.requireEqual(0, 1, 2)
+
+	g.restartWith(0, other)
+	g.await("the removal", func() bool {
+		err := g.clientWith(secret).Remove(t.Context(), peers, peers[0])
+		require.NotErrorIs(t, err, ErrCredentials)
+		return len(g.members[1].Status().Peers) == 2
+	})
+}
+
+func TestCredentialsNeverChangeAnUnprotectedGroup(t *testing.T) {
+	g := startGroup(t)
+	err := g.clientWith(newSecret(t)).Remove(t.Context(), g.opts[0].Peers, g.opts[0].Self)
+	require.ErrorIs(t, err, ErrCredentials)
+	require.ErrorContains(t, err, "has none")
+}
+
+func TestOnlyAnUnprotectedPortBeyondLoopbackIsWarnedOf(t *testing.T) {
+	for _, p := range []Protection{{}, newSecret(t)} {
+		for ip, exposed := range map[string]bool{"127.0.0.2": false, "::1": false, "0.0.0.0": true, "::": true, "192.0.2.1": true} {
+			var log bytes.Buffer
+			m := newMember(t.Context(), Options{Dir: t.TempDir(), Protection: p, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			require.NoError(t, m.loadProtection())
+			m.warnIfExposed(&net.TCPAddr{IP: net.ParseIP(ip)})
+			require.Equal(t, exposed && p == Protection{}, log.Len() > 0, ip)
+		}
+	}
+}
