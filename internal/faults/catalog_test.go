@@ -64,6 +64,7 @@ func catalog() map[string]fault {
 		"rot":                {restarts, func(s *scene) { s.rot(s.leader) }},
 		"rot:follower":       {restarts, func(s *scene) { s.rot(s.a) }},
 		"slow":               {byName, (*scene).slowLink},
+		"overtake":           {byName, (*scene).overtake},
 		"upgrade":            {byName, func(s *scene) { s.roll(func(m *member) { m.program = s.current }) }},
 		"downgrade":          {byName, (*scene).downgrade},
 	}

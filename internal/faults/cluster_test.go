@@ -113,7 +113,7 @@ func (c *cluster) within(limit time.Duration, ok func() bool) bool {
 			runtime.Goexit()
 		}
 		for _, m := range c.members() {
-			if p := m.process.Load(); p != nil && closed(p.done) && !p.mayExit.Load() {
+			if p := m.process.Load(); p != nil && closed(p.done) && !p.mayExit.Swap(true) {
 				c.abortf("%v stopped by itself: %s", m, m.lastLine())
 			}
 		}
@@ -143,6 +143,9 @@ func (c *cluster) form() {
 	})
 	c.spawn(exec.Command(c.current, "namesrv", "--bind", c.subnet+"1", "--port", namesPort[1:]), "namesrv", nil)
 	c.listed.Store(&[]*member{c.newMember(c.first), c.newMember(c.first), c.newMember(c.first)})
+	if c.retention {
+		c.writeAgedStore(c.members()[0].dir)
+	}
 	for _, m := range c.members() {
 		c.start(m)
 	}

@@ -19,10 +19,14 @@ func filePatterns() map[string]string {
 	return map[string]string{
 		"log": "commitlog/0*", "oldlog": "commitlog/0*", "queue": "consumequeue/Plain/0/0*", "index": "index/*",
 		"checkpoint": "checkpoint", "topics": "config/topics.json", "offsets": "config/consumerOffset.json",
-		"wal": "raft/*.wal", "walmeta": "raft/wal-meta.db",
+		"delays": "config/delayOffset.json", "locks": "config/rocketstoreLocks.json", "layout": "config/rocketstore.json",
+		"wal": "raft/*.wal", "walmeta": "raft/wal-meta.db", "witness": "raft/witness", "identity": "raft/member.json",
 		"snapshot": "raft/snapshots/*[0-9]/state.bin", "snapmeta": "raft/snapshots/*[0-9]/meta.json",
 	}
 }
+
+// inBody occurs only in bodies of the topic Plain.
+const inBody = " Plain-"
 
 // written returns a file without the zeros at its end.
 func written(name string) []byte {
@@ -30,14 +34,14 @@ func written(name string) []byte {
 	return bytes.TrimRight(b, "\x00")
 }
 
-// find returns the newest file of a kind that has content, or the oldest for oldlog.
+// find returns the newest file of a kind that has content, or for oldlog the oldest with a message of the clients.
 func (m *member) find(kind string) (name string, content []byte) {
 	names, _ := filepath.Glob(filepath.Join(m.dir, filePatterns()[kind]))
 	if kind != "oldlog" {
 		slices.Reverse(names)
 	}
 	for _, name := range names {
-		if b := written(name); len(b) > 0 {
+		if b := written(name); len(b) > 0 && (kind != "oldlog" || bytes.Contains(b, []byte(inBody))) {
 			return name, b
 		}
 	}
@@ -46,14 +50,12 @@ func (m *member) find(kind string) (name string, content []byte) {
 
 // awaitFile waits until a member has a file of a kind.
 func (s *scene) awaitFile(m *member, kind string) {
-	s.await(m.name+" has a file of kind "+kind, func() bool {
-		if view := s.status(m); kind == "oldlog" && view.LogEnd-view.LogStart < keptSegments*s.segmentSize() {
+	if kind == "oldlog" {
+		for range 10 { // recovery reads the last three segments
 			s.sendFiller()
-			return false
 		}
-		name, _ := m.find(kind)
-		return name != ""
-	})
+	}
+	s.await(m.name+" has a file of kind "+kind, func() bool { name, _ := m.find(kind); return name != "" })
 }
 
 // damage flips a bit in a file, or cuts the file there.
@@ -80,8 +82,6 @@ func (s *scene) anyByte(content []byte) int { return s.rng.IntN(len(content)) }
 // damageStopped damages a stopped member, starts it, lets it lead and reads everything from it. The member may refuse
 // its directory, if it says what to do.
 func (s *scene) damageStopped(how, kind string) {
-	s.keepLog.RLock()
-	defer s.keepLog.RUnlock()
 	m := s.anyMember()
 	s.awaitFile(m, kind)
 	signal := []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[s.rng.IntN(2)]
@@ -106,15 +106,10 @@ func (s *scene) startEmpty(m *member) {
 	s.start(m)
 }
 
-// rot flips a bit of a body in the oldest segment of a running member, and reads everything from that member.
+// rot flips a bit of a body in an old segment of a running member, and reads everything from that member.
 func (s *scene) rot(m *member) {
-	s.keepLog.RLock()
-	defer s.keepLog.RUnlock()
 	s.awaitFile(m, "oldlog")
-	s.damage(m, "flip", "oldlog", func(content []byte) int {
-		from := s.anyByte(content) / 8 // the rest may be filler
-		return from + max(0, bytes.Index(content[from:], []byte(" Plain-")))
-	})
+	s.damage(m, "flip", "oldlog", func(content []byte) int { return bytes.Index(content, []byte(inBody)) })
 	s.await(m.name+" leads", s.transferTo(m))
 	s.readAll()
 }

@@ -35,7 +35,6 @@ type load struct {
 	quiet     atomic.Bool  // ends the loops
 	numbers   atomic.Int64 // of messages
 	decisions sync.Map     // the producer.TransactionState of each id
-	keepLog   sync.RWMutex // retention pauses while a fault holds this for reading
 
 	mu       sync.Mutex
 	history  faults.History
@@ -185,18 +184,12 @@ func (l *load) send(topic string) {
 	l.history.Sends = append(l.history.Sends, s)
 }
 
-// outcomeOf takes the producer at its word: a single try has stored nothing unless its error says otherwise.
+// outcomeOf takes the producer at its word. Only the old release may have stored a message that it refused.
 func (l *load) outcomeOf(r producer.Result, err error) faults.Outcome {
 	if err == nil && r.Status == producer.OK {
 		return faults.OK
 	}
-	if e, ok := errors.AsType[*producer.SendError](err); err == nil || ok && e.Tries > 1 {
-		return faults.Unknown
-	}
-	if e, ok := errors.AsType[*producer.BrokerError](err); ok && (l.old != "" || strings.Contains(e.Remark, "unknown")) {
-		return faults.Unknown // the old release also refuses messages that it may have stored
-	}
-	if errors.Is(err, producer.ErrTimeout) || errors.Is(err, producer.ErrDisconnected) || errors.Is(err, producer.ErrResponse) {
+	if e, ok := errors.AsType[*producer.SendError](err); err == nil || ok && e.MayBeStored || l.old != "" {
 		return faults.Unknown
 	}
 	return faults.Failed

@@ -67,24 +67,13 @@ func (l *load) requestLocks(m *member) {
 	}
 }
 
-// keptSegments is the length of the log at which the driver asks for a round of retention.
-const keptSegments = 4
-
-func (l *load) expire() {
-	if !l.keepLog.TryLock() {
-		return
-	}
-	defer l.keepLog.Unlock()
-	for _, m := range l.members() {
-		if s := l.status(m); s.Serving && s.LogEnd-s.LogStart > keptSegments*l.segmentSize() {
-			l.call(m.addr(), remoting.NewRequest(remoting.DeleteExpiredLog))
-		}
-	}
+// filler returns a message of almost half a segment, which is not part of the history.
+func (p *plan) filler() *message.Message {
+	return &message.Message{Topic: "Filler", Body: bytes.Repeat([]byte("x"), int(p.segmentSize()*15/32))}
 }
 
-// sendFiller stores a message of almost half a segment, which is not part of the history.
 func (l *load) sendFiller() {
-	m := &message.Message{Topic: "Filler", Body: bytes.Repeat([]byte("x"), int(l.segmentSize()*15/32))}
+	m := l.filler()
 	l.await("a large send succeeds", func() bool { _, err := l.producer.Send(l.t.Context(), m); return err == nil })
 }
 
@@ -110,7 +99,7 @@ func (l *load) readOn(m *member, at *faults.Place) bool {
 			return false
 		}
 		fields := resp.Fields.Reader()
-		if l.retention {
+		if l.uses("overtake") {
 			at.Offset = max(at.Offset, fields.OptInt64("minOffset", 0))
 		}
 		for got, err := range client.DecodeRecords(resp.Body, 1<<20) {

@@ -77,7 +77,7 @@ func parseSteps(t *testing.T, text string) []string {
 	return steps
 }
 
-// randomSteps returns five steps, two of them with two faults. It draws a family such as flip first, so that families
+// randomSteps returns seven steps, two of them with two faults. It draws a family such as flip first, so that families
 // with many faults do not crowd out the others.
 func randomSteps(seed uint64) (steps []string) {
 	rng, all := rand.New(rand.NewPCG(seed, 0)), catalog()
@@ -91,7 +91,10 @@ func randomSteps(seed uint64) (steps []string) {
 		names := families[slices.Sorted(maps.Keys(families))[rng.IntN(len(families))]]
 		return names[rng.IntN(len(names))]
 	}
-	steps = []string{draw(passing), draw(restarts), draw(restarts), draw(passing) + "+" + draw(passing), draw(restarts) + "+" + draw(passing)}
+	steps = []string{
+		draw(passing), draw(passing), draw(restarts), draw(restarts), draw(restarts),
+		draw(passing) + "+" + draw(passing), draw(restarts) + "+" + draw(passing),
+	}
 	rng.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
 	return steps
 }
@@ -108,17 +111,14 @@ func (p *plan) segmentSize() int64 {
 	return 256 << 10
 }
 
+// Small files roll over often.
+const queueSegmentSize, indexSlots, indexEntries = 6000, 1000, 4000
+
 func (p *plan) brokerSettings() []string {
-	settings := []string{
+	return append(p.retentionSettings(),
 		fmt.Sprint("mappedFileSizeCommitLog=", p.segmentSize()), fmt.Sprint("maxMessageSize=", p.segmentSize()/2),
-		"mappedFileSizeConsumeQueue=6000", "maxHashSlotNum=1000", "maxIndexNum=4000",
-		"transactionCheckInterval=1000", "transactionTimeOut=1000", "transactionCheckMax=100000",
-	}
-	if p.retention { // ages count in hours, so the rule is one on disk use that always applies; see expire
-		settings = append(settings, "diskMaxUsedSpaceRatio=1", "cleanFileForciblyEnable=false", "diskSpaceWarningLevelRatio=100",
-			"deleteFileBatchMax=1", "cleanResourceInterval=3600000")
-	}
-	return settings
+		fmt.Sprint("mappedFileSizeConsumeQueue=", queueSegmentSize), fmt.Sprint("maxHashSlotNum=", indexSlots), fmt.Sprint("maxIndexNum=", indexEntries),
+		"transactionCheckInterval=1000", "transactionTimeOut=1000", "transactionCheckMax=100000")
 }
 
 func build(t *testing.T, source string) string {

@@ -24,7 +24,7 @@ func examples(cases []string) string {
 // drain ends the load, and waits until everything is delivered and the members' logs are equal.
 func (l *load) drain() {
 	if l.retention {
-		l.await("retention deletes a segment, which needs a disk that is 1 % full", func() bool { return l.status(l.awaitLeader()).LogStart > 0 })
+		l.await("retention deletes a segment", func() bool { return l.status(l.awaitLeader()).LogStart > 0 })
 	}
 	l.stopSending()
 	l.awaitConsumers()
@@ -67,8 +67,9 @@ func (l *load) stopAndCheckStores() {
 	s, err := rocketstore.Open(order[0].dir, &rocketstore.Options{ReadOnly: true})
 	l.must(err)
 	defer func() { _ = s.Close(l.t.Context()) }()
-	start, _ := s.Bounds()
-	if l.retention {
+	start, end := s.Bounds()
+	l.logf("the log has the offsets from %d to %d", start, end)
+	if l.uses("overtake") { // other runs may delete only the aged store
 		l.history.LogStart = start
 	}
 	for r, err := range s.Records(start) {
@@ -92,8 +93,8 @@ func (l *load) checkHistory() {
 	for _, kind := range slices.Sorted(maps.Keys(found)) {
 		l.failf("%s: %s", kind, examples(found[kind]))
 	}
-	l.logf("sends: %d ok, %d failed or rolled back, %d unknown; %d reads, %d grants, %d messages in the log from byte %d",
-		outcomes[faults.OK], outcomes[faults.Failed], outcomes[faults.Unknown], len(h.Reads), len(h.Grants), len(h.Stored), h.LogStart)
+	l.logf("sends: %d ok, %d failed or rolled back, %d unknown; %d reads, %d grants, %d messages in the log",
+		outcomes[faults.OK], outcomes[faults.Failed], outcomes[faults.Unknown], len(h.Reads), len(h.Grants), len(h.Stored))
 	if l.t.Failed() {
 		b, err := json.Marshal(h)
 		l.must(err)

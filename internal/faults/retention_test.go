@@ -1,0 +1,57 @@
+//go:build faults && linux
+
+package faults_test
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// retentionSettings returns the members' rule for deleting segments.
+func (p *plan) retentionSettings() []string {
+	switch {
+	case p.uses("overtake"): // a rule that always applies, from a minute after a member's start
+		return []string{"diskMaxUsedSpaceRatio=1", "diskSpaceCleanForciblyRatio=100", "diskSpaceWarningLevelRatio=100", "cleanResourceInterval=2000"}
+	case p.retention:
+		return []string{"fileReservedTime=1"}
+	}
+	return nil
+}
+
+// writeAgedStore gives the group a store to grow from. The shortest age limit is an hour, so its messages are almost that
+// old: one expires each second.
+func (c *cluster) writeAgedStore(dir string) {
+	ctx, first := c.t.Context(), time.Now().Add(-time.Hour)
+	var clock atomic.Int64
+	clock.Store(first.UnixMilli())
+	s, err := rocketstore.Open(dir, &rocketstore.Options{
+		SegmentSize: c.segmentSize(), MaxMessageSize: int32(c.segmentSize() / 2), QueueSegmentSize: queueSegmentSize,
+		IndexSlots: indexSlots, IndexEntries: indexEntries, Now: clock.Load,
+	})
+	c.must(err)
+	defer func() { c.must(s.Close(ctx)) }()
+	for range 80 {
+		clock.Add(1000)
+		_, err := s.Put(ctx, c.filler())
+		c.must(err)
+	}
+}
+
+// expire asks for a round of retention. Left alone, a member waits a minute after each start.
+func (l *load) expire() {
+	if m := l.serving(l.members()...); m != nil {
+		l.call(m.addr(), remoting.NewRequest(remoting.DeleteExpiredLog))
+	}
+}
+
+// overtake keeps a follower away until the others have deleted what it needs next.
+func (s *scene) overtake() {
+	defer s.cutPeers(s.a)()
+	s.await("retention passes the log of "+s.a.name+", which needs a disk that is 1 % full", func() bool {
+		end := s.status(s.a).LogEnd
+		return end > 0 && s.status(s.awaitLeader()).LogStart > end
+	})
+}
