@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
@@ -112,10 +113,29 @@ func (c *Consumer) requestLocks(ctx context.Context, broker string, queues []Que
 	return readLocked(resp.Body)
 }
 
-// unlock releases a queue's lock on the broker.
-func (c *Consumer) unlock(ctx context.Context, q Queue) {
-	if _, err := c.callLocks(ctx, remoting.UnlockBatchQueues, q.BrokerName, []Queue{q}); err != nil {
-		c.opts.Logger.Warn("unlock failed; the lock will expire", "queue", q.String(), "err", err)
+// electionWait limits how long the release of a queue waits for the next leader.
+const electionWait = 2 * time.Second
+
+// storeAndUnlock stores a released queue's offset and unlocks the queue. It waits for an election, because the next leader
+// would keep the lock until it expires.
+func (c *Consumer) storeAndUnlock(ctx context.Context, p *queueState) {
+	until := time.Now().Add(electionWait)
+	mayRetry := func() bool {
+		pause := client.RetryPause(c.net, electionWait)
+		return pause < time.Until(until) && sleep(c.listen, pause)
+	}
+	for stored := c.storeLast(ctx, p); !stored && mayRetry(); {
+		stored = c.storeLast(ctx, p)
+	}
+	for {
+		_, err := c.callLocks(ctx, remoting.UnlockBatchQueues, p.queue.BrokerName, []Queue{p.queue})
+		if err == nil {
+			return
+		}
+		if !mayRetry() {
+			c.opts.Logger.Warn("unlock failed; the lock will expire", "queue", p.queue.String(), "err", err)
+			return
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -32,7 +33,7 @@ func (c *Consumer) consumeInOrder(p *queueState) {
 // consumeFirst consumes the batch at the head of a queue and returns the pause before the next.
 func (c *Consumer) consumeFirst(p *queueState, number int64, list []*message.Received) time.Duration {
 	if c.locksQueues() && !p.isLocked() && !c.relock(p) {
-		return lockRetry
+		return client.RetryPause(c.net, lockRetry)
 	}
 	if p.dropped() || !p.markStarted(number, len(list), time.Now()) {
 		return 0

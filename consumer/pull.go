@@ -58,7 +58,7 @@ func (c *Consumer) pullLoop(p *queueState) {
 		}
 		if c.locksQueues() && !p.isLocked() {
 			if !c.relock(p) {
-				sleep(p.ctx, lockRetry)
+				sleep(p.ctx, client.RetryPause(c.net, lockRetry))
 			}
 			continue
 		}
@@ -92,11 +92,12 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 			return 0
 		}
 		c.counters.pullErrors.Add(1)
-		c.reportError("pull", err, "queue", p.queue.String())
+		client.Suspect(c.net, addr)
+		c.reportPull(p, err)
 		if errors.Is(err, remoting.ErrConnect) && c.net.Moved(p.ctx, p.queue.Topic, p.queue.BrokerName, addr) {
 			return 0
 		}
-		return pullFailed
+		return client.RetryPause(c.net, pullFailed)
 	}
 	answer, err := c.readPull(p, resp)
 	if err != nil {
@@ -266,9 +267,20 @@ func (c *Consumer) handleRefusal(p *queueState, addr string, a *pulled) time.Dur
 	case remoting.SubscriptionNotExist, remoting.SubscriptionNotLatest:
 		// The broker restarted, or another member announced an older subscription.
 		c.opts.Logger.Info("broker does not know the subscription", "queue", p.queue.String(), "err", err)
-		c.sendHeartbeat(p.ctx)
-		return pullUnannounced
+		if err := client.Announce(p.ctx, c.net, addr); err != nil { // only there, because another broker may hang
+			c.reportError("heartbeat refused", err)
+			return pullUnannounced
+		}
+		return client.RetryPause(c.net, pullUnannounced)
 	}
-	c.reportError("pull", err, "queue", p.queue.String())
-	return pullFailed
+	c.reportPull(p, err)
+	return client.RetryPause(c.net, pullFailed)
+}
+
+// reportPull reports a failed pull. The quick retries during an election share one report.
+func (c *Consumer) reportPull(p *queueState, err error) {
+	if time.Since(p.reported) >= pullFailed {
+		p.reported = time.Now()
+		c.reportError("pull", err, "queue", p.queue.String())
+	}
 }

@@ -38,6 +38,8 @@ type queueState struct {
 	lockedAt atomic.Int64
 	// badPulls counts the consecutive responses that ended at a damaged record. Only the pull loop uses it.
 	badPulls int
+	// reported is when a failed pull was last reported. Only the pull loop uses it.
+	reported time.Time
 
 	mu      sync.Mutex
 	next    int64              // the offset of the next pull

@@ -86,7 +86,7 @@ func (c *Consumer) rebalanceLoop() {
 		}
 		next := c.opts.RebalanceEvery
 		if !c.rebalance(c.ctx) {
-			next = min(next, rebalanceRetry)
+			next = min(next, max(client.RetryPause(c.net, rebalanceRetry), rebalanceRetry/4))
 		}
 		timer.Reset(next)
 	}
@@ -272,9 +272,10 @@ func (c *Consumer) releaseQueue(ctx context.Context, p *queueState) {
 // releaseOrdered waits for a released queue's listener, stores the offset and unlocks the queue.
 func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<- struct{}) {
 	p.work.Wait()
-	c.storeLast(ctx, p)
 	if c.locksQueues() {
-		c.unlock(ctx, p.queue)
+		c.storeAndUnlock(ctx, p)
+	} else {
+		c.storeLast(ctx, p)
 	}
 	c.mu.Lock()
 	delete(c.leaving, p.queue)
@@ -285,7 +286,7 @@ func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<
 
 // storeLast stores a released queue's offset for the next member. It reads the offset back, because a request in flight
 // may overwrite it with an older one. A locked queue has no such request, unless a save has timed out.
-func (c *Consumer) storeLast(ctx context.Context, p *queueState) {
+func (c *Consumer) storeLast(ctx context.Context, p *queueState) (ok bool) {
 	at := p.at.Load()
 	err := c.store.write(ctx, map[Queue]int64{p.queue: at}, true)
 	if err == nil {
@@ -296,6 +297,7 @@ func (c *Consumer) storeLast(ctx context.Context, p *queueState) {
 	if err != nil {
 		c.opts.Logger.Warn("offset of a released queue not stored", "queue", p.queue.String(), "err", err)
 	}
+	return err == nil
 }
 
 // bumpVersions renews the subscription versions, as the Java client does when its queues change.

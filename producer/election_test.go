@@ -1,12 +1,14 @@
 package producer_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -85,5 +87,39 @@ func TestSendsFailAtOnceWhenNoLeaderComes(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		require.Less(t, time.Since(began), 3*time.Second)
+	})
+}
+
+func refuseAsFollower(req *remoting.Command) *remoting.Command {
+	return req.Reply(remoting.ServiceNotAvailable, remoting.Bool(remoting.FieldFollower, true))
+}
+
+func TestASendThatAFollowerRefusesGoesToTheLeader(t *testing.T) {
+	withMembers(t, func(t *testing.T, w *world, a, b *fakeBroker, send func() error) {
+		a.answers(refuseAsFollower)
+		var refused *producer.BrokerError
+		require.ErrorAs(t, send(), &refused) // no leader comes
+		time.AfterFunc(time.Second, func() { w.members(map[int64]string{0: b.addr, 1: a.addr}) })
+		require.NoError(t, send())
+		require.Len(t, b.got(), 1)
+	})
+}
+
+func TestAOnewaySendAvoidsAFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		const follower = "10.9.9.9:10911"
+		w.net.Serve(follower, func(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
+			return req.Reply(remoting.Success, remoting.Bool(remoting.FieldFollower, true))
+		})
+		b := w.broker("b")
+		w.members(map[int64]string{0: follower, 2: b.addr})
+		p := w.start(producer.Options{})
+		require.ErrorContains(t, p.Oneway(t.Context(), msg("T", "x")), "does not lead")
+		synctest.Wait()
+		w.members(map[int64]string{0: b.addr, 1: follower})
+		require.NoError(t, p.Oneway(t.Context(), msg("T", "x")))
+		synctest.Wait()
+		require.Len(t, b.got(), 1)
 	})
 }

@@ -62,6 +62,9 @@ func (p *Producer) noteFailure(broker string, err error, took time.Duration) {
 
 // address returns a broker's address. If it is unknown, address refreshes the route, because the broker may be back.
 func (s *send) address(broker string) (string, error) {
+	if s.deposed != "" {
+		s.awaitSuccessor(broker)
+	}
 	addr, err := s.p.client.Master(broker)
 	if err == nil || s.quick {
 		return addr, err
@@ -78,6 +81,37 @@ func (s *send) address(broker string) (string, error) {
 		})
 	}
 	return s.p.client.Master(broker)
+}
+
+// successorWait is how long a send waits for a new route before it asks a follower again, which may have been elected.
+const successorWait = 300 * time.Millisecond
+
+// leaveFollower reports whether to retry a send that a follower has refused. The follower has stored nothing, so the try
+// does not count unless another broker can take the message.
+func (s *send) leaveFollower(addr string) bool {
+	if s.hasOther() {
+		s.p.hung.note(s.last, refusedPause)
+		return s.hasTry()
+	}
+	if s.budget.Err() != nil || time.Until(s.budget.deadline) < 2*successorWait {
+		return false
+	}
+	s.undo()
+	s.deposed = addr
+	return true
+}
+
+// awaitSuccessor waits until the route no longer names the follower that refused the last try as the master.
+func (s *send) awaitSuccessor(broker string) {
+	ctx, cancel := context.WithTimeout(&s.budget, successorWait)
+	defer cancel()
+	client.AwaitElection(ctx, s.p.client, func() bool { return !s.isMaster(broker, s.deposed) })
+	s.deposed = ""
+}
+
+func (s *send) isMaster(broker, addr string) bool {
+	master, err := s.p.client.Master(broker)
+	return err == nil && master == addr
 }
 
 // awaitElection waits until elected returns true, and reports whether it did. It waits only if the send may block and a
@@ -103,11 +137,17 @@ func (s *send) brokerMoved(addr string, err error) bool {
 	}
 	ctx, cancel := s.lookUpContext()
 	defer cancel()
-	if !s.p.client.Moved(ctx, s.prepared.topic, s.last, addr) {
+	if !s.p.client.Moved(ctx, s.prepared.topic, s.last, addr) && !s.lostLead(addr) {
 		return false
 	}
 	s.undo()
 	return true
+}
+
+// lostLead reports whether the broker of the last try is still known, but addr is no longer its master.
+func (s *send) lostLead(addr string) bool {
+	_, _, err := s.p.client.Broker(s.last, 0)
+	return addr != "" && err == nil && !s.isMaster(s.last, addr)
 }
 
 // timeFor returns the timeout of the next try; see Options.TryTimeout.

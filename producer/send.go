@@ -38,6 +38,7 @@ type send struct {
 	stored   *Result // the last result that was not OK; returned if the retries fail
 	queueFor Queue   // of the last try
 	kept     bool    // the next try reuses queueFor
+	deposed  string  // address of the follower that refused the last try
 	unknown  bool    // a failed try may have stored the message
 
 	budget budget           // all tries together
@@ -335,6 +336,9 @@ func (s *send) evaluateTry(addr string, resp *remoting.Command, err error, took 
 			return Result{}, nil, true
 		}
 		err := &BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: remoting.SendMessageV2}
+		if client.NoteRole(p.client, addr, resp) {
+			return Result{}, err, s.leaveFollower(addr)
+		}
 		return Result{}, err, s.mode == Sync && slices.Contains(p.opts.RetryCodes, resp.Code) && s.hasTry()
 	}
 	r, err := readResult(resp, status, s.queueFor, addr)

@@ -17,6 +17,7 @@ func (c *Client) Call(ctx context.Context, addr string, req *remoting.Command) (
 	if err != nil {
 		return nil, c.noteError(addr, err)
 	}
+	NoteRole(c, addr, resp)
 	c.after(addr, req, resp)
 	return resp, nil
 }
@@ -75,8 +76,11 @@ func (h *hooked) Answered(resp *remoting.Command, err error) {
 	}
 }
 
-// Oneway sends a request that has no response.
+// Oneway sends a request that has no response. A follower would drop it unnoticed, and so counts as unreachable.
 func (c *Client) Oneway(ctx context.Context, addr string, req *remoting.Command) error {
+	if c.isFollower(addr) {
+		return c.noteError(addr, fmt.Errorf("%w: %s does not lead its group", remoting.ErrConnect, addr))
+	}
 	return c.noteError(addr, c.rpc.Oneway(ctx, addr, c.before(addr, req)))
 }
 

@@ -56,6 +56,7 @@ type Client struct {
 	producers  map[string]Producer
 	consumers  map[string]Consumer
 	versions   map[string]int32         // from heartbeat responses, by broker address; 0 if the broker reports none
+	followers  map[string]bool          // from heartbeat responses, by broker address
 	handshakes map[string]chan struct{} // by broker address; closed when the first heartbeat finishes
 }
 
@@ -69,7 +70,7 @@ func New(o *Options) (*Client, error) {
 		opts: opts, id: opts.id(), ids: NewIDs(opts.IP), beat: make(chan struct{}, 1),
 		refreshNow: make(chan struct{}, 1),
 		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
-		handshakes: map[string]chan struct{}{},
+		handshakes: map[string]chan struct{}{}, followers: map[string]bool{},
 	}
 	c.routes.init()
 	c.rpc, err = remoting.NewClient(&remoting.ClientOptions{

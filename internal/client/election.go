@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 )
 
@@ -16,13 +17,68 @@ const (
 	electionFor   = 10 * time.Second
 )
 
-// Suspect reports that the broker at addr failed. If it is a master with slaves, the client watches for its successor.
+// Suspect reports that the broker at addr failed. If it is a master with slaves, or a slave without a master, the client
+// watches for the next master.
 func Suspect(c *Client, addr string) {
 	for _, ids := range *c.routes.brokers.Load() {
-		if len(ids) > 1 && addr != "" && ids[route.MasterID] == addr {
+		master := ids[route.MasterID]
+		for _, member := range ids {
+			if addr != "" && member == addr && (master == "" || master == addr && len(ids) > 1) {
+				c.expectElection()
+			}
+		}
+	}
+}
+
+// RetryPause returns the pause before a failed request is repeated. It is shorter than usual around an election.
+func RetryPause(c *Client, usual time.Duration) time.Duration {
+	if c.expectsElection() {
+		return min(usual, electionEvery/2)
+	}
+	return usual
+}
+
+// NoteRole reports whether a response comes from a follower. If the routes name that follower as a master,
+// the client watches for the real one.
+func NoteRole(c *Client, addr string, resp *remoting.Command) (follower bool) {
+	if !remoting.FromFollower(resp) {
+		return false
+	}
+	for _, ids := range *c.routes.brokers.Load() {
+		if ids[route.MasterID] == addr {
 			c.expectElection()
 		}
 	}
+	return true
+}
+
+// noteHeartbeat records a broker's version and role. A member closes its connections when its role changes. The caller
+// holds mu.
+func (c *Client) noteHeartbeat(addr string, resp *remoting.Command) {
+	c.versions[addr] = resp.Version
+	if delete(c.followers, addr); remoting.FromFollower(resp) {
+		c.followers[addr] = true
+	}
+}
+
+// isFollower reports whether the open connection to addr leads to a follower.
+func (c *Client) isFollower(addr string) bool {
+	c.mu.RLock()
+	follower := c.followers[addr]
+	c.mu.RUnlock()
+	return follower && c.rpc.Connected(addr)
+}
+
+// hasNewMaster reports whether a route gives the role of master to a broker that was known as a slave.
+func hasNewMaster(known map[string]map[int64]string, r *Route) bool {
+	for _, b := range r.Data.Brokers {
+		for id, addr := range known[b.BrokerName] {
+			if id != route.MasterID && addr == b.Addrs[route.MasterID] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // AwaitElection waits until elected returns true, and reports whether it did. It gives up when ctx ends or when the

@@ -71,14 +71,16 @@ func (c *Client) heartbeatLoop() {
 func (c *Client) Heartbeat(ctx context.Context) { _ = Announce(ctx, c) }
 
 // Announce is like [Client.Heartbeat], but also returns the brokers' refusals. Network errors are only logged.
-// It is a function because the methods of Client are public API.
-func Announce(ctx context.Context, c *Client) error {
+// With addrs, it reaches only those brokers. It is a function because the methods of Client are public API.
+func Announce(ctx context.Context, c *Client, addrs ...string) error {
 	m := c.groups()
 	if len(m.producers) == 0 && len(m.consumers) == 0 {
 		return nil
 	}
 	body := appendHeartbeat(nil, c.id, m)
-	addrs := c.heartbeatAddrs(len(m.consumers) > 0)
+	if len(addrs) == 0 {
+		addrs = c.heartbeatAddrs(len(m.consumers) > 0)
+	}
 	refusals := make([]error, len(addrs))
 	var all sync.WaitGroup
 	for i, addr := range addrs {
@@ -98,7 +100,7 @@ func Announce(ctx context.Context, c *Client) error {
 				return
 			}
 			c.mu.Lock()
-			c.versions[addr] = resp.Version
+			c.noteHeartbeat(addr, resp)
 			c.mu.Unlock()
 		})
 	}
@@ -172,7 +174,7 @@ func (c *Client) firstHeartbeat(addr string, patience time.Duration, done chan s
 	defer c.mu.Unlock()
 	switch {
 	case err == nil:
-		c.versions[addr] = resp.Version
+		c.noteHeartbeat(addr, resp)
 	case errors.Is(err, remoting.ErrTimeout):
 		if _, met := c.versions[addr]; !met {
 			c.versions[addr] = 0
@@ -188,9 +190,11 @@ func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 	c.mu.Lock()
 	_, broker := c.versions[addr]
 	delete(c.versions, addr)
+	delete(c.followers, addr)
 	c.mu.Unlock()
 	if broker && c.ctx.Err() == nil {
 		c.lostAt.Store(time.Now().UnixNano())
+		Suspect(c, addr)
 		c.refreshSoon()
 		c.kickHeartbeat()
 	}

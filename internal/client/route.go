@@ -341,7 +341,7 @@ func (c *Client) Moved(ctx context.Context, topic, brokerName, addr string) bool
 func (c *Client) storeRoute(topic string, r *Route) {
 	t := &c.routes
 	t.mu.Lock()
-	before := t.addrs()
+	before, elected := t.addrs(), hasNewMaster(*t.brokers.Load(), r)
 	// Add the new brokers first, so that any reader of the route can find them.
 	both := maps.Clone(*t.brokers.Load())
 	addBrokers(both, r)
@@ -362,7 +362,7 @@ func (c *Client) storeRoute(topic string, r *Route) {
 			c.rpc.Disconnect(addr)
 		}
 	}
-	if slices.ContainsFunc(after, func(addr string) bool { return !slices.Contains(before, addr) }) {
+	if elected || slices.ContainsFunc(after, func(addr string) bool { return !slices.Contains(before, addr) }) {
 		c.kickHeartbeat()
 	}
 }
