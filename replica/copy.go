@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -31,7 +32,8 @@ type Protection = protect.Files
 // Copy keeps a store directory equal to that of a running broker. Master and Dir are required. Do not change the fields
 // during [Copy.Run].
 type Copy struct {
-	// Master is the broker's host:port, as clients know it.
+	// Master is the broker's host:port, as clients know it. For a replicated broker, name any member, or several separated
+	// by commas. The copy learns the other members and follows the leader, unless HAAddr is set.
 	Master string
 	// HAAddr is the host:port of its HA port. Default: the host of Master and the broker's haListenPort.
 	HAAddr string
@@ -56,6 +58,7 @@ type Copy struct {
 
 	keys    *protect.Keys // loaded from Protection
 	tracker tracker
+	group   group
 }
 
 // Status returns the current progress. It may be called from any goroutine.
@@ -75,6 +78,9 @@ func (c *Copy) Run(ctx context.Context) error {
 		return err
 	}
 	c.keys = keys
+	if c.HAAddr != "" && strings.Contains(c.Master, ",") {
+		return errors.New("replica: an HA address belongs to one broker: give one master, or no HA address")
+	}
 	c.tracker.setState(Connecting)
 	defer c.tracker.setState(Stopped)
 	client, err := remoting.NewClient(&remoting.ClientOptions{Dial: c.Dial, TLS: c.TLS, Credentials: c.Credentials})
@@ -82,7 +88,7 @@ func (c *Copy) Run(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	m := &master{addr: c.Master, client: client}
+	m := &master{client: client, group: &c.group}
 	s, err := c.openStore(ctx, m)
 	if err != nil {
 		return err
@@ -95,7 +101,7 @@ func (c *Copy) Run(ctx context.Context) error {
 }
 
 func (c *Copy) openStore(ctx context.Context, m *master) (*rocketstore.Store, error) {
-	settings, err := m.settings(ctx)
+	settings, err := c.awaitMaster(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +168,7 @@ func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case !curable || first && !l.answered:
+		case !curable || first && !l.answered && !errors.Is(err, errFollower):
 			return err
 		case c.Status().State == Following:
 			retry = minRetry
@@ -177,7 +183,7 @@ func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store
 }
 
 func (c *Copy) dialHA(ctx context.Context, m *master) (conn net.Conn, err error) {
-	settings, err := m.settings(ctx)
+	settings, err := c.findMaster(ctx, m)
 	addr := c.HAAddr
 	if err == nil && addr == "" {
 		addr, err = m.haAddr(settings)

@@ -21,12 +21,16 @@ import (
 type master struct {
 	addr   string
 	client *remoting.Client
+	group  *group
 }
 
 func (m *master) call(ctx context.Context, code int32, fields ...remoting.Field) (*remoting.Command, error) {
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
 	resp, err := m.client.Call(ctx, m.addr, remoting.NewRequest(code, fields...))
+	if err == nil {
+		m.group.notePeers(resp)
+	}
 	switch first := code == remoting.GetBrokerConfig; {
 	case first && errors.Is(err, remoting.ErrFrame):
 		return nil, linkError{fmt.Errorf("%s is not a broker's client port; if it is the HA port, try the port before it: %w", m.addr, err)}
@@ -34,6 +38,8 @@ func (m *master) call(ctx context.Context, code int32, fields ...remoting.Field)
 		return nil, linkError{fmt.Errorf("no response from a broker at %s; it may require TLS, or this may be its HA port: %w", m.addr, err)}
 	case err != nil:
 		return nil, linkError{fmt.Errorf("no response from a broker at %s: %w", m.addr, err)}
+	case remoting.FromFollower(resp):
+		return nil, linkError{fmt.Errorf("%s: %w", m.addr, errFollower)}
 	case first && resp.Code == remoting.RequestCodeNotSupported:
 		return nil, linkError{fmt.Errorf("%s is not a broker, but probably a name server: give the master broker's address", m.addr)}
 	case resp.Code != remoting.Success:
@@ -72,7 +78,8 @@ func (m *master) state(ctx context.Context) (masterState, error) {
 
 // settings returns the broker's configuration, or [ErrUnsupported] if it does not allow a follower.
 func (m *master) settings(ctx context.Context) (remoting.Fields, error) {
-	resp, err := m.call(ctx, remoting.GetBrokerConfig)
+	// A leader that was replaced without knowing it has a shorter log, from which the copy would seem to differ.
+	resp, err := m.call(ctx, remoting.GetBrokerConfig, remoting.Bool(remoting.FieldVerify, true))
 	if err != nil {
 		return nil, err
 	}

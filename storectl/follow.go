@@ -26,7 +26,8 @@ type followFlags struct {
 }
 
 const followHelp = `Keep a live copy of a running master broker, RocketMQ's or rocketstore's, in DIR.
-HOST:PORT is the address that clients use.
+HOST:PORT is the address that clients use. For a group of brokers, name any member, or several
+separated by commas: the command follows whichever member leads.
 
 The copy has the whole commit log, byte for byte, and the topics, groups, offsets and delay
 progress. Every record is checked. The command reconnects after a break and continues an earlier
