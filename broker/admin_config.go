@@ -80,12 +80,23 @@ func (b *Broker) saveConfig(changes string) error {
 // getConfig serves 26.
 func (b *Broker) getConfig(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	resp := req.Reply(remoting.Success)
+	b.listPeers(resp)
+	if b.term != nil && req.Fields.Get(remoting.FieldVerify) != "" && b.term.Verify() != nil {
+		markFollower(resp)
+	}
 	v := b.topics.version()
 	version := route.DataVersion{Timestamp: v.Timestamp, Counter: v.Counter}
 	resp.Fields.Set("version", string(version.AppendJSON(nil, false)))
 	listed := remoteSettings()
 	if b.rules.ReportsAsV5 && req.Version >= remoting.Version500 { // 5.x has no filter servers, but 4.x tools require the key
 		listed = slices.DeleteFunc(listed, func(s setting) bool { return s.Name == "filterServerNums" })
+	}
+	if b.follows() {
+		for i, s := range listed {
+			if value, ok := map[string]string{"brokerRole": "SLAVE", "slaveReadEnable": "true"}[s.Name]; ok {
+				listed[i].Get = func(*Options) string { return value }
+			}
+		}
 	}
 	resp.Body = []byte(properties.Print(b.effectiveOptions(), listed))
 	return resp, nil

@@ -161,7 +161,7 @@ func appendForbidden(text []byte, forbidden *config.Map[string, *config.Map[stri
 // groupConfig serves 352. As in RocketMQ, it creates a missing group if automatic creation is on.
 func (b *Broker) groupConfig(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	name := req.Fields.Get("group")
-	_, _, err := b.groups.find(name, !b.live().NoAutoGroups)
+	_, _, err := b.findGroup(name)
 	if err != nil {
 		return nil, err
 	}

@@ -54,7 +54,10 @@ func (b *Broker) runtimeInfo(_ context.Context, _ *remoting.Conn, req *remoting.
 	for level, offset := range b.store.DelayOffsets() {
 		table[fmt.Sprintf("scheduleMessageOffset_%d", level)] = fmt.Sprintf("%d,%d", offset, b.scheduled(level))
 	}
-	return withBody(req, route.AppendTable(nil, table))
+	resp := req.Reply(remoting.Success)
+	resp.Body = route.AppendTable(nil, table)
+	b.listPeers(resp)
+	return resp, nil
 }
 
 func (b *Broker) runtimeNumbers(m *meterReadings, s *Stats) map[string]int64 {

@@ -28,7 +28,9 @@ type Broker struct {
 	opts      Options // set by New; use live for the options that change at run time
 	rules     *dialect.Dialect
 	store     *rocketstore.Store
-	term      *replicated.Term // nil unless a Member runs the broker; the Member then owns the store
+	member    *replicated.Member // nil unless a Member runs the broker; the Member then owns the store
+	term      *replicated.Term   // nil unless that member leads
+	decoded   standbyTables
 	net       *remoting.Server
 	topics    *topics
 	groups    *groups
@@ -177,6 +179,9 @@ func (b *Broker) prepare(ctx context.Context) error {
 func (b *Broker) prepareTables(ctx context.Context) error {
 	b.topics.attach(b.store)
 	b.groups.attach(b.store)
+	if b.follows() {
+		return b.refreshTables()
+	}
 	if err := b.adoptTopics(ctx); err != nil {
 		return err
 	}
@@ -241,7 +246,9 @@ func start(ctx context.Context, o *Options, open func(context.Context, *Options)
 		})
 	}
 	b.start.Do(b.startTimers)
-	b.registrar.await(ctx)
+	if !b.follows() { // a follower must be free to lead at once
+		b.registrar.await(ctx)
+	}
 	return b, nil
 }
 
@@ -330,7 +337,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.serving.End()
 	b.start.Do(func() {}) // no timer starts after this
 	// A member only disconnects: a 4.x name server would unregister whichever broker has id 0 by now.
-	if b.term == nil {
+	if b.member == nil {
 		b.registrar.unregister(ctx)
 	} else {
 		b.registrar.close() // first, because the rest may wait for a hung disk
@@ -342,6 +349,9 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.tasks.Wait()
 	b.registrar.close()
 	b.own.Wait()
+	if b.follows() {
+		return err
+	}
 	if b.term != nil {
 		return errors.Join(err, b.locks.save(b.store))
 	}
@@ -362,7 +372,9 @@ func (b *Broker) startTimers() {
 	b.tasks.Go(b.notifyLoop)
 	b.watchDir()
 	b.every(b.opts.ScanEvery, b.opts.ScanEvery, b.closeSilentClients)
-	b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.newSaver())
+	if !b.follows() {
+		b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.newSaver())
+	}
 	b.every(time.Second, time.Second, func() { b.meter.sample(time.Now(), &b.counters) })
 	b.every(time.Minute, time.Minute, b.counters.putClasses.endMinute)
 	b.every(flowInterval, flowInterval, func() { b.flows.sample(time.Now()) })

@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"errors"
 	"net/netip"
 	"time"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/batchbody"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -104,4 +107,34 @@ func (b *Broker) DiskRatios() []float64 {
 // WarnUnreachable logs what Start logs about a pair of addresses.
 func (o *Options) WarnUnreachable(bound, advertised string) {
 	o.warnUnreachable(netip.MustParseAddr(bound), netip.MustParseAddr(advertised))
+}
+
+// RequestCodes returns the supported request codes.
+func RequestCodes() (codes []int32) {
+	for code := range int32(1 << 18) {
+		if operationOf(code) != nil {
+			codes = append(codes, code)
+		}
+	}
+	return codes
+}
+
+func KeepOffset(offset int64, res *rocketstore.GetResult, err error) *remoting.Command {
+	return keepOffset(remoting.NewRequest(remoting.PullMessage), offset, res, err)
+}
+
+// UseClosedStore runs f while a follower serves a closed store that is not its member's, as after a replacement.
+func (m *Member) UseClosedStore(dir string, f func()) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	o := m.standby.opts
+	store, err := rocketstore.Open(dir, &o.Store)
+	if err != nil {
+		return err
+	}
+	m.stopStandby()
+	if err = errors.Join(m.startStandby(o, store), store.Abandon()); err == nil {
+		f()
+	}
+	return err
 }

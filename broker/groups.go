@@ -47,10 +47,24 @@ func (g *groups) get(name string) (group, bool) {
 	if !ok {
 		return group{}, false
 	}
+	return groupOf(c), true
+}
+
+func groupOf(c *config.Group) group {
 	return group{
 		enabled: c.ConsumeEnable, broadcast: c.ConsumeBroadcastEnable, notify: c.NotifyConsumerIDsChanged,
 		retryQueues: c.RetryQueues, retryMax: c.RetryMaxTimes,
-	}, true
+	}
+}
+
+// findGroup returns a group, which it creates if that is allowed. A follower only assumes the settings of a new group.
+func (b *Broker) findGroup(name string) (group, bool, error) {
+	auto := !b.live().NoAutoGroups
+	g, known, err := b.groups.find(name, auto && !b.follows())
+	if !known && auto && b.follows() && validGroup(name) {
+		return groupOf(config.NewGroup(name)), true, nil
+	}
+	return g, known, err
 }
 
 // find returns a group. If create is set, it creates a missing one.

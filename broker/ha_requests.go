@@ -36,7 +36,13 @@ func (b *Broker) replicationStatus(_ context.Context, _ *remoting.Conn, req *rem
 		return entry.Close()
 	})
 	o.Int("inSyncSlaveNums", inSync)
-	o.Bool("master", true)
+	if b.follows() {
+		own := fastjson.OpenObject(o.Key("haClientRuntimeInfo"))
+		own.Text("masterAddr", b.member.Status().Leader)
+		own.Int("maxOffset", end)
+		o.B = own.Close()
+	}
+	o.Bool("master", !b.follows())
 	o.Int("masterCommitLogMaxOffset", end)
 	return withBody(req, o.Close())
 }

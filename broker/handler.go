@@ -78,6 +78,9 @@ func (b *Broker) handle(ctx context.Context, c *remoting.Conn, req *remoting.Com
 	if op == nil {
 		return b.noteRefusal(c, req, remoting.NotSupported(req))
 	}
+	if b.follows() {
+		op = (*Broker).serveAsStandby
+	}
 	if req.Code == remoting.QueryConsumerOffset {
 		return b.serveOrDisconnect(ctx, c, req, op)
 	}

@@ -168,7 +168,10 @@ func (b *Broker) heartbeat(_ context.Context, c *remoting.Conn, req *remoting.Co
 		return nil, err
 	}
 	for _, d := range h.consumers {
-		g, known := b.groups.get(d.group)
+		g, known, err := b.findGroup(d.group)
+		if err != nil {
+			return nil, err
+		}
 		if !known {
 			b.opts.Logger.Warn("heartbeat from an unknown group", "group", truncate(d.group), "peer", c.RemoteAddr())
 			continue
@@ -194,6 +197,9 @@ func truncate(text string) string { return text[:min(len(text), 2*maxGroupLength
 // createGroups creates missing groups, if allowed, and their retry topics. It writes each file once and reports whether
 // it created a topic.
 func (b *Broker) createGroups(consumers []*consumerData) (made bool, err error) {
+	if b.follows() {
+		return false, nil
+	}
 	var names []string
 	for _, d := range consumers {
 		names = append(names, d.group)

@@ -257,5 +257,10 @@ func (b *Broker) unlockQueues(_ context.Context, _ *remoting.Conn, req *remoting
 		return nil, err
 	}
 	b.locks.release(l.group, l.client, l.queues)
+	if b.term != nil { // otherwise the next leader would restore the locks
+		if err := b.locks.save(b.store); err != nil {
+			return nil, err
+		}
+	}
 	return req.Reply(remoting.Success), nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Member is one of three or five brokers that share a name and a replicated store. While it leads, it runs a [Broker].
-// Otherwise its client port is closed, and it is registered as a slave.
+// Otherwise it is registered as a slave, answers status requests and reads, and refuses changes.
 type Member struct {
 	opts    Options // set by StartMember
 	group   *replicated.Member
@@ -24,7 +24,7 @@ type Member struct {
 
 	mu      sync.Mutex // held for a whole term; guards the fields below
 	live    Options    // opts with the changes made at run time
-	standby *Broker    // has no store and no port; it only registers
+	standby *Broker    // serves the client port between the terms
 }
 
 // StartMember starts a member of the group that o.Peers lists. It returns once the group's port is open; the member
@@ -38,6 +38,8 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	if err := m.checkCanServe(ctx); err != nil {
 		return nil, err
 	}
+	m.mu.Lock() // a term must not begin before group is set
+	defer m.mu.Unlock()
 	m.group, err = replicated.Start(ctx, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
@@ -88,7 +90,7 @@ func (c memberChecker) Check(ctx context.Context, r rocketstore.CheckRequest) er
 // Broker returns the running broker, or nil unless the member leads. Each term has a new one.
 func (m *Member) Broker() *Broker { return m.serving.Load() }
 
-// Addr returns the host:port on which the member serves clients while it leads.
+// Addr returns the host:port on which the member serves clients.
 func (m *Member) Addr() string { return joinHostPort(m.opts.BindAddress, m.opts.Port) }
 
 // Status returns the member's view of its group.
@@ -120,7 +122,7 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 		if err != nil {
 			return nil, err
 		}
-		b.term, b.store, b.rules = t, t.Store(), t.Store().Dialect()
+		b.member, b.term, b.store, b.rules = m.group, t, t.Store(), t.Store().Dialect()
 		m.hooks.Store(b.storeOptions())
 		if err := errors.Join(t.LoadTable(b.topics.file), t.LoadTable(b.groups.file), t.LoadTable(&b.locks.file)); err != nil {
 			return nil, err
@@ -141,7 +143,7 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 	return err
 }
 
-// standBy keeps the member registered as a slave between its terms.
+// standBy serves as a slave between its terms.
 func (m *Member) standBy() {
 	defer close(m.done)
 	defer m.reach.start(&m.opts)()
@@ -154,46 +156,52 @@ func (m *Member) standBy() {
 			return
 		case <-tick.C:
 			if err := m.updateStandby(); err != nil {
-				m.opts.Logger.Warn("cannot register as a slave", "err", err)
+				m.opts.Logger.Warn("cannot serve as a slave", "err", err)
 				time.Sleep(retryFirst)
 			}
 		}
 	}
 }
 
-// updateStandby registers a follower under its place in the list of members.
+// updateStandby starts a follower's broker, whose id is its place in the list of members. A new store gets a new broker.
 func (m *Member) updateStandby() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s, o := m.Status(), m.opts
+	s, store, o := m.Status(), m.group.Store(), m.live
 	o.ID = 1 + int64(slices.IndexFunc(s.Peers, func(p replicated.Peer) bool { return p.Addr == s.Addr }))
-	if m.standby != nil && m.standby.opts.ID == o.ID {
+	if m.standby != nil && m.standby.opts.ID == o.ID && m.standby.store == store {
 		return nil
 	}
 	m.stopStandby()
-	if o.ID == 0 || !s.Voter || s.Role != replicated.Follower {
+	if o.ID == 0 || !s.Voter || s.Role != replicated.Follower && s.Role != replicated.Candidate {
 		return nil
 	}
-	b, err := newBroker(context.Background(), &o)
+	return m.startStandby(o, store)
+}
+
+func (m *Member) startStandby(o Options, store *rocketstore.Store) error {
+	o.HA = false
+	b, err := start(context.Background(), &o, func(ctx context.Context, o *Options) (*Broker, error) {
+		b, err := newBroker(ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		b.member, b.store, b.rules = m.group, store, store.Dialect()
+		m.hooks.Store(b.storeOptions())
+		return b, b.prepare(ctx)
+	})
 	if err != nil {
 		return err
 	}
-	store := m.group.Store()
-	b.rules = store.Dialect()
-	b.topics.attach(store) // the table stays empty, and so is never saved
-	if b.registrar, err = newRegistrar(b); err != nil {
-		return err
-	}
-	b.registrar.start()
 	m.standby = b
 	return nil
 }
 
 func (m *Member) stopStandby() {
 	if b := m.standby; b != nil {
-		b.cancel()
-		b.tasks.Wait()
-		b.registrar.close()
+		grace, cancel := context.WithTimeout(context.Background(), termGrace/10)
+		defer cancel()
+		_ = b.Shutdown(grace) // it has nothing to save, and clients repeat their reads
 		m.standby = nil
 	}
 }

@@ -109,7 +109,7 @@ const (
 
 // notify schedules a notice (40) that a group's members or topics have changed.
 func (b *Broker) notify(group string, wanted bool) {
-	if wanted && !b.live().NoNotify {
+	if wanted && !b.follows() && !b.live().NoNotify {
 		b.notices.add(group)
 	}
 }

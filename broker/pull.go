@@ -62,10 +62,16 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
+	if b.follows() {
+		if flags&pullCommits != 0 && commit >= 0 { // clients clear the flag for a broker that they know as a slave
+			return nil, refused(remoting.ServiceNotAvailable, "the pull commits an offset, but %s", slaveRemark)
+		}
+		wait = min(wait, standbyPullWait.Milliseconds())
+	}
 	if b.live().Permission&permRead == 0 {
 		return nil, refused(remoting.NoPermission, "the broker[%s] pulling message is forbidden", b.opts.AdvertisedIP)
 	}
-	g, known, err := b.groups.find(p.group, !b.live().NoAutoGroups)
+	g, known, err := b.findGroup(p.group)
 	if err != nil {
 		return nil, err
 	}
@@ -153,32 +159,30 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 	if errors.Is(err, rocketstore.ErrDiskFull) && p.offset >= res.Max { // more may come when there is room
 		res.Status, err = rocketstore.OffsetOverflowOne, nil
 	}
+	if b.follows() {
+		if resp := keepOffset(req, p.offset, &res, err); resp != nil {
+			res.Release()
+			return resp, nil
+		}
+	}
 	if errors.Is(err, rocketstore.ErrCorrupt) {
 		return b.skipDamage(ctx, req, get, res, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	readable := res
-	if holdsForwarded(p.topic) {
-		if a := b.reader(c, req); a != nil {
-			readable = a.readable(p.topic, res)
-		}
-	}
-	if len(readable.Records) == 0 && len(res.Records) > 0 {
-		res.Release()
-		return pullFields(req.Refuse(remoting.PullRetryImmediately, "no right to read these messages"), readable.Next, readable.Min, readable.Max), nil
-	}
 	body := b.bodies.Get().(*[]byte)
 	defer b.keepBody(body) // by then the connection's buffer has a copy
-	resp := b.pullReply(req, p, &readable, (*body)[:0])
-	if resp.Body != nil {
-		*body = resp.Body
-	}
+	var resp *remoting.Command
+	err = b.guardRead(ctx, func() error {
+		resp = b.readableReply(c, req, p, res, (*body)[:0])
+		return nil
+	})
 	res.Release()
-	if resp.Code != remoting.Success {
-		return resp, nil
+	if err != nil || resp.Code != remoting.Success {
+		return resp, err
 	}
+	*body = resp.Body
 	if more := int64(len(resp.Body)) - reserved; more > 0 { // the first message is always sent, whatever its size
 		if !b.reserve(c, more, reserved) {
 			return req.Refuse(remoting.SystemBusy, "%s", backlogRemark), nil
@@ -191,6 +195,20 @@ func (b *Broker) answerPull(ctx context.Context, c *remoting.Conn, req *remoting
 		b.opts.Logger.Warn("messages not sent", "topic", p.topic, "queue", p.queueID, "peer", c.RemoteAddr(), "err", err)
 	}
 	return nil, nil
+}
+
+// readableReply is pullReply for the records that the client's account may read.
+func (b *Broker) readableReply(c *remoting.Conn, req *remoting.Command, p *pullRequest, res rocketstore.GetResult, body []byte) *remoting.Command {
+	readable := res
+	if holdsForwarded(p.topic) {
+		if a := b.reader(c, req); a != nil {
+			readable = a.readable(p.topic, res)
+		}
+	}
+	if len(readable.Records) == 0 && len(res.Records) > 0 {
+		return pullFields(req.Refuse(remoting.PullRetryImmediately, "no right to read these messages"), readable.Next, readable.Min, readable.Max)
+	}
+	return b.pullReply(req, p, &readable, body)
 }
 
 // maxKeptBody is the largest response buffer that is reused, in bytes.
@@ -219,7 +237,7 @@ func (b *Broker) skipDamage(ctx context.Context, req *remoting.Command, get rock
 	return pullFields(req.Refuse(remoting.PullRetryImmediately, "messages cannot be read"), get.Offset, res.Min, res.Max), nil
 }
 
-// pullFields never suggests a slave. A Java client would keep asking it, and the other members of a group serve no reads.
+// pullFields never suggests a slave. A Java client would keep asking it, however far it lags.
 func pullFields(resp *remoting.Command, next, first, end int64) *remoting.Command {
 	resp.Fields = remoting.Fields{
 		remoting.Int("suggestWhichBrokerId", 0), remoting.Int("nextBeginOffset", next), remoting.Int("minOffset", first), remoting.Int("maxOffset", end),

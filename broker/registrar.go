@@ -215,7 +215,7 @@ func (n *registrar) send(ctx context.Context, s *nameServer, req *remoting.Comma
 
 // applyOrder applies the name server's list of ordered topics.
 func (n *registrar) applyOrder(body []byte) error {
-	if len(body) == 0 {
+	if len(body) == 0 || n.broker.follows() {
 		return nil
 	}
 	ordered, err := route.ParseTable(body)
@@ -265,6 +265,9 @@ func (b *Broker) identity() remoting.Fields {
 func (b *Broker) registration() (*remoting.Command, error) {
 	form := route.RegistrationForm{Version: remoting.Version, Compressed: b.opts.CompressRegistration}
 	all := b.topics.registration(b.live().Permission, b.rules)
+	if b.follows() { // only the leader's topics may reach the routes
+		all = &route.Registration{DataVersion: route.DataVersion{Timestamp: b.began.UnixMilli()}}
+	}
 	if b.term != nil {
 		if err := b.term.Verify(); err != nil {
 			return nil, err

@@ -49,7 +49,11 @@ func (b *Broker) send(ctx context.Context, c *remoting.Conn, req *remoting.Comma
 	}
 	b.counters.sendsRefused.Add(1)
 	if no := (*refusal)(nil); errors.As(err, &no) {
-		return req.Refuse(no.code, "%s", no.text), nil
+		resp := req.Refuse(no.code, "%s", no.text)
+		if no.text == deposedRemark {
+			markFollower(resp)
+		}
+		return resp, nil
 	}
 	return nil, err
 }
@@ -260,7 +264,7 @@ func putCode(err error, lacksSlave bool) (int32, error) {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, rocketstore.ErrDiskFull):
 		return 0, refused(remoting.ServiceNotAvailable, "service not available now: the disk is full")
 	case errors.Is(err, replicated.ErrNotLeader):
-		return 0, refused(remoting.ServiceNotAvailable, "service not available now: the broker no longer leads its group")
+		return 0, refused(remoting.ServiceNotAvailable, "%s", deposedRemark)
 	case errors.Is(err, rocketstore.ErrClosed):
 		return 0, refused(remoting.ServiceNotAvailable, "service not available now: the broker is shutting down")
 	}

@@ -25,6 +25,7 @@ type memberFault struct {
 func shortFaults() []memberFault {
 	return []memberFault{
 		{"kill the leader", (*schedule).killLeader},
+		{"transfer the lead", (*schedule).transferLead},
 		{"wipe a disk", (*schedule).wipe},
 		{"kill two", func(s *schedule) { s.bounce(s.pick(2)...) }},
 		{"tear the commit log", (*schedule).tearLog},
@@ -84,6 +85,13 @@ func (s *schedule) stopLeader() {
 	m := s.leader()
 	s.stop(m)
 	s.start(m)
+}
+
+// transferLead leaves the clients with a route to a member that answers, but no longer leads.
+func (s *schedule) transferLead() {
+	s.awaitHealthy()
+	next := s.members[(slices.Index(s.members, s.leader())+1)%len(s.members)]
+	s.mustStorectl("members", "transfer", next.addr, "--peers", trioPeers, "--timeout", patience.String())
 }
 
 // freezeLeader lets a leader wake up after it was replaced, with requests still in its sockets.

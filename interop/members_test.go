@@ -26,6 +26,7 @@ func TestMembersLoseNothing(t *testing.T) {
 	}
 	s := newSchedule(t, 1)
 	s.startLoad(wireLines()[1])
+	s.awaitClusterList()
 	for _, f := range shortFaults() {
 		s.inject(f)
 	}
@@ -80,6 +81,15 @@ func (s *schedule) startLoad(line wireLine) {
 	s.run("java", 1, s.javaClient(line, time.Second))
 	s.run("go", 1, s.goClient(true))
 	s.renewGoConsumer()
+}
+
+// awaitClusterList waits until the real mqadmin shows the version of each member, for which it asks the member.
+func (s *schedule) awaitClusterList() {
+	tool := &mqadmin{s.t, wireLines()[1].startJava(s.t, s.t.TempDir(), true, "rocketstore.interop.WireDriver"), s.names.addr}
+	tool.lists(tool.process, `(?s)(shop +\d +127\.0\.0\.1:109\d1 +V\d_.*){3}`)
+	for _, m := range s.members {
+		tool.shows(`commitLogMaxOffset`, "brokerStatus", "-b", m.addr)
+	}
 }
 
 // inject causes a fault and waits until all clients send again. The harmed members may still be catching up then.

@@ -99,6 +99,14 @@ func (m *Member) Store() *rocketstore.Store {
 	return nil
 }
 
+// Table returns the text of a table's file, such as config/topics.json, as far as the member has applied it, or nil.
+// The caller must not change the text.
+func (m *Member) Table(file string) []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.Tables[file]
+}
+
 // Done is closed when the member has stopped and released its files.
 func (m *Member) Done() <-chan struct{} { return m.done }
 

@@ -137,6 +137,12 @@ func (t *Term) transfer(addr string) error {
 		return nil
 	}
 	t.poll(m.ctx)
+	return t.transferByReports(addr)
+}
+
+// transferByReports is transfer for a caller that has just polled the members.
+func (t *Term) transferByReports(addr string) error {
+	m := t.member
 	if err := t.replicateOffsets(); err != nil {
 		return err
 	}

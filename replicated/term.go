@@ -51,9 +51,7 @@ func (t *Term) Verify() error {
 
 // LoadTable fills an empty table with what a leader last passed to [rocketstore.Store.SaveTable].
 func (t *Term) LoadTable(table config.Table) error {
-	t.member.mu.Lock()
-	text := t.member.state.Tables[table.File()]
-	t.member.mu.Unlock()
+	text := t.member.Table(table.File())
 	if text == nil {
 		return nil
 	}
@@ -78,12 +76,15 @@ func (m *Member) lead(number uint64) error {
 		for m.leads(number) && !m.leaving.Load() && ctx.Err() == nil {
 			sleep(ctx, m.tick())
 		}
+		if m.leaving.Load() && m.leads(number) {
+			t.poll(ctx) // while clients are still served, because a silent member takes seconds
+		}
 	})
 	tasks.Go(func() { t.watchMembers(ctx) })
 	tasks.Go(func() { t.yieldWhileHidden(serving) })
 	err = t.serve(serving)
 	if m.leaving.Load() && ctx.Err() == nil {
-		if err := t.transfer(""); err != nil {
+		if err := t.transferByReports(""); err != nil {
 			m.opts.Logger.Info("the lead was not handed over", "err", err)
 		}
 	}
