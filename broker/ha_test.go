@@ -121,3 +121,43 @@ func TestASlaveFindsTheRegisteredHAPortAndIsListed(t *testing.T) {
 	require.NoError(t, slave.Close())
 	require.Eventually(t, func() bool { return b.Stats().Followers == 0 }, time.Minute, time.Millisecond)
 }
+
+func TestAProtectedHAPortFeedsOnlyCopiesWithItsSecret(t *testing.T) {
+	secret := func(word string) replica.Protection {
+		file := filepath.Join(t.TempDir(), word)
+		require.NoError(t, os.WriteFile(file, []byte(strings.Repeat(word, 8)), 0o600))
+		return replica.Protection{SecretFile: filepath.ToSlash(file)}
+	}
+	right, wrong := secret("sesame"), secret("barley")
+	b := startHAMaster(t, "tls.server.mode=enforcing\nhaSecretFile="+right.SecretFile)
+	anyServer := &tls.Config{InsecureSkipVerify: true} // the broker made its own certificate
+	for p, want := range map[replica.Protection]error{right: nil, wrong: replica.ErrCredentials, {}: replica.ErrCredentials} {
+		c := &replica.Copy{Master: b.Addr(), Store: rocketstore.Options{FS: memfs.New()}, UntilCaughtUp: true, TLS: anyServer, Protection: p}
+		require.ErrorIs(t, c.Run(t.Context()), want)
+		require.Equal(t, want == nil, c.Status().Synced > 0)
+	}
+	c := &replica.Copy{Master: startHAMaster(t, "").Addr(), Store: rocketstore.Options{FS: memfs.New()}, Protection: right}
+	require.ErrorContains(t, c.Run(t.Context()), "is not protected")
+
+	client, err := remoting.NewClient(&remoting.ClientOptions{TLS: anyServer})
+	require.NoError(t, err)
+	defer client.Close()
+	for _, text := range []string{"haSecretFile=", "haSecretFile=" + wrong.SecretFile, "haTLSDir=x", "haProtected=false"} {
+		change := remoting.NewRequest(remoting.UpdateBrokerConfig)
+		change.Body = []byte(text)
+		resp, err := client.Call(t.Context(), b.Addr(), change)
+		require.NoError(t, err)
+		require.NotEqual(t, remoting.Success, resp.Code, text)
+	}
+	resp, err := client.Call(t.Context(), b.Addr(), remoting.NewRequest(remoting.GetBrokerConfig))
+	require.NoError(t, err)
+	require.NotContains(t, string(resp.Body), "sesame")
+
+	_, rest, _ := strings.Cut(string(resp.Body), "haListenPort=")
+	slave, err := net.Dial("tcp", "127.0.0.1:"+strings.Fields(rest)[0])
+	require.NoError(t, err)
+	defer slave.Close()
+	require.NoError(t, binary.Write(slave, binary.BigEndian, int64(0)))
+	_, err = slave.Read(make([]byte, 1))
+	require.Error(t, err, "a RocketMQ slave receives nothing")
+}

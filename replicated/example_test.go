@@ -23,3 +23,14 @@ func ExampleStart() {
 	<-m.Done()
 	log.Fatal(m.Err())
 }
+
+// The members run with the same secret in Options.Protection.
+func ExampleNewClient() {
+	c, err := replicated.NewClient(replicated.Protection{SecretFile: "/etc/shop/secret"})
+	if err == nil {
+		err = c.Transfer(context.Background(), []string{"a:10911"}, "b:10911")
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
