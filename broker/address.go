@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // hostName matches a DNS name. Its last label is not a number, so a mistyped IP address does not match.
@@ -31,14 +32,32 @@ func (o *Options) advertised() (string, error) {
 	return ip.String(), nil
 }
 
-// resolve returns the address of the advertised host, for records and message ids. It prefers IPv4, which 3.1 requires.
+// refreshTimeout is how long a lookup may delay a member's change of role.
+const refreshTimeout = 200 * time.Millisecond
+
+// resolveAdvertised returns the address for records and message ids. If DNS fails, a member uses the one from its start.
+func (o *Options) resolveAdvertised(ctx context.Context) (netip.Addr, error) {
+	if o.knownIP.IsValid() {
+		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+		defer cancel()
+		ip, _ := resolve(ctx, o.AdvertisedIP)
+		return cmp.Or(ip, o.knownIP), nil
+	}
+	ip, err := resolve(ctx, o.AdvertisedIP)
+	if err != nil {
+		return ip, fmt.Errorf("%w: brokerIP1: %w: give an IP address, or a name that this machine can resolve", ErrOptions, err)
+	}
+	return ip, nil
+}
+
+// resolve returns the address of a host. It prefers IPv4, which 3.1 requires.
 func resolve(ctx context.Context, host string) (netip.Addr, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip, nil
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%w: brokerIP1: %w: give an IP address, or a name that this machine can resolve", ErrOptions, err)
+		return netip.Addr{}, err
 	}
 	i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() })
 	return ips[max(i, 0)].Unmap(), nil

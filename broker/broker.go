@@ -122,7 +122,7 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	} else if opts.ACLFile != "" {
 		opts.Logger.Warn("access rules are not in force, everybody may do everything: aclEnable is not true", "aclFile", opts.ACLFile)
 	}
-	ip, err := resolve(ctx, opts.AdvertisedIP)
+	ip, err := opts.resolveAdvertised(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ type Member struct {
 }
 
 // StartMember starts a member of the group that o.Peers lists. It returns once the group's port is open; the member
-// recovers its store and finds its group in the background.
+// recovers its store and finds its group in the background. Before that it waits for its own DNS name, until ctx ends.
 func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	opts, err := o.forMember(ctx)
 	if err != nil {

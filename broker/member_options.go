@@ -10,14 +10,12 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/ownaddr"
 )
 
 // forMember returns the options of the Broker that a member runs. The addresses default to its entry in Peers.
 func (o *Options) forMember(ctx context.Context) (Options, error) {
 	d := *cmp.Or(o, &Options{})
-	if err := d.takeOwnAddress(ctx); err != nil {
-		return d, optionsError([]error{err})
-	}
 	var errs []error
 	if d.Name == "" {
 		errs = append(errs, errors.New("the members of a group need one name (brokerName)"))
@@ -34,13 +32,30 @@ func (o *Options) forMember(ctx context.Context) (Options, error) {
 	if err := d.loadHAKeys(); err != nil {
 		return d, err
 	}
+	if err := ownaddr.Await(ctx, d.Logger, func() error { return d.takeOwnAddress(ctx) }); err != nil {
+		return d, optionsError([]error{err})
+	}
 	d.Peers, d.SyncMaster, d.Store.Sync = nil, false, rocketstore.SyncGroup // every send waits for a majority's disks
-	return d.withDefaults()
+	d, err := d.withDefaults()
+	if err == nil {
+		err = ownaddr.Await(ctx, d.Logger, func() error { return d.resolveOwnNames(ctx) })
+	}
+	return d, err
+}
+
+// resolveOwnNames looks the member's addresses up, so that it can take the lead while DNS fails.
+func (o *Options) resolveOwnNames(ctx context.Context) error {
+	bind, err := ownaddr.Bindable(ctx, o.BindAddress)
+	if err == nil {
+		o.BindAddress = bind
+		o.knownIP, err = resolve(ctx, o.AdvertisedIP)
+	}
+	return err
 }
 
 // takeOwnAddress sets Self, and from it the addresses that are not set.
 func (o *Options) takeOwnAddress(ctx context.Context) error {
-	var own []string
+	var own, names []string
 	for _, peer := range o.Peers {
 		host, port, err := splitPeer(peer)
 		if err != nil {
@@ -48,11 +63,15 @@ func (o *Options) takeOwnAddress(ctx context.Context) error {
 		}
 		if peer == o.Self || o.Self == "" && (o.Port == 0 || o.Port == port) && o.isOwnHost(ctx, host) {
 			own = append(own, peer)
+		} else if hostName.MatchString(host) && (o.Port == 0 || o.Port == port) {
+			names = append(names, host)
 		}
 	}
 	switch own = slices.Compact(own); {
 	case len(own) == 0 && o.Self != "":
 		return fmt.Errorf("this member's address %s is not among the peers %v", o.Self, o.Peers)
+	case len(own) == 0 && len(names) > 0:
+		return fmt.Errorf("for each of the peers %v, %w: check DNS, or name this broker's entry with Self (--self)", names, ownaddr.ErrNotYet)
 	case len(own) != 1:
 		return fmt.Errorf("%d of the peers %v match this broker's address and port, want 1: name its entry with Self (--self)", len(own), o.Peers)
 	}

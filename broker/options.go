@@ -41,6 +41,7 @@ type Options struct {
 	// Port+1. Java: brokerIP2, haListenPort.
 	AdvertisedIP, AdvertisedHA string
 	HAPort                     int
+	knownIP                    netip.Addr // what AdvertisedIP resolved to when a member started
 	// HA makes Start listen on HAPort, where slaves and live copies read the whole log. If the port is taken, Start logs
 	// a warning and continues. ACL, Hooks.Before and enforced TLS do not cover the port. With one of them, it therefore
 	// opens only if HAProtection or HAAllowed is set. Setting: haEnable.

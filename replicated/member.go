@@ -50,7 +50,7 @@ type Member struct {
 }
 
 // Start listens and returns. In the background the member opens its store, and founds, joins or resumes its group.
-// [Member.Status] shows how far it is. ctx bounds only the call.
+// [Member.Status] shows how far it is. ctx bounds only the call, which waits until the name to listen on leads to this machine.
 func Start(ctx context.Context, o *Options) (*Member, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
@@ -63,8 +63,7 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 	if err := m.loadProtection(); err != nil {
 		return nil, err
 	}
-	addr, _ := groupAddr(opts.Self, opts.BindAddress) // withDefaults has checked it
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	l, err := m.listen(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open the group's port: %w", err)
 	}

@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +10,25 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/ownaddr"
 	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/replica"
 )
+
+// listen opens the member's port, once DNS knows its address.
+func (m *Member) listen(ctx context.Context) (net.Listener, error) {
+	host, _, _ := net.SplitHostPort(m.opts.Self) // withDefaults has checked it
+	var ip string
+	err := ownaddr.Await(ctx, m.opts.Logger, func() (err error) {
+		ip, err = ownaddr.Bindable(ctx, cmp.Or(m.opts.BindAddress, host))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	addr, _ := groupAddr(m.opts.Self, ip)
+	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
+}
 
 // accept serves the member's port until the listener is closed.
 func (m *Member) accept(l net.Listener) {

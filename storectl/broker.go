@@ -84,7 +84,7 @@ until recovery is complete, and for a member that lags, is stuck, or lacks a lea
 	flags.StringArrayVar(&f.set, "set", nil, "set a property as NAME=VALUE; may be repeated")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
-	flags.DurationVar(&f.startTime, "start-time", time.Hour, "time limit for recovering the store")
+	flags.DurationVar(&f.startTime, "start-time", time.Hour, "time limit for recovering the store; with --peers, for its own DNS name to appear")
 	flags.DurationVar(&f.grace, "grace", 10*time.Second, "time limit for finishing requests at shutdown")
 	return cmd
 }

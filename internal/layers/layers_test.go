@@ -23,7 +23,7 @@ var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves, so every package may import them.
-	leaves  = []string{"advice", "internal/batchbody", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
+	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 )
 
@@ -69,6 +69,7 @@ var table = map[string]layer{
 	"dialect":                  {},
 	"advice":                   {},
 	"internal/remedy":          {},
+	"internal/ownaddr":         {},
 	"internal/owner":           {},
 	"internal/volume":          {},
 	"internal/outlet":          {},
