@@ -71,6 +71,9 @@ func (b *Broker) updateConsumerOffset(_ context.Context, _ *remoting.Conn, req *
 		return req.Refuse(remoting.SystemError, "offset %d of queue %d, group %q: not one of the topic's queues", offset, id, group), nil
 	}
 	b.store.SetConsumerOffset(topic, group, id, offset)
+	if b.term != nil && !req.IsOneway() && b.term.AwaitOffsets() != nil {
+		return req.Refuse(remoting.ServiceNotAvailable, "this broker has lost the lead: commit the offset again at the next leader"), nil
+	}
 	return req.Reply(remoting.Success), nil
 }
 

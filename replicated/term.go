@@ -20,18 +20,19 @@ const offsetsEvery = time.Second
 
 // Term is a period in which a member leads. It ends with the first entry that fails.
 type Term struct {
-	member   *Member
-	raft     *raft.Raft
-	machine  *rocketstore.StateMachine
-	number   uint64
-	proposer *proposer
-	kept     context.Context // ends when the member gives the term up, because its disk hangs
-	abandon  context.CancelFunc
-	serving  atomic.Bool
-	reports  atomic.Pointer[map[string]Status] // the members that answered last, by address
-	noRoom   atomic.Pointer[error]             // why records are refused
-	changing sync.Mutex                        // held while the members change
-	sending  sync.Mutex                        // held by replicateOffsets
+	member    *Member
+	raft      *raft.Raft
+	machine   *rocketstore.StateMachine
+	number    uint64
+	proposer  *proposer
+	kept      context.Context // ends when the member gives the term up, because its disk hangs
+	abandon   context.CancelFunc
+	serving   atomic.Bool
+	reports   atomic.Pointer[map[string]Status] // the members that answered last, by address
+	noRoom    atomic.Pointer[error]             // why records are refused
+	changing  sync.Mutex                        // held while the members change
+	sending   sync.Mutex                        // held by replicateOffsets
+	offsetsAt atomic.Pointer[time.Time]         // the group has the consumer offsets of this moment
 }
 
 // Number returns raft's term. Each new leader has a higher one.
@@ -115,6 +116,7 @@ func (m *Member) beginTerm(number uint64) (*Term, error) {
 		return nil, err
 	}
 	t.kept, t.abandon = context.WithCancel(context.Background())
+	t.offsetsAt.Store(new(time.Now()))
 	t.proposer = newProposer(t, s)
 	m.term.Store(t)
 	m.opts.Logger.Info("this member leads", "term", number, "logEnd", end)
@@ -190,6 +192,7 @@ func (t *Term) replicateOffsets() error {
 	t.member.mu.Lock()
 	agreed := t.member.state.Offsets.clone()
 	t.member.mu.Unlock()
+	began := time.Now()
 	all := agreed.changesTo(t.Store().ConsumerOffsets())
 	var errs []error
 	for part := range slices.Chunk(all.Offsets, maxOffsets) {
@@ -198,7 +201,20 @@ func (t *Term) replicateOffsets() error {
 	for part := range slices.Chunk(all.Dropped, maxOffsets) {
 		errs = append(errs, t.proposer.propose(nil, &edit{Dropped: part}))
 	}
-	return errors.Join(errs...)
+	err := errors.Join(errs...)
+	if err == nil {
+		t.offsetsAt.Store(&began)
+	}
+	return err
+}
+
+// AwaitOffsets waits for the group if its copy of the consumer offsets is over two seconds old. Call it before you
+// acknowledge a commit, so that a failover undoes no more than that. It returns nil or [ErrNotLeader].
+func (t *Term) AwaitOffsets() error {
+	if time.Since(*t.offsetsAt.Load()) <= 2*offsetsEvery {
+		return nil
+	}
+	return t.replicateOffsets()
 }
 
 // notLeader turns an error of raft into ErrNotLeader. It passes nil through.

@@ -68,9 +68,9 @@ func (m *Member) othersCanLead(wait time.Duration) bool {
 			addrs = append(addrs, hostPort(s.Address))
 		}
 	}
-	fit := 0
+	fit, quick := 0, max(m.patience()/3, wait/10) // one step of work may take several syncs
 	for addr, s := range m.survey(m.ctx, addrs) {
-		if addr != m.opts.Self && s.Group == m.identity.Group && s.Voter && s.canVote() && 3*s.DiskWait < wait {
+		if addr != m.opts.Self && s.Group == m.identity.Group && s.Voter && s.canVote() && s.DiskWait < quick {
 			fit++
 		}
 	}

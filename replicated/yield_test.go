@@ -82,6 +82,26 @@ func TestALeaderWhoseDiskHangsIsReplacedAndRejoins(t *testing.T) {
 	}
 }
 
+func TestAStuckLeaderStopsConfirmingConsumerOffsets(t *testing.T) {
+	d := startDisks(t)
+	commitLate := func(t *Term, offset int64) error {
+		t.Store().SetConsumerOffset("T", "G", 0, offset)
+		t.sending.Lock() // waits for a round that began before
+		t.offsetsAt.Store(new(time.Time))
+		t.sending.Unlock()
+		return t.AwaitOffsets()
+	}
+	require.NoError(t, d.try(func(t *Term) error { return commitLate(t, 3) }))
+	old, term := d.term()
+	d.hang(old, workLog)
+	require.ErrorIs(t, commitLate(term, 7), ErrNotLeader)
+	d.await("the confirmed offset at another leader", func() bool {
+		i, next := d.term()
+		offset, _ := next.Store().ConsumerOffset("T", "G", 0)
+		return i != old && offset == 3
+	})
+}
+
 func TestAStuckFollowerIsNotReadyAndCannotTakeTheLead(t *testing.T) {
 	d := startDisks(t)
 	i := (d.leader() + 1) % 3
