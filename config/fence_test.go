@@ -28,6 +28,8 @@ func TestOnlyAMembersDelayOffsetsHaveTheFence(t *testing.T) {
 		require.NoError(t, config.SaveChanges[mappedfile.File](fsys, &d))
 		for _, name := range []string{d.File(), d.File() + ".bak"} {
 			b, _ := os.ReadFile(filepath.Join(dir, name))
+			values, _ := config.Values(name, b)
+			require.NotContains(t, values, "memberOfGroup")
 			fenced = append(fenced, strings.Contains(string(b), `"memberOfGroup":'`))
 		}
 		return fenced

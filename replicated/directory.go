@@ -33,6 +33,18 @@ type identity struct {
 	Layout Layout `json:"layout"`
 }
 
+// summedIdentity adds a checksum, which the files of older releases lack.
+type summedIdentity struct {
+	identity
+	Sum *uint32 `json:"sum"`
+}
+
+// sum returns the checksum of the compact JSON. So a new field needs omitzero, and a new format if it is set.
+func (id *identity) sum() uint32 {
+	text, _ := json.Marshal(id) // plain data cannot fail
+	return checksum(text)
+}
+
 // IsMember reports whether a store directory belongs to a member of a group.
 func IsMember(dir string) bool { return exists(filepath.Join(dir, rocketstore.MemberFile)) }
 
@@ -45,8 +57,12 @@ func readIdentity(dir string) (id identity, err error) {
 	if err != nil {
 		return id, err
 	}
-	if err = json.Unmarshal(text, &id); err == nil {
-		err = checkFormat(id.Format)
+	var file summedIdentity
+	if err = json.Unmarshal(text, &file); err == nil {
+		id, err = file.identity, checkFormat(file.Format)
+	}
+	if err == nil && file.Sum != nil && *file.Sum != id.sum() {
+		err = errors.New("wrong checksum")
 	}
 	if err == nil && (id.ID == "" || id.Group == "" || id.Layout.SegmentSize <= 0) {
 		err = errors.New("id, group or layout is missing")
@@ -63,7 +79,7 @@ func (m *Member) saveIdentity(id identity) error {
 			return err
 		}
 	}
-	text, _ := json.MarshalIndent(id, "", "\t") // plain data cannot fail
+	text, _ := json.MarshalIndent(summedIdentity{id, new(id.sum())}, "", "\t") // plain data cannot fail
 	err := m.withFiles(func(fsys mappedfile.FS) error {
 		return errors.Join(safefile.Replace(fsys, rocketstore.MemberFile, text, filePerm), fsys.SyncDir("."))
 	})

@@ -124,3 +124,21 @@ func FuzzRaftFiles(f *testing.F) {
 		}
 	})
 }
+
+func TestNoFlippedBitInTheMemberFileIsBelieved(t *testing.T) {
+	m := newMember(t.Context(), *newGroup(t).opts[0])
+	require.NoError(t, m.found())
+	name := filepath.Join(m.opts.Dir, raftDir, "member.json")
+	sound, err := os.ReadFile(name)
+	require.NoError(t, err)
+	for at := range sound {
+		b := slices.Clone(sound)
+		b[at] ^= 1
+		require.NoError(t, os.WriteFile(name, b, 0o600))
+		if id, err := readIdentity(m.opts.Dir); err != nil {
+			require.ErrorContains(t, err, name)
+		} else {
+			require.Equal(t, m.identity, id)
+		}
+	}
+}
