@@ -3,8 +3,10 @@
 package faults_test
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -59,6 +61,7 @@ func catalog() map[string]fault {
 		"kill:follower":      {restarts, func(s *scene) { s.kill(s.a) }},
 		"kill:all":           {restarts, func(s *scene) { s.kill(s.leader, s.a, s.b) }},
 		"rolling":            {restarts, func(s *scene) { s.roll(func(*member) {}) }},
+		"protect":            {restarts, (*scene).protect},
 		"replace":            {restarts, (*scene).replace},
 		"replace:disk":       {restarts, func(s *scene) { m := s.anyMember(); s.stop(m, syscall.SIGKILL); s.startEmpty(m) }},
 		"rot":                {restarts, func(s *scene) { s.rot(s.leader) }},
@@ -194,6 +197,23 @@ func (s *scene) roll(change func(*member)) {
 	for _, i := range s.rng.Perm(len(s.members())) {
 		change(s.members()[i])
 		s.restart(s.members()[i])
+	}
+}
+
+// protect gives the members a secret by a rolling restart. The rest of the schedule runs protected.
+func (s *scene) protect() {
+	if s.keyed.Load() == nil {
+		s.must(os.WriteFile(s.secretFile(), fmt.Appendf(nil, "%016x%016x", rand.Uint64(), rand.Uint64()), 0o600))
+		keyed, err := replicated.NewClient(replicated.Protection{SecretFile: s.secretFile()})
+		s.must(err)
+		s.keyed.Store(keyed)
+	}
+	s.roll(func(m *member) { m.settings = append(s.brokerSettings(), "haSecretFile="+s.secretFile()) })
+	for _, m := range s.members() {
+		s.await(m.name+" is protected", func() bool { return s.status(m).Protection == replicated.ProtectionOn })
+		if _, err := replicated.StatusOf(s.t.Context(), m.addr()); err == nil {
+			s.failf("%v answers a caller without the secret", m)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@
 package faults_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -40,7 +41,8 @@ type cluster struct {
 	began   time.Time
 	aborted atomic.Bool
 	listed  atomic.Pointer[[]*member]
-	created int // members
+	keyed   atomic.Pointer[replicated.Client] // set once the group has a secret
+	created int                               // members
 }
 
 // member is a broker. Everybody calls it at host, where the relay listens. The process itself listens on bind.
@@ -73,6 +75,7 @@ func closed(c <-chan struct{}) bool {
 
 func (c *cluster) now() time.Duration { return time.Since(c.began) }
 func (c *cluster) members() []*member { return *c.listed.Load() }
+func (c *cluster) secretFile() string { return filepath.Join(c.dir, "secret") }
 func (c *cluster) names() string      { return c.subnet + "1" + namesPort }
 
 func (c *cluster) logf(format string, args ...any) {
@@ -259,6 +262,9 @@ func (c *cluster) storectl(args ...string) (output string, ok bool) {
 }
 
 func (c *cluster) admin(args ...string) (output string, ok bool) {
+	if c.keyed.Load() != nil {
+		args = append(args, "--ha-secret-file", c.secretFile())
+	}
 	return c.storectl(slices.Concat([]string{"members"}, args, []string{"--peers", c.peers()})...)
 }
 
@@ -266,7 +272,7 @@ func (c *cluster) admin(args ...string) (output string, ok bool) {
 func (c *cluster) status(m *member) replicated.Status {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 	defer cancel()
-	s, _ := replicated.StatusOf(ctx, m.bind+clientPort)
+	s, _ := cmp.Or(c.keyed.Load(), &replicated.Client{}).StatusOf(ctx, m.bind+clientPort)
 	return s
 }
 

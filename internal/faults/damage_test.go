@@ -83,8 +83,12 @@ func (s *scene) anyByte(content []byte) int { return s.rng.IntN(len(content)) }
 // its directory, if it says what to do.
 func (s *scene) damageStopped(how, kind string) {
 	m := s.anyMember()
-	s.awaitFile(m, kind)
 	signal := []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[s.rng.IntN(2)]
+	if kind == "checkpoint" { // a young store has one only after a clean stop
+		signal = syscall.SIGTERM
+	} else {
+		s.awaitFile(m, kind)
+	}
 	s.stop(m, signal)
 	s.logf("  %v is %v", m, signal)
 	s.damage(m, how, kind, s.anyByte)
@@ -98,7 +102,7 @@ func (s *scene) damageStopped(how, kind string) {
 		return
 	}
 	p.mayExit.Store(false)
-	s.readAll()
+	s.readAll(s.awaitLeader)
 }
 
 func (s *scene) startEmpty(m *member) {
@@ -110,8 +114,7 @@ func (s *scene) startEmpty(m *member) {
 func (s *scene) rot(m *member) {
 	s.awaitFile(m, "oldlog")
 	s.damage(m, "flip", "oldlog", func(content []byte) int { return bytes.Index(content, []byte(inBody)) })
-	s.await(m.name+" leads", s.transferTo(m))
-	s.readAll()
+	s.readAll(func() *member { return m })
 }
 
 // amnesia makes one follower forget entries that only the absent leader shares. The other follower lacks them, and
@@ -130,8 +133,12 @@ func (s *scene) amnesia(how string, signal syscall.Signal) {
 	time.Sleep(300 * time.Millisecond)
 	discard()
 	s.start(s.a)
-	if s.within(6*time.Second, func() bool { return s.serving(s.a, s.b) != nil }) {
-		s.failf("%v serves while the only complete log is away", s.serving(s.a, s.b))
+	var m *member
+	if s.within(6*time.Second, func() bool { m = s.serving(s.a, s.b); return m != nil }) {
+		if m == s.b {
+			s.abortf("%v serves without the acknowledged messages", m)
+		}
+		s.logf("  %v serves; the history will show whether the damage hit anything acknowledged", m)
 		s.awaitSends()
 	}
 	s.start(s.leader)

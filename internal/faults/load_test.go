@@ -80,6 +80,8 @@ func (l *load) startClients() {
 	}
 	for i := range l.members() {
 		l.repeat(lockEvery, func() { l.requestLocks(l.members()[i]) })
+		at := placeOf("Plain", 0, 0) // followers and deposed leaders must not show what may still vanish
+		l.repeat(200*time.Millisecond, func() { l.readOn(l.members()[i], &at) })
 	}
 	if l.retention {
 		l.repeat(time.Second, l.expire)

@@ -77,12 +77,12 @@ func (l *load) sendFiller() {
 	l.await("a large send succeeds", func() bool { _, err := l.producer.Send(l.t.Context(), m); return err == nil })
 }
 
-// readAll reads each queue from its start at the leader.
-func (l *load) readAll() {
+// readAll reads each queue from its start.
+func (l *load) readAll(from func() *member) {
 	for _, topic := range topics() {
 		for id := range int32(queuesPerTopic) {
 			at := placeOf(topic, id, 0)
-			l.await("the leader serves all of topic "+topic, func() bool { return l.readOn(l.awaitLeader(), &at) })
+			l.await("a member serves all of topic "+topic, func() bool { return l.readOn(from(), &at) })
 		}
 	}
 }

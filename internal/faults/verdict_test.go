@@ -28,7 +28,7 @@ func (l *load) drain() {
 	}
 	l.stopSending()
 	l.awaitConsumers()
-	l.readAll()
+	l.readAll(l.awaitLeader)
 	l.logf("the clients are done")
 	l.await("the members' logs are equal", func() bool {
 		first := l.members()[0].segments()
