@@ -198,6 +198,9 @@ func (l *delayLevel) deliverRun(ctx context.Context, q *consumequeue.Queue, run 
 			return at, 0, nil
 		}
 		u, err := q.Get(at)
+		if m := l.store.mender; m != nil && err == nil && !u.IsFiller() && l.timeUntilDue(q, u) <= 0 {
+			u, err = m.mendDelayed(q, at, u)
+		}
 		switch {
 		case err != nil:
 			err = messageError{err}

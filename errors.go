@@ -19,6 +19,9 @@ var (
 	ErrSyncTimeout = commitlog.ErrSyncTimeout
 	// ErrCorrupt matches every error about damaged bytes on disk.
 	ErrCorrupt = mappedfile.ErrCorrupt
+	// ErrNotMended reports damage in a member of a group while another member may have a sound copy. The reader has not
+	// passed the message. The error does not match ErrCorrupt.
+	ErrNotMended = errors.New("damaged and not mended yet; read it again later")
 	// ErrLocked reports that another writer has the directory.
 	ErrLocked = mappedfile.ErrLocked
 	// ErrMember reports that a directory cannot be written alone, because it belongs to a group.

@@ -319,6 +319,9 @@ func (r *retainer) trimDerived(ctx context.Context, run *expiry) error {
 		if err != nil {
 			return err
 		}
+		for _, q := range batch {
+			_ = r.store.mender.mendMin(q) // a reader tries again, and gets the error
+		}
 	}
 	type step struct {
 		length int64

@@ -106,6 +106,9 @@ const maxScan = 800
 // Get never serves a damaged record. If the first record is damaged, Get returns a [*mappedfile.CorruptError], and Next
 // is the offset after it. One call may miss the newest messages, but following Next to the end finds every earlier put.
 //
+// In a group, Get and all other reads first mend the damage from other members, which may take seconds. While that is
+// not possible yet, the error is [ErrNotMended], and Next stays at the message.
+//
 // While a full disk keeps messages out of the queues, a read at the end returns [ErrDiskFull] with the bounds so far.
 func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	if s.closed.Load() {
@@ -129,7 +132,12 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 		q = s.queues.Lookup(req.Topic, req.QueueID)
 	}
 	res := GetResult{Next: req.Offset}
-	res.Min, res.Max = bounds(q)
+	if res.Min, res.Max = bounds(q); req.Offset < res.Min {
+		if err := s.mender.mendMin(q); err != nil {
+			return res, err
+		}
+		res.Min, res.Max = bounds(q)
+	}
 	switch {
 	case q == nil:
 		res.Status, res.Next = NoMatchedLogicQueue, 0
@@ -203,6 +211,9 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 	for i := range units {
 		at := res.Next
 		if !c.wants(i) {
+			if s.mender != nil && !units[i].Valid() { // the filter has seen a damaged tags code
+				return false, s.mendFiltered(q, res)
+			}
 			res.Next++
 			continue
 		}
@@ -221,7 +232,9 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 			if len(res.Offsets) > 0 {
 				return false, nil // the next Get starts here and returns the error
 			}
-			res.Next++
+			if !errors.Is(err, ErrNotMended) {
+				res.Next++
+			}
 			return false, err
 		}
 		res.Status, res.Next = Found, at+1
@@ -233,13 +246,29 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 	return true, nil
 }
 
+// mendFiltered mends the invalid unit at res.Next, so that the next Get can filter it. It passes over a lost message.
+func (s *Store) mendFiltered(q *consumequeue.Queue, res *GetResult) error {
+	if len(res.Offsets) > 0 {
+		return nil // the next Get starts here
+	}
+	_, v, err := s.recordOf(q, res.Next, &consumequeue.Unit{})
+	if v.Release(); errors.Is(err, ErrCorrupt) {
+		res.Next++
+	}
+	return err
+}
+
 // verifyNext checks the next record against its unit. If readAhead stopped there, it reads the record to learn why.
 func (s *Store) verifyNext(q *consumequeue.Queue, at int64, u *consumequeue.Unit, trust commitlog.Trust, res *GetResult) error {
 	if n := len(res.Offsets); n < len(res.Records) {
 		if trust == commitlog.TrustAll {
 			return nil
 		}
-		return s.checkUnit(q, at, u, &res.Records[n])
+		err := s.checkUnit(q, at, u, &res.Records[n])
+		if s.mender == nil || err == nil && !s.mender.doubts(q, at, &res.Records[n]) {
+			return err
+		}
+		res.dropAhead()
 	}
 	r, v, err := s.recordOf(q, at, u)
 	if err == nil {
@@ -314,8 +343,8 @@ func (r *GetResult) handleDeleted(q *consumequeue.Queue, err error) error {
 	return nil
 }
 
-// recordOf reads the record that a unit points to. If the record belongs elsewhere, the error names the unit.
-func (s *Store) recordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
+// readUnit reads the record that a unit points to. If the record belongs elsewhere, the error names the unit.
+func (s *Store) readUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	if !u.Valid() {
 		return commitlog.Record{}, mappedfile.View{}, s.wrongUnit(q, at, "invalid physical offset %d or size %d", u.PhysicalOffset, u.Size)
 	}

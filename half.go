@@ -209,7 +209,10 @@ func (e *halfEngine) find(ctx context.Context, named half) (half, error) {
 
 // halfMessage reads the half message that an end names and compares it with the request.
 func (e *halfEngine) halfMessage(t TransactionEnd) (commitlog.Record, mappedfile.View, error) {
-	r, v, err := e.store.log.Read(t.PreparedOffset)
+	r, v, err := e.store.readExpected(t.PreparedOffset, func(r commitlog.Record) bool {
+		return string(r.Topic) == HalfTopicName && r.QueueID == 0 && r.QueueOffset == t.Number &&
+			string(message.Lookup(r.Properties, message.PropertyProducerGroup)) == t.ProducerGroup
+	})
 	switch {
 	case errors.Is(err, mappedfile.ErrOutOfRange), errors.Is(err, mappedfile.ErrCorrupt):
 		return r, v, errors.Join(ErrNoPrepared, err)

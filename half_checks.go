@@ -151,7 +151,7 @@ func (r *halfRounds) groupOf(h *half) string {
 	if _, group, _ := strings.Cut(h.key, "\x00"); h.key[0] != 0 {
 		return group
 	}
-	rec, v, err := r.store.log.Read(h.PhysicalOffset)
+	rec, v, err := r.store.readRecord(h.PhysicalOffset)
 	if err != nil {
 		return ""
 	}

@@ -17,6 +17,7 @@ import (
 // [FromEnd] starts at the end, as in Tail, so it yields nothing. So does an offset past the end. [FromOldest] and every
 // other offset before the first message start at that message. Unlike Tail, Messages yields no [*OffsetError].
 // While a full disk keeps newer messages out of the queues, the last value is [ErrDiskFull].
+// In a group, [ErrNotMended] is a last value too.
 func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		for e, err := range s.entries(queueKey{topic, queueID}, from) {
@@ -51,7 +52,7 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 			if !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
 				continue
 			}
-			if !yield(queueEntry{r, at}, err) || errors.Is(err, ErrClosed) {
+			if !yield(queueEntry{r, at}, err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrNotMended) {
 				return
 			}
 		}

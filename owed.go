@@ -76,8 +76,8 @@ func (d *debts) within(from, to int64) (n Owed, err error) {
 		if at < from || at >= to {
 			continue
 		}
-		_, v, err := s.log.Read(at)
-		if v.Release(); err == nil {
+		_, v, err := s.readRecord(at)
+		if v.Release(); err == nil || errors.Is(err, ErrNotMended) {
 			n.Transactions++
 		} else if !isGone(err) {
 			return n, err
@@ -91,7 +91,7 @@ func (d *debts) within(from, to int64) (n Owed, err error) {
 			}
 			if at < l.next { // it was postponed, perhaps for damage that would keep the segment for ever
 				_, v, err := s.recordOf(q, at, &u)
-				if v.Release(); err != nil {
+				if v.Release(); err != nil && !errors.Is(err, ErrNotMended) {
 					return err
 				}
 			}
@@ -101,6 +101,9 @@ func (d *debts) within(from, to int64) (n Owed, err error) {
 		if err != nil {
 			return n, err
 		}
+	}
+	if d.timers == noTimers {
+		return n, nil
 	}
 	timers := s.queues.Lookup(systopic.Timer, 0)
 	err = eachUnitWithin(timers, from, to, func(at int64, u consumequeue.Unit) error {

@@ -54,7 +54,7 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			var r commitlog.Record
 			var v mappedfile.View
 			if err == nil {
-				r, v, err = s.readInLog(hit.PhysicalOffset)
+				r, v, err = s.readInLog(hit.PhysicalOffset, req.hasKey)
 				if errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace) {
 					continue // no record starts there any more; recovery has reported why
 				}
@@ -90,19 +90,24 @@ func (s *Store) indexHits(req *QueryRequest) iter.Seq2[index.Hit, error] {
 	}
 }
 
-// readInLog reads a record. It returns mappedfile.ErrOutOfRange at the end of the log too.
-func (s *Store) readInLog(offset int64) (commitlog.Record, mappedfile.View, error) {
+// readInLog is readExpected that returns mappedfile.ErrOutOfRange at the end of the log too.
+func (s *Store) readInLog(offset int64, expected func(commitlog.Record) bool) (commitlog.Record, mappedfile.View, error) {
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
 	if _, end := s.log.Bounds(); offset >= end {
 		return commitlog.Record{}, mappedfile.View{}, mappedfile.ErrOutOfRange
 	}
-	return s.log.Read(offset)
+	return s.readExpected(offset, expected)
 }
 
 // matches reports whether r has the requested topic, key and store time.
 func (req *QueryRequest) matches(r *commitlog.Record) bool {
-	if string(r.Topic) != req.Topic || r.StoreTimestamp < req.Begin || r.StoreTimestamp > req.End {
+	return req.Begin <= r.StoreTimestamp && r.StoreTimestamp <= req.End && req.hasKey(*r)
+}
+
+// hasKey reports whether r has the requested topic and key.
+func (req *QueryRequest) hasKey(r commitlog.Record) bool {
+	if string(r.Topic) != req.Topic {
 		return false
 	}
 	if string(message.Lookup(r.Properties, message.PropertyUniqueKey)) == req.Key {
@@ -127,6 +132,10 @@ func (s *Store) Lookup(id string) (*message.Message, int64, error) {
 		return nil, 0, err
 	}
 	r, v, err := s.recordAt(offset)
+	if err == nil && r.StoreHost != host && s.mender != nil {
+		v.Release()
+		r, v, err = s.readExpected(r.PhysicalOffset, func(r commitlog.Record) bool { return r.StoreHost == host })
+	}
 	if err != nil {
 		return nil, 0, err
 	}
@@ -172,7 +181,7 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 	if err := s.unstage(offset); err != nil {
 		return commitlog.Record{}, mappedfile.View{}, err
 	}
-	r, v, err := s.readInLog(offset)
+	r, v, err := s.readInLog(offset, func(commitlog.Record) bool { return true })
 	if errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace) {
 		err = ErrNotFound
 	}
@@ -217,6 +226,11 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	_, end := q.Bounds()
 	at, err := q.OffsetAt(time, func(u consumequeue.Unit) (int64, error) {
 		h, err := s.log.Peek(u.PhysicalOffset)
+		if s.mender != nil && isDamage(err) {
+			r, v, err := s.readRecord(u.PhysicalOffset)
+			v.Release()
+			return r.StoreTimestamp, err
+		}
 		return h.StoreTimestamp, err
 	})
 	if err == nil && at >= end {
@@ -253,7 +267,7 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
 		cuts := s.Truncations()
-		for r, err := range s.log.Records(from) {
+		for r, err := range s.mendedRecords(from) {
 			if held, _ := s.log.Held(); s.Truncations() != cuts || r != nil && r.PhysicalOffset >= held {
 				break
 			}

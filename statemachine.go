@@ -55,6 +55,7 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 	if m.store, err = OpenContext(ctx, dir, &opts); err != nil {
 		return nil, err
 	}
+	m.store.mender.attach()
 	return m, nil
 }
 
@@ -110,6 +111,7 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	for _, d := range state.Delays {
 		m.SetDelay(d)
 	}
+	s.mender.mendBounds(state.Next)
 	if err := m.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}

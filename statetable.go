@@ -53,7 +53,7 @@ func (e *stateEngine) put(ctx context.Context, m message.Message) (PutResult, er
 
 // end appends the commit or rollback record. Dispatch then updates the state table and the redo log.
 func (e *stateEngine) end(ctx context.Context, t TransactionEnd) (PutResult, error) {
-	r, v, err := e.store.log.Read(t.PreparedOffset)
+	r, v, err := e.store.readExpected(t.PreparedOffset, func(r commitlog.Record) bool { return e.checkRequest(&r, t) == nil })
 	switch {
 	case errors.Is(err, mappedfile.ErrOutOfRange), errors.Is(err, mappedfile.ErrCorrupt):
 		return PutResult{}, errors.Join(ErrNoPrepared, err)

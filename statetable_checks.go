@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -183,7 +184,7 @@ func (r *stateRounds) checkOne(ctx context.Context, run *CheckRun, e *txstate.En
 	rec := &r.record
 	var view mappedfile.View
 	if err == nil {
-		*rec, view, err = r.store.log.Read(e.CommitOffset)
+		*rec, view, err = r.store.readExpected(e.CommitOffset, func(r commitlog.Record) bool { return r.SysFlag.Transaction() == message.FlagPrepared })
 	}
 	defer view.Release()
 	if err == nil && rec.SysFlag.Transaction() != message.FlagPrepared {

@@ -51,6 +51,7 @@ type Store struct {
 	retention   *retainer
 	engine      engine
 	checks      *checkService // nil without a Checker
+	mender      *mender       // nil outside a group
 	feed        feed
 
 	buffers    sync.Pool   // of *[]byte, for encoding records
@@ -155,7 +156,7 @@ func (s *Store) now() int64 {
 // startBackground starts the goroutines of a writable store.
 func (s *Store) startBackground() {
 	ctx, cancel := context.WithCancel(context.Background())
-	s.stop = cancel
+	s.stop, s.mender = cancel, newMender(s)
 	s.log.Start()
 	s.dispatch.installHooks(s.opts.Queued)
 	s.background.Go(func() { s.dispatch.run(ctx) })

@@ -64,6 +64,9 @@ func (b *Broker) queryRecords(ctx context.Context, q rocketstore.QueryRequest, a
 			break
 		}
 		raw, err := b.store.RawAt(r.PhysicalOffset)
+		if errors.Is(err, rocketstore.ErrNotMended) {
+			return nil, err
+		}
 		if err != nil {
 			continue // expired in the meantime
 		}

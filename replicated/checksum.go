@@ -3,20 +3,18 @@ package replicated
 import (
 	"bytes"
 	"errors"
-	"hash/crc32"
 	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 func checksum(b []byte) uint32 { return extendChecksum(0, b) }
 
-func extendChecksum(sum uint32, b []byte) uint32 {
-	return crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), b)
-}
+func extendChecksum(sum uint32, b []byte) uint32 { return mend.ExtendSum(sum, b) }
 
 // segmentSums holds a running checksum for each segment, by its physical offset. Unlike a record's CRC it covers all bytes.
 type segmentSums map[int64]uint32

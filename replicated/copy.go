@@ -23,12 +23,13 @@ type logCopy struct {
 	checked int64 // the checksums are right before this offset, or are trusted
 	wrong   int64 // the segment to copy again, or -1
 	repairs map[int64]int
-	turn    int // selects the source
+	mended  map[int64]bool // segments that mendWrong has tried
+	turn    int            // selects the source
 }
 
 // copyLog checks the newest part of the store's log against a snapshot, and copies what is missing or wrong.
 func (m *Member) copyLog(s *state) error {
-	c := &logCopy{Member: m, target: s, wrong: -1, repairs: map[int64]int{}}
+	c := &logCopy{Member: m, target: s, wrong: -1, repairs: map[int64]int{}, mended: map[int64]bool{}}
 	_, c.ownEnd = m.Store().Bounds()
 	c.checked = max(0, min(c.ownEnd, s.End)-1)
 	if m.state.Index > 0 {
@@ -37,6 +38,12 @@ func (m *Member) copyLog(s *state) error {
 	for {
 		if err := c.check(); err != nil || c.complete() {
 			return err
+		}
+		if c.wrong >= 0 && c.mendWrong() {
+			if err := c.rebuild(); err != nil {
+				return err
+			}
+			continue
 		}
 		source, err := c.awaitSource() // before the cut: a damaged log is better than none
 		if err == nil && c.wrong >= 0 {
@@ -78,11 +85,7 @@ func (c *logCopy) awaitSource() (Status, error) {
 	c.mu.Unlock()
 	c.setWaiting(fmt.Sprintf("a copy of the log up to offset %d", c.target.End))
 	for {
-		sources := c.survey(c.ctx, slices.Concat(c.target.Peers, c.opts.Peers))
-		maps.DeleteFunc(sources, func(_ string, s Status) bool {
-			return s.Group != c.identity.Group || !s.Role.takesEntries() || s.LogEnd < c.target.End
-		})
-		if len(sources) > 0 {
+		if sources := c.sources(); len(sources) > 0 {
 			c.turn++
 			return sources[slices.Sorted(maps.Keys(sources))[c.turn%len(sources)]], nil
 		}
@@ -90,6 +93,45 @@ func (c *logCopy) awaitSource() (Status, error) {
 			return Status{}, context.Cause(c.ctx)
 		}
 	}
+}
+
+// sources returns the members that can send the whole log.
+func (c *logCopy) sources() map[string]Status {
+	sources := c.survey(c.ctx, slices.Concat(c.target.Peers, c.opts.Peers))
+	maps.DeleteFunc(sources, func(_ string, s Status) bool {
+		return s.Group != c.identity.Group || !s.Role.takesEntries() || s.LogEnd < c.target.End
+	})
+	return sources
+}
+
+// mendWrong reports whether it has mended the wrong segment in place. That works even if no member has all of it sound.
+func (c *logCopy) mendWrong() bool {
+	store := c.mending.store.Load()
+	seg := c.target.segment(store.Log, c.wrong)
+	if _, end := c.Store().Bounds(); !seg.HasSum || end < seg.End || c.mended[c.wrong] {
+		return false
+	}
+	c.mended[c.wrong] = true
+	c.setWaiting("a member with a sound copy of " + store.Log.FileOf(seg.Start))
+	for {
+		last := len(c.sources()) > 0
+		_, exact, err := c.findCopies(c.target.Peers, 0).mend(store.Log, seg, seg.Span(), store.Apply)
+		if last || !errors.Is(err, errUnheard) || !sleep(c.ctx, c.opts.ElectionTimeout) {
+			return exact
+		}
+	}
+}
+
+// rebuild builds the queues again after mendWrong. It ends the log where the last checksum does.
+func (c *logCopy) rebuild() error {
+	at, end := c.target.End, c.ownEnd
+	if _, stored := c.Store().Bounds(); stored < at {
+		at = c.segmentOf(stored)
+	}
+	if c.ownEnd, c.wrong = min(end, at), -1; end > at {
+		return c.cutDamage(at, end)
+	}
+	return c.cutStore(at)
 }
 
 // cutWrong ends the log before the wrong segment.

@@ -39,7 +39,9 @@ type Member struct {
 	appliedBytes atomic.Int64      // size of the entries since the last snapshot
 	written      map[string][]byte // content of the tables' files; only writeTables uses it
 
-	health health
+	health  health
+	mending mending
+
 	warned sync.Map // texts that warnOnce has logged
 
 	mu       sync.Mutex // never held while waiting for the disk or the network
@@ -147,6 +149,7 @@ func (m *Member) run() error {
 			return err
 		}
 	}
+	m.mending.online = true
 	if err := m.openStore(); err != nil { // first, because its lock also guards raft's files
 		return err
 	}
@@ -163,6 +166,7 @@ func (m *Member) run() error {
 	m.watchHealth()
 	m.tasks.Go(m.takeSnapshots)
 	m.tasks.Go(m.updateFiles)
+	m.tasks.Go(m.scrub)
 	m.tasks.Go(m.watchRemoval)
 	m.tasks.Go(m.finishSwitching)
 	for !m.leaving.Load() && sleep(m.ctx, m.tick()) {

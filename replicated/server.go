@@ -63,6 +63,8 @@ func (m *Member) serve(raw net.Conn) {
 			return
 		case <-m.ctx.Done():
 		}
+	case verbCompare:
+		m.serveCompare(conn)
 	case verbLog:
 		_ = replica.Feed(m.ctx, m.Store(), conn, nil) // the other side logs a break
 	}
@@ -117,6 +119,8 @@ func (m *Member) handle(req request) (Status, error) {
 			return Status{}, errors.New("the member is still starting, or has been replaced")
 		}
 		return Status{}, nil
+	case verbCompare:
+		return Status{}, m.checkCompare(req)
 	case verbVerify:
 		if t := m.term.Load(); t != nil {
 			return Status{}, t.Verify()

@@ -61,6 +61,9 @@ type Status struct {
 	// Protection is how it treats callers without credentials.
 	Protection ProtectionState `json:"protection"`
 
+	// Mended counts the damaged places of its log and the units of its queues that it has mended since its start.
+	Mended int64 `json:"mended"`
+
 	// Abstains is true while it takes no part in elections, because its disk may have lost entries.
 	Abstains bool `json:"abstains"`
 	// LastTerm and LastIndex name the newest entry that it has acknowledged.
@@ -97,6 +100,7 @@ func (m *Member) Status() Status {
 			s.DiskUsed, s.DiskTotal, s.Short = u.Used, u.Total, m.isShort(u, &s.Layout)
 		}
 	}
+	s.Mended = m.mending.count.Load()
 	s.HasData = m.hasData || s.LogEnd > 0
 	if r := m.raft.Load(); r != nil {
 		leader, _ := r.LeaderWithID()

@@ -12,8 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/derive"
-	"github.com/rocketstore/rocketstore/internal/owner"
-	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -21,8 +19,8 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// openStore opens the store. It cuts a damaged log, because the group has the rest. The queues are then built again, since
-// recovery would reserve the offsets of the lost messages.
+// openStore opens the store. It mends a damaged log or else cuts it, because the group has the rest. The queues are then
+// built again, since recovery would reserve the offsets of the lost messages.
 func (m *Member) openStore() error {
 	o, err := m.identity.Layout.fill(m.opts.Store)
 	if err != nil {
@@ -37,6 +35,9 @@ func (m *Member) openStore() error {
 			_ = machine.Store().Abandon() // what it wrote is removed next
 		}
 		if err := errors.Join(m.removeDerived(), m.removeDamagedTables(), m.forSegments(m.extendSegment)); err != nil {
+			return err
+		}
+		if err := m.withFiles(m.mendClosed); err != nil {
 			return err
 		}
 		o.Recovery.OnDamage, o.Recovery.StartAnew = recovery.CutAndKeep, true
@@ -67,16 +68,13 @@ func (m *Member) removeDerived() error {
 
 // cutDamage is cutStore that first keeps the bytes up to the physical offset end in lost+found.
 func (m *Member) cutDamage(at, end int64) error {
-	var keep string
-	if err := m.withFiles(func(fsys mappedfile.FS) error { keep = derive.KeepDir(fsys); return nil }); err != nil {
-		return err
-	}
+	l := m.mending.store.Load().Log
+	keep, size := derive.KeepDir(l.FS), l.SegmentSize
 	m.opts.Logger.Error("the log differs from the group's; cutting it, the rest comes from the group", "offset", at, "keptIn", keep)
-	dir, size := filepath.Join(m.opts.Dir, keep, recovery.CommitLogDir), m.Store().Layout().SegmentSize
 	for from := at; from < end; from += size - from%size {
 		err := m.Store().ReadRaw(from, int(min(size, end-from)), func(b []byte) error {
-			name := fmt.Sprintf("%s.%d.%d", mappedfile.SegmentName(from-from%size), from%size, checksum(b))
-			return errors.Join(owner.OfStore(m.opts.Dir).MkdirAll(dir, dirPerm), safefile.WriteFile(filepath.Join(dir, name), b, filePerm))
+			_, err := l.Keep(from, b)
+			return err
 		})
 		if err != nil {
 			return err
@@ -89,10 +87,13 @@ func (m *Member) cutDamage(at, end int64) error {
 // record may have entered the wrong one.
 func (m *Member) cutStore(at int64) error {
 	size := m.Store().Layout().SegmentSize
-	if err := errors.Join(m.Store().Abandon(), m.removeDerived()); err != nil {
+	m.mending.writing.Lock() // a later patch meets the closed store
+	err := m.Store().Abandon()
+	m.mending.writing.Unlock()
+	if err := errors.Join(err, m.removeDerived()); err != nil {
 		return err
 	}
-	err := m.forSegments(func(fsys mappedfile.FS, name string) error {
+	err = m.forSegments(func(fsys mappedfile.FS, name string) error {
 		start, _ := mappedfile.ParseSegmentName(path.Base(name))
 		if start >= at {
 			return fsys.Remove(name)

@@ -59,7 +59,12 @@ func oneIf(holds bool) int64 {
 	return 0
 }
 
+func mendedDesc() *prometheus.Desc {
+	return prometheus.NewDesc("rocketstore_member_mended_total", "Damaged places of the log and units of queues that this member has mended.", nil, nil)
+}
+
 func describeMember(descs chan<- *prometheus.Desc) {
+	descs <- mendedDesc()
 	for _, g := range ownGauges() {
 		descs <- g.desc()
 	}
@@ -72,6 +77,7 @@ func collectMember(s replicated.Status, metrics chan<- prometheus.Metric) {
 	for _, g := range ownGauges() {
 		metrics <- prometheus.MustNewConstMetric(g.desc(), prometheus.GaugeValue, float64(g.value(&s)))
 	}
+	metrics <- prometheus.MustNewConstMetric(mendedDesc(), prometheus.CounterValue, float64(s.Mended))
 	if s.Role != replicated.Leader {
 		return
 	}

@@ -3,11 +3,15 @@ package simulation
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -19,6 +23,10 @@ type group struct {
 	world   *world
 	machine *rocketstore.StateMachine
 	stop    func() // ends the term, or nil
+	files   *mend.Store
+	sound   atomic.Pointer[mend.Patch] // a peer's copy of the damaged segment, or nil
+	away    atomic.Bool                // that peer does not answer
+	mending sync.Mutex
 
 	mu   sync.Mutex
 	next map[string]map[int32]int64 // nil outside a term, and after a failure
@@ -125,3 +133,79 @@ func (g *group) Append(c *rocketstore.Change) error {
 
 func (g *group) SaveTable(config.Table) error { return nil }
 func (g *group) Expire(int64) error           { return nil }
+func (g *group) Attach(s *mend.Store)         { g.files = s }
+func (g *group) MendedUnits(int)              {}
+
+func (g *group) Mend(int64) error {
+	if g.away.Load() {
+		return errors.New("the peer does not answer")
+	}
+	if g.sound.Load() == nil {
+		return nil
+	}
+	g.mending.Lock()
+	defer g.mending.Unlock()
+	patches, err := g.compare(g.files.Log)
+	if err == nil {
+		_, err = g.files.Apply(patches)
+	}
+	return err
+}
+
+// compare returns the patches for the damaged segment, unless it is deleted.
+func (g *group) compare(l mend.Log) ([]mend.Patch, error) {
+	sound := g.sound.Load()
+	peer := func(at int64, own []byte) ([]byte, error) { return sound.Bytes[at-sound.At:][:len(own)], nil }
+	c, err := mend.Compare(l, mend.Segment{Start: sound.At, End: sound.At + int64(len(sound.Bytes))}.Span(), []mend.Peer{peer})
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err == nil && !c.Match(mend.ExtendSum(0, sound.Bytes)):
+		return nil, errors.New("no versions give the segment its checksum")
+	}
+	return c.Patches(), err
+}
+
+// mendClosed completes what a crash has interrupted, as a member does before it opens its store.
+func (g *group) mendClosed() {
+	if g != nil && g.sound.Load() != nil {
+		l := mend.Log{FS: g.world.disk.power, SegmentSize: g.world.shape.SegmentSize}
+		must(l.Apply(must(g.compare(l)), l.WriteClosed))
+		g.sound.Store(nil)
+	}
+}
+
+// damageMember damages a record under a running member. Whatever happens next, readers must get all messages.
+func (w *world) damageMember() {
+	g := w.group
+	if g == nil {
+		return
+	}
+	if w.sync(); !w.healthy() || w.faulty || len(w.model.live()) == 0 {
+		return
+	}
+	r, l := pick(w, w.model.live()...), g.files.Log
+	start, name := l.StartOf(r.PhysicalOffset), l.FileOf(r.PhysicalOffset)
+	if w.disk.Linked(name) || w.model.durableEnd < w.model.end {
+		return
+	}
+	g.sound.Store(&mend.Patch{At: start, Bytes: readPrefix(w.disk.power, name, w.model.end-start)})
+	w.say("damage to #%d at %d in %s", r.Flag, r.PhysicalOffset, r.Topic)
+	f := must(w.disk.power.OpenFile(name, os.O_RDWR, 0))
+	must(f.WriteAt(make([]byte, pick(w, 4, 8, r.Size)), r.PhysicalOffset-start))
+	check(errors.Join(f.Sync(), f.Close()))
+	g.away.Store(true)
+	if _, err := w.store.RawAt(r.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotMended) && w.healthy() {
+		fail("a damaged record without its peer gives %v", err)
+	}
+	g.away.Store(false)
+	pick(w, func() {}, w.expire, w.wait, func() { g.resign(); g.lead() }, func() { w.arm(pick(w, alive, killed, powerCut)) })()
+	if w.settle(); w.disk.state().death == alive {
+		w.read(w.store, w.model)
+	}
+	if w.settle(); !w.healthy() || w.faulty {
+		w.stop(killed)
+		w.open()
+	}
+	g.sound.Store(nil)
+}

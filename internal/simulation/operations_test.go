@@ -48,6 +48,7 @@ func operations() []operation {
 		{"feed a replica", 1, (*world).feedReplica},
 		{"snapshot", 1, (*world).snapshot},
 		{"change the leader", 1, func(w *world) { w.group.resign(); w.group.lead() }},
+		{"damage a member", 4, (*world).damageMember},
 		{"close and open", 2, func(w *world) { w.stop(alive); w.checkFiles(); w.open() }},
 		{"kill", 2, func(w *world) { w.stop(killed); w.open() }},
 		{"cut the power", 3, func(w *world) { w.stop(powerCut); w.open() }},

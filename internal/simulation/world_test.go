@@ -205,6 +205,7 @@ func (w *world) revive() {
 		w.model.troubles++
 	}
 	w.disk.harm = harm{}
+	w.group.mendClosed()
 }
 
 // open opens the store with new options. Faults may make that fail, but nothing that a crash leaves does.

@@ -1,0 +1,119 @@
+package replicated
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/mend"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// verbCompare starts the protocol of package mend. It needs only the files, so a member answers it while it starts.
+const verbCompare = "compare"
+
+var errUnheard = errors.New("a member that may have a sound copy is absent; start it, or remove it from the group")
+
+// copies are the logs of the other members.
+type copies struct {
+	*Member
+	sources []Status
+	unheard error // about a member that may have more than it has shown
+}
+
+// findCopies asks who has the log. A member that has not reached the physical offset need may still get there.
+func (m *Member) findCopies(peers []string, need int64) *copies {
+	if servers := m.servers(); len(servers) > 0 { // without addresses that are admitted, but have never joined
+		peers = nil
+		for _, s := range servers {
+			peers = append(peers, hostPort(s.Address))
+		}
+	}
+	p, answers := &copies{Member: m}, m.survey(m.ctx, peers)
+	for _, addr := range peers {
+		switch s, ok := answers[addr]; {
+		case !ok:
+			p.unheard = fmt.Errorf("member %s does not answer", addr)
+		case addr != m.opts.Self && s.Group == m.identity.Group:
+			if p.sources = append(p.sources, s); s.LogEnd < need {
+				p.unheard = fmt.Errorf("member %s has not caught up", addr)
+			}
+		}
+	}
+	return p
+}
+
+// compare is mend.Compare with all sources. The result's Unheard matches errUnheard.
+func (p *copies) compare(l mend.Log, s mend.Span) (*mend.Comparison, error) {
+	var peers []mend.Peer
+	unheard := p.unheard
+	for _, source := range p.sources {
+		conn, peer, err := p.open(&source)
+		if err != nil {
+			unheard = err
+			continue
+		}
+		defer func() { _ = conn.Close() }() // only questions were sent
+		peers = append(peers, peer)
+	}
+	c, err := &mend.Comparison{Next: s.End}, error(nil)
+	if len(peers) > 0 || unheard == nil {
+		c, err = mend.Compare(l, s, peers)
+	}
+	if unheard = cmp.Or(c.Unheard, unheard); unheard != nil {
+		c.Unheard = fmt.Errorf("%w: %w", errUnheard, unheard)
+	}
+	return c, err
+}
+
+// open connects to a source. Older releases refuse verbCompare, but send their log.
+func (p *copies) open(source *Status) (net.Conn, mend.Peer, error) {
+	conn, resp, err := connect(p.ctx, p.from, source.Addr, request{Verb: verbCompare, ID: source.ID})
+	older := err != nil && resp.Final
+	if older {
+		conn, _, err = connect(p.ctx, p.from, source.Addr, request{Verb: verbLog, ID: source.ID})
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if conn = (compareConn{p.own(conn), callTimeout}); older {
+		return conn, mend.AskFeed(conn, source.LogEnd), nil
+	}
+	return conn, mend.Ask(conn), nil
+}
+
+// checkCompare returns an error unless the caller means this member.
+func (m *Member) checkCompare(req request) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if req.ID == "" || req.ID != m.identity.ID || m.identity.Layout.SegmentSize == 0 {
+		return errors.New("the member has no log yet, or has been replaced")
+	}
+	return nil
+}
+
+// serveCompare lets another member read the log. That member reports a break.
+func (m *Member) serveCompare(conn net.Conn) {
+	size := m.Status().Layout.SegmentSize
+	_ = m.withFiles(func(fsys mappedfile.FS) error { // the caller may be waiting for a third member, so wait longer
+		return mend.Serve(mend.Log{FS: fsys, SegmentSize: size, Uncached: true}, compareConn{conn, 6 * callTimeout})
+	})
+}
+
+// compareConn limits the time of each read and write.
+type compareConn struct {
+	net.Conn
+	limit time.Duration
+}
+
+func (c compareConn) Read(b []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(c.limit)) // Read reports a closed connection
+	return c.Conn.Read(b)
+}
+
+func (c compareConn) Write(b []byte) (int, error) {
+	_ = c.SetWriteDeadline(time.Now().Add(c.limit)) // Write reports a closed connection
+	return c.Conn.Write(b)
+}

@@ -1,0 +1,211 @@
+package replicated
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/mend"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// The pace of the background pass.
+const (
+	scrubRate  = 8 << 20 // bytes a second
+	scrubAfter = 2       // election timeouts from the start
+	scrubRest  = 40      // election timeouts between two passes
+)
+
+// mending is a member's state for the repair of damage.
+type mending struct {
+	online  bool // the member runs, so it can ask its peers
+	store   atomic.Pointer[mend.Store]
+	count   atomic.Int64
+	reads   sync.Map   // by physical offset, the func() error that readers wait for
+	whole   sync.Mutex // held while a reader has a whole segment compared
+	writing sync.Mutex
+}
+
+// Attach implements mend.Group.
+func (r replicator) Attach(s *mend.Store) { r.member.mending.store.Store(s) }
+
+// MendedUnits implements mend.Group.
+func (r replicator) MendedUnits(n int) { r.member.mending.count.Add(int64(n)) }
+
+// Mend implements mend.Group. Readers of one record share an attempt.
+func (r replicator) Mend(offset int64) error {
+	m := r.member
+	attempt, _ := m.mending.reads.LoadOrStore(offset, sync.OnceValue(func() error {
+		defer m.mending.reads.Delete(offset)
+		return m.mendRecord(offset)
+	}))
+	return attempt.(func() error)()
+}
+
+// mendRecord compares one record first, because a client may have made the offset up. Only the whole segment can be
+// checked against the agreed sum.
+func (m *Member) mendRecord(offset int64) error {
+	store := m.mending.store.Load()
+	seg, ok := m.agreedBefore(offset + 1)
+	if store == nil || !ok {
+		return errors.New("this member has not caught up with its group")
+	}
+	peers := m.findCopies(m.current().Peers, offset+1)
+	record := mend.Span{From: offset, Until: offset + 1, End: seg.End}
+	probe := func() (disputed bool, err error) {
+		c, err := peers.compare(store.Log, record)
+		if err != nil {
+			return false, err
+		}
+		return c.Disputed(), c.Unheard
+	}
+	if disputed, err := probe(); !disputed {
+		return err
+	}
+	m.mending.whole.Lock()
+	defer m.mending.whole.Unlock()
+	if disputed, err := probe(); !disputed { // another reader was faster
+		return err
+	}
+	_, _, err := peers.mend(store.Log, seg, seg.Span(), store.Apply)
+	return err
+}
+
+// agreedBefore returns the segment that holds the last byte before a physical offset, if that byte is agreed and stored.
+func (m *Member) agreedBefore(offset int64) (mend.Segment, bool) {
+	store := m.mending.store.Load()
+	if store == nil {
+		return mend.Segment{}, false
+	}
+	start, _ := store.Segments.Bounds()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.segment(store.Log, offset-1), start < offset && offset <= m.state.End
+}
+
+func (s *state) segment(l mend.Log, offset int64) mend.Segment {
+	start := l.StartOf(offset)
+	sum, ok := s.Sums[start]
+	return mend.Segment{Start: start, End: min(start+l.SegmentSize, s.End), Sum: sum, HasSum: ok}
+}
+
+// mend compares a span with the other copies and applies the patches. A segment with a sum is compared whole, and exact
+// reports that it now has that sum. If no choice of versions gives the sum, nothing is written until all members answer.
+func (p *copies) mend(l mend.Log, seg mend.Segment, s mend.Span, apply func([]mend.Patch) ([]string, error)) (next int64, exact bool, err error) {
+	c, err := p.compare(l, s)
+	if err != nil {
+		return 0, false, err
+	}
+	if exact = seg.HasSum && c.Match(seg.Sum); exact {
+		c.Unheard = nil
+	} else if seg.HasSum && c.Unheard != nil {
+		return c.Next, false, c.Unheard
+	} else if seg.HasSum {
+		p.opts.Logger.Error("a segment has damage of which no member has a sound copy", "file", l.FileOf(seg.Start))
+	}
+	p.mending.writing.Lock()
+	defer p.mending.writing.Unlock()
+	kept, err := apply(c.Patches())
+	for _, name := range kept {
+		p.opts.Logger.Warn("damage in the log mended from other members; check this disk", "file", l.FileOf(seg.Start), "keptIn", name)
+	}
+	p.mending.count.Add(int64(len(kept)))
+	return c.Next, exact && err == nil, cmp.Or(err, c.Unheard)
+}
+
+// scrub looks for damage in the background.
+func (m *Member) scrub() {
+	var store *mend.Store
+	s := mend.Scrubber{File: path.Join(raftDir, "scrub.json"), Before: m.agreedBefore}
+	s.Mend = func(l mend.Log, seg mend.Segment, span mend.Span) (int64, error) {
+		next, _, err := m.findCopies(m.current().Peers, seg.End).mend(l, seg, span, store.Apply)
+		switch {
+		case m.ctx.Err() != nil:
+			return 0, rocketstore.ErrClosed
+		case err == nil, !seg.HasSum && errors.Is(err, errUnheard): // nothing is known to be wrong
+			return next, nil
+		}
+		return 0, fmt.Errorf("%s: %w", l.FileOf(seg.Start), err)
+	}
+	for rest := scrubAfter * m.opts.ElectionTimeout; sleep(m.ctx, rest); {
+		store, rest = m.mending.store.Load(), time.Second
+		end := m.current().End
+		if _, stored := store.Segments.Bounds(); end == 0 || end > stored { // empty, or cut for a copy
+			continue
+		}
+		done, err := s.Step(store, end, scrubRate)
+		if err != nil {
+			m.opts.Logger.Warn("a segment is not checked or not mended; the next pass tries again", "err", err)
+		}
+		if done {
+			rest = max(rest, scrubRest*m.opts.ElectionTimeout)
+		}
+	}
+}
+
+// mendClosed mends a store that recovery refuses, as far as the last snapshot covers it. If each member cut its log at
+// its own damage instead, none would have the rest.
+func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
+	if !m.mending.online {
+		return nil
+	}
+	lock, err := fsys.Lock(recovery.LockFile)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	f := &raftFiles{dir: filepath.Join(m.opts.Dir, raftDir)}
+	f.snapshots.dir = f.dir
+	if f.snapshots.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, newRaftLogger(m.opts.Logger)); err != nil {
+		return f.explain(err)
+	}
+	agreed, err := f.lastState()
+	if err != nil {
+		return f.explain(err)
+	}
+	defer m.setWaiting("")
+	l := mend.Log{FS: fsys, SegmentSize: m.identity.Layout.SegmentSize}
+	for at := l.StartOf(agreed.Start); at < agreed.End && m.ctx.Err() == nil; at += l.SegmentSize {
+		if err := m.mendClosedSegment(l, agreed.segment(l, at), agreed.Peers); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return m.ctx.Err()
+}
+
+// mendClosedSegment waits for absent members only if recovery would cut the segment.
+func (m *Member) mendClosedSegment(l mend.Log, seg mend.Segment, peers []string) error {
+	if seg.HasSum {
+		if sum, err := l.Sum(0, seg.Start, seg.End); err != nil || sum == seg.Sum {
+			return err
+		}
+	}
+	for tried := false; ; tried = true {
+		broken := false
+		_, err := l.Walk(seg.Span(), func(*commitlog.Record) {}, func(int64) bool { broken = true; return false })
+		if err != nil || !broken && (tried || !seg.HasSum) {
+			return err
+		}
+		if tried {
+			m.setWaiting("a member with a sound copy of " + l.FileOf(seg.Start))
+			if !sleep(m.ctx, m.opts.ElectionTimeout) {
+				return nil
+			}
+		}
+		_, _, err = m.findCopies(peers, 0).mend(l, seg, seg.Span(), func(p []mend.Patch) ([]string, error) { return l.Apply(p, l.WriteClosed) })
+		if !errors.Is(err, errUnheard) {
+			return err
+		}
+	}
+}
