@@ -102,24 +102,43 @@ func (s *Store) readExpected(offset int64, expected func(commitlog.Record) bool)
 
 // mendedRecords is commitlog.Log.Records that mends damaged records.
 func (s *Store) mendedRecords(from int64) iter.Seq2[*commitlog.Record, error] {
+	if s.mender == nil {
+		return s.log.Records(from)
+	}
 	return func(yield func(*commitlog.Record, error) bool) {
 		for at, tried, pending := from, int64(-1), error(nil); ; tried, pending = at, s.mender.mendRecord(at) {
-			var damage *mappedfile.CorruptError
-			for r, err := range s.log.Records(at) {
-				if damage, _ = errors.AsType[*mappedfile.CorruptError](err); damage == nil && !yield(r, err) {
-					return
+			err := s.mender.yieldSound(at, yield)
+			if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
+				start, _ := mappedfile.ParseSegmentName(path.Base(damage.File))
+				if at = start + damage.Offset; at != tried {
+					continue
 				}
+				err = cmp.Or(pending, err)
 			}
-			if damage == nil {
-				return
+			if err != nil {
+				yield(nil, err)
 			}
-			start, _ := mappedfile.ParseSegmentName(path.Base(damage.File))
-			if at = start + damage.Offset; s.mender == nil || at == tried {
-				yield(nil, cmp.Or[error](pending, damage))
-				return
-			}
+			return
 		}
 	}
+}
+
+// yieldSound yields the records from a physical offset on, and returns the first error.
+func (m *mender) yieldSound(at int64, yield func(*commitlog.Record, error) bool) error {
+	dispatched, l := m.dispatch.offset.Load(), m.files()
+	for r, err := range m.log.Records(at) {
+		if err != nil {
+			return err
+		}
+		if at = r.PhysicalOffset + int64(r.Size); !yield(r, nil) {
+			return nil
+		}
+	}
+	if at = max(at, l.StartOf(dispatched)); at >= dispatched {
+		return nil
+	}
+	// In the last segment, the log takes a record with a damaged size for one that has not arrived completely.
+	return &mappedfile.CorruptError{File: l.FileOf(at), Offset: at % l.SegmentSize, Err: commitlog.ErrSize}
 }
 
 // doubts reports whether a record that has passed checkUnit names another place. A lone store accepts that.
@@ -316,19 +335,22 @@ func (m *mender) sameUnit(q *consumequeue.Queue, have, want consumequeue.Unit) b
 type unitWalk struct {
 	*mender
 	only    *consumequeue.Queue // nil: all queues
-	appends bool                // units after the end of the queue count as wrong
+	appends bool                // even an empty queue gets the units after its end
 	wrong   map[*consumequeue.Queue][]derive.Placement
 }
 
-// visit notes the units of a record that differ. Fillers stay, and so does a unit whose own record claims the offset too.
+// visit notes the units of a record that differ. A unit stays if its own record claims the offset too.
 func (w *unitWalk) visit(r *commitlog.Record) {
 	_ = w.deriver.Units(r, func(p derive.Placement) error {
 		q := w.queues.LookupBytes(p.Topic, p.QueueID)
 		if q == nil || w.only != nil && q != w.only {
 			return nil
 		}
+		dispatched := w.dispatch.offset.Load()
+		first, end := q.Bounds()
 		have, err := q.Get(p.QueueOffset)
-		if _, end := q.Bounds(); err != nil && (!w.appends || p.QueueOffset < end) || have.IsFiller() || w.sameUnit(q, have, p.Unit) {
+		missing := p.QueueOffset >= end && r.PhysicalOffset < dispatched && (w.appends || first < end)
+		if err != nil && !missing || have.IsFiller() && p.QueueOffset < first || w.sameUnit(q, have, p.Unit) {
 			return nil
 		}
 		if _, sound := w.soundUnit(q, p.QueueOffset); sound && have.PhysicalOffset != p.Unit.PhysicalOffset {

@@ -243,6 +243,7 @@ func TestBackgroundPassMendsWhatNoReaderNotices(t *testing.T) {
 		g.flipLog(16+int64(i), i)
 		g.flipLog(2*testSegment-1-int64(i), i)
 		g.harmFile(g.queueFile(i, "T"), 59, 1, flipBits)
+		g.harmFile(g.queueFile(i, "T"), 100, consumequeue.UnitSize, func(b []byte) { consumequeue.Filler().AppendTo(b[:0]) })
 	}
 	g.flipLog(last.PhysicalOffset+int64(last.Size)-3, 0, 1)
 	for name, b := range want {

@@ -115,7 +115,7 @@ var table = map[string]layer{
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
 	"replica":                  {join(network, ".", "internal/protect", "commitlog", "recovery", "mappedfile"), nil},
-	"replicated":               {join(formats, ".", "internal/protect", "replica", "recovery", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
+	"replicated":               {join(formats, ".", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
 	"broker":                   {join(network, ".", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/unread"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/eventlog":        {[]string{"public"}, nil},

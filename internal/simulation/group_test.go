@@ -201,7 +201,10 @@ func (w *world) damageMember() {
 	g.away.Store(false)
 	pick(w, func() {}, w.expire, w.wait, func() { g.resign(); g.lead() }, func() { w.arm(pick(w, alive, killed, powerCut)) })()
 	if w.settle(); w.disk.state().death == alive {
-		w.read(w.store, w.model)
+		w.read(w.store, w.model) // a filter may pass over the damage
+		if _, err := w.store.RawAt(r.PhysicalOffset); r.PhysicalOffset >= w.model.start {
+			w.ok("RawAt", err)
+		}
 	}
 	if w.settle(); !w.healthy() || w.faulty {
 		w.stop(killed)
