@@ -356,6 +356,9 @@ func (w *unitWalk) visit(r *commitlog.Record) {
 		if _, sound := w.soundUnit(q, p.QueueOffset); sound && have.PhysicalOffset != p.Unit.PhysicalOffset {
 			return nil
 		}
+		if oldest, sound := w.soundUnit(q, first); sound && p.QueueOffset > first && oldest.PhysicalOffset > r.PhysicalOffset {
+			return nil // the record belongs to a deleted topic of the same name
+		}
 		if w.wrong == nil {
 			w.wrong = map[*consumequeue.Queue][]derive.Placement{}
 		}

@@ -251,6 +251,26 @@ func TestBackgroundPassMendsWhatNoReaderNotices(t *testing.T) {
 	}
 }
 
+func TestBackgroundPassBringsNoDeletedTopicBack(t *testing.T) {
+	g := newGroup(t)
+	g.plain(0, func(s *rocketstore.Store) {
+		require.NoError(t, g.putTo(s, "T", 5))
+		require.NoError(t, s.DropQueue(t.Context(), "T", 0, testSegment))
+		g.acked = nil
+		require.NoError(t, g.putTo(s, "T", 2))
+	})
+	m := newMember(t.Context(), *g.opts[0])
+	machine, err := rocketstore.OpenStateMachine(t.Context(), m.opts.Dir, &m.opts.Store, replicator{m})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, machine.Store().Abandon()) }()
+	_, end := machine.Store().Bounds()
+	files := m.mending.store.Load()
+	_, err = files.CheckUnits(files.Log, mend.Segment{End: end}.Span())
+	require.NoError(t, err)
+	require.Zero(t, m.mending.count.Load())
+	g.requireAcked(machine.Store())
+}
+
 type countingProducer struct{ asked *atomic.Int64 }
 
 func (p countingProducer) Check(context.Context, rocketstore.CheckRequest) error {
