@@ -56,7 +56,7 @@ var (
 	below = []string{btree, xxhash}
 	above = []string{btree, xxhash, compress, lz4}
 	// testOnly may be imported by test files, besides what their package may import.
-	testOnly = []string{
+	testOnly = []string{yaml, 
 		"github.com/stretchr/testify", "pgregory.net/rapid", "github.com/rogpeppe/go-internal",
 		"github.com/chromedp/chromedp", "github.com/chromedp/cdproto",
 	}
