@@ -56,9 +56,9 @@ var (
 	below = []string{btree, xxhash}
 	above = []string{btree, xxhash, compress, lz4}
 	// testOnly may be imported by test files, besides what their package may import.
-	testOnly = []string{yaml, 
+	testOnly = []string{
 		"github.com/stretchr/testify", "pgregory.net/rapid", "github.com/rogpeppe/go-internal",
-		"github.com/chromedp/chromedp", "github.com/chromedp/cdproto",
+		"github.com/chromedp/chromedp", "github.com/chromedp/cdproto", yaml,
 	}
 )
 
