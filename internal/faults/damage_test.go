@@ -103,6 +103,20 @@ func (s *scene) damageStopped(how, kind string) {
 	}
 	p.mayExit.Store(false)
 	s.readAll(s.awaitLeader)
+	if kind == "index" {
+		s.replaceIfIndexIsDamaged(m)
+	}
+}
+
+// replaceIfIndexIsDamaged follows the advice of `storectl check`, because a member does not mend its index.
+func (s *scene) replaceIfIndexIsDamaged(m *member) {
+	s.stop(m, syscall.SIGTERM)
+	if out, ok := s.storectl("check", m.dir); !ok && strings.Contains(out, ": index/") && strings.Contains(out, "empty directory") {
+		s.logf("  storectl check finds the damage, and %v starts on an empty directory", m)
+		s.startEmpty(m)
+		return
+	}
+	s.start(m)
 }
 
 func (s *scene) startEmpty(m *member) {

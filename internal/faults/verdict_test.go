@@ -34,6 +34,11 @@ func (l *load) drain() {
 		first := l.members()[0].segments()
 		return len(first) > 0 && !slices.ContainsFunc(l.members()[1:], func(m *member) bool { return !maps.EqualFunc(first, m.segments(), bytes.Equal) })
 	})
+	if l.uses("flip") { // only the background pass finds some damage; stopAndCheckStores reports what is left
+		for _, m := range l.members() {
+			l.within(*patience, func() bool { _, ok := l.storectl("check", m.dir); return ok })
+		}
+	}
 }
 
 func (m *member) segments() map[string][]byte {
