@@ -31,7 +31,7 @@ func askLoneLeader(t *testing.T, last *remoting.Command, before ...*remoting.Com
 		o.Store.FS = nil
 		m, err := broker.StartMember(t.Context(), o)
 		require.NoError(t, err)
-		defer m.Shutdown(ended)
+		defer func() { require.NoError(t, m.Shutdown(ended)) }()
 		members = append(members, m)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

@@ -77,8 +77,11 @@ func TestALeaderWithoutANameServerHandsOver(t *testing.T) {
 	t.Parallel()
 	names, err := namesrv.New(nil)
 	require.NoError(t, err)
-	pipe, served := remoting.NewPipe(), make(chan error, 1)
-	go func() { served <- names.Serve(t.Context(), pipe) }()
+	pipe, served := remoting.NewPipe(), make(chan struct{})
+	go func() {
+		defer close(served)
+		_ = names.Serve(t.Context(), pipe) // it ends with the test
+	}()
 	t.Cleanup(func() { <-served })
 	peers, cables := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}, map[*broker.Member]*cable{}
 	for _, self := range peers {

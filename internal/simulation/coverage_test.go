@@ -15,7 +15,9 @@ import (
 
 // notDrawn lists the methods and options that the simulation leaves out, by reason.
 var notDrawn = map[string][]string{
-	"they only report figures":                 {"Store.Backlog", "Store.CheckStats", "Store.DelayLevels", "Store.IndexEnd", "Store.StateTableInfo", "StateMachine.DiskSpace"},
+	"they only report figures": {
+		"Store.Backlog", "Store.CheckStats", "Store.DelayLevels", "Store.IndexEnd", "Store.StateTableInfo", "StateMachine.DiskSpace", "StateMachine.Progress",
+	},
 	"they need real directories":               {"Options.LogDirs", "Options.ReadOnlyLogDirs"},
 	"a crash undoes it, as its comment allows": {"Store.DropQueue"},
 	"only a follower in a group calls it":      {"StateMachine.Expire", "StateMachine.SetOffsets"},
