@@ -7,7 +7,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -70,6 +72,7 @@ func catalog() map[string]fault {
 		"overtake":           {byName, (*scene).overtake},
 		"upgrade":            {byName, func(s *scene) { s.roll(func(m *member) { m.program = s.current }) }},
 		"downgrade":          {byName, (*scene).downgrade},
+		"intrude":            {byName, (*scene).intrude},
 	}
 	for _, how := range []string{"flip", "cut"} {
 		for kind := range filePatterns() {
@@ -226,6 +229,20 @@ func (s *scene) downgrade() {
 	s.awaitSends()
 	m.program = s.current
 	s.restart(m)
+}
+
+// intrude lets the first release try to write into a stopped member's directory.
+func (s *scene) intrude() {
+	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		m := s.anyMember()
+		s.stop(m, signal)
+		out, err := exec.Command(s.intruder, "put", m.dir, "--topic", "Foreign", "--body", "x").CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "not opened for writing") {
+			s.failf("%s did not refuse the directory of %v: %s", firstRelease, m, out)
+		}
+		s.start(m)
+		s.awaitWhole()
+	}
 }
 
 // replace swaps an unreachable member for one at a new address. The removed member then returns for a while.

@@ -18,8 +18,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// oldRelease is the commit that upgrade starts from and downgrade returns to.
-const oldRelease = "43fdf86"
+const (
+	oldRelease   = "43fdf86" // upgrade starts from it, and downgrade returns to it
+	firstRelease = "83ea7e9" // knows no groups
+)
 
 var (
 	firstSeed  = flag.Uint64("faults.seed", 1, "seed of the first schedule")
@@ -37,6 +39,7 @@ type plan struct {
 	steps               []string
 	retention           bool
 	current, old, first string // programs; the members start with first
+	intruder            string // the program of firstRelease
 }
 
 func TestAGroupKeepsItsPromisesUnderFaults(t *testing.T) {
@@ -49,6 +52,9 @@ func TestAGroupKeepsItsPromisesUnderFaults(t *testing.T) {
 	}
 	if base.uses("upgrade") || base.uses("downgrade") {
 		base.old = oldStorectl(t)
+	}
+	if base.uses("intrude") {
+		base.intruder = buildRelease(t, firstRelease)
 	}
 	if base.first = base.current; base.uses("upgrade") {
 		base.first = base.old
@@ -132,10 +138,14 @@ func oldStorectl(t *testing.T) string {
 	if *oldProgram != "" {
 		return *oldProgram
 	}
+	return buildRelease(t, oldRelease)
+}
+
+func buildRelease(t *testing.T, commit string) string {
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "source.tar")
-	out, err := exec.Command("git", "-C", "../..", "archive", "-o", archive, oldRelease).CombinedOutput()
-	require.NoError(t, err, "upgrade and downgrade need git and commit %s: fetch the history, or set -faults.old\n%s", oldRelease, out)
+	out, err := exec.Command("git", "-C", "../..", "archive", "-o", archive, commit).CombinedOutput()
+	require.NoError(t, err, "this schedule needs git and commit %s: fetch the history\n%s", commit, out)
 	out, err = exec.Command("tar", "-xf", archive, "-C", dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return build(t, dir)
