@@ -153,8 +153,11 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 		m.Clean.Index = &config.IndexMark{File: x.File, Header: x.Header.AppendTo(nil), Sum: x.Sum, State: x.State}
 	}
 	err := config.SaveMarker[mappedfile.File](s.fsys, m)
-	if errors.Is(err, ErrDiskFull) {
-		err = s.saveMarkerWithoutRoom(m)
+	if !errors.Is(err, ErrDiskFull) {
+		return err
+	}
+	if second := s.saveMarkerWithoutRoom(m); !errors.Is(second, fs.ErrNotExist) { // a new store has no note to overwrite
+		return second
 	}
 	return err
 }

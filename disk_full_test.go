@@ -82,3 +82,10 @@ func killedOnFullDisk(t *testing.T, dialect string, records int, ahead bool) {
 	require.Empty(t, s.Report().Warnings)
 	require.NoError(t, s.Close(t.Context()))
 }
+
+func TestANewStoreOnAFullDiskNamesTheCause(t *testing.T) {
+	fsys := memfs.New()
+	fsys.Limit(100)
+	_, err := rocketstore.Open("", &rocketstore.Options{FS: fsys})
+	require.ErrorIs(t, err, rocketstore.ErrDiskFull)
+}
