@@ -222,6 +222,7 @@ func (g *group) requireEqual(which ...int) {
 			require.NoError(g, m.Err())
 			return m.current().Index >= agreed.Index
 		})
+		require.NoError(g, m.Store().WaitDispatched(g.Context(), agreed.End))
 		got, err := readLog(m.Store(), agreed.Start, agreed.End)
 		require.NoError(g, err)
 		require.Equal(g, checksum(want), checksum(got))

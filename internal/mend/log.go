@@ -110,8 +110,8 @@ func readError(scan *commitlog.Scanner) error {
 	return scan.Err()
 }
 
-// Apply passes patches to write, after it has durably kept the replaced bytes in lost+found. It returns the names of
-// those files. A crash leaves each byte as it was or as it should be, so the next attempt completes the work.
+// Apply passes patches to write, which syncs. It first keeps the replaced bytes in lost+found, and returns the names of
+// those files. After a crash, the next attempt completes the work.
 func (l Log) Apply(patches []Patch, write func(b []byte, offset int64) error) (kept []string, err error) {
 	for _, p := range patches {
 		old := make([]byte, len(p.Bytes))
@@ -123,18 +123,47 @@ func (l Log) Apply(patches []Patch, write func(b []byte, offset int64) error) (k
 			if name, err = l.Keep(p.At, old); err != nil {
 				return kept, err
 			}
-		}
-		for part := range slices.Chunk(p.Bytes, 16*chunkSize) { // appends wait for each write
-			if err := write(part, p.At); err != nil {
+			if err := p.withoutMagic(old).write(write); err != nil {
 				return kept, err
 			}
-			p.At += int64(len(part))
+		}
+		if err := p.write(write); err != nil {
+			return kept, err
 		}
 		if name != "" {
 			kept = append(kept, name)
 		}
 	}
 	return kept, nil
+}
+
+// withoutMagic returns the patch with zeros for the magic of each record that changes. That version is written first:
+// the CRC covers only the body, so a reader would take a record with half of its properties for sound.
+func (p Patch) withoutMagic(old []byte) Patch {
+	const magicStart, magicEnd = 4, 8
+	b := bytes.Clone(p.Bytes)
+	for at := 0; ; {
+		r, err := commitlog.Decode(b[at:])
+		if err != nil { // the end, or a blank
+			return Patch{p.At, b}
+		}
+		end := at + int(r.Size)
+		if !bytes.Equal(b[at:end], old[at:end]) {
+			clear(b[at+magicStart : at+magicEnd])
+		}
+		at = end
+	}
+}
+
+// write passes the patch on in parts, because appends wait for each of them.
+func (p Patch) write(to func(b []byte, offset int64) error) error {
+	for part := range slices.Chunk(p.Bytes, 16*chunkSize) {
+		if err := to(part, p.At); err != nil {
+			return err
+		}
+		p.At += int64(len(part))
+	}
+	return nil
 }
 
 // Keep saves bytes of the log in lost+found. The file's name holds the segment, the position in it and a checksum.

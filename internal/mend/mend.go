@@ -28,10 +28,12 @@ type Store struct {
 
 // Apply writes patches to the open log and syncs them. See [Log.Apply].
 func (s *Store) Apply(patches []Patch) (kept []string, err error) {
-	if kept, err = s.Log.Apply(patches, s.Segments.WriteAt); err == nil && len(patches) > 0 {
-		err = s.Segments.Sync(0)
-	}
-	return kept, err
+	return s.Log.Apply(patches, func(b []byte, offset int64) error {
+		if err := s.Segments.WriteAt(b, offset); err != nil {
+			return err
+		}
+		return s.Segments.Sync(0)
+	})
 }
 
 // Span selects the records of one segment that start from From and before Until. All three fields are physical offsets.

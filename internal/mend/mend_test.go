@@ -156,3 +156,21 @@ func FuzzPeer(f *testing.F) {
 		require.Equal(t, b, mended(t, b, own, peerWith(b), peerWith(b)))
 	})
 }
+
+func TestAHalfWrittenPatchNeverLooksSound(t *testing.T) {
+	b, size := segment(2, 5)
+	for limit := range 2 * len(b) {
+		own, left := make([]byte, len(b)), limit
+		_, _ = logOn(t, memfs.New(), own).Apply([]mend.Patch{{Bytes: b}}, func(part []byte, at int64) error {
+			if left -= copy(own[at:], part[:min(left, len(part))]); left == 0 {
+				return io.ErrShortWrite
+			}
+			return nil
+		})
+		for _, at := range []int{0, size} {
+			if commitlog.NewBytesScanner("", int64(at), own[at:]).Next() {
+				require.Equal(t, b[at:at+size], own[at:at+size], "after %d bytes", limit)
+			}
+		}
+	}
+}
