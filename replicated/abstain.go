@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -25,6 +26,7 @@ func (m *Member) regainVote() {
 	m.opts.Logger.Warn("raft's log may have lost entries; this member does not vote until it has caught up", "dir", m.files.dir)
 	var goal position
 	for goal.Index == 0 || m.files.last().before(goal) {
+		m.holdElections(m.votesAlone(raft.Configuration{Servers: m.servers()}))
 		if !sleep(m.ctx, m.pollEvery()) {
 			return
 		}
@@ -36,8 +38,21 @@ func (m *Member) regainVote() {
 		m.fail(err)
 		return
 	}
+	m.holdElections(false)
 	m.setWaiting("")
 	m.opts.Logger.Info("this member has caught up and votes again")
+}
+
+// holdElections stops or restarts raft's election timer. A member that takes itself for the only voter asks nobody before
+// it raises its term, so each of its elections would depose the real leader.
+func (m *Member) holdElections(hold bool) {
+	r, timeout := m.raft.Load(), m.opts.ElectionTimeout
+	if hold {
+		timeout += 24 * time.Hour
+	}
+	c := r.ReloadableConfig()
+	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
+	_ = r.ReloadConfig(c) // the values are valid
 }
 
 // findGoal returns a position that covers all that the member may have lost, or zero if none is known.

@@ -147,3 +147,15 @@ func TestRecoverSaysWhatItCannotKnow(t *testing.T) {
 	require.False(t, damaged.Complete)
 	require.Equal(t, max(g.members[0].current().End, g.members[1].current().End), damaged.LogEnd+damaged.MissingBytes)
 }
+
+// Without its log, a young founder takes itself for the only voter. Each of its elections would depose the real leader.
+func TestAnAbstainingFounderDoesNotKeepRaisingItsTerm(t *testing.T) {
+	g := newGroup(t)
+	require.NoError(t, newMember(t.Context(), *g.opts[0]).found())
+	rewrite(t, g.raftFile(0, "witness"), func([]byte) []byte { return (&testimony{Last: position{1, 9}}).encode() })
+	g.start(0)
+	g.await("its wait", func() bool { return strings.Contains(g.members[0].Status().Waiting, "a leader") })
+	before := g.members[0].Status().Term
+	g.requireNoLeader(0)
+	require.LessOrEqual(t, g.members[0].Status().Term, before+2)
+}

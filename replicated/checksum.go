@@ -78,12 +78,24 @@ func isForeign(own, agreed []byte) bool {
 		}
 		if size <= 0 || !bytes.HasPrefix(own, agreed[:size]) {
 			got, err := commitlog.Decode(own)
-			if err != nil { // a blank, or a record that is longer than the entry
-				return !bytes.HasPrefix(agreed, own[:min(len(own), commitlog.BlankSize)])
+			if err != nil {
+				return isForeignStart(own, agreed)
 			}
-			return got.BodyCRC != want.BodyCRC || got.BornTimestamp != want.BornTimestamp && got.StoreTimestamp != want.StoreTimestamp
+			otherTimes := got.BornTimestamp != want.BornTimestamp && got.StoreTimestamp != want.StoreTimestamp
+			return got.CheckBody() == nil && (got.BodyCRC != want.BodyCRC || otherTimes)
 		}
 		own, agreed = own[size:], agreed[size:]
 	}
 	return false
+}
+
+// isForeignStart is isForeign for bytes that are no whole record. They are foreign if they begin a blank in the place of a
+// record, or a record with another size and another CRC.
+func isForeignStart(own, agreed []byte) bool {
+	const sizeEnd, magicEnd, crcEnd = 4, 8, 12
+	if blankSize(own) > 0 {
+		return blankSize(agreed) == 0
+	}
+	same := func(from, to int) bool { return bytes.Equal(own[from:to], agreed[from:to]) }
+	return min(len(own), len(agreed)) >= crcEnd && !same(0, sizeEnd) && same(sizeEnd, magicEnd) && !same(magicEnd, crcEnd)
 }

@@ -37,7 +37,7 @@ func (m *Member) findCopies(peers []string, need int64) *copies {
 		case !ok:
 			p.unheard = fmt.Errorf("member %s does not answer", addr)
 		case addr != m.opts.Self && s.Group == m.identity.Group:
-			if p.sources = append(p.sources, s); s.LogEnd < need {
+			if p.sources = append(p.sources, s); s.LogEnd < need && s.Role != Copying { // a copy brings nothing new
 				p.unheard = fmt.Errorf("member %s has not caught up", addr)
 			}
 		}

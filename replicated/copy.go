@@ -25,11 +25,13 @@ type logCopy struct {
 	repairs map[int64]int
 	mended  map[int64]bool // segments that mendWrong has tried
 	turn    int            // selects the source
+
+	damagedAt int64 // physical offset at which a source last sent damage, or -1
 }
 
 // copyLog checks the newest part of the store's log against a snapshot, and copies what is missing or wrong.
 func (m *Member) copyLog(s *state) error {
-	c := &logCopy{Member: m, target: s, wrong: -1, repairs: map[int64]int{}, mended: map[int64]bool{}}
+	c := &logCopy{Member: m, target: s, wrong: -1, damagedAt: -1, repairs: map[int64]int{}, mended: map[int64]bool{}}
 	_, c.ownEnd = m.Store().Bounds()
 	c.checked = max(0, min(c.ownEnd, s.End)-1)
 	if m.state.Index > 0 {
@@ -83,7 +85,12 @@ func (c *logCopy) awaitSource() (Status, error) {
 	c.mu.Lock()
 	c.copying = c.target.Index
 	c.mu.Unlock()
-	c.setWaiting(fmt.Sprintf("a copy of the log up to offset %d", c.target.End))
+	if _, end := c.Store().Bounds(); end == c.damagedAt {
+		c.setWaiting(fmt.Sprintf("a sound copy of the log from offset %d; if no member has one, wait until it has expired, "+
+			"or repair one member after `storectl members recover --plain` and grow a new group from it", end))
+	} else {
+		c.setWaiting(fmt.Sprintf("a copy of the log up to offset %d", c.target.End))
+	}
 	for {
 		if sources := c.sources(); len(sources) > 0 {
 			c.turn++
@@ -178,6 +185,10 @@ func (c *logCopy) handleBreak(addr string, err error) error {
 		c.opts.Logger.Warn("the group has deleted all messages that this member has; starting with an empty log")
 		c.ownEnd = 0
 		return c.cutStore(0)
+	case errors.Is(err, replica.ErrInvalid):
+		c.warnOnce(fmt.Errorf("member %s: %w", addr, err))
+		c.damagedAt = end
+		sleep(c.ctx, c.opts.ElectionTimeout)
 	default:
 		c.opts.Logger.Warn("log not copied; will retry", "peer", addr, "err", err)
 		sleep(c.ctx, c.pollEvery())

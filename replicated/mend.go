@@ -4,20 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/mend"
-	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // The pace of the background pass.
@@ -150,62 +143,6 @@ func (m *Member) scrub() {
 		}
 		if done {
 			rest = max(rest, scrubRest*m.opts.ElectionTimeout)
-		}
-	}
-}
-
-// mendClosed mends a store that recovery refuses, as far as the last snapshot covers it. If each member cut its log at
-// its own damage instead, none would have the rest.
-func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
-	if !m.mending.online {
-		return nil
-	}
-	lock, err := fsys.Lock(recovery.LockFile)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, lock.Close()) }()
-	f := &raftFiles{dir: filepath.Join(m.opts.Dir, raftDir)}
-	f.snapshots.dir = f.dir
-	if f.snapshots.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, newRaftLogger(m.opts.Logger)); err != nil {
-		return f.explain(err)
-	}
-	agreed, err := f.lastState()
-	if err != nil {
-		return f.explain(err)
-	}
-	defer m.setWaiting("")
-	l := mend.Log{FS: fsys, SegmentSize: m.identity.Layout.SegmentSize}
-	for at := l.StartOf(agreed.Start); at < agreed.End && m.ctx.Err() == nil; at += l.SegmentSize {
-		if err := m.mendClosedSegment(l, agreed.segment(l, at), agreed.Peers); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return m.ctx.Err()
-}
-
-// mendClosedSegment waits for absent members only if recovery would cut the segment.
-func (m *Member) mendClosedSegment(l mend.Log, seg mend.Segment, peers []string) error {
-	if seg.HasSum {
-		if sum, err := l.Sum(0, seg.Start, seg.End); err != nil || sum == seg.Sum {
-			return err
-		}
-	}
-	for tried := false; ; tried = true {
-		broken := false
-		_, err := l.Walk(seg.Span(), func(*commitlog.Record) {}, func(int64) bool { broken = true; return false })
-		if err != nil || !broken && (tried || !seg.HasSum) {
-			return err
-		}
-		if tried {
-			m.setWaiting("a member with a sound copy of " + l.FileOf(seg.Start))
-			if !sleep(m.ctx, m.opts.ElectionTimeout) {
-				return nil
-			}
-		}
-		_, _, err = m.findCopies(peers, 0).mend(l, seg, seg.Span(), func(p []mend.Patch) ([]string, error) { return l.Apply(p, l.WriteClosed) })
-		if !errors.Is(err, errUnheard) {
-			return err
 		}
 	}
 }

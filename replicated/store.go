@@ -29,7 +29,7 @@ func (m *Member) openStore() error {
 	o.Retention.Usage, o.Recovery.OnDamage = m.fullestDisk, recovery.Refuse
 	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
 	_, refused := errors.AsType[*recovery.RefusedError](err)
-	if refused || errors.Is(err, rocketstore.ErrCorrupt) || err == nil && len(machine.Store().Report().Lost) > 0 {
+	if refused || errors.Is(err, rocketstore.ErrCorrupt) || err == nil && m.needsMending(machine.Store()) {
 		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", err)
 		if err == nil {
 			_ = machine.Store().Abandon() // what it wrote is removed next

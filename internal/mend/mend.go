@@ -4,7 +4,11 @@
 // the background pass. The package knows no raft and opens no connection.
 package mend
 
-import "github.com/rocketstore/rocketstore/mappedfile"
+import (
+	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
 
 // Group is what a store's Replicator also implements if it can get bytes from other members.
 type Group interface {
@@ -24,6 +28,8 @@ type Store struct {
 	Segments *mappedfile.Queue
 	// CheckUnits corrects the units of the records that start in a span, and returns where the next record starts.
 	CheckUnits func(l Log, s Span) (next int64, err error)
+	// Missing holds the start of a segment whose file the [Scrubber] has not found. Retention may have deleted it.
+	Missing atomic.Pointer[int64]
 }
 
 // Apply writes patches to the open log and syncs them. See [Log.Apply].

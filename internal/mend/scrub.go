@@ -78,6 +78,9 @@ func (s *Scrubber) enter(before int64) {
 
 func (s *Scrubber) check(store *Store, span Span) (next int64, err error) {
 	l, p := store.Log, &s.at
+	if _, err := l.ReadAt(nil, span.From); errors.Is(err, fs.ErrNotExist) {
+		store.Missing.Store(new(p.Segment.Start))
+	}
 	l.Uncached = true
 	switch {
 	case p.Units:
