@@ -171,6 +171,13 @@ func (g *group) mendClosed() {
 	if g != nil && g.sound.Load() != nil {
 		l := mend.Log{FS: g.world.disk.power, SegmentSize: g.world.shape.SegmentSize}
 		must(l.Apply(must(g.compare(l)), l.WriteClosed))
+		// After a failed sync, a patch may be only in the cache. A member's background pass reads the disk and writes it again.
+		if name := l.FileOf(g.sound.Load().At); !g.world.disk.Linked(name) {
+			cached := make([]byte, len(g.sound.Load().Bytes))
+			if _, err := l.ReadAt(cached, g.sound.Load().At); err == nil {
+				check(l.WriteClosed(cached, g.sound.Load().At))
+			}
+		}
 		g.sound.Store(nil)
 	}
 }
