@@ -20,7 +20,7 @@ const module = "github.com/rocketstore/rocketstore"
 
 // Short names of what the table repeats. "." is the root package.
 var (
-	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog"}
+	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog", "internal/batchlog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves, so every package may import them.
 	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
@@ -89,6 +89,7 @@ var table = map[string]layer{
 	"mappedfile/crashfs":       {[]string{"mappedfile", "mappedfile/memfs"}, nil},
 	"commitlog":                {[]string{"message", "dialect", "mappedfile", "internal/invariant", "internal/prefetch"}, below},
 	"index":                    {[]string{"message", "dialect", "mappedfile", "internal/invariant"}, below},
+	"internal/batchlog":        {[]string{"commitlog", "consumequeue", "mappedfile"}, nil},
 	"internal/stall":           {},
 	"internal/slots":           {[]string{"mappedfile"}, nil},
 	"consumequeue":             {[]string{"dialect", "mappedfile", "internal/invariant"}, below},

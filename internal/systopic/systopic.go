@@ -18,6 +18,12 @@ const (
 	Benchmark   = "BenchmarkTest"               // the default topic of RocketMQ's benchmark tools
 )
 
+// What rocketstore adds for atomic batches. RocketMQ takes both for its own, by their prefixes.
+const (
+	Batch      = SystemPrefix + "ATOMIC_BATCH" // heads and notes; see package batchlog
+	BatchGroup = GroupPrefix + "ATOMIC_BATCH"  // its offset is the first note that the other groups' offsets lack
+)
+
 // The topics that replace Half and Op when RocketMQ 5.5 keeps transactions in RocksDB.
 const (
 	RocksDBHalf = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC"
@@ -41,12 +47,17 @@ const (
 )
 
 // ReadByStore reports whether the store itself, not a consumer, reads the topic.
-func ReadByStore(topic string) bool { return topic == Schedule || topic == Half || topic == Op }
+func ReadByStore(topic string) bool {
+	return topic == Schedule || topic == Half || topic == Op || topic == Batch
+}
+
+// StoreGroup reports whether the store keeps its own progress under a group's name.
+func StoreGroup(group string) bool { return group == TransactionGroup || group == BatchGroup }
 
 // BrokerOnly reports whether clients are forbidden to send to the topic.
 func BrokerOnly(topic string) bool {
 	switch topic {
-	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp:
+	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp, Batch:
 		return true
 	}
 	return false
