@@ -2,88 +2,213 @@ package rocketstore
 
 import (
 	"context"
+	"os"
+	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/mend"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Replicator receives every change that a [StateMachine]'s store would otherwise make by itself. Each method returns nil
-// once the group has agreed on the change and this member has applied it. Package replicated implements it.
-type Replicator interface {
-	// Append gives the records their offsets and store time, and fills c.Results.
-	Append(c *Change) error
-	// SaveTable replaces a file of config/.
-	SaveTable(t config.Table) error
-	// Expire allows all members to delete the log before a physical offset.
-	Expire(before int64) error
+// writePath holds all that differs between a lone store and a member of a group. No other code asks which one it is in.
+type writePath interface {
+	// append stores the records of a change, and then its progress.
+	append(ctx context.Context, c *change.Change) error
+	// saveTable replaces a file of config/.
+	saveTable(t config.Table) error
+	// allowExpiry returns nil once the log before a physical offset may be deleted.
+	allowExpiry(before int64) error
+	// paceFeed is called before bytes of another log are appended.
+	paceFeed(ctx context.Context)
+	// maxRun returns the most bytes that a run of records may have.
+	maxRun() int64
+	// leads reports whether the store decides by itself what to deliver, check and delete.
+	leads() bool
+
+	// checkDir refuses a directory that this path must not write.
+	checkDir() error
+	// resume decides at which offsets the queues continue after recovery.
+	resume(o *opener) error
+	// start starts the path's share of the background work.
+	start(ctx context.Context)
 }
 
-// Change is a list of records that all members store, or none.
-type Change struct {
-	// Records holds runs of encoded records, and Ends the position after each run. A run belongs to one queue and must
-	// stay in one segment.
-	Records []byte
-	Ends    []int
-	// Delay is the progress of the delay level that delivers the records, or nil.
-	Delay *DelayProgress
-	// Results receives one result for each run.
-	Results []commitlog.Result
+// apply stores a change. After an error, c.Results shows which runs are stored: a lone log may keep the first ones.
+func (s *Store) apply(ctx context.Context, c *change.Change) error { return s.path.append(ctx, c) }
+
+// longBody is the length in bytes above which a message is encoded before the append lock is taken.
+const longBody = 64 << 10
+
+// appendInto stores one message. A lone log encodes a plain message in place, which saves the change and a copy.
+func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *PutResult) error {
+	lone, ok := s.path.(lonePath)
+	if !ok || len(m.Body) > longBody || !s.encoder.EncodesPlainly(m.Properties) {
+		return s.applyOne(ctx, m, seq, wait, res)
+	}
+	if err := lone.prepare(ctx); err != nil {
+		return err
+	}
+	var at commitlog.Result
+	host := s.encoder.StoreHost(m)
+	err := s.log.Put(ctx, m, s.dialect, host, seq, wait, &at)
+	if at.Size > 0 {
+		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
+		res.StoreHost = *host
+	}
+	return err
 }
 
-// maxReplicatedRun limits a record or a batch in a group, in bytes, because members exchange it in one piece.
+func (s *Store) applyOne(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *PutResult) error {
+	c := s.encoder.NewChange()
+	defer c.Release()
+	if err := c.Add(m, seq); err != nil {
+		return err
+	}
+	c.Wait = wait
+	err := s.apply(ctx, c)
+	*res = PutResult(c.Result(0))
+	return err
+}
+
+// catchUp lets deletion and an overdue save of the progress go before new records.
+func (s *Store) catchUp(ctx context.Context) error {
+	if s.opts.Retention.MaxBytes > 0 {
+		s.retention.keepUp(ctx)
+	}
+	if s.progress.Overdue() {
+		return s.progress.Save(s.fsys, s.log)
+	}
+	return nil
+}
+
+// lonePath writes to the store's own log.
+type lonePath struct{ store *Store }
+
+func newLonePath(s *Store) writePath { return lonePath{s} }
+
+func (p lonePath) append(ctx context.Context, c *change.Change) error {
+	for i, run := range c.Runs {
+		if err := p.prepare(ctx); err != nil {
+			return err
+		}
+		var at commitlog.Result
+		err := p.store.log.AppendInto(ctx, c.Records[run.From:run.To], run.Sequence, c.Wait && i == len(c.Runs)-1, &at)
+		if at.Size > 0 {
+			c.Stored(at)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if c.Delay.Level > 0 {
+		p.store.progress.SetDelay(c.Delay) // a save syncs the log first
+	}
+	return nil
+}
+
+// prepare blocks until a new record can be appended.
+func (p lonePath) prepare(ctx context.Context) error {
+	s := p.store
+	if err := s.catchUp(ctx); err != nil {
+		return err
+	}
+	if s.leaveFirst.Load() {
+		if err := s.log.LeaveFirstSegment(); err != nil {
+			return err
+		}
+		s.leaveFirst.Store(false)
+	}
+	if s.feed.received.Load() != s.feed.counted.Load() {
+		if err := s.continueFeed(ctx); err != nil {
+			return err
+		}
+	}
+	return s.dispatch.throttle(ctx)
+}
+
+func (p lonePath) saveTable(t config.Table) error {
+	return config.SaveChanges[mappedfile.File](p.store.fsys, t)
+}
+
+func (p lonePath) allowExpiry(int64) error      { return nil }
+func (p lonePath) paceFeed(ctx context.Context) { p.store.retention.keepUp(ctx) }
+func (p lonePath) maxRun() int64                { return p.store.shape.segment - commitlog.BlankSize }
+func (p lonePath) leads() bool                  { return true }
+func (p lonePath) resume(o *opener) error       { return o.resumeIdle() }
+
+func (p lonePath) checkDir() error {
+	if f, err := p.store.fsys.OpenFile(MemberFile, os.O_RDONLY, 0); err == nil {
+		_ = f.Close() // nothing was written
+		return ErrMember
+	}
+	return nil
+}
+
+func (p lonePath) start(ctx context.Context) {
+	s := p.store
+	if s.opts.HoldDelayed {
+		s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })
+	} else {
+		s.background.Go(func() { newDelivery(s).run(ctx) }) // also saves the progress of groups
+	}
+}
+
+// groupPath passes changes to a group. The agreed records and progress come back through the [StateMachine].
+type groupPath struct {
+	store     *Store
+	group     Replicator
+	leading   atomic.Bool
+	proposals sync.Pool // of *Change
+}
+
+// maxReplicatedRun limits a run in a group, in bytes, because members exchange it in one piece.
 const maxReplicatedRun = 16 << 20
 
-func (c *Change) reset() {
-	*c = Change{Records: c.Records[:0], Ends: c.Ends[:0], Results: c.Results[:0]}
-}
-
-// appendRun stores encoded records: directly, or through the group.
-func (s *Store) appendRun(ctx context.Context, run []byte, seq commitlog.Sequence, wait bool, res *commitlog.Result) error {
-	m := s.opts.machine
-	if m == nil {
-		return s.log.AppendInto(ctx, run, seq, wait, res)
-	}
-	c := m.newChange()
-	defer m.changes.Put(c)
-	if err := s.endRun(c, append(c.Records, run...)); err != nil {
+func (p *groupPath) append(ctx context.Context, c *change.Change) error {
+	if err := p.store.catchUp(ctx); err != nil {
 		return err
 	}
-	if err := m.group.Append(c); err != nil {
+	proposal := p.proposals.Get().(*Change)
+	defer p.proposals.Put(proposal)
+	*proposal = Change{Records: c.Records, Ends: proposal.Ends[:0], Results: proposal.Results[:0]}
+	for _, run := range c.Runs {
+		proposal.Ends = append(proposal.Ends, run.To)
+	}
+	if c.Delay.Level > 0 {
+		proposal.Delay = new(DelayProgress(c.Delay))
+	}
+	if err := p.group.Append(proposal); err != nil {
 		return err
 	}
-	*res = c.Results[0]
+	for _, at := range proposal.Results {
+		c.Stored(at)
+	}
 	return nil
 }
 
-// stage adds a message to a change and returns its store host.
-func (s *Store) stage(c *Change, m *message.Message) (message.Host, error) {
-	host := *s.storeHost(m)
-	records, err := s.encode(c.Records, m)
-	if err != nil {
-		return host, err
-	}
-	return host, s.endRun(c, records)
+func (p *groupPath) saveTable(t config.Table) error { return p.group.SaveTable(t) }
+func (p *groupPath) allowExpiry(before int64) error { return p.group.Expire(before) }
+func (p *groupPath) leads() bool                    { return p.leading.Load() }
+func (p *groupPath) checkDir() error                { return nil }
+
+func (p *groupPath) maxRun() int64 {
+	return min(p.store.shape.segment-commitlog.BlankSize, maxReplicatedRun)
 }
 
-// endRun accepts records, which are c.Records and one more run, unless that run is too large.
-func (s *Store) endRun(c *Change, records []byte) error {
-	size, limit := int64(len(records)-len(c.Records)), s.maxRun()
-	if size > limit {
-		return &commitlog.LimitError{What: "record", Size: size, Limit: limit}
-	}
-	c.Records, c.Ends = records, append(c.Ends, len(records))
-	return nil
-}
+// paceFeed does not wait for deletion, because deletion waits for the feed.
+func (p *groupPath) paceFeed(context.Context) {}
 
-// maxRun returns the most bytes that a record or a batch may have.
-func (s *Store) maxRun() int64 {
-	if s.opts.machine != nil {
-		return min(s.shape.segment-commitlog.BlankSize, maxReplicatedRun)
-	}
-	return s.shape.segment - commitlog.BlankSize
-}
+// resume does nothing: lost messages come back from the group, with their old offsets.
+func (p *groupPath) resume(*opener) error { return nil }
 
-func putResult(res commitlog.Result, host message.Host) PutResult {
-	return PutResult{res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp, host}
+func (p *groupPath) start(ctx context.Context) {
+	s := p.store
+	if group, ok := p.group.(mend.Group); ok {
+		s.mender = &mender{s, group}
+	}
+	s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })
 }

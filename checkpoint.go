@@ -19,7 +19,7 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 	if err := s.checkOpenForWriting(); err != nil {
 		return err
 	}
-	if err := s.checkpoints.write(ctx); err != nil || !s.progress.unsaved.Load() {
+	if err := s.checkpoints.write(ctx); err != nil || !s.progress.Unsaved() {
 		return err
 	}
 	return s.saveProgress()

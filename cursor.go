@@ -84,7 +84,7 @@ func (c Cursor) Commit(r commitlog.Record) error {
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
 			r.Topic, r.QueueID, c.queue.topic, c.queue.id)
 	}
-	c.store.progress.raiseOffset(c.queue, c.group, r.QueueOffset+1)
+	c.store.progress.RaiseOffset(c.queue.topic, c.group, c.queue.id, r.QueueOffset+1)
 	return c.store.checkOpenForWriting() // a concurrent Close may have saved the offsets already
 }
 

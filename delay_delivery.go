@@ -8,7 +8,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -19,7 +21,7 @@ const (
 	delaySlice  = time.Second            // longest time spent on one level in a pass
 	// maxPostponed limits the postponed runs of a level. At the limit, the level waits at the next message that fails.
 	maxPostponed = 1 << 16
-	// maxStaged is the size in bytes at which a group's leader ends a pass over a level.
+	// maxStaged is the size in bytes at which a pass over a level ends.
 	maxStaged = 256 << 10
 )
 
@@ -63,7 +65,7 @@ func (d *delivery) run(ctx context.Context) {
 			}
 			failing = err != nil
 		}
-		if now := time.Now(); now.Sub(saved) >= saveEvery {
+		if now := time.Now(); now.Sub(saved) >= progress.SaveEvery {
 			saved = now
 			if err := s.saveProgress(); err != nil {
 				s.opts.Logger.Error("consumer and delay offsets not saved; will retry", "err", err)
@@ -93,12 +95,20 @@ func (d *delivery) deliverDue(ctx context.Context) (time.Duration, error) {
 // level had a longer delay. config/delayOffset.json holds the offset of the first waiting message, as RocketMQ expects.
 // An extra field lists what was delivered after that offset.
 type delayLevel struct {
-	store     *Store
-	level     int
+	store *Store
+	level int
+	position
+
+	// The current pass.
+	began   time.Time
+	staged  *change.Change
+	sources []int64 // queue offsets of the staged messages
+}
+
+// position is how far a level has come.
+type position struct {
 	next      int64        // queue offset of the next message
 	postponed []waitingRun // before next, in order
-	began     time.Time    // start of the current pass
-	staged    Change       // in a group: the messages of the current pass
 }
 
 // waitingRun is a range of messages that are not delivered yet.
@@ -110,8 +120,9 @@ type waitingRun struct {
 
 // newDelayLevel resumes a level from its saved progress.
 func newDelayLevel(s *Store, level int) *delayLevel {
-	next, d := s.progress.delayOffset(level)
-	l := &delayLevel{store: s, level: level, next: next}
+	saved := s.progress.Delay(level)
+	d := saved.After
+	l := &delayLevel{store: s, level: level, position: position{next: saved.Offset}}
 	q := s.queues.Lookup(systopic.Schedule, int32(level-1))
 	if q == nil || d.Next <= l.next || len(d.Except) == 0 || l.next < d.Except[0][0] {
 		return l
@@ -135,8 +146,9 @@ func (l *delayLevel) deliver(ctx context.Context) (next time.Duration, err error
 	if q == nil {
 		return delayIdle, nil
 	}
-	defer func() { err = errors.Join(err, l.recordProgress(q)) }()
-	l.began = time.Now()
+	l.began, l.staged, l.sources = time.Now(), l.store.encoder.NewChange(), l.sources[:0]
+	defer l.staged.Release()
+	before := l.position
 	first, end := q.Bounds()
 	next, err = l.deliverPostponed(ctx, q, first)
 	l.next = min(max(l.next, first), end)
@@ -159,7 +171,7 @@ func (l *delayLevel) deliver(ctx context.Context) (next time.Duration, err error
 		l.postpone(waitingRun{from: l.next, to: to})
 		l.next = to
 	}
-	return next, err
+	return next, errors.Join(err, l.endPass(ctx, q, before))
 }
 
 // deliverPostponed retries the postponed runs.
@@ -230,38 +242,55 @@ func (l *delayLevel) deliverRun(ctx context.Context, q *consumequeue.Queue, run 
 	return at, 0, nil
 }
 
-// recordProgress updates the level's progress for the next save.
-func (l *delayLevel) recordProgress(q *consumequeue.Queue) error {
-	at := l.next
-	d := config.Delivered{Next: l.next}
+// progress returns how far the level is delivered once the staged messages are stored.
+func (l *delayLevel) progress(q *consumequeue.Queue) progress.Delay {
+	p := progress.Delay{Level: l.level, Offset: l.next, After: config.Delivered{Next: l.next}}
 	for _, w := range l.postponed {
-		at = min(at, w.from)
-		d.Except = append(d.Except, [2]int64{w.from, w.to})
+		p.Offset = min(p.Offset, w.from)
+		p.After.Except = append(p.After.Except, [2]int64{w.from, w.to})
 	}
 	if u, err := q.Get(l.next - 1); err == nil {
-		d.Last = u.PhysicalOffset
+		p.After.Last = u.PhysicalOffset
 	}
-	if l.store.opts.machine != nil {
-		return l.replicate(at, d)
-	}
-	l.store.progress.setDelayOffset(l.level, at, d)
-	return nil
+	return p
 }
 
-// replicate stores the staged messages and the level's progress as one change. After an error the level starts again
-// from the agreed progress.
-func (l *delayLevel) replicate(at int64, d config.Delivered) error {
-	s := l.store
-	if old, after := s.progress.delayOffset(l.level); len(l.staged.Ends) == 0 && old == at && slices.Equal(after.Except, d.Except) {
+// isStored reports whether the store already has this progress.
+func (l *delayLevel) isStored(p progress.Delay) bool {
+	stored := l.store.progress.Delay(l.level)
+	return stored.Offset == p.Offset && slices.Equal(stored.After.Except, p.After.Except)
+}
+
+// endPass stores the staged messages and the level's progress as one change. before is the position at the start of the pass.
+func (l *delayLevel) endPass(ctx context.Context, q *consumequeue.Queue, before position) error {
+	c, stored := l.staged, l.store.progress.Delay(l.level)
+	if c.Delay = l.progress(q); len(c.Runs) == 0 && l.isStored(c.Delay) {
 		return nil
 	}
-	l.staged.Delay = &DelayProgress{l.level, at, d}
-	err := s.opts.machine.group.Append(&l.staged)
-	l.staged.reset()
-	if err != nil {
-		*l = *newDelayLevel(s, l.level)
+	err := l.store.apply(ctx, c)
+	switch n := len(c.Results); {
+	case err == nil:
+	case !l.isStored(stored): // the change took effect after all
+		l.position = newDelayLevel(l.store, l.level).position
+	case n < len(l.sources):
+		if l.rewind(l.sources[n], before); n > 0 { // the stored messages must not be delivered again
+			c.Reset()
+			c.Delay = l.progress(q)
+			err = errors.Join(err, l.store.apply(ctx, c))
+		}
 	}
 	return err
+}
+
+// rewind takes back what a pass did from a queue offset on. A pass visits messages in queue order.
+func (p *position) rewind(at int64, before position) {
+	p.next = max(at, before.next)
+	p.postponed = slices.DeleteFunc(p.postponed, func(w waitingRun) bool { return w.from >= at })
+	for _, w := range before.postponed {
+		if w.from = max(w.from, at); w.from < w.to {
+			p.postponed = append(p.postponed, w)
+		}
+	}
 }
 
 // timeUntilDue returns the ms until a message is due. It is due at once if the clock was set back before its store time, or
@@ -321,15 +350,13 @@ func (l *delayLevel) deliverOne(ctx context.Context, q *consumequeue.Queue, at i
 	if err := s.admit(m); err != nil {
 		return err
 	}
-	queue, err := s.queue(m.Topic, m.QueueID)
+	queue, err := s.encoder.Queue(m.Topic, m.QueueID)
 	if err != nil {
 		return queueCreationError(err)
 	}
-	if s.opts.machine != nil {
-		_, err = s.stage(&l.staged, s.withoutTransaction(m))
+	if err := l.staged.Add(s.encoder.WithoutTransaction(m), queue); err != nil {
 		return err
 	}
-	// No need to wait: the log is synced before the progress is saved.
-	_, err = s.append(ctx, s.withoutTransaction(m), queue, false)
-	return err
+	l.sources = append(l.sources, at)
+	return nil
 }

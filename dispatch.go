@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -273,4 +274,44 @@ func (d *dispatcher) serveJobs() {
 			return
 		}
 	}
+}
+
+// stillStalled returns why dispatch is stalled, or nil. After a lack of descriptors it first lets dispatch try again,
+// because such a shortage often ends within a moment.
+func (d *dispatcher) stillStalled() error {
+	cause := d.failure.Load()
+	if cause != nil && (errors.Is(*cause, syscall.EMFILE) || errors.Is(*cause, syscall.ENFILE)) {
+		ctx, cancel := context.WithTimeout(context.Background(), dispatchRetry)
+		defer cancel()
+		for range 2 { // a whole round of dispatch runs between two jobs
+			_ = d.submit(ctx, d.idleJobs, func() error { return nil }) // after a timeout, the old cause stands
+		}
+		cause = d.failure.Load()
+	}
+	if cause == nil {
+		return nil
+	}
+	return *cause
+}
+func (d *dispatcher) setLimit(offset int64) {
+	d.live.SetLimit(offset)
+	d.nudge()
+}
+
+// holdsBack reports whether the limit keeps dispatch from the end of the log.
+func (d *dispatcher) holdsBack() bool {
+	_, end := d.log.Bounds()
+	return d.live.Limit() < end && !d.reached(end)
+}
+
+// waitAllowed is wait, but only as far as the limit, the syncs and the end of the log allow. The limit and the end
+// may fall meanwhile.
+func (d *dispatcher) waitAllowed(ctx context.Context, upTo int64) error {
+	if d.reached(upTo) {
+		return nil
+	}
+	return d.waitUntil(ctx, func() bool {
+		_, end := d.log.Bounds()
+		return d.reached(min(upTo, end, d.live.Allowed()))
+	})
 }

@@ -213,8 +213,8 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 			err = r.pause(ctx, run.pause)
 		}
 		end := f.Start + r.store.log.SegmentSize()
-		if m := r.store.opts.machine; err == nil && m != nil && !run.agreed {
-			err = m.group.Expire(end)
+		if err == nil && !run.agreed {
+			err = r.store.path.allowExpiry(end)
 		}
 		if err != nil {
 			return err

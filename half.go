@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -48,7 +49,7 @@ type halfEngine struct {
 // newHalfEngine creates the engine after recovery.
 func newHalfEngine(s *Store) *halfEngine {
 	e := &halfEngine{store: s, set: newHalfSet(0, 0)}
-	e.opProperties, _ = s.withProperties("", message.PropertyTags, opTag, message.PropertyWait, "true") // constants are valid
+	e.opProperties, _ = s.encoder.WithProperties("", message.PropertyTags, opTag, message.PropertyWait, "true") // constants are valid
 	e.reload()
 	return e
 }
@@ -61,11 +62,11 @@ func (e *halfEngine) reload() {
 	s := e.store
 	at := func(topic string) int64 {
 		first, end := bounds(s.queues.Lookup(topic, 0))
-		stored, _ := s.progress.offset(queueKey{topic, 0}, TransactionGroup)
+		stored, _ := s.progress.Offset(topic, TransactionGroup, 0)
 		if stored > end && !s.opts.ReadOnly {
 			s.opts.Logger.Warn("transaction progress was past the end of its topic", "topic", topic, "offset", stored, "end", end)
-			s.progress.setTransactionOffset(topic, end)
-			s.progress.markUnsaved()
+			s.progress.NoteOffset(topic, TransactionGroup, 0, end)
+			s.progress.MarkUnsaved()
 		}
 		return max(first, min(stored, end))
 	}
@@ -85,10 +86,10 @@ func (e *halfEngine) put(ctx context.Context, m message.Message) (PutResult, err
 		more = append(more, message.PropertyTransactionID, unique)
 	}
 	var err error
-	if h.Properties, err = e.store.withProperties(h.Properties, more...); err != nil {
+	if h.Properties, err = e.store.encoder.WithProperties(h.Properties, more...); err != nil {
 		return PutResult{}, err
 	}
-	if err := e.store.checkDeliverable(&h, checkGrowth); err != nil {
+	if err := e.store.encoder.CheckDeliverable(&h, checkGrowth); err != nil {
 		return PutResult{}, err
 	}
 	h.Topic, h.QueueID, h.SysFlag = HalfTopicName, 0, m.SysFlag.WithTransaction(0)
@@ -97,7 +98,7 @@ func (e *halfEngine) put(ctx context.Context, m message.Message) (PutResult, err
 
 // append stores a half message and records it as open. The message may be stored even if there is an error.
 func (e *halfEngine) append(ctx context.Context, m *message.Message, wait bool) (PutResult, error) {
-	queue, err := e.store.queue(HalfTopicName, 0)
+	queue, err := e.store.encoder.Queue(HalfTopicName, 0)
 	if err != nil {
 		return PutResult{}, err
 	}
@@ -132,24 +133,17 @@ func (e *halfEngine) end(ctx context.Context, t TransactionEnd) (PutResult, erro
 		return PutResult{}, err
 	}
 	ctx = context.WithoutCancel(ctx) // a partly written end is worse than a late end
-	res := PutResult{PhysicalOffset: -1, QueueOffset: -1}
-	stored, committed := e.set.committed(h.Number)
-	marked := false
+	res, committed := e.set.committed(h.Number)
 	switch {
-	case committed:
-		res = stored // its op message could not be written last time
+	case committed: // its op message could not be written last time
+		err = e.op(ctx, h.Number)
 	case t.Commit:
-		if res, marked, err = e.commit(ctx, borrowed(&r), t.PreparedOffset, h.Number); err != nil {
-			return res, err
-		}
-		if !marked {
-			e.set.commit(h.Number, res)
-		}
+		res, err = e.commit(ctx, borrowed(&r), t.PreparedOffset, h.Number)
+	default:
+		res, err = PutResult{PhysicalOffset: -1, QueueOffset: -1}, e.op(ctx, h.Number)
 	}
-	if !marked {
-		if err := e.op(ctx, h.Number); err != nil {
-			return res, err
-		}
+	if err != nil {
+		return res, err
 	}
 	if committed && !t.Commit {
 		return PutResult{}, ErrAlreadyEnded
@@ -232,52 +226,61 @@ func (e *halfEngine) halfMessage(t TransactionEnd) (commitlog.Record, mappedfile
 }
 
 // commit appends a half message to its real queue, with its properties unchanged.
-func (e *halfEngine) commit(ctx context.Context, m message.Message, preparedOffset, number int64) (res PutResult, marked bool, err error) {
+func (e *halfEngine) commit(ctx context.Context, m message.Message, preparedOffset, number int64) (res PutResult, err error) {
 	topic, id, ok := realQueue(m.Properties)
 	if !ok {
-		return res, false, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
+		return res, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
 	}
 	if err := e.store.checkTopic(topic); err != nil {
-		return res, false, err
+		return res, err
 	}
 	m.Topic, m.QueueID = topic, id
 	m.SysFlag, m.PreparedTransactionOffset = m.SysFlag.WithTransaction(message.FlagCommit), preparedOffset
-	queue, err := e.store.queue(topic, id)
+	queue, err := e.store.encoder.Queue(topic, id)
 	if err != nil {
-		return res, false, err
+		return res, err
 	}
-	return e.appendOutcome(ctx, &m, queue, number)
+	if res, err = e.appendOutcome(ctx, &m, queue, number); err != nil && res.Size > 0 {
+		e.set.commit(number, res)
+	}
+	return res, err
 }
 
-// appendOutcome appends the message that ends a transaction. In a group the op message is part of the same change, so
-// that no new leader ends the transaction again; marked reports that.
-func (e *halfEngine) appendOutcome(ctx context.Context, m *message.Message, q *consumequeue.Queue, number int64) (res PutResult, marked bool, err error) {
-	s, machine := e.store, e.store.opts.machine
-	if machine == nil {
-		res, err = s.append(ctx, m, q, false)
-		return res, false, err
+// appendOutcome stores the message that ends a transaction and its op message as one change, so that no new leader
+// ends the transaction again. If the result has a Size despite an error, only the op message is missing.
+func (e *halfEngine) appendOutcome(ctx context.Context, m *message.Message, q *consumequeue.Queue, number int64) (PutResult, error) {
+	c := e.store.encoder.NewChange()
+	defer c.Release()
+	if err := c.Add(m, q); err != nil {
+		return PutResult{}, err
 	}
-	c := machine.newChange()
-	defer machine.changes.Put(c)
+	err := e.applyWithOp(ctx, c, number)
+	return PutResult(c.Result(0)), err
+}
+
+// op stores the op message that ends a half message.
+func (e *halfEngine) op(ctx context.Context, number int64) error {
+	c := e.store.encoder.NewChange()
+	defer c.Release()
+	return e.applyWithOp(ctx, c, number)
+}
+
+// applyWithOp ends a change with an op message and applies it. The body is a single queue offset, which every line can read.
+func (e *halfEngine) applyWithOp(ctx context.Context, c *change.Change, number int64) error {
+	queue, err := e.store.encoder.Queue(OpTopicName, 0)
+	if err != nil {
+		return err
+	}
 	var digits [20]byte
-	op := e.opMessage(digits[:0], number)
-	host, err := s.stage(c, m)
-	if err == nil {
-		_, err = s.stage(c, &op)
+	op := message.Message{Topic: OpTopicName, Body: strconv.AppendInt(digits[:0], number, 10), Properties: e.opProperties}
+	if err := c.Add(&op, queue); err != nil {
+		return err
 	}
-	if err == nil {
-		err = machine.group.Append(c)
+	err = e.store.apply(ctx, c)
+	if res := c.Result(len(c.Runs) - 1); res.Size > 0 {
+		e.set.op(PutResult(res), number)
 	}
-	if err != nil {
-		return res, false, err
-	}
-	e.set.op(putResult(c.Results[1], host), number)
-	return putResult(c.Results[0], host), true, nil
-}
-
-// opMessage returns the op message for a half message. It appends the body to b.
-func (e *halfEngine) opMessage(b []byte, number int64) message.Message {
-	return message.Message{Topic: OpTopicName, Body: strconv.AppendInt(b, number, 10), Properties: e.opProperties}
+	return err
 }
 
 // borrowed returns the message of a record without copying the body.
@@ -294,21 +297,6 @@ func realQueue(p message.Properties) (topic string, id int32, ok bool) {
 	text, _ := p.Get(message.PropertyRealQueueID)
 	n, err := strconv.ParseInt(text, 10, 32)
 	return topic, int32(n), err == nil && n >= 0 && message.ValidTopic(topic)
-}
-
-// op appends the op message that ends a half message. Its body is a single queue offset, which every line can read.
-func (e *halfEngine) op(ctx context.Context, number int64) error {
-	queue, err := e.store.queue(OpTopicName, 0)
-	if err != nil {
-		return err
-	}
-	var digits [20]byte
-	op := e.opMessage(digits[:0], number)
-	res, err := e.store.append(ctx, &op, queue, false)
-	if res.Size > 0 {
-		e.set.op(res, number)
-	}
-	return err
 }
 
 func (e *halfEngine) open(ctx context.Context) iter.Seq2[OpenTransaction, error] {
@@ -401,7 +389,7 @@ func (e *halfEngine) withUnit(q *consumequeue.Queue, at int64, u consumequeue.Un
 func (e *halfEngine) advance() error {
 	e.reading.Lock()
 	defer e.reading.Unlock()
-	if !e.set.isLoaded() || e.store.follows() {
+	if !e.set.isLoaded() || !e.store.path.leads() {
 		return nil
 	}
 	if err := e.read(); err != nil {
@@ -409,8 +397,8 @@ func (e *halfEngine) advance() error {
 	}
 	for range 2 { // first the pending progress, then the current progress
 		if e.pendingEnd > 0 && e.store.log.Flushed() >= e.pendingEnd {
-			e.store.progress.setTransactionOffset(HalfTopicName, e.pending.half)
-			e.store.progress.setTransactionOffset(OpTopicName, e.pending.op)
+			e.store.progress.NoteOffset(HalfTopicName, TransactionGroup, 0, e.pending.half)
+			e.store.progress.NoteOffset(OpTopicName, TransactionGroup, 0, e.pending.op)
 			e.pendingEnd = 0
 		}
 		if e.pendingEnd > 0 {

@@ -197,10 +197,8 @@ func (r *halfRounds) checkOne(ctx context.Context, run *CheckRun, h *half, what 
 // storeCopy stores a half message again and returns the copy, or gives the message up. It does nothing if the
 // transaction has ended meanwhile.
 func (r *halfRounds) storeCopy(ctx context.Context, run *CheckRun, h *half, what verdict) (*message.Message, PutResult, error) {
-	if m := r.store.opts.machine; m != nil {
-		m.ending.RLock()
-		defer m.ending.RUnlock()
-	}
+	r.store.ending.RLock()
+	defer r.store.ending.RUnlock()
 	e := r.engine
 	stripe := e.stripe(h.key)
 	stripe.Lock()
@@ -232,7 +230,7 @@ func (r *halfRounds) storeCopy(ctx context.Context, run *CheckRun, h *half, what
 	if m.Properties, err = r.copyProperties(stored, h, what); err != nil {
 		return nil, own, err
 	}
-	if r.store.checkDeliverable(m, 0) != nil { // no room for the count in the properties: count in memory
+	if r.store.encoder.CheckDeliverable(m, 0) != nil { // no room for the count in the properties: count in memory
 		m.Properties = stored
 		return m, own, nil
 	}
@@ -261,25 +259,22 @@ func (r *halfRounds) copyProperties(p message.Properties, h *half, what verdict)
 	if _, ok := p.Get(message.PropertyUniqueKey); what != halfCheck || !ok {
 		more = append(more, message.PropertyPreparedQueueOffset, strconv.FormatInt(h.original(), 10))
 	}
-	return r.engine.store.withProperties(p, more...)
+	return r.engine.store.encoder.WithProperties(p, more...)
 }
 
 // giveUp moves a half message to [GiveUpTopicName] and ends its transaction.
 func (r *halfRounds) giveUp(ctx context.Context, run *CheckRun, h *half, m *message.Message) error {
 	moved := *m
 	moved.Topic, moved.QueueID = GiveUpTopicName, 0
-	queue, err := r.store.queue(moved.Topic, moved.QueueID)
+	queue, err := r.store.encoder.Queue(moved.Topic, moved.QueueID)
 	if err != nil {
 		return queueCreationError(err)
 	}
-	_, marked, err := r.engine.appendOutcome(ctx, &moved, queue, h.Number)
-	if err != nil {
+	res, err := r.engine.appendOutcome(ctx, &moved, queue, h.Number)
+	if res.Size == 0 {
 		return err
 	}
 	run.GaveUp++
 	r.store.opts.Logger.Warn("transaction given up", "topic", GiveUpTopicName, "number", h.Number, "offset", h.PhysicalOffset, "checks", h.Checks)
-	if marked {
-		return nil
-	}
-	return r.engine.op(ctx, h.Number)
+	return err
 }

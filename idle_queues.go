@@ -29,9 +29,6 @@ func (s *opener) loadIdle() error {
 // resumeIdle makes idle queues continue at their old offsets. It also saves the next offset of each queue that lost
 // messages. That happens before the first put, so that no crash can cause a queue offset to be used twice.
 func (s *opener) resumeIdle() error {
-	if s.opts.machine != nil {
-		return nil // lost messages come back from the group, with their old offsets
-	}
 	for key, at := range s.idle {
 		topic, id, ok := config.SplitIdleKey(key)
 		if !ok {
@@ -129,7 +126,7 @@ func (s *opener) skipReadOffsets() {
 	// A queue may be lost with its folder. In a healthy or new store, offsets without a queue are only left over.
 	_, end := s.log.Bounds()
 	mayHaveLost := end > 0 && (s.report.Unclean || len(s.report.Warnings) > len(s.warnings))
-	for _, p := range s.progress.list() {
+	for _, p := range s.progress.List() {
 		if systopic.ReadByStore(p.Topic) {
 			continue
 		}

@@ -27,16 +27,6 @@ type mender struct {
 	group mend.Group
 }
 
-// newMender returns nil unless the store's group can mend.
-func newMender(s *Store) *mender {
-	if m := s.opts.machine; m != nil {
-		if group, ok := m.group.(mend.Group); ok {
-			return &mender{s, group}
-		}
-	}
-	return nil
-}
-
 // attach gives the group its access to the store.
 func (m *mender) attach() {
 	if m == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -30,17 +31,22 @@ func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := openStore(ctx, dir, opts, false)
+	return openWith(ctx, dir, opts, newLonePath)
+}
+
+// openWith opens a store that writes through the path which newPath returns.
+func openWith(ctx context.Context, dir string, opts Options, newPath func(*Store) writePath) (*Store, error) {
+	s, err := openStore(ctx, dir, opts, newPath, false)
 	if errors.Is(err, ErrDiskFull) && errors.Is(err, mappedfile.ErrFault) {
 		// A full copy-on-write disk cannot repair the last index file in place. Rebuilding it frees its space first.
-		return openStore(ctx, dir, opts, true)
+		return openStore(ctx, dir, opts, newPath, true)
 	}
 	return s, err
 }
 
-func openStore(ctx context.Context, dir string, opts Options, ignoreIndexMark bool) (*Store, error) {
+func openStore(ctx context.Context, dir string, opts Options, newPath func(*Store) writePath, ignoreIndexMark bool) (*Store, error) {
 	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}, ignoreIndexMark: ignoreIndexMark}
-	s.buffers.New = func() any { b := make([]byte, 0, 8<<10); return &b }
+	s.path = newPath(s.Store)
 	s.spares.New = func() any { return &spare{pool: &s.spares} }
 	if err := s.openDir(dir, opts.ReadOnly); err != nil {
 		return nil, err
@@ -59,6 +65,7 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 	}
 	opts.ReadOnly = false // so that a store that can only be read is refused
 	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}}
+	s.path = newLonePath(s.Store)
 	if err := s.openDir(dir, true); err != nil {
 		return nil, nil, err
 	}
@@ -141,7 +148,7 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	if err := recovery.Adopt(parts, d); err != nil {
 		return err
 	}
-	s.chooseRecordCRC()
+	s.chooseEncoding()
 	return s.startEngine()
 }
 
@@ -156,7 +163,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	s.dispatch = newDispatcher(parts, live, live.Offset(), s.opts.Logger)
 	s.checkpoints = &checkpointer{store: s.Store, last: parts.Checkpoint}
 	s.chooseLevels()
-	s.chooseRecordCRC()
+	s.chooseEncoding()
 	// Recovery has synced what it replayed, so the note may claim it.
 	begun := &recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: live.Offset(), RedoEnd: s.redoEnd()}
 	if begun.Index, err = s.resumedMark(parts.Hint); err != nil {
@@ -166,7 +173,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	// Write the note first: without it, the folders of a state table would identify the store as 3.1.
-	if err := errors.Join(s.resumeIdle(), s.saveMarker(begun), s.startEngine()); err != nil {
+	if err := errors.Join(s.path.resume(s), s.saveMarker(begun), s.startEngine()); err != nil {
 		return err
 	}
 	if s.replayPostponed() {
@@ -186,13 +193,13 @@ func (s *opener) replayPostponed() bool {
 // saveLoweredProgress saves the progress if opening has lowered it. After a crash, the old progress would hide the
 // messages that take those queue offsets. A full disk must still open, so there the first put saves it.
 func (s *opener) saveLoweredProgress() error {
-	if !s.progress.unsaved.Load() {
+	if !s.progress.Unsaved() {
 		return nil
 	}
-	if err := s.progress.save(s.fsys, s.log); !errors.Is(err, ErrDiskFull) {
+	if err := s.progress.Save(s.fsys, s.log); !errors.Is(err, ErrDiskFull) {
 		return err
 	}
-	s.progress.overdue.Store(true)
+	s.progress.MarkOverdue()
 	return nil
 }
 
@@ -264,7 +271,7 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 			return nil, err
 		}
 	}
-	s.deriver = &derive.Deriver{Dialect: s.dialect, Next: s.idle.ByTopic(), ReadTo: derive.ReadOffsets(s.progress.offsets)}
+	s.deriver = &derive.Deriver{Dialect: s.dialect, Next: s.idle.ByTopic(), ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
 	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.hint, SizeUnsure: s.shape.unsure}
 	if err := s.learnLevels(p); err != nil {
 		return nil, err
@@ -340,8 +347,8 @@ func (s *opener) startEngine() error {
 // loadConfig reads the files of config/. A damaged file without a backup is an error, because treating it as empty
 // would make every group start again.
 func (s *opener) loadConfig() error {
-	s.progress = newProgress(s.dialect.Name, s.opts.ConsumerOffsetsFile)
-	for _, t := range append(s.progress.tables(), s.opts.Tables...) {
+	s.progress = progress.New(s.dialect.Name, s.opts.ConsumerOffsetsFile)
+	for _, t := range append(s.progress.Files(), s.opts.Tables...) {
 		notice, err := config.Load[mappedfile.File](s.fsys, t)
 		if damage, ok := errors.AsType[*config.DamageError](err); ok && !s.opts.ReadOnly {
 			return &recovery.RefusedError{
@@ -362,7 +369,7 @@ func (s *opener) loadConfig() error {
 			})
 		}
 	}
-	if t := s.progress.offsets; t.Ignored() != "" {
+	if t := s.progress.OffsetsFile(); t.Ignored() != "" {
 		s.opts.Logger.Warn("the store has two files of consumer offsets; only one is used", "file", t.File(), "ignored", t.Ignored())
 	}
 	if err := s.findUnread(); err != nil {

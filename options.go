@@ -103,8 +103,6 @@ type Options struct {
 	Now func() int64
 	// Logger receives the events and failures of background work, never a line per message. Default: discard.
 	Logger *slog.Logger
-
-	machine *StateMachine // set by OpenStateMachine
 }
 
 // SyncPolicy decides when a put is acknowledged.

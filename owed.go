@@ -171,9 +171,9 @@ func (e *stateEngine) unfinished(ctx context.Context) (offsets []int64, err erro
 // it would start to move the progress, which a replica gets from its master.
 func (e *halfEngine) unfinished(context.Context) (offsets []int64, err error) {
 	s := e.store
-	halves, _ := s.progress.offset(queueKey{HalfTopicName, 0}, TransactionGroup)
+	halves, _ := s.progress.Offset(HalfTopicName, TransactionGroup, 0)
 	if !e.set.isLoaded() {
-		ops, _ := s.progress.offset(queueKey{OpTopicName, 0}, TransactionGroup)
+		ops, _ := s.progress.Offset(OpTopicName, TransactionGroup, 0)
 		firstHalf, _ := bounds(s.queues.Lookup(HalfTopicName, 0))
 		firstOp, _ := bounds(s.queues.Lookup(OpTopicName, 0))
 		e = &halfEngine{store: s, set: newHalfSet(max(halves, firstHalf), max(ops, firstOp))}

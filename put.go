@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"strconv"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -61,8 +59,8 @@ func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err
 func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult, err error) {
 	var a putProperties
 	a.read(m.Properties)
-	if err = s.admit(m); err == nil && hasZeros(m.Properties) {
-		err = s.checkRoomForCRC(m) // without it, recovery could take the record for a torn one
+	if err = s.admit(m); err == nil && change.HasZeros(m.Properties) {
+		err = s.encoder.CheckRoomForCRC(m) // without it, recovery could take the record for a torn one
 	}
 	if err == nil {
 		err = s.put(ctx, m, &a, &res)
@@ -91,6 +89,67 @@ func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult
 	return res, err
 }
 
+// PutBatch appends consecutive messages to one queue. If one of them is refused, none is stored. Delayed and prepared
+// messages are refused. The results are in the order of the messages, and the errors are those of Put.
+//
+// The format cannot mark the end of a batch. A crash before the batch is durable may keep only its first messages.
+func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutResult, error) {
+	if len(batch) == 0 {
+		return nil, nil
+	}
+	if err := s.checkAcceptsPuts(); err != nil {
+		return nil, err
+	}
+	c := s.encoder.NewChange()
+	defer c.Release()
+	results := make([]PutResult, len(batch))
+	for i, m := range batch {
+		var a putProperties
+		before, err := len(c.Records), s.admitToBatch(m, &a, batch[0])
+		if err == nil {
+			err = c.Encode(m)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
+		}
+		results[i].Size, results[i].StoreHost, c.Wait = len(c.Records)-before, *s.encoder.StoreHost(m), c.Wait || a.waits()
+	}
+	queue, err := s.encoder.Queue(batch[0].Topic, batch[0].QueueID)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.EndRun(queue, results[0].StoreHost); err != nil {
+		return nil, err
+	}
+	err = s.apply(ctx, c)
+	res := c.Result(0)
+	if res.Size == 0 {
+		return nil, err
+	}
+	at := res.PhysicalOffset
+	for i := range results {
+		results[i].PhysicalOffset, results[i].QueueOffset, results[i].StoreTimestamp = at, res.QueueOffset+int64(i), res.StoreTimestamp
+		at += int64(results[i].Size)
+	}
+	return results, err
+}
+
+// admitToBatch returns an error if a message cannot follow the first one of a batch.
+func (s *Store) admitToBatch(m *message.Message, a *putProperties, first *message.Message) error {
+	if err := s.admitTimed(m, a); err != nil {
+		return err
+	}
+	switch {
+	case m.Topic != first.Topic || m.QueueID != first.QueueID:
+		return &commitlog.LimitError{What: "batch", Text: "the message belongs to a different queue than the first"}
+	case m.SysFlag.Transaction() != 0 || a.prepares(m):
+		return &commitlog.LimitError{What: "batch", Text: "the message belongs to a transaction; put it alone"}
+	case s.levelOf(m.Topic, a.delay) > 0:
+		return &commitlog.LimitError{What: "batch", Text: "the message has the property " + message.PropertyDelay + "; put it alone"}
+	}
+	return nil
+}
+
 // admitTimed is admitNew for a put that obeys the properties. It reads them into a, and refuses a time of delivery that it
 // would not keep.
 func (s *Store) admitTimed(m *message.Message, a *putProperties) error {
@@ -109,7 +168,7 @@ func (s *Store) admitNew(m *message.Message) error {
 	if err := s.admit(m); err != nil {
 		return err
 	}
-	if err := s.checkRoomForCRC(m); err != nil {
+	if err := s.encoder.CheckRoomForCRC(m); err != nil {
 		return err
 	}
 	return commitlog.CheckSize(m, s.dialect, s.opts.MaxMessageSize)
@@ -150,11 +209,11 @@ func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, r
 
 // putTo appends a message to its queue.
 func (s *Store) putTo(ctx context.Context, m *message.Message, wait bool, res *PutResult) error {
-	queue, err := s.queue(m.Topic, m.QueueID)
+	queue, err := s.encoder.Queue(m.Topic, m.QueueID)
 	if err != nil {
 		return err
 	}
-	return s.appendInto(ctx, s.withoutTransaction(m), queue, wait, res)
+	return s.appendInto(ctx, s.encoder.WithoutTransaction(m), queue, wait, res)
 }
 
 // levelOf returns the delay level that a DELAY property asks for, capped at the highest level, or 0 for no delay.
@@ -171,166 +230,26 @@ func (s *Store) levelOf(topic, text string) int {
 
 // putDelayed stores a message in the schedule topic, with its real topic and queue as properties.
 func (s *Store) putDelayed(ctx context.Context, m *message.Message, level int) (PutResult, error) {
-	waiting := *s.withoutTransaction(m)
+	waiting := *s.encoder.WithoutTransaction(m)
 	var err error
-	waiting.Properties, err = s.withProperties(m.Properties, message.PropertyDelay, strconv.Itoa(level),
+	waiting.Properties, err = s.encoder.WithProperties(m.Properties, message.PropertyDelay, strconv.Itoa(level),
 		message.PropertyRealTopic, m.Topic, message.PropertyRealQueueID, strconv.Itoa(int(m.QueueID)))
 	if err != nil {
 		return PutResult{}, err
 	}
-	if err := s.checkDeliverable(&waiting, 0); err != nil {
+	if err := s.encoder.CheckDeliverable(&waiting, 0); err != nil {
 		return PutResult{}, err
 	}
 	waiting.Topic, waiting.QueueID = systopic.Schedule, int32(level-1)
-	queue, err := s.queue(waiting.Topic, waiting.QueueID)
+	queue, err := s.encoder.Queue(waiting.Topic, waiting.QueueID)
 	if err != nil {
 		return PutResult{}, err
 	}
 	return s.append(ctx, &waiting, queue, waits(m))
 }
 
-// checkDeliverable refuses a message that could wait in a topic of the store, but not be stored in its own topic later.
-// Its record may grow by some bytes meanwhile.
-func (s *Store) checkDeliverable(m *message.Message, growth int) error {
-	if err := s.checkRoomForCRC(m); err != nil {
-		return err
-	}
-	buf := s.buffers.Get().(*[]byte)
-	defer s.buffers.Put(buf)
-	head := *m
-	head.Body = nil
-	var err error
-	if *buf, err = s.encode((*buf)[:0], &head); err != nil {
-		return err
-	}
-	if size, limit := int64(len(*buf)+len(m.Body)), s.maxRun()-int64(growth); size > limit {
-		return &commitlog.LimitError{What: "record", Size: size, Limit: limit}
-	}
-	return nil
-}
-
 // append encodes a message and appends its record.
 func (s *Store) append(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool) (res PutResult, err error) {
 	err = s.appendInto(ctx, m, seq, wait, &res)
 	return res, err
-}
-
-func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *PutResult) error {
-	err := s.prepareAppend(ctx)
-	if err != nil {
-		return err
-	}
-	var at commitlog.Result
-	host := s.storeHost(m)
-	if len(m.Body) <= longBody && s.opts.machine == nil && s.encodesPlainly(m.Properties) {
-		err = s.log.Put(ctx, m, s.dialect, host, seq, wait, &at)
-	} else {
-		err = s.encodeAndAppend(ctx, m, seq, wait, &at)
-	}
-	if at.Size > 0 {
-		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
-		res.StoreHost = *host
-	}
-	return err
-}
-
-// longBody is the length in bytes above which a message is encoded before the append lock is taken.
-const longBody = 64 << 10
-
-func (s *Store) encodeAndAppend(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *commitlog.Result) (err error) {
-	buf := s.buffers.Get().(*[]byte)
-	defer s.buffers.Put(buf)
-	if *buf, err = s.encode((*buf)[:0], m); err != nil {
-		return err
-	}
-	return s.appendRun(ctx, *buf, seq, wait, res)
-}
-
-// appendRecord appends a modified copy of a stored record without waiting for a sync. The slices of r may point into
-// the mapped log. With a nil seq the record keeps its queue offset.
-func (s *Store) appendRecord(ctx context.Context, r *commitlog.Record, seq commitlog.Sequence) (PutResult, error) {
-	if err := s.prepareAppend(ctx); err != nil {
-		return PutResult{}, err
-	}
-	buf := s.buffers.Get().(*[]byte)
-	defer s.buffers.Put(buf)
-	err := mappedfile.Guard("commitlog", func() (err error) {
-		*buf, err = s.encodeCopy((*buf)[:0], r)
-		return err
-	})
-	if err != nil {
-		return PutResult{}, err
-	}
-	var res commitlog.Result
-	err = s.appendRun(ctx, *buf, seq, false, &res)
-	return putResult(res, r.StoreHost), err
-}
-
-// prepareAppend blocks until a new message can be appended.
-func (s *Store) prepareAppend(ctx context.Context) error {
-	if s.opts.Retention.MaxBytes > 0 {
-		s.retention.keepUp(ctx)
-	}
-	if s.progress.overdue.Load() {
-		if err := s.progress.save(s.fsys, s.log); err != nil {
-			return err
-		}
-	}
-	if s.opts.machine != nil {
-		return nil // the group assigns the offsets
-	}
-	if s.leaveFirst.Load() {
-		if err := s.log.LeaveFirstSegment(); err != nil {
-			return err
-		}
-		s.leaveFirst.Store(false)
-	}
-	if s.feed.received.Load() != s.feed.counted.Load() {
-		if err := s.continueFeed(ctx); err != nil {
-			return err
-		}
-	}
-	return s.dispatch.throttle(ctx)
-}
-
-// queue returns a consume queue, creating it if needed.
-func (s *Store) queue(topic string, id int32) (*consumequeue.Queue, error) {
-	if q := s.queues.Lookup(topic, id); q != nil {
-		return q, nil
-	}
-	return s.queues.Ensure(topic, id)
-}
-
-// withoutTransaction returns m without its transaction flags. A message sent back for a retry still has them. They would keep it
-// out of its queue, or open or close the wrong transaction in a state table.
-func (s *Store) withoutTransaction(m *message.Message) *message.Message {
-	kind := m.SysFlag.Transaction()
-	if kind == 0 || kind == message.FlagCommit && s.tx == nil {
-		return m
-	}
-	o := *m
-	o.SysFlag, o.PreparedTransactionOffset = m.SysFlag.WithTransaction(0), 0
-	return &o
-}
-
-// storeHost returns the store host of the message's record.
-func (s *Store) storeHost(m *message.Message) *message.Host {
-	if m.StoreHost.IsZero() {
-		return &s.opts.StoreHost
-	}
-	return &m.StoreHost
-}
-
-// withProperties returns p with the given pairs set. It terminates the list as the dialect's broker does.
-func (s *Store) withProperties(p message.Properties, namesAndValues ...string) (message.Properties, error) {
-	for i := 0; i < len(namesAndValues); i += 2 {
-		var err error
-		if p, err = p.Set(namesAndValues[i], namesAndValues[i+1]); err != nil {
-			return "", err
-		}
-	}
-	if !s.dialect.EndsProperties {
-		p = message.Properties(strings.TrimSuffix(string(p), "\x02"))
-	}
-	return p, nil
 }

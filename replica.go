@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -29,9 +33,7 @@ func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if err := s.checkAcceptsPuts(); err != nil {
 		return err
 	}
-	if s.opts.machine == nil { // in a group, deletion waits for this call
-		s.retention.keepUp(ctx)
-	}
+	s.path.paceFeed(ctx)
 	if err := s.dispatch.throttle(ctx); err != nil {
 		return err
 	}
@@ -98,3 +100,139 @@ func (s *Store) continueFeed(ctx context.Context) error {
 }
 
 var errTornFeed = errors.New("the log of this replica ends inside a record")
+
+// NoDispatchLimit makes [Store.LimitDispatch] lift the limit.
+const NoDispatchLimit int64 = math.MaxInt64
+
+var errHeldBack = errors.New("the dispatch limit holds records back: raise it, or truncate the log")
+
+// LimitDispatch keeps the records that end after a physical offset out of queues, index and state table. A replicated
+// store uses it to hide messages until enough copies have them. Appends and reads by physical offset are not affected,
+// and records that are already dispatched stay visible.
+//
+// The limit is not saved: Close and recovery dispatch the whole log. [Store.Truncate] removes unconfirmed records.
+func (s *Store) LimitDispatch(offset int64) error {
+	s.closing.Lock()
+	defer s.closing.Unlock()
+	if err := s.checkOpenForWriting(); err != nil {
+		return err
+	}
+	if offset < 0 {
+		return fmt.Errorf("the dispatch limit is %d, want 0 or more", offset)
+	}
+	s.dispatch.setLimit(offset)
+	return nil
+}
+
+// WaitAppended blocks until the log reaches the physical offset upTo, regardless of [Store.LimitDispatch]. It fails like
+// [Store.WaitDispatched].
+func (s *Store) WaitAppended(ctx context.Context, upTo int64) error {
+	if s.closed.Load() {
+		return ErrClosed
+	}
+	return s.dispatch.waitUntil(ctx, func() bool {
+		_, end := s.log.Bounds()
+		return end >= upTo
+	})
+}
+
+// SetDelayOffset sets the queue offset up to which a delay level is delivered. It is for replicas and needs
+// [Options].HoldDelayed. [Store.SaveConsumerOffsets] and [Store.Close] save the change.
+func (s *Store) SetDelayOffset(level int32, offset int64) error {
+	if !s.opts.HoldDelayed {
+		return errors.New("the store delivers delayed messages itself: open it with HoldDelayed")
+	}
+	s.progress.SetDelay(progress.Delay{Level: int(level), Offset: offset})
+	return nil
+}
+
+// DropQueue removes a replica's queue after its master deleted it. The queue and its groups restart at offset 0; the
+// records stay in the log. DropQueue does nothing if the queue has a record at or after the physical offset before.
+// Do not call it at the same time as Put.
+func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, before int64) error {
+	if err := errors.Join(s.checkWritable(), s.waitReadable(ctx)); err != nil {
+		return err
+	}
+	q := s.queues.Lookup(topic, queueID)
+	if _, end := bounds(q); end == 0 {
+		return nil
+	}
+	if s.dispatch.holdsBack() {
+		return errHeldBack // they may belong to the queue
+	}
+	if err := s.Checkpoint(ctx); err != nil { // so that recovery need not replay the dropped records
+		return err
+	}
+	r := s.retention
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return s.dispatch.runJob(ctx, func() error {
+		if _, newer, err := firstUnitFrom(q, before); err != nil || newer {
+			return err
+		}
+		// Reset the saved offsets first. After a crash they would make the queue continue at its old end.
+		for _, p := range s.progress.List() {
+			if p.Topic == topic && p.QueueID == queueID {
+				s.SetConsumerOffset(topic, p.Group, queueID, 0)
+			}
+		}
+		err := s.progress.Save(s.fsys, s.log)
+		if key := config.IdleKey(topic, queueID); err == nil && r.idle[key] > 0 {
+			delete(r.idle, key)
+			err = config.SaveIdleQueues[mappedfile.File](s.fsys, r.idle)
+		}
+		if err != nil {
+			return err
+		}
+		if err := q.Retire(); err != nil {
+			return err
+		}
+		return q.Resume(0)
+	})
+}
+
+// Layout returns the options that give a new store the dialect, file sizes and delay levels of this one.
+func (s *Store) Layout() Options {
+	return Options{
+		Dialect: s.dialect.Name, Transactions: s.shape.engine, DelayLevels: s.shape.delayLevels,
+		SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
+		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries,
+		StateSegmentSize: s.shape.stateSegment, RedoSegmentSize: s.shape.redoSegment,
+	}
+}
+
+// ReadRaw calls use with up to limit unchecked bytes of the log, starting at a physical offset. The bytes stay within one
+// segment, are empty at the end of the log, and are valid only during the call. An offset outside the log returns
+// [mappedfile.ErrOutOfRange].
+func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error {
+	if s.closed.Load() {
+		return ErrClosed
+	}
+	if limit < 0 {
+		return fmt.Errorf("limit is %d, want 0 or more", limit)
+	}
+	s.feed.cuts.RLock()
+	v, err := s.log.Queue().ViewFrom(offset)
+	s.feed.cuts.RUnlock()
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	b := v.Bytes()
+	return mappedfile.Guard(v.File(), func() error { return use(b[:min(limit, len(b))]) })
+}
+
+// LastRecord returns the physical offset of the last dispatched record, or -1 if none is known.
+func (s *Store) LastRecord(ctx context.Context) (offset int64, err error) {
+	if err := s.waitReadable(ctx); err != nil {
+		return -1, err
+	}
+	if s.opts.ReadOnly {
+		return s.report.LastRecord, nil
+	}
+	err = s.dispatch.runJob(ctx, func() error {
+		offset = s.lastRecord()
+		return nil
+	})
+	return offset, err
+}

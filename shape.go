@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -225,7 +227,7 @@ func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
 
 // checkPlaces refuses a store in which a file or folder has been replaced by something of another type.
 func (s *opener) checkPlaces() error {
-	if err := s.checkNotMember(); err != nil {
+	if err := s.path.checkDir(); err != nil {
 		return err
 	}
 	files := []string{
@@ -236,4 +238,70 @@ func (s *opener) checkPlaces() error {
 		files = append(files, t.File())
 	}
 	return recovery.CheckPlaces(s.fsys, files...)
+}
+
+// crcSampleSegments is how many of the last segments findPropertyCRC samples.
+const crcSampleSegments = 4
+
+// chooseEncoding creates the encoder. It decides whether all new records get the CRC property, and whether reads check it.
+func (s *opener) chooseEncoding() {
+	s.shape.recordCRC = s.shape.recordCRC || s.opts.RecordCRC || s.findPropertyCRC(s.report.LastRecord)
+	if s.shape.recordCRC {
+		s.log.CheckPropertyCRC()
+	}
+	s.encoder = &change.Encoder{
+		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues, MaxRun: s.path.maxRun(),
+		RecordCRC: s.shape.recordCRC, StateTable: s.tx != nil,
+	}
+}
+
+// findPropertyCRC reports whether the log's records end with the CRC property, which 5.2 and later may require.
+// One such record is enough, because programs that do not know the property may have written later records.
+func (s *opener) findPropertyCRC(last int64) bool {
+	places := []int64{last}
+	segments := s.log.Queue().Segments()
+	for _, f := range segments[max(0, len(segments)-crcSampleSegments):] {
+		places = append(places, f.Start)
+	}
+	for _, at := range places {
+		r, v, err := s.log.Read(at)
+		if err != nil {
+			continue
+		}
+		_, _, ok := commitlog.PropertyCRC(v.Bytes()[:r.Size])
+		// Records with zeros, and those that replace skipped damage, have the property in every store.
+		ok = ok && bytes.IndexByte(r.Properties, 0) < 0 && string(r.Topic) != derive.LostTopic
+		v.Release()
+		if ok {
+			return true
+		}
+	}
+	return false
+}
+
+// learnLevels determines the delay levels of the stored messages. Recovery needs them to rebuild missing units.
+func (s *opener) learnLevels(p *recovery.Parts) error {
+	if _, err := derive.ParseDelayLevels(s.opts.DelayLevels); err != nil {
+		return err
+	}
+	shown, err := s.deriver.StoredDelays(p.FS, p.Log, p.Queues)
+	if err != nil {
+		return err
+	}
+	from := derive.LevelSources{Asked: s.opts.Recovery.DelayLevels, Noted: s.shape.delayLevels, Default: s.opts.DelayLevels, Shown: shown}
+	if s.shape.hint != nil {
+		from.NotedFrom = s.shape.hint.Dispatched
+	}
+	return s.deriver.LearnLevels(from)
+}
+
+// chooseLevels sets the delay levels for new messages and for the store's note. A tool that holds delayed messages
+// and received no levels does not know the broker's levels, so it records none.
+func (s *opener) chooseLevels() {
+	if s.opts.DelayLevels != "" {
+		s.deriver.Levels, _ = derive.ParseDelayLevels(s.opts.DelayLevels) // learnLevels has parsed it
+	}
+	if s.opts.DelayLevels != "" || s.opts.Recovery.DelayLevels != "" || s.shape.delayLevels != "" || !s.opts.HoldDelayed {
+		s.shape.delayLevels = s.deriver.Levels.String()
+	}
 }

@@ -2,11 +2,10 @@ package rocketstore
 
 import (
 	"context"
-	"os"
-	"sync"
-	"sync/atomic"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -19,13 +18,31 @@ const MemberFile = "raft/member.json"
 // The store passes its puts, transaction ends, deliveries, deletions and saved tables to a [Replicator]. The agreed bytes
 // come back to each member through [Store.AppendRaw].
 type StateMachine struct {
-	store   *Store
-	group   Replicator
-	changes sync.Pool // of *Change
-	leading atomic.Bool
-	// ending is held for reading from the test whether a transaction is open until its end is stored. Restore waits for
-	// it, so that no test outlives a change of leader.
-	ending sync.RWMutex
+	store *Store
+	path  *groupPath
+}
+
+// Replicator receives every change that a [StateMachine]'s store would otherwise make by itself. Each method returns nil
+// once the group has agreed on the change and this member has applied it. Package replicated implements it.
+type Replicator interface {
+	// Append gives the records their offsets and store time, and fills c.Results.
+	Append(c *Change) error
+	// SaveTable replaces a file of config/.
+	SaveTable(t config.Table) error
+	// Expire allows all members to delete the log before a physical offset.
+	Expire(before int64) error
+}
+
+// Change is a list of records that all members store, or none.
+type Change struct {
+	// Records holds runs of encoded records, and Ends the position after each run. A run belongs to one queue and must
+	// stay in one segment.
+	Records []byte
+	Ends    []int
+	// Delay is the progress of the delay level that delivers the records, or nil.
+	Delay *DelayProgress
+	// Results receives one result for each run.
+	Results []commitlog.Result
 }
 
 // State is what members must agree on besides the log and the tables.
@@ -49,14 +66,21 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 	if err != nil {
 		return nil, err
 	}
-	m := &StateMachine{group: group}
-	m.changes.New = func() any { return new(Change) }
-	opts.machine, opts.Sync, opts.Write = m, SyncInterval, mappedfile.Pwrite
-	if m.store, err = OpenContext(ctx, dir, &opts); err != nil {
+	opts.Sync, opts.Write = SyncInterval, mappedfile.Pwrite
+	if opts.Retention.RefuseRatio > 0 {
+		opts.Retention.RefuseRatio = 1 // never: a group decides by its majority
+	}
+	path := &groupPath{group: group}
+	path.proposals.New = func() any { return new(Change) }
+	s, err := openWith(ctx, dir, opts, func(s *Store) writePath {
+		path.store = s
+		return path
+	})
+	if err != nil {
 		return nil, err
 	}
-	m.store.mender.attach()
-	return m, nil
+	s.mender.attach()
+	return &StateMachine{s, path}, nil
 }
 
 // Store returns the store. The caller closes it.
@@ -65,8 +89,8 @@ func (m *StateMachine) Store() *Store { return m.store }
 // Lead lets the store deliver delayed messages, check transactions and apply retention until ctx ends. Call
 // [StateMachine.Restore] first, before the Replicator accepts changes.
 func (m *StateMachine) Lead(ctx context.Context) {
-	m.leading.Store(true)
-	defer m.leading.Store(false)
+	m.path.leading.Store(true)
+	defer m.path.leading.Store(false)
 	if !m.store.opts.HoldDelayed {
 		newDelivery(m.store).run(ctx)
 	}
@@ -85,10 +109,9 @@ func (s *Store) State() State {
 	if s.tx != nil {
 		next[""] = map[int32]int64{0: s.tx.States.Next()}
 	}
-	state := State{Next: next, Offsets: s.progress.list()}
-	for level := range s.progress.delayOffsets() {
-		at, after := s.progress.delayOffset(int(level))
-		state.Delays = append(state.Delays, DelayProgress{int(level), at, after})
+	state := State{Next: next, Offsets: s.ConsumerOffsets()}
+	for level := range s.progress.DelayOffsets() {
+		state.Delays = append(state.Delays, DelayProgress(s.progress.Delay(int(level))))
 	}
 	return state
 }
@@ -98,14 +121,14 @@ func (s *Store) DelayLevels() string { return s.deriver.Levels.String() }
 
 // Restore replaces the store's state. The log must hold all records that the state covers.
 func (m *StateMachine) Restore(ctx context.Context, state State) error {
-	m.ending.Lock()
-	defer m.ending.Unlock()
+	m.store.ending.Lock()
+	defer m.store.ending.Unlock()
 	s := m.store
 	if err := s.waitReadable(ctx); err != nil {
 		return err
 	}
 	m.SetOffsets(state.Offsets)
-	for level := range s.progress.delayOffsets() {
+	for level := range s.progress.DelayOffsets() {
 		m.SetDelay(DelayProgress{Level: int(level)})
 	}
 	for _, d := range state.Delays {
@@ -135,7 +158,7 @@ func (m *StateMachine) resumeQueues(ctx context.Context, next map[string]map[int
 					continue
 				}
 				s.deriver.Next.Raise(topic, id, at)
-				q, err := s.queue(topic, id)
+				q, err := s.encoder.Queue(topic, id)
 				if err == nil && len(q.Segments()) == 0 {
 					err = q.Resume(at)
 				}
@@ -156,12 +179,18 @@ func (m *StateMachine) resumeQueues(ctx context.Context, next map[string]map[int
 }
 
 // SetOffsets replaces the offsets of all consumer groups.
-func (m *StateMachine) SetOffsets(all []ConsumerProgress) { m.store.progress.replace(all) }
+func (m *StateMachine) SetOffsets(all []ConsumerProgress) {
+	offsets := make([]progress.Offset, len(all))
+	for i, o := range all {
+		offsets[i] = progress.Offset(o)
+	}
+	m.store.progress.Replace(offsets)
+}
 
 // SetDelay sets the progress of a delay level.
 func (m *StateMachine) SetDelay(d DelayProgress) {
-	m.store.progress.setDelayOffset(d.Level, d.Offset, d.After)
-	m.store.progress.markUnsaved()
+	m.store.progress.SetDelay(progress.Delay(d))
+	m.store.progress.MarkUnsaved()
 }
 
 // Expire deletes the segments before a physical offset that the group has agreed on, and the files that depend on them.
@@ -185,25 +214,4 @@ func (m *StateMachine) Progress() (synced, dispatched int64) {
 // DiskSpace measures the disk of the log, whatever [Retention].Usage says.
 func (m *StateMachine) DiskSpace() (mappedfile.Usage, error) {
 	return mappedfile.FolderUsage(m.store.fsys, recovery.CommitLogDir)
-}
-
-func (m *StateMachine) newChange() *Change {
-	c := m.changes.Get().(*Change)
-	c.reset()
-	return c
-}
-
-// follows reports whether the store belongs to a group and does not lead it.
-func (s *Store) follows() bool { return s.opts.machine != nil && !s.opts.machine.leading.Load() }
-
-// checkNotMember returns ErrMember if a member's directory is opened as a plain store.
-func (s *Store) checkNotMember() error {
-	if s.opts.machine != nil {
-		return nil
-	}
-	if f, err := s.fsys.OpenFile(MemberFile, os.O_RDONLY, 0); err == nil {
-		_ = f.Close() // nothing was written
-		return ErrMember
-	}
-	return nil
 }

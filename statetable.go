@@ -137,13 +137,19 @@ func (e *stateEngine) appendEnd(ctx context.Context, t TransactionEnd, r *commit
 		queue := e.store.queues.LookupBytes(r.Topic, r.QueueID)
 		if queue == nil {
 			var err error
-			if queue, err = e.store.queue(string(r.Topic), r.QueueID); err != nil {
+			if queue, err = e.store.encoder.Queue(string(r.Topic), r.QueueID); err != nil {
 				return PutResult{}, err
 			}
 		}
 		seq = queue
 	}
-	return e.store.appendRecord(ctx, &end, seq)
+	c := e.store.encoder.NewChange()
+	defer c.Release()
+	if err := c.AddCopy(&end, seq); err != nil {
+		return PutResult{}, err
+	}
+	err := e.store.apply(ctx, c)
+	return PutResult(c.Result(0)), err
 }
 
 // claims keeps two concurrent ends of one transaction from both succeeding. A claim lasts until the end is dispatched.

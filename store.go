@@ -13,7 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -45,18 +47,20 @@ type Store struct {
 	tx     *recovery.Transactions // nil unless the engine is StateTable
 
 	// The parts. Delivery of delayed messages needs no field, because only its goroutine uses it.
+	path        writePath
+	encoder     *change.Encoder
 	dispatch    *dispatcher
 	checkpoints *checkpointer // nil when read-only
-	progress    *progress
+	progress    *progress.Tables
 	retention   *retainer
 	engine      engine
 	checks      *checkService // nil without a Checker
 	mender      *mender       // nil outside a group
 	feed        feed
 
-	buffers    sync.Pool   // of *[]byte, for encoding records
-	spares     sync.Pool   // of *spare, for the results of Get
-	leaveFirst atomic.Bool // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
+	ending     sync.RWMutex // held for reading while a transaction ends
+	spares     sync.Pool    // of *spare, for the results of Get
+	leaveFirst atomic.Bool  // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
 
 	closed     atomic.Bool
 	closing    sync.Mutex // held by Close and Abandon
@@ -156,17 +160,13 @@ func (s *Store) now() int64 {
 // startBackground starts the goroutines of a writable store.
 func (s *Store) startBackground() {
 	ctx, cancel := context.WithCancel(context.Background())
-	s.stop, s.mender = cancel, newMender(s)
+	s.stop = cancel
 	s.log.Start()
 	s.dispatch.installHooks(s.opts.Queued)
 	s.background.Go(func() { s.dispatch.run(ctx) })
 	s.background.Go(func() { s.checkpoints.run(ctx) })
 	s.background.Go(func() { s.watchLog(ctx) })
-	if s.opts.HoldDelayed || s.opts.machine != nil {
-		s.background.Go(func() { s.progress.saveChanges(ctx, s.saveProgress, s.opts.Logger) })
-	} else {
-		s.background.Go(func() { newDelivery(s).run(ctx) }) // also saves the progress of groups
-	}
+	s.path.start(ctx)
 	if s.opts.Checks.Checker != nil {
 		s.checks = newCheckService(s)
 		s.background.Go(func() { s.checks.run(ctx) })

@@ -79,10 +79,8 @@ func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult
 	if err := s.unstage(e.PreparedOffset); err != nil {
 		return PutResult{}, err
 	}
-	if m := s.opts.machine; m != nil {
-		m.ending.RLock()
-		defer m.ending.RUnlock()
-	}
+	s.ending.RLock()
+	defer s.ending.RUnlock()
 	return s.engine.end(ctx, e)
 }
 

@@ -172,7 +172,7 @@ func (c *checkService) nextRound(due time.Time) time.Time {
 
 // skipRound reports whether checks are turned off at present, and counts the skipped round.
 func (c *checkService) skipRound() bool {
-	skip := c.store.follows() || c.opts.Slave != nil && c.opts.Slave() || c.opts.Enabled != nil && !c.opts.Enabled()
+	skip := !c.store.path.leads() || c.opts.Slave != nil && c.opts.Slave() || c.opts.Enabled != nil && !c.opts.Enabled()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if skip {

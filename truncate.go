@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -181,7 +182,7 @@ func firstUnitFrom(q *consumequeue.Queue, physical int64) (at int64, found bool,
 // cutFiles cuts the log last. Until then, recovery can rebuild everything that the earlier steps remove.
 func (c *cut) cutFiles(ctx context.Context) error {
 	c.lowerProgress()
-	if err := errors.Join(c.progress.save(c.fsys, c.log), c.withdrawCheckpoint()); err != nil {
+	if err := errors.Join(c.progress.Save(c.fsys, c.log), c.withdrawCheckpoint()); err != nil {
 		return err
 	}
 	for q := range c.queues.All() {
@@ -227,15 +228,15 @@ func (c *cut) endOf(k queueKey) int64 {
 
 // lowerProgress lowers the offsets of groups, delay levels and transactions to the new ends of their queues.
 func (c *cut) lowerProgress() {
-	for _, p := range c.progress.list() {
+	for _, p := range c.progress.List() {
 		if k := (queueKey{p.Topic, p.QueueID}); p.Offset > c.endOf(k) {
-			c.progress.setOffset(k, p.Group, c.endOf(k))
+			c.progress.SetOffset(p.Topic, p.Group, p.QueueID, c.endOf(k))
 		}
 	}
 	for q := range c.queues.Queues(systopic.Schedule) {
 		level, end := int(q.ID())+1, c.endOf(queueKey{q.Topic(), q.ID()})
-		if at, after := c.progress.delayOffset(level); max(at, after.Next) > end {
-			c.progress.setDelayOffset(level, min(at, end), config.Delivered{})
+		if p := c.progress.Delay(level); max(p.Offset, p.After.Next) > end {
+			c.progress.SetDelay(progress.Delay{Level: level, Offset: min(p.Offset, end)})
 		}
 	}
 	if e, ok := c.engine.(*halfEngine); ok {
@@ -246,15 +247,15 @@ func (c *cut) lowerProgress() {
 // reopenHalves makes the engine read its two topics again, from the first half message whose end or later copy is cut.
 func (c *cut) reopenHalves(e *halfEngine) {
 	halves, ops := c.queues.Lookup(HalfTopicName, 0), c.queues.Lookup(OpTopicName, 0)
-	storedHalf, _ := c.progress.offset(queueKey{HalfTopicName, 0}, TransactionGroup)
-	op, _ := c.progress.offset(queueKey{OpTopicName, 0}, TransactionGroup)
+	storedHalf, _ := c.progress.Offset(HalfTopicName, TransactionGroup, 0)
+	op, _ := c.progress.Offset(OpTopicName, TransactionGroup, 0)
 	firstHalf, _ := bounds(halves)
 	firstOp, _ := bounds(ops)
 	half := max(firstHalf, c.firstReopened(storedHalf))
 	if half < storedHalf {
 		op = firstOp
-		c.progress.setTransactionOffset(HalfTopicName, half)
-		c.progress.setTransactionOffset(OpTopicName, op)
+		c.progress.NoteOffset(HalfTopicName, TransactionGroup, 0, half)
+		c.progress.NoteOffset(OpTopicName, TransactionGroup, 0, op)
 	}
 	e.pendingEnd = 0
 	e.set.restart(half, max(op, firstOp))
