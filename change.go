@@ -10,6 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/mend"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -47,7 +49,9 @@ const longBody = 64 << 10
 func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *PutResult) error {
 	lone, ok := s.path.(lonePath)
 	if !ok || len(m.Body) > longBody || !s.encoder.EncodesPlainly(m.Properties) {
-		return s.applyOne(ctx, m, seq, wait, res)
+		stored, err := service.Append(ctx, serviceStore{s}, m, seq, wait)
+		*res = PutResult(stored)
+		return err
 	}
 	if err := lone.prepare(ctx); err != nil {
 		return err
@@ -59,18 +63,6 @@ func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlo
 		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
 		res.StoreHost = *host
 	}
-	return err
-}
-
-func (s *Store) applyOne(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool, res *PutResult) error {
-	c := s.encoder.NewChange()
-	defer c.Release()
-	if err := c.Add(m, seq); err != nil {
-		return err
-	}
-	c.Wait = wait
-	err := s.apply(ctx, c)
-	*res = PutResult(c.Result(0))
 	return err
 }
 
@@ -150,10 +142,9 @@ func (p lonePath) checkDir() error {
 
 func (p lonePath) start(ctx context.Context) {
 	s := p.store
-	if s.opts.HoldDelayed {
+	s.background.Go(func() { s.services.lead(ctx) })
+	if s.opts.HoldDelayed { // otherwise delivery saves the progress
 		s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })
-	} else {
-		s.background.Go(func() { newDelivery(s).run(ctx) }) // also saves the progress of groups
 	}
 }
 
@@ -162,7 +153,8 @@ type groupPath struct {
 	store     *Store
 	group     Replicator
 	leading   atomic.Bool
-	proposals sync.Pool // of *Change
+	terms     chan func(open context.Context) // run one by one in the background, so that Close waits for them
+	proposals sync.Pool                       // of *Change
 }
 
 // maxReplicatedRun limits a run in a group, in bytes, because members exchange it in one piece.
@@ -208,7 +200,37 @@ func (p *groupPath) resume(*opener) error { return nil }
 func (p *groupPath) start(ctx context.Context) {
 	s := p.store
 	if group, ok := p.group.(mend.Group); ok {
-		s.mender = &mender{s, group}
+		s.reader.MendFrom(reader.Mending{Group: group, RunJob: s.dispatch.runJob, Deleting: s.retention.deleting, Logger: s.opts.Logger})
 	}
 	s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })
+	s.background.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case term := <-p.terms:
+				term(ctx)
+			}
+		}
+	})
+}
+
+// lead runs one term, until ctx ends or the store closes.
+func (p *groupPath) lead(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan struct{})
+	term := func(open context.Context) {
+		defer close(ended)
+		defer context.AfterFunc(open, cancel)()
+		p.leading.Store(true)
+		defer p.leading.Store(false)
+		p.store.services.lead(ctx)
+		<-ctx.Done()
+	}
+	select {
+	case p.terms <- term:
+		<-ended
+	case <-ctx.Done():
+	}
 }

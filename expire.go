@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -36,6 +37,17 @@ type Expired struct {
 	Messages int64         // queue offsets that are no longer readable, over all queues
 	Kept     Owed          // owed messages in segments that were due; the first of these segments ended the deletion
 	Dropped  Owed          // owed messages that were deleted by force
+}
+
+// Owed counts messages that the store has accepted, but that no consumer could read yet.
+type Owed struct {
+	Delayed      int64 // they wait for a delay level, or in the timer of RocketMQ 5
+	Transactions int64 // they are neither committed nor rolled back
+}
+
+func (o *Owed) add(more Owed) {
+	o.Delayed += more.Delayed
+	o.Transactions += more.Transactions
 }
 
 // ExpiredFile is one deleted file.
@@ -87,7 +99,7 @@ func (r *retainer) expireNow(ctx context.Context, o ExpireOptions) (Expired, err
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if o.DryRun {
-		err := r.preview(ctx, run, &run.Expired)
+		err := r.preview(run, &run.Expired)
 		return run.Expired, err
 	}
 	err := r.expire(ctx, run)
@@ -144,7 +156,7 @@ func (r *retainer) expire(ctx context.Context, run *expiry) error {
 
 // dueFiles yields the log segments to delete, oldest first, each with the owed messages that are lost with it. It yields
 // only dispatched segments, and never the one that is being written.
-func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, Owed) error) (err error) {
+func (r *retainer) dueFiles(run *expiry, yield func(mappedfile.SegmentInfo, Owed) error) (err error) {
 	_, end := r.store.log.Bounds()
 	files := slices.DeleteFunc(r.store.log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
 	total := int64(0)
@@ -161,7 +173,7 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 			return errTiered
 		}
 		if debts == nil {
-			if debts, err = r.debtsFor(ctx, run); err != nil {
+			if debts, err = r.debtsFor(run); err != nil {
 				return err
 			}
 		}
@@ -189,12 +201,17 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 }
 
 // debtsFor returns what a run must keep. The leader has already considered that for a deletion that the group agreed on.
-func (r *retainer) debtsFor(ctx context.Context, run *expiry) (*debts, error) {
+func (r *retainer) debtsFor(run *expiry) (*debts, error) {
 	if run.agreed {
-		return &debts{store: r.store, upTo: r.store.dispatch.offset.Load(), timers: noTimers}, nil
+		return &debts{upTo: r.store.dispatch.offset.Load()}, nil
 	}
-	return r.store.readDebts(ctx)
+	return r.store.readDebts()
 }
+
+// errTiered stops deletion, because the store cannot tell which messages are uploaded. RocketMQ destroys the tiered copy of
+// a queue whose next message is gone.
+var errTiered = errors.New("old segments stay, because RocketMQ may not have uploaded them to tiered storage yet: delete them by force, " +
+	"or remove " + unread.TieredMetadata + ", its .bak and " + unread.TieredIndexDir + " if you have given tiered storage up")
 
 // errStopDeleting ends dueFiles early.
 var errStopDeleting = errors.New("no more segments can be deleted")
@@ -203,7 +220,7 @@ var errStopDeleting = errors.New("no more segments can be deleted")
 func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 	defer r.logOwed(run)
 	first := true
-	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, owed Owed) (err error) {
+	err := r.dueFiles(run, func(f mappedfile.SegmentInfo, owed Owed) (err error) {
 		switch {
 		case first:
 			first, err = false, r.syncDerived(ctx)
@@ -320,7 +337,7 @@ func (r *retainer) trimDerived(ctx context.Context, run *expiry) error {
 			return err
 		}
 		for _, q := range batch {
-			_ = r.store.mender.mendMin(q) // a reader tries again, and gets the error
+			_ = r.store.reader.MendMin(q) // a reader tries again, and gets the error
 		}
 	}
 	type step struct {
@@ -367,14 +384,14 @@ func (r *retainer) indexLength() int64 {
 }
 
 // preview fills out with what a run would delete.
-func (r *retainer) preview(ctx context.Context, run *expiry, out *Expired) error {
+func (r *retainer) preview(run *expiry, out *Expired) error {
 	add := func(files []mappedfile.SegmentInfo) {
 		for _, f := range files {
 			out.Files, out.Bytes = append(out.Files, ExpiredFile{f.Name, f.Length}), out.Bytes+f.Length
 		}
 	}
 	out.LogStart, _ = r.store.log.Bounds()
-	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, owed Owed) error {
+	err := r.dueFiles(run, func(f mappedfile.SegmentInfo, owed Owed) error {
 		out.LogStart = f.Start + r.store.log.SegmentSize()
 		out.Dropped.add(owed)
 		add([]mappedfile.SegmentInfo{f})

@@ -3,14 +3,10 @@ package rocketstore
 import (
 	"context"
 	"errors"
-	"fmt"
-	"path"
-	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -133,7 +129,7 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	}
 	res := GetResult{Next: req.Offset}
 	if res.Min, res.Max = bounds(q); req.Offset < res.Min {
-		if err := s.mender.mendMin(q); err != nil {
+		if err := s.reader.MendMin(q); err != nil {
 			return res, err
 		}
 		res.Min, res.Max = bounds(q)
@@ -211,7 +207,7 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 	for i := range units {
 		at := res.Next
 		if !c.wants(i) {
-			if s.mender != nil && !units[i].Valid() { // the filter has seen a damaged tags code
+			if s.reader.Mends() && !units[i].Valid() { // the filter has seen a damaged tags code
 				return false, s.mendFiltered(q, res)
 			}
 			res.Next++
@@ -251,7 +247,7 @@ func (s *Store) mendFiltered(q *consumequeue.Queue, res *GetResult) error {
 	if len(res.Offsets) > 0 {
 		return nil // the next Get starts here
 	}
-	_, v, err := s.recordOf(q, res.Next, &consumequeue.Unit{})
+	_, v, err := s.reader.RecordOf(q, res.Next, &consumequeue.Unit{})
 	if v.Release(); errors.Is(err, ErrCorrupt) {
 		res.Next++
 	}
@@ -264,13 +260,13 @@ func (s *Store) verifyNext(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 		if trust == commitlog.TrustAll {
 			return nil
 		}
-		err := s.checkUnit(q, at, u, &res.Records[n])
-		if s.mender == nil || err == nil && !s.mender.doubts(q, at, &res.Records[n]) {
+		err := s.reader.CheckUnit(q, at, u, &res.Records[n])
+		if !s.reader.Mends() || err == nil && !s.reader.Doubts(q, at, &res.Records[n]) {
 			return err
 		}
 		res.dropAhead()
 	}
-	r, v, err := s.recordOf(q, at, u)
+	r, v, err := s.reader.RecordOf(q, at, u)
 	if err == nil {
 		res.Records, res.views = append(res.Records, r), append(res.views, v)
 	}
@@ -341,46 +337,4 @@ func (r *GetResult) handleDeleted(q *consumequeue.Queue, err error) error {
 	}
 	r.Status, r.Next, r.Min = OffsetTooSmall, first, first
 	return nil
-}
-
-// readUnit reads the record that a unit points to. If the record belongs elsewhere, the error names the unit.
-func (s *Store) readUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
-	if !u.Valid() {
-		return commitlog.Record{}, mappedfile.View{}, s.wrongUnit(q, at, "invalid physical offset %d or size %d", u.PhysicalOffset, u.Size)
-	}
-	r, v, err := s.log.Read(u.PhysicalOffset)
-	if _, end := s.log.Bounds(); err != nil && u.PhysicalOffset >= end {
-		return r, v, s.wrongUnit(q, at, "points to %d, but the log ends at %d", u.PhysicalOffset, end)
-	}
-	if err == nil {
-		err = s.checkUnit(q, at, u, &r)
-	}
-	if err != nil {
-		v.Release()
-		return commitlog.Record{}, mappedfile.View{}, err
-	}
-	return r, v, nil
-}
-
-// checkUnit checks that a record belongs to the unit that points to it.
-func (s *Store) checkUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit, r *commitlog.Record) error {
-	light := strings.HasPrefix(q.Topic(), systopic.LightQueuePrefix) // holds records of other topics at its own offsets
-	if r.Size != u.Size || string(r.Topic) != q.Topic() && !light {
-		return s.wrongUnit(q, at, "the record at %d has topic %q and %d bytes, want %q and %d", u.PhysicalOffset, r.Topic, r.Size, q.Topic(), u.Size)
-	}
-	if r.QueueOffset != at && !light { // recovery may have moved the unit; only a duplicate is wrong
-		if own, err := q.Get(r.QueueOffset); err == nil && own.PhysicalOffset == u.PhysicalOffset && !own.IsFiller() && r.QueueID == q.ID() {
-			return s.wrongUnit(q, at, "the record at %d belongs to queue offset %d", u.PhysicalOffset, r.QueueOffset)
-		}
-	}
-	return nil
-}
-
-func (s *Store) wrongUnit(q *consumequeue.Queue, at int64, format string, args ...any) error {
-	offset := at * consumequeue.UnitSize
-	inFile := offset % s.queues.SegmentSize()
-	return &mappedfile.CorruptError{
-		File: path.Join(q.Dir(), mappedfile.SegmentName(offset-inFile)), Offset: inFile,
-		Err: fmt.Errorf("unit %d: "+format, append([]any{at}, args...)...),
-	}
 }

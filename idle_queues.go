@@ -166,7 +166,15 @@ func (r *retainer) forgetIdle() error {
 func (r *retainer) isIdle(q *consumequeue.Queue, start int64) bool {
 	end := q.MaxPhysical()
 	return end >= 0 && end <= start && len(q.Segments()) > 0 &&
-		!systopic.ReadByStore(q.Topic()) && !r.store.tiered && r.store.checkTopic(q.Topic()) == nil
+		!systopic.ReadByStore(q.Topic()) && !r.store.tiered && !r.store.encoder.Compacted.Has(q.Topic())
+}
+
+// endsIdle reports whether a queue is known to continue at an offset that its files do not show.
+func (r *retainer) endsIdle(q *consumequeue.Queue, next int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	first, end := q.Bounds()
+	return first == end && r.idle[config.IdleKey(q.Topic(), q.ID())] == next
 }
 
 // sweep removes the idle queues, after saving their next offsets.

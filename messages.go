@@ -70,7 +70,7 @@ func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record,
 	if err != nil || u.IsFiller() {
 		return r, false, err
 	}
-	r, v, err := s.recordOf(q, at, &u)
+	r, v, err := s.reader.RecordOf(q, at, &u)
 	if err == nil {
 		r, err = detach(&r, v)
 	}

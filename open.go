@@ -13,6 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -96,8 +98,9 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 // opener is a store that is being opened, with the state that only opening needs.
 type opener struct {
 	*Store
-	warnings []recovery.Warning // from loading config/
-	idle     config.IdleQueues  // as loaded
+	warnings  []recovery.Warning // from loading config/
+	idle      config.IdleQueues  // as loaded
+	compacted *unread.Compacted  // nil unless the store has compacted topics
 
 	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
 }
@@ -145,11 +148,13 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	}
 	s.report.Warnings = append(s.report.Warnings, s.warnings...)
 	s.dispatch = newDispatcher(parts, nil, d.LogEnd, s.opts.Logger)
+	s.reader = reader.New(parts, &s.dispatch.offset)
 	if err := recovery.Adopt(parts, d); err != nil {
 		return err
 	}
 	s.chooseEncoding()
-	return s.startEngine()
+	s.createServices()
+	return nil
 }
 
 // runRecovery repairs the files and prepares them for writing.
@@ -161,6 +166,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	}
 	s.report.Warnings = append(s.report.Warnings, s.warnings...)
 	s.dispatch = newDispatcher(parts, live, live.Offset(), s.opts.Logger)
+	s.reader = reader.New(parts, &s.dispatch.offset)
 	s.checkpoints = &checkpointer{store: s.Store, last: parts.Checkpoint}
 	s.chooseLevels()
 	s.chooseEncoding()
@@ -173,13 +179,14 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	// Write the note first: without it, the folders of a state table would identify the store as 3.1.
-	if err := errors.Join(s.path.resume(s), s.saveMarker(begun), s.startEngine()); err != nil {
+	if err := errors.Join(s.path.resume(s), s.saveMarker(begun), s.makeStateDirs()); err != nil {
 		return err
 	}
+	s.createServices()
 	if s.replayPostponed() {
 		s.feed.received.Add(1)
 	} else {
-		s.lowerDelayProgress()
+		s.delays.LowerProgress()
 	}
 	return s.saveLoweredProgress()
 }
@@ -319,15 +326,9 @@ func (s *opener) openTransactions(budget *mappedfile.Budget) error {
 	return err
 }
 
-// startEngine creates the transaction engine after recovery. A state table gets its folders at once, because they
-// identify the line of the store.
-func (s *opener) startEngine() error {
+// makeStateDirs gives a state table its folders at once, because they identify the line of the store.
+func (s *opener) makeStateDirs() error {
 	if s.tx == nil {
-		s.engine = newHalfEngine(s.Store)
-		return nil
-	}
-	s.engine = newStateEngine(s.Store)
-	if s.opts.ReadOnly {
 		return nil
 	}
 	for _, dir := range []string{txstate.Dir, redolog.Dir} {
@@ -376,4 +377,27 @@ func (s *opener) loadConfig() error {
 		return err
 	}
 	return s.loadIdle()
+}
+
+// findUnread warns of compacted topics and tiered storage, and prepares the refusal of puts to compacted topics.
+func (s *opener) findUnread() error {
+	version := unread.TopicsVersion(s.fsys)
+	parts, err := unread.Find(s.fsys)
+	if err != nil && !s.opts.ReadOnly {
+		return err
+	}
+	for _, p := range parts {
+		text := p.Describe("")
+		s.tiered = s.tiered || p.Tiered
+		if len(p.Compacted) > 0 {
+			s.compacted = unread.WatchCompacted(s.fsys, p.Compacted, version)
+			text += "; puts to compacted topics are refused"
+			if unclean, _ := recovery.Aborted(s.fsys); unclean { // openParts reports the error
+				text += "; the last stop was not clean, and RocketMQ completes a compaction log only after a crash: " +
+					"create an empty file " + recovery.AbortFile + " in the store before RocketMQ starts on it"
+			}
+		}
+		s.warnings = append(s.warnings, recovery.Warning{Kind: recovery.KindNotRead, File: p.Path, Text: text})
+	}
+	return nil
 }

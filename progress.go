@@ -66,11 +66,3 @@ func (s *Store) SaveTable(t config.Table) error {
 	}
 	return s.path.saveTable(t)
 }
-
-// saveProgress saves the progress of groups, delay levels and transactions.
-func (s *Store) saveProgress() error {
-	if err := s.engine.advance(); err != nil {
-		return err
-	}
-	return s.progress.Save(s.fsys, s.log)
-}

@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/change"
-	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -81,7 +79,7 @@ func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult
 	var a putProperties
 	switch err = s.admitTimed(m, &a); {
 	case err != nil:
-	case a.prepares(m) || s.levelOf(m.Topic, a.delay) > 0:
+	case a.prepares(m) || s.delays.LevelOf(m.Topic, a.delay) > 0:
 		err = s.put(ctx, m, &a, &res) // these messages keep their WAIT property
 	default:
 		err = s.putTo(ctx, m, false, &res)
@@ -144,7 +142,7 @@ func (s *Store) admitToBatch(m *message.Message, a *putProperties, first *messag
 		return &commitlog.LimitError{What: "batch", Text: "the message belongs to a different queue than the first"}
 	case m.SysFlag.Transaction() != 0 || a.prepares(m):
 		return &commitlog.LimitError{What: "batch", Text: "the message belongs to a transaction; put it alone"}
-	case s.levelOf(m.Topic, a.delay) > 0:
+	case s.delays.LevelOf(m.Topic, a.delay) > 0:
 		return &commitlog.LimitError{What: "batch", Text: "the message has the property " + message.PropertyDelay + "; put it alone"}
 	}
 	return nil
@@ -179,30 +177,23 @@ func (s *Store) admit(m *message.Message) error {
 	if err := s.checkAcceptsPuts(); err != nil {
 		return err
 	}
-	if !message.ValidTopic(m.Topic) {
-		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%q: want letters, digits and %%, |, - or _", m.Topic)}
-	}
-	switch {
-	case m.QueueID < 0:
-		return &commitlog.LimitError{What: "queue id", Text: fmt.Sprintf("%d is negative", m.QueueID)}
-	case m.SysFlag.Has(message.FlagInnerBatch):
-		return &commitlog.LimitError{What: "inner batch", Text: "writing to batch queues is not supported"}
-	case m.SysFlag.Transaction() == message.FlagRollback:
-		return &commitlog.LimitError{What: "transaction", Text: "use EndTransaction to roll back"}
-	}
-	return s.checkTopic(m.Topic)
+	return s.encoder.Check(m)
 }
 
 // put stores an admitted message. It and the functions below it fill res, because passing a result up through each of
 // them costs a tenth of a small put.
-func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, res *PutResult) (err error) {
+func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, res *PutResult) error {
 	if a.prepares(m) {
-		*res, err = s.engine.put(ctx, *m)
+		prepared, err := s.engine.Prepare(ctx, *m, a.waits())
+		*res = PutResult(prepared)
 		return err
 	}
-	if level := s.levelOf(m.Topic, a.delay); level > 0 {
-		*res, err = s.putDelayed(ctx, m, level)
-		return err
+	if level := s.delays.LevelOf(m.Topic, a.delay); level > 0 {
+		waiting, err := s.delays.Schedule(m, level)
+		if err != nil {
+			return err
+		}
+		m = &waiting
 	}
 	return s.putTo(ctx, m, a.waits(), res)
 }
@@ -214,42 +205,4 @@ func (s *Store) putTo(ctx context.Context, m *message.Message, wait bool, res *P
 		return err
 	}
 	return s.appendInto(ctx, s.encoder.WithoutTransaction(m), queue, wait, res)
-}
-
-// levelOf returns the delay level that a DELAY property asks for, capped at the highest level, or 0 for no delay.
-func (s *Store) levelOf(topic, text string) int {
-	if text == "" || topic == systopic.Schedule {
-		return 0
-	}
-	level, err := strconv.Atoi(text)
-	if err != nil || level <= 0 {
-		return 0
-	}
-	return min(level, len(s.deriver.Levels))
-}
-
-// putDelayed stores a message in the schedule topic, with its real topic and queue as properties.
-func (s *Store) putDelayed(ctx context.Context, m *message.Message, level int) (PutResult, error) {
-	waiting := *s.encoder.WithoutTransaction(m)
-	var err error
-	waiting.Properties, err = s.encoder.WithProperties(m.Properties, message.PropertyDelay, strconv.Itoa(level),
-		message.PropertyRealTopic, m.Topic, message.PropertyRealQueueID, strconv.Itoa(int(m.QueueID)))
-	if err != nil {
-		return PutResult{}, err
-	}
-	if err := s.encoder.CheckDeliverable(&waiting, 0); err != nil {
-		return PutResult{}, err
-	}
-	waiting.Topic, waiting.QueueID = systopic.Schedule, int32(level-1)
-	queue, err := s.encoder.Queue(waiting.Topic, waiting.QueueID)
-	if err != nil {
-		return PutResult{}, err
-	}
-	return s.append(ctx, &waiting, queue, waits(m))
-}
-
-// append encodes a message and appends its record.
-func (s *Store) append(ctx context.Context, m *message.Message, seq commitlog.Sequence, wait bool) (res PutResult, err error) {
-	err = s.appendInto(ctx, m, seq, wait, &res)
-	return res, err
 }

@@ -68,7 +68,7 @@ func (s *Store) checkDeliveryTime(m *message.Message, a *putProperties) error {
 	if _, err := strconv.Atoi(a.delay); err != nil && a.delay != "" {
 		return &commitlog.LimitError{What: "property " + message.PropertyDelay, Text: fmt.Sprintf("%.40q is not a delay level, want a number", a.delay)}
 	}
-	if delayed := s.levelOf(m.Topic, a.delay) > 0 && !a.prepares(m); delayed || m.Topic == systopic.Timer {
+	if delayed := s.delays.LevelOf(m.Topic, a.delay) > 0 && !a.prepares(m); delayed || m.Topic == systopic.Timer {
 		return nil // as in RocketMQ, a level replaces a timer
 	}
 	for _, name := range [...]string{message.PropertyTimerDelaySeconds, message.PropertyTimerDelayMillis, message.PropertyTimerDeliverMillis} {
@@ -93,6 +93,6 @@ func (s *Store) timerIsAhead(p message.Properties, name string, value int64) boo
 		return value > s.now()
 	}
 	text, _ := p.Get(derive.PropertyTimerDue)
-	due := parseOffset(text)
-	return value > 0 && (due < 0 || due > s.now())
+	due, err := strconv.ParseInt(text, 10, 64)
+	return value > 0 && (err != nil || due < 0 || due > s.now())
 }

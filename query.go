@@ -10,15 +10,15 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // ErrNotFound reports that the requested message or queue does not exist.
-var ErrNotFound = errors.New("no such message")
+var ErrNotFound = reader.ErrNotFound
 
 // QueryRequest asks for the records of a topic that have a key.
 type QueryRequest struct {
@@ -90,14 +90,14 @@ func (s *Store) indexHits(req *QueryRequest) iter.Seq2[index.Hit, error] {
 	}
 }
 
-// readInLog is readExpected that returns mappedfile.ErrOutOfRange at the end of the log too.
+// readInLog is ReadExpected that returns mappedfile.ErrOutOfRange at the end of the log too.
 func (s *Store) readInLog(offset int64, expected func(commitlog.Record) bool) (commitlog.Record, mappedfile.View, error) {
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
 	if _, end := s.log.Bounds(); offset >= end {
 		return commitlog.Record{}, mappedfile.View{}, mappedfile.ErrOutOfRange
 	}
-	return s.readExpected(offset, expected)
+	return s.reader.ReadExpected(offset, expected)
 }
 
 // matches reports whether r has the requested topic, key and store time.
@@ -132,9 +132,9 @@ func (s *Store) Lookup(id string) (*message.Message, int64, error) {
 		return nil, 0, err
 	}
 	r, v, err := s.recordAt(offset)
-	if err == nil && r.StoreHost != host && s.mender != nil {
+	if err == nil && r.StoreHost != host {
 		v.Release()
-		r, v, err = s.readExpected(r.PhysicalOffset, func(r commitlog.Record) bool { return r.StoreHost == host })
+		r, v, err = s.reader.ReadExpected(r.PhysicalOffset, func(r commitlog.Record) bool { return r.StoreHost == host })
 	}
 	if err != nil {
 		return nil, 0, err
@@ -178,22 +178,9 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 			return commitlog.Record{}, mappedfile.View{}, err
 		}
 	}
-	if err := s.unstage(offset); err != nil {
-		return commitlog.Record{}, mappedfile.View{}, err
-	}
-	r, v, err := s.readInLog(offset, func(commitlog.Record) bool { return true })
-	if errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace) {
-		err = ErrNotFound
-	}
-	return r, v, err
-}
-
-// unstage makes the record at a physical offset readable if it is still in the buffer of mappedfile.Staged.
-func (s *Store) unstage(offset int64) error {
-	if _, end := s.log.Bounds(); offset < end || offset >= s.log.Queue().Written() {
-		return nil
-	}
-	return s.log.Queue().Commit()
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
+	return s.reader.Find(offset)
 }
 
 // IndexEnd returns the store time (ms) and physical offset of the newest message in the key index, or zeros.
@@ -224,15 +211,7 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
 	_, end := q.Bounds()
-	at, err := q.OffsetAt(time, func(u consumequeue.Unit) (int64, error) {
-		h, err := s.log.Peek(u.PhysicalOffset)
-		if s.mender != nil && isDamage(err) {
-			r, v, err := s.readRecord(u.PhysicalOffset)
-			v.Release()
-			return r.StoreTimestamp, err
-		}
-		return h.StoreTimestamp, err
-	})
+	at, err := q.OffsetAt(time, s.reader.StoreTime)
 	if err == nil && at >= end {
 		err = stalled
 	}
@@ -267,7 +246,7 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
 		cuts := s.Truncations()
-		for r, err := range s.mendedRecords(from) {
+		for r, err := range s.reader.Records(from) {
 			if held, _ := s.log.Held(); s.Truncations() != cuts || r != nil && r.PhysicalOffset >= held {
 				break
 			}

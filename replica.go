@@ -91,8 +91,8 @@ func (s *Store) continueFeed(ctx context.Context) error {
 			_, next := q.Bounds()
 			q.SetNext(max(next, q.NextOffset()))
 		}
-		if e, ok := s.engine.(*stateEngine); ok {
-			e.numbers.next = max(e.numbers.next, s.tx.States.Next())
+		if s.tx != nil {
+			s.numbers.next = max(s.numbers.next, s.tx.States.Next())
 		}
 	})
 	s.feed.counted.Store(received)

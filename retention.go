@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -175,7 +176,7 @@ type retainer struct {
 	trimmedTo int64             // log start to which the derived files were last trimmed, or -1
 	swept     time.Time         // last removal of idle queues
 	idle      config.IdleQueues // next offsets of queues whose files do not show them
-	ages      segmentAges
+	ages      *reader.SegmentAges
 	yielding  bool // the log has said that owed messages keep a due segment
 }
 
@@ -188,12 +189,15 @@ func (t turn) Unlock() { <-t }
 func newRetainer(store *Store) *retainer {
 	r := &retainer{
 		store: store, mu: make(turn, 1), rules: &store.opts.Retention, trimmedTo: -1, swept: time.Now(), idle: config.IdleQueues{},
-		ages: segmentAges{log: store.log, queues: store.queues, cachedStart: -1},
+		ages: reader.NewSegmentAges(store.log, store.queues),
 	}
 	r.size.exceeded = make(chan struct{}, 1)
 	r.size.set(math.MaxInt64, math.MaxInt64)
 	return r
 }
+
+// deleting reports whether a run is under way.
+func (r *retainer) deleting() bool { return len(r.mu) > 0 }
 
 // wait blocks until a running Expire has ended, which it does at its next step once dispatch has stopped.
 func (r *retainer) wait() {
@@ -288,7 +292,7 @@ func (r *retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total i
 
 // hasAge reports whether the last record of a segment was stored at least age ago. The caller holds mu.
 func (r *retainer) hasAge(f mappedfile.SegmentInfo, now time.Time, age time.Duration) bool {
-	return r.ages.storeTime(f, now.UnixMilli()) <= now.UnixMilli()-age.Milliseconds()
+	return r.ages.StoreTime(f, now.UnixMilli()) <= now.UnixMilli()-age.Milliseconds()
 }
 
 func (r *retainer) usage() (mappedfile.Usage, error) {

@@ -250,7 +250,7 @@ func (s *opener) chooseEncoding() {
 		s.log.CheckPropertyCRC()
 	}
 	s.encoder = &change.Encoder{
-		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues, MaxRun: s.path.maxRun(),
+		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues, Compacted: s.compacted, MaxRun: s.path.maxRun(),
 		RecordCRC: s.shape.recordCRC, StateTable: s.tx != nil,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -70,7 +71,7 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 	if opts.Retention.RefuseRatio > 0 {
 		opts.Retention.RefuseRatio = 1 // never: a group decides by its majority
 	}
-	path := &groupPath{group: group}
+	path := &groupPath{group: group, terms: make(chan func(context.Context))}
 	path.proposals.New = func() any { return new(Change) }
 	s, err := openWith(ctx, dir, opts, func(s *Store) writePath {
 		path.store = s
@@ -79,7 +80,6 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 	if err != nil {
 		return nil, err
 	}
-	s.mender.attach()
 	return &StateMachine{s, path}, nil
 }
 
@@ -89,11 +89,7 @@ func (m *StateMachine) Store() *Store { return m.store }
 // Lead lets the store deliver delayed messages, check transactions and apply retention until ctx ends. Call
 // [StateMachine.Restore] first, before the Replicator accepts changes.
 func (m *StateMachine) Lead(ctx context.Context) {
-	m.path.leading.Store(true)
-	defer m.path.leading.Store(false)
-	if !m.store.opts.HoldDelayed {
-		newDelivery(m.store).run(ctx)
-	}
+	m.path.lead(ctx)
 	<-ctx.Done()
 }
 
@@ -121,8 +117,6 @@ func (s *Store) DelayLevels() string { return s.deriver.Levels.String() }
 
 // Restore replaces the store's state. The log must hold all records that the state covers.
 func (m *StateMachine) Restore(ctx context.Context, state State) error {
-	m.store.ending.Lock()
-	defer m.store.ending.Unlock()
 	s := m.store
 	if err := s.waitReadable(ctx); err != nil {
 		return err
@@ -134,14 +128,11 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	for _, d := range state.Delays {
 		m.SetDelay(d)
 	}
-	s.mender.mendBounds(state.Next)
+	s.reader.MendBounds(state.Next, s.retention.endsIdle)
 	if err := m.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
-	if e, ok := s.engine.(*halfEngine); ok {
-		e.reload()
-	}
-	return nil
+	return s.services.each(service.Service.Restore)
 }
 
 // resumeQueues makes the queues whose records are all deleted continue at the group's offsets. It saves each

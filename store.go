@@ -14,8 +14,11 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/transaction"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -31,9 +34,7 @@ type Store struct {
 	shape   shape
 	report  *recovery.Report
 	deriver *derive.Deriver
-
-	compacted *compactedTopics // nil unless the store had compacted topics at Open
-	tiered    bool             // RocketMQ uploads the store's messages to tiered storage
+	tiered  bool // RocketMQ uploads the store's messages to tiered storage
 
 	// The files.
 	dir    string
@@ -46,21 +47,24 @@ type Store struct {
 	index  *index.Index           // nil with NoIndex
 	tx     *recovery.Transactions // nil unless the engine is StateTable
 
-	// The parts. Delivery of delayed messages needs no field, because only its goroutine uses it.
+	// The parts.
 	path        writePath
 	encoder     *change.Encoder
+	reader      *reader.Reader
 	dispatch    *dispatcher
 	checkpoints *checkpointer // nil when read-only
 	progress    *progress.Tables
 	retention   *retainer
-	engine      engine
-	checks      *checkService // nil without a Checker
-	mender      *mender       // nil outside a group
 	feed        feed
 
-	ending     sync.RWMutex // held for reading while a transaction ends
-	spares     sync.Pool    // of *spare, for the results of Get
-	leaveFirst atomic.Bool  // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
+	// The services. Two of them also take part in puts.
+	services services
+	delays   *delay.Service
+	engine   transaction.Engine
+
+	spares     sync.Pool // of *spare, for the results of Get
+	numbers    numbers
+	leaveFirst atomic.Bool // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
 
 	closed     atomic.Bool
 	closing    sync.Mutex // held by Close and Abandon
@@ -167,10 +171,6 @@ func (s *Store) startBackground() {
 	s.background.Go(func() { s.checkpoints.run(ctx) })
 	s.background.Go(func() { s.watchLog(ctx) })
 	s.path.start(ctx)
-	if s.opts.Checks.Checker != nil {
-		s.checks = newCheckService(s)
-		s.background.Go(func() { s.checks.run(ctx) })
-	}
 	if s.opts.Retention.automatic() {
 		s.retention.armSizeWatch(true)
 		s.background.Go(func() { s.retention.run(ctx) })

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/progress"
-	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -125,15 +123,11 @@ func (c *cut) findLastRecord(ctx context.Context) error {
 }
 
 func (c *cut) apply(ctx context.Context) error {
-	locks := []sync.Locker{&c.checkpoints.mu, &c.feed.cuts}
-	if e, ok := c.engine.(*halfEngine); ok {
-		locks = append(locks, &e.reading)
-	}
-	for _, l := range locks {
-		l.Lock()
-		defer l.Unlock()
-	}
-	return c.dispatch.submit(ctx, c.dispatch.idleJobs, func() error {
+	c.checkpoints.mu.Lock()
+	defer c.checkpoints.mu.Unlock()
+	c.feed.cuts.Lock()
+	defer c.feed.cuts.Unlock()
+	err := c.dispatch.submit(ctx, c.dispatch.idleJobs, func() error {
 		if err := c.findQueueEnds(); err != nil {
 			return err
 		}
@@ -146,6 +140,10 @@ func (c *cut) apply(ctx context.Context) error {
 		c.dispatch.tails.wakeAll()
 		return err
 	})
+	if !c.begun {
+		return err
+	}
+	return errors.Join(err, c.services.each(service.Service.Restore))
 }
 
 func (c *cut) findQueueEnds() error {
@@ -181,7 +179,9 @@ func firstUnitFrom(q *consumequeue.Queue, physical int64) (at int64, found bool,
 
 // cutFiles cuts the log last. Until then, recovery can rebuild everything that the earlier steps remove.
 func (c *cut) cutFiles(ctx context.Context) error {
-	c.lowerProgress()
+	if err := c.lowerProgress(); err != nil {
+		return err
+	}
 	if err := errors.Join(c.progress.Save(c.fsys, c.log), c.withdrawCheckpoint()); err != nil {
 		return err
 	}
@@ -218,91 +218,22 @@ func (c *cut) withdrawCheckpoint() error {
 }
 
 // endOf returns where a queue ends after the cut.
-func (c *cut) endOf(k queueKey) int64 {
-	if end, ok := c.ends[k]; ok {
+func (c *cut) endOf(topic string, id int32) int64 {
+	if end, ok := c.ends[queueKey{topic, id}]; ok {
 		return end
 	}
-	_, end := bounds(c.queues.Lookup(k.topic, k.id))
+	_, end := c.reader.QueueBounds(topic, id)
 	return end
 }
 
-// lowerProgress lowers the offsets of groups, delay levels and transactions to the new ends of their queues.
-func (c *cut) lowerProgress() {
+// lowerProgress lowers the offsets of groups to the new ends of their queues, and then the progress of the services.
+func (c *cut) lowerProgress() error {
 	for _, p := range c.progress.List() {
-		if k := (queueKey{p.Topic, p.QueueID}); p.Offset > c.endOf(k) {
-			c.progress.SetOffset(p.Topic, p.Group, p.QueueID, c.endOf(k))
+		if end := c.endOf(p.Topic, p.QueueID); p.Offset > end {
+			c.progress.SetOffset(p.Topic, p.Group, p.QueueID, end)
 		}
 	}
-	for q := range c.queues.Queues(systopic.Schedule) {
-		level, end := int(q.ID())+1, c.endOf(queueKey{q.Topic(), q.ID()})
-		if p := c.progress.Delay(level); max(p.Offset, p.After.Next) > end {
-			c.progress.SetDelay(progress.Delay{Level: level, Offset: min(p.Offset, end)})
-		}
-	}
-	if e, ok := c.engine.(*halfEngine); ok {
-		c.reopenHalves(e)
-	}
-}
-
-// reopenHalves makes the engine read its two topics again, from the first half message whose end or later copy is cut.
-func (c *cut) reopenHalves(e *halfEngine) {
-	halves, ops := c.queues.Lookup(HalfTopicName, 0), c.queues.Lookup(OpTopicName, 0)
-	storedHalf, _ := c.progress.Offset(HalfTopicName, TransactionGroup, 0)
-	op, _ := c.progress.Offset(OpTopicName, TransactionGroup, 0)
-	firstHalf, _ := bounds(halves)
-	firstOp, _ := bounds(ops)
-	half := max(firstHalf, c.firstReopened(storedHalf))
-	if half < storedHalf {
-		op = firstOp
-		c.progress.NoteOffset(HalfTopicName, TransactionGroup, 0, half)
-		c.progress.NoteOffset(OpTopicName, TransactionGroup, 0, op)
-	}
-	e.pendingEnd = 0
-	e.set.restart(half, max(op, firstOp))
-}
-
-// firstReopened returns the lowest number of a half message that the cut opens again, but at most lowest.
-func (c *cut) firstReopened(lowest int64) int64 {
-	r := c.log.NewReader(c.offset)
-	defer r.Close()
-	visit := func(rec *commitlog.Record) {
-		switch string(rec.Topic) {
-		case OpTopicName:
-			for _, number := range opNumbers(rec) {
-				lowest = min(lowest, number)
-			}
-		case HalfTopicName:
-			if h := halfOf(rec); h.Checks > 0 || h.first >= 0 {
-				lowest = min(lowest, h.first) // -1 if the copy does not name its original
-			}
-		case GiveUpTopicName:
-			lowest = 0
-		}
-	}
-	for lowest > 0 {
-		rec, err := r.Next()
-		if rec == nil && err == nil {
-			return lowest
-		}
-		if err != nil || r.Guard(func() error { visit(rec); return nil }) != nil {
-			break // the damaged part may end any transaction
-		}
-	}
-	return 0
-}
-
-// restart empties the set, which then reads the two topics from the given queue offsets on.
-func (s *halfSet) restart(halves, ops int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.open.Clear(false)
-	clear(s.byKey)
-	clear(s.byAt)
-	clear(s.byFirst)
-	clear(s.ends)
-	clear(s.ownHalf)
-	clear(s.ownOps)
-	s.loaded, s.readHalf, s.readOps, s.buckets, s.unreadable = false, halves, ops, nil, nil
+	return c.services.each(func(s service.Service) error { return s.Undo(service.Cut{Offset: c.offset, QueueEnd: c.endOf}) })
 }
 
 // resetSequences makes the next put take its queue offset or transaction number from the shortened files.
@@ -312,9 +243,8 @@ func (c *cut) resetSequences() {
 			_, end := q.Bounds()
 			q.SetNext(max(end, c.retention.idle[config.IdleKey(q.Topic(), q.ID())]))
 		}
-		if e, ok := c.engine.(*stateEngine); ok {
-			e.numbers.next = c.tx.States.Next()
-			e.claims = claims{taken: make(map[int64]struct{})}
+		if c.tx != nil {
+			c.numbers.next = c.tx.States.Next()
 		}
 	})
 	c.feed.received.Add(1) // the records that the limit holds back count too

@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"strings"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -17,9 +19,10 @@ type Encoder struct {
 	Dialect    *dialect.Dialect
 	Host       message.Host // for messages without a store host
 	Queues     *consumequeue.Table
-	MaxRun     int64 // the most bytes that a run may have
-	RecordCRC  bool  // every record ends with the CRC property
-	StateTable bool  // the store keeps its transactions in a state table
+	Compacted  *unread.Compacted // may be nil
+	MaxRun     int64             // the most bytes that a run may have
+	RecordCRC  bool              // every record ends with the CRC property
+	StateTable bool              // the store keeps its transactions in a state table
 
 	changes sync.Pool
 }
@@ -64,6 +67,30 @@ func (e *Encoder) WithoutTransaction(m *message.Message) *message.Message {
 	o := *m
 	o.SysFlag, o.PreparedTransactionOffset = m.SysFlag.WithTransaction(0), 0
 	return &o
+}
+
+// Check refuses a message that the store can never hold in its queue.
+func (e *Encoder) Check(m *message.Message) error {
+	if !message.ValidTopic(m.Topic) {
+		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%q: want letters, digits and %%, |, - or _", m.Topic)}
+	}
+	switch {
+	case m.QueueID < 0:
+		return &commitlog.LimitError{What: "queue id", Text: fmt.Sprintf("%d is negative", m.QueueID)}
+	case m.SysFlag.Has(message.FlagInnerBatch):
+		return &commitlog.LimitError{What: "inner batch", Text: "writing to batch queues is not supported"}
+	case m.SysFlag.Transaction() == message.FlagRollback:
+		return &commitlog.LimitError{What: "transaction", Text: "use EndTransaction to roll back"}
+	}
+	return e.CheckTopic(m.Topic)
+}
+
+// CheckTopic refuses a compacted topic.
+func (e *Encoder) CheckTopic(topic string) error {
+	if e.Compacted.Has(topic) {
+		return &commitlog.LimitError{What: "topic", Text: unread.Refusal(topic)}
+	}
+	return nil
 }
 
 // CheckDeliverable refuses a message that could wait in a topic of the store, but not be stored in its own topic later.

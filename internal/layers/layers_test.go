@@ -25,6 +25,10 @@ var (
 	// leaves import only other leaves, so every package may import them.
 	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
+
+	services = []string{"internal/delay", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
+	// forServices is what every service may import. The root is not among it.
+	forServices = join(formats, "internal/service", "internal/change", "internal/reader", "internal/progress", "internal/derive", "mappedfile", "message", "config")
 )
 
 // layer is what one package may import besides the standard library.
@@ -101,8 +105,17 @@ var table = map[string]layer{
 	"recovery":                 {join(formats, "internal/derive", "mappedfile", "dialect", "message"), below},
 	"internal/mend":            {[]string{"commitlog", "recovery", "internal/derive", "mappedfile"}, nil},
 	"internal/progress":        {[]string{"commitlog", "mappedfile", "config"}, nil},
-	"internal/change":          {[]string{"internal/progress", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},
-	".":                        {join(formats, "recovery", "internal/change", "internal/progress", "internal/mend", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
+	"internal/change":          {[]string{"internal/progress", "internal/unread", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},
+	"internal/reader":          {[]string{"internal/mend", "recovery", "internal/derive", "commitlog", "consumequeue", "mappedfile", "message"}, nil},
+	"internal/logdirs":         {[]string{"recovery", "internal/derive", "mappedfile", "config"}, nil},
+	"internal/service":         {[]string{"internal/change", "internal/reader", "internal/progress", "commitlog", "message"}, nil},
+	"internal/checkback":       {[]string{"commitlog"}, nil},
+	"internal/transaction":     {join(forServices, "internal/checkback"), nil},
+	"internal/halftx":          {join(forServices, "internal/transaction", "internal/checkback"), []string{btree}},
+	"internal/statetx":         {join(forServices, "internal/transaction", "internal/checkback"), nil},
+	"internal/delay":           {forServices, nil},
+	"internal/timer":           {forServices, nil},
+	".":                        {join(slices.Concat(formats, services), "recovery", "internal/service", "internal/reader", "internal/logdirs", "internal/change", "internal/progress", "internal/mend", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
 	"internal/dledger":         {[]string{"mappedfile"}, nil},
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
 	"internal/transfer":        {join(formats, ".", "internal/derive", "message"), above},

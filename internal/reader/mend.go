@@ -1,4 +1,4 @@
-package rocketstore
+package reader
 
 import (
 	"cmp"
@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"iter"
-	"path"
+	"log/slog"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/mend"
@@ -20,29 +18,46 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// mender repairs what a reader in a group finds damaged. Records come from the other members, and units from the log.
-// A nil mender, as in a lone store, does nothing.
-type mender struct {
-	*Store
-	group mend.Group
+// Mending is what a [Reader] needs for repairs.
+type Mending struct {
+	// Group has the other copies of the log.
+	Group mend.Group
+	// RunJob runs a job in the goroutine that may change queues.
+	RunJob func(ctx context.Context, job func() error) error
+	// Deleting reports whether retention is at work.
+	Deleting func() bool
+	Logger   *slog.Logger
 }
 
-// attach gives the group its access to the store.
-func (m *mender) attach() {
-	if m == nil {
-		return
-	}
-	m.group.Attach(&mend.Store{Log: m.files(), Segments: m.log.Queue(), CheckUnits: func(l mend.Log, s mend.Span) (int64, error) {
+// mender repairs what a reader finds damaged. Records come from the other copies, and units from the log.
+type mender struct {
+	*Reader
+	Mending
+}
+
+// MendFrom turns repairs on, and gives the group its access to the store. Call it before the first read.
+func (rd *Reader) MendFrom(with Mending) {
+	m := &mender{rd, with}
+	rd.mender = m
+	m.Group.Attach(&mend.Store{Log: m.files(), Segments: m.log.Queue(), CheckUnits: func(l mend.Log, s mend.Span) (int64, error) {
 		w := unitWalk{mender: m}
 		next, err := l.Walk(s, w.visit, func(int64) bool { return false })
 		return next, errors.Join(err, w.write())
 	}})
 }
 
+// Mends reports whether reads repair damage.
+func (rd *Reader) Mends() bool { return rd.mender != nil }
+
+// Doubts reports whether a record that has passed CheckUnit names another place. A reader that cannot mend accepts that.
+func (rd *Reader) Doubts(q *consumequeue.Queue, at int64, r *commitlog.Record) bool {
+	return rd.Mends() && (r.QueueOffset != at || r.QueueID != q.ID()) && !strings.HasPrefix(q.Topic(), systopic.LightQueuePrefix)
+}
+
 func (m *mender) files() mend.Log { return mend.Log{FS: m.fsys, SegmentSize: m.log.SegmentSize()} }
 
 func isDamage(err error) bool {
-	return errors.Is(err, ErrCorrupt) || errors.Is(err, mappedfile.ErrFault)
+	return errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, mappedfile.ErrFault)
 }
 
 // notMended keeps only the text of its cause, so that no caller takes it for a deleted or lost message.
@@ -55,67 +70,16 @@ func notMended(where string, cause error) error {
 
 // mendRecord asks the group for the record at a physical offset. Even after nil, the record may still be damaged.
 func (m *mender) mendRecord(offset int64) error {
-	if m == nil {
-		return nil
-	}
 	if start, end := m.log.Bounds(); offset < start || offset >= end {
 		return nil
 	}
 	l := m.files()
-	return notMended(fmt.Sprintf("%s: offset %d", l.FileOf(offset), offset%l.SegmentSize), m.group.Mend(offset))
-}
-
-// readRecord is commitlog.Log.Read that mends a damaged record.
-func (s *Store) readRecord(offset int64) (commitlog.Record, mappedfile.View, error) {
-	r, v, err := s.log.Read(offset)
-	if err == nil || s.mender == nil || !isDamage(err) {
-		return r, v, err
-	}
-	pending := s.mender.mendRecord(offset)
-	if r, v, err = s.log.Read(offset); isDamage(err) {
-		err = cmp.Or(pending, err)
-	}
-	return r, v, err
-}
-
-// readExpected is readRecord for a caller that knows something about the record. That shows damage which no CRC covers.
-// It may be the caller who is wrong, so the record is returned even if it stays unexpected.
-func (s *Store) readExpected(offset int64, expected func(commitlog.Record) bool) (commitlog.Record, mappedfile.View, error) {
-	r, v, err := s.readRecord(offset)
-	if err != nil || s.mender == nil || expected(r) {
-		return r, v, err
-	}
-	v.Release()
-	_ = s.mender.mendRecord(offset)
-	return s.readRecord(offset)
-}
-
-// mendedRecords is commitlog.Log.Records that mends damaged records.
-func (s *Store) mendedRecords(from int64) iter.Seq2[*commitlog.Record, error] {
-	if s.mender == nil {
-		return s.log.Records(from)
-	}
-	return func(yield func(*commitlog.Record, error) bool) {
-		for at, tried, pending := from, int64(-1), error(nil); ; tried, pending = at, s.mender.mendRecord(at) {
-			err := s.mender.yieldSound(at, yield)
-			if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
-				start, _ := mappedfile.ParseSegmentName(path.Base(damage.File))
-				if at = start + damage.Offset; at != tried {
-					continue
-				}
-				err = cmp.Or(pending, err)
-			}
-			if err != nil {
-				yield(nil, err)
-			}
-			return
-		}
-	}
+	return notMended(fmt.Sprintf("%s: offset %d", l.FileOf(offset), offset%l.SegmentSize), m.Group.Mend(offset))
 }
 
 // yieldSound yields the records from a physical offset on, and returns the first error.
 func (m *mender) yieldSound(at int64, yield func(*commitlog.Record, error) bool) error {
-	dispatched, l := m.dispatch.offset.Load(), m.files()
+	dispatched, l := m.Dispatched(), m.files()
 	for r, err := range m.log.Records(at) {
 		if err != nil {
 			return err
@@ -131,32 +95,6 @@ func (m *mender) yieldSound(at int64, yield func(*commitlog.Record, error) bool)
 	return &mappedfile.CorruptError{File: l.FileOf(at), Offset: at % l.SegmentSize, Err: commitlog.ErrSize}
 }
 
-// doubts reports whether a record that has passed checkUnit names another place. A lone store accepts that.
-func (m *mender) doubts(q *consumequeue.Queue, at int64, r *commitlog.Record) bool {
-	return m != nil && (r.QueueOffset != at || r.QueueID != q.ID()) && !strings.HasPrefix(q.Topic(), systopic.LightQueuePrefix)
-}
-
-// recordOf reads the record that a unit points to. In a group it first mends the record or the unit, and updates u.
-func (s *Store) recordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
-	r, v, err := s.readUnit(q, at, u)
-	m := s.mender
-	if m == nil || err == nil && !m.doubts(q, at, &r) {
-		return r, v, err
-	}
-	if err != nil && !isDamage(err) && (!errors.Is(err, mappedfile.ErrOutOfRange) || m.isDeleted(q, at, *u)) {
-		return r, v, err
-	}
-	v.Release()
-	pending := m.mendMessage(q, at)
-	now, sound := m.soundUnit(q, at)
-	if sound {
-		*u = now
-	} else if pending != nil {
-		return commitlog.Record{}, mappedfile.View{}, pending
-	}
-	return s.readUnit(q, at, u)
-}
-
 // isDeleted reports whether retention, rather than damage, explains a unit that points before the log.
 func (m *mender) isDeleted(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
 	start, _ := m.log.Bounds()
@@ -169,7 +107,7 @@ func (m *mender) isDeleted(q *consumequeue.Queue, at int64, u consumequeue.Unit)
 	if next, err := q.Get(at + 1); err == nil && u.End() <= next.PhysicalOffset && next.PhysicalOffset < start {
 		return true
 	}
-	if len(m.retention.mu) > 0 {
+	if m.Deleting() {
 		return true // retention runs, and is about to raise the queue's minimum
 	}
 	first, _ := q.Bounds()
@@ -184,7 +122,7 @@ func (m *mender) soundUnit(q *consumequeue.Queue, at int64) (consumequeue.Unit, 
 	}
 	r, v, err := m.readUnit(q, at, &u)
 	v.Release()
-	return u, err == nil && !m.doubts(q, at, &r)
+	return u, err == nil && !m.Doubts(q, at, &r)
 }
 
 // mendMessage mends the record or the unit of a queue offset. It cannot always tell which of them is damaged.
@@ -212,7 +150,7 @@ func (m *mender) isDamaged(offset int64) bool {
 func (m *mender) mendUnits(q *consumequeue.Queue, at int64) (pending error) {
 	first, end := q.Bounds()
 	from, _ := m.log.Bounds()
-	dispatched := m.dispatch.offset.Load()
+	dispatched := m.Dispatched()
 	to := dispatched
 	for i := at - 1; i >= first; i-- {
 		if u, sound := m.soundUnit(q, i); sound {
@@ -248,12 +186,13 @@ func (m *mender) mendUnits(q *consumequeue.Queue, at int64) (pending error) {
 	return pending
 }
 
-// mendMin lowers the minimum of a queue if a damaged unit has misled the search for it. The queue may be nil.
-func (m *mender) mendMin(q *consumequeue.Queue) error {
-	if m == nil {
+// MendMin lowers the minimum of a queue if a damaged unit has misled the search for it. The queue may be nil.
+func (rd *Reader) MendMin(q *consumequeue.Queue) error {
+	m := rd.mender
+	if m == nil || q == nil {
 		return nil
 	}
-	first, _ := bounds(q)
+	first, _ := q.Bounds()
 	if first == 0 {
 		return nil
 	}
@@ -268,39 +207,37 @@ func (m *mender) mendMin(q *consumequeue.Queue) error {
 	return m.mendUnits(q, first-1)
 }
 
-// mendBounds finds damage that has made queues shorter. next holds the group's next queue offsets.
-func (m *mender) mendBounds(next map[string]map[int32]int64) {
+// MendBounds finds damage that has made queues shorter. next holds the group's next queue offsets.
+// endsIdle reports whether a queue is known to continue at an offset that its files do not show.
+func (rd *Reader) MendBounds(next map[string]map[int32]int64, endsIdle func(q *consumequeue.Queue, next int64) bool) {
+	m := rd.mender
 	if m == nil {
 		return
 	}
 	for q := range m.queues.All() {
-		err := m.mendMin(q)
+		err := m.MendMin(q)
 		want := next[q.Topic()][q.ID()]
-		if _, end := q.Bounds(); end < want && len(q.Segments()) > 0 && !m.endsIdle(q, want) {
+		if _, end := q.Bounds(); end < want && len(q.Segments()) > 0 && !endsIdle(q, want) {
 			err = errors.Join(err, m.mendUnits(q, end))
 		}
 		if err != nil {
-			m.opts.Logger.Error("a queue lacks units", "topic", q.Topic(), "queue", q.ID(), "err", err)
+			m.Logger.Error("a queue lacks units", "topic", q.Topic(), "queue", q.ID(), "err", err)
 		}
 	}
 }
 
-// endsIdle reports whether a queue is known to continue at an offset that its files do not show.
-func (m *mender) endsIdle(q *consumequeue.Queue, next int64) bool {
-	m.retention.mu.Lock()
-	defer m.retention.mu.Unlock()
-	first, end := q.Bounds()
-	return first == end && m.retention.idle[config.IdleKey(q.Topic(), q.ID())] == next
-}
-
-// mendDelayed mends a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or
+// MendDelayed mends a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or
 // its destination, which no CRC covers.
-func (m *mender) mendDelayed(q *consumequeue.Queue, at int64, u consumequeue.Unit) (consumequeue.Unit, error) {
-	r, v, err := m.recordOf(q, at, &u)
+func (rd *Reader) MendDelayed(q *consumequeue.Queue, at int64, u consumequeue.Unit) (consumequeue.Unit, error) {
+	m := rd.mender
+	if m == nil {
+		return u, nil
+	}
+	r, v, err := m.RecordOf(q, at, &u)
 	if err != nil {
 		return u, err
 	}
-	_, _, routed := realQueue(message.Properties(r.Properties))
+	_, _, routed := derive.RealQueue(message.Properties(r.Properties))
 	var x derive.Derived
 	m.deriver.Derive(&r, &x)
 	v.Release()
@@ -336,7 +273,7 @@ func (w *unitWalk) visit(r *commitlog.Record) {
 		if q == nil || w.only != nil && q != w.only {
 			return nil
 		}
-		dispatched := w.dispatch.offset.Load()
+		dispatched := w.Dispatched()
 		first, end := q.Bounds()
 		have, err := q.Get(p.QueueOffset)
 		missing := p.QueueOffset >= end && r.PhysicalOffset < dispatched && (w.appends || first < end)
@@ -361,11 +298,11 @@ func (w *unitWalk) visit(r *commitlog.Record) {
 func (w *unitWalk) write() error {
 	defer clear(w.wrong)
 	for q, list := range w.wrong {
-		if err := w.dispatch.runJob(context.Background(), func() error { return w.setUnits(q, list) }); err != nil {
+		if err := w.RunJob(context.Background(), func() error { return w.setUnits(q, list) }); err != nil {
 			return err
 		}
-		w.opts.Logger.Warn("damaged units mended from the log", "topic", q.Topic(), "queue", q.ID(), "from", list[0].QueueOffset, "units", len(list))
-		w.group.MendedUnits(len(list))
+		w.Logger.Warn("damaged units mended from the log", "topic", q.Topic(), "queue", q.ID(), "from", list[0].QueueOffset, "units", len(list))
+		w.Group.MendedUnits(len(list))
 	}
 	return nil
 }

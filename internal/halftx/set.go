@@ -1,4 +1,4 @@
-package rocketstore
+package halftx
 
 import (
 	"cmp"
@@ -12,6 +12,8 @@ import (
 	"github.com/google/btree"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/transaction"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -24,7 +26,7 @@ const (
 
 // half is a half message.
 type half struct {
-	OpenTransaction
+	transaction.Open
 	key   string // identifies the transaction; shared by all copies
 	first int64  // queue offset of the original, if this copy names it; else -1
 	born  int64  // ms, the producer's clock
@@ -34,8 +36,8 @@ type half struct {
 }
 
 // newHalf describes a half message that was just stored.
-func newHalf(res PutResult, m *message.Message) half {
-	h := half{OpenTransaction: OpenTransaction{
+func newHalf(res change.Result, m *message.Message) half {
+	h := half{Open: transaction.Open{
 		Number: res.QueueOffset, PhysicalOffset: res.PhysicalOffset, Size: int32(res.Size), StoreTimestamp: res.StoreTimestamp,
 	}, born: cmp.Or(m.BornTimestamp, res.StoreTimestamp)}
 	h.describe(string(m.Properties))
@@ -44,7 +46,7 @@ func newHalf(res PutResult, m *message.Message) half {
 
 // halfOf describes the half message in a record.
 func halfOf(r *commitlog.Record) half {
-	h := half{OpenTransaction: OpenTransaction{
+	h := half{Open: transaction.Open{
 		Number: r.QueueOffset, PhysicalOffset: r.PhysicalOffset, Size: r.Size, StoreTimestamp: r.StoreTimestamp,
 	}, born: r.BornTimestamp}
 	h.describe(string(r.Properties))
@@ -134,12 +136,12 @@ type halfSet struct {
 	byKey    map[string]*half
 	byAt     map[int64]*half // by physical offset
 	byFirst  map[int64]*half
-	ends     map[int64]PutResult // by number: commits whose op message could not be written
-	readHalf int64               // next queue offset of the half topic to read
-	readOps  int64               // next queue offset of the op topic to read
-	ownHalf  map[int64]struct{}  // own half messages at or after readHalf
-	ownOps   map[int64]int64     // own op messages at or after readOps, with the highest number that each ends
-	buckets  []bucket            // op messages between the progress and readOps
+	ends     map[int64]change.Result // by number: commits whose op message could not be written
+	readHalf int64                   // next queue offset of the half topic to read
+	readOps  int64                   // next queue offset of the op topic to read
+	ownHalf  map[int64]struct{}      // own half messages at or after readHalf
+	ownOps   map[int64]int64         // own op messages at or after readOps, with the highest number that each ends
+	buckets  []bucket                // op messages between the progress and readOps
 	// unreadable lists half messages in order. The progress waits for them, because a repair may bring them back.
 	unreadable []int64
 }
@@ -153,9 +155,23 @@ type halfProgress struct{ half, op int64 }
 func newHalfSet(halves, ops int64) *halfSet {
 	return &halfSet{
 		open:  btree.NewG(btreeDegree, func(a, b *half) bool { return a.Number < b.Number }),
-		byKey: make(map[string]*half), byAt: make(map[int64]*half), byFirst: make(map[int64]*half), ends: make(map[int64]PutResult),
+		byKey: make(map[string]*half), byAt: make(map[int64]*half), byFirst: make(map[int64]*half), ends: make(map[int64]change.Result),
 		readHalf: halves, readOps: ops, ownHalf: make(map[int64]struct{}), ownOps: make(map[int64]int64),
 	}
+}
+
+// restart empties the set, which then reads the two topics from the given queue offsets on.
+func (s *halfSet) restart(halves, ops int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open.Clear(false)
+	clear(s.byKey)
+	clear(s.byAt)
+	clear(s.byFirst)
+	clear(s.ends)
+	clear(s.ownHalf)
+	clear(s.ownOps)
+	s.loaded, s.readHalf, s.readOps, s.buckets, s.unreadable = false, halves, ops, nil, nil
 }
 
 // put records a half message that was just stored.
@@ -236,7 +252,7 @@ func (s *halfSet) remove(h *half) {
 // An op message never ends a later half message. The caller holds mu.
 func (s *halfSet) removeEnded(number, op int64) int64 {
 	greatest := number
-	if h, ok := s.open.Get(&half{OpenTransaction: OpenTransaction{Number: number}}); ok && h.PhysicalOffset < op {
+	if h, ok := s.open.Get(&half{Open: transaction.Open{Number: number}}); ok && h.PhysicalOffset < op {
 		s.remove(h)
 	}
 	if h, ok := s.byFirst[number]; ok && h.PhysicalOffset < op {
@@ -247,7 +263,7 @@ func (s *halfSet) removeEnded(number, op int64) int64 {
 }
 
 // op records an op message that was just stored.
-func (s *halfSet) op(res PutResult, number int64) {
+func (s *halfSet) op(res change.Result, number int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, greatest := res.QueueOffset, s.removeEnded(number, res.PhysicalOffset)
@@ -351,7 +367,7 @@ func (s *halfSet) copyOf(number int64) (half, bool) {
 func (s *halfSet) from(number int64) (h half, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open.AscendGreaterOrEqual(&half{OpenTransaction: OpenTransaction{Number: number}}, func(found *half) bool {
+	s.open.AscendGreaterOrEqual(&half{Open: transaction.Open{Number: number}}, func(found *half) bool {
 		h, ok = *found, true
 		return false
 	})
@@ -362,7 +378,7 @@ func (s *halfSet) from(number int64) (h half, ok bool) {
 func (s *halfSet) recount(number int64, checks int, unsent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h, ok := s.open.Get(&half{OpenTransaction: OpenTransaction{Number: number}}); ok {
+	if h, ok := s.open.Get(&half{Open: transaction.Open{Number: number}}); ok {
 		h.Checks, h.unsent = checks, unsent
 	}
 }
@@ -379,14 +395,14 @@ func (s *halfSet) all() iter.Seq[half] {
 }
 
 // commit remembers a commit until its op message is written.
-func (s *halfSet) commit(number int64, res PutResult) {
+func (s *halfSet) commit(number int64, res change.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ends[number] = res
 }
 
 // committed returns the commit of a half message whose op message is still missing.
-func (s *halfSet) committed(number int64) (PutResult, bool) {
+func (s *halfSet) committed(number int64) (change.Result, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	res, ok := s.ends[number]

@@ -1,4 +1,4 @@
-package rocketstore
+package reader
 
 import (
 	"bytes"
@@ -10,20 +10,25 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// segmentAges finds out when the last record of a segment was stored. The date of the file does not show that, because
+// SegmentAges finds out when the last record of a segment was stored. The date of the file does not show that, because
 // copies and archives change it.
-type segmentAges struct {
+type SegmentAges struct {
 	log    *commitlog.Log
 	queues *consumequeue.Table
 	// The last result. Each round of retention asks about the same oldest segment.
 	cachedStart, cachedTime int64
 }
 
-// storeTime returns the store time of a full segment's last record in ms.
+// NewSegmentAges returns a finder for one goroutine at a time.
+func NewSegmentAges(log *commitlog.Log, queues *consumequeue.Table) *SegmentAges {
+	return &SegmentAges{log: log, queues: queues, cachedStart: -1}
+}
+
+// StoreTime returns the store time of a full segment's last record in ms.
 //
 // A time that is unreadable or in the future must not block retention for ever. The first record of the next segment
 // was written later, so its time is used instead. Without any record, only the date of the file is left.
-func (a *segmentAges) storeTime(f mappedfile.SegmentInfo, now int64) int64 {
+func (a *SegmentAges) StoreTime(f mappedfile.SegmentInfo, now int64) int64 {
 	if a.cachedStart != f.Start {
 		a.cachedStart, a.cachedTime = f.Start, a.readStoreTime(f.Start)
 	}
@@ -37,7 +42,7 @@ func (a *segmentAges) storeTime(f mappedfile.SegmentInfo, now int64) int64 {
 }
 
 // readStoreTime returns the store time at the end of a segment, or 0 if the end is unreadable.
-func (a *segmentAges) readStoreTime(start int64) int64 {
+func (a *SegmentAges) readStoreTime(start int64) int64 {
 	v, err := a.log.Queue().ViewFrom(start)
 	if err != nil {
 		return 0
@@ -60,7 +65,7 @@ func (a *segmentAges) readStoreTime(start int64) int64 {
 
 // lastQueued returns the physical offset of the segment's last record that is in a queue, or start if there is none.
 // It searches backwards to avoid reading the whole segment. A body may look like a record, but no unit points to it.
-func (a *segmentAges) lastQueued(start int64, segment []byte) int64 {
+func (a *SegmentAges) lastQueued(start int64, segment []byte) int64 {
 	const magicAt = 4                                                  // after the record's size
 	magic := binary.BigEndian.AppendUint32(nil, commitlog.MagicV1)[:3] // shared with MagicV2
 	for i := bytes.LastIndex(segment, magic); i > magicAt; i = bytes.LastIndex(segment[:i], magic) {

@@ -1,4 +1,4 @@
-package rocketstore
+package halftx
 
 import (
 	"cmp"
@@ -6,64 +6,86 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/checkback"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // checkGrowth is the most bytes by which checks lengthen a record: two properties with numbers, and the longest topic.
-const checkGrowth = len(message.PropertyTransactionCheckTimes+message.PropertyPreparedQueueOffset+GiveUpTopicName) + 2*(2+19)
+const checkGrowth = len(message.PropertyTransactionCheckTimes+message.PropertyPreparedQueueOffset+systopic.GiveUp) + 2*(2+19)
 
-// halfRounds checks the transactions of the half topic. A check stores a copy of the half message with a higher count,
+// rounds checks the transactions of the half topic. A check stores a copy of the half message with a higher count,
 // and the question carries the offsets of that copy. The progress can then move past the original.
-type halfRounds struct {
-	*checkService
-	engine *halfEngine
+type rounds struct {
+	*checkback.Runner
+	store  service.Store
+	engine *Engine
 	at     time.Time // time of the next round
 	from   int64     // number at which the last round stopped early, or 0
-	run    CheckRun  // newest round; guarded by checkService.mu
+
+	mu  sync.Mutex
+	run checkback.Run // newest round; guarded by mu
 }
 
-func (e *halfEngine) rounds(c *checkService) rounds {
-	c.opts.Every = cmp.Or(c.opts.Every, c.defaultInterval())
-	c.opts.MinAge = cmp.Or(c.opts.MinAge, defaultHalfAge)
-	c.opts.Max = cmp.Or(c.opts.Max, defaultHalfChecks)
-	c.opts.MaxAge = cmp.Or(c.opts.MaxAge, defaultHalfMaxAge)
-	return &halfRounds{checkService: c, engine: e, run: CheckRun{File: HalfTopicName}}
+const (
+	defaultMinAge = 6 * time.Second
+	defaultChecks = 15
+	defaultMaxAge = 72 * time.Hour
+	maxRoundTime  = time.Minute
+)
+
+func newRounds(e *Engine, o checkback.Options) *rounds {
+	o.MinAge, o.Max, o.MaxAge = cmp.Or(o.MinAge, defaultMinAge), cmp.Or(o.Max, defaultChecks), cmp.Or(o.MaxAge, defaultMaxAge)
+	return &rounds{Runner: checkback.New(o), store: e.store, engine: e, run: checkback.Run{File: systopic.Half}}
 }
 
-func (r *halfRounds) wake() <-chan struct{} { return nil }
+// Lead asks producers about their open transactions until ctx ends.
+func (e *Engine) Lead(ctx context.Context) { e.rounds.Lead(ctx, e.rounds) }
 
-func (r *halfRounds) last() []CheckRun { return []CheckRun{r.run} }
+// CheckStats returns what the rounds have done.
+func (e *Engine) CheckStats() checkback.Stats {
+	e.rounds.mu.Lock()
+	defer e.rounds.mu.Unlock()
+	return e.rounds.Stats(e.rounds.run)
+}
 
-func (r *halfRounds) runDue(ctx context.Context, now time.Time) time.Time {
+func (r *rounds) Wake() <-chan struct{} { return nil }
+
+func (r *rounds) RunDue(ctx context.Context, now time.Time) time.Time {
 	switch {
 	case r.at.IsZero():
-		r.at = now.Add(r.opts.Every)
+		r.at = now.Add(r.Every)
 	case !r.at.After(now):
-		if !r.skipRound() {
+		if !r.SkipRound() {
 			r.round(ctx)
 		}
-		r.at = r.nextRound(r.at)
+		r.at = r.NextRound(r.at)
 	}
 	return r.at
 }
 
 // round checks the half messages that are open when it starts, and saves the progress.
-func (r *halfRounds) round(ctx context.Context) {
-	run := CheckRun{File: HalfTopicName, Began: r.store.now()}
-	if run.Err = errors.Join(r.store.waitReadable(ctx), r.engine.refresh()); run.Err == nil {
+func (r *rounds) round(ctx context.Context) {
+	run := checkback.Run{File: systopic.Half, Began: r.store.Now()}
+	if run.Err = errors.Join(r.store.WaitReadable(ctx), r.engine.refresh()); run.Err == nil {
 		r.walk(ctx, &run)
 	}
 	if ctx.Err() != nil {
 		return // the store is being closed
 	}
 	if run.Err == nil {
-		run.Err = r.store.saveProgress()
+		run.Err = r.store.SaveProgress()
 	}
-	r.count(&run)
+	r.Count(&run)
 	r.mu.Lock()
 	r.run = run
 	r.mu.Unlock()
@@ -71,7 +93,7 @@ func (r *halfRounds) round(ctx context.Context) {
 
 // walk visits the open half messages and continues after one fails. It resumes where a limited round stopped, so that
 // the first messages cannot starve later messages.
-func (r *halfRounds) walk(ctx context.Context, run *CheckRun) {
+func (r *rounds) walk(ctx context.Context, run *checkback.Run) {
 	set, began := r.engine.set, time.Now()
 	start, end := set.progress().half, set.end()
 	run.Total, run.Walked = end-start, end-start
@@ -82,7 +104,7 @@ func (r *halfRounds) walk(ctx context.Context, run *CheckRun) {
 		run.Open++
 		what := r.chooseVerdict(&h, run.Began)
 		run.Young = what == halfYoung
-		run.Limited = !run.Young && (run.asked()-free >= r.opts.InFlight || time.Since(began) >= maxRoundTime)
+		run.Limited = !run.Young && (run.Spent()-free >= r.InFlight || time.Since(began) >= maxRoundTime)
 		var err error
 		switch {
 		case run.Young || run.Limited:
@@ -92,9 +114,9 @@ func (r *halfRounds) walk(ctx context.Context, run *CheckRun) {
 		default:
 			err = r.checkOne(ctx, run, &h, what)
 		}
-		if affectsOneMessage(err) {
+		if service.AffectsOneMessage(err) {
 			run.Failed++
-			r.warnOnce(h.key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
+			r.WarnOnce(h.key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
 			continue
 		}
 		if run.Err = err; run.Young || run.Limited || err != nil {
@@ -121,23 +143,23 @@ const (
 )
 
 // chooseVerdict decides what the round does with a half message.
-func (r *halfRounds) chooseVerdict(h *half, now int64) verdict {
+func (r *rounds) chooseVerdict(h *half, now int64) verdict {
 	age := h.age(now)
 	switch {
-	case r.opts.Max > 0 && h.Checks >= r.opts.Max, age > r.opts.MaxAge.Milliseconds():
+	case r.Max > 0 && h.Checks >= r.Max, age > r.MaxAge.Milliseconds():
 		return halfGiveUp
 	case h.StoreTimestamp >= now:
 		return halfYoung
 	case h.immunity >= 0 && age < h.immunity:
 		return halfDefer
-	case h.immunity < 0 && age < r.opts.MinAge.Milliseconds():
+	case h.immunity < 0 && age < r.MinAge.Milliseconds():
 		return halfYoung
 	}
-	start, end := r.store.log.Bounds()
-	second := start - start%r.store.log.SegmentSize() + r.store.log.SegmentSize()
+	start, end := r.store.Reader().Bounds()
+	second := start - start%r.store.Reader().SegmentSize() + r.store.Reader().SegmentSize()
 	oldest := h.PhysicalOffset < second && second < end
 	switch {
-	case r.opts.CanAsk == nil || r.opts.CanAsk(r.groupOf(h)):
+	case r.CanAsk == nil || r.CanAsk(r.groupOf(h)):
 		h.unsent = h.unsent && !oldest
 		return halfCheck
 	case oldest:
@@ -147,25 +169,25 @@ func (r *halfRounds) chooseVerdict(h *half, now int64) verdict {
 }
 
 // groupOf returns the producer group of a half message, or "" if the message is unreadable.
-func (r *halfRounds) groupOf(h *half) string {
+func (r *rounds) groupOf(h *half) string {
 	if _, group, _ := strings.Cut(h.key, "\x00"); h.key[0] != 0 {
 		return group
 	}
-	rec, v, err := r.store.readRecord(h.PhysicalOffset)
+	rec, v, err := r.store.Reader().Read(h.PhysicalOffset)
 	if err != nil {
 		return ""
 	}
 	defer v.Release()
-	return r.group(message.Lookup(rec.Properties, message.PropertyProducerGroup))
+	return r.Group(message.Lookup(rec.Properties, message.PropertyProducerGroup))
 }
 
-// checkOne carries out a verdict. Unless affectsOneMessage accepts the error, the store cannot be written at present.
-func (r *halfRounds) checkOne(ctx context.Context, run *CheckRun, h *half, what verdict) error {
+// checkOne carries out a verdict. Unless service.AffectsOneMessage accepts the error, the store cannot be written at present.
+func (r *rounds) checkOne(ctx context.Context, run *checkback.Run, h *half, what verdict) error {
 	copied, res, err := r.storeCopy(ctx, run, h, what)
 	if err != nil || copied == nil || what != halfCheck {
 		return err
 	}
-	topic, id, ok := realQueue(copied.Properties)
+	topic, id, ok := derive.RealQueue(copied.Properties)
 	if !ok {
 		topic, id = copied.Topic, copied.QueueID
 	}
@@ -180,7 +202,7 @@ func (r *halfRounds) checkOne(ctx context.Context, run *CheckRun, h *half, what 
 		rec.Magic = commitlog.MagicV2
 	}
 	rec.Size = int32(rec.EncodedSize())
-	sent := r.ask(ctx, run, CheckRequest{
+	sent := r.Ask(ctx, run, checkback.Request{
 		Group: group, GroupHash: h.GroupHash, Number: res.QueueOffset, PhysicalOffset: res.PhysicalOffset, Size: int32(res.Size), Record: &rec,
 	})
 	switch inPlace := res.QueueOffset == h.Number; {
@@ -196,41 +218,41 @@ func (r *halfRounds) checkOne(ctx context.Context, run *CheckRun, h *half, what 
 
 // storeCopy stores a half message again and returns the copy, or gives the message up. It does nothing if the
 // transaction has ended meanwhile.
-func (r *halfRounds) storeCopy(ctx context.Context, run *CheckRun, h *half, what verdict) (*message.Message, PutResult, error) {
-	r.store.ending.RLock()
-	defer r.store.ending.RUnlock()
+func (r *rounds) storeCopy(ctx context.Context, run *checkback.Run, h *half, what verdict) (*message.Message, change.Result, error) {
 	e := r.engine
 	stripe := e.stripe(h.key)
 	stripe.Lock()
 	defer stripe.Unlock()
 	if now, ok := e.set.find(*h); !ok || now.Number != h.Number {
-		return nil, PutResult{}, nil
+		return nil, change.Result{}, nil
 	}
 	ctx = context.WithoutCancel(ctx)
 	if _, committed := e.set.committed(h.Number); committed { // its op message could not be written
-		return nil, PutResult{}, e.op(ctx, h.Number)
+		return nil, change.Result{}, e.op(ctx, h.Number)
 	}
-	m, err := r.store.MessageAt(h.PhysicalOffset)
-	if errors.Is(err, ErrNotFound) || errors.Is(err, mappedfile.ErrCorrupt) {
+	rec, v, err := r.store.Reader().Find(h.PhysicalOffset)
+	if errors.Is(err, reader.ErrNotFound) || errors.Is(err, mappedfile.ErrCorrupt) {
 		run.Orphans++
-		r.warnOnce(h.key, "open transaction without its message", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
-		if errors.Is(err, ErrNotFound) { // deleted for good
-			return nil, PutResult{}, e.op(ctx, h.Number)
+		r.WarnOnce(h.key, "open transaction without its message", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
+		if errors.Is(err, reader.ErrNotFound) { // deleted for good
+			return nil, change.Result{}, e.op(ctx, h.Number)
 		}
-		return nil, PutResult{}, nil
+		return nil, change.Result{}, nil
 	}
 	if err != nil {
-		return nil, PutResult{}, messageError{err}
+		return nil, change.Result{}, service.MessageError(err)
 	}
+	m := rec.Message()
+	v.Release()
 	if what == halfGiveUp {
-		return nil, PutResult{}, r.giveUp(ctx, run, h, m)
+		return nil, change.Result{}, r.giveUp(ctx, run, h, m)
 	}
-	own := PutResult{PhysicalOffset: h.PhysicalOffset, QueueOffset: h.Number, Size: int(h.Size), StoreTimestamp: h.StoreTimestamp}
+	own := change.Result{PhysicalOffset: h.PhysicalOffset, QueueOffset: h.Number, Size: int(h.Size), StoreTimestamp: h.StoreTimestamp}
 	stored := m.Properties
 	if m.Properties, err = r.copyProperties(stored, h, what); err != nil {
 		return nil, own, err
 	}
-	if r.store.encoder.CheckDeliverable(m, 0) != nil { // no room for the count in the properties: count in memory
+	if r.store.Encoder().CheckDeliverable(m, 0) != nil { // no room for the count in the properties: count in memory
 		m.Properties = stored
 		return m, own, nil
 	}
@@ -248,7 +270,7 @@ func (r *halfRounds) storeCopy(ctx context.Context, run *CheckRun, h *half, what
 }
 
 // copyProperties returns the properties of a copy. Without a UNIQ_KEY, the original's queue offset links the copies.
-func (r *halfRounds) copyProperties(p message.Properties, h *half, what verdict) (message.Properties, error) {
+func (r *rounds) copyProperties(p message.Properties, h *half, what verdict) (message.Properties, error) {
 	var more []string
 	switch what {
 	case halfCheck:
@@ -259,22 +281,22 @@ func (r *halfRounds) copyProperties(p message.Properties, h *half, what verdict)
 	if _, ok := p.Get(message.PropertyUniqueKey); what != halfCheck || !ok {
 		more = append(more, message.PropertyPreparedQueueOffset, strconv.FormatInt(h.original(), 10))
 	}
-	return r.engine.store.encoder.WithProperties(p, more...)
+	return r.store.Encoder().WithProperties(p, more...)
 }
 
-// giveUp moves a half message to [GiveUpTopicName] and ends its transaction.
-func (r *halfRounds) giveUp(ctx context.Context, run *CheckRun, h *half, m *message.Message) error {
+// giveUp moves a half message to [systopic.GiveUp] and ends its transaction.
+func (r *rounds) giveUp(ctx context.Context, run *checkback.Run, h *half, m *message.Message) error {
 	moved := *m
-	moved.Topic, moved.QueueID = GiveUpTopicName, 0
-	queue, err := r.store.encoder.Queue(moved.Topic, moved.QueueID)
+	moved.Topic, moved.QueueID = systopic.GiveUp, 0
+	queue, err := r.store.Encoder().Queue(moved.Topic, moved.QueueID)
 	if err != nil {
-		return queueCreationError(err)
+		return service.QueueError(err)
 	}
 	res, err := r.engine.appendOutcome(ctx, &moved, queue, h.Number)
 	if res.Size == 0 {
 		return err
 	}
 	run.GaveUp++
-	r.store.opts.Logger.Warn("transaction given up", "topic", GiveUpTopicName, "number", h.Number, "offset", h.PhysicalOffset, "checks", h.Checks)
+	r.Logger.Warn("transaction given up", "topic", systopic.GiveUp, "number", h.Number, "offset", h.PhysicalOffset, "checks", h.Checks)
 	return err
 }

@@ -1,0 +1,99 @@
+// Package service is the contract between a store and the services that run on it, such as delays and transactions.
+//
+// A service keeps its messages in the log, and its progress in the store's tables. It sees the store as a [Store], and
+// cannot tell whether that store is in a group. The store keeps a list of [Service] values and treats them all alike.
+package service
+
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Store is what a service may ask of its store.
+type Store interface {
+	// Reader reads the queues and the log.
+	Reader() *reader.Reader
+	// WaitDispatched blocks until the records before a physical offset are in their queues.
+	WaitDispatched(ctx context.Context, upTo int64) error
+	// WaitReadable blocks until every earlier change that consumers may see is in its queues.
+	WaitReadable(ctx context.Context) error
+
+	// Encoder builds changes.
+	Encoder() *change.Encoder
+	// Apply stores a change. After an error, c.Results shows which runs are stored.
+	Apply(ctx context.Context, c *change.Change) error
+
+	// Progress holds the offsets of groups and services.
+	Progress() *progress.Tables
+	// SaveProgress calls Save on all services and makes the progress durable.
+	SaveProgress() error
+
+	// Now returns the store's time in ms.
+	Now() int64
+}
+
+// Append applies a change of one message. If the result has a Size, the message is stored despite an error.
+func Append(ctx context.Context, s Store, m *message.Message, seq commitlog.Sequence, wait bool) (change.Result, error) {
+	c := s.Encoder().NewChange()
+	defer c.Release()
+	if err := c.Add(m, seq); err != nil {
+		return change.Result{}, err
+	}
+	c.Wait = wait
+	err := s.Apply(ctx, c)
+	return c.Result(0), err
+}
+
+// Service is what a store asks of each service.
+type Service interface {
+	// Lead does the service's own work until ctx ends, or returns at once if there is none. A lone store leads while it
+	// is open, a member of a group during its terms. Two calls never overlap.
+	Lead(ctx context.Context)
+	// Save brings the service's progress up to date. A store that leads calls it before it saves the progress.
+	Save() error
+	// Undo takes back the progress that rests on the records which a cut is about to remove. They are still readable.
+	// Dispatch stands still during the call, and the next call is Restore.
+	Undo(cut Cut) error
+	// Restore starts again from the log and the progress, after a cut or after a group has replaced the progress.
+	Restore() error
+	// Debt returns what the service still needs of the dispatched log.
+	Debt() (Debt, error)
+}
+
+// Passive gives a service that embeds it the methods for which it has no work.
+type Passive struct{}
+
+// Lead does nothing.
+func (Passive) Lead(context.Context) {}
+
+// Save does nothing.
+func (Passive) Save() error { return nil }
+
+// Undo does nothing.
+func (Passive) Undo(Cut) error { return nil }
+
+// Restore does nothing.
+func (Passive) Restore() error { return nil }
+
+// Cut describes a truncation of the log.
+type Cut struct {
+	// Offset is the physical offset at which the log will end.
+	Offset int64
+	// QueueEnd returns the queue offset at which a queue will end.
+	QueueEnd func(topic string, id int32) int64
+}
+
+// Debt is what a service owed at one moment. It adds the owed messages between two physical offsets to n. Whatever the
+// service settled before that moment is in the log, but may not be durable yet.
+type Debt func(from, to int64, n *Owed) error
+
+// Owed counts what keeps a part of the log from deletion. It has the fields of the root package's Owed.
+type Owed struct {
+	Delayed      int64
+	Transactions int64
+}
