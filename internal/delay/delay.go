@@ -20,7 +20,7 @@ import (
 const (
 	idle       = 500 * time.Millisecond // longest sleep between two passes over the levels
 	retryAfter = 10 * time.Second       // pause after a failure
-	timeSlice  = time.Second            // longest time spent on one level in a pass
+	timeSlice  = time.Second            // longest time spent on one level while the others wait
 	// maxPostponed limits the postponed runs of a level. At the limit, the level waits at the next message that fails.
 	maxPostponed = 1 << 16
 	// maxStaged is the size in bytes at which a pass over a level ends.

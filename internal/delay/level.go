@@ -30,10 +30,9 @@ type level struct {
 	number int
 	position
 
-	// The current pass.
-	began   time.Time
-	staged  *change.Change
-	sources []int64 // queue offsets of the staged messages
+	began   time.Time      // start of the current call of deliver
+	staged  *change.Change // of the current pass
+	sources []int64        // queue offsets of the staged messages
 }
 
 // position is how far a level has come.
@@ -80,8 +79,19 @@ func (l *level) deliver(ctx context.Context) (next time.Duration, err error) {
 	if q == nil {
 		return idle, nil
 	}
-	l.began, l.staged, l.sources = time.Now(), l.store.Encoder().NewChange(), l.sources[:0]
+	l.began, l.staged = time.Now(), l.store.Encoder().NewChange()
 	defer l.staged.Release()
+	for {
+		if next, err = l.pass(ctx, q); err != nil || len(l.staged.Records) < maxStaged {
+			return next, err
+		}
+	}
+}
+
+// pass is deliver for as many messages as one change holds.
+func (l *level) pass(ctx context.Context, q *consumequeue.Queue) (next time.Duration, err error) {
+	l.staged.Reset()
+	l.sources = l.sources[:0]
 	before := l.position
 	first, end := q.Bounds()
 	next, err = l.deliverPostponed(ctx, q, first)
@@ -137,7 +147,7 @@ func (l *level) postpone(w waitingRun) {
 }
 
 // deliverRun delivers the due messages of a run and postpones those that fail. It returns where it stopped and the ms
-// until that message is due, which are 0 if the pass ran out of time.
+// until that message is due, which are 0 if the pass ran out of time or room.
 func (l *level) deliverRun(ctx context.Context, q *consumequeue.Queue, run waitingRun) (at, rest int64, err error) {
 	for at = run.from; at < run.to && ctx.Err() == nil; at++ {
 		if time.Since(l.began) > timeSlice || len(l.staged.Records) >= maxStaged {
@@ -156,7 +166,7 @@ func (l *level) deliverRun(ctx context.Context, q *consumequeue.Queue, run waiti
 			if rest := l.timeUntilDue(q, u); rest > 0 {
 				return at, rest, nil
 			}
-			err = l.deliverOne(ctx, q, at, u)
+			err = l.stage(q, at, u)
 		}
 		if err == nil {
 			if run.failed {
@@ -252,8 +262,8 @@ func (l *level) timeUntilDue(q *consumequeue.Queue, u consumequeue.Unit) int64 {
 	return due - now
 }
 
-// deliverOne stages a waiting message for its real topic. It logs and skips a message that names no queue.
-func (l *level) deliverOne(ctx context.Context, q *consumequeue.Queue, at int64, u consumequeue.Unit) error {
+// stage adds a waiting message to the change, for its real topic. It logs and skips a message that names no queue.
+func (l *level) stage(q *consumequeue.Queue, at int64, u consumequeue.Unit) error {
 	s := l.store
 	offset := u.PhysicalOffset
 	r, v, err := s.Reader().RecordOf(q, at, &u)

@@ -150,6 +150,9 @@ var table = map[string]layer{
 	"internal/gapped":          {[]string{"public", "internal/golden", "internal/transfer"}, []string{"github.com/stretchr/testify"}}, // only test files import it
 	"internal/released":        {},                                                                                                    // only test files import it
 	"internal/released/stores": {[]string{"public"}, nil},
+
+	// Only test files import it.
+	"internal/service/servicetest": {join(forServices, "recovery", "dialect", "mappedfile/memfs"), []string{"github.com/stretchr/testify"}},
 }
 
 func join(list []string, more ...string) []string { return append(slices.Clone(list), more...) }

@@ -106,7 +106,7 @@ func (e *Engine) checkRequest(r *commitlog.Record, t transaction.End) error {
 	return nil
 }
 
-// stillOpen returns transaction.ErrAlreadyEnded unless the transaction is open. The caller holds its claim, so a transaction that
+// stillOpen returns ErrAlreadyEnded unless the transaction is open. The caller holds its claim, so a transaction that
 // is not dispatched yet cannot have ended.
 func (e *Engine) stillOpen(offset, number int64) error {
 	if e.store.Reader().Dispatched() <= offset {

@@ -98,3 +98,39 @@ func TestRestoredOffsetAfterAHoleOutlastsTheGroup(t *testing.T) {
 	require.NoError(t, m.Store().Close(t.Context()))
 	require.EqualValues(t, 5, putAlone())
 }
+
+// blockingChecker reports the start and the end of each question, which lasts until its context ends.
+type blockingChecker chan error
+
+func (c blockingChecker) Check(ctx context.Context, _ rocketstore.CheckRequest) error {
+	c <- nil
+	<-ctx.Done()
+	c <- ctx.Err()
+	return nil
+}
+
+func TestAMemberChecksOnlyWhileItLeadsAndIsOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, asked := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}, make(blockingChecker, 100)
+		var err error
+		g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", &rocketstore.Options{
+			FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true, Checks: rocketstore.Checks{Checker: asked},
+		}, g)
+		require.NoError(t, err)
+		_, err = g.machine.Store().Put(t.Context(), &message.Message{Topic: "T", SysFlag: message.FlagPrepared, Properties: "PGROUP\x01P"})
+		require.NoError(t, err)
+		for range 2 {
+			time.Sleep(5 * time.Minute)
+			require.Empty(t, asked)
+			term, end := context.WithCancel(t.Context())
+			go g.machine.Lead(term)
+			require.NoError(t, <-asked)
+			end()
+			require.ErrorIs(t, <-asked, context.Canceled)
+		}
+		go g.machine.Lead(t.Context())
+		require.NoError(t, <-asked)
+		require.NoError(t, g.machine.Store().Close(t.Context()))
+		require.Len(t, asked, 1, "Close waits for the question")
+	})
+}
