@@ -35,6 +35,7 @@ type Index struct {
 	notices []mappedfile.Notice // set by Open
 	failed  error               // guarded by mu: the first failed sync or fault; nothing is written after it
 	closed  bool                // guarded by mu
+	hidden  func(int64) bool    // guarded by mu: see Hide
 	dropped dropped             // guarded by mu
 }
 

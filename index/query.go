@@ -25,6 +25,13 @@ const (
 	batchHits  = 64
 )
 
+// Hide makes later queries omit the records for which hidden returns true. It changes no file.
+func (x *Index) Hide(hidden func(physicalOffset int64) bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.hidden = hidden
+}
+
 // Query yields the entries of a key, newest first, whose messages may have been stored from begin to end (ms, both
 // included). It never misses one, provided that the times of a file are right to within an hour. But entries hold only
 // seconds and a hash, so the caller must compare each hit with its record. Query skips files outside the range, also newer
@@ -38,7 +45,7 @@ const (
 func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
 		x.mu.RLock()
-		files, closed := slices.Clone(x.files), x.closed
+		files, closed, hidden := slices.Clone(x.files), x.closed, x.hidden
 		x.mu.RUnlock()
 		if closed {
 			yield(Hit{}, fmt.Errorf("index: %w", mappedfile.ErrClosed))
@@ -55,7 +62,7 @@ func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error]
 				var err error
 				more, err = q.batch()
 				for _, h := range q.hits {
-					if !yield(h, nil) {
+					if (hidden == nil || !hidden(h.PhysicalOffset)) && !yield(h, nil) {
 						return
 					}
 				}

@@ -123,6 +123,10 @@ type Decision struct {
 	recreated     map[queueKey]int64           // physical offsets at which the queues of recreated topics begin
 	lacking       map[*consumequeue.Queue]Lost // messages of which only the units are left, see findMissing
 	readable      int64                        // offset after the last readable record, even past damage
+	lastReadable  int64                        // physical offset of that record
+	lostOwn       []Lost                       // see omitBatchRecords
+	lastHead      int64                        // physical offset of the last batch head that the walk saw, even past damage, or -1
+	batch         *unfinishedBatch             // ends the log and is cut, or nil
 	keep          Beyond                       // the cut bytes that go to lost+found
 	holes         []hole                       // skipped damage
 	caches        []*segmentCache              // digests for the replay
@@ -131,7 +135,9 @@ type Decision struct {
 // Plan decides what opening a store for writing has to do, and changes nothing on disk. An error means that the
 // store could not be read; a refusal is part of the decision.
 func Plan(ctx context.Context, p *Parts, o *Options) (*Decision, error) {
-	return plan(ctx, p, o, false)
+	d, err := plan(ctx, p, o, false)
+	d.omitBatchRecords()
+	return d, err
 }
 
 // plan implements Plan. If replay is true, the walk caches digests for the replay.
@@ -142,7 +148,7 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 	}
 	p.Derive.Log = p.logShape
 	pl := &planner{
-		Parts: p, opts: o.withDefaults(), d: &Decision{}, unindexed: -1, replay: replay, short: p.shortQueues(),
+		Parts: p, opts: o.withDefaults(), d: &Decision{lastHead: -1}, unindexed: -1, replay: replay, short: p.shortQueues(),
 		badBlanks: make(map[int64]bool), ends: make(map[*consumequeue.Queue]int64), fits: make(map[index.Header]bool),
 	}
 	pl.d.Unclean, pl.d.TruncatedAt, pl.d.LastRecord = p.Unclean, -1, -1
@@ -215,7 +221,7 @@ func (p *planner) warnOfNotices() {
 	}
 }
 
-// decide walks the log, from an earlier start each time a structure needs older records, and completes the decision.
+// decide walks the log and completes the decision.
 func (p *planner) decide(ctx context.Context) error {
 	p.d.LogStart, _ = p.Log.Bounds()
 	if p.trusted() {
@@ -236,33 +242,51 @@ func (p *planner) decide(ctx context.Context) error {
 		return err
 	}
 	p.findUnindexed(start)
+	p.d.Start, p.d.Reason = start, reason
+	beforeBatch, err := p.walkAroundBatch(ctx)
+	if err != nil {
+		return err
+	}
+	p.noteWalk()
+	p.d.readable, p.d.lastReadable = max(p.w.end, p.w.beyond.End), max(p.w.last, p.w.beyond.Last)
+	p.d.lastHead = max(p.w.head, p.w.headPastEnd)
+	err = p.checkEnd()
+	if err == nil && p.d.Refused == nil && beforeBatch != nil {
+		err = p.planBatchCut(beforeBatch)
+	}
+	if err == nil && p.d.Refused == nil {
+		err = p.planDerived()
+	}
+	if err != nil {
+		return err
+	}
+	p.refuseRenamedSegment()
+	return p.refuseUnnamedFolders()
+}
+
+// walkEnough walks from the decision's start, which it moves back each time a structure needs older records.
+func (p *planner) walkEnough(ctx context.Context) error {
 	for {
-		if err := p.walkFrom(ctx, start); err != nil {
+		if err := p.walkFrom(ctx, p.d.Start); err != nil {
 			return err
 		}
 		if p.markBlanks() {
 			continue
 		}
 		p.findRecreated()
-		need, why, err := p.requiredStart(ctx, start)
-		if err != nil {
+		need, why, err := p.requiredStart(ctx, p.d.Start)
+		if err != nil || need >= p.d.Start {
 			return err
 		}
-		if need >= start {
-			break
-		}
-		start, reason, p.d.early = need, why, true
+		p.d.Start, p.d.Reason, p.d.early = need, why, true
 	}
-	p.d.Start, p.d.Reason = start, reason
+}
+
+// noteWalk copies the results of the walk into the decision.
+func (p *planner) noteWalk() {
 	p.d.holes, p.d.caches = p.w.holes, p.w.caches
 	p.d.Records, p.d.Bytes, p.d.Gaps = p.w.records, p.w.bytes, p.w.gaps
-	p.d.readable = max(p.w.end, p.w.beyond.End)
-	p.d.LogEnd, p.d.lastTime, p.d.LastRecord, p.d.replayFrom = p.w.end, p.w.lastTime, p.w.last, start
-	if err := p.completeDecision(); err != nil {
-		return err
-	}
-	p.refuseRenamedSegment()
-	return p.refuseUnnamedFolders()
+	p.d.LogEnd, p.d.lastTime, p.d.LastRecord, p.d.replayFrom = p.w.end, p.w.lastTime, p.w.last, p.d.Start
 }
 
 // walkFrom replaces the planner's walk with one that begins at start.
@@ -275,6 +299,9 @@ func (p *planner) walkFrom(ctx context.Context, start int64) error {
 	p.w = newWalk(p.Log, p.Derive)
 	p.w.offsetTaken, p.w.skip, p.w.unclean = p.offsetTaken, p.opts.OnDamage == Skip, p.Unclean
 	p.w.badBlanks, p.w.zeros, p.w.ownEnd = p.badBlanks, p.zeroRules(), p.ownEnd()
+	if p.d.batch != nil {
+		p.w.limit = p.d.batch.Start
+	}
 	if p.Index != nil {
 		p.w.index = p.indexFiles()
 	}
@@ -302,8 +329,8 @@ func (p *planner) bytesFrom(start int64) int64 {
 	return end - start
 }
 
-// completeDecision turns what the walk found into a decision.
-func (p *planner) completeDecision() error {
+// checkEnd decides about damage, and about a log that ends too early.
+func (p *planner) checkEnd() error {
 	w := p.w
 	if w.beyond.NotZero {
 		p.d.TruncatedAt, p.d.CutBytes = w.end, w.beyond.End-w.end
@@ -343,9 +370,11 @@ func (p *planner) completeDecision() error {
 	if p.d.Refused != nil {
 		return nil
 	}
-	if err := p.findMissing(); err != nil || p.d.Refused != nil {
-		return err
-	}
+	return p.findMissing()
+}
+
+// planDerived decides about queues, index and transactions.
+func (p *planner) planDerived() error {
 	p.warnOfRecreated()
 	if err := p.planQueues(); err != nil {
 		return err
@@ -359,6 +388,7 @@ func (p *planner) completeDecision() error {
 	p.reportMissing()
 	err := p.findLost()
 	p.refuseSeveralGaps()
+	p.keepPlaceOfHead()
 	return err
 }
 

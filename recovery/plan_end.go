@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -21,6 +22,9 @@ func (p *planner) handleDamage(c *mappedfile.CorruptError) error {
 	if unwritten && p.powerCutPossible() {
 		p.cutAsTail(c)
 		return nil
+	}
+	if p.d.batch != nil && p.d.batch.scattered {
+		return nil // the good records are cut with their batch
 	}
 	b := p.w.beyond
 	what := fmt.Sprintf("%v; %d good records of %d bytes follow, at %d to %d", c.Err, b.Records, b.Bytes, b.First, b.Last)
@@ -141,6 +145,9 @@ func (w *walk) countPastEnd(r *commitlog.Record) {
 	if stale {
 		w.beyond.Stale++
 		return
+	}
+	if batchlog.IsHead(r) {
+		w.headPastEnd = r.PhysicalOffset
 	}
 	w.beyond.Records++
 	w.beyond.Bytes += int64(r.Size)

@@ -196,7 +196,7 @@ func (p *planner) missingText() string {
 	total, list := int64(0), []string{}
 	for q := range p.Queues.All() {
 		l, ok := p.d.lacking[q]
-		if !ok {
+		if !ok || l.Topic == systopic.Batch {
 			continue
 		}
 		n := messagesIn(withoutFillers(q, l))
@@ -233,7 +233,7 @@ func (p *planner) reportMissing() {
 		if !systopic.ReadByStore(l.Topic) {
 			p.Derive.Next.Raise(l.Topic, l.QueueID, l.NextReadable)
 		}
-		p.d.warn(Warning{Kind: KindMissing, File: q.Dir(), From: p.w.end, Text: fmt.Sprintf(
+		p.d.warnOfLoss(l, Warning{Kind: KindMissing, File: q.Dir(), From: p.w.end, Text: fmt.Sprintf(
 			"%s: %s; the log ends at %d, before them. The next message gets queue offset %d or a higher one",
 			countOf(messagesIn(parts), "message is missing", "messages are missing"), rangeText("queue offset", l.From, l.To), p.w.end, l.To+1)})
 	}
@@ -267,8 +267,11 @@ func (p *planner) refusePartialLog() bool {
 // refuseSeveralGaps refuses a log that looks like one of several log directories: queues point into several gaps, or into
 // a gap that no record follows. A single gap in the middle is just a lost file. The note remembers accepted gaps.
 func (p *planner) refuseSeveralGaps() {
-	gaps := p.gaps()
-	if p.gapsWithUnits == 0 || p.gapsWithUnits == 1 && p.w.last >= gaps[len(gaps)-1].From || p.opts.OnDamage != Refuse || p.d.Refused != nil {
+	gaps, last := p.gaps(), p.w.last
+	if p.d.batch != nil {
+		last = p.d.batch.Start
+	}
+	if p.gapsWithUnits == 0 || p.gapsWithUnits == 1 && last >= gaps[len(gaps)-1].From || p.opts.OnDamage != Refuse || p.d.Refused != nil {
 		return
 	}
 	if p.Hint != nil && p.Hint.LogEnd < 0 && p.Hint.Fingerprint == GapsFingerprint(p.Log) {
@@ -354,7 +357,7 @@ func (p *planner) findLostIn(pl queuePlan, g Gap) error {
 	} else { // every opening reports a missing segment, and must not read all its units
 		p.d.Lost = append(p.d.Lost, lost)
 	}
-	p.d.warn(Warning{Kind: KindLost, File: q.Dir(), From: g.From, To: g.To, Text: fmt.Sprintf(
+	p.d.warnOfLoss(lost, Warning{Kind: KindLost, File: q.Dir(), From: g.From, To: g.To, Text: fmt.Sprintf(
 		"%s between %d and %d; the next one that can be read is %d",
 		rangeWithVerb("queue offset", from, to, "is lost: its record was", "are lost: their records were"), g.From, g.To, next)})
 	return nil
@@ -403,6 +406,7 @@ func (p *planner) gapText() string {
 			}
 		}
 	}
+	scratch.d.omitBatchRecords()
 	total := messagesIn(scratch.d.Lost)
 	if total == 0 {
 		return ""

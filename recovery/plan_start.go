@@ -33,6 +33,9 @@ func (p *planner) trusted() bool {
 	if p.changed || slices.ContainsFunc(p.d.Warnings, short) { // only a full recovery pads files
 		return false
 	}
+	if p.closedInBatch(r.StoreTimestamp) {
+		return false
+	}
 	p.touched = p.newerThanNote()
 	return !p.touched
 }
@@ -146,7 +149,7 @@ func (p *planner) requiredStart(ctx context.Context, start int64) (int64, string
 			need, reason = offset, why
 		}
 	}
-	if limit := p.Checkpoint.Min(p.Derive.Dialect); p.Unclean && p.w.last >= 0 && limit > p.w.lastTime {
+	if limit := p.Checkpoint.Min(p.Derive.Dialect); p.Unclean && p.d.batch == nil && p.w.last >= 0 && limit > p.w.lastTime {
 		lower(p.d.LogStart, fmt.Sprintf("the checkpoint (%d) is later than the last record (%d), so it proves nothing", limit, p.w.lastTime))
 	}
 	for _, k := range p.w.sortedQueues() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -67,6 +69,7 @@ type walk struct {
 	unclean     bool
 	zeros       derive.ZeroRules
 	ownEnd      int64          // see planner.ownEnd
+	limit       int64          // physical offset of the record at which the walk stops early
 	badBlanks   map[int64]bool // physical offsets of blanks that an earlier walk found to be damage
 	offsetTaken func(p Placement, end int64) bool
 	// progress is called with the number of bytes walked so far.
@@ -88,17 +91,22 @@ type walk struct {
 	caches    []*segmentCache  // one per segment, in order
 	stop      error            // why the log ends there, when that is damage
 	beyond    Beyond
+
+	head, headPastEnd int64 // physical offsets of the last batch head before and after end, -1 none
 }
 
 func newWalk(log *commitlog.Log, d *Deriver) *walk {
-	return &walk{log: log, derive: d, queues: make(map[queueKey]*span), last: -1, lastKeyed: -1, unindexed: -1}
+	return &walk{
+		log: log, derive: d, queues: make(map[queueKey]*span), limit: math.MaxInt64,
+		last: -1, lastKeyed: -1, unindexed: -1, head: -1, headPastEnd: -1,
+	}
 }
 
 // run walks from start to the last readable record and scans what follows.
 func (w *walk) run(ctx context.Context, start int64) error {
 	for {
 		segments, err := w.walkUntilStop(ctx, start)
-		if err != nil || segments == nil {
+		if err != nil || segments == nil || w.end == w.limit {
 			return err
 		}
 		if err := w.scanPastEnd(ctx, segments); err != nil {
@@ -175,7 +183,7 @@ func (w *walk) startScans(ctx context.Context, walkers *sync.WaitGroup, segments
 func (w *walk) merge(p *segmentScan) {
 	w.records += p.records
 	w.bytes += p.bytes
-	w.end, w.stop = p.end, p.stop
+	w.end, w.stop, w.head = p.end, p.stop, max(w.head, p.head)
 	w.caches, w.zeroed = append(w.caches, p.cache), append(w.zeroed, p.zeroed...)
 	if p.last >= 0 {
 		w.last, w.lastTime = p.last, p.lastTime
@@ -255,6 +263,7 @@ type segmentScan struct {
 	lastTime  int64
 	last      int64            // physical offset of the last record, -1 none
 	lastKeyed int64            // physical offset of the last record with keys, -1 none
+	head      int64            // physical offset of the last batch head, -1 none
 	index     []index.FileInfo // files that do not end before the current record
 	unindexed int64            // physical offset of the first record with keys that lies between two index files, -1 none
 	events    []redolog.Unit   // transaction events
@@ -272,7 +281,10 @@ type segmentScan struct {
 
 // walkSegment scans the segment that starts at start, from offset on.
 func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentScan {
-	p := &segmentScan{queues: make(map[queueKey]*span), last: -1, lastKeyed: -1, unindexed: -1, number: -1, index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive}
+	p := &segmentScan{
+		queues: make(map[queueKey]*span), last: -1, lastKeyed: -1, unindexed: -1, number: -1, head: -1,
+		index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive,
+	}
 	v, err := w.log.Queue().ViewSegment(start)
 	if err != nil {
 		p.err = err
@@ -283,7 +295,7 @@ func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentSca
 	s.CheckTorn = w.unclean
 	s.SeekTo(offset)
 	p.err = mappedfile.Guard(v.File(), func() error {
-		for w.zeros.Next(s) {
+		for w.zeros.Next(s) && s.Offset() < w.limit {
 			if s.Err() != nil {
 				p.zeroed = append(p.zeroed, s.Offset())
 			}
@@ -299,6 +311,7 @@ func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentSca
 	}
 	whole := int64(len(v.Bytes())) == w.log.SegmentSize()
 	switch end := s.Ending(); {
+	case s.Offset() >= w.limit:
 	case end == commitlog.EndBlank, end == commitlog.EndOfSegment && whole:
 		p.end, p.continues = start+w.log.SegmentSize(), true
 		if end == commitlog.EndBlank {
@@ -322,6 +335,9 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	p.records++
 	p.bytes += int64(r.Size)
 	p.lastTime, p.last = r.StoreTimestamp, r.PhysicalOffset
+	if batchlog.IsHead(r) {
+		p.head = r.PhysicalOffset
+	}
 	p.cache.startRecord(r)
 	p.derive.Derive(r, &p.derived)
 	unique, keys := p.derived.Unique, p.derived.Keys

@@ -59,6 +59,8 @@ const (
 	KindHalfRepaired  = "unfinished repair"         // a repair or its undo stopped halfway
 	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
 	KindNotRead       = "not read"                  // compacted topics or tiered storage hold messages that are not read
+
+	KindUnfinishedBatch = "unfinished batch" // the log ended inside an atomic batch, which was cut
 )
 
 // Warning describes a problem that did not stop recovery.
@@ -270,9 +272,10 @@ func (d *Decision) logChanges(p *Parts, add func(file, format string, args ...an
 	}
 	aside := path.Join(derive.KeepDir(p.FS), CommitLogDir)
 	switch {
+	case d.keep.End <= d.LogEnd:
 	case d.keep.Records > 0:
 		add(aside, "created to keep %d records of %d bytes that are cut", d.keep.Records, d.keep.Bytes)
-	case d.keep.End > d.LogEnd:
+	default:
 		add(aside, "created to keep the beginning of a record that is cut")
 	}
 	for _, h := range d.holes {
@@ -328,7 +331,7 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 		from = h.to
 	}
 	if len(d.holes) > 0 {
-		for _, l := range d.Lost {
+		for _, l := range slices.Concat(d.Lost, d.lostOwn) {
 			add(path.Join(QueueDir, queueKey{l.Topic, l.QueueID}.String()), "%s skipped",
 				rangeWithVerb("unit", l.From, l.To, "becomes a filler if its record is", "become fillers if their records are"))
 		}

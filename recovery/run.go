@@ -37,6 +37,7 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 		return nil, nil, err
 	}
 	if d.Refused != nil {
+		d.omitBatchRecords()
 		return &d.Report, nil, d.Refused
 	}
 	if d.Trusted || d.LogEnd == 0 { // little is left to do, and an interruption would leave the store unclean
@@ -47,13 +48,22 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	r := &runner{Parts: p, d: d, opts: o.withDefaults()}
 	live, err := r.run(ctx)
 	r.withdrawAfter(ctx, err)
+	d.omitBatchRecords()
 	d.Replaying = time.Since(began)
 	return &d.Report, live, err
 }
 
 // Adopt applies a decision to a read-only store by setting the ends of log and queues in memory. If the store would
-// be refused for writing, all records stay visible and reading a damaged one fails.
+// be refused for writing, all records stay visible and reading a damaged one fails. An atomic batch is
+// visible whole or not at all.
 func Adopt(p *Parts, d *Decision) error {
+	if err := p.adoptEnds(d); err != nil {
+		return err
+	}
+	return p.hidePartialBatches(d)
+}
+
+func (p *Parts) adoptEnds(d *Decision) error {
 	if d.Refused != nil {
 		for q, l := range d.lacking {
 			if err := q.SetMax(l.From); err != nil {
@@ -125,11 +135,16 @@ func (r *runner) cut() error {
 	if r.d.Trusted {
 		return r.Log.SetEnd(r.d.LogEnd, r.d.lastTime)
 	}
-	if err := errors.Join(r.saveCutBytes(), r.resetCheckpoint()); err != nil {
+	if err := errors.Join(r.saveIfRoom(), r.resetCheckpoint()); err != nil {
 		return err
 	}
 	if _, err := r.Log.Queue().Repair(); err != nil {
 		return err
+	}
+	if r.d.batch != nil {
+		if err := r.cutBatch(); err != nil {
+			return err
+		}
 	}
 	if err := r.Log.Truncate(r.d.LogEnd, r.d.lastTime); err != nil {
 		return err
@@ -143,6 +158,16 @@ func (r *runner) cut() error {
 	if r.d.dropDerived {
 		return r.dropAll()
 	}
+	if r.d.batch == nil {
+		if err := r.cutQueues(); err != nil {
+			return err
+		}
+	}
+	return r.cutTransactions()
+}
+
+// cutQueues ends the queues where the plan says.
+func (r *runner) cutQueues() error {
 	for _, q := range r.d.queues {
 		if q.rebuild {
 			if err := r.Queues.Remove(q.queue); err != nil {
@@ -160,7 +185,7 @@ func (r *runner) cut() error {
 			return err
 		}
 	}
-	return r.cutTransactions()
+	return nil
 }
 
 // cutIndex ends the index where the plan says.
@@ -330,7 +355,12 @@ func (r *runner) fillHoles() error {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
 		b := Fillers(h.from, h.to, r.d.lastTime)
 		if h.to == segmentEnd {
-			b = commitlog.AppendBlank(nil, int(h.to-h.from))
+			b = nil
+			// A blank alone would leave a batch that looks unfinished. A filler breaks it.
+			if to := h.to - commitlog.BlankSize; to-h.from >= commitlog.MinRecordSize && max(r.d.lastHead, r.headBefore(h.from)) >= 0 {
+				b = Fillers(h.from, min(to, h.from+fillerBody), r.d.lastTime)
+			}
+			b = commitlog.AppendBlank(b, int(h.to-h.from)-len(b))
 		}
 		if err := r.overwriteLog(b, h.from); err != nil {
 			return err

@@ -34,8 +34,8 @@ func (r *runner) syncAll(ctx context.Context) error {
 
 // checkpointWithdrawn reports whether the checkpoint vouches for no derived file. An earlier recovery or truncation may
 // then have changed any of them.
-func (r *runner) checkpointWithdrawn() bool {
-	return r.Checkpoint.Physic == 0 && r.Checkpoint.Logics == 0
+func (p *Parts) checkpointWithdrawn() bool {
+	return p.Checkpoint.Physic == 0 && p.Checkpoint.Logics == 0
 }
 
 // cacheIsNew reports whether the system has restarted since the store was last written.

@@ -1,0 +1,219 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// unfinishedBatch is the part of a batch that ends the log.
+type unfinishedBatch struct {
+	batchlog.Span
+	headEnd int64 // physical offset after the head
+	// scattered is true if good records follow damage in the batch, and all of them belong to it. An interrupted cut leaves that.
+	scattered bool
+	// keptAlone is true if the batch is the only reason to save the cut bytes. A full disk then opens without the copy.
+	keptAlone bool
+}
+
+// headBefore returns the physical offset of the last head that has a unit and starts before an offset, or -1.
+func (p *Parts) headBefore(offset int64) int64 {
+	q := p.Queues.Lookup(systopic.Batch, batchlog.HeadQueue)
+	if q == nil {
+		return -1
+	}
+	first, end := q.Bounds()
+	for at := end - 1; at >= first; at-- {
+		u, err := q.Get(at)
+		if err != nil || !u.Valid() || u.IsFiller() || u.PhysicalOffset >= offset {
+			continue
+		}
+		// A power cut can tear a unit, so that it points to an earlier place.
+		if h, err := p.Log.Peek(u.PhysicalOffset); err == nil && h.QueueOffset == at {
+			return u.PhysicalOffset
+		} else if errors.Is(err, mappedfile.ErrOutOfRange) && u.PhysicalOffset > 0 {
+			break // its segment is deleted
+		}
+	}
+	return -1
+}
+
+// unfinishedAt returns the batch with this head, if it is unfinished where damage or the offset end stops the reading.
+// lastTime is the store time of the log's last record.
+func (p *Parts) unfinishedAt(head, end, lastTime int64) (*unfinishedBatch, error) {
+	if head < 0 || slices.ContainsFunc(gapsOf(p.Log), func(g Gap) bool { return head < g.From && g.From < end }) {
+		return nil, nil // after a missing segment, nothing shows where the batch ends
+	}
+	reader := p.Log.NewReader(head)
+	defer reader.Close()
+	reader.TrustCRC = true
+	b := &unfinishedBatch{}
+	err := mappedfile.Guard(CommitLogDir, func() error {
+		r, err := reader.Next()
+		if r == nil || r.StoreTimestamp != lastTime {
+			return err
+		}
+		b.Span, _ = batchlog.Begin(r)
+		for b.headEnd = b.End; b.State == batchlog.Unfinished; b.Add(r) {
+			if r, err = reader.Next(); r == nil || r.PhysicalOffset >= end {
+				return err
+			}
+		}
+		return nil
+	})
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		err = nil // the walk decides about damage
+	}
+	if err != nil || b.State != batchlog.Unfinished {
+		return nil, err
+	}
+	return b, nil
+}
+
+// closedInBatch reports whether the log may have ended inside a batch at the clean stop. A release that does not know
+// batches closes a store like that.
+func (p *planner) closedInBatch(lastTime int64) bool {
+	b, err := p.unfinishedAt(p.headBefore(p.Hint.LogEnd), p.Hint.LogEnd, lastTime)
+	return err != nil || b != nil && b.End > p.Hint.LastRecord
+}
+
+// findUnfinished returns the unfinished batch that ends the walk, or nil.
+func (p *planner) findUnfinished() (*unfinishedBatch, error) {
+	w := p.w
+	head, end, lastTime := w.head, w.end, w.lastTime
+	if head < 0 {
+		head = p.headBefore(p.d.Start)
+	}
+	if head < 0 {
+		return nil, nil
+	}
+	if h, err := p.Log.Peek(head); err == nil && w.last < 0 { // the first record of the walk is torn
+		lastTime = h.StoreTimestamp
+	}
+	if i := slices.IndexFunc(w.holes, func(h hole) bool { return h.from > head }); i >= 0 {
+		end = w.holes[i].from
+	}
+	b, err := p.unfinishedAt(head, end, lastTime)
+	if b == nil {
+		return nil, err
+	}
+	last := w.last
+	if w.beyond.Records > 0 {
+		last = w.beyond.Last
+	}
+	if h, err := p.Log.Peek(last); err == nil && last >= b.End {
+		b.scattered = h.StoreTimestamp == b.StoreTime && last+int64(h.Size) < b.End+b.Missing
+	}
+	if w.last >= b.End && !b.scattered {
+		return nil, nil // skipped damage breaks the batch
+	}
+	return b, nil
+}
+
+// walkAroundBatch walks to the end of the log. If an unfinished batch ends it, a second walk stops at the head and is
+// returned. The first walk shows whether the log is damaged or too short. The second shows what stays.
+func (p *planner) walkAroundBatch(ctx context.Context) (*walk, error) {
+	for {
+		p.d.batch = nil
+		if err := p.walkEnough(ctx); err != nil {
+			return nil, err
+		}
+		b, err := p.findUnfinished()
+		if b == nil {
+			return nil, err
+		}
+		whole, start := p.w, p.d.Start
+		// The second walk must see the record before the head.
+		if from := max(p.d.LogStart, b.Start-1-(b.Start-1)%p.Log.SegmentSize()); from < start {
+			p.d.Start, p.d.Reason = from, "last segment that begins before an unfinished batch"
+		}
+		p.d.batch, whole.caches = b, nil
+		if err := p.walkEnough(ctx); err != nil {
+			return nil, err
+		}
+		if kept := p.w; kept.end == b.Start {
+			whole.holes, whole.hidden, whole.zeroed = kept.holes, kept.hidden, kept.zeroed
+			p.w = whole
+			return kept, nil
+		}
+		if p.d.Start == start {
+			return nil, fmt.Errorf("%s: the log changed at %d while it was read; try again", CommitLogDir, p.w.end)
+		}
+		// The earlier start has revealed damage, so the log ends elsewhere.
+	}
+}
+
+// planBatchCut ends the log at the head of the unfinished batch. kept is the walk that stops there.
+func (p *planner) planBatchCut(kept *walk) error {
+	b, end, wasLonger := p.d.batch, p.d.readable, len(p.d.lacking) > 0
+	p.w = kept
+	p.noteWalk()
+	p.d.TruncatedAt, p.d.CutBytes = b.Start, end-b.Start
+	if err := p.findUnitsPastEnd(); err != nil {
+		return err
+	}
+	served := len(p.d.lacking) > 0 || !p.Unclean || p.Hint == nil || p.Hint.Dispatched > b.Start || p.Checkpoint.Physic > b.StoreTime
+	if !wasLonger { // the batch was never stored, so only what a group has read counts as lost
+		maps.DeleteFunc(p.d.lacking, func(_ *consumequeue.Queue, l Lost) bool { return p.Derive.ReadTo[l.Topic][l.QueueID] <= l.From })
+	}
+	// The head's unit is cut before the log. If a crash comes in between, the next walk must still meet the head.
+	p.d.early = p.d.early || served && (p.Hint == nil || p.Hint.Dispatched > b.Start)
+	text := fmt.Sprintf("the log ends after %d of the %d records of the batch at %d; the batch is cut", b.Found, b.Records, b.Start)
+	if b.keptAlone = p.d.keep.End == 0; served || b.scattered || !b.keptAlone {
+		p.d.keep.End = end
+		text += keptIn(p.FS)
+	}
+	p.d.keep.Records += int64(b.Found) + 1
+	p.d.keep.Bytes += b.End - b.Start
+	at := b.Start % p.Log.SegmentSize()
+	p.d.warn(Warning{
+		Kind: KindUnfinishedBatch, File: path.Join(CommitLogDir, mappedfile.SegmentName(b.Start-at)), Offset: at, From: b.Start, To: end, Text: text,
+	})
+	return nil
+}
+
+// keepPlaceOfHead plans a filler instead of the head if retention has deleted all earlier records. A log without a record
+// would forget its offsets, and the next opening would refuse the queues.
+func (p *planner) keepPlaceOfHead() {
+	b := p.d.batch
+	hasUnits := func(pl queuePlan) bool {
+		u, err := pl.queue.Peek(pl.end - 1)
+		return err == nil && u.Valid() && !u.IsFiller()
+	}
+	if b != nil && b.Start == p.d.LogStart && slices.ContainsFunc(p.d.queues, hasUnits) {
+		p.d.LogEnd, p.d.LastRecord, p.d.lastTime = b.headEnd, b.Start, b.StoreTime
+	}
+}
+
+// omitBatchRecords takes heads and notes out of the lost messages. Until the replay is over, they must be listed, so that
+// their units become fillers.
+func (d *Decision) omitBatchRecords() {
+	d.Lost = slices.DeleteFunc(d.Lost, func(l Lost) bool {
+		if l.Topic == systopic.Batch {
+			d.lostOwn = append(d.lostOwn, l)
+		}
+		return l.Topic == systopic.Batch
+	})
+}
+
+// warnOfLoss adds the warning about lost queue offsets. A lost head costs nothing, and a note is not a message.
+func (d *Decision) warnOfLoss(l Lost, w Warning) {
+	if l.Topic == systopic.Batch {
+		if l.QueueID == batchlog.HeadQueue {
+			return
+		}
+		w.Text = "the log has lost the consumer offsets and ids of " + countOf(l.To-l.From+1, "batch", "batches")
+	}
+	d.warn(w)
+}
+
+func keptIn(fsys mappedfile.FS) string { return " and kept in " + derive.KeepDir(fsys) }
