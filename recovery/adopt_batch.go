@@ -163,7 +163,8 @@ func (h *batchHider) addUnit(at Placement) error {
 		}
 		_, end := q.Bounds()
 		u, err := q.Get(at.QueueOffset)
-		found = at.QueueOffset < end && err == nil && u.PhysicalOffset == at.Unit.PhysicalOffset && u.Size == at.Unit.Size
+		torn := u.TagsCode == 0 && at.Unit.TagsCode != 0 // a filter would drop the message
+		found = at.QueueOffset < end && err == nil && !torn && u.PhysicalOffset == at.Unit.PhysicalOffset && u.Size == at.Unit.Size
 	}
 	h.lacksUnits = h.lacksUnits || !found && at.Unit.PhysicalOffset >= h.from
 	return nil

@@ -80,7 +80,7 @@ func (h *handLog) lay(topic string, id int32, body []byte) handRecord {
 		Magic: commitlog.MagicV1, Topic: []byte(topic), QueueID: id, QueueOffset: h.next[key], StoreTimestamp: handTime, Body: body, PhysicalOffset: h.end,
 	}, h.end}
 	if topic != systopic.Batch {
-		r.Properties = []byte("KEYS\x01key\x02")
+		r.Properties = []byte("TAGS\x01tag\x02KEYS\x01key\x02")
 	}
 	if left := handSegment - h.end%handSegment; int64(r.EncodedSize())+commitlog.BlankSize > left {
 		r.PhysicalOffset += left

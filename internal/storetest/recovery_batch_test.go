@@ -260,15 +260,16 @@ func TestRecoveryCutsAHalfZeroedBatch(t *testing.T) {
 
 func TestReadOnlyStoreHidesPartlyDispatchedBatches(t *testing.T) {
 	for _, c := range []struct {
-		queue         string // loses its units from an offset on
+		queue         string // loses its bytes from an offset on
 		from          int64
 		queued, notes int
 	}{
 		{systopic.Batch + "/0", 0, 11, 2},
 		{"E/0", 0, 9, 2},
 		{"C/0", 0, 9, 2},
-		{"A/0", 4, 6, 1}, // the third batch follows the second in B
-		{systopic.Batch + "/1", 1, 6, 1},
+		{"D/0", 12, 9, 2},                        // only the tags code
+		{"A/0", 4 * consumequeue.UnitSize, 6, 1}, // the third batch follows the second in B
+		{systopic.Batch + "/1", consumequeue.UnitSize, 6, 1},
 		{"B/0", 0, 4, 0},
 	} {
 		t.Run(c.queue, func(t *testing.T) {
@@ -279,7 +280,7 @@ func TestReadOnlyStoreHidesPartlyDispatchedBatches(t *testing.T) {
 			}
 			require.NoError(t, h.open().Abandon())
 			require.NoError(t, h.fs.WriteFile(config.MarkerFile, []byte(note)))
-			overwrite(t, h.fs, "consumequeue/"+c.queue+"/"+mappedfile.SegmentName(0), c.from*consumequeue.UnitSize, make([]byte, 100))
+			overwrite(t, h.fs, "consumequeue/"+c.queue+"/"+mappedfile.SegmentName(0), c.from, make([]byte, 100))
 			s, notes := h.readOnly(), 0
 			require.Equal(t, [3]int{c.queued, c.queued, 11}, h.shown(s, "ABCDE"))
 			for _, err := range s.Messages(systopic.Batch, batchlog.NoteQueue, 0) {
