@@ -26,8 +26,8 @@ type writePath interface {
 	allowExpiry(before int64) error
 	// paceFeed is called before bytes of another log are appended.
 	paceFeed(ctx context.Context)
-	// maxRun returns the most bytes that a run of records may have.
-	maxRun() int64
+	// limits returns the most bytes that a run of records and a batch may have.
+	limits() (run, batch int64)
 	// leads reports whether the store decides by itself what to deliver, check and delete.
 	leads() bool
 
@@ -39,7 +39,8 @@ type writePath interface {
 	start(ctx context.Context)
 }
 
-// apply stores a change. After an error, c.Results shows which runs are stored: a lone log may keep the first ones.
+// apply stores a change. After an error, c.Results shows which runs are stored: a lone log may keep the first ones of a
+// change that is not Whole.
 func (s *Store) apply(ctx context.Context, c *change.Change) error { return s.path.append(ctx, c) }
 
 // longBody is the length in bytes above which a message is encoded before the append lock is taken.
@@ -83,6 +84,9 @@ type lonePath struct{ store *Store }
 func newLonePath(s *Store) writePath { return lonePath{s} }
 
 func (p lonePath) append(ctx context.Context, c *change.Change) error {
+	if c.Whole {
+		return p.appendWhole(ctx, c)
+	}
 	for i, run := range c.Runs {
 		if err := p.prepare(ctx); err != nil {
 			return err
@@ -100,6 +104,36 @@ func (p lonePath) append(ctx context.Context, c *change.Change) error {
 		p.store.progress.SetDelay(c.Delay) // a save syncs the log first
 	}
 	return nil
+}
+
+// maxBatch limits the records of a batch, in bytes. All puts wait while they are written.
+const maxBatch = 256 << 20
+
+func (p lonePath) appendWhole(ctx context.Context, c *change.Change) error {
+	s := p.store
+	err := p.prepare(ctx)
+	switch {
+	case err != nil:
+	case int64(len(c.Records)) <= s.encoder.MaxRun:
+		err = s.log.AppendAll(c.Records, c, c.Wait)
+	default: // a failure takes segments back, so neither dispatch nor a copy may read them meanwhile
+		err = s.dispatch.runJob(ctx, func() error {
+			s.feed.spanning.Lock()
+			defer s.feed.spanning.Unlock()
+			return s.log.AppendAll(c.Records, c, c.Wait)
+		})
+	}
+	switch n := len(c.Results); {
+	case err != nil:
+		c.Results = c.Results[:0]
+	case c.Wait && n > 0:
+		err = s.log.Wait(ctx, c.Results[n-1].PhysicalOffset+int64(c.Results[n-1].Size))
+	case c.Wait: // an empty change waits for all earlier ones
+		var end int64
+		s.log.Hold(func() { end = s.log.Queue().Written() })
+		err = s.log.Wait(ctx, end)
+	}
+	return err
 }
 
 // prepare blocks until a new record can be appended.
@@ -128,9 +162,11 @@ func (p lonePath) saveTable(t config.Table) error {
 
 func (p lonePath) allowExpiry(int64) error      { return nil }
 func (p lonePath) paceFeed(ctx context.Context) { p.store.retention.keepUp(ctx) }
-func (p lonePath) maxRun() int64                { return p.store.shape.segment - commitlog.BlankSize }
-func (p lonePath) leads() bool                  { return true }
-func (p lonePath) resume(o *opener) error       { return o.resumeIdle() }
+func (p lonePath) limits() (run, batch int64) {
+	return p.store.shape.segment - commitlog.BlankSize, maxBatch
+}
+func (p lonePath) leads() bool            { return true }
+func (p lonePath) resume(o *opener) error { return o.resumeIdle() }
 
 func (p lonePath) checkDir() error {
 	if f, err := p.store.fsys.OpenFile(MemberFile, os.O_RDONLY, 0); err == nil {
@@ -155,13 +191,18 @@ type groupPath struct {
 	leading   atomic.Bool
 	terms     chan func(open context.Context) // run one by one in the background, so that Close waits for them
 	proposals sync.Pool                       // of *Change
+	queues    change.QueueLocks
 }
 
-// maxReplicatedRun limits a run in a group, in bytes, because members exchange it in one piece.
+// maxReplicatedRun limits a run or a batch in a group, in bytes, because members exchange it in one piece.
 const maxReplicatedRun = 16 << 20
 
 func (p *groupPath) append(ctx context.Context, c *change.Change) error {
 	if err := p.store.catchUp(ctx); err != nil {
+		return err
+	}
+	defer p.queues.Unlock(p.queues.Lock(c))
+	if err := p.checkEnds(ctx, c); err != nil {
 		return err
 	}
 	proposal := p.proposals.Get().(*Change)
@@ -182,13 +223,25 @@ func (p *groupPath) append(ctx context.Context, c *change.Change) error {
 	return nil
 }
 
+// checkEnds tests the conditions of a change whose queues are locked. So a Replicator need not know about conditions.
+func (p *groupPath) checkEnds(ctx context.Context, c *change.Change) (err error) {
+	if len(c.Ends) == 0 {
+		return nil
+	}
+	_, end := p.store.log.Bounds()
+	if err = p.store.dispatch.wait(ctx, end); err == nil {
+		p.store.log.Hold(func() { err = c.Check() })
+	}
+	return err
+}
+
 func (p *groupPath) saveTable(t config.Table) error { return p.group.SaveTable(t) }
 func (p *groupPath) allowExpiry(before int64) error { return p.group.Expire(before) }
 func (p *groupPath) leads() bool                    { return p.leading.Load() }
 func (p *groupPath) checkDir() error                { return nil }
 
-func (p *groupPath) maxRun() int64 {
-	return min(p.store.shape.segment-commitlog.BlankSize, maxReplicatedRun)
+func (p *groupPath) limits() (run, batch int64) {
+	return min(p.store.shape.segment-commitlog.BlankSize, maxReplicatedRun), maxReplicatedRun
 }
 
 // paceFeed does not wait for deletion, because deletion waits for the feed.

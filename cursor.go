@@ -8,7 +8,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // Cursor is the position of a consumer group in one queue. The store keeps it in config/consumerOffset.json, so a broker
@@ -75,11 +74,9 @@ func (c Cursor) Commit(r commitlog.Record) error {
 		return err
 	}
 	light := strings.HasPrefix(c.queue.topic, systopic.LightQueuePrefix) // holds records of other topics
-	switch {
-	case !message.ValidTopic(c.group):
-		return fmt.Errorf("commit: invalid group %q: want letters, digits and %%, |, - or _", c.group)
-	case c.group == TransactionGroup:
-		return fmt.Errorf("commit: group %s is reserved for the store's transactions", c.group)
+	switch err := checkGroup(c.group); {
+	case err != nil:
+		return fmt.Errorf("commit: %w", err)
 	case len(r.Topic) == 0 || !light && (string(r.Topic) != c.queue.topic || r.QueueID != c.queue.id):
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
 			r.Topic, r.QueueID, c.queue.topic, c.queue.id)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -61,11 +62,12 @@ const (
 type dispatcher struct {
 	log     *commitlog.Log
 	live    *recovery.Dispatcher // nil when read-only
+	gate    *batchlog.Gate
 	logger  *slog.Logger
 	jobs    chan func()           // run by the goroutine between two records
 	done    chan struct{}         // closed when the goroutine has ended, or if there is none
 	failure atomic.Pointer[error] // why dispatch is stalled; puts are refused meanwhile
-	tornEnd atomic.Int64          // a log end or limit inside a record; all earlier records are dispatched
+	tornEnd atomic.Int64          // a log end or limit inside a record or batch; all earlier records are dispatched
 
 	idleJobs chan func()   // run by the goroutine when it has caught up, so they may move it back
 	nudged   chan struct{} // capacity 1
@@ -83,7 +85,8 @@ func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, l
 	d := &dispatcher{log: p.Log, live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
 	d.idleJobs, d.nudged = make(chan func()), make(chan struct{}, 1)
 	d.changed.L, d.pace = &d.mu, newPacer(p.Log.Queue().Populate)
-	d.tails = queueWatch{queues: p.Queues, stopped: d.done, signals: make(map[queueKey]*growthSignal)}
+	d.gate = batchlog.NewGate(p.Log, offset)
+	d.tails = queueWatch{queues: p.Queues, gate: d.gate, stopped: d.done, signals: make(map[queueKey]*growthSignal)}
 	d.offset.Store(offset)
 	if live == nil {
 		close(d.done)
@@ -94,8 +97,9 @@ func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, l
 // installHooks connects the replay loop of recovery to the waiting readers and to [Options].Queued.
 func (d *dispatcher) installHooks(queued func(QueuedUnit)) {
 	d.live.TrustOwn()
-	d.live.OnProgress(func(offset int64) {
-		d.offset.Store(offset)
+	d.live.SetGate(d.gate)
+	d.live.OnProgress(func(int64) {
+		d.offset.Store(d.gate.Settled(d.live.Offset()))
 		d.wake()
 		d.serveJobs()
 	})
@@ -119,7 +123,7 @@ func (d *dispatcher) run(ctx context.Context) {
 	for {
 		_, end := d.log.Bounds()
 		err := d.live.CatchUp(ctx)
-		d.offset.Store(d.live.Offset())
+		d.offset.Store(d.gate.Settled(d.live.Offset()))
 		if end = min(end, d.live.LastLimit()); err == nil && end > d.live.Offset() {
 			d.tornEnd.Store(end)
 		}

@@ -23,6 +23,7 @@ type ExpireOptions struct {
 	// Files limits the number of commit log segments to delete. Default: no limit.
 	Files int
 	// Force also deletes segments with delayed messages that still wait, or with open transactions. Those messages are lost.
+	// So are, at the next opening, the ids of batches in the deleted segments.
 	Force bool
 	// DryRun only reports what would be deleted. It also works on a read-only store.
 	DryRun bool
@@ -39,15 +40,17 @@ type Expired struct {
 	Dropped  Owed          // owed messages that were deleted by force
 }
 
-// Owed counts messages that the store has accepted, but that no consumer could read yet.
+// Owed counts messages that the store has accepted, but that no consumer could read yet, and ids that it must remember.
 type Owed struct {
 	Delayed      int64 // they wait for a delay level, or in the timer of RocketMQ 5
 	Transactions int64 // they are neither committed nor rolled back
+	IDs          int64 // of [Batch.IfNew], within [Options].DedupWindow
 }
 
 func (o *Owed) add(more Owed) {
 	o.Delayed += more.Delayed
 	o.Transactions += more.Transactions
+	o.IDs += more.IDs
 }
 
 // ExpiredFile is one deleted file.
@@ -240,6 +243,9 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 		r.recordDeleted(run, names, f.Length)
 		if len(names) > 0 {
 			run.Dropped.add(owed)
+			if r.store.progress.Overdue() {
+				err = errors.Join(err, r.saveNotedOffsets())
+			}
 		} else if err == nil {
 			err = errStopDeleting // the log ends there
 		}
@@ -255,14 +261,17 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 // gets past them.
 func (r *retainer) logOwed(run *expiry) {
 	log := r.store.opts.Logger
-	if run.Dropped != (Owed{}) {
+	if run.Dropped.IDs > 0 {
+		log.Warn("ids of batches deleted by force; after a restart they count as new", "ids", run.Dropped.IDs)
+	}
+	if run.Dropped.Delayed+run.Dropped.Transactions > 0 {
 		log.Error("owed messages deleted by force; they will never be delivered", "delayed", run.Dropped.Delayed, "transactions", run.Dropped.Transactions)
 	}
 	switch kept := run.Kept != (Owed{}); {
 	case kept && !r.yielding:
 		start, _ := r.store.log.Bounds()
-		log.Warn("retention keeps old segments, even above MaxBytes, because delayed messages or open transactions wait in them",
-			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions)
+		log.Warn("retention keeps old segments, even above MaxBytes, because delayed messages, open transactions or ids of batches wait in them",
+			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions, "ids", run.Kept.IDs)
 		r.yielding = true
 	case !kept && len(run.Files) > 0:
 		r.yielding = false
@@ -275,7 +284,17 @@ func (r *retainer) syncDerived(ctx context.Context) error {
 	if _, _, err := r.store.log.Sync(); err != nil {
 		return err
 	}
-	return r.store.dispatch.live.Sync(ctx)
+	return errors.Join(r.store.dispatch.live.Sync(ctx), r.saveNotedOffsets())
+}
+
+// saveNotedOffsets saves the consumer offsets of batches, which only the log may hold so far. On a full disk that has to
+// wait until a segment is gone.
+func (r *retainer) saveNotedOffsets() error {
+	s := r.store
+	if s.progress.NextNote() == 0 {
+		return nil
+	}
+	return s.progress.SaveOrOwe(s.fsys, s.log)
 }
 
 // pause sleeps for d, unless ctx ends or the store closes.

@@ -119,20 +119,20 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
 	q := s.queues.Lookup(req.Topic, req.QueueID)
-	if _, end := bounds(q); req.Offset >= end && !s.opts.ReadOnly {
+	if _, end := s.visible(q); req.Offset >= end && !s.opts.ReadOnly {
 		if err := s.waitReadable(ctx); err != nil {
 			res := GetResult{Next: req.Offset}
-			res.Min, res.Max = bounds(q)
+			res.Min, res.Max = s.visible(q)
 			return res, err
 		}
 		q = s.queues.Lookup(req.Topic, req.QueueID)
 	}
 	res := GetResult{Next: req.Offset}
-	if res.Min, res.Max = bounds(q); req.Offset < res.Min {
+	if res.Min, res.Max = s.visible(q); req.Offset < res.Min {
 		if err := s.reader.MendMin(q); err != nil {
 			return res, err
 		}
-		res.Min, res.Max = bounds(q)
+		res.Min, res.Max = s.visible(q)
 	}
 	switch {
 	case q == nil:
@@ -158,6 +158,9 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	return res, nil
 }
 
+// visible returns the bounds of a queue without a batch that is only partly dispatched. The queue may be nil.
+func (s *Store) visible(q *consumequeue.Queue) (first, end int64) { return s.dispatch.gate.Bounds(q) }
+
 func bounds(q *consumequeue.Queue) (first, end int64) {
 	if q == nil {
 		return 0, 0
@@ -172,7 +175,7 @@ const unitBatch = 64
 func (s *Store) collect(q *consumequeue.Queue, req *GetRequest, res *GetResult) error {
 	res.Status = NoMatchedMessage
 	units := &res.spare.selection.room
-	for most := max(maxScan, req.Max); most > 0; {
+	for most := int(min(int64(max(maxScan, req.Max)), res.Max-res.Next)); most > 0; {
 		want := min(unitBatch, most)
 		if req.Filter == nil {
 			want = min(want, req.Max-len(res.Records))

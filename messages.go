@@ -43,7 +43,7 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 			return
 		}
 		q := s.queues.Lookup(k.topic, k.id)
-		first, end := bounds(q)
+		first, end := s.visible(q)
 		if from == FromEnd {
 			first = end
 		}

@@ -154,7 +154,7 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	}
 	s.chooseEncoding()
 	s.createServices()
-	return nil
+	return s.ledger.CatchUp()
 }
 
 // runRecovery repairs the files and prepares them for writing.
@@ -183,6 +183,9 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	s.createServices()
+	if err := s.ledger.Resume(); err != nil {
+		return err
+	}
 	if s.replayPostponed() {
 		s.feed.received.Add(1)
 	} else {
@@ -203,11 +206,7 @@ func (s *opener) saveLoweredProgress() error {
 	if !s.progress.Unsaved() {
 		return nil
 	}
-	if err := s.progress.Save(s.fsys, s.log); !errors.Is(err, ErrDiskFull) {
-		return err
-	}
-	s.progress.MarkOverdue()
-	return nil
+	return s.progress.SaveOrOwe(s.fsys, s.log)
 }
 
 // resumedMark returns the mark of the last index file for the store's note. After a trusted clean stop it reuses the

@@ -64,6 +64,10 @@ type Options struct {
 	// HoldDelayed turns off the delivery of delayed messages.
 	HoldDelayed bool
 
+	// DedupWindow is how long [Batch.IfNew] remembers an id, also across restarts. Default 10 minutes. Retention keeps
+	// the log from the oldest such id on, unless it deletes by force.
+	DedupWindow time.Duration
+
 	// Checks makes the store ask producers about their open transactions. Default: off.
 	Checks Checks
 
@@ -164,6 +168,7 @@ func (o *Options) withDefaults() (Options, error) {
 		{"RedoSegmentSize", c.RedoSegmentSize},
 		{"MaxMessageSize", int64(c.MaxMessageSize)},
 		{"MaxMapped", int64(c.MaxMapped)},
+		{"DedupWindow", int64(c.DedupWindow)},
 		{"FlushEvery", int64(c.FlushEvery)},
 		{"CheckpointEvery", int64(c.CheckpointEvery)},
 	} {

@@ -90,7 +90,9 @@ func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult
 // PutBatch appends consecutive messages to one queue. If one of them is refused, none is stored. Delayed and prepared
 // messages are refused. The results are in the order of the messages, and the errors are those of Put.
 //
-// The format cannot mark the end of a batch. A crash before the batch is durable may keep only its first messages.
+// The records are those of RocketMQ's batch request, which has no mark for its end. So a kill during the call, or a power
+// cut before the sync, may keep only the first messages: each one whole, in order and without a gap. Readers may also see
+// the first ones before the rest. For all or none, use [Store.NewBatch].
 func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutResult, error) {
 	if len(batch) == 0 {
 		return nil, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -45,9 +46,9 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 		if req.End == 0 {
 			req.End = math.MaxInt64
 		}
-		given, seen := 0, make(map[int64]bool)
+		given, seen, horizon := 0, make(map[int64]bool), s.dispatch.gate.Horizon()
 		for hit, err := range s.indexHits(&req) {
-			if err == nil && seen[hit.PhysicalOffset] {
+			if err == nil && (seen[hit.PhysicalOffset] || s.dispatch.gate.Hides(horizon, hit.PhysicalOffset)) {
 				continue
 			}
 			seen[hit.PhysicalOffset] = true
@@ -210,10 +211,10 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	}
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
-	_, end := q.Bounds()
+	_, end := s.visible(q)
 	at, err := q.OffsetAt(time, s.reader.StoreTime)
 	if err == nil && at >= end {
-		err = stalled
+		at, err = end, stalled
 	}
 	return at, err
 }
@@ -232,8 +233,9 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 		if err := s.waitReadable(ctx); err != nil && (!yield(QueueInfo{}, err) || !errors.Is(err, ErrDiskFull)) {
 			return
 		}
+		horizon := s.dispatch.gate.Horizon()
 		for q := range s.queues.All() {
-			first, end := q.Bounds()
+			first, end := s.dispatch.gate.BoundsAt(q, horizon)
 			if !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {
 				return
 			}
@@ -247,7 +249,7 @@ func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
 		cuts := s.Truncations()
 		for r, err := range s.reader.Records(from) {
-			if held, _ := s.log.Held(); s.Truncations() != cuts || r != nil && r.PhysicalOffset >= held {
+			if s.Truncations() != cuts || r != nil && !s.showsRecord(r) {
 				break
 			}
 			if !yield(r, err) {
@@ -258,4 +260,17 @@ func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 			yield(nil, ErrTruncated)
 		}
 	}
+}
+
+// showsRecord reports whether neither a record nor the batch that it begins waits for more bytes or for its sync.
+func (s *Store) showsRecord(r *commitlog.Record) bool {
+	end := r.PhysicalOffset + 1
+	if span, ok := batchlog.Begin(r); ok && r.PhysicalOffset >= s.dispatch.gate.Horizon() {
+		if err := span.Follow(s.log); span.State == batchlog.Unfinished && !errors.Is(err, ErrCorrupt) {
+			return false
+		}
+		end = span.End
+	}
+	held, _ := s.log.Held()
+	return end <= held
 }

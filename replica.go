@@ -21,13 +21,15 @@ type feed struct {
 	counted  atomic.Int64 // value of received when continueFeed last finished
 	mu       sync.Mutex   // held by continueFeed
 	cuts     cutHistory
+	spanning sync.RWMutex // held while a batch of several segments is written
 }
 
 // AppendRaw appends bytes of another store's log at their original physical offset. The bytes may be cut anywhere;
-// whole records are dispatched. An empty store may start at any record. After that, an offset that does not continue
+// whole records and whole batches are dispatched.
+// An empty store may start at any record. After that, an offset that does not continue
 // the log returns commitlog.ErrNotAtEnd. After other errors part of b may be stored: continue at the end of [Store.Bounds].
 //
-// A replica accepts puts when its log ends with a whole record and no dispatch limit holds records back.
+// A replica accepts puts when its log ends with a whole record or batch, and no dispatch limit holds records back.
 // Do not call AppendRaw and Put at the same time.
 func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if err := s.checkAcceptsPuts(); err != nil {
@@ -84,7 +86,7 @@ func (s *Store) continueFeed(ctx context.Context) error {
 		return err
 	}
 	if at := s.dispatch.offset.Load(); at < end {
-		return fmt.Errorf("%w at %d: append the rest of the record, or reopen the store", errTornFeed, at)
+		return fmt.Errorf("%w at %d: append the rest, or reopen the store", errTornFeed, at)
 	}
 	s.log.Hold(func() {
 		for q := range s.queues.All() {
@@ -99,7 +101,7 @@ func (s *Store) continueFeed(ctx context.Context) error {
 	return nil
 }
 
-var errTornFeed = errors.New("the log of this replica ends inside a record")
+var errTornFeed = errors.New("the log of this replica ends inside a record or a batch")
 
 // NoDispatchLimit makes [Store.LimitDispatch] lift the limit.
 const NoDispatchLimit int64 = math.MaxInt64
@@ -212,7 +214,9 @@ func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error
 		return fmt.Errorf("limit is %d, want 0 or more", limit)
 	}
 	s.feed.cuts.RLock()
+	s.feed.spanning.RLock()
 	v, err := s.log.Queue().ViewFrom(offset)
+	s.feed.spanning.RUnlock()
 	s.feed.cuts.RUnlock()
 	if err != nil {
 		return err

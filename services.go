@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/halftx"
+	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -24,7 +25,9 @@ func (s *opener) createServices() {
 		s.engine = statetx.New(store, checks, s.tx.States, &s.numbers)
 	}
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
-	s.services = services{s.delays, s.engine, timer.New(store, s.fsys)}
+	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
+	s.dispatch.gate.OnNote = s.ledger.CatchUp
+	s.services = services{s.delays, s.engine, s.ledger, timer.New(store, s.fsys)}
 }
 
 // serviceStore is a store as its services see it. It keeps these methods out of the API of [Store].

@@ -250,9 +250,10 @@ func (s *opener) chooseEncoding() {
 		s.log.CheckPropertyCRC()
 	}
 	s.encoder = &change.Encoder{
-		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues, Compacted: s.compacted, MaxRun: s.path.maxRun(),
+		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues, Compacted: s.compacted,
 		RecordCRC: s.shape.recordCRC, StateTable: s.tx != nil,
 	}
+	s.encoder.MaxRun, s.encoder.MaxBatch = s.path.limits()
 }
 
 // findPropertyCRC reports whether the log's records end with the CRC property, which 5.2 and later may require.

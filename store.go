@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/transaction"
@@ -59,6 +60,7 @@ type Store struct {
 
 	// The services. Two of them also take part in puts.
 	services services
+	ledger   *ledger.Ledger
 	delays   *delay.Service
 	engine   transaction.Engine
 
@@ -121,7 +123,7 @@ func (s *Store) Close(ctx context.Context) error {
 		err = s.dispatch.wait(ctx, end)
 	}
 	s.stopBackground()
-	if at := s.dispatch.offset.Load(); err == nil && at < end { // a replica's feed ends inside a record
+	if at := s.dispatch.offset.Load(); err == nil && at < end { // a replica's feed ends inside a record or a batch
 		err = s.log.Truncate(at, 0)
 	}
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -87,7 +88,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			return ErrClosed
 		}
 		q := s.queues.Lookup(t.queue.topic, t.queue.id)
-		first, end := bounds(q)
+		first, end := s.visible(q)
 		if at >= end {
 			if t.passedCut(at) {
 				return ErrTruncated
@@ -179,7 +180,7 @@ func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
 			return QueueInfo{}, fmt.Errorf("%w: topic %q: want letters, digits and %%, |, - or _", consumequeue.ErrName, k.topic)
 		}
 	}
-	first, end := bounds(q)
+	first, end := s.visible(q)
 	return QueueInfo{k.topic, k.id, first, end}, nil
 }
 
@@ -199,6 +200,7 @@ func (s *Store) nextOffset(k queueKey) (next int64) {
 // queueWatch lets readers sleep until their own queue grows.
 type queueWatch struct {
 	queues  *consumequeue.Table
+	gate    *batchlog.Gate
 	stopped <-chan struct{} // closed when dispatch has ended
 	waiting atomic.Int32    // readers inside wait; while it is 0, dispatch does not take mu
 
@@ -219,7 +221,7 @@ func (w *queueWatch) wait(ctx context.Context, k queueKey, offset int64) {
 	defer w.waiting.Add(-1)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, end := bounds(w.queues.Lookup(k.topic, k.id))
+	_, end := w.gate.Bounds(w.queues.Lookup(k.topic, k.id))
 	if end > offset {
 		return
 	}
@@ -259,7 +261,7 @@ func (w *queueWatch) notify() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for k, signal := range w.signals {
-		if _, end := bounds(w.queues.Lookup(k.topic, k.id)); end > signal.end {
+		if _, end := w.gate.Bounds(w.queues.Lookup(k.topic, k.id)); end > signal.end {
 			close(signal.grown)
 			delete(w.signals, k)
 		}

@@ -8,7 +8,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -20,6 +23,9 @@ var ErrTruncated = errors.New("the log was truncated during the read")
 // index, and their queue offsets are used again. Transactions that ended later are open again. Consumer and delay
 // offsets fall to the new ends of their queues. A delayed message whose delivery is removed is not delivered again,
 // unless you call [Store.SetDelayOffset].
+//
+// A [Batch] goes whole or not at all: the offset of its first message stands for its start, and a later one inside it
+// is refused. Its ids are forgotten, and its groups return to the offsets that they had before it.
 //
 // The store needs [Options].HoldDelayed and no Checker. Do not append or use transactions during the call. Readers may
 // continue: they wait, and borrowed records stay valid. Truncate copies one segment, and rebuilds each index file that
@@ -83,6 +89,9 @@ func (c *cut) run(ctx context.Context) error {
 	if err != nil || end == c.offset {
 		return err
 	}
+	if err := c.keepBatchWhole(); err != nil {
+		return err
+	}
 	if err := c.findLastRecord(ctx); err != nil {
 		return err
 	}
@@ -91,6 +100,22 @@ func (c *cut) run(ctx context.Context) error {
 	}
 	c.retention.armSizeWatch(true)
 	return c.checkpoints.write(context.WithoutCancel(ctx))
+}
+
+// keepBatchWhole refuses an offset inside a batch, or moves it from the first message to the head.
+func (c *cut) keepBatchWhole() error {
+	dispatched := c.dispatch.offset.Load()
+	span, err := batchlog.Around(c.log, c.queues.Lookup(systopic.Batch, batchlog.HeadQueue), dispatched, c.offset)
+	switch {
+	case reader.IsGone(err):
+		return nil
+	case span.State == batchlog.None:
+		return err
+	case c.offset == span.First:
+		c.offset = span.Start
+		return nil
+	}
+	return fmt.Errorf("that would leave a part of the batch from %d to %d; cut before it or further on", span.Start, span.End)
 }
 
 // findLastRecord finds the record before the offset. It reads the segment from its start, because a body can look like
@@ -196,7 +221,8 @@ func (c *cut) cutFiles(ctx context.Context) error {
 	if err := d.live.Rewind(ctx, c.log, c.offset, c.last, c.lastTime); err != nil {
 		return err
 	}
-	d.offset.Store(d.live.Offset())
+	d.gate.Cut(c.offset)
+	d.offset.Store(d.gate.Settled(d.live.Offset()))
 	d.tornEnd.Store(0)
 	if c.report.LastRecord >= c.offset {
 		c.report.LastRecord = c.last

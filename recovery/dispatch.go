@@ -57,6 +57,7 @@ type Dispatcher struct {
 	time    atomic.Int64          // store time of the last record; stored by CatchUp
 	limit   atomic.Pointer[int64] // see SetLimit
 	obeyed  int64                 // see LastLimit
+	gate    gate                  // nil admits everything
 	// progress is called periodically with the physical offset reached.
 	progress func(offset int64)
 	applied  func(r *commitlog.Record, x *Derived)
@@ -107,6 +108,9 @@ func (d *Dispatcher) CatchUp(ctx context.Context) error {
 		if n = d.dropPastLimit(n); err != nil || n == 0 {
 			return err
 		}
+		if n, err = d.dropAtGate(n); n == 0 {
+			return err
+		}
 		d.batch = batch{d.records[:n], d.derived[:n]}
 		if err := d.reader.Guard(d.apply); err != nil {
 			d.singly = max(d.singly, d.reader.Offset())
@@ -144,7 +148,7 @@ func (d *Dispatcher) apply() error {
 			}
 		}
 	}
-	return nil
+	return d.passGate()
 }
 
 func sinkError(s Sink, r *commitlog.Record, err error) error {

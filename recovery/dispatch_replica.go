@@ -35,6 +35,37 @@ func (d *Dispatcher) dropPastLimit(n int) int {
 	return n
 }
 
+// gate decides which records are dispatched together; see batchlog.Gate.
+type gate interface {
+	Admit(records []commitlog.Record, limit int64) (int, error)
+	Pass(offset int64) error
+}
+
+// SetGate makes CatchUp dispatch only as many records as g.Admit allows, and call g.Pass when all sinks have them.
+func (d *Dispatcher) SetGate(g gate) { d.gate = g }
+
+// dropAtGate is dropPastLimit for the gate. An error concerns the first record that is dropped.
+func (d *Dispatcher) dropAtGate(n int) (admitted int, err error) {
+	if d.gate == nil {
+		return n, nil
+	}
+	err = d.reader.Guard(func() (err error) {
+		admitted, err = d.gate.Admit(d.records[:n], d.obeyed)
+		return err
+	})
+	if admitted < n {
+		d.reader.Unread(&d.records[admitted])
+	}
+	return admitted, err
+}
+
+func (d *Dispatcher) passGate() error {
+	if d.gate == nil {
+		return nil
+	}
+	return d.gate.Pass(d.Offset())
+}
+
 // LastLimit returns the limit that applied when CatchUp last returned.
 func (d *Dispatcher) LastLimit() int64 { return d.obeyed }
 

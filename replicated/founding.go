@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // enterGroup gives a directory its raft files: as the founder, or as a member that waits for the leader's call.
@@ -154,6 +155,9 @@ func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*s
 	s.Index, s.Peers, s.Next = firstSnapshot, m.opts.Peers, own.Next
 	s.Start, s.End = store.Bounds()
 	s.Offsets.setAll(own.Offsets)
+	if own.Next[systopic.Batch] != nil {
+		s.edit(&edit{Kind: kindBatches})
+	}
 	for _, d := range own.Delays {
 		s.Delays[d.Level] = d
 	}

@@ -56,7 +56,9 @@ func (f fsm) apply(l *raft.Log) error {
 		f.state.edit(e.edit)
 		f.editStore(machine, e.edit)
 	}
-	return f.state.advance(e.log, machine.Store().Layout().SegmentSize)
+	err = f.state.advance(e.log, machine.Store().Layout().SegmentSize)
+	f.editStore(machine, &edit{Offsets: f.state.noted}) // dispatch could be too late for the next edit
+	return err
 }
 
 // editStore passes an edit on to the store. Tables and deletions follow in the background. The caller holds mu.

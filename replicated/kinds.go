@@ -15,7 +15,7 @@ import (
 //     stops there.
 
 // knownKinds returns the kinds that this release can apply. The changes of the first release have no kind.
-func knownKinds() []string { return nil }
+func knownKinds() []string { return []string{kindBatches} }
 
 // checkKind returns an error unless this member can apply the changes of some kinds.
 func (m *Member) checkKind(kinds ...string) error {

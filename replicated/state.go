@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -29,6 +30,8 @@ type state struct {
 	Delays  map[int]rocketstore.DelayProgress `json:"delays"`          // by level
 	Tables  map[string][]byte                 `json:"tables"`          // by file name
 	Kinds   []string                          `json:"kinds,omitempty"` // that the group has used
+
+	noted []rocketstore.ConsumerProgress // by the batches of the last entry
 }
 
 func newState() *state {
@@ -53,17 +56,21 @@ func readState(r io.Reader) (*state, error) {
 func (s *state) clone() *state {
 	c := *s
 	c.Next, c.Offsets, c.Delays, c.Tables = s.Next.clone(), s.Offsets.clone(), maps.Clone(s.Delays), maps.Clone(s.Tables)
-	c.Sums = maps.Clone(s.Sums)
+	c.Sums, c.noted = maps.Clone(s.Sums), nil
 	return &c
 }
 
 // advance moves the state past the log bytes of an entry.
 func (s *state) advance(b []byte, segmentSize int64) error {
+	s.noted = s.noted[:0]
 	s.Sums.extend(s.End, b, segmentSize)
 	for len(b) > 0 {
 		size := blankSize(b)
 		if size == 0 {
 			r, err := commitlog.Decode(b)
+			if err == nil && batchlog.IsNote(&r) {
+				s.noted, err = appendNoted(s.noted, &r)
+			}
 			if err != nil {
 				return fmt.Errorf("record at offset %d: %w", s.End, err)
 			}
@@ -74,6 +81,7 @@ func (s *state) advance(b []byte, segmentSize int64) error {
 		}
 		b, s.End = b[size:], s.End+int64(size)
 	}
+	s.Offsets.setAll(s.noted)
 	return nil
 }
 

@@ -31,7 +31,7 @@ type Term struct {
 	reports   atomic.Pointer[map[string]Status] // the members that answered last, by address
 	noRoom    atomic.Pointer[error]             // why records are refused
 	changing  sync.Mutex                        // held while the members change
-	sending   sync.Mutex                        // held by replicateOffsets
+	sending   sync.RWMutex                      // held by replicateOffsets, and for reading by proposeBatch
 	offsetsAt atomic.Pointer[time.Time]         // the group has the consumer offsets of this moment
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -40,6 +41,7 @@ const (
 type Span struct {
 	State     State
 	Start     int64 // physical offset of the head
+	First     int64 // physical offset of the record after the head, once it is found
 	End       int64 // physical offset after the last record so far
 	StoreTime int64 // ms
 	Records   int   // announced by the head, which does not count itself
@@ -78,6 +80,9 @@ func (s *Span) Add(r *commitlog.Record) bool {
 		s.State = Broken
 		return false
 	}
+	if s.Found == 0 {
+		s.First = r.PhysicalOffset
+	}
 	s.End, s.Found, s.Missing = r.PhysicalOffset+int64(r.Size), s.Found+1, missing
 	if last {
 		s.State = Whole
@@ -101,4 +106,48 @@ func (s *Span) Follow(log *commitlog.Log) error {
 		}
 	}
 	return nil
+}
+
+// Around returns the batch that a cut at a physical offset would leave unfinished, if there is one. heads is the queue of the
+// heads, or nil. It is complete up to the physical offset dispatched, which is not inside a batch.
+func Around(log *commitlog.Log, heads *consumequeue.Queue, dispatched, offset int64) (Span, error) {
+	from, to := dispatched, offset
+	if offset < dispatched && heads != nil {
+		at, err := heads.MinFor(offset)
+		if first, _ := heads.Bounds(); err != nil || at <= first {
+			return Span{}, err
+		}
+		u, err := heads.Get(at - 1)
+		if err != nil || u.IsFiller() {
+			return Span{}, err
+		}
+		from, to = u.PhysicalOffset, u.End()
+	}
+	s, err := lastBegun(log, from, to)
+	if err == nil {
+		err = s.Follow(log)
+	}
+	if err != nil || s.End < offset || s.End == offset && s.State == Whole {
+		return Span{}, err
+	}
+	return s, nil
+}
+
+// lastBegun returns the last batch that begins between two physical offsets.
+func lastBegun(log *commitlog.Log, from, to int64) (last Span, err error) {
+	reader := log.NewReader(from)
+	defer reader.Close()
+	for reader.Offset() < to && err == nil {
+		var r *commitlog.Record
+		if r, err = reader.Next(); r == nil || r.PhysicalOffset >= to {
+			break
+		}
+		err = reader.Guard(func() error {
+			if s, ok := Begin(r); ok {
+				last = s
+			}
+			return nil
+		})
+	}
+	return last, err
 }

@@ -24,6 +24,10 @@ type Change struct {
 	Runs    []Run
 	// Delay is the progress of the delay level that delivers the records. Level 0 means none.
 	Delay progress.Delay
+	// Whole makes a lone log store all runs or none, as a group always does. Each run is then one record with a Sequence.
+	Whole bool
+	// Ends are the conditions of a Whole change.
+	Ends []End
 	// Wait makes the store wait for the sync, if its policy is to do so.
 	Wait bool
 	// Results receives one result for each run that was stored, even if the change fails.
@@ -59,7 +63,7 @@ func (e *Encoder) NewChange() *Change {
 
 // Reset empties the change and keeps its memory.
 func (c *Change) Reset() {
-	*c = Change{Records: c.Records[:0], Runs: c.Runs[:0], Results: c.Results[:0], encoder: c.encoder}
+	*c = Change{Records: c.Records[:0], Runs: c.Runs[:0], Ends: c.Ends[:0], Results: c.Results[:0], encoder: c.encoder}
 }
 
 // Release returns the change to its pool.

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -21,6 +22,7 @@ type Encoder struct {
 	Queues     *consumequeue.Table
 	Compacted  *unread.Compacted // may be nil
 	MaxRun     int64             // the most bytes that a run may have
+	MaxBatch   int64             // the most bytes that the records of a batch may have
 	RecordCRC  bool              // every record ends with the CRC property
 	StateTable bool              // the store keeps its transactions in a state table
 
@@ -75,6 +77,8 @@ func (e *Encoder) Check(m *message.Message) error {
 		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%q: want letters, digits and %%, |, - or _", m.Topic)}
 	}
 	switch {
+	case m.Topic == systopic.Batch:
+		return &commitlog.LimitError{What: "topic", Text: systopic.Batch + " belongs to the store's batches; leave its records out when you copy messages"}
 	case m.QueueID < 0:
 		return &commitlog.LimitError{What: "queue id", Text: fmt.Sprintf("%d is negative", m.QueueID)}
 	case m.SysFlag.Has(message.FlagInnerBatch):

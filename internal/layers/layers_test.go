@@ -26,7 +26,7 @@ var (
 	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 
-	services = []string{"internal/delay", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
+	services = []string{"internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
 	// forServices is what every service may import. The root is not among it.
 	forServices = join(formats, "internal/service", "internal/change", "internal/reader", "internal/progress", "internal/derive", "mappedfile", "message", "config")
 )
@@ -94,6 +94,7 @@ var table = map[string]layer{
 	"commitlog":                {[]string{"message", "dialect", "mappedfile", "internal/invariant", "internal/prefetch"}, below},
 	"index":                    {[]string{"message", "dialect", "mappedfile", "internal/invariant"}, below},
 	"internal/batchlog":        {[]string{"commitlog", "consumequeue", "mappedfile"}, nil},
+	"internal/ledger":          {join(formats, "internal/service", "internal/change", "mappedfile", "message"), nil},
 	"internal/stall":           {},
 	"internal/slots":           {[]string{"mappedfile"}, nil},
 	"consumequeue":             {[]string{"dialect", "mappedfile", "internal/invariant"}, below},
@@ -104,7 +105,7 @@ var table = map[string]layer{
 	"internal/unread":          {[]string{"mappedfile", "config", "internal/fastjson"}, nil},
 	"recovery":                 {join(formats, "internal/derive", "mappedfile", "dialect", "message"), below},
 	"internal/mend":            {[]string{"commitlog", "recovery", "internal/derive", "mappedfile"}, nil},
-	"internal/progress":        {[]string{"commitlog", "mappedfile", "config"}, nil},
+	"internal/progress":        {[]string{"internal/batchlog", "commitlog", "mappedfile", "config"}, nil},
 	"internal/change":          {[]string{"internal/progress", "internal/unread", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},
 	"internal/reader":          {[]string{"internal/mend", "recovery", "internal/derive", "commitlog", "consumequeue", "mappedfile", "message"}, nil},
 	"internal/logdirs":         {[]string{"recovery", "internal/derive", "mappedfile", "config"}, nil},

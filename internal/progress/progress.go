@@ -3,10 +3,12 @@ package progress
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -37,7 +39,7 @@ const SaveEvery = 10 * time.Second
 type Tables struct {
 	saveMu  sync.Mutex    // held while the files are written
 	unsaved atomic.Bool   // a group's offset has changed since the last save
-	overdue atomic.Bool   // the files must be saved before the next put; see MarkOverdue
+	overdue atomic.Bool   // the files must be saved before the next put; see SaveOrOwe
 	changed chan struct{} // signalled when unsaved becomes true
 
 	mu      sync.Mutex // never held while waiting for the disk
@@ -105,10 +107,16 @@ func (p *Tables) SaveChanges(ctx context.Context, save func() error, logger *slo
 // Unsaved reports whether a save was asked for since the last one.
 func (p *Tables) Unsaved() bool { return p.unsaved.Load() }
 
-// MarkOverdue records that the saved files would hide new messages, so that they must be saved before the next put.
-func (p *Tables) MarkOverdue() { p.overdue.Store(true) }
+// SaveOrOwe is Save for a caller that must go on when the disk is full. The files must then be saved before the next put.
+func (p *Tables) SaveOrOwe(fsys mappedfile.FS, log *commitlog.Log) error {
+	if err := p.Save(fsys, log); !errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	p.overdue.Store(true)
+	return nil
+}
 
-// Overdue reports whether MarkOverdue was called since the last save.
+// Overdue reports whether SaveOrOwe has left a save undone.
 func (p *Tables) Overdue() bool { return p.overdue.Load() }
 
 // MarkUnsaved asks for a save.
@@ -209,7 +217,7 @@ func (p *Tables) Forget(match func(topic, group string) bool) {
 	defer p.mu.Unlock()
 	gone := p.offsets.Table.DeleteFunc(func(key string) bool {
 		topic, group := config.SplitKey(key)
-		return group != systopic.TransactionGroup && match(topic, group)
+		return !systopic.StoreGroup(group) && match(topic, group)
 	})
 	if gone > 0 {
 		p.MarkUnsaved()

@@ -120,7 +120,7 @@ func (m *mender) soundUnit(q *consumequeue.Queue, at int64) (consumequeue.Unit, 
 	if err != nil || u.IsFiller() {
 		return u, false
 	}
-	r, v, err := m.readUnit(q, at, &u)
+	r, v, err := m.ReadUnit(q, at, &u)
 	v.Release()
 	return u, err == nil && !m.Doubts(q, at, &r)
 }

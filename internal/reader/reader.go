@@ -158,7 +158,7 @@ func (rd *Reader) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 
 // RecordOf reads the record that a unit points to. With other copies it first mends the record or the unit, and updates u.
 func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
-	r, v, err := rd.readUnit(q, at, u)
+	r, v, err := rd.ReadUnit(q, at, u)
 	m := rd.mender
 	if m == nil || err == nil && !m.Doubts(q, at, &r) {
 		return r, v, err
@@ -174,11 +174,11 @@ func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 	} else if pending != nil {
 		return commitlog.Record{}, mappedfile.View{}, pending
 	}
-	return rd.readUnit(q, at, u)
+	return rd.ReadUnit(q, at, u)
 }
 
-// readUnit reads the record that a unit points to. If the record belongs elsewhere, the error names the unit.
-func (rd *Reader) readUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
+// ReadUnit is RecordOf without mending. If the record belongs elsewhere, the error names the unit.
+func (rd *Reader) ReadUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	if !u.Valid() {
 		return commitlog.Record{}, mappedfile.View{}, rd.wrongUnit(q, at, "invalid physical offset %d or size %d", u.PhysicalOffset, u.Size)
 	}

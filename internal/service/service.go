@@ -96,4 +96,5 @@ type Debt func(from, to int64, n *Owed) error
 type Owed struct {
 	Delayed      int64
 	Transactions int64
+	IDs          int64
 }

@@ -1,0 +1,182 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/ledger"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Errors of [Batch.Commit]. Nothing of the batch is stored.
+var (
+	// ErrConflict reports that the condition of [Batch.IfEnd] does not hold. It matches every [*ConflictError].
+	ErrConflict = change.ErrConflict
+	// ErrDuplicate reports that an id of [Batch.IfNew] was committed within [Options].DedupWindow.
+	ErrDuplicate = ledger.ErrDuplicate
+)
+
+// ConflictError names the queue of a failed [Batch.IfEnd] in its fields Topic and QueueID. Next is the queue's next offset,
+// and Want the one that the batch expected.
+type ConflictError = change.ConflictError
+
+var errBatchUsed = errors.New("a batch can be committed only once; get a new one from Store.NewBatch")
+
+// maxIDLength limits an id of [Batch.IfNew], in bytes.
+const maxIDLength = 32 << 10
+
+// Batch stores messages for any queues together with consumer offsets. After any crash all of it is there, or none, and no
+// reader sees a part. So a program that reads one queue and writes others can handle each message exactly once.
+//
+// A batch belongs to one goroutine and to one call of Commit. Commit also reports the first error of the other methods.
+// A batch that is never committed needs no cleanup. Its records may have 256 MiB, or 16 MiB in a group.
+type Batch struct {
+	store *Store
+	draft *ledger.Draft // nil after Commit
+	puts  int
+	err   error
+}
+
+// NewBatch returns an empty batch.
+func (s *Store) NewBatch() *Batch { return &Batch{store: s, draft: s.ledger.NewDraft()} }
+
+func (b *Batch) usable() bool { return b.err == nil && b.draft != nil }
+
+// Put adds a copy of a message, so the caller may change m afterwards. The rules of [Store.Put] apply, and a message may
+// be delayed. It cannot begin a transaction.
+func (b *Batch) Put(m *message.Message) {
+	if !b.usable() {
+		return
+	}
+	if err := b.put(m); err != nil {
+		b.err = fmt.Errorf("message %d of the batch: %w", b.puts, err)
+	}
+	b.puts++
+}
+
+func (b *Batch) put(m *message.Message) error {
+	if m == nil {
+		return &commitlog.LimitError{What: "batch", Text: "the message is nil"}
+	}
+	s := b.store
+	var a putProperties
+	if err := s.admitTimed(m, &a); err != nil {
+		return err
+	}
+	if a.prepares(m) {
+		return &commitlog.LimitError{What: "batch", Text: "the message begins a transaction; put it alone"}
+	}
+	if level := s.delays.LevelOf(m.Topic, a.delay); level > 0 {
+		waiting, err := s.delays.Schedule(m, level)
+		if err != nil {
+			return err
+		}
+		m = &waiting
+	}
+	return b.draft.Add(s.encoder.WithoutTransaction(m), a.waits())
+}
+
+// SetOffset sets the queue offset that a group reads next, like [Store.SetConsumerOffset]. The last call for a queue counts.
+func (b *Batch) SetOffset(topic, group string, queueID int32, offset int64) {
+	if !b.usable() {
+		return
+	}
+	if err := errors.Join(checkPlace(topic, queueID, offset), checkGroup(group)); err != nil {
+		b.err = fmt.Errorf("SetOffset of the batch: %w", err)
+	}
+	b.draft.Offsets = append(b.draft.Offsets, batchlog.Offset{Topic: topic, Group: group, QueueID: queueID, Offset: offset})
+}
+
+// IfEnd makes Commit fail with [ErrConflict] unless next is the offset that the queue's next message would get, before
+// this batch. That is 0 for a queue that does not exist. The batch need not write to the queue.
+func (b *Batch) IfEnd(topic string, queueID int32, next int64) {
+	if !b.usable() {
+		return
+	}
+	if err := checkPlace(topic, queueID, next); err != nil {
+		b.err = fmt.Errorf("IfEnd of the batch: %w", err)
+	}
+	b.draft.IfEnd(change.End{Topic: topic, QueueID: queueID, Next: next})
+}
+
+// IfNew makes Commit fail with [ErrDuplicate] if another batch has committed the id within [Options].DedupWindow. An id has
+// 1 to 32,768 bytes of any kind. A batch may have many ids, and remembers them only if it is stored.
+func (b *Batch) IfNew(id string) {
+	if !b.usable() {
+		return
+	}
+	if id == "" || len(id) > maxIDLength {
+		b.err = fmt.Errorf("IfNew of the batch: the id has %d bytes, want 1 to %d", len(id), maxIDLength)
+	}
+	b.draft.IDs = append(b.draft.IDs, id)
+}
+
+// Commit stores the batch if its conditions hold, and returns a result for each Put, in order. It waits for the disk as
+// [Store.Put] does. If both kinds of condition fail, the error is [ErrDuplicate].
+//
+// After an error the results are nil and nothing is stored, with two exceptions. If the wait for the disk fails, the
+// results are not nil: the batch is stored, but may not be durable, and its offsets apply only after the sync. In a group,
+// replicated.ErrUnknownOutcome leaves it open. A batch with an id or a condition is safe to build and commit again.
+func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
+	s, d := b.store, b.draft
+	if d == nil {
+		return nil, errBatchUsed
+	}
+	defer d.Release()
+	if b.draft = nil; b.err != nil {
+		return nil, b.err
+	}
+	if err := s.admitBatch(ctx, d); err != nil {
+		return nil, err
+	}
+	err := d.Commit(ctx)
+	stored, ok := d.Stored()
+	if !ok {
+		return nil, err
+	}
+	if err == nil && d.End() <= s.dispatch.live.Limit() {
+		d.ShowOffsets(ctx)
+	}
+	results := make([]PutResult, len(stored))
+	for i := range stored {
+		results[i] = PutResult(stored[i])
+	}
+	return results, err
+}
+
+func (s *Store) admitBatch(ctx context.Context, d *ledger.Draft) error {
+	if err := s.checkAcceptsPuts(); err != nil {
+		return err
+	}
+	if ctx.Err() == nil && len(d.IDs) > 0 && s.feed.received.Load() != s.feed.counted.Load() {
+		return s.waitReadable(ctx) // the ids in another log's records are known only from dispatch
+	}
+	return ctx.Err()
+}
+
+// checkPlace refuses a queue offset that no message can have.
+func checkPlace(topic string, queueID int32, offset int64) error {
+	switch {
+	case !message.ValidTopic(topic):
+		return fmt.Errorf("invalid topic %q: want letters, digits and %%, |, - or _", topic)
+	case queueID < 0 || offset < 0:
+		return fmt.Errorf("queue id %d, offset %d: want 0 or more for both", queueID, offset)
+	}
+	return nil
+}
+
+// checkGroup refuses a name that a consumer group cannot have.
+func checkGroup(group string) error {
+	switch {
+	case !message.ValidTopic(group):
+		return fmt.Errorf("invalid group %q: want letters, digits and %%, |, - or _", group)
+	case systopic.StoreGroup(group):
+		return fmt.Errorf("group %s is reserved for the store's transactions and batches", group)
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package replicated
+
+import (
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// kindBatches is the kind of atomic batches. A leader that did not know them would forget their offsets and ids.
+const kindBatches = "atomic batches"
+
+// isBatch reports whether a change begins with the head or the note of a batch.
+func isBatch(c *rocketstore.Change) bool {
+	if c == nil || len(c.Records) == 0 {
+		return false
+	}
+	r, err := commitlog.Decode(c.Records)
+	return err == nil && string(r.Topic) == systopic.Batch
+}
+
+// proposeBatch returns once the store has the batch's consumer offsets. Until then replicateOffsets must wait, because it
+// would send the older ones.
+func (t *Term) proposeBatch(c *rocketstore.Change) error {
+	var e *edit
+	if !slices.Contains(t.member.current().Kinds, kindBatches) { // later batches have no edit, so they can share an entry
+		e = &edit{Kind: kindBatches}
+	}
+	t.sending.RLock()
+	defer t.sending.RUnlock()
+	if err := t.proposer.propose(c, e); err != nil {
+		return err
+	}
+	last := c.Results[len(c.Results)-1]
+	_ = t.Store().WaitDispatched(t.kept, last.PhysicalOffset+int64(last.Size)) // the batch is stored either way
+	return nil
+}
+
+// appendNoted appends the consumer offsets that the note of a batch sets, and last the one that marks the note as applied.
+func appendNoted(list []rocketstore.ConsumerProgress, r *commitlog.Record) ([]rocketstore.ConsumerProgress, error) {
+	note, err := batchlog.DecodeNote(r.Body)
+	for _, o := range note.Offsets {
+		list = append(list, rocketstore.ConsumerProgress{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID, Offset: o.Offset})
+	}
+	mark := rocketstore.ConsumerProgress{Topic: systopic.Batch, Group: systopic.BatchGroup, QueueID: r.QueueID, Offset: r.QueueOffset + 1}
+	return append(list, mark), err
+}
