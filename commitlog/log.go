@@ -81,7 +81,7 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: opts.Reserve, Ahead: !opts.NoAhead, Populate: opts.Populate, ZeroAhead: opts.ZeroAhead,
 		Mode: opts.Write, Committed: l.noteCommit, Budget: opts.Budget, FileMode: opts.FileMode, DirMode: opts.DirMode, Logger: opts.Logger,
 		// Write size and magic last, because 3.1.4's recovery would accept a record whose end is missing.
-		HeadLast: BlankSize,
+		HeadLast: BlankSize, Piece: firstPiece,
 	})
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 )
 
@@ -39,4 +40,22 @@ func missingSector(b []byte, at int64) int64 {
 		b, from = b[n:], from+n
 	}
 	return -1
+}
+
+// magicPrefix is what MagicV1 and MagicV2 begin with.
+const magicPrefix = "\xDA\xA3\x20"
+
+// firstPiece returns the size of the record at the start of b, or else the distance to the next one. Records are copied
+// into the log one by one, because recovery takes whole records after a torn one for damage.
+func firstPiece(b []byte) int {
+	if len(b) < BlankSize {
+		return len(b)
+	}
+	if string(b[posMagic:][:len(magicPrefix)]) == magicPrefix {
+		return int(binary.BigEndian.Uint32(b))
+	}
+	if i := bytes.Index(b[posMagic:], []byte(magicPrefix)); i > 0 {
+		return i
+	}
+	return len(b)
 }

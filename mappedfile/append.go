@@ -24,7 +24,7 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 		return off, nil
 	}
 	end := off + int64(len(b))
-	if q.fillRunway(len(b), func(dst []byte) { copyHeadLast(dst, b, min(q.opts.HeadLast, len(b))) }) {
+	if q.fillRunway(len(b), func(dst []byte) { q.copyHeadLast(dst, b, q.opts.HeadLast) }) {
 		return off, nil
 	}
 	if int64(len(b)) > q.Remaining() {
@@ -179,17 +179,25 @@ func (q *Queue) write(s *segment, b []byte, pos int64, head int) error {
 		_, err := h.file.WriteAt(b, pos)
 		return err
 	}
-	if err := Guard(s.name, func() error { copyHeadLast(h.bytes[pos:], b, head); return nil }); err != nil {
+	if err := Guard(s.name, func() error { q.copyHeadLast(h.bytes[pos:], b, head); return nil }); err != nil {
 		return WriteFault(h.file, int64(len(h.bytes)), err)
 	}
 	prefetchNext(h.bytes[pos:], len(b))
 	return nil
 }
 
-// copyHeadLast copies src to dst, which must be long enough. It copies the first head bytes last.
-func copyHeadLast(dst, src []byte, head int) {
-	copy(dst[head:len(src)], src[head:])
-	copy(dst[:head], src[:head])
+// copyHeadLast copies src to dst, which must be long enough. It copies the first head bytes of each piece last.
+func (q *Queue) copyHeadLast(dst, src []byte, head int) {
+	for len(src) > 0 {
+		n := len(src)
+		if head > 0 && q.opts.Piece != nil {
+			n = min(max(q.opts.Piece(src), 1), n)
+		}
+		h := min(head, n)
+		copy(dst[h:n], src[h:])
+		copy(dst[:h], src)
+		dst, src = dst[n:], src[n:]
+	}
 }
 
 // prefetchNext prepares for the append after the first n bytes of rest, which usually has the same length.

@@ -33,6 +33,9 @@ type Options struct {
 	// HeadLast is the number of leading bytes of each Append that are written last in [Mapped] mode. A killed process then
 	// leaves a zero header instead of a valid header with missing data. Default 0: any order.
 	HeadLast int
+	// Piece returns the length of the first piece of b, such as a record. An Append writes its pieces in order, and HeadLast
+	// applies to each. Default: an Append is one piece.
+	Piece func(b []byte) int
 	// StageEvery is the interval between background commits in [Staged] mode. Default 200 ms. Java:
 	// commitIntervalCommitLog.
 	StageEvery time.Duration
