@@ -11,9 +11,11 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -188,6 +190,9 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	}
 	if s.replayPostponed() {
 		s.feed.received.Add(1)
+		if s.queues.Lookup(systopic.Batch, batchlog.HeadQueue) != nil {
+			s.dispatch.gate.HideUpTo(report.LogEnd)
+		}
 	} else {
 		s.delays.LowerProgress()
 	}

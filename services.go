@@ -93,6 +93,9 @@ type debts struct {
 // readDebts finds out what the store owes now.
 func (s *Store) readDebts() (*debts, error) {
 	d := &debts{upTo: s.dispatch.offset.Load()}
+	if s.dispatch.tornEnd.Load() > d.upTo {
+		d.upTo-- // a restart cuts what follows, and must not leave the log empty
+	}
 	return d, s.services.each(func(s service.Service) error {
 		debt, err := s.Debt()
 		d.list = append(d.list, debt)

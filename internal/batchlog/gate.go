@@ -33,6 +33,10 @@ func NewGate(log *commitlog.Log, offset int64) *Gate {
 	return g
 }
 
+// HideUpTo hides the units before a physical offset until dispatch passes them. A replay that was postponed finds some
+// units of a batch in their queues already.
+func (g *Gate) HideUpTo(offset int64) { g.lastHead.Store(offset - 1) }
+
 // Cut forgets the records from a physical offset on.
 func (g *Gate) Cut(offset int64) {
 	if g.awaited = (Span{}); g.current.End > offset {

@@ -96,6 +96,7 @@ func (s *Span) Follow(log *commitlog.Log) error {
 	reader := log.NewReader(s.End)
 	defer reader.Close()
 	reader.TrustCRC = true
+	reader.Gap = func(_, _ int64) { s.State = Broken }
 	for s.State == Unfinished {
 		r, err := reader.Next()
 		if r == nil {
