@@ -77,7 +77,7 @@ func (l *Log) takeBack(start int64, p placer, placed int, cause error) error {
 	if l.queue.Written() == start {
 		return cause
 	}
-	if err := l.queue.TruncateAfter(start); err != nil {
+	if err := l.queue.TakeBack(start); err != nil {
 		l.queue.Fail(err)
 		return errors.Join(cause, err)
 	}

@@ -333,6 +333,10 @@ func (r *Reader) handleStop() (bool, error) {
 			r.at = segmentEnd
 			return r.at < logEnd, nil
 		}
+		if viewed := r.end; viewed < logEnd { // the rest of the header has arrived since
+			more, err := r.fill()
+			return more && r.end > viewed, err
+		}
 	case EndDamage:
 		damage, viewed := r.scan.Err(), r.end
 		if viewed == segmentEnd || !errors.Is(damage, ErrSize) {

@@ -41,16 +41,17 @@ type Queue struct {
 
 	_ [64]byte
 
-	flushed  atomic.Int64 // end of the durable bytes
-	syncMu   sync.Mutex   // held by Sync and while files are removed
-	onDevice bool         // guarded by syncMu; a sync of the file system is known to cover the directory
-	dirtyMu  sync.Mutex   // guards segment.dirty
-	anyDirty atomic.Bool  // some segment's dirty set is not empty
-	freshMu  sync.Mutex   // guards fresh; held while those segments are synced
-	fresh    []*segment   // new segments whose length and name are not durable yet
-	anyFresh atomic.Bool  // fresh is not empty
-	newDirs  bool         // guarded by freshMu; the directory is new and its name is not durable yet
-	expired  []*segment   // guarded by freshMu; segments before the start whose files are not durably removed yet
+	flushed   atomic.Int64 // end of the durable bytes
+	syncMu    sync.Mutex   // held by Sync and while files are removed
+	onDevice  bool         // guarded by syncMu; a sync of the file system is known to cover the directory
+	dirtyMu   sync.Mutex   // guards segment.dirty
+	anyDirty  atomic.Bool  // some segment's dirty set is not empty
+	freshMu   sync.Mutex   // guards fresh; held while those segments are synced
+	fresh     []*segment   // new segments whose length and name are not durable yet
+	anyFresh  atomic.Bool  // fresh or takenBack is not empty
+	newDirs   bool         // guarded by freshMu; the directory is new and its name is not durable yet
+	expired   []*segment   // guarded by freshMu; segments before the start whose files are not durably removed yet
+	takenBack []*segment   // guarded by freshMu; the same after the end, newest first
 
 	syncs, madeAhead, made, evicted, mapped, mappedBytes atomic.Int64
 }

@@ -210,8 +210,8 @@ func (q *Queue) syncNewSegments() error {
 	}
 	q.freshMu.Lock()
 	defer q.freshMu.Unlock()
-	if len(q.fresh) == 0 {
-		return nil
+	if err := q.removeTakenBack(); err != nil || len(q.fresh) == 0 {
+		return err
 	}
 	for _, s := range q.fresh {
 		if err := q.syncWith(s, func(h *handle) error { return h.file.Sync() }); err != nil {

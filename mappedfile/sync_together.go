@@ -72,7 +72,7 @@ func (q *Queue) markSynced(p syncPoint) {
 	q.fresh = slices.DeleteFunc(q.fresh, func(s *segment) bool { return slices.Contains(p.fresh, s) })
 	if len(p.fresh) > 0 && len(q.fresh) == 0 {
 		q.newDirs = false
-		q.anyFresh.Store(false)
+		q.anyFresh.Store(len(q.takenBack) > 0)
 	}
 	q.flushed.Store(p.end)
 	q.syncs.Add(1)

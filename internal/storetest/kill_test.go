@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,10 +35,16 @@ type victim struct {
 	Round int
 	Write mappedfile.WriteMode
 	Sync  rocketstore.SyncPolicy
-	Table bool // the engine is the state table
+	Table bool   // the engine is the state table
+	Move  *mover // replaces the puts, or nil
+
+	patience time.Duration // between the last awaited line and the kill
 }
 
 func (v *victim) options() *rocketstore.Options {
+	if v.Move != nil {
+		return &rocketstore.Options{SegmentSize: v.Move.SegmentSize, Sync: v.Sync}
+	}
 	o := &rocketstore.Options{
 		Dialect: "4.9", SegmentSize: 1 << 16, QueueSegmentSize: 2000, IndexSlots: 100, IndexEntries: 400, StateSegmentSize: 2400,
 		RedoSegmentSize: 2000, Write: v.Write, Sync: v.Sync, HoldDelayed: true,
@@ -68,7 +75,7 @@ func TestMain(m *testing.M) {
 // entry is a line of the ledger, which is kept outside the store. It records a put's result or the start of a
 // transaction's end.
 type entry struct {
-	What     string // "open", "put", "prepare", "ending" or "ended"
+	What     string // "open", "put", "prepare", "ending", "ended", "moved" or "idle"
 	Queue    int32
 	Offset   int64 // queue offset, or number of the transaction
 	Physical int64
@@ -103,6 +110,9 @@ func (v *victim) run(out io.Writer) error {
 	s, err := rocketstore.Open(v.Dir, v.options())
 	if err != nil {
 		return err
+	}
+	if v.Move != nil {
+		return v.Move.run(s, l)
 	}
 	failed := make(chan error)
 	for w := range int32(writers) {
@@ -194,6 +204,7 @@ func (v *victim) kill(t *testing.T, lines int) []entry {
 			break // cut by the kill, so not acknowledged
 		}
 		if all = append(all, e); len(all) == lines {
+			time.Sleep(v.patience)
 			require.NoError(t, cmd.Process.Kill())
 		}
 	}

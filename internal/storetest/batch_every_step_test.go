@@ -1,0 +1,204 @@
+package storetest
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+// stepSizes holds the body sizes of a few batches. The second does not fit the rest of its segment, and the third
+// needs three segments.
+var stepSizes = [][]int{{10, 2000}, {1000, 1500}, {3000, 3000, 3000}, {10}}
+
+func stepBody(batch, size int) string { return strings.Repeat(strconv.Itoa(batch), size) }
+
+// commitSteps commits the batches from a number on, and returns the number of the first that fails. Each has its
+// messages in two topics, an offset and an id.
+func commitSteps(t *testing.T, s *rocketstore.Store, n int) (next int, stored bool, err error) {
+	for ; n < len(stepSizes); n++ {
+		b := s.NewBatch()
+		for _, size := range stepSizes[n] {
+			for _, topic := range moveTargets {
+				b.Put(msg(topic, 0, stepBody(n, size), "", "key"))
+			}
+		}
+		b.SetOffset("In", "mover", 0, int64(n+1))
+		b.IfNew(strconv.Itoa(n))
+		results, err := b.Commit(t.Context())
+		if synctest.Wait(); err != nil {
+			return n, results != nil, err
+		}
+	}
+	return n, false, nil
+}
+
+// storedSteps returns how many of the batches a store has. Messages, offset and ids must agree on that.
+func storedSteps(t *testing.T, s *rocketstore.Store) int {
+	t.Helper()
+	offset, _ := s.ConsumerOffset("In", "mover", 0)
+	want := []string{}
+	for n, sizes := range stepSizes {
+		b := s.NewBatch()
+		b.IfNew(strconv.Itoa(n))
+		b.IfEnd("Absent", 0, 1)
+		_, err := b.Commit(t.Context())
+		if n >= int(offset) {
+			require.ErrorIs(t, err, rocketstore.ErrConflict)
+			continue
+		}
+		require.ErrorIs(t, err, rocketstore.ErrDuplicate)
+		for _, size := range sizes {
+			want = append(want, stepBody(n, size))
+		}
+	}
+	for _, topic := range moveTargets {
+		require.Equal(t, want, bodies(t, s, topic, 0), topic)
+	}
+	return int(offset)
+}
+
+// finishSteps checks that a store has a number of batches within bounds, and takes a put and the other batches.
+func finishSteps(t *testing.T, s *rocketstore.Store, least, most int) {
+	t.Helper()
+	n := storedSteps(t, s)
+	require.GreaterOrEqual(t, n, least)
+	require.LessOrEqual(t, n, most)
+	_, err := s.Put(t.Context(), msg("Plain", 0, "after", "", ""))
+	require.NoError(t, err)
+	_, _, err = commitSteps(t, s, n)
+	require.NoError(t, err)
+	require.Equal(t, len(stepSizes), storedSteps(t, s))
+	require.Contains(t, bodies(t, s, "Plain", 0), "after")
+}
+
+// stepRun is a store whose disk has met a fault during commitSteps.
+type stepRun struct {
+	opts         rocketstore.Options
+	disk         *crashfs.FS
+	store        *rocketstore.Store
+	acknowledged int
+	stored       bool // the failed commit has returned results
+	err          error
+}
+
+// examineImages opens some states that the disk may have after a power cut now.
+func (r *stepRun) examineImages(t *testing.T, images int) {
+	least, o, snapshot := 0, r.opts, r.disk.Snapshot()
+	if o.Sync == rocketstore.SyncGroup {
+		least = r.acknowledged
+	}
+	for seed := range uint64(images) {
+		if o.FS = snapshot.Image(seed); seed > 1 {
+			o.FS = snapshot.Image(seed + uint64(images*r.disk.Steps()))
+		}
+		finishSteps(t, open(t, "", &o), least, r.acknowledged+1)
+	}
+}
+
+// atEveryStep runs commitSteps once for each of its disk operations, and calls strike before that operation.
+func atEveryStep(t *testing.T, strike func(*crashfs.FS), examine func(*testing.T, *stepRun)) {
+	for _, mode := range []rocketstore.Options{
+		{}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Pwrite}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Staged, Sparse: true},
+	} {
+		for step, struck := int64(1), true; struck && !t.Failed(); step++ {
+			synctest.Test(t, func(t *testing.T) {
+				defer func() {
+					if t.Failed() {
+						t.Logf("at step %d with write mode %d", step, mode.Write)
+					}
+				}()
+				var left atomic.Int64
+				r := &stepRun{opts: *small(), disk: crashfs.New(memfs.New())}
+				r.opts.Sync, r.opts.Write, r.opts.Sparse = mode.Sync, mode.Write, mode.Sparse
+				r.opts.FS = &hooked{FS: r.disk, hooks: []func(*call){func(*call) {
+					if left.Add(-1) == 0 {
+						strike(r.disk)
+					}
+				}}}
+				r.store = open(t, "", &r.opts)
+				left.Store(step)
+				r.acknowledged, r.stored, r.err = commitSteps(t, r.store, 0)
+				struck = left.Swap(0) <= 0
+				examine(t, r)
+			})
+		}
+	}
+}
+
+func TestBatchesAreAllOrNoneAfterAPowerCutAtEveryStep(t *testing.T) {
+	t.Parallel()
+	atEveryStep(t, (*crashfs.FS).Crash, func(t *testing.T, r *stepRun) { r.examineImages(t, cmp.Or(*crashSubsets, few)) })
+}
+
+func TestBatchesAreAllOrNoneWhenTheDiskFailsAtEveryStep(t *testing.T) {
+	t.Parallel()
+	for cause, ops := range map[syscall.Errno][]crashfs.Op{
+		syscall.ENOSPC: {crashfs.OpCreate, crashfs.OpMkdir, crashfs.OpAllocate},
+		syscall.EMFILE: {crashfs.OpCreate, crashfs.OpOpen, crashfs.OpSyncDir},
+		syscall.EIO:    {crashfs.OpWrite, crashfs.OpSync, crashfs.OpSyncRange, crashfs.OpRemove},
+	} {
+		fail := func(disk *crashfs.FS, err error) {
+			for _, op := range ops {
+				disk.Fail(op, "", err)
+			}
+		}
+		t.Run(cause.Error(), func(t *testing.T) {
+			atEveryStep(t, func(disk *crashfs.FS) { fail(disk, cause) }, func(t *testing.T, r *stepRun) {
+				if r.err != nil {
+					require.ErrorIs(t, r.err, cause)
+				}
+				least, most := r.acknowledged, r.acknowledged
+				if r.stored {
+					most++
+				}
+				if fail(r.disk, nil); cause == syscall.EIO { // only a new Open mends that
+					_ = r.store.Abandon() // it may repeat the error
+					r.store = open(t, "", &r.opts)
+				} else if least = most; r.stored {
+					require.NoError(t, r.store.Sync())
+				}
+				time.Sleep(200 * time.Millisecond) // dispatch tries again
+				finishSteps(t, r.store, least, most)
+				r.acknowledged = len(stepSizes)
+				r.examineImages(t, 1)
+			})
+		})
+	}
+}
+
+// Dispatch waits at the head with a view of the log that ends in the first bytes of a record.
+func TestCopyShowsABatchWhoseFirstPieceEndsInARecordsHeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := small()
+		o.FS = memfs.New()
+		source := open(t, "", o)
+		b := source.NewBatch()
+		b.Put(msg("T", 0, "one", "", ""))
+		b.Put(msg("T", 0, "two", "", ""))
+		results, err := b.Commit(t.Context())
+		require.NoError(t, err)
+		var log []byte
+		require.NoError(t, source.ReadRaw(0, 8192, func(b []byte) error { log = append(log, b...); return nil }))
+		for extra := range int64(10) {
+			o.FS = memfs.New()
+			s, cut := open(t, "", o), results[1].PhysicalOffset+extra
+			require.NoError(t, s.AppendRaw(t.Context(), 0, log[:cut]))
+			synctest.Wait()
+			require.NoError(t, s.AppendRaw(t.Context(), cut, log[cut:]))
+			synctest.Wait()
+			require.Equal(t, []string{"one", "two"}, bodies(t, s, "T", 0), "%d bytes of the header", extra)
+		}
+	})
+}
