@@ -25,6 +25,11 @@
 // [Store.Messages] reads a queue up to its end, and [Store.Tail] then waits for more. A [Cursor] remembers where a
 // consumer group stopped. [Store.Get] lends batches of records without copying them, and [Store.Query] searches by key.
 //
+// # All or none
+//
+// A [Batch] stores messages for several queues together with consumer offsets. With it, a program that reads one queue
+// and writes others handles each message exactly once.
+//
 // # A small store
 //
 // The default file sizes are RocketMQ's, so the first message reserves a segment of 1 GiB. These options keep a new

@@ -22,7 +22,8 @@ func (s *Store) SetConsumerOffset(topic, group string, queueID int32, offset int
 	s.progress.SetOffset(topic, group, queueID, offset)
 }
 
-// ConsumerOffsets returns a copy of all stored offsets in file order, including those of [TransactionGroup].
+// ConsumerOffsets returns a copy of all stored offsets in file order, including the store's own: those of
+// [TransactionGroup], and one of the group CID_RMQ_SYS_ATOMIC_BATCH once a [Batch] has had offsets or ids.
 func (s *Store) ConsumerOffsets() []ConsumerProgress {
 	var all []ConsumerProgress
 	for _, o := range s.progress.List() {
@@ -42,7 +43,7 @@ func (s *Store) GroupOffsets(topic, group string) map[int32]int64 {
 	return s.progress.GroupOffsets(topic, group)
 }
 
-// ForgetConsumerOffsets removes the offsets for which forget returns true, except those of [TransactionGroup].
+// ForgetConsumerOffsets removes the offsets for which forget returns true, except the store's own.
 // The change is saved like one made by [Store.SetConsumerOffset].
 func (s *Store) ForgetConsumerOffsets(forget func(topic, group string) bool) {
 	s.progress.Forget(forget)
