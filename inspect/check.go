@@ -101,6 +101,7 @@ func (d *Dir) checkOnce(ctx context.Context, o CheckOptions, yield func(Finding,
 	out := newReporter(d.withCircumstances(ctx, yield), o.Max, o.Stats.Findings)
 	dir := d.reportingLinks(out.report)
 	c := &checker{dir: dir, o: o, stats: o.Stats, out: out, log: &checkedLog{records: recordReader{dir: dir}, stats: o.Stats}}
+	c.batches = dir.BatchFinder()
 	defer c.close()
 	if err := c.run(ctx); !errors.Is(err, errStop) && !out.stopped {
 		return err
@@ -117,9 +118,10 @@ type checker struct {
 	out   *reporter
 	log   *checkedLog
 
-	queues *checkQueues
-	index  *checkIndex
-	states *checkStates
+	queues  *checkQueues
+	index   *checkIndex
+	states  *checkStates
+	batches *BatchFinder
 
 	from      int64 // physical offset at which the scan starts; above 0 in a resumed check
 	goodEnd   int64 // end of the last intact record
@@ -215,6 +217,7 @@ func (c *checker) indexedUpTo() int64 { return max(c.index.lastOffset, c.states.
 
 func (c *checker) close() {
 	c.log.records.close()
+	c.batches.Close()
 	if c.queues != nil {
 		c.queues.close()
 		c.index.close()
@@ -336,6 +339,9 @@ func (c *checker) record(r *LogRecord) error {
 		c.queuedEnd = c.stats.LogEnd
 	}
 	c.stats.LastStoreTime = max(c.stats.LastStoreTime, r.StoreTimestamp)
+	if unfinished, err := c.checkBatch(r); unfinished || err != nil {
+		return err
+	}
 	unique, keys, err := c.queues.record(r)
 	if err != nil {
 		return err

@@ -2,11 +2,13 @@ package inspect
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -28,7 +30,7 @@ func (x *explainer) log(seg Segment) error {
 				return x.between(from, pos, damage)
 			}
 			if x.Offset < pos+size {
-				return x.record(pos, size)
+				return errors.Join(x.noteBatch(l.s.Record()), x.record(pos, size))
 			}
 			from = pos + size
 			continue
@@ -65,6 +67,18 @@ func (x *explainer) log(seg Segment) error {
 			return x.between(from, x.f.size, damage)
 		}
 	}
+}
+
+// noteBatch adds notes about a record's atomic batch.
+func (x *explainer) noteBatch(r *commitlog.Record) error {
+	batch, err := x.dir.batchOf(&LogRecord{Record: *r})
+	if batch != (Batch{}) {
+		x.Notes = append(x.Notes, "part of the "+batch.String())
+	}
+	if text := batchlog.Describe(r); text != "" {
+		x.Notes = append(x.Notes, text)
+	}
+	return err
 }
 
 // torn explains a record of which a crash wrote only some pages.

@@ -9,6 +9,12 @@ const (
 	Linked Kind = "symbolic link"
 	// HalfRepaired: a repair or its undo stopped halfway.
 	HalfRepaired Kind = "unfinished repair"
+	// UnfinishedBatch: the log ends inside an atomic batch.
+	UnfinishedBatch Kind = "unfinished batch"
+	// BrokenBatch: an atomic batch lacks records, and the rest of it stays in the log.
+	BrokenBatch Kind = "broken batch"
+	// BadBatchRecord: the head or the note of an atomic batch cannot be decoded.
+	BadBatchRecord Kind = "invalid head or note of a batch"
 	// WrongField: an impossible value in a record's header, which no checksum covers.
 	WrongField Kind = "impossible field in a record"
 	// WrongUnit: a queue unit points to the wrong record or to none.

@@ -92,16 +92,20 @@ func (w *logWalk) run(ctx context.Context, d *Dir, yield func(*LogRecord, error)
 		yield(nil, err)
 		return logEnd{}
 	}
-	w.yield = yield
+	w.yield, w.live = yield, !d.Clean()
 	if w.limits.To <= 0 {
 		w.limits.To = math.MaxInt64
 	}
-	for _, s := range segs {
+	for i := 0; i < len(segs); i++ {
+		s := segs[i]
 		if s.End() <= w.limits.From && s.Length > 0 {
 			continue
 		}
 		if s.Start >= w.limits.To || !w.segment(ctx, d, s) {
 			return logEnd{}
+		}
+		if w.overtaken {
+			i, w.overtaken = -1, false
 		}
 	}
 	return w.endOf(segs, size)
@@ -115,6 +119,9 @@ type logWalk struct {
 	rec    LogRecord // reused for each yield
 	// open is the current range of zeros or damage. Its end is not known yet.
 	open *Finding
+
+	live      bool // a writer may be appending
+	overtaken bool // the walk must start again at limits.From
 
 	// A check also applies the rules of opening.
 	zeros        *derive.ZeroRules // finds torn records, if not nil
@@ -134,8 +141,11 @@ func (w *logWalk) segment(ctx context.Context, d *Dir, seg Segment) bool {
 			w.yield(nil, ctx.Err())
 			return false
 		}
-		found := l.s.Next()
+		found := l.s.Next() || w.live && l.readAgain()
 		switch {
+		case w.open != nil && w.live && (found || l.s.Ending() == commitlog.EndBlank) && w.filledSince(d):
+			w.limits.From, w.open, w.overtaken = max(w.limits.From, w.open.From), nil, true
+			return true
 		case l.s.Offset() >= w.limits.To:
 			if found {
 				w.endGapAt(l.s.Offset())
@@ -151,6 +161,18 @@ func (w *logWalk) segment(ctx context.Context, d *Dir, seg Segment) bool {
 			}
 		}
 	}
+}
+
+// filledSince reports whether a writer has put a record or a blank where the walk found none.
+func (w *logWalk) filledSince(d *Dir) bool {
+	log := recordReader{dir: d}
+	defer log.close()
+	l, err := log.logAt(w.open.From)
+	if l == nil || err != nil || l.seg.File != w.open.File || !l.mayChange() {
+		return false
+	}
+	l.s.SeekTo(w.open.From)
+	return l.s.Next() || w.open.Kind == Zeros && l.s.Ending() == commitlog.EndBlank
 }
 
 // yieldCurrent verifies and yields the scanner's current record.

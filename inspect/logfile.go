@@ -66,6 +66,23 @@ func (l *logFile) seekFrom(off int64) {
 	l.s.SeekTo(off)
 }
 
+// mayChange reports whether a writer can change bytes that the scanner has read. A DLedger log is read only up to a known end.
+func (l *logFile) mayChange() bool {
+	_, archived := l.f.ReaderAt.(*streamReader)
+	return !archived && l.s.ledger == nil
+}
+
+// readAgain repeats a step that found zeros or damage, without the buffered bytes. It reports whether a record is there now.
+func (l *logFile) readAgain() bool {
+	if !l.mayChange() || l.s.Ending() != commitlog.EndZeros && !errors.Is(l.s.Err(), mappedfile.ErrCorrupt) {
+		return false
+	}
+	at := l.s.Offset()
+	l.s.Scanner = commitlog.NewScanner(l.seg.File, l.seg.Start, l.f, l.seg.Length)
+	l.s.SeekTo(at)
+	return l.s.Next()
+}
+
 // resume searches for the next record after the scanner has stopped. It skips holes of sparse files.
 func (l *logFile) resume() bool {
 	if l.s.Ending() != commitlog.EndZeros || l.s.ledger != nil {

@@ -238,8 +238,20 @@ func (d *Dir) targetSizes(id *derive.Identity, asked Sizes) Sizes {
 func (b *builder) run(ctx context.Context) error {
 	p, part := b.progress, b.progress.Options.RebuiltPart
 	var readErr, writeErr error
+	batches := b.dir.BatchFinder()
+	defer batches.Close()
 	b.dir.readLog(ctx, LogRange{From: p.Log.Next, To: part.To}, b.report, func(r *LogRecord, err error) bool {
+		var batch Batch
+		if err == nil {
+			batch, err = batches.ofWalk(r)
+		}
 		if readErr = err; err != nil {
+			return false
+		}
+		if batch.State == BatchUnfinished {
+			f := batch.unfinished(Info, "the rebuild leaves it out")
+			f.File, f.Offset = r.place()
+			b.deliver(f)
 			return false
 		}
 		wanted := part.Topic == "" || string(r.Topic) == part.Topic && (part.Queue == nil || r.QueueID == *part.Queue)

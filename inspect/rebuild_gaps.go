@@ -32,6 +32,7 @@ func (b *builder) keepEnds(ctx context.Context) error {
 	}
 	var offsets config.ConsumerOffsets
 	_ = b.dir.loadTable(&offsets, func(Finding) {})
+	_ = b.dir.ApplyBatchOffsets(ctx, &offsets)
 	b.deriver.ReadTo, b.log.End = derive.ReadOffsets(&offsets), b.progress.Log.Next
 	noted, _, _ := config.LoadIdleQueues[mappedfile.File](b.dir.mapped())
 	sources, _, _ := b.dir.queueTree(queueDir, QueueFilter{Topic: part.Topic, Queue: part.Queue}, func(Finding) {})

@@ -136,6 +136,9 @@ func (d *Dir) Stat(ctx context.Context, o StatOptions, report func(Finding)) (*S
 
 // statCounter is one run of Stat.
 type statCounter struct {
+	batches *BatchFinder
+	batch   Batch // of the current record
+
 	dir    *Dir
 	o      StatOptions
 	report func(Finding)
@@ -205,8 +208,13 @@ func (s *statCounter) countLog(ctx context.Context) error {
 		}
 		s.report(f)
 	}
+	s.batches = s.dir.BatchFinder()
+	defer s.batches.Close()
 	n, done := 0, int64(0)
 	for r, err := range s.dir.Log(ctx, LogRange{}, inLog) {
+		if err == nil {
+			s.batch, err = s.batches.ofWalk(&r)
+		}
 		if err != nil {
 			if err := s.handleError(ctx, commitLogDir, err); err != nil {
 				return err
@@ -315,7 +323,7 @@ func (s *statCounter) countTopic(r *LogRecord) {
 		t.queues[r.QueueID] = q
 	}
 	q.add(r)
-	if r.SysFlag.Queued() {
+	if r.SysFlag.Queued() && s.batch.State != BatchUnfinished {
 		n := int64(1)
 		if r.SysFlag.Has(message.FlagInnerBatch) {
 			n = int64(batchOf(r, 0).BatchSize)
@@ -412,9 +420,12 @@ func (s *statCounter) computeLags(ctx context.Context) error {
 	if err := s.handleError(ctx, offsets.File(), s.dir.loadTable(offsets, s.report)); err != nil {
 		return err
 	}
+	if err := s.handleError(ctx, commitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
+		return err
+	}
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
-		if !s.o.Filter.allowsTopic(topic) {
+		if !s.o.Filter.allowsTopic(topic) || group == systopic.BatchGroup {
 			continue
 		}
 		for queue, offset := range table.All() {

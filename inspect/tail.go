@@ -21,6 +21,8 @@ type TailOptions struct {
 	// Patience is how many polls in a row must see invalid bytes before they count as damage instead of a write in
 	// progress. Default 10.
 	Patience int
+	// WholeBatches waits before an unfinished atomic batch, since opening may cut it and write other records there.
+	WholeBatches bool
 }
 
 // Tail yields records as they are appended to the log, until ctx ends, Wait fails or the caller stops. It waits for
@@ -126,6 +128,8 @@ func (t *tailer) poll(ctx context.Context) (more bool, err error) {
 // readSegment yields the records of one segment from t.next on.
 func (t *tailer) readSegment(ctx context.Context, l *logFile) (more bool, err error) {
 	l.s.SeekTo(t.next)
+	batches := t.dir.BatchFinder()
+	defer batches.Close()
 	for {
 		for l.s.Next() {
 			if err := ctx.Err(); err != nil {
@@ -135,6 +139,14 @@ func (t *tailer) readSegment(ctx context.Context, l *logFile) (more bool, err er
 			if f, bad := l.checkPropertyCRC(); bad {
 				r.Damaged = DamagedCRC
 				t.report(f)
+			}
+			if t.o.WholeBatches {
+				if b, err := batches.ofWalk(&r); err != nil {
+					return false, err
+				} else if b.State == BatchUnfinished {
+					t.next = b.Start
+					return false, nil
+				}
 			}
 			t.next, t.waited = r.PhysicalOffset+int64(r.Size), 0
 			if !t.yield(r, nil) {

@@ -50,7 +50,11 @@ func (d *Dir) Trace(ctx context.Context, id string, o TraceOptions, report func(
 	ids := []string{id}
 	for i := range w.copies {
 		r := &w.copies[i]
-		t.addRecord(r)
+		batch, err := d.batchOf(r)
+		if err != nil {
+			return nil, err
+		}
+		t.addRecord(r, batch)
 		if unique := string(message.Lookup(r.Properties, message.PropertyUniqueKey)); unique != "" && !slices.Contains(ids, unique) {
 			ids = append(ids, unique)
 		}
@@ -91,7 +95,7 @@ func (t *timeline) add(ms int64, what string, r *LogRecord, format string, args 
 }
 
 // addRecord adds the events of one record of the message.
-func (t *timeline) addRecord(r *LogRecord) {
+func (t *timeline) addRecord(r *LogRecord, batch Batch) {
 	if !t.born && r.BornTimestamp > 0 {
 		t.born = true
 		t.add(r.BornTimestamp, "born", r, "at %s", r.BornHost)
@@ -115,6 +119,9 @@ func (t *timeline) addRecord(r *LogRecord) {
 		what = "committed"
 	case r.SysFlag.Transaction() == message.FlagRollback:
 		what = "rolled back"
+	}
+	if batch != (Batch{}) {
+		more += ", in the " + batch.String()
 	}
 	if r.Damaged != "" {
 		more += "; its bytes do not match its CRC"

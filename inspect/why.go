@@ -66,7 +66,7 @@ type WhyRequest struct {
 // maxCopies limits the records kept for one message.
 const maxCopies = 256
 
-// Why traces a message from its record to its consumers. The steps are transaction, delay, record, queue unit, tags
+// Why traces a message from its record to its consumers. The steps are batch, transaction, delay, record, queue unit, tags
 // code, topic and group settings, group offset and retries. Why reports any damage that it meets. It returns an
 // error and no result if something could not be read.
 func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why, error) {
@@ -89,6 +89,9 @@ func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why
 		if err := d.loadTable(t, report); err != nil {
 			return nil, err
 		}
+	}
+	if err := d.ApplyBatchOffsets(ctx, &w.offsets); err != nil {
+		return nil, err
 	}
 	if err := w.follow(ctx); err != nil && !errors.Is(err, errStop) {
 		return nil, err
@@ -131,7 +134,7 @@ func (w *tracer) stepAt(r *LogRecord, what string, state StepState, format strin
 
 // follow runs all steps in order.
 func (w *tracer) follow(ctx context.Context) error {
-	if err := runSteps(ctx, w.locate, w.followPrepared, w.followHalf, w.followDelay); err != nil {
+	if err := runSteps(ctx, w.locate, w.followBatch, w.followPrepared, w.followHalf, w.followDelay); err != nil {
 		return err
 	}
 	r := w.target()

@@ -123,7 +123,7 @@ var table = map[string]layer{
 	"convert":                  {join(formats, "inspect", "recovery", "internal/derive", "internal/unread", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
 	"inspect":                  {join(formats, "internal/dledger", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
 	"repair":                   {join(formats, "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
-	"report":                   {[]string{"inspect", "message"}, above},
+	"report":                   {[]string{"inspect", "message", "internal/batchlog"}, above},
 	"internal/remoting":        {[]string{"message", "config", "internal/fastjson"}, above},
 	"internal/protect":         {[]string{"internal/remoting", "internal/fastjson"}, nil},
 	"internal/route":           {[]string{"message", "internal/fastjson"}, above},
@@ -131,7 +131,7 @@ var table = map[string]layer{
 	"namesrv":                  {network, above},
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
-	"replica":                  {join(network, ".", "internal/protect", "commitlog", "recovery", "mappedfile"), nil},
+	"replica":                  {join(network, ".", "internal/protect", "internal/batchlog", "commitlog", "recovery", "mappedfile"), nil},
 	"replicated":               {join(formats, ".", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
 	"broker":                   {join(network, ".", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/unread"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
@@ -141,7 +141,7 @@ var table = map[string]layer{
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer"}, join(above, cobra, pflag, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
@@ -149,6 +149,7 @@ var table = map[string]layer{
 	"internal/layers":          {},
 	"internal/planted":         {[]string{"inspect"}, nil},                                                                            // only test files import it
 	"internal/gapped":          {[]string{"public", "internal/golden", "internal/transfer"}, []string{"github.com/stretchr/testify"}}, // only test files import it
+	"internal/torn":            {[]string{"public", "internal/golden"}, []string{"github.com/stretchr/testify"}},                      // only test files import it
 	"internal/released":        {},                                                                                                    // only test files import it
 	"internal/released/stores": {[]string{"public"}, nil},
 
