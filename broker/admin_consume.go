@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // subscribes reports whether a group subscribes to a topic. It returns true if the subscriptions are unknown.
@@ -91,7 +91,7 @@ func (b *Broker) groupsOfTopic(_ context.Context, _ *remoting.Conn, req *remotin
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	groups := slices.DeleteFunc(b.store.ConsumerGroups(topic), func(g string) bool { return g == rocketstore.TransactionGroup })
+	groups := slices.DeleteFunc(b.store.ConsumerGroups(topic), systopic.StoreGroup)
 	b.clients.mu.RLock()
 	for name, g := range b.clients.consumers {
 		if g.subscriptions[topic] != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // resetRequest is the typed header of 222.
@@ -143,7 +144,7 @@ func (b *Broker) cloneOffsets(_ context.Context, c *remoting.Conn, req *remoting
 	}
 	cloned := 0
 	for _, name := range b.store.ConsumedTopics(from) {
-		if topic != "" && topic != name || b.topics.lacks(name) {
+		if topic != "" && topic != name || b.topics.lacks(name) || name == systopic.Batch {
 			continue
 		}
 		offsets := b.store.GroupOffsets(name, from)

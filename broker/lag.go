@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -24,7 +23,7 @@ func (b *Broker) Lags(ctx context.Context) ([]Lag, error) {
 	var lags []Lag
 	at, ends := map[[2]string]int{}, map[queueName][2]int64{}
 	for _, p := range b.store.ConsumerOffsets() {
-		if _, known := b.topics.get(p.Topic); !known || p.Group == rocketstore.TransactionGroup {
+		if _, known := b.topics.get(p.Topic); !known || systopic.StoreGroup(p.Group) {
 			continue
 		}
 		key := [2]string{p.Group, p.Topic}

@@ -334,6 +334,21 @@ func TestOffsetsFallOnlyAfterAReset(t *testing.T) {
 	})
 }
 
+func TestOlderOffsetsOfTheMasterDoNotUndoABatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, disk := startJavaMaster(t), memfs.New()
+		put(t, m.store, "a", 10)
+		require.NoError(t, m.copyTo(disk).Run(t.Context()))
+		b := m.store.NewBatch()
+		b.SetOffset("T", "G", 0, 7)
+		_, err := b.Commit(t.Context())
+		require.NoError(t, err)
+		m.answer(remoting.GetAllConsumerOffset, offsetTable(2))
+		require.NoError(t, m.copyTo(disk).Run(t.Context()))
+		require.Equal(t, 7, savedOffset(t, disk))
+	})
+}
+
 func TestOffsetsWaitForTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, disk := startJavaMaster(t), memfs.New()

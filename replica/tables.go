@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
@@ -150,6 +151,9 @@ func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
 	})
 	for key, offsets := range t.offsets.Table.All() {
 		topic, group := config.SplitKey(key)
+		if topic == systopic.Batch {
+			continue
+		}
 		for id, offset := range offsets.All() {
 			own, _ := w.store.ConsumerOffset(topic, group, id)
 			if offset < own && !systopic.ReadByStore(topic) && !w.wasReset(t, queueKey{topic, id}, group, offset) {
@@ -157,6 +161,11 @@ func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
 			}
 			w.store.SetConsumerOffset(topic, group, id, min(offset, ends[queueKey{topic, id}]))
 		}
+	}
+	// The progress in the notes of batches goes last, so that the store applies newer notes over the snapshot.
+	if end := ends[queueKey{systopic.Batch, batchlog.NoteQueue}]; end > 0 {
+		next, _ := t.offsets.At(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue)
+		w.store.SetConsumerOffset(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue, min(next, end))
 	}
 }
 

@@ -135,7 +135,7 @@ func (x *Derived) placeMulti(own Placement, place func(Placement) error) error {
 		name, names, _ = bytes.Cut(names, []byte{','})
 		offset, offsets, _ = bytes.Cut(offsets, []byte{','})
 		n, err := strconv.ParseInt(string(offset), 10, 64)
-		if err != nil || n < 0 || len(name) == 0 {
+		if err != nil || n < 0 || len(name) == 0 || systopic.ReadByStore(string(name)) { // a producer chooses the names
 			continue
 		}
 		p.Topic, p.QueueID, p.QueueOffset = name, own.QueueID, n
