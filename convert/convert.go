@@ -109,7 +109,7 @@ type conversion struct {
 	layout           inspect.Layout
 	sizes            inspect.Sizes
 	logStart, logEnd int64 // of the source's segments
-	keepBefore       int64 // records from this physical offset on are dropped on request
+	keepBefore       int64 // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
 	queues           map[queueID]*sourceQueue
 
 	dir    string

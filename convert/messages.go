@@ -57,7 +57,7 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 	if err := c.copyRecords(ctx, log, queues, recovery.NewIndexSink(keys, c.deriver, 0)); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.keepExpiredQueues(queues), c.keepEnds(queues)); err != nil {
+	if err := cmp.Or(c.keepExpiredQueues(queues), c.keepEnds(ctx, queues)); err != nil {
 		return err
 	}
 	c.compareQueues(ctx, queues)
@@ -142,9 +142,12 @@ func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
 }
 
 // keepEnds appends fillers to the queues whose last messages are lost, where their offsets must not be used again.
-func (c *conversion) keepEnds(queues *consumequeue.Table) error {
+func (c *conversion) keepEnds(ctx context.Context, queues *consumequeue.Table) error {
 	var offsets config.ConsumerOffsets
 	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(c.source.FS()), &offsets) // writeSettings reports errors
+	if err := c.source.ApplyBatchOffsets(ctx, &offsets); err != nil {
+		return err
+	}
 	c.deriver.ReadTo = derive.ReadOffsets(&offsets)
 	for id, source := range c.queues {
 		if source.batch || source.end <= source.newEnd || source.deletedBefore > 0 || source.last.PhysicalOffset >= c.keepBefore {

@@ -155,9 +155,17 @@ func (c *conversion) keeps(r *inspect.LogRecord) bool {
 func (c *conversion) surveyLog(ctx context.Context) error {
 	next := c.logStart
 	c.report.Moved = c.logStart%c.sizes.CommitLog != 0
+	batches := c.source.BatchFinder()
+	defer batches.Close()
 	for r, err := range c.source.Log(ctx, inspect.LogRange{}, c.reportLogFinding) {
 		if err != nil {
 			return err
+		}
+		if b, err := batches.Of(&r); err != nil {
+			return err
+		} else if b.State == inspect.BatchUnfinished && b.Start < c.keepBefore {
+			c.keepBefore = b.Start
+			c.notef("the %v is left out, as opening the source would cut it", b)
 		}
 		if !c.keeps(&r) {
 			if r.Damaged == "" && r.PhysicalOffset < c.keepBefore {

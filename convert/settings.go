@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -34,7 +35,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(c.adaptTopics(), c.adaptOffsets()); err != nil {
+	if err := errors.Join(c.adaptTopics(), c.adaptOffsets(ctx)); err != nil {
 		return err
 	}
 	c.load(&config.SubscriptionGroups{})
@@ -117,10 +118,16 @@ func (c *conversion) adaptTopics() error {
 }
 
 // adaptOffsets lowers the progress in queues that have become shorter. Otherwise readers would skip the next messages.
-func (c *conversion) adaptOffsets() (err error) {
+// It also adds the offsets that only the notes of atomic batches hold, because RocketMQ does not read those.
+func (c *conversion) adaptOffsets(ctx context.Context) (err error) {
 	var groups config.ConsumerOffsets
 	if c.load(&groups) {
-		changed := false
+		saved, _ := groups.At(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue)
+		if err := c.source.ApplyBatchOffsets(ctx, &groups); err != nil {
+			return err
+		}
+		applied, _ := groups.At(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue)
+		changed := applied != saved
 		for key, offsets := range groups.Table.All() {
 			topic, group := config.SplitKey(key)
 			changed = c.lowerOffsets("group "+group, topic, offsets, 0) || changed

@@ -17,6 +17,8 @@ const nextOpen = `run "storectl recover DIR" to rebuild what was removed, then "
 // Cut ends the commit log at a record boundary, or at the first damage if at is negative. It moves the rest of the
 // log into the journal, with everything that points there: queue units, redo units, index files, the state table and
 // the checkpoint. The next opening then reads the whole log.
+//
+// A cut inside an atomic batch removes the whole batch. Groups go back to the offsets that they had before the cut batches.
 func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if err := r.checkLog(ctx); err != nil {
 		return nil, err
@@ -32,9 +34,12 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	} else if err := r.checkBoundary(ctx, segs, size, at); err != nil {
 		return nil, err
 	}
+	if at, err = r.beforeBatch(ctx, segs, at); err != nil {
+		return nil, err
+	}
 	p := &plan{Repair: r}
 	p.cutLog(segs, size, at)
-	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates} {
+	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates, p.cutOffsets} {
 		if err := part(ctx, at); err != nil {
 			return nil, err
 		}

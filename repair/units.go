@@ -68,6 +68,11 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 	}
 	var offsets config.ConsumerOffsets
 	_, _ = config.Load[mappedfile.File](p.fsys, &offsets) // a damaged file needs a repair of its own
+	if l.keepsOffsets {
+		if err := p.dir.ApplyBatchOffsets(ctx, &offsets); err != nil {
+			return err
+		}
+	}
 	e := &queueEditor{
 		plan: p, loss: l, log: derive.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(&offsets), next: config.IdleQueues{},
 	}

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -33,6 +34,7 @@ type recordRow struct {
 	QueueOffset    int64
 	StoreTimestamp int64
 	Damaged        string
+	Batch          inspect.Batch
 }
 
 // recordList is the content of the list.
@@ -52,6 +54,8 @@ func (s *Server) records(r *http.Request) (string, *view, error) {
 	}
 	list := recordList{From: from, Topic: r.URL.Query().Get("topic")}
 	begun := int64(-1)
+	batches := s.dir.BatchFinder()
+	defer batches.Close()
 	for rec, err := range s.dir.Log(r.Context(), inspect.LogRange{From: from}, func(inspect.Finding) {}) {
 		if err != nil {
 			return "", nil, err
@@ -65,8 +69,12 @@ func (s *Server) records(r *http.Request) (string, *view, error) {
 			break
 		}
 		if list.Topic == "" || list.Topic == string(rec.Topic) {
+			batch, err := batches.Of(&rec)
+			if err != nil {
+				return "", nil, err
+			}
 			list.Rows = append(list.Rows, recordRow{
-				rec.PhysicalOffset, rec.Size, printable(string(rec.Topic)), rec.QueueID, rec.QueueOffset, rec.StoreTimestamp, rec.Damaged,
+				rec.PhysicalOffset, rec.Size, printable(string(rec.Topic)), rec.QueueID, rec.QueueOffset, rec.StoreTimestamp, rec.Damaged, batch,
 			})
 		}
 	}
@@ -122,6 +130,16 @@ func (s *Server) record(r *http.Request) (string, *view, error) {
 	}
 	if rec.Damaged != "" {
 		add("Damaged", rec.Damaged, "")
+	}
+	batches := s.dir.BatchFinder()
+	defer batches.Close()
+	if batch, err := batches.Of(&rec); err != nil {
+		return "", nil, err
+	} else if batch != (inspect.Batch{}) {
+		add("Part of", batch, "/records?from="+strconv.FormatInt(batch.Start, 10))
+	}
+	if text := batchlog.Describe(&rec.Record); text != "" {
+		add("Content", text[:min(len(text), pageBody)], "")
 	}
 	for name, value := range message.Properties(rec.Properties).All() {
 		one.Properties = append(one.Properties, named{printable(name), printable(value), ""})

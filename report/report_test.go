@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/internal/torn"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/report"
 )
@@ -203,4 +205,13 @@ func TestOnlyLoopbackIsListenedOn(t *testing.T) {
 	l, err := report.Listen(t.Context(), "127.0.0.1:0")
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
+}
+
+func TestRecordPagesNameTheBatch(t *testing.T) {
+	store := torn.New(t, "4.9")
+	s, at := server(t, store.Dir), strconv.FormatInt(store.Batches[1][19].PhysicalOffset, 10)
+	for _, target := range []string{"/records?from=", "/record?offset="} {
+		_, page, _ := get(t, s, target+at, "localhost")
+		require.Contains(t, page, "batch at ")
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 )
 
 var errNothingCarved = errors.New("no record found")
@@ -75,6 +76,7 @@ type carving struct {
 	topics []string // "" means any
 	export string
 	total  inspect.CarveStats
+	span   batchlog.Span // of the latest head
 }
 
 func (c *carving) file(cmd *cobra.Command, name string) error {
@@ -101,10 +103,11 @@ func (c *carving) file(cmd *cobra.Command, name string) error {
 		if err != nil {
 			return err
 		}
+		batch := c.batchOf(&r)
 		if !slices.Contains(c.topics, "") && !slices.Contains(c.topics, string(r.Topic)) {
 			continue
 		}
-		if err := c.print(&r); err != nil {
+		if err := c.print(&r, batch); err != nil {
 			return err
 		}
 	}
@@ -116,7 +119,17 @@ func (c *carving) file(cmd *cobra.Command, name string) error {
 	return nil
 }
 
-func (c *carving) print(r *inspect.Carved) error {
+// batchOf returns the batch of the next record. Loose files do not show whether a batch is whole, so it has no state.
+func (c *carving) batchOf(r *inspect.Carved) inspect.Batch {
+	if span, ok := batchlog.Begin(&r.Record); ok {
+		c.span = span
+	} else if !c.span.Add(&r.Record) {
+		return inspect.Batch{}
+	}
+	return inspect.Batch{Start: c.span.Start, Records: c.span.Records}
+}
+
+func (c *carving) print(r *inspect.Carved, batch inspect.Batch) error {
 	rec := inspect.LogRecord{Record: r.Record, Damaged: r.Damaged}
 	switch {
 	case c.export != "" && r.Damaged != "":
@@ -124,9 +137,9 @@ func (c *carving) print(r *inspect.Carved) error {
 	case c.export != "":
 		return c.app.exportRecord(&rec, "stored", c.export)
 	case c.app.json:
-		return c.app.line(carvedRow{r.File, r.Offset, c.table.json(&rec)})
+		return c.app.line(carvedRow{r.File, r.Offset, c.table.json(&rec, batch)})
 	}
-	return c.table.row(nil, append([]any{r.Offset}, c.table.cells(&rec)...)...)
+	return c.table.row(nil, append([]any{r.Offset}, c.table.cells(&rec, batch)...)...)
 }
 
 // printTotals prints the totals.

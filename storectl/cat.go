@@ -20,6 +20,8 @@ func (a *app) cat() *cobra.Command {
 The list continues after damage. A record with a wrong body CRC is marked "damaged":"crc". Other
 damage is reported as a finding. Records after damage may be leftovers from before an earlier cut.
 
+The records of an atomic batch show "batch at OFFSET", the physical offset of its head.
+
 With --cursor FILE, the next call continues where this one stopped, and lists only new records. If a
 broker may be running on the store, standard error shows when the store was read.`,
 		Args: cobra.ExactArgs(1),

@@ -28,10 +28,11 @@ type expired struct {
 	Dropped  owedRow      `json:"dropped,omitzero"` // deleted by --force
 }
 
-// owedRow counts messages that no consumer could read yet.
+// owedRow counts messages that no consumer could read yet, and the remembered ids of batches.
 type owedRow struct {
 	Delayed      int64 `json:"delayed"`
 	Transactions int64 `json:"transactions"`
+	IDs          int64 `json:"ids,omitempty"`
 }
 
 func (o owedRow) String() string {
@@ -55,7 +56,7 @@ exceeds --max-bytes. A segment's age is that of its last record. The last segmen
 
 Deletion stops at a segment with a delayed message that still waits, or with an open transaction.
 --force deletes such segments too, and their messages are never delivered. Add --dry-run to see
-how many.
+how many. The same holds for the ids of atomic batches that the store still remembers.
 
 Queue, index, state table and redo log files that refer only to deleted messages are deleted too.
 Without either flag, expire deletes only such files.
@@ -84,7 +85,7 @@ old offset, but RocketMQ restarts it at 0.`,
 	f.Var((*age)(&o.OlderThan), "older-than", "delete segments whose last record is older than this, such as 72h or 3d")
 	f.Int64Var(&o.MaxBytes, "max-bytes", 0, "delete segments until the commit log has at most this many bytes")
 	f.BoolVar(&o.DryRun, "dry-run", false, "list the files without deleting them")
-	f.BoolVar(&o.Force, "force", false, "also delete waiting delayed messages and open transactions")
+	f.BoolVar(&o.Force, "force", false, "also delete waiting delayed messages, open transactions and remembered ids")
 	f.BoolVar(&queues, "queues", false, "remove queues that have no message left")
 	return cmd
 }
@@ -144,10 +145,16 @@ func (a *app) expired(done rocketstore.Expired, dryRun bool) error {
 	if dryRun {
 		verb = "would delete"
 	}
-	if row.Kept != (owedRow{}) {
+	if row.Kept.Delayed+row.Kept.Transactions > 0 {
 		fmt.Fprintf(a.out, "more segments are due, but stay for %v; --force deletes them\n", row.Kept)
 	}
-	if row.Dropped != (owedRow{}) {
+	if row.Kept.IDs > 0 {
+		fmt.Fprintf(a.out, "more segments are due, but stay for %d remembered ids of batches; --force deletes them\n", row.Kept.IDs)
+	}
+	if row.Dropped.IDs > 0 {
+		fmt.Fprintf(a.out, "%s %d remembered ids; their batches may be committed again\n", verb, row.Dropped.IDs)
+	}
+	if row.Dropped.Delayed+row.Dropped.Transactions > 0 {
 		fmt.Fprintf(a.out, "%s %v; no consumer gets them\n", verb, row.Dropped)
 	}
 	fmt.Fprintf(a.out, "%s %d files of %d bytes and %d queues; %d queue offsets; the log begins at %d\n",

@@ -19,7 +19,7 @@ var (
 
 func (a *app) export() *cobra.Command {
 	var r reading
-	var s selection
+	s := selection{messagesOnly: true}
 	var body, format string
 	cmd := &cobra.Command{
 		Use:   "export DIR",
@@ -27,7 +27,7 @@ func (a *app) export() *cobra.Command {
 		Long: `Write the records of the commit log as JSON lines for "storectl import". Each line holds the whole
 record in base64. It also shows the topic, queue, offsets, store time, tags and keys as plain
 fields. --format raw writes only the records' bytes. Damaged records are skipped and reported as
-findings.
+findings. Of an atomic batch, only the messages are written, and none if it is unfinished.
 
 --body plain decompresses bodies. --body redacted replaces each body with "redacted: SIZE bytes,
 xxh64 HASH", except for the broker's own marks that end transactions. Both update the lengths and
@@ -48,7 +48,7 @@ the last line's physicalOffset plus 1.`,
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				began := time.Now()
-				err := s.each(cmd.Context(), a, d, func(rec *inspect.LogRecord) error {
+				err := s.each(cmd.Context(), a, d, func(rec *inspect.LogRecord, _ inspect.Batch) error {
 					if rec.Damaged != "" {
 						return nil
 					}
@@ -66,8 +66,11 @@ the last line's physicalOffset plus 1.`,
 	return cmd
 }
 
-// exportRecord writes one record.
+// exportRecord writes one record, unless it is the head or the note of a batch.
 func (a *app) exportRecord(r *inspect.LogRecord, body, format string) error {
+	if string(r.Topic) == systopic.Batch {
+		return nil
+	}
 	b := r.AppendTo(nil)
 	switch body {
 	case "plain":

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/replica"
 )
@@ -90,7 +91,7 @@ func (a *app) exportTail(s *rocketstore.Store, file string, account owner.Accoun
 }
 
 // lowerOffsetsToCut moves each group back to the first message that a cut will remove, because the master reuses those
-// queue offsets. The store lowers the delay progress itself when it opens.
+// queue offsets. The store lowers the delay progress itself when it opens, and the repair handles the notes of batches.
 func lowerOffsetsToCut(s *rocketstore.Store, at int64) error {
 	type queue struct {
 		topic string
@@ -107,7 +108,7 @@ func lowerOffsetsToCut(s *rocketstore.Store, at int64) error {
 		}
 	}
 	for _, p := range s.ConsumerOffsets() {
-		if end, ok := firstCut[queue{p.Topic, p.QueueID}]; ok && p.Offset > end {
+		if end, ok := firstCut[queue{p.Topic, p.QueueID}]; ok && p.Offset > end && p.Group != systopic.BatchGroup {
 			s.SetConsumerOffset(p.Topic, p.Group, p.QueueID, end)
 		}
 	}

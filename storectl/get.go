@@ -217,6 +217,8 @@ func (a *app) recordAt(d *inspect.Dir, offset int64) iter.Seq2[inspect.LogRecord
 // print prints the matches and the range of the log that was searched.
 func (a *app) print(ctx context.Context, p *records, found iter.Seq2[inspect.LogRecord, error], g *getFlags) error {
 	n := int64(0)
+	batches := p.dir.BatchFinder()
+	defer batches.Close()
 	for r, err := range found {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -226,7 +228,7 @@ func (a *app) print(ctx context.Context, p *records, found iter.Seq2[inspect.Log
 			continue
 		}
 		n++
-		if err := p.print(&r); err != nil {
+		if err := p.print(&r, a.batchOf(batches, &r)); err != nil {
 			return err
 		}
 		if n == g.limit {

@@ -134,6 +134,9 @@ func (a *app) printImported(done transfer.Result, o *rocketstore.Options) error 
 	if done.Records == 0 {
 		a.remark("the input has no records, so the new store is empty: check that the export succeeded")
 	}
+	if done.Marks > 0 {
+		a.remark(fmt.Sprintf("heads and notes of atomic batches that were left out: %d", done.Marks))
+	}
 	if done.Renumbered > 0 {
 		a.remark(fmt.Sprintf("messages with a new queue offset: %d (old consumer offsets do not apply to their queues)", done.Renumbered))
 	}

@@ -6,11 +6,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -39,11 +42,60 @@ type recordRow struct {
 	Body                      *string           `json:"body,omitempty"`
 	Damaged                   string            `json:"damaged,omitempty"`
 	InBatch                   bool              `json:"inBatch,omitempty"`
+	Batch                     inspect.Batch     `json:"batch,omitzero"`
+	Note                      *noteRow          `json:"batchNote,omitempty"`
 
 	// The exact bytes of the fields that are not UTF-8.
 	TopicBase64      []byte `json:"topicBase64,omitempty"`
 	PropertiesBase64 []byte `json:"propertiesBase64,omitempty"`
 	BodyBase64       []byte `json:"bodyBase64,omitempty"`
+}
+
+// noteRow is the note of an atomic batch in JSON.
+type noteRow struct {
+	Offsets   []noteOffset `json:"offsets,omitempty"`
+	IDs       []string     `json:"ids,omitempty"`
+	IDsBase64 [][]byte     `json:"idsBase64,omitempty"` // all ids, if one is not UTF-8
+	Window    int64        `json:"windowMs"`
+	Invalid   string       `json:"invalid,omitempty"` // why the note cannot be decoded
+}
+
+type noteOffset struct {
+	Topic   string `json:"topic"`
+	Group   string `json:"group"`
+	QueueID int32  `json:"queueId"`
+	Offset  int64  `json:"offset"`
+	Before  int64  `json:"before"`
+}
+
+// decodeNote decodes the note of a batch. It returns nil for any other record.
+func decodeNote(r *inspect.LogRecord) *noteRow {
+	if !batchlog.IsNote(&r.Record) {
+		return nil
+	}
+	note, err := batchlog.DecodeNote(r.Body)
+	if err != nil {
+		return &noteRow{Invalid: err.Error()}
+	}
+	row := &noteRow{IDs: note.IDs, Window: note.Window}
+	for _, o := range note.Offsets {
+		row.Offsets = append(row.Offsets, noteOffset(o))
+	}
+	if slices.ContainsFunc(note.IDs, func(id string) bool { return !utf8.ValidString(id) }) {
+		for _, id := range note.IDs {
+			row.IDsBase64 = append(row.IDsBase64, []byte(id))
+		}
+	}
+	return row
+}
+
+// batchOf returns the atomic batch of a record, and reports a read error.
+func (a *app) batchOf(batches *inspect.BatchFinder, r *inspect.LogRecord) inspect.Batch {
+	batch, err := batches.Of(r)
+	if err != nil {
+		a.trouble(err)
+	}
+	return batch
 }
 
 // records prints records of the commit log.
@@ -72,11 +124,11 @@ func (a *app) records(d *inspect.Dir, body string) (*records, error) {
 	return &records{a.table(columns...), d, body}, nil
 }
 
-func (p *records) print(r *inspect.LogRecord) error {
+func (p *records) print(r *inspect.LogRecord, batch inspect.Batch) error {
 	if p.app.json {
-		return p.row(p.json(r))
+		return p.row(p.json(r, batch))
 	}
-	return p.row(nil, p.cells(r)...)
+	return p.row(nil, p.cells(r, batch)...)
 }
 
 // properties parses a record's properties by the rules of the release line that wrote the store, if it is known.
@@ -88,15 +140,16 @@ func (p *records) properties(r *inspect.LogRecord) map[string]string {
 }
 
 // cells returns a record's table row.
-func (p *records) cells(r *inspect.LogRecord) []any {
+func (p *records) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
 	properties := p.properties(r)
 	keys := properties[message.PropertyKeys]
 	if keys == "" {
 		keys = properties[message.PropertyUniqueKey]
 	}
+	states := slices.DeleteFunc([]string{state(r), batch.String(), batchlog.Describe(&r.Record)}, func(s string) bool { return s == "" })
 	cells := []any{
 		r.PhysicalOffset, r.Size, string(r.Topic), r.QueueID, r.QueueOffset, clock(r.StoreTimestamp),
-		properties[message.PropertyTags], keys, state(r),
+		properties[message.PropertyTags], keys, strings.Join(states, "; "),
 	}
 	if p.body != "" {
 		cells = append(cells, p.bodyOf(r))
@@ -105,7 +158,7 @@ func (p *records) cells(r *inspect.LogRecord) []any {
 }
 
 // json returns a record's JSON row.
-func (p *records) json(r *inspect.LogRecord) recordRow {
+func (p *records) json(r *inspect.LogRecord, batch inspect.Batch) recordRow {
 	sum := md5.Sum(r.Body)
 	row := recordRow{
 		File: r.File, PhysicalOffset: r.PhysicalOffset, StoreSize: r.Size, Magic: fmt.Sprintf("%08x", r.Magic),
@@ -115,6 +168,7 @@ func (p *records) json(r *inspect.LogRecord) recordRow {
 		PreparedTransactionOffset: r.PreparedTransactionOffset, BodyCRC: r.BodyCRC, BodyLength: len(r.Body),
 		BodyMD5: hex.EncodeToString(sum[:]), MsgID: r.ID(), Properties: p.properties(r), Damaged: r.Damaged,
 		InBatch: r.InBatch, TopicBase64: unlessUTF8(r.Topic), PropertiesBase64: unlessUTF8(r.Properties),
+		Batch: batch, Note: decodeNote(r),
 	}
 	if p.body != "" {
 		body := p.bodyOf(r)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -23,6 +24,7 @@ type selection struct {
 	properties      []string
 	limit           int64
 	cursor          cursorFile
+	messagesOnly    bool // leaves out heads, notes and an unfinished batch
 }
 
 func (s *selection) flags(cmd *cobra.Command) {
@@ -74,11 +76,27 @@ func (s *selection) prepare() error {
 }
 
 // each calls f for each selected record. It advances the cursor only after the output has been flushed.
-func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*inspect.LogRecord) error) error {
+func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*inspect.LogRecord, inspect.Batch) error) error {
 	a.reportOmitted(ctx, d, &s.queueChoice, s.limits.From, s.filter.Since)
 	next, n := s.limits.From, int64(0)
 	var failed error
-	for r, err := range d.Log(ctx, s.limits, a.finding) {
+	batches := d.BatchFinder()
+	defer batches.Close()
+	var batch inspect.Batch
+	records := func(yield func(inspect.LogRecord, error) bool) {
+		for limits := s.limits; ; limits = (inspect.LogRange{From: next, To: batch.End}) {
+			for r, err := range d.Log(ctx, limits, a.finding) {
+				if s.limits.To > 0 && r.PhysicalOffset >= s.limits.To || !yield(r, err) {
+					return
+				}
+			}
+			// A writer may have finished the last batch in a segment that the walk had not listed.
+			if batch.State != inspect.BatchWhole || next >= batch.End || next == limits.From {
+				return
+			}
+		}
+	}
+	for r, err := range records {
 		if ctx.Err() != nil {
 			failed = s.cursor.resumable(ctx.Err())
 			break
@@ -87,8 +105,13 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 			a.trouble(err)
 			continue
 		}
-		if d.Match(&s.filter, &r) {
-			if failed = f(&r); failed != nil {
+		batch = a.batchOf(batches, &r)
+		if batch.State == inspect.BatchUnfinished && (s.messagesOnly || s.cursor != "") { // other records may take its place
+			a.remark("stopped before the " + batch.String())
+			break
+		}
+		if d.Match(&s.filter, &r) && (!s.messagesOnly || string(r.Topic) != systopic.Batch) {
+			if failed = f(&r, batch); failed != nil {
 				break
 			}
 			n++

@@ -49,6 +49,7 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 				} else {
 					a.reportOmitted(cmd.Context(), d, &s.queueChoice, s.limits.From, s.filter.Since)
 				}
+				o.WholeBatches = follow || s.cursor != ""
 				if !follow {
 					defer a.seen(d, time.Now())
 					o.Wait, o.Patience = func(context.Context) error { return errTailEnd }, 1
@@ -113,6 +114,8 @@ func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o ins
 		o.Wait = func(ctx context.Context) error { return errors.Join(save(), sleep(ctx, tailInterval)) }
 	}
 	n := int64(0)
+	batches := d.BatchFinder()
+	defer batches.Close()
 	for r, err := range d.Tail(ctx, o, a.finding) {
 		switch {
 		case errors.Is(err, errTailEnd):
@@ -122,7 +125,7 @@ func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o ins
 			continue
 		}
 		if d.Match(&s.filter, &r) {
-			err = p.print(&r)
+			err = p.print(&r, a.batchOf(batches, &r))
 			if n++; err == nil {
 				err = a.out.Flush()
 			}

@@ -21,6 +21,7 @@ type Result struct {
 	Records    int64
 	Readable   int64 // messages that consumers can read
 	Batches    int64 // batch records of 5.x, which get no queue unit because the store writes no batch queues
+	Marks      int64 // heads and notes of atomic batches, which are left out: edits and filters make them wrong
 	Delayed    int64 // records of the schedule topic
 	Prepared   int64 // prepared messages of 3.1 whose transaction is open
 	Renumbered int64 // messages whose queue offset changed
@@ -90,6 +91,10 @@ type preparedPlace struct {
 type queueEnd struct{ offset, physical int64 }
 
 func (b *builder) add(ctx context.Context, r *Record) error {
+	if string(r.Topic) == systopic.Batch {
+		b.Marks++
+		return nil
+	}
 	need := int64(r.Size) + commitlog.BlankSize
 	if need > b.segmentSize {
 		return remedy.Errorf("%d bytes do not fit into a segment of %d bytes: raise %v", r.Size, b.segmentSize, remedy.Option("SegmentSize"))
