@@ -115,23 +115,31 @@ func (p lonePath) appendWhole(ctx context.Context, c *change.Change) error {
 	switch {
 	case err != nil:
 	case int64(len(c.Records)) <= s.encoder.MaxRun:
-		err = s.log.AppendAll(c.Records, c, c.Wait)
+		err = p.appendAll(c)
 	default: // a failure takes segments back, so neither dispatch nor a copy may read them meanwhile
 		err = s.dispatch.runJob(ctx, func() error {
 			s.feed.spanning.Lock()
 			defer s.feed.spanning.Unlock()
-			return s.log.AppendAll(c.Records, c, c.Wait)
+			return p.appendAll(c)
 		})
 	}
 	switch n := len(c.Results); {
 	case err != nil:
-		c.Results = c.Results[:0]
 	case c.Wait && n > 0:
 		err = s.log.Wait(ctx, c.Results[n-1].PhysicalOffset+int64(c.Results[n-1].Size))
 	case c.Wait: // an empty change waits for all earlier ones
 		var end int64
 		s.log.Hold(func() { end = s.log.Queue().Written() })
 		err = s.log.Wait(ctx, end)
+	}
+	return err
+}
+
+// appendAll leaves the change with results only if the log has taken its records.
+func (p lonePath) appendAll(c *change.Change) error {
+	stored, err := p.store.log.AppendAll(c.Records, c, c.Wait)
+	if !stored {
+		c.Results = c.Results[:0]
 	}
 	return err
 }

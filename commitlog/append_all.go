@@ -16,11 +16,11 @@ type placer interface {
 // them, or none. It never waits for a sync: if the caller will, with [Log.Wait], it sets waits.
 //
 // Under the append lock, p.Check may refuse the records. p.Sequence then numbers each of them, and p.Placed learns
-// its place, which is void after an error.
+// its place, which is void unless stored is true. With an error, stored means that the records wait in the write buffer.
 //
 // Records that fit into one segment stay together. Others begin a new segment, and a failure removes the segments that
 // they have filled. Nobody may use those bytes before the call returns.
-func (l *Log) AppendAll(records []byte, p placer, waits bool) (err error) {
+func (l *Log) AppendAll(records []byte, p placer, waits bool) (stored bool, err error) {
 	if l.appendMu.Lock(); waits && l.opts.Sync == SyncGroup {
 		err = l.awaiting(func() error { return l.appendAll(records, p) })
 	} else {
@@ -29,9 +29,9 @@ func (l *Log) AppendAll(records []byte, p placer, waits bool) (err error) {
 	l.appendMu.Unlock()
 	if err != nil {
 		l.signalGrown() // a blank may have moved the end to the next segment
-		return err
+		return false, err
 	}
-	return l.afterAppend(waits)
+	return true, l.afterAppend(waits)
 }
 
 func (l *Log) appendAll(records []byte, p placer) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // beforeBatch moves a cut back to the head of an atomic batch that it would leave unfinished. Opening would cut that part
@@ -39,6 +40,28 @@ func (r *Repair) beforeBatch(ctx context.Context, segs []inspect.Segment, at int
 		}
 	}
 	return at, nil
+}
+
+// keepPlaceOfHead replaces the head at a cut with a filler if retention has deleted all earlier records. Opening would
+// refuse the queues of a log without a record. It returns the log's new end.
+func (p *plan) keepPlaceOfHead(ctx context.Context, segs []inspect.Segment, at int64) (int64, error) {
+	if at == 0 || len(segs) == 0 || at != segs[0].Start {
+		return at, nil
+	}
+	end := at
+	for rec, err := range p.dir.Log(ctx, inspect.LogRange{From: at, To: at + 1}, func(inspect.Finding) {}) {
+		if err != nil {
+			return 0, err
+		}
+		if rec.Damaged == "" && rec.PhysicalOffset == at && batchlog.IsHead(&rec.Record) {
+			end += int64(rec.Size)
+			p.steps = append(p.steps, Step{
+				Op: Patch, File: segs[0].File, Length: end - at, content: recovery.Fillers(at, end, rec.StoreTimestamp),
+				Why: "a rolled-back record keeps the log from being empty",
+			})
+		}
+	}
+	return end, nil
 }
 
 // cutOffsets takes back the saved consumer offsets of the atomic batches that a cut removes. Their groups then read the

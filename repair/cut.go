@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -38,7 +39,11 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 		return nil, err
 	}
 	p := &plan{Repair: r}
-	p.cutLog(segs, size, at)
+	end, err := p.keepPlaceOfHead(ctx, segs, at)
+	if err != nil {
+		return nil, err
+	}
+	p.cutLog(segs, size, end)
 	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates, p.cutOffsets} {
 		if err := part(ctx, at); err != nil {
 			return nil, err
@@ -120,6 +125,7 @@ type plan struct {
 
 	lost         []Lost
 	lostPrepared []int64
+	incomplete   []batchlog.Span // atomic batches that lack records; only Skip fills it
 }
 
 // cutLog ends the log.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -28,11 +29,11 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	times, err := r.timesBefore(ctx, damage)
+	p := &plan{Repair: r}
+	times, err := p.scanLog(ctx, damage)
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{Repair: r}
 	holes, err := p.padSegments(ctx, segs, size)
 	if err != nil {
 		return nil, err
@@ -129,25 +130,38 @@ func (r *Repair) goodEnd(ctx context.Context, s inspect.Segment) (int64, error) 
 	return end, nil
 }
 
-// timesBefore returns, for each damaged range, the store time of the last good record before it.
-func (r *Repair) timesBefore(ctx context.Context, damage []inspect.Finding) (map[int64]int64, error) {
+// scanLog returns, for each damaged range, the store time of the last good record before it. It also finds the
+// incomplete batches.
+func (p *plan) scanLog(ctx context.Context, damage []inspect.Finding) (map[int64]int64, error) {
 	times := make(map[int64]int64, len(damage))
 	last, next := int64(0), 0
-	for rec, err := range r.dir.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
+	var span batchlog.Span
+	for rec, err := range p.dir.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
 		if err != nil {
 			return nil, err
 		}
 		for ; next < len(damage) && damage[next].From <= rec.PhysicalOffset; next++ {
 			times[damage[next].From] = last
 		}
-		if rec.Damaged == "" {
-			last = rec.StoreTimestamp
+		if rec.Damaged != "" {
+			continue
+		}
+		if last = rec.StoreTimestamp; !span.Add(&rec.Record) {
+			p.noteIncomplete(span)
+			span, _ = batchlog.Begin(&rec.Record)
 		}
 	}
+	p.noteIncomplete(span)
 	for ; next < len(damage); next++ {
 		times[damage[next].From] = last
 	}
 	return times, nil
+}
+
+func (p *plan) noteIncomplete(span batchlog.Span) {
+	if span.State == batchlog.Unfinished || span.State == batchlog.Broken {
+		p.incomplete = append(p.incomplete, span)
+	}
 }
 
 // fillPart is the number of bytes that one step fills.
@@ -168,14 +182,26 @@ func (p *plan) fill(s inspect.Segment, f inspect.Finding, storeTime int64) {
 	}
 }
 
+// breakerSize is the size in bytes of a filler that breaks a batch. It has room for the topic and a CRC property.
+const breakerSize = 256
+
 // blank ends a segment at damage that no record follows.
 func (p *plan) blank(s inspect.Segment, f inspect.Finding) {
 	left := s.End() - f.From
 	if left < commitlog.BlankSize {
 		return // no record has room there either
 	}
+	var content []byte
+	// After a blank alone, a batch would look unfinished, and opening would cut its other records. A filler breaks it.
+	i := slices.IndexFunc(p.incomplete, func(b batchlog.Span) bool {
+		return b.Start < f.From && (f.From <= b.End || f.From == s.Start && f.From-b.End < s.Length)
+	})
+	if size := min(left-commitlog.BlankSize, breakerSize); i >= 0 && size >= commitlog.MinRecordSize {
+		content = recovery.Fillers(f.From, f.From+size, p.incomplete[i].StoreTime)
+	}
+	content = commitlog.AppendBlank(content, int(left)-len(content))
 	p.steps = append(p.steps, Step{
-		Op: Patch, File: s.File, Offset: f.From - s.Start, Length: commitlog.BlankSize, content: commitlog.AppendBlank(nil, int(left)),
+		Op: Patch, File: s.File, Offset: f.From - s.Start, Length: int64(len(content)), content: content,
 		Why: "the log continues in the next file",
 	})
 }

@@ -2,6 +2,8 @@ package storetest
 
 import (
 	"cmp"
+	"errors"
+	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -16,6 +18,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/repair"
 )
 
 // stepSizes holds the body sizes of a few batches. The second does not fit the rest of its segment, and the third
@@ -201,4 +205,74 @@ func TestCopyShowsABatchWhoseFirstPieceEndsInARecordsHeader(t *testing.T) {
 			require.Equal(t, []string{"one", "two"}, bodies(t, s, "T", 0), "%d bytes of the header", extra)
 		}
 	})
+}
+
+// The records stay in the write buffer, so a caller who repeats the batch would store it twice.
+func TestBatchThatDoesNotWaitReturnsItsResultsAfterAFailedWrite(t *testing.T) {
+	disk, o := crashfs.New(memfs.New()), small()
+	o.FS, o.Sync, o.Write = disk, rocketstore.SyncGroup, mappedfile.Pwrite
+	s := open(t, "", o)
+	_, err := s.Put(t.Context(), msg("T", 0, "first", "", ""))
+	require.NoError(t, err)
+	require.Len(t, bodies(t, s, "T", 0), 1)
+	disk.Fail(crashfs.OpWrite, "", syscall.EIO)
+	b := s.NewBatch()
+	b.Put(with(msg("T", 0, "second", "", ""), message.PropertyWait, "false"))
+	results, err := b.Commit(t.Context())
+	require.ErrorIs(t, err, syscall.EIO)
+	require.Len(t, results, 1)
+}
+
+func TestSkipAtTheEndOfASegmentKeepsTheRestOfTheLastBatch(t *testing.T) {
+	for lost := range 4 { // the second and the fourth end a segment
+		fsys, o := memfs.New(), small()
+		o.FS = fsys
+		s := open(t, "", o)
+		var want []string
+		b := s.NewBatch()
+		for i := range 5 {
+			if b.Put(msg("T", 0, stepBody(i, 3000), "", "")); i != lost {
+				want = append(want, stepBody(i, 3000))
+			}
+		}
+		results, err := b.Commit(t.Context())
+		require.NoError(t, errors.Join(err, s.Close(t.Context())))
+		at := results[lost].PhysicalOffset
+		f, err := fsys.OpenFile("commitlog/"+mappedfile.SegmentName(at-at%o.SegmentSize), os.O_RDWR, 0)
+		require.NoError(t, err)
+		_, err = f.WriteAt(make([]byte, results[lost].Size), at%o.SegmentSize)
+		require.NoError(t, errors.Join(err, f.Close()))
+
+		fix, err := repair.Open(fsys)
+		require.NoError(t, err)
+		_, err = fix.Skip(t.Context())
+		require.NoError(t, errors.Join(err, fix.Close()))
+		require.Equal(t, want, bodies(t, open(t, "", o), "T", 0))
+	}
+}
+
+func TestStoreOpensAfterACutOfTheOnlyBatchThatRetentionHasLeft(t *testing.T) {
+	o := small()
+	o.FS = memfs.New()
+	s := open(t, "", o)
+	_, err := s.Put(t.Context(), msg("T", 0, stepBody(0, 7000), "", ""))
+	require.NoError(t, err)
+	b := s.NewBatch()
+	b.Put(msg("T", 0, stepBody(1, 3000), "", ""))
+	results, err := b.Commit(t.Context())
+	require.NoError(t, err)
+	require.Len(t, bodies(t, s, "T", 0), 2)
+	expired, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.NoError(t, errors.Join(err, s.Close(t.Context())))
+	require.Equal(t, o.SegmentSize, expired.LogStart)
+
+	fix, err := repair.Open(o.FS)
+	require.NoError(t, err)
+	_, err = fix.Cut(t.Context(), results[0].PhysicalOffset)
+	require.NoError(t, errors.Join(err, fix.Close()))
+	s = open(t, "", o)
+	res, err := s.Put(t.Context(), msg("T", 0, "after", "", ""))
+	require.NoError(t, err)
+	require.EqualValues(t, 1, res.QueueOffset)
+	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
 }
