@@ -15,15 +15,23 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// view returns a copy of the model for readers, without the records that end after an offset.
+// view returns a copy of the model for readers, without the records and batches that end after an offset.
 func (m *model) view(end int64) *model {
+	var batches []*batch
+	for _, b := range m.batches {
+		if endOf(b.last()) <= end {
+			batches = append(batches, new(*b))
+		} else if len(m.partBefore(b.last())) > 0 {
+			end = min(end, b.records[0].PhysicalOffset)
+		}
+	}
 	log := slices.DeleteFunc(slices.Clone(m.log), func(r *record) bool { return endOf(r) > end })
-	return &model{shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end)}
+	return &model{shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure}
 }
 
 // second opens another store, reads it, and closes it.
 func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*rocketstore.Store)) {
-	o.HoldDelayed, o.Now = true, w.now
+	o.HoldDelayed, o.Now, o.DedupWindow = true, w.now, w.opts.DedupWindow
 	s, err := rocketstore.Open("", &o)
 	if err != nil {
 		fail(what+" does not open: %v", err)
@@ -32,14 +40,18 @@ func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*
 	if fill != nil {
 		fill(s)
 	}
-	w.read(s, m)
+	if w.read(s, m); !o.ReadOnly {
+		w.checkIDs(s, m)
+	}
 	check(s.Close(w.ctx))
 }
 
 // openReadOnly reads the directory of the running store.
 func (w *world) openReadOnly() {
 	if w.sync(); w.healthy() {
-		w.second("the read-only store", rocketstore.Options{FS: w.disk.power, ReadOnly: true, NoIndex: w.shape.NoIndex}, w.model, nil)
+		m := w.model.view(w.model.end)
+		m.hidesKeys = w.disk.boot == 0 || w.faulty // a full disk may have left the note of an earlier boot
+		w.second("the read-only store", rocketstore.Options{FS: &disk{power: w.disk.power, boot: w.disk.boot}, ReadOnly: true, NoIndex: w.shape.NoIndex}, m, nil)
 	}
 }
 
@@ -53,11 +65,18 @@ func (w *world) feedReplica() {
 	}
 	o := w.store.Layout()
 	o.FS, o.NoIndex = memfs.New(), w.shape.NoIndex
-	w.second("the replica", o, w.model, func(s *rocketstore.Store) {
+	m := w.model.view(w.model.end)
+	m.batches = slices.DeleteFunc(m.batches, func(b *batch) bool { return !slices.Contains(m.live(), b.last()) })
+	w.second("the replica", o, m, func(s *rocketstore.Store) {
 		at := w.model.start
 		for piece := range slices.Chunk(log, 1+w.rng.IntN(5000)) {
 			check(s.AppendRaw(w.ctx, at, piece))
-			at += int64(len(piece))
+			// The replica cannot know yet that a batch is broken further on.
+			if at += int64(len(piece)); !w.model.skipped && w.rng.IntN(len(log)) < 3*len(piece) {
+				w.catchUp()
+				w.say("fed up to %d", at)
+				w.readWhole(s, m.view(at))
+			}
 		}
 		for level, offset := range w.store.DelayOffsets() {
 			check(s.SetDelayOffset(level, offset))
@@ -133,10 +152,20 @@ func (w *world) truncate() {
 	if len(live) < 2 || !w.healthy() {
 		return
 	}
-	at := live[len(live)-1-w.rng.IntN(min(len(live)-1, pick(w, 2, 10, 100)))].PhysicalOffset
-	w.say("at %d", at)
+	r := live[len(live)-1-w.rng.IntN(min(len(live)-1, pick(w, 2, 10, 100)))]
+	w.say("at %d", r.PhysicalOffset)
+	at := r.PhysicalOffset
+	if part := w.model.partBefore(r); len(part) > 0 {
+		if len(part) > 1 {
+			if w.store.Truncate(w.ctx, at) == nil {
+				fail("Truncate at %d leaves a part of a batch", at)
+			}
+			r = part[1]
+		}
+		at = part[0].PhysicalOffset
+	}
 	w.model.undo(at, true)
-	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, at)
+	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) {
 		return // retention came first
 	}
@@ -148,6 +177,7 @@ func (w *world) truncate() {
 	w.catchUp()
 	w.model.cut(at)
 	w.model.offsets.loaded(w.store)
+	w.model.checkBatchOffsets(w.store)
 	if _, end := w.store.Bounds(); end > at || w.store.Truncations() != before+1 {
 		fail("after Truncate at %d the log ends at %d", at, end)
 	}
@@ -168,7 +198,9 @@ func (m *model) undo(from int64, reopens bool) {
 	}
 	m.keptEnd, m.durableEnd = min(m.keptEnd, from), min(m.durableEnd, from)
 	m.troubles++
-	m.offsets.forget()
+	if m.offsets.forget(); m.skipped { // a cut cannot take back a lost note, nor return to a lost message
+		m.doubtOffsets()
+	}
 }
 
 // limitDispatch hides a put from readers for a while.

@@ -42,9 +42,9 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 			missing = append(missing, name)
 		}
 	}
-	for _, v := range []any{new(rocketstore.Store), new(rocketstore.StateMachine), new(rocketstore.Cursor)} {
+	for _, v := range []any{new(rocketstore.Store), new(rocketstore.StateMachine), new(rocketstore.Cursor), new(rocketstore.Batch)} {
 		for m := range reflect.TypeOf(v).Methods() {
-			look(reflect.TypeOf(v).Elem(), m.Name, `\b(store|s|machine|c|\))\.`+m.Name+`\b`)
+			look(reflect.TypeOf(v).Elem(), m.Name, `\b(store|s|machine|c|draft|\))\.`+m.Name+`\b`)
 		}
 	}
 	for _, v := range []any{rocketstore.Options{}, rocketstore.Retention{}, rocketstore.Checks{}, rocketstore.ExpireOptions{}} {

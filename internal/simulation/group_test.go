@@ -101,7 +101,7 @@ func (g *group) Append(c *rocketstore.Change) error {
 	s := g.machine.Store()
 	_, end := s.Bounds()
 	var b []byte
-	from := 0
+	from, now := 0, g.world.now()
 	for _, to := range c.Ends {
 		r := must(commitlog.Decode(c.Records[from:]))
 		q, numbered := sequenceOf(&r)
@@ -110,7 +110,7 @@ func (g *group) Append(c *rocketstore.Change) error {
 			offset = g.next[q.topic][q.id]
 		}
 		var res commitlog.Result
-		b, res = commitlog.AppendPlaced(b, c.Records[from:to], end+int64(len(b)), g.world.shape.SegmentSize, g.world.now(), offset)
+		b, res = commitlog.AppendPlaced(b, c.Records[from:to], end+int64(len(b)), g.world.shape.SegmentSize, now, offset)
 		if g.next[q.topic] == nil {
 			g.next[q.topic] = map[int32]int64{}
 		}

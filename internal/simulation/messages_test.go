@@ -27,7 +27,8 @@ type sent struct {
 	*message.Message
 	kind     kind
 	level    int
-	troubles int // model.troubles at its put
+	troubles int    // model.troubles at its put
+	batch    *batch // or nil
 
 	tight   bool // it is near a limit, so the store may refuse it
 	forged  bool // its body holds a record that fits its place in the log

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -53,6 +54,15 @@ type model struct {
 	offsets    offsets
 	topics     []string // saved in a table
 
+	batches []*batch              // those in log, in its order
+	pending []*batch              // committed, and not yet in log
+	parts   map[*record][]*record // for each record of a batch, the earlier ones
+	skipped bool                  // a repair has skipped a record
+	partial bool                  // an unfinished batch follows end
+	unsure  bool                  // a repair may have left offsets of batches that are gone
+	// hidesKeys is set for a read-only store that cannot rule out a power cut. Its searches may omit whole batches.
+	hidesKeys bool
+
 	removed  map[int64]removedSegment
 	deletes  bool        // a rule or a call has allowed the store to delete segments
 	forcing  atomic.Bool // and also what it owes
@@ -69,7 +79,10 @@ type ack struct {
 }
 
 func newModel(shape *rocketstore.Options) *model {
-	return &model{shape: shape, sent: map[int32]*sent{}, acks: map[int64]ack{}, removed: map[int64]removedSegment{}, offsets: offsets{}}
+	return &model{
+		shape: shape, sent: map[int32]*sent{}, acks: map[int64]ack{}, removed: map[int64]removedSegment{}, offsets: offsets{},
+		parts: map[*record][]*record{},
+	}
 }
 
 func endOf(r *record) int64 { return r.PhysicalOffset + int64(r.Size) }
@@ -108,7 +121,13 @@ func replacesDamage(r *record) bool {
 
 // observe checks how the log of a running store has changed.
 func (m *model) observe(fsys mappedfile.FS, start, end int64) {
-	for _, r := range m.scan(fsys, m.end, end) {
+	records := m.scan(fsys, m.end, end)
+	m.partial = false
+	for i, r := range records {
+		if batchlog.IsHead(r) && !m.acceptBatch(records[i:]) {
+			end, m.partial = r.PhysicalOffset, true
+			break
+		}
 		m.accept(r)
 		m.log = append(m.log, r)
 	}
@@ -135,6 +154,11 @@ func (m *model) deleted(start int64) {
 			m.sent[r.Flag].excused = true
 		}
 	}
+	for _, b := range m.batches {
+		if at := b.last().PhysicalOffset; at >= m.start && at < start && m.removed[at-at%m.shape.SegmentSize].forced {
+			b.excused = true
+		}
+	}
 	m.start = start
 	m.checkPaid(start)
 }
@@ -146,7 +170,10 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 		fail("acknowledged messages are lost: the log ends at %d, but had to reach %d; %v", end, last, report.Warnings)
 	}
 	m.cut(end)
-	m.observe(fsys, start, end)
+	if m.observe(fsys, start, end); m.partial {
+		fail("opening has kept the unfinished batch at %d", m.end)
+	}
+	m.pending = nil
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)
 	m.checkPaid(start)
@@ -172,6 +199,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 
 // cut forgets the records from an offset on.
 func (m *model) cut(end int64) {
+	m.cutBatches(end)
 	m.log = slices.DeleteFunc(m.log, func(r *record) bool { return r.PhysicalOffset >= end })
 	m.end, m.keptEnd, m.durableEnd = min(m.end, end), min(m.keptEnd, end), min(m.durableEnd, end)
 }
@@ -226,7 +254,13 @@ func (m *model) accept(r *record) {
 	if string(r.Topic) == systopic.Op {
 		return // checkPaid judges what it ends
 	}
+	if string(r.Topic) == systopic.Batch && m.batchOf(r) != nil {
+		return
+	}
 	s := m.sentAs(r)
+	if s.batch != nil && (s.kind == plain || waits(r)) && m.batchOf(r) != s.batch {
+		fail("%v is stored without its batch", s)
+	}
 	if waits(r) || string(r.Topic) == systopic.GiveUp {
 		if s.kind == plain || s.kind == delayed != (string(r.Topic) == systopic.Schedule) {
 			fail("%v waits in %s", s, r.Topic)
@@ -260,21 +294,26 @@ func early(waiting, delivered *record, level int) bool {
 	return waited >= 0 && waited < shortestDelays[level-1].Milliseconds()
 }
 
+// nextOffset returns the offset after the last message of a queue.
+func (m *model) nextOffset(q queue) int64 {
+	for _, r := range slices.Backward(m.log) {
+		if r.SysFlag.Queued() && queueOf(r) == q {
+			return r.QueueOffset + 1
+		}
+	}
+	return 0
+}
+
 // checkQueueOffset checks that a queue never reuses the offset of a message that stayed, and skips offsets only after trouble.
 func (m *model) checkQueueOffset(r *record) {
 	if !r.SysFlag.Queued() {
 		return
 	}
-	next := int64(0)
-	for _, e := range m.log {
-		if e.SysFlag.Queued() && queueOf(e) == queueOf(r) {
-			next = e.QueueOffset + 1
-		}
-	}
+	next := m.nextOffset(queueOf(r))
 	if m.repaired && !slices.ContainsFunc(m.live(), func(e *record) bool { return e.SysFlag.Queued() && queueOf(e) == queueOf(r) }) {
 		next = 0 // nothing may be left that shows the offsets of deleted messages
 	}
-	if read := m.offsets[queueOf(r)]; len(read) > 0 && r.QueueOffset < slices.Min(read) {
+	if read := m.offsets.possible(queueOf(r)); len(read) > 0 && r.QueueOffset < slices.Min(read) {
 		fail("the record at %d has the offset %d in %v, which the group has passed", r.PhysicalOffset, r.QueueOffset, queueOf(r))
 	}
 	if r.QueueOffset < next || r.QueueOffset > next && m.troubles == 0 {

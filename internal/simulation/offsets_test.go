@@ -11,11 +11,19 @@ const consumerGroup = "billing"
 
 // offsets holds, for each queue, the group's offsets since the last save. A crash may bring back any of them. An absent
 // offset is rocketstore.FromOldest, and an empty list allows any value.
-type offsets map[queue][]int64
+type offsets map[queue][]move
 
-func (o offsets) set(q queue, offset int64) {
+// move is one change of an offset.
+type move struct {
+	offset int64
+	batch  *batch // nil for a plain change
+}
+
+func (o offsets) set(q queue, offset int64) { o.add(q, move{offset: offset}) }
+
+func (o offsets) add(q queue, m move) {
 	if list, ok := o[q]; !ok || len(list) > 0 {
-		o[q] = append(list, offset)
+		o[q] = append(list, m)
 	}
 }
 
@@ -32,14 +40,26 @@ func (o offsets) forget() {
 	}
 }
 
+// possible returns the offsets that the group may have. A batch counts if it is in the log, and then rules out earlier ones.
+func (o offsets) possible(q queue) (list []int64) {
+	for _, m := range o[q] {
+		if m.batch == nil {
+			list = append(list, m.offset)
+		} else if m.batch.records != nil {
+			list = []int64{m.offset}
+		}
+	}
+	return list
+}
+
 // loaded checks the offsets of a store.
 func (o offsets) loaded(s *rocketstore.Store) {
 	for _, q := range queues {
 		got := s.Cursor(q.topic, consumerGroup, q.id).Offset()
-		if len(o[q]) > 0 && !slices.Contains(o[q], got) {
-			fail("the group's offset in %v is %d, want one of %v", q, got, o[q])
+		if len(o[q]) > 0 && !slices.Contains(o.possible(q), got) {
+			fail("the group's offset in %v is %d, want one of %v", q, got, o.possible(q))
 		}
-		o[q] = []int64{got}
+		o[q] = []move{{offset: got}}
 	}
 }
 
@@ -76,7 +96,7 @@ func (w *world) setOffset() {
 		return
 	}
 	if w.oneIn(3) {
-		w.store.ForgetConsumerOffsets(func(topic, _ string) bool { return topic == q.topic })
+		w.store.ForgetConsumerOffsets(func(topic, group string) bool { return topic == q.topic && group == consumerGroup })
 		for _, other := range queues {
 			if other.topic == q.topic {
 				w.model.offsets.set(other, rocketstore.FromOldest)

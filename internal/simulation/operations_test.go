@@ -33,6 +33,10 @@ func operations() []operation {
 		{"put a timer", 1, (*world).putTimer},
 		{"put a batch", 4, (*world).putBatch},
 		{"put from many goroutines", 2, (*world).putTogether},
+		{"commit a batch", 12, (*world).commitBatch},
+		{"commit from many goroutines", 1, (*world).raceBatches},
+		{"ask for ids", 2, func(w *world) { w.checkIDs(w.store, w.model) }},
+		{"limit dispatch inside a batch", 1, (*world).limitBatch},
 		{"fill segments", 2, (*world).flood},
 		{"read", 6, func(w *world) { w.read(w.store, w.model) }},
 		{"consume", 3, (*world).consume},
@@ -173,7 +177,7 @@ func (w *world) putTogether() {
 
 // flood fills several segments at once. MaxBytes must hold unless something is owed.
 func (w *world) flood() {
-	owed := slices.ContainsFunc(w.model.live(), waits) // a delivery may start the deletion just before the check
+	owed := slices.ContainsFunc(w.model.live(), waits) || w.owesIDs() // a delivery may start the deletion just before the check
 	for range 4 + w.rng.IntN(12) {
 		m := w.drawMessage(plain)
 		m.Body, m.tight, m.waited = make([]byte, w.shape.SegmentSize/3), true, w.waits(m)
@@ -288,6 +292,7 @@ func (w *world) jumpClock() {
 	by := pick[time.Duration](w, -1, 1) * pick(w, 50*time.Millisecond, 20*time.Second, 2*time.Hour, 30*24*time.Hour)
 	w.say("by %v", by)
 	w.skew.Add(by.Milliseconds())
+	w.jumped += max(0, by)
 }
 
 func (w *world) changeDiskUse() {

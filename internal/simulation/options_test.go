@@ -43,6 +43,7 @@ func (w *world) drawOptions() rocketstore.Options {
 	o.Sparse, o.RecordCRC, o.HoldDelayed = w.oneIn(3), w.oneIn(20), w.oneIn(3)
 	o.MaxMapped = pick(w, 0, 0, 1, 4)
 	o.MaxMessageSize = pick[int32](w, 0, 0, 0, 2000)
+	o.DedupWindow = pick(w, 0, 2*time.Second, 2*time.Second, 30*time.Second)
 	o.DelayLevels = pick(w, "", "1s 5s 10s", "1s 5s 1h", "2s 20s 2m")
 	if o.Dialect != "3.1" && w.oneIn(4) {
 		o.StoreHost = message.HostFrom(netip.MustParseAddrPort("[2001:db8::1]:10911"))
@@ -69,8 +70,8 @@ func (w *world) drawOptions() rocketstore.Options {
 		o.Logger = slog.New(slog.NewTextHandler(w.log, nil))
 	}
 	r := &o.Retention
-	w.say("options: sync %d, write %d, flush %v, mapped %d, crc %t, hold %t, checks %t; retention %v %d B, ratios %v %v %v", o.Sync, o.Write, o.FlushEvery,
-		o.MaxMapped, o.RecordCRC, o.HoldDelayed, o.Checks.Checker != nil, r.MaxAge, r.MaxBytes, r.DiskRatio, r.ForceRatio, r.RefuseRatio)
+	w.say("options: sync %d, write %d, flush %v, mapped %d, crc %t, hold %t, checks %t; retention %v %d B, ratios %v %v %v; window %v", o.Sync, o.Write, o.FlushEvery,
+		o.MaxMapped, o.RecordCRC, o.HoldDelayed, o.Checks.Checker != nil, r.MaxAge, r.MaxBytes, r.DiskRatio, r.ForceRatio, r.RefuseRatio, o.DedupWindow)
 	return o
 }
 

@@ -50,7 +50,9 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 	}
 	r.keys()
 	r.log()
-	r.transactions()
+	if r.transactions(); w.healthy() {
+		m.checkBatchOffsets(s)
+	}
 }
 
 // expect compares what a reader yields with the records that it must get. After a fault it may miss some.
@@ -66,7 +68,7 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 		fail(what+" of %v yields %v, want %v", q, numbers(got), numbers(want))
 	}
 	for _, rec := range got {
-		if rec.PhysicalOffset < r.model.end && !slices.ContainsFunc(want, func(e *record) bool { return sameRecord(e, rec) }) {
+		if (rec.PhysicalOffset < r.model.end || r.model.partial) && !slices.ContainsFunc(want, func(e *record) bool { return sameRecord(e, rec) }) {
 			fail(what+" of %v yields the wrong record %v", q, numbers([]*record{rec}))
 		}
 	}
@@ -164,7 +166,17 @@ func (r reading) keys() {
 		return string(rec.Topic) != "Orders" || tx == message.FlagRollback || tx == message.FlagCommit && !r.store.Dialect().IndexesCommits
 	})
 	slices.Reverse(want)
-	r.expect("Query", queue{topic: key}, r.store.Query(r.ctx, rocketstore.QueryRequest{Topic: "Orders", Key: key, Begin: math.MinInt64}), want)
+	req := rocketstore.QueryRequest{Topic: "Orders", Key: key, Begin: math.MinInt64}
+	if r.model.hidesKeys {
+		shown := map[*batch]bool{nil: true}
+		for got := range r.store.Query(r.ctx, req) {
+			if i := slices.IndexFunc(want, func(rec *record) bool { return sameRecord(rec, &got) }); i >= 0 {
+				shown[r.model.batchOf(want[i])] = true
+			}
+		}
+		want = slices.DeleteFunc(want, func(rec *record) bool { return !shown[r.model.batchOf(rec)] })
+	}
+	r.expect("Query", queue{topic: key}, r.store.Query(r.ctx, req), want)
 }
 
 // log reads by physical offset.

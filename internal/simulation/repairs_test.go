@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -63,6 +64,12 @@ func (w *world) damageAndRepair() {
 		m.lose(r)
 	case 1:
 		w.repair("cut", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Cut(w.ctx, -1) })
+		if batchlog.IsNote(r) { // only the note knew the offsets before its batch
+			m.doubtOffsets()
+		}
+		if part := m.partBefore(r); len(part) > 0 {
+			r = part[0]
+		}
 		m.undo(r.PhysicalOffset, false)
 		m.cut(r.PhysicalOffset)
 	case 2:
@@ -92,6 +99,10 @@ func (w *world) damage(r *record) {
 
 // lose removes a damaged record from the model.
 func (m *model) lose(r *record) {
+	m.skipped = true
+	if b := m.batchOf(r); b != nil && b.last() == r {
+		b.excused = true
+	}
 	if s := m.sent[m.numberOf(r)]; s != nil {
 		s.excused = true
 	}

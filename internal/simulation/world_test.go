@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
@@ -20,13 +21,14 @@ import (
 
 // world is a store with its disk, its clock and its model. It lives in a synctest bubble.
 type world struct {
-	ctx   context.Context
-	rng   *rand.Rand // of the current step
-	disk  *disk
-	shape rocketstore.Options // what all lives of the store share
-	model *model
-	skew  atomic.Int64 // of the store's clock, ms
-	used  atomic.Int64 // of the disk, percent
+	ctx    context.Context
+	rng    *rand.Rand // of the current step
+	disk   *disk
+	shape  rocketstore.Options // what all lives of the store share
+	model  *model
+	skew   atomic.Int64  // of the store's clock, ms
+	used   atomic.Int64  // of the disk, percent
+	jumped time.Duration // sum of the clock's forward jumps
 
 	*life
 	whole  bool    // the last stop has lost nothing; a real group would bring back what a member loses
@@ -212,6 +214,9 @@ func (w *world) revive() {
 func (w *world) open() {
 	for {
 		w.life = &life{opts: w.drawOptions()}
+		for _, b := range slices.Concat(w.model.batches, w.model.pending) {
+			b.window = min(b.window, w.window())
+		}
 		w.restoreNote()
 		var plan *recovery.Decision
 		if o := w.opts; w.oneIn(4) {
@@ -273,6 +278,7 @@ func (w *world) finish() {
 	w.stop(pick(w, alive, killed, powerCut))
 	w.model.ending = true
 	w.open()
+	w.checkIDs(w.store, w.model)
 	w.skew.Add(int64(400 * 24 * time.Hour / time.Millisecond))
 	time.Sleep(2 * time.Second)
 	w.sync()
