@@ -297,6 +297,7 @@ func (d *dispatcher) stillStalled() error {
 	}
 	return *cause
 }
+
 func (d *dispatcher) setLimit(offset int64) {
 	d.live.SetLimit(offset)
 	d.nudge()

@@ -23,7 +23,7 @@ import (
 // Retention deletes whole segments, oldest first, and stops at the first segment that no rule selects. It never deletes
 // the segment that is being written.
 //
-// It also stops at a segment with a delayed message that still waits, or with an open transaction, and logs that once.
+// It also stops at a segment with anything [Owed], such as a delayed message that still waits, and logs that once.
 // Only ForceRatio overrides this.
 type Retention struct {
 	// MaxAge is how long a segment is kept after the store time of its last record, whatever the date of the file.

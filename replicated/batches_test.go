@@ -3,10 +3,10 @@ package replicated
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -44,7 +44,7 @@ func (g *group) requireMoved(steps int64, which ...int) {
 func TestRivalBatchesAreStoredOnceWhileLeadersDie(t *testing.T) {
 	for name, condition := range map[string]func(*rocketstore.Batch, int64){
 		"IfEnd": func(b *rocketstore.Batch, n int64) { b.IfEnd("A", 0, n) },
-		"IfNew": func(b *rocketstore.Batch, n int64) { b.IfNew(fmt.Sprint(n)) },
+		"IfNew": func(b *rocketstore.Batch, n int64) { b.IfNew(strconv.FormatInt(n, 10)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := startGroup(t)
@@ -98,7 +98,7 @@ func TestSendingOffsetsNeverTakesThoseOfABatchBack(t *testing.T) {
 			term.member.mu.Lock()
 			defer term.member.mu.Unlock()
 			if err == nil {
-				assert.Equal(t, n+1, term.member.state.Offsets["In@mover"][0])
+				require.Equal(t, n+1, term.member.state.Offsets["In@mover"][0])
 			}
 			return err == nil
 		})

@@ -3,7 +3,6 @@ package storetest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"runtime"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -56,7 +54,7 @@ func (s *batcher) step(n int64, pairs int) *rocketstore.Batch {
 		b.Put(msg("B", 0, "b", "tag", ""))
 	}
 	b.SetOffset("A", "group", 0, n)
-	b.IfNew(fmt.Sprint(n))
+	b.IfNew(strconv.FormatInt(n, 10))
 	return b
 }
 
@@ -67,8 +65,8 @@ func (s *batcher) try(b *rocketstore.Batch) error {
 
 // state returns the ends of A and B, and the group's offset.
 func (s *batcher) state() (state [3]int64) {
-	for q := range s.Queues(s.t.Context()) {
-		if i := strings.Index("AB", q.Topic); q.Topic != "" && i >= 0 {
+	for q, err := range s.Queues(s.t.Context()) {
+		if i := strings.Index("AB", q.Topic); err == nil && i >= 0 {
 			state[i] = q.Max
 		}
 	}
@@ -164,17 +162,18 @@ func TestEachConditionOfABatchHasOneWinner(t *testing.T) {
 			rivals.Go(func() {
 				for n := range int64(rounds) {
 					if err := s.try(s.step(n, 1)); err != nil {
-						assert.ErrorIs(t, err, rocketstore.ErrDuplicate)
+						require.ErrorIs(t, err, rocketstore.ErrDuplicate)
 					}
 					b := s.NewBatch()
 					b.Put(msg("C", 0, "", "", ""))
 					b.IfEnd("C", 0, n)
 					results, err := b.Commit(t.Context())
 					if conflict, lost := errors.AsType[*rocketstore.ConflictError](err); lost {
-						assert.ErrorIs(t, err, rocketstore.ErrConflict)
-						assert.Greater(t, conflict.Next, n)
-					} else if assert.NoError(t, err) {
-						assert.Equal(t, n, results[0].QueueOffset)
+						require.ErrorIs(t, err, rocketstore.ErrConflict)
+						require.Greater(t, conflict.Next, n)
+					} else {
+						require.NoError(t, err)
+						require.Equal(t, n, results[0].QueueOffset)
 					}
 				}
 			})
@@ -225,7 +224,7 @@ func TestNoReaderSeesAPartOfABatch(t *testing.T) {
 	ctx := t.Context()
 	count := func(all func(func(commitlog.Record, error) bool)) (n int64) {
 		for _, err := range all {
-			assert.NoError(t, err)
+			require.NoError(t, err)
 			n++
 		}
 		return n
@@ -236,26 +235,26 @@ func TestNoReaderSeesAPartOfABatch(t *testing.T) {
 		"Query":    func() int64 { return count(s.Query(ctx, rocketstore.QueryRequest{Topic: "A", Key: "key"})) },
 		"Get": func() int64 {
 			res, err := s.Get(ctx, rocketstore.GetRequest{Topic: "A", Max: 1 << 20, MaxBytes: 1 << 30})
-			assert.NoError(t, err)
+			require.NoError(t, err)
 			defer res.Release()
 			return int64(len(res.Records))
 		},
 		"Queues": func() int64 {
 			state := s.state()
-			assert.Equal(t, state[0], state[1])
-			assert.GreaterOrEqual(t, state[2]*pairs, state[0], "the offset comes with the messages")
+			require.Equal(t, state[0], state[1])
+			require.GreaterOrEqual(t, state[2]*pairs, state[0], "the offset comes with the messages")
 			return state[0]
 		},
 	} {
 		readers.Go(func() {
 			for n := int64(0); n < pairs*batches && !t.Failed(); runtime.Gosched() {
 				n = read()
-				assert.Zero(t, n%pairs, name)
+				require.Zero(t, n%pairs, name)
 			}
 		})
 	}
 	for n := range int64(batches) {
-		assert.NoError(t, s.try(s.step(n+1, pairs)))
+		require.NoError(t, s.try(s.step(n+1, pairs)))
 		runtime.Gosched()
 	}
 	readers.Wait()
@@ -290,7 +289,8 @@ func TestACopyShowsOnlyWholeBatches(t *testing.T) {
 		_, end := master.Bounds()
 		for at := start; at < end; _, at = copied.Bounds() {
 			require.Equal(t, before, copied.state())
-			for r := range copied.Records(start) {
+			for r, err := range copied.Records(start) {
+				require.NoError(t, err)
 				require.Nil(t, r)
 			}
 			require.NoError(t, master.ReadRaw(at, 97, func(b []byte) error { return copied.AppendRaw(t.Context(), at, b) }))
