@@ -93,7 +93,8 @@ func (b *Batch) SetOffset(topic, group string, queueID int32, offset int64) {
 }
 
 // IfEnd makes Commit fail with [ErrConflict] unless next is the offset that the queue's next message would get, before
-// this batch. That is 0 for a queue that does not exist. The batch need not write to the queue.
+// this batch. That is 0 for a queue that does not exist. The batch need not write to the queue. A delayed message
+// counts for its queue only from its delivery on.
 func (b *Batch) IfEnd(topic string, queueID int32, next int64) {
 	if !b.usable() {
 		return
@@ -119,9 +120,9 @@ func (b *Batch) IfNew(id string) {
 // Commit stores the batch if its conditions hold, and returns a result for each Put, in order. It waits for the disk as
 // [Store.Put] does. If both kinds of condition fail, the error is [ErrDuplicate].
 //
-// After an error the results are nil and nothing is stored, with two exceptions. If the wait for the disk fails, the
-// results are not nil: the batch is stored, but may not be durable, and its offsets apply only after the sync. In a group,
-// replicated.ErrUnknownOutcome leaves it open. A batch with an id or a condition is safe to build and commit again.
+// After an error the results are nil and nothing is stored, with two exceptions. If the wait for the disk fails or
+// ctx ends it, the results are not nil: the batch is stored and its offsets apply, but readers see its messages only after the
+// sync. In a group, replicated.ErrUnknownOutcome leaves it open. A batch with an id is safe to build and commit again.
 func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	s, d := b.store, b.draft
 	if d == nil {
@@ -139,8 +140,8 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	if !ok {
 		return nil, err
 	}
-	if err == nil && d.End() <= s.dispatch.live.Limit() {
-		d.ShowOffsets(ctx)
+	if d.End() <= s.dispatch.live.Limit() {
+		d.ShowOffsets(ctx, err != nil)
 	}
 	results := make([]PutResult, len(stored))
 	for i := range stored {

@@ -210,7 +210,7 @@ func (p *groupPath) append(ctx context.Context, c *change.Change) error {
 		return err
 	}
 	defer p.queues.Unlock(p.queues.Lock(c))
-	if err := p.checkEnds(ctx, c); err != nil {
+	if err := p.checkEnds(ctx, c); err != nil || c.Whole && len(c.Runs) == 0 && !c.Wait { // such a change only asks
 		return err
 	}
 	proposal := p.proposals.Get().(*Change)

@@ -110,7 +110,7 @@ var errHeldBack = errors.New("the dispatch limit holds records back: raise it, o
 
 // LimitDispatch keeps the records that end after a physical offset out of queues, index and state table. A replicated
 // store uses it to hide messages until enough copies have them. Appends and reads by physical offset are not affected,
-// and records that are already dispatched stay visible.
+// and records that are already dispatched stay visible. A [Batch] is held back whole, with its offsets.
 //
 // The limit is not saved: Close and recovery dispatch the whole log. [Store.Truncate] removes unconfirmed records.
 func (s *Store) LimitDispatch(offset int64) error {

@@ -26,7 +26,7 @@ type Change struct {
 	Delay progress.Delay
 	// Whole makes a lone log store all runs or none, as a group always does. Each run is then one record with a Sequence.
 	Whole bool
-	// Ends are the conditions of a Whole change.
+	// Ends are the conditions of a Whole change. Without records and Wait, the store tests them and asks nobody else.
 	Ends []End
 	// Wait makes the store wait for the sync, if its policy is to do so.
 	Wait bool

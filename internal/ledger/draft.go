@@ -106,7 +106,7 @@ func (d *Draft) Commit(ctx context.Context) error {
 	defer l.committing.RUnlock()
 	err := l.claim(ctx, d)
 	if err == nil {
-		if err = d.seal(); err == nil {
+		if err = d.seal(ctx); err == nil {
 			err = l.store.Apply(ctx, d.change)
 		}
 		l.settle(d)
@@ -128,21 +128,39 @@ func (d *Draft) Commit(ctx context.Context) error {
 var errUnsure = errors.New("a condition of the batch fails because of records that were not synced in time; nothing was stored, try again")
 
 // seal completes the change with the note, the head and the queues.
-func (d *Draft) seal() error {
+func (d *Draft) seal(ctx context.Context) error {
 	c, encoder := d.change, d.ledger.store.Encoder()
-	c.Whole = true
+	c.Whole, c.Wait = true, c.Wait || len(c.Runs) == 0
 	if err := d.addNote(); err != nil || len(c.Runs) == 0 {
 		return err
 	}
 	for i, k := range d.queues {
-		q, err := encoder.Queue(k.topic, k.id)
-		if err != nil {
-			return err
+		q := encoder.Queues.Lookup(k.topic, k.id)
+		if q == nil {
+			if err := d.createQueues(ctx); err != nil {
+				return err
+			}
+			q = encoder.Queues.Lookup(k.topic, k.id)
 		}
 		c.Runs[i].Sequence = q
 	}
 	d.body = batchlog.AppendHead(d.body[:0], len(c.Runs)-1, len(c.Records)-c.Runs[0].To)
 	return c.ReplaceFirst(head(d.body))
+}
+
+// createQueues first tries the conditions alone, so that a refused batch leaves no empty queue.
+func (d *Draft) createQueues(ctx context.Context) (err error) {
+	store := d.ledger.store
+	if len(d.change.Ends) > 0 {
+		c := store.Encoder().NewChange()
+		defer c.Release()
+		c.Whole, c.Ends = true, append(c.Ends, d.change.Ends...)
+		err = store.Apply(ctx, c)
+	}
+	for i := 0; err == nil && i < len(d.queues); i++ {
+		_, err = store.Encoder().Queue(d.queues[i].topic, d.queues[i].id)
+	}
+	return err
 }
 
 func (d *Draft) addNote() error {

@@ -2,6 +2,8 @@ package ledger
 
 import (
 	"context"
+	"errors"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/batchlog"
@@ -34,19 +36,9 @@ func (l *Ledger) CatchUp() error {
 // notes, it makes sure that new ones count.
 func (l *Ledger) Resume() error {
 	rd, progress := l.store.Reader(), l.store.Progress()
-	if err := l.CatchUp(); err != nil {
-		return err
-	}
-	notes, err := l.notesFrom(rd.Dispatched())
+	end, err := l.applyUpTo(math.MaxInt64)
 	if err != nil {
 		return err
-	}
-	_, end := rd.QueueBounds(systopic.Batch, batchlog.NoteQueue)
-	for _, n := range notes {
-		if next := progress.NextNote(); n.number >= next {
-			progress.ApplyNote(next, n.number+1, n.Offsets)
-		}
-		end = max(end, n.number+1)
 	}
 	if next := progress.NextNote(); next > end {
 		if start, _ := rd.Bounds(); end > 0 || start == 0 { // else retention may have taken them all
@@ -57,19 +49,44 @@ func (l *Ledger) Resume() error {
 	return nil
 }
 
-// ShowOffsets returns once the groups have the offsets of a committed draft. Usually it need not wait for dispatch.
-func (d *Draft) ShowOffsets(ctx context.Context) {
+// applyUpTo is CatchUp that also reads the log ahead of dispatch, up to a physical offset. It returns the queue offset after
+// the last note.
+func (l *Ledger) applyUpTo(offset int64) (end int64, err error) {
+	rd, progress := l.store.Reader(), l.store.Progress()
+	notes, err := l.notesWithin(rd.Dispatched(), offset)
+	if err := errors.Join(err, l.CatchUp()); err != nil {
+		return 0, err
+	}
+	_, end = rd.QueueBounds(systopic.Batch, batchlog.NoteQueue)
+	for _, n := range notes {
+		for next := progress.NextNote(); next <= n.number; next = progress.NextNote() {
+			progress.ApplyNote(next, n.number+1, n.Offsets)
+		}
+		end = max(end, n.number+1)
+	}
+	return end, nil
+}
+
+// ShowOffsets gives the groups the offsets of a stored draft, even if its commit has failed or dispatch is stalled.
+// Otherwise the caller would repeat its work. Earlier notes go first, and usually they are applied already.
+func (d *Draft) ShowOffsets(ctx context.Context, failed bool) {
 	if !d.hasNote() {
 		return
 	}
 	store, note := d.ledger.store, d.last()
 	progress := store.Progress()
-	_ = store.Reader().Unstage(note.PhysicalOffset) // after a failure the log refuses the next put
-	if progress.ApplyNote(note.QueueOffset, note.QueueOffset+1, d.Offsets); len(d.Offsets) == 0 || progress.NextNote() > note.QueueOffset {
+	shown := func() bool { return len(d.Offsets) == 0 || progress.NextNote() > note.QueueOffset }
+	if !failed {
+		_ = store.Reader().Unstage(note.PhysicalOffset) // after a failure the log refuses the next put
+	}
+	if progress.ApplyNote(note.QueueOffset, note.QueueOffset+1, d.Offsets); !failed && !shown() {
+		_ = store.WaitReadable(ctx)
+	}
+	if shown() {
 		return
 	}
-	_ = store.WaitReadable(context.WithoutCancel(ctx))         // earlier notes go first
-	if next := progress.NextNote(); next <= note.QueueOffset { // dispatch is stalled, but the caller must not repeat its work
+	_, _ = d.ledger.applyUpTo(d.End())
+	if next := progress.NextNote(); !shown() { // the log cannot be read that far
 		progress.ApplyNote(next, next, d.Offsets)
 	}
 }
@@ -79,7 +96,7 @@ func (l *Ledger) Undo(cut service.Cut) error {
 	if l.notes() == nil {
 		return nil
 	}
-	notes, err := l.notesFrom(cut.Offset)
+	notes, err := l.notesWithin(cut.Offset, math.MaxInt64)
 	if err != nil {
 		return err
 	}
@@ -99,11 +116,11 @@ func (l *Ledger) Undo(cut service.Cut) error {
 	return nil
 }
 
-// notesFrom reads the log from a physical offset to its end or to damage, and returns its notes without their ids.
-func (l *Ledger) notesFrom(offset int64) (notes []storedNote, err error) {
-	log := l.store.Reader().NewReader(offset)
+// notesWithin reads the log between two physical offsets, or up to damage, and returns its notes without their ids.
+func (l *Ledger) notesWithin(from, to int64) (notes []storedNote, err error) {
+	log := l.store.Reader().NewReader(from)
 	defer log.Close()
-	for {
+	for log.Offset() < to {
 		r, err := log.Next()
 		if r != nil {
 			err = log.Guard(func() error {
@@ -120,4 +137,5 @@ func (l *Ledger) notesFrom(offset int64) (notes []storedNote, err error) {
 			return notes, err
 		}
 	}
+	return notes, nil
 }

@@ -3,12 +3,14 @@ package storetest
 import (
 	"context"
 	"errors"
+	"maps"
 	"runtime"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -146,6 +148,7 @@ func TestARefusedBatchLeavesNothing(t *testing.T) {
 	_, end := s.Bounds()
 	require.Zero(t, end)
 	require.Empty(t, s.ConsumerOffsets())
+	require.Empty(t, maps.Collect(s.Queues(t.Context())))
 	require.NoError(t, s.try(s.step(1, 1)))
 
 	late := s.step(2, 1)
@@ -218,6 +221,31 @@ func TestTheOffsetOfABatchOutlivesItsSegmentAndYieldsToALaterOne(t *testing.T) {
 	require.EqualValues(t, 1, s.state()[2])
 }
 
+// A loop that starts again after a timeout must not repeat the stored work.
+func TestABatchThatGivesUpOnItsSyncHasMovedTheOffset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &hangingDisk{FS: memfs.New(), back: make(chan struct{})}
+		s := newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Sync, o.FlushEvery = disk, rocketstore.SyncGroup, time.Hour })
+		require.NoError(t, s.try(s.step(1, 1)))
+		synctest.Wait()
+		disk.hangs.Store(true)
+		go func() { _ = s.try(s.step(2, 1)) }()
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		results, err := s.step(3, 1).Commit(ctx)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Len(t, results, 2)
+		require.Equal(t, [3]int64{1, 1, 3}, s.state())
+		require.ErrorContains(t, s.try(s.step(3, 1)), "not synced in time", "no duplicate of what a power cut can take")
+		require.Equal(t, [3]int64{1, 1, 3}, s.state())
+		close(disk.back)
+		require.ErrorIs(t, s.try(s.step(3, 1)), rocketstore.ErrDuplicate)
+		require.Equal(t, [3]int64{3, 3, 3}, s.state())
+		require.NoError(t, s.Close(t.Context()))
+	})
+}
+
 func TestNoReaderSeesAPartOfABatch(t *testing.T) {
 	const pairs, batches = 150, 60
 	s := newBatcher(t, func(o *rocketstore.Options) { o.SegmentSize, o.IndexEntries = 1<<20, 20_000 })
@@ -285,10 +313,13 @@ func TestACopyShowsOnlyWholeBatches(t *testing.T) {
 	for n, pairs := range []int{3, 30, 100} {
 		before := master.state()
 		_, start := master.Bounds()
-		require.NoError(t, master.try(master.step(int64(n+1), pairs)))
+		results, err := master.step(int64(n+1), pairs).Commit(t.Context())
+		require.NoError(t, err)
 		_, end := master.Bounds()
 		for at := start; at < end; _, at = copied.Bounds() {
 			require.Equal(t, before, copied.state())
+			_, err := copied.MessageAt(results[0].PhysicalOffset)
+			require.ErrorIs(t, err, rocketstore.ErrNotFound)
 			for r, err := range copied.Records(start) {
 				require.NoError(t, err)
 				require.Nil(t, r)
