@@ -146,6 +146,9 @@ func (w *world) truncate() {
 	if !w.opts.HoldDelayed || w.opts.Checks.Checker != nil || w.group != nil {
 		return
 	}
+	if w.oneIn(2) {
+		w.commitBatch()
+	}
 	w.sync()
 	w.sleep(2 * time.Second) // retention ends its run
 	live := w.model.live()
@@ -180,6 +183,9 @@ func (w *world) truncate() {
 	w.model.checkBatchOffsets(w.store)
 	if _, end := w.store.Bounds(); end > at || w.store.Truncations() != before+1 {
 		fail("after Truncate at %d the log ends at %d", at, end)
+	}
+	if w.oneIn(2) {
+		w.checkIDs(w.store, w.model)
 	}
 }
 

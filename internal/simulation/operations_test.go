@@ -34,6 +34,7 @@ func operations() []operation {
 		{"put a batch", 4, (*world).putBatch},
 		{"put from many goroutines", 2, (*world).putTogether},
 		{"commit a batch", 12, (*world).commitBatch},
+		{"commit into a fault", 3, func(w *world) { w.arm(pick(w, alive, alive, killed, powerCut)); w.commitBatch() }},
 		{"commit from many goroutines", 1, (*world).raceBatches},
 		{"ask for ids", 2, func(w *world) { w.checkIDs(w.store, w.model) }},
 		{"limit dispatch inside a batch", 1, (*world).limitBatch},
