@@ -366,6 +366,9 @@ func (r *Reader) fill() (bool, error) {
 	}
 	v, err := r.log.queue.ViewFrom(r.at)
 	if errors.Is(err, mappedfile.ErrOutOfRange) {
+		if len(r.log.queue.Segments()) == 0 || r.log.began.Load() > r.at { // the log was empty, and is moving its start
+			return false, nil
+		}
 		next, ok := r.nextSegment()
 		if !ok || r.at < start {
 			return false, err
