@@ -115,10 +115,14 @@ func Around(log *commitlog.Log, heads *consumequeue.Queue, dispatched, offset in
 	from, to := dispatched, offset
 	if offset < dispatched && heads != nil {
 		at, err := heads.MinFor(offset)
-		if first, _ := heads.Bounds(); err != nil || at <= first {
+		first, _ := heads.Bounds()
+		if err != nil || at <= first {
 			return Span{}, err
 		}
 		u, err := heads.Get(at - 1)
+		for at--; err == nil && u.IsFiller() && at > first; at-- { // the lost head may have been after the offset
+			u, err = heads.Get(at - 1)
+		}
 		if err != nil || u.IsFiller() {
 			return Span{}, err
 		}

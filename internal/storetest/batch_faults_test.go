@@ -237,16 +237,7 @@ func TestSkipAtTheEndOfASegmentKeepsTheRestOfTheLastBatch(t *testing.T) {
 		}
 		results, err := b.Commit(t.Context())
 		require.NoError(t, errors.Join(err, s.Close(t.Context())))
-		at := results[lost].PhysicalOffset
-		f, err := fsys.OpenFile("commitlog/"+mappedfile.SegmentName(at-at%o.SegmentSize), os.O_RDWR, 0)
-		require.NoError(t, err)
-		_, err = f.WriteAt(make([]byte, results[lost].Size), at%o.SegmentSize)
-		require.NoError(t, errors.Join(err, f.Close()))
-
-		fix, err := repair.Open(fsys)
-		require.NoError(t, err)
-		_, err = fix.Skip(t.Context())
-		require.NoError(t, errors.Join(err, fix.Close()))
+		skipRecord(t, o, results[lost].PhysicalOffset, int64(results[lost].Size))
 		require.Equal(t, want, bodies(t, open(t, "", o), "T", 0))
 	}
 }
@@ -275,4 +266,36 @@ func TestStoreOpensAfterACutOfTheOnlyBatchThatRetentionHasLeft(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1, res.QueueOffset)
 	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
+}
+
+func TestTruncateRefusesAPartOfTheBatchBeforeALostHead(t *testing.T) {
+	o := small()
+	o.FS, o.HoldDelayed = memfs.New(), true
+	s := open(t, "", o)
+	var all []rocketstore.PutResult
+	for range 3 {
+		b := s.NewBatch()
+		b.Put(msg("T", 0, "one", "", ""))
+		b.Put(msg("T", 0, "two", "", ""))
+		results, err := b.Commit(t.Context())
+		require.NoError(t, err)
+		all = append(all, results...)
+	}
+	require.NoError(t, s.Close(t.Context()))
+	head := all[1].PhysicalOffset + int64(all[1].Size)
+	skipRecord(t, o, head, all[2].PhysicalOffset-head)
+	require.ErrorContains(t, open(t, "", o).Truncate(t.Context(), all[1].PhysicalOffset), "a part of the batch")
+}
+
+// skipRecord zeroes a record of a closed store, and repairs the store.
+func skipRecord(t *testing.T, o *rocketstore.Options, at, size int64) {
+	f, err := o.FS.OpenFile("commitlog/"+mappedfile.SegmentName(at-at%o.SegmentSize), os.O_RDWR, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt(make([]byte, size), at%o.SegmentSize)
+	require.NoError(t, errors.Join(err, f.Close()))
+
+	fix, err := repair.Open(o.FS)
+	require.NoError(t, err)
+	_, err = fix.Skip(t.Context())
+	require.NoError(t, errors.Join(err, fix.Close()))
 }
