@@ -169,8 +169,8 @@ func (r reading) keys() {
 	req := rocketstore.QueryRequest{Topic: "Orders", Key: key, Begin: math.MinInt64}
 	if r.model.hidesKeys {
 		shown := map[*batch]bool{nil: true}
-		for got := range r.store.Query(r.ctx, req) {
-			if i := slices.IndexFunc(want, func(rec *record) bool { return sameRecord(rec, &got) }); i >= 0 {
+		for got, err := range r.store.Query(r.ctx, req) {
+			if i := slices.IndexFunc(want, func(rec *record) bool { return sameRecord(rec, &got) }); err == nil && i >= 0 {
 				shown[r.model.batchOf(want[i])] = true
 			}
 		}
