@@ -154,7 +154,7 @@ func (s *Store) admitBatch(ctx context.Context, d *ledger.Draft) error {
 	if err := s.checkAcceptsPuts(); err != nil {
 		return err
 	}
-	if ctx.Err() == nil && len(d.IDs) > 0 && s.feed.received.Load() != s.feed.counted.Load() {
+	if ctx.Err() == nil && len(d.IDs) > 0 && s.feed.uncounted() {
 		return s.waitReadable(ctx) // the ids in another log's records are known only from dispatch
 	}
 	return ctx.Err()

@@ -156,7 +156,7 @@ func (p lonePath) prepare(ctx context.Context) error {
 		}
 		s.leaveFirst.Store(false)
 	}
-	if s.feed.received.Load() != s.feed.counted.Load() {
+	if s.feed.uncounted() {
 		if err := s.continueFeed(ctx); err != nil {
 			return err
 		}

@@ -181,7 +181,7 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 	}
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
-	if dispatched := s.dispatch.offset.Load(); offset > dispatched && s.feed.received.Load() != s.feed.counted.Load() {
+	if dispatched := s.dispatch.offset.Load(); offset > dispatched && s.feed.uncounted() {
 		if span, _ := batchlog.Around(s.log, nil, dispatched, offset); span.State == batchlog.Unfinished {
 			return commitlog.Record{}, mappedfile.View{}, ErrNotFound // a copy has only a part of its batch so far
 		}

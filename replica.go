@@ -24,6 +24,9 @@ type feed struct {
 	spanning sync.RWMutex // held while a batch of several segments is written
 }
 
+// uncounted reports whether the log may have records that the store's next queue offsets do not include.
+func (f *feed) uncounted() bool { return f.received.Load() != f.counted.Load() }
+
 // AppendRaw appends bytes of another store's log at their original physical offset. The bytes may be cut anywhere;
 // whole records and whole batches are dispatched.
 // An empty store may start at any record. After that, an offset that does not continue

@@ -62,8 +62,7 @@ func (d *Dir) BatchFinder() *BatchFinder {
 // Close closes the files of the log.
 func (f *BatchFinder) Close() { f.log.close() }
 
-// Of returns the batch of a record. It returns no batch if the head is lost or deleted, and for a batch of one record, which
-// has no head.
+// Of returns the batch of a record. It returns no batch if the head is lost or deleted.
 func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
 	if f.looksBack && r.PhysicalOffset != f.next && !f.holds(r) && !batchlog.IsHead(&r.Record) {
 		if err := f.lookBack(r); err != nil {
