@@ -20,7 +20,7 @@ const module = "github.com/rocketstore/rocketstore"
 
 // Short names of what the table repeats. "." is the root package.
 var (
-	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "redolog", "internal/batchlog"}
+	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "timerlog", "redolog", "internal/batchlog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves, so every package may import them.
 	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
@@ -99,6 +99,7 @@ var table = map[string]layer{
 	"internal/slots":           {[]string{"mappedfile"}, nil},
 	"consumequeue":             {[]string{"dialect", "mappedfile", "internal/invariant"}, below},
 	"txstate":                  {[]string{"dialect", "mappedfile", "internal/invariant", "internal/slots"}, below},
+	"timerlog":                 {[]string{"mappedfile"}, below},
 	"redolog":                  {[]string{"dialect", "mappedfile", "internal/invariant", "internal/slots"}, below},
 	"internal/moved":           {[]string{"mappedfile"}, nil},
 	"internal/derive":          {join(formats, "mappedfile", "dialect", "message", "config"), below},
