@@ -18,11 +18,12 @@ import (
 const CheckpointSize = 4096
 
 const (
-	markAt     = 56 // RocketMQ's fields end here
-	checksumAt = 68
-	markEnd    = 72
-	markMagic  = "RSTM"
-	lastTime   = 253402300800000 // the year 10000, in ms
+	markAt      = 56 // RocketMQ's fields end here
+	checksumAt  = 68
+	markEnd     = 72
+	ownMark     = "RSTM"
+	carriedMark = "RSTC"
+	lastTime    = 253402300800000 // the year 10000, in ms
 )
 
 // Checkpoint is how far the timer has come.
@@ -34,7 +35,7 @@ const (
 //	32  i64  StateVersion
 //	40  i64  VersionTime
 //	48  i64  VersionCounter
-//	56  4    "RSTM"; RocketMQ neither reads nor writes the bytes from here on
+//	56  4    "RSTM" for Own, "RSTC" for Carried; RocketMQ neither reads nor writes the bytes from here on
 //	60  i32  Shape.FileSize
 //	64  i32  Shape.Precision
 //	68  u32  CRC-32 of the bytes before it
@@ -48,7 +49,10 @@ type Checkpoint struct {
 
 	// Own reports that rocketstore wrote the file and RocketMQ has not changed it since.
 	Own bool
-	// Shape is stored only with Own. It outlives a crash in the middle of [Write].
+	// Carried reports that a tool wrote the file with progress that it took from RocketMQ. The commit log does not show
+	// that progress. Own is then false.
+	Carried bool
+	// Shape is stored only with Own or Carried. It outlives a crash in the middle of [Write].
 	Shape Shape
 }
 
@@ -62,8 +66,12 @@ func (c Checkpoint) Append(b []byte) []byte {
 	for _, field := range c.fields() {
 		b = binary.BigEndian.AppendUint64(b, uint64(*field))
 	}
-	if c.Own {
-		b = append(b, markMagic...)
+	if c.Own || c.Carried {
+		mark := carriedMark
+		if c.Own {
+			mark = ownMark
+		}
+		b = append(b, mark...)
 		b = binary.BigEndian.AppendUint32(b, uint32(c.Shape.FileSize))
 		b = binary.BigEndian.AppendUint32(b, uint32(c.Shape.Precision))
 		b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[start:]))
@@ -89,9 +97,10 @@ func DecodeCheckpoint(b []byte) (Checkpoint, error) {
 	if c.ReadTime >= lastTime {
 		return Checkpoint{}, corrupt(CheckpointFile, 0, "the read time is %d, expected a time in ms", c.ReadTime)
 	}
-	c.Own = len(b) >= markEnd && string(b[markAt:markAt+len(markMagic)]) == markMagic &&
-		binary.BigEndian.Uint32(b[checksumAt:]) == crc32.ChecksumIEEE(b[:checksumAt])
-	if c.Own {
+	if len(b) >= markEnd && binary.BigEndian.Uint32(b[checksumAt:]) == crc32.ChecksumIEEE(b[:checksumAt]) {
+		c.Own, c.Carried = string(b[markAt:60]) == ownMark, string(b[markAt:60]) == carriedMark
+	}
+	if c.Own || c.Carried {
 		c.Shape = Shape{int64(binary.BigEndian.Uint32(b[60:])), int64(binary.BigEndian.Uint32(b[64:]))}
 	}
 	return c, nil

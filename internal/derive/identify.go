@@ -12,10 +12,12 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/redolog"
+	"github.com/rocketstore/rocketstore/timerlog"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
@@ -120,7 +122,10 @@ func (id *Identity) findLine(fsys mappedfile.FS, names map[string]bool, signedHa
 	if names["transaction"] {
 		return set("3.1", "there is a folder transaction")
 	}
-	for _, n := range []string{"timerwheel", "abort.bak", BatchQueueDir} {
+	if names[timerlog.WheelFile] && isRocketMQsWheel(fsys) {
+		return set("5.3", "there is "+timerlog.WheelFile)
+	}
+	for _, n := range []string{"abort.bak", BatchQueueDir} {
 		if names[n] {
 			return set("5.3", "there is "+n)
 		}
@@ -151,6 +156,15 @@ func (id *Identity) findLine(fsys mappedfile.FS, names map[string]bool, signedHa
 	}
 	id.Line, id.Why = "4.9", "nothing tells otherwise"
 	return nil
+}
+
+// isRocketMQsWheel reports whether RocketMQ wrote the timer's files. This module writes them in every dialect.
+func isRocketMQsWheel(fsys mappedfile.FS) bool {
+	if c, err := timerlog.ReadCheckpoint(fsys); err == nil {
+		return !c.Own && !c.Carried
+	}
+	note, _ := readHead(fsys, config.MarkerFile, 1) // loading the note reports an error
+	return len(note) == 0
 }
 
 // Weigh reconciles Line with the dialect in the store's note; stateTable is true if the note names that engine. The
