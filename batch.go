@@ -48,7 +48,7 @@ func (s *Store) NewBatch() *Batch { return &Batch{store: s, draft: s.ledger.NewD
 func (b *Batch) usable() bool { return b.err == nil && b.draft != nil }
 
 // Put adds a copy of a message, so the caller may change m afterwards. The rules of [Store.Put] apply, and a message may
-// be delayed. It cannot begin a transaction.
+// be delayed or timed. It cannot begin a transaction.
 func (b *Batch) Put(m *message.Message) {
 	if !b.usable() {
 		return
@@ -70,6 +70,9 @@ func (b *Batch) put(m *message.Message) error {
 	}
 	if a.prepares(m) {
 		return &commitlog.LimitError{What: "batch", Text: "the message begins a transaction; put it alone"}
+	}
+	if a.wish.Due > 0 {
+		return s.timers.Schedule(m, a.wish, func(waiting *message.Message) error { return b.draft.Add(waiting, a.waits()) })
 	}
 	if level := s.delays.LevelOf(m.Topic, a.delay); level > 0 {
 		waiting, err := s.delays.Schedule(m, level)

@@ -54,7 +54,7 @@ func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlo
 		*res = PutResult(stored)
 		return err
 	}
-	if err := lone.prepare(ctx); err != nil {
+	if err := lone.prepare(ctx, false); err != nil {
 		return err
 	}
 	var at commitlog.Result
@@ -68,9 +68,9 @@ func (s *Store) appendInto(ctx context.Context, m *message.Message, seq commitlo
 }
 
 // catchUp lets deletion and an overdue save of the progress go before new records.
-func (s *Store) catchUp(ctx context.Context) error {
+func (s *Store) catchUp(ctx context.Context, urgent bool) error {
 	if s.opts.Retention.MaxBytes > 0 {
-		s.retention.keepUp(ctx)
+		s.retention.keepUp(ctx, urgent)
 	}
 	if s.progress.Overdue() {
 		return s.progress.Save(s.fsys, s.log)
@@ -88,7 +88,7 @@ func (p lonePath) append(ctx context.Context, c *change.Change) error {
 		return p.appendWhole(ctx, c)
 	}
 	for i, run := range c.Runs {
-		if err := p.prepare(ctx); err != nil {
+		if err := p.prepare(ctx, c.Urgent); err != nil {
 			return err
 		}
 		var at commitlog.Result
@@ -111,7 +111,7 @@ const maxBatch = 256 << 20
 
 func (p lonePath) appendWhole(ctx context.Context, c *change.Change) error {
 	s := p.store
-	err := p.prepare(ctx)
+	err := p.prepare(ctx, c.Urgent)
 	switch {
 	case err != nil:
 	case int64(len(c.Records)) <= s.encoder.MaxRun:
@@ -145,9 +145,9 @@ func (p lonePath) appendAll(c *change.Change) error {
 }
 
 // prepare blocks until a new record can be appended.
-func (p lonePath) prepare(ctx context.Context) error {
+func (p lonePath) prepare(ctx context.Context, urgent bool) error {
 	s := p.store
-	if err := s.catchUp(ctx); err != nil {
+	if err := s.catchUp(ctx, urgent); err != nil {
 		return err
 	}
 	if s.leaveFirst.Load() {
@@ -169,7 +169,7 @@ func (p lonePath) saveTable(t config.Table) error {
 }
 
 func (p lonePath) allowExpiry(int64) error      { return nil }
-func (p lonePath) paceFeed(ctx context.Context) { p.store.retention.keepUp(ctx) }
+func (p lonePath) paceFeed(ctx context.Context) { p.store.retention.keepUp(ctx, false) }
 func (p lonePath) limits() (run, batch int64) {
 	return p.store.shape.segment - commitlog.BlankSize, maxBatch
 }
@@ -206,7 +206,7 @@ type groupPath struct {
 const maxReplicatedRun = 16 << 20
 
 func (p *groupPath) append(ctx context.Context, c *change.Change) error {
-	if err := p.store.catchUp(ctx); err != nil {
+	if err := p.store.catchUp(ctx, c.Urgent); err != nil {
 		return err
 	}
 	defer p.queues.Unlock(p.queues.Lock(c))

@@ -42,7 +42,7 @@ type Expired struct {
 
 // Owed counts messages that the store has accepted, but that no consumer could read yet, and ids that it must remember.
 type Owed struct {
-	Delayed      int64 // they wait for a delay level, or in the timer of RocketMQ 5
+	Delayed      int64 // they wait for a delay level, or for a timer that retention cannot roll
 	Transactions int64 // they are neither committed nor rolled back
 	IDs          int64 // of [Batch.IfNew], within [Options].DedupWindow
 }
@@ -61,7 +61,8 @@ type ExpiredFile struct {
 
 // Expire deletes the oldest commit log segments, at any hour, and stops at the first segment that is not due or has
 // [Owed] messages. Then it deletes the queue, index and transaction files that refer only to deleted records, and removes
-// empty queues. Without any limit it does only this second step.
+// empty queues. Without any limit it does only this second step. Waiting timers are first written again at the end of the
+// log, unless the store has [Options].HoldDelayed.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
 // they are released. A crash at any point is safe. If ctx ends, the result lists what was deleted so far.
@@ -91,7 +92,7 @@ func (r *retainer) expireNow(ctx context.Context, o ExpireOptions) (Expired, err
 		o.MaxBytes = r.rules.MaxBytes
 	}
 	now := time.UnixMilli(r.store.now())
-	run := &expiry{files: o.Files, pause: r.interval(), sweep: !r.rules.KeepQueues, asked: true}
+	run := &expiry{files: o.Files, pause: r.interval(), sweep: !r.rules.KeepQueues, asked: true, dry: o.DryRun}
 	run.due = func(f mappedfile.SegmentInfo, total int64) urgency {
 		due := o.MaxBytes > 0 && total > o.MaxBytes || o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)
 		if due && o.Force {
@@ -102,7 +103,7 @@ func (r *retainer) expireNow(ctx context.Context, o ExpireOptions) (Expired, err
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if o.DryRun {
-		err := r.preview(run, &run.Expired)
+		err := r.preview(ctx, run, &run.Expired)
 		return run.Expired, err
 	}
 	err := r.expire(ctx, run)
@@ -132,6 +133,7 @@ type expiry struct {
 	pause  time.Duration                                       // between two segments
 	sweep  bool                                                // also remove queues without records
 	asked  bool                                                // by Store.Expire: trim and count completely
+	dry    bool                                                // change nothing
 	agreed bool                                                // the group has already agreed on the deletion
 	Expired
 }
@@ -159,7 +161,7 @@ func (r *retainer) expire(ctx context.Context, run *expiry) error {
 
 // dueFiles yields the log segments to delete, oldest first, each with the owed messages that are lost with it. It yields
 // only dispatched segments, and never the one that is being written.
-func (r *retainer) dueFiles(run *expiry, yield func(mappedfile.SegmentInfo, Owed) error) (err error) {
+func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, Owed) error) (err error) {
 	_, end := r.store.log.Bounds()
 	files := slices.DeleteFunc(r.store.log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
 	total := int64(0)
@@ -184,7 +186,7 @@ func (r *retainer) dueFiles(run *expiry, yield func(mappedfile.SegmentInfo, Owed
 		if end > debts.upTo {
 			break
 		}
-		owed, err := debts.within(f.Start, end)
+		owed, err := r.owedIn(ctx, run, debts, f, due)
 		switch {
 		case err != nil:
 			return err
@@ -223,7 +225,7 @@ var errStopDeleting = errors.New("no more segments can be deleted")
 func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 	defer r.logOwed(run)
 	first := true
-	err := r.dueFiles(run, func(f mappedfile.SegmentInfo, owed Owed) (err error) {
+	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, owed Owed) (err error) {
 		switch {
 		case first:
 			first, err = false, r.syncDerived(ctx)
@@ -403,14 +405,14 @@ func (r *retainer) indexLength() int64 {
 }
 
 // preview fills out with what a run would delete.
-func (r *retainer) preview(run *expiry, out *Expired) error {
+func (r *retainer) preview(ctx context.Context, run *expiry, out *Expired) error {
 	add := func(files []mappedfile.SegmentInfo) {
 		for _, f := range files {
 			out.Files, out.Bytes = append(out.Files, ExpiredFile{f.Name, f.Length}), out.Bytes+f.Length
 		}
 	}
 	out.LogStart, _ = r.store.log.Bounds()
-	err := r.dueFiles(run, func(f mappedfile.SegmentInfo, owed Owed) error {
+	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, owed Owed) error {
 		out.LogStart = f.Start + r.store.log.SegmentSize()
 		out.Dropped.add(owed)
 		add([]mappedfile.SegmentInfo{f})

@@ -20,6 +20,36 @@ func (s *Store) Err() error {
 	return s.checkAcceptsPuts()
 }
 
+// Stats describes what a store has yet to deliver.
+type Stats struct {
+	// Timers counts the timed messages that wait.
+	Timers int64
+	// OldestTimer is how long ago the oldest of them was put, or rolled by retention.
+	OldestTimer time.Duration
+	// TimerLag is how long the earliest timer is overdue. It stays near 0 while delivery keeps up.
+	TimerLag time.Duration
+}
+
+// statsPatience is how long Stats waits for the dispatch of earlier puts.
+const statsPatience = time.Second
+
+// Stats returns the present figures, or zeros after Close. It logs what it cannot read.
+func (s *Store) Stats() (stats Stats) {
+	ctx, cancel := context.WithTimeout(context.Background(), statsPatience)
+	defer cancel()
+	if _ = s.waitReadable(ctx); s.closed.Load() { // a stalled store has figures too
+		return stats
+	}
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
+	timers, err := s.timers.Stats()
+	if err != nil && !s.closed.Load() {
+		s.opts.Logger.Warn("timers not counted", "err", err)
+	}
+	stats.Timers, stats.OldestTimer, stats.TimerLag = timers.Waiting, timers.Age, timers.Lag
+	return stats
+}
+
 // watchEvery is the interval at which the store looks for its newest log files.
 const watchEvery = 2 * time.Second
 

@@ -61,7 +61,7 @@ type Options struct {
 	// store's note, else from the waiting messages, else the dialect's. See also [recovery.Options].DelayLevels.
 	DelayLevels string
 
-	// HoldDelayed turns off the delivery of delayed messages.
+	// HoldDelayed turns off the delivery of delayed and timed messages.
 	HoldDelayed bool
 
 	// DedupWindow is how long [Batch.IfNew] remembers an id, also across restarts. Default 10 minutes. Retention keeps

@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -33,7 +34,10 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 //
 // A message with a DELAY property waits in SCHEDULE_TOPIC_XXXX until its level's delay has passed. A message with the
 // prepared flag, or with [message.PropertyTransactionPrepared] set to "true", begins a transaction; see
-// [Store.EndTransaction]. The store has no timers, so it refuses a message whose TIMER_ properties ask for a later time.
+// [Store.EndTransaction].
+//
+// A message with a future time of delivery, up to ten years ahead, waits in rmq_sys_wheel_timer, and the result describes that
+// record. See [message.Message.SetDeliverAt] and [Store.CancelTimer]. A delay level replaces the time.
 //
 // The store reads three topics itself: SCHEDULE_TOPIC_XXXX, [HalfTopicName] and [OpTopicName]. A put to one of them acts
 // like the store's own record there, and may end a transaction. [GiveUpTopicName] and rmq_sys_wheel_timer belong to the
@@ -50,6 +54,18 @@ func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err
 		err = s.put(ctx, m, &a, &res)
 	}
 	return res, err
+}
+
+// CancelTimer keeps a timed message from being delivered. offset is the PhysicalOffset that its put returned, even if retention
+// has deleted that record since. It waits for the disk as [Store.Put] does.
+//
+// After nil the message never arrives. The error matches [ErrNotFound] if no such message waits, for example because it is
+// delivered or cancelled already.
+func (s *Store) CancelTimer(ctx context.Context, offset int64) error {
+	if err := cmp.Or(s.checkWritable(), ctx.Err()); err != nil {
+		return err
+	}
+	return s.timers.Cancel(ctx, offset)
 }
 
 // PutAgain is Put for a copy of a message that the store accepted before, such as a retry or a dead letter.
@@ -79,7 +95,7 @@ func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult
 	var a putProperties
 	switch err = s.admitTimed(m, &a); {
 	case err != nil:
-	case a.prepares(m) || s.delays.LevelOf(m.Topic, a.delay) > 0:
+	case a.prepares(m) || a.wish.Due > 0 || s.delays.LevelOf(m.Topic, a.delay) > 0:
 		err = s.put(ctx, m, &a, &res) // these messages keep their WAIT property
 	default:
 		err = s.putTo(ctx, m, false, &res)
@@ -87,7 +103,7 @@ func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult
 	return res, err
 }
 
-// PutBatch appends consecutive messages to one queue. If one of them is refused, none is stored. Delayed and prepared
+// PutBatch appends consecutive messages to one queue. If one of them is refused, none is stored. Delayed, timed and prepared
 // messages are refused. The results are in the order of the messages, and the errors are those of Put.
 //
 // The records are those of RocketMQ's batch request, which has no mark for its end. So a kill during the call, or a power
@@ -146,6 +162,8 @@ func (s *Store) admitToBatch(m *message.Message, a *putProperties, first *messag
 		return &commitlog.LimitError{What: "batch", Text: "the message belongs to a transaction; put it alone"}
 	case s.delays.LevelOf(m.Topic, a.delay) > 0:
 		return &commitlog.LimitError{What: "batch", Text: "the message has the property " + message.PropertyDelay + "; put it alone"}
+	case a.wish.Due > 0:
+		return &commitlog.LimitError{What: "batch", Text: "the message has the property " + a.wish.Property + "; put it alone"}
 	}
 	return nil
 }
@@ -159,7 +177,7 @@ func (s *Store) admitTimed(m *message.Message, a *putProperties) error {
 	if a.read(m.Properties); a.delay == "" && !a.timed {
 		return nil
 	}
-	return s.checkDeliveryTime(m, a)
+	return s.readDeliveryTime(m, a)
 }
 
 // admitNew is admit plus the size limit for new messages. A message that was accepted once is exempt, because the
@@ -189,6 +207,9 @@ func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, r
 		prepared, err := s.engine.Prepare(ctx, *m, a.waits())
 		*res = PutResult(prepared)
 		return err
+	}
+	if a.wish.Due > 0 {
+		return s.timers.Schedule(m, a.wish, func(waiting *message.Message) error { return s.putTo(ctx, waiting, a.waits(), res) })
 	}
 	if level := s.delays.LevelOf(m.Topic, a.delay); level > 0 {
 		waiting, err := s.delays.Schedule(m, level)

@@ -6,15 +6,16 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timer"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // putProperties holds the message properties that control a put. An absent property is empty.
 type putProperties struct {
 	prepared, delay, wait string
-	timed                 bool // a name begins like those of the timer properties
+	timed                 bool       // a name begins like those of the timer properties
+	wish                  timer.Wish // set by readDeliveryTime
 }
 
 // read extracts the properties in one pass. Every put needs them, so it skips other items without splitting them.
@@ -63,36 +64,18 @@ func (a *putProperties) prepares(m *message.Message) bool {
 	return marked && !strings.HasPrefix(m.Topic, systopic.RetryPrefix) && !strings.HasPrefix(m.Topic, systopic.DeadLetterPrefix)
 }
 
-// checkDeliveryTime refuses a message that asks for a later delivery in a way that the store cannot follow.
-func (s *Store) checkDeliveryTime(m *message.Message, a *putProperties) error {
-	if _, err := strconv.Atoi(a.delay); err != nil && a.delay != "" {
-		return &commitlog.LimitError{What: "property " + message.PropertyDelay, Text: fmt.Sprintf("%.40q is not a delay level, want a number", a.delay)}
+// readDeliveryTime sets a.wish, and refuses a later delivery that the store cannot keep.
+func (s *Store) readDeliveryTime(m *message.Message, a *putProperties) (err error) {
+	if a.delay != "" {
+		if _, err := strconv.Atoi(a.delay); err != nil {
+			return &commitlog.LimitError{What: "property " + message.PropertyDelay, Text: fmt.Sprintf("%.40q is not a delay level, want a number", a.delay)}
+		}
 	}
-	if delayed := s.delays.LevelOf(m.Topic, a.delay) > 0 && !a.prepares(m); delayed || m.Topic == systopic.Timer {
+	if delayed := s.delays.LevelOf(m.Topic, a.delay) > 0 && !a.prepares(m); delayed || m.Topic == systopic.Timer || systopic.ReadByStore(m.Topic) {
 		return nil // as in RocketMQ, a level replaces a timer
 	}
-	for _, name := range [...]string{message.PropertyTimerDelaySeconds, message.PropertyTimerDelayMillis, message.PropertyTimerDeliverMillis} {
-		text, ok := m.Properties.Get(name)
-		if !ok {
-			continue
-		}
-		value, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			return &commitlog.LimitError{What: "property " + name, Text: fmt.Sprintf("%.40q is not a number", text)}
-		}
-		if s.timerIsAhead(m.Properties, name, value) {
-			return &commitlog.LimitError{What: "property " + name, Text: "delivery at an arbitrary time is not supported; use a delay level"}
-		}
+	if a.wish, err = timer.WishOf(m.Properties, s.now()); a.wish.Due > 0 && a.prepares(m) {
+		return &commitlog.LimitError{What: "property " + a.wish.Property, Text: "a message that begins a transaction cannot have a time of delivery"}
 	}
-	return nil
-}
-
-// timerIsAhead reports whether a timer property asks for a time that has not come yet.
-func (s *Store) timerIsAhead(p message.Properties, name string, value int64) bool {
-	if name == message.PropertyTimerDeliverMillis {
-		return value > s.now()
-	}
-	text, _ := p.Get(derive.PropertyTimerDue)
-	due, err := strconv.ParseInt(text, 10, 64)
-	return value > 0 && (err != nil || due < 0 || due > s.now())
+	return err
 }

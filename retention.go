@@ -24,7 +24,7 @@ import (
 // the segment that is being written.
 //
 // It also stops at a segment with anything [Owed], such as a delayed message that still waits, and logs that once.
-// Only ForceRatio overrides this.
+// Only ForceRatio overrides this. Waiting timers are written again at the end of the log instead.
 type Retention struct {
 	// MaxAge is how long a segment is kept after the store time of its last record, whatever the date of the file.
 	// 0 means no limit. Java: fileReservedTime, 72 h.
@@ -340,20 +340,21 @@ func (w *sizeWatch) set(wakeAt, stallAt int64) {
 	}
 }
 
-// keepUp is called before a put. It starts a deletion if the log is too long, and waits if deletion is far behind.
-func (r *retainer) keepUp(ctx context.Context) {
+// keepUp is called before a put. It starts a deletion if the log is too long. Unless the put is urgent, it waits if deletion
+// is far behind.
+func (r *retainer) keepUp(ctx context.Context, urgent bool) {
 	if end := r.store.log.Queue().Written(); end > r.size.wakeAt.Load() {
-		r.size.wake(ctx, end)
+		r.size.wake(ctx, end, urgent)
 	}
 }
 
-func (w *sizeWatch) wake(ctx context.Context, end int64) {
+func (w *sizeWatch) wake(ctx context.Context, end int64, urgent bool) {
 	deleted := *w.deleted.Load()
 	select {
 	case w.exceeded <- struct{}{}:
 	default:
 	}
-	if end <= w.stallAt.Load() {
+	if urgent || end <= w.stallAt.Load() {
 		return
 	}
 	select {

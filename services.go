@@ -2,7 +2,9 @@ package rocketstore
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/delay"
@@ -13,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/statetx"
 	"github.com/rocketstore/rocketstore/internal/timer"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // createServices creates the services after recovery.
@@ -27,7 +30,11 @@ func (s *opener) createServices() {
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
 	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.dispatch.gate.OnNote = s.ledger.CatchUp
-	s.services = services{s.delays, s.engine, s.ledger, timer.New(store, s.fsys)}
+	s.timers = timer.New(store, timer.Options{
+		FS: s.fsys, Ledger: s.ledger, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Copies: s.feed.copied.Load,
+		Sync: s.syncLog, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
+	})
+	s.services = services{s.delays, s.engine, s.ledger, s.timers}
 }
 
 // serviceStore is a store as its services see it. It keeps these methods out of the API of [Store].
@@ -43,6 +50,10 @@ func (s serviceStore) WaitReadable(ctx context.Context) error { return s.store.w
 
 func (s serviceStore) WaitDispatched(ctx context.Context, upTo int64) error {
 	return s.store.dispatch.wait(ctx, upTo)
+}
+
+func (s serviceStore) WaitQueue(ctx context.Context, topic string, id int32, at int64) {
+	s.store.dispatch.tails.wait(ctx, queueKey{topic, id}, at)
 }
 
 func (s serviceStore) Apply(ctx context.Context, c *change.Change) error {
@@ -103,13 +114,33 @@ func (s *Store) readDebts() (*debts, error) {
 	})
 }
 
-// within counts the owed messages between two physical offsets.
-func (d *debts) within(from, to int64) (Owed, error) {
+// within counts the owed messages between two physical offsets, and how many of them can be moved.
+func (d *debts) within(from, to int64) (_ Owed, movable int64, _ error) {
 	var n service.Owed
 	for _, debt := range d.list {
 		if err := debt(from, to, &n); err != nil {
-			return Owed{}, err
+			return Owed{}, 0, err
 		}
 	}
-	return Owed(n), nil
+	return Owed{Delayed: n.Delayed, Transactions: n.Transactions, IDs: n.IDs}, n.Movable, nil
+}
+
+// owedIn returns what keeps a due segment. If only timers do, it first rolls them out of it.
+func (r *retainer) owedIn(ctx context.Context, run *expiry, d *debts, f mappedfile.SegmentInfo, due urgency) (Owed, error) {
+	timers, end := r.store.timers, f.Start+r.store.log.SegmentSize()
+	owed, movable, err := d.within(f.Start, end)
+	rest := owed
+	if rest.Delayed -= movable; movable == 0 || run.dry || run.Kept != (Owed{}) || rest != (Owed{}) && due != forced {
+		return rest, err
+	}
+	aged := r.rules.MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.now()), r.rules.MaxAge)
+	if !run.asked && !aged && due != forced {
+		if crowded, err := timers.Crowded(ctx); crowded || err != nil {
+			return owed, err
+		}
+	}
+	if err = timers.Roll(ctx, end); due == forced && errors.Is(err, ErrDiskFull) {
+		return owed, nil
+	}
+	return rest, err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/timer"
 	"github.com/rocketstore/rocketstore/internal/transaction"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -58,10 +59,11 @@ type Store struct {
 	retention   *retainer
 	feed        feed
 
-	// The services. Two of them also take part in puts.
+	// The services. Some also take part in puts.
 	services services
 	ledger   *ledger.Ledger
 	delays   *delay.Service
+	timers   *timer.Service
 	engine   transaction.Engine
 
 	spares     sync.Pool // of *spare, for the results of Get
@@ -94,6 +96,10 @@ func (s *Store) Sync() error {
 	if s.closed.Load() {
 		return ErrClosed
 	}
+	return s.syncLog()
+}
+
+func (s *Store) syncLog() error {
 	_, _, err := s.log.Sync()
 	return err
 }
@@ -128,6 +134,9 @@ func (s *Store) Close(ctx context.Context) error {
 	}
 	if err == nil {
 		err = s.recordCleanStop(ctx)
+	}
+	if err == nil {
+		s.timers.Export(ctx) // last, because a full disk needs its room for the other files
 	}
 	err = errors.Join(err, s.release())
 	if err == nil {

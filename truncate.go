@@ -22,7 +22,7 @@ var ErrTruncated = errors.New("the log was truncated during the read")
 // Truncate durably ends the log at a physical offset where a record starts or ends. Later messages leave queues and
 // index, and their queue offsets are used again. Transactions that ended later are open again. Consumer and delay
 // offsets fall to the new ends of their queues. A delayed message whose delivery is removed is not delivered again,
-// unless you call [Store.SetDelayOffset].
+// unless you call [Store.SetDelayOffset]. A timer waits again if its delivery or its cancellation is removed.
 //
 // A [Batch] goes whole or not at all: the offset of its first message stands for its start, and a later one inside it
 // is refused. Its ids are forgotten, and its groups return to the offsets that they had before it.
@@ -99,6 +99,7 @@ func (c *cut) run(ctx context.Context) error {
 		return err
 	}
 	c.retention.armSizeWatch(true)
+	c.timers.Export(context.WithoutCancel(ctx))
 	return c.checkpoints.write(context.WithoutCancel(ctx))
 }
 

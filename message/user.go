@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // More names of properties that clients and brokers use. The store does not need them.
@@ -116,6 +117,18 @@ func (m *Message) DelayLevel() int {
 		return 0
 	}
 	return level
+}
+
+// SetDeliverAt makes the store deliver the message at a time, by the store's clock and in whole milliseconds. It replaces any
+// other delay. A past time or the zero time means at once.
+func (m *Message) SetDeliverAt(t time.Time) {
+	// RocketMQ would not delay a message that still has TIMER_OUT_MS from an earlier delivery.
+	for _, name := range [...]string{PropertyDelay, PropertyTimerDelaySeconds, PropertyTimerDelayMillis, PropertyTimerDeliverMillis, "TIMER_OUT_MS"} {
+		m.Properties = m.Properties.Delete(name)
+	}
+	if !t.IsZero() {
+		_ = m.set(PropertyTimerDeliverMillis, strconv.FormatInt(t.UnixMilli(), 10)) // digits are always storable
+	}
 }
 
 // SetWait sets whether the broker answers only after the message is on the disk, and on its slaves if it is configured for

@@ -30,6 +30,8 @@ type Change struct {
 	Ends []End
 	// Wait makes the store wait for the sync, if its policy is to do so.
 	Wait bool
+	// Urgent keeps the change from waiting for deletion, because deletion may wait for the change.
+	Urgent bool
 	// Results receives one result for each run that was stored, even if the change fails.
 	Results []Result
 

@@ -80,6 +80,9 @@ func (d *Draft) encode(m *message.Message) error {
 // IfEnd adds a condition.
 func (d *Draft) IfEnd(e change.End) { d.change.Ends = append(d.change.Ends, e) }
 
+// Hurry makes the draft's change urgent.
+func (d *Draft) Hurry() { d.change.Urgent = true }
+
 func (d *Draft) hasNote() bool { return len(d.Offsets)+len(d.IDs) > 0 }
 
 // Stored returns the results of the messages, and whether the commit has stored anything.

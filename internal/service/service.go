@@ -22,6 +22,8 @@ type Store interface {
 	WaitDispatched(ctx context.Context, upTo int64) error
 	// WaitReadable blocks until every earlier change that consumers may see is in its queues.
 	WaitReadable(ctx context.Context) error
+	// WaitQueue blocks until a queue may hold a queue offset, ctx ends or the store closes.
+	WaitQueue(ctx context.Context, topic string, id int32, at int64)
 
 	// Encoder builds changes.
 	Encoder() *change.Encoder
@@ -92,9 +94,10 @@ type Cut struct {
 // service settled before that moment is in the log, but may not be durable yet.
 type Debt func(from, to int64, n *Owed) error
 
-// Owed counts what keeps a part of the log from deletion. It has the fields of the root package's Owed.
+// Owed counts what keeps a part of the log from deletion. The root package's Owed explains the fields.
 type Owed struct {
 	Delayed      int64
 	Transactions int64
 	IDs          int64
+	Movable      int64 // those of Delayed that can be written again at the end of the log
 }

@@ -24,6 +24,9 @@ const (
 	BatchGroup = GroupPrefix + "ATOMIC_BATCH"  // its offset is the first note that the other groups' offsets lack
 )
 
+// TimerDone holds rocketstore's notes of finished timers; see package timerindex.
+const TimerDone = SystemPrefix + "TIMER_DONE"
+
 // The topics that replace Half and Op when RocketMQ 5.5 keeps transactions in RocksDB.
 const (
 	RocksDBHalf = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC"
@@ -48,7 +51,7 @@ const (
 
 // ReadByStore reports whether the store itself, not a consumer, reads the topic.
 func ReadByStore(topic string) bool {
-	return topic == Schedule || topic == Half || topic == Op || topic == Batch
+	return topic == Schedule || topic == Half || topic == Op || topic == Batch || topic == TimerDone
 }
 
 // StoreGroup reports whether the store keeps its own progress under a group's name.
@@ -57,7 +60,7 @@ func StoreGroup(group string) bool { return group == TransactionGroup || group =
 // BrokerOnly reports whether clients are forbidden to send to the topic.
 func BrokerOnly(topic string) bool {
 	switch topic {
-	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp, Batch:
+	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp, Batch, TimerDone:
 		return true
 	}
 	return false

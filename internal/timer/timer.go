@@ -1,68 +1,221 @@
-// Package timer keeps the messages that wait in the timer of RocketMQ 5 from deletion. It does not deliver them.
+// Package timer delivers messages at any time, with the records of RocketMQ 5.
+//
+// A message waits in the timer topic. Each pass stores the copies of due messages and a note of their queue offsets as one
+// atomic batch. Package timerindex derives what waits from those records, so the service has no progress of its own to
+// save or replicate. RocketMQ's wheel and timer log are only exported.
 package timer
 
 import (
+	"context"
 	"errors"
-	"io"
 	"io/fs"
-	"os"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
 
-	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/derive"
-	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
-// Service is the timer's [service.Service].
+// Options configure a [Service].
+type Options struct {
+	FS     mappedfile.FS
+	Ledger *ledger.Ledger
+	// Hold turns delivery and rolling off.
+	Hold bool
+	// RealClock says that the store's time has fractions of a millisecond. A timer then waits until its millisecond is over.
+	RealClock bool
+	// Refusal returns why the store accepts no messages at present, or nil.
+	Refusal func() error
+	// Copies reports whether the store has received records of another log.
+	Copies func() bool
+	// Sync makes the log durable.
+	Sync   func() error
+	Logger *slog.Logger
+}
+
+// Service is the timers' [service.Service].
 type Service struct {
 	service.Passive
 	store service.Store
-	fsys  mappedfile.FS
+	opts  Options
+
+	scheduled sync.Pool // of *scheduled
+	keyPrefix [8]byte
+	keys      atomic.Uint64 // counts the unique keys that were made
+	restored  atomic.Bool   // another store may depend on this log
+
+	// turn guards the fields below. It is held during commits, where a sync.Mutex would ignore the callers' contexts.
+	turn     chan struct{}
+	index    *timerindex.Index // nil until it is needed
+	source   source
+	pass     pass
+	written  int64               // physical offset after the last pass
+	rolled   int64               // the same for the last pass that rolled timers
+	foreign  timerindex.Progress // of RocketMQ's checkpoint
+	adopted  bool                // the index reflects foreign
+	unnoted  timerindex.Note     // what has ended, but no note says so yet
+	exported exportMark
+	logged   time.Time // of the last failure of one message
 }
 
-// New returns the service of the store whose files are in fsys.
-func New(store service.Store, fsys mappedfile.FS) *Service { return &Service{store: store, fsys: fsys} }
+// New returns the service of a store.
+func New(store service.Store, o Options) *Service {
+	s := &Service{store: store, opts: o, turn: make(chan struct{}, 1), source: source{reader: store.Reader()}}
+	s.keyPrefix, s.pass.Service = randomPrefix(), s
+	return s
+}
 
-// Debt counts the messages that the timer has yet to deliver.
-func (s *Service) Debt() (_ service.Debt, err error) {
-	var done derive.TimerProgress
-	q := s.store.Reader().Queue(systopic.Timer, 0)
-	if q != nil {
-		if done, err = s.progress(); err != nil {
-			return nil, err
+func (s *Service) unused() bool { return s.store.Reader().Queue(systopic.Timer, 0) == nil }
+
+// update takes the turn, brings the index up to date and calls f.
+func (s *Service) update(ctx context.Context, f func() error) error {
+	select {
+	case s.turn <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() {
+		s.source.release()
+		<-s.turn
+	}()
+	if err := s.catchUp(ctx); err != nil {
+		return err
+	}
+	return f()
+}
+
+// catchUp reads the dispatched records into the index.
+func (s *Service) catchUp(ctx context.Context) error {
+	before := s.foreign
+	if s.index == nil || s.opts.Hold && s.opts.Copies() { // a copy receives its master's checkpoint
+		if err := s.readForeign(); err != nil {
+			return err
 		}
 	}
-	return func(from, to int64, n *service.Owed) error {
-		return reader.EachUnitWithin(q, from, to, func(at int64, u consumequeue.Unit) error {
-			r, v, err := s.store.Reader().RecordOf(q, at, &u)
-			if err != nil {
-				return err
-			}
-			defer v.Release()
-			if _, pending := done.Pending(&r); pending {
-				n.Delayed++
-			}
-			return nil
-		})
-	}, nil
+	if s.index == nil {
+		s.index = s.readCache()
+	}
+	skipped, err := s.index.CatchUp(ctx, &s.source, s.store.Reader().Dispatched())
+	if len(skipped) > 0 {
+		s.opts.Logger.Error("notes of finished timers are unreadable, so delivered or cancelled messages may arrive", "notes", len(skipped), "err", skipped[0])
+	}
+	s.unnoted.Done = append(s.unnoted.Done, s.index.Unnoted()...)
+	if s.adopted = s.adopted && before == s.foreign; err != nil || s.adopted {
+		return err
+	}
+	if s.index.Adopt(s.foreign) {
+		s.unnoted.Progress = s.foreign
+	}
+	_, end := s.store.Reader().Bounds()
+	next, _ := s.index.Position()
+	s.adopted = next >= s.foreign.Enqueued || s.store.Reader().Dispatched() >= end
+	return nil
 }
 
-// progress returns how far RocketMQ's timer has come. Without its checkpoint, as in a copy, the clock decides.
-func (s *Service) progress() (derive.TimerProgress, error) {
-	var b [derive.TimerProgressSize]byte
-	f, err := s.fsys.OpenFile(derive.TimerCheckpointFile, os.O_RDONLY, 0)
-	if err == nil {
-		_, err = f.ReadAt(b[:], 0)
-		_ = f.Close() // nothing was written
+// settle is catchUp that also waits for the records which dispatch has not reached.
+func (s *Service) settle(ctx context.Context) error {
+	if err := s.store.WaitReadable(ctx); err != nil {
+		return err
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, io.EOF) {
-		return derive.TimerProgress{}, err
+	return s.catchUp(ctx)
+}
+
+// readForeign reads how far RocketMQ has come, if it was the last to deliver the store's timers.
+func (s *Service) readForeign() error {
+	c, err := timerlog.ReadCheckpoint(s.opts.FS)
+	switch {
+	case errors.Is(err, mappedfile.ErrCorrupt):
+		s.opts.Logger.Warn("the timers' checkpoint is damaged; timed messages that RocketMQ has delivered may arrive again", "err", err)
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	case err == nil && !c.Own:
+		s.foreign = timerindex.Progress{ReadTime: c.ReadTime, Enqueued: c.QueueOffset}
 	}
-	p, ok := derive.DecodeTimerProgress(b[:])
-	if !ok {
-		p.ReadTime = s.store.Now()
+	return nil
+}
+
+// Undo removes the cache, which may cover the records that go.
+func (s *Service) Undo(service.Cut) error {
+	if s.unused() {
+		return nil
 	}
-	return p, nil
+	if err := s.opts.FS.Remove(timerindex.CacheFile); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Restore forgets the index until it is needed.
+func (s *Service) Restore() error {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	s.index, s.written, s.unnoted, s.exported, s.adopted = nil, 0, timerindex.Note{}, exportMark{}, false
+	s.foreign, s.rolled = timerindex.Progress{}, 0
+	s.restored.Store(true)
+	return nil
+}
+
+// Stats describes the waiting timers, without those of work queues.
+type Stats struct {
+	Waiting  int64
+	Age, Lag time.Duration
+}
+
+// Stats counts the dispatched timers.
+func (s *Service) Stats() (stats Stats, err error) {
+	if s.unused() {
+		return stats, nil
+	}
+	err = s.update(context.Background(), func() error {
+		waiting, now := s.index.Waiting(timerindex.Messages), s.store.Now()
+		stats.Waiting, stats.Lag = waiting.Len(), millis(now-min(now, s.index.Earliest()))
+		for at := range waiting.All() {
+			if r, _ := s.source.Record(systopic.Timer, at); r != nil { // delivery reports damage
+				stats.Age = millis(max(0, now-r.StoreTimestamp))
+				break
+			}
+		}
+		return nil
+	})
+	return stats, err
+}
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// EachRevive calls f for the dispatched timers that wait for a revive topic, in the order of the log, and skips damaged ones.
+// No timer is delivered meanwhile. The record is valid during the call.
+func (s *Service) EachRevive(ctx context.Context, f func(*commitlog.Record) error) error {
+	if s.unused() {
+		return nil
+	}
+	return s.update(ctx, func() error {
+		if err := s.awaitRolled(ctx); err != nil {
+			return err
+		}
+		for at := range s.index.Waiting(timerindex.Revives).All() {
+			r, err := s.source.Record(systopic.Timer, at)
+			if r != nil {
+				err = mappedfile.Guard("commitlog", func() error { return f(r) })
+			}
+			if err != nil && (r != nil || !isLost(err)) {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// awaitRolled brings the copies that earlier passes have rolled into the index.
+func (s *Service) awaitRolled(ctx context.Context) error {
+	if s.store.Reader().Dispatched() >= s.rolled {
+		return s.catchUp(ctx)
+	}
+	return s.settle(ctx)
 }

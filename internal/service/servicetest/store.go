@@ -81,6 +81,9 @@ func (s *Store) WaitDispatched(context.Context, int64) error { return nil }
 // WaitReadable never has to wait.
 func (s *Store) WaitReadable(context.Context) error { return nil }
 
+// WaitQueue pauses for a moment.
+func (s *Store) WaitQueue(context.Context, string, int32, int64) { time.Sleep(time.Millisecond) }
+
 // Now returns the time of the system, or of package synctest.
 func (s *Store) Now() int64 { return time.Now().UnixMilli() }
 

@@ -1,0 +1,10 @@
+// Package timerindex works out which timers of a store still wait, and keeps them in the order of their times.
+//
+// A timer is a record of systopic.Timer, and its queue offset is its name. It waits until one of these ends it:
+//
+//   - a [Note] in systopic.TimerDone, which rocketstore writes when it delivers, rolls or cancels timers;
+//   - a recall record, or a copy that RocketMQ has rolled, with the same topic, key and second;
+//   - RocketMQ's own [Progress].
+//
+// So a restart, a copy of the log and a new leader all find the same timers. A waiting timer takes about 8.5 bytes of memory.
+package timerindex
