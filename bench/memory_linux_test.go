@@ -3,14 +3,18 @@ package bench_test
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 var growTo = flag.Int64("bench.grow", 50<<20, "bytes of log that BenchmarkMemory writes")
@@ -47,4 +51,34 @@ func residentMiB(b *testing.B, field string) float64 {
 	_, err = fmt.Sscan(rest, &kiB)
 	require.NoError(b, err)
 	return kiB / 1024
+}
+
+var waitingTimers = flag.Int("bench.timers", 50_000, "timers that BenchmarkWaitingTimers puts")
+
+// BenchmarkWaitingTimers puts timers that are spread over a year. It reports the highest private memory meanwhile, the time of
+// Close, and the time from Open until the store has loaded them all. Run it alone, with -benchtime 1x.
+func BenchmarkWaitingTimers(b *testing.B) {
+	for b.Loop() {
+		dir, start, most := newDir(b), time.Now().Add(time.Hour), 0.0
+		s := openForTimers(b, dir, nil)
+		for i := range *waitingTimers {
+			m := message.Message{Topic: "Bench"}
+			m.SetDeliverAt(start.Add(rand.N(365 * 24 * time.Hour)))
+			_, err := s.Put(b.Context(), &m)
+			if require.NoError(b, err); i%10_000 == 0 {
+				most = max(most, residentMiB(b, "RssAnon:"))
+			}
+		}
+		began := time.Now()
+		require.NoError(b, s.Close(b.Context()))
+		b.ReportMetric(time.Since(began).Seconds(), "close-s")
+		b.ReportMetric(max(most, residentMiB(b, "RssAnon:")), "most-private-MiB")
+		debug.FreeOSMemory()
+		began = time.Now()
+		s = openForTimers(b, dir, nil)
+		require.EqualValues(b, *waitingTimers, s.Stats().Timers)
+		b.ReportMetric(time.Since(began).Seconds(), "open-s")
+		b.ReportMetric(residentMiB(b, "RssAnon:"), "opened-private-MiB")
+		require.NoError(b, s.Abandon())
+	}
 }

@@ -30,6 +30,8 @@ func TestPutRefusesATimeOfDeliveryThatItWouldNotKeep(t *testing.T) {
 		{[]string{"TIMER_DELAY_SEC", "60", "TIMER_OUT_MS", ahead}, "TIMER_DELAY_SEC"},
 		{[]string{"TIMER_DELAY_SEC", "60", "DELAY", "0"}, "TIMER_DELAY_SEC"},
 		{[]string{"TIMER_DELIVER_MS", "tomorrow"}, "not a number"},
+		{[]string{"TIMER_DELAY_SEC", "9223372036854775807"}, "ten years"},
+		{[]string{"TIMER_DELIVER_MS", ahead + "000"}, "ten years"},
 		{[]string{"DELAY", "5s"}, "not a delay level"},
 		{[]string{"TIMER_DELIVER_MS", past}, ""},
 		{[]string{"TIMER_DELAY_MS", "0"}, ""},
@@ -44,7 +46,12 @@ func TestPutRefusesATimeOfDeliveryThatItWouldNotKeep(t *testing.T) {
 		_, loose := s.PutLoose(t.Context(), m)
 		_, batch := s.PutBatch(t.Context(), []*message.Message{{Topic: "T"}, m})
 		_, prepared := s.Put(t.Context(), transactional(t, "body", tt.properties...))
-		for _, err := range []error{put, loose, batch, prepared} {
+		errs := []error{put, loose, batch, prepared}
+		if strings.HasPrefix(tt.refused, "TIMER_") { // a single message may wait
+			require.EqualValues(t, 2, s.Stats().Timers, tt.properties)
+			errs = errs[2:]
+		}
+		for _, err := range errs {
 			if tt.refused == "" {
 				require.NoError(t, err, tt.properties)
 				continue

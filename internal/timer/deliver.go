@@ -124,6 +124,9 @@ func (d *delivery) deliverDue(ctx context.Context, now int64) error {
 		}
 		d.settledAt = now
 	}
+	if err := d.noteEnded(ctx); err != nil { // first, because the next opening takes any note as a sign that all are there
+		return err
+	}
 	return d.runPass(ctx, func(p *pass) error { return p.addDue(d.settledAt, now) })
 }
 

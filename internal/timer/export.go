@@ -42,10 +42,10 @@ func (s *Service) exportChanges(ctx context.Context) {
 }
 
 // Export writes RocketMQ's timer files and the cache of the index. The store needs neither, so a failure is only logged.
-// The service must not be delivering.
+// It frees the index, so the service must not be delivering.
 func (s *Service) Export(ctx context.Context) {
 	if !s.unused() {
-		s.logExport(s.export(ctx))
+		s.logExport(errors.Join(s.export(ctx), s.Restore()))
 	}
 }
 
@@ -94,11 +94,6 @@ func (s *Service) export(ctx context.Context) error {
 		s.exported = mark
 		return nil
 	})
-}
-
-// needsForeignFiles reports whether RocketMQ's own files may know more than the log. They must stay as they are then.
-func (s *Service) needsForeignFiles() bool {
-	return s.unnoted.Enqueued > 0 || !s.adopted || s.lacksProgress() || s.opts.Hold && s.foreign.Enqueued > 0
 }
 
 // writeFiles leaves out wheel and timer log unless the files are a directory's, since they would take 137 MiB of a store in

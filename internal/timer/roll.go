@@ -49,11 +49,6 @@ func isOwed(src *source, at, after int64) bool {
 	return t.Due > after
 }
 
-// lacksProgress reports whether the store copies a log without learning which timers its master has delivered.
-func (s *Service) lacksProgress() bool {
-	return s.opts.Hold && s.opts.Copies() && s.foreign.Enqueued == 0 && s.store.Reader().Queue(systopic.TimerDone, 0) == nil
-}
-
 // within returns those of some timers that lie between two physical offsets.
 func (s *Service) within(timers timerindex.Set, from, to int64) (iter.Seq[int64], error) {
 	q := s.store.Reader().Queue(systopic.Timer, 0)

@@ -20,7 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // Options configure a [Service].
@@ -43,8 +42,9 @@ type Options struct {
 // Service is the timers' [service.Service].
 type Service struct {
 	service.Passive
-	store service.Store
-	opts  Options
+	store     service.Store
+	opts      Options
+	inherited bool // the store had timers when it was opened
 
 	scheduled sync.Pool // of *scheduled
 	keyPrefix [8]byte
@@ -56,19 +56,18 @@ type Service struct {
 	index    *timerindex.Index // nil until it is needed
 	source   source
 	pass     pass
-	written  int64               // physical offset after the last pass
-	rolled   int64               // the same for the last pass that rolled timers
-	foreign  timerindex.Progress // of RocketMQ's checkpoint
-	adopted  bool                // the index reflects foreign
-	unnoted  timerindex.Note     // what has ended, but no note says so yet
+	written  int64           // physical offset after the last pass
+	rolled   int64           // the same for the last pass that rolled timers
+	unnoted  timerindex.Note // what has ended, but no note says so yet
 	exported exportMark
 	logged   time.Time // of the last failure of one message
+	takeover
 }
 
 // New returns the service of a store.
 func New(store service.Store, o Options) *Service {
 	s := &Service{store: store, opts: o, turn: make(chan struct{}, 1), source: source{reader: store.Reader()}}
-	s.keyPrefix, s.pass.Service = randomPrefix(), s
+	s.keyPrefix, s.pass.Service, s.inherited = randomPrefix(), s, !s.unused()
 	return s
 }
 
@@ -93,7 +92,6 @@ func (s *Service) update(ctx context.Context, f func() error) error {
 
 // catchUp reads the dispatched records into the index.
 func (s *Service) catchUp(ctx context.Context) error {
-	before := s.foreign
 	if s.index == nil || s.opts.Hold && s.opts.Copies() { // a copy receives its master's checkpoint
 		if err := s.readForeign(); err != nil {
 			return err
@@ -102,21 +100,16 @@ func (s *Service) catchUp(ctx context.Context) error {
 	if s.index == nil {
 		s.index = s.readCache()
 	}
-	skipped, err := s.index.CatchUp(ctx, &s.source, s.store.Reader().Dispatched())
+	upTo := s.store.Reader().Dispatched()
+	skipped, err := s.index.CatchUp(ctx, &s.source, upTo)
 	if len(skipped) > 0 {
 		s.opts.Logger.Error("notes of finished timers are unreadable, so delivered or cancelled messages may arrive", "notes", len(skipped), "err", skipped[0])
 	}
+	if err == nil && !s.adopted {
+		err = s.adopt(ctx, upTo)
+	}
 	s.unnoted.Done = append(s.unnoted.Done, s.index.Unnoted()...)
-	if s.adopted = s.adopted && before == s.foreign; err != nil || s.adopted {
-		return err
-	}
-	if s.index.Adopt(s.foreign) {
-		s.unnoted.Progress = s.foreign
-	}
-	_, end := s.store.Reader().Bounds()
-	next, _ := s.index.Position()
-	s.adopted = next >= s.foreign.Enqueued || s.store.Reader().Dispatched() >= end
-	return nil
+	return err
 }
 
 // settle is catchUp that also waits for the records which dispatch has not reached.
@@ -125,20 +118,6 @@ func (s *Service) settle(ctx context.Context) error {
 		return err
 	}
 	return s.catchUp(ctx)
-}
-
-// readForeign reads how far RocketMQ has come, if it was the last to deliver the store's timers.
-func (s *Service) readForeign() error {
-	c, err := timerlog.ReadCheckpoint(s.opts.FS)
-	switch {
-	case errors.Is(err, mappedfile.ErrCorrupt):
-		s.opts.Logger.Warn("the timers' checkpoint is damaged; timed messages that RocketMQ has delivered may arrive again", "err", err)
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return err
-	case err == nil && !c.Own:
-		s.foreign = timerindex.Progress{ReadTime: c.ReadTime, Enqueued: c.QueueOffset}
-	}
-	return nil
 }
 
 // Undo removes the cache, which may cover the records that go.
@@ -156,8 +135,8 @@ func (s *Service) Undo(service.Cut) error {
 func (s *Service) Restore() error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
-	s.index, s.written, s.unnoted, s.exported, s.adopted = nil, 0, timerindex.Note{}, exportMark{}, false
-	s.foreign, s.rolled = timerindex.Progress{}, 0
+	s.index, s.written, s.rolled = nil, 0, 0
+	s.unnoted, s.exported, s.takeover = timerindex.Note{}, exportMark{}, takeover{}
 	s.restored.Store(true)
 	return nil
 }

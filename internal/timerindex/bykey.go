@@ -1,5 +1,11 @@
 package timerindex
 
+import (
+	"iter"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+)
+
 // name is how RocketMQ tells timers apart.
 type name struct {
 	topic, key string
@@ -90,4 +96,32 @@ func (x *Index) FindCopy(src Source, of *Timer) (found int64, err error) {
 		}
 	})
 	return found, err
+}
+
+// maxOrders limits the memory of [Index.EndDelivered].
+const maxOrders = 1 << 17
+
+// EndDelivered ends the timers whose delivered copies are among some records, and adds them to [Index.Unnoted].
+func (x *Index) EndDelivered(src Source, copies iter.Seq[*commitlog.Record]) error {
+	var o orders
+	flush := func() error {
+		defer func() { o = orders{} }()
+		return x.eachNamed(src, &o, func(at int64, _ *Timer, _ order) {
+			x.End(at)
+			x.unnoted = append(x.unnoted, at)
+		})
+	}
+	for r := range copies {
+		if t, ok := Parse(r); ok && !t.Recall && r.StoreTimestamp >= t.Out {
+			t.Topic = r.Topic
+			o.add(&t, 0, 0)
+		}
+		if len(o.byName) < maxOrders {
+			continue
+		}
+		if err := flush(); err != nil {
+			return err
+		}
+	}
+	return flush()
 }

@@ -11,11 +11,12 @@ import (
 
 // The properties that a store gives to the records of its timers.
 const (
-	PropertyOut      = "TIMER_OUT_MS" // see [OutOf]; delivered copies keep it
-	PropertyEnqueued = "TIMER_ENQUEUE_MS"
-	PropertyDequeued = "TIMER_DEQUEUE_MS"
-	PropertyRolls    = "TIMER_ROLL_TIMES"
-	PropertyRecall   = "TIMER_DEL_UNIQKEY" // TOPIC+KEY, or KEY
+	PropertyOut       = "TIMER_OUT_MS" // see [OutOf]; delivered copies keep it
+	PropertyEnqueued  = "TIMER_ENQUEUE_MS"
+	PropertyDequeued  = "TIMER_DEQUEUE_MS"
+	PropertyRolls     = "TIMER_ROLL_TIMES"
+	PropertyRollLabel = "TIMER_ROLL_LABEL"  // marks a roll when RocketMQ 5.5 keeps timers in RocksDB
+	PropertyRecall    = "TIMER_DEL_UNIQKEY" // TOPIC+KEY, or KEY
 	// PropertyOrigin is rocketstore's own. It holds the physical offset of a timer's first record, a space and the due time.
 	PropertyOrigin = "TIMER_ORIGIN"
 )
@@ -70,6 +71,8 @@ func Parse(r *commitlog.Record) (t Timer, ok bool) {
 			t.Rolls = max(0, number(value))
 		case PropertyDequeued:
 			t.dequeued = true
+		case PropertyRollLabel:
+			t.dequeued, t.Rolls = true, max(1, t.Rolls)
 		case PropertyRecall:
 			recalled = value
 		case PropertyOrigin:
