@@ -1,8 +1,6 @@
 package replicated
 
 import (
-	"slices"
-
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
@@ -12,22 +10,9 @@ import (
 // kindBatches is the kind of atomic batches. A leader that did not know them would forget their offsets and ids.
 const kindBatches = "atomic batches"
 
-// isBatch reports whether a change begins with the head or the note of a batch.
-func isBatch(c *rocketstore.Change) bool {
-	if c == nil || len(c.Records) == 0 {
-		return false
-	}
-	r, err := commitlog.Decode(c.Records)
-	return err == nil && string(r.Topic) == systopic.Batch
-}
-
 // proposeBatch returns once the store has the batch's consumer offsets. Until then replicateOffsets must wait, because it
 // would send the older ones.
-func (t *Term) proposeBatch(c *rocketstore.Change) error {
-	var e *edit
-	if !slices.Contains(t.member.current().Kinds, kindBatches) { // later batches have no edit, so they can share an entry
-		e = &edit{Kind: kindBatches}
-	}
+func (t *Term) proposeBatch(c *rocketstore.Change, e *edit) error {
 	t.sending.RLock()
 	defer t.sending.RUnlock()
 	if err := t.proposer.propose(c, e); err != nil {

@@ -156,7 +156,12 @@ func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*s
 	s.Start, s.End = store.Bounds()
 	s.Offsets.setAll(own.Offsets)
 	if own.Next[systopic.Batch] != nil {
-		s.edit(&edit{Kind: kindBatches})
+		s.useKind(kindBatches)
+	}
+	for topic := range own.Next {
+		if systopic.OfTimers(topic) {
+			s.useKind(kindTimers)
+		}
 	}
 	for _, d := range own.Delays {
 		s.Delays[d.Level] = d

@@ -1,10 +1,15 @@
 package replicated
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // The first release with groups passes over the fields of an edit that it does not know, and would diverge. So each later
@@ -15,7 +20,52 @@ import (
 //     stops there.
 
 // knownKinds returns the kinds that this release can apply. The changes of the first release have no kind.
-func knownKinds() []string { return []string{kindBatches} }
+func knownKinds() []string { return []string{kindBatches, kindTimers} }
+
+// kindTimers is the kind of timers and of the records of work queues. A leader that did not know them would deliver nothing.
+const kindTimers = "timers and work queues"
+
+// kindOf returns the kind of a change, which may be nil, and reports whether the change is an atomic batch.
+func kindOf(c *rocketstore.Change) (kind string, batch bool) {
+	if c == nil {
+		return "", false
+	}
+	from := 0
+	for _, to := range c.Ends {
+		switch r, err := commitlog.Decode(c.Records[from:to]); {
+		case err != nil || !bytes.HasPrefix(r.Topic, []byte(systopic.SystemPrefix)):
+		case string(r.Topic) == systopic.Batch:
+			kind, batch = kindBatches, true
+		case systopic.OfTimers(string(r.Topic)):
+			return kindTimers, batch
+		}
+		from = to
+	}
+	return kind, batch
+}
+
+// withKind returns e, which may be nil, with a kind that is new to the group. Later changes of the kind need no edit, so
+// they can share an entry.
+func (t *Term) withKind(e *edit, kind string) *edit {
+	if kind == "" || slices.Contains(t.member.current().Kinds, kind) {
+		return e
+	}
+	if e == nil {
+		e = new(edit)
+	}
+	e.Kind = kind
+	return e
+}
+
+// useKind notes that the group has used a kind.
+func (s *state) useKind(kind string) {
+	if kind == kindTimers {
+		s.useKind(kindBatches) // every member that knows timers knows batches
+	}
+	if kind != "" && !slices.Contains(s.Kinds, kind) {
+		s.Format, s.Kinds = formatWithKinds, append(slices.Clip(s.Kinds), kind)
+	}
+}
 
 // checkKind returns an error unless this member can apply the changes of some kinds.
 func (m *Member) checkKind(kinds ...string) error {

@@ -60,8 +60,9 @@ func (r replicator) propose(c *rocketstore.Change, e *edit) error {
 	if err := t.noRoom.Load(); err != nil && c != nil {
 		return *err
 	}
-	if isBatch(c) {
-		return t.proposeBatch(c)
+	kind, batch := kindOf(c)
+	if e = t.withKind(e, kind); batch {
+		return t.proposeBatch(c, e)
 	}
 	return t.proposer.propose(c, e)
 }

@@ -94,9 +94,7 @@ func blankSize(b []byte) int {
 }
 
 func (s *state) edit(e *edit) {
-	if e.Kind != "" && !slices.Contains(s.Kinds, e.Kind) {
-		s.Format, s.Kinds = formatWithKinds, append(slices.Clip(s.Kinds), e.Kind)
-	}
+	s.useKind(e.Kind)
 	if e.Delay != nil {
 		s.Delays[e.Delay.Level] = *e.Delay
 	}

@@ -71,3 +71,8 @@ func BrokerOnly(topic string) bool {
 func Is(topic string) bool {
 	return BrokerOnly(topic) || topic == AutoCreate || topic == Benchmark || topic == Trace || strings.HasPrefix(topic, SystemPrefix)
 }
+
+// OfTimers reports whether the topic holds timers, their progress, or the check points of work queues, which are timers too.
+func OfTimers(topic string) bool {
+	return topic == Timer || topic == TimerDone || strings.HasPrefix(topic, RevivePrefix)
+}

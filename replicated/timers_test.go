@@ -1,0 +1,179 @@
+package replicated
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+const hour = 3_600_000 // ms
+
+// timedGroup is a group whose clock the test moves.
+type timedGroup struct {
+	*group
+	now  atomic.Int64
+	want []string // the bodies of the timers that were set and not canceled
+}
+
+func newTimedGroup(t *testing.T) *timedGroup {
+	g := &timedGroup{}
+	g.now.Store(1_798_123_600_000) // just after the real broker of timer-waiting stopped
+	g.group = newGroup(t, func(_ int, o *Options) { o.Store.Now = g.now.Load })
+	return g
+}
+
+func (g *timedGroup) startAll() *timedGroup {
+	g.start(0, 1, 2)
+	g.awaitVoters(0, 1, 2)
+	return g
+}
+
+// set stores exactly one timer for topic Due, also if an election hides the outcome. It returns the physical offset.
+func (g *timedGroup) set(body string, after int64) (offset int64) {
+	m := &message.Message{Topic: "Due", Body: []byte(body)}
+	m.SetDeliverAt(time.UnixMilli(g.now.Load() + after))
+	from := g.queueEnd(systopic.Timer)
+	g.await("a timer", func() bool {
+		_, term := g.term()
+		for r, err := range term.Store().Messages(systopic.Timer, 0, from) {
+			if offset = r.PhysicalOffset; err == nil && string(r.Body) == body {
+				return true
+			}
+		}
+		res, err := term.Store().Put(g.Context(), m)
+		offset = res.PhysicalOffset
+		return err == nil
+	})
+	g.want = append(g.want, body)
+	return offset
+}
+
+func (g *timedGroup) cancel(body string, offset int64) {
+	err := g.try(func(t *Term) error { return t.Store().CancelTimer(g.Context(), offset) })
+	if !errors.Is(err, rocketstore.ErrNotFound) { // after an election; requireDelivered shows whether it worked
+		require.NoError(g, err)
+	}
+	g.want = slices.DeleteFunc(g.want, func(s string) bool { return s == body })
+}
+
+// requireDelivered moves the clock by a year, and compares the deliveries at the leader with g.want.
+func (g *timedGroup) requireDelivered() {
+	last := "last of " + strconv.Itoa(len(g.want))
+	g.set(last, 365*24*hour)
+	g.now.Add(365 * 24 * hour)
+	var got []string
+	g.await("the last timer", func() bool {
+		got = nil
+		for r, err := range g.members[g.leader()].Store().Messages("Due", 0, 0) {
+			require.NoError(g, err)
+			got = append(got, string(r.Body))
+		}
+		return slices.Contains(got, last)
+	})
+	require.ElementsMatch(g, g.want, got)
+}
+
+func TestTimersArriveOnceAndCancelsHoldWhileLeadersDie(t *testing.T) {
+	g := newTimedGroup(t).startAll()
+	for round := range 3 {
+		for i := range 20 {
+			g.set(strconv.Itoa(100*round+i), int64(1+i%2)*hour)
+		}
+		late := g.set("canceled by the next leader", 2*hour)
+		if round > 0 { // so the group's first batch comes while a member is down
+			g.cancel("canceled", g.set("canceled", 2*hour))
+			before := g.queueEnd("Due")
+			g.now.Add(hour)
+			g.await("a delivery", func() bool { return g.queueEnd("Due") > before })
+		}
+		leader := g.leader()
+		g.kill(leader)
+		g.cancel("canceled by the next leader", late)
+		g.start(leader)
+		g.awaitVoters(leader)
+	}
+	g.kill(0, 1, 2)
+	g.startAll().requireDelivered()
+	g.requireEqual(0, 1, 2)
+}
+
+func TestRolledTimersReachAMemberThatJoinsByCopy(t *testing.T) {
+	g := newTimedGroup(t).startAll()
+	g.set("rolled", 100*hour)
+	g.cancel("canceled before", g.set("canceled before", 100*hour))
+	late := g.set("canceled after", 100*hour)
+	g.put("T", 200)
+	g.acked = nil
+	g.await("the deletion", func() bool {
+		_, term := g.term()
+		_, _ = term.Store().Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 2 * testSegment})
+		return term.member.current().Start > late
+	})
+	g.set("delivered", hour)
+	g.now.Add(hour)
+	g.await("a delivery", func() bool { return g.queueEnd("Due") > 0 })
+
+	g.kill(2)
+	require.NoError(t, os.RemoveAll(g.opts[2].Dir))
+	g.cutRaftLog()
+	g.start(2)
+	g.awaitVoters(2)
+	g.transfer(2)
+	g.cancel("canceled after", late)
+	g.requireDelivered()
+	g.requireEqual(0, 1, 2)
+}
+
+func TestAGroupFoundedOnARealStoreDeliversEachWaitingTimerOnce(t *testing.T) {
+	const name = "timer-waiting-5.3.3"
+	g := newTimedGroup(t)
+	for _, o := range g.opts {
+		o.Store = rocketstore.Options{Now: g.now.Load}
+	}
+	g.opts[0].Dir = golden.UnpackMode(t, name)
+	g.startAll().requireEqual(0, 1, 2)
+	g.kill(0) // only the founder has RocketMQ's checkpoint
+	g.requireDelivered()
+	var got []string
+	for id := range int32(2) {
+		for r, err := range g.members[g.leader()].Store().Messages("AmberAlarm", id, 0) {
+			require.NoError(t, err)
+			got = append(got, string(message.Lookup(r.Properties, message.PropertyKeys)))
+		}
+	}
+	var want []string
+	for i, sent := range golden.LoadMode(t, name).Facts.Sent {
+		if sent.State == "delivered" || sent.State == "waiting" {
+			want = append(want, "alarm"+strconv.Itoa(i))
+		}
+	}
+	require.ElementsMatch(t, want, got)
+}
+
+func TestTheFirstTimerOrCheckPointNeedsEveryMember(t *testing.T) {
+	g := startGroup(t)
+	g.await("a batch", func() bool {
+		return g.try(func(t *Term) error { return g.move(t.Store(), 0, func(*rocketstore.Batch) {}) }) == nil
+	})
+	g.kill(2)
+	for _, m := range []*message.Message{with(t, "T", message.PropertyTimerDelaySeconds, "60"), with(t, systopic.RevivePrefix+"C")} {
+		require.ErrorContains(t, g.try(func(t *Term) error {
+			_, err := t.Store().Put(g.Context(), m)
+			return err
+		}), kindTimers)
+		require.ErrorContains(t, g.try(func(t *Term) error {
+			return g.move(t.Store(), 1, func(b *rocketstore.Batch) { b.Put(m) })
+		}), kindTimers)
+	}
+}
