@@ -173,6 +173,8 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 		if topic := f.Get(sendTopic.nameIn(req.Code)); topic != b.opts.TraceTopicName { // every account may send traces
 			n.topic(topic, rightPub)
 		}
+	case remoting.RecallMessage:
+		n.topic(f.Get("topic"), rightPub)
 	case remoting.EndTransaction:
 		n.topic(b.topicOfTransaction(f), rightPub)
 	case remoting.PullMessage, remoting.LitePullMessage, remoting.UpdateConsumerOffset, remoting.QueryConsumerOffset:

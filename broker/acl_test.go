@@ -202,6 +202,8 @@ func TestRequestsNeedTheirRights(t *testing.T) {
 			{"wrongly signed", liar, send("T", remoting.SendMessage), no},
 			{"signed", user, send("T", remoting.SendMessage), remoting.Success},
 			{"V2", user, send("In", remoting.SendMessageV2), remoting.Success},
+			{"recall", user, requestToRecall("In", "invalid"), remoting.IllegalOperation},
+			{"recall without PUB", user, requestToRecall("Out", "invalid"), no},
 			{"no PUB", user, send("Out", remoting.SendMessageV2), no},
 			{"nothing", user, send("No", remoting.SendMessage), no},
 			{"batch", user, batch, no},
@@ -226,7 +228,7 @@ func TestRequestsNeedTheirRights(t *testing.T) {
 		} {
 			require.Equal(t, tt.want, ask(tt.key, tt.req), tt.name)
 		}
-		require.Equal(t, int64(18), w.broker.Stats().Denied)
+		require.Equal(t, int64(19), w.broker.Stats().Denied)
 
 		resp := ask(user, remoting.NewRequest(remoting.QueryConsumerOffset, queueFields("In", 0)...))
 		require.Equal(t, no, resp)

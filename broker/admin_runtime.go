@@ -101,7 +101,7 @@ func (b *Broker) runtimeNumbers(m *meterReadings, s *Stats) map[string]int64 {
 	}
 }
 
-// addV5Keys adds what a 5.x broker reports with idle thread pools and without a timer.
+// addV5Keys adds what a 5.x broker reports with idle thread pools and an idle timer.
 func addV5Keys(table map[string]string) {
 	for _, pool := range []string{"ack", "litePull"} {
 		for _, measure := range []string{"Size", "Capacity", "HeadWaitTimeMills"} {

@@ -86,7 +86,7 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 		return nil, nameSizeSetting(err)
 	}
 	b.rules = b.store.Dialect()
-	b.logOpening(ctx)
+	b.logOpening()
 	b.opts.warnUnreplicated()
 	if err := b.prepare(ctx); err != nil {
 		return nil, errors.Join(err, b.closeStore(ctx))

@@ -3,13 +3,15 @@ package broker
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // maxInSyncGap is the lag in bytes below which a follower counts as in sync. Java: haMaxGapNotInSync.
@@ -52,26 +54,23 @@ func (b *Broker) allRequestModes(_ context.Context, _ *remoting.Conn, req *remot
 	return withBody(req, []byte(`{"messageRequestModeMap":{}}`))
 }
 
-// timerCheckpoint serves 60, which 5.x slaves poll. This broker runs no timer, so it reports where a Java broker left
-// the timer of this store, or zeros. A promoted slave continues there.
+// timerCheckpoint serves 60, which 5.x slaves poll. It reports the checkpoint that the store keeps for RocketMQ, or zeros.
+// A promoted slave continues there.
 func (b *Broker) timerCheckpoint(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	var fields struct {
-		ReadTime, LogPosition, QueueOffset, MasterQueueOffset int64
-		Version                                               [3]int64
-	}
+	const wireSize = 7 * 8
+	var c timerlog.Checkpoint
 	err := withDir(b.opts.Store.FS, b.opts.Dir, func(fsys mappedfile.FS) (err error) {
-		fields.ReadTime, fields.QueueOffset, err = readTimerCheckpoint(fsys)
+		c, err = timerlog.ReadCheckpoint(fsys)
 		return err
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the timer's checkpoint: %w", err)
 	}
-	fields.MasterQueueOffset = fields.QueueOffset
-	body, _ := binary.Append(nil, binary.BigEndian, fields) // fixed-size fields cannot fail
-	return withBody(req, body)
+	c = timerlog.Checkpoint{ReadTime: c.ReadTime, QueueOffset: c.QueueOffset, MasterQueueOffset: c.QueueOffset}
+	return withBody(req, c.Append(nil)[:wireSize])
 }
 
-// timerMetrics serves 61, which 5.x slaves poll. The table is empty, because this broker runs no timer.
+// timerMetrics serves 61, which 5.x slaves poll. The table is empty, because this broker does not count timers by topic.
 func (b *Broker) timerMetrics(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	return withBody(req, []byte(`{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},"timingCount":{}}`))
 }

@@ -45,6 +45,8 @@ func operationOf(code int32) operation {
 		return (*Broker).viewMessage
 	case remoting.EndTransaction:
 		return (*Broker).endTransaction
+	case remoting.RecallMessage:
+		return (*Broker).recallMessage
 	case remoting.LockBatchQueues:
 		return (*Broker).lockQueues
 	case remoting.UnlockBatchQueues:

@@ -49,7 +49,7 @@ func newHookRequest(c *remoting.Conn, req *remoting.Command) *Request {
 	switch req.Code {
 	case remoting.SendMessage, remoting.SendReplyMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessageV2:
 		r.Topic, r.Group = req.Fields.Get(sendTopic.nameIn(req.Code)), req.Fields.Get(sendGroup.nameIn(req.Code))
-	case remoting.EndTransaction:
+	case remoting.EndTransaction, remoting.RecallMessage:
 		r.Group = req.Fields.Get("producerGroup")
 	case remoting.ConsumerSendMessageBack, remoting.InvokeResetOffset, remoting.InvokeConsumerStatus:
 		r.Group = req.Fields.Get("group")

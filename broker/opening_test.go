@@ -53,10 +53,10 @@ func TestTheLogSaysWhatOpeningCutAndWhichBackupItUsed(t *testing.T) {
 	require.Regexp(t, `WARN.*"backup used" file=config/topics.json`, log)
 }
 
-func TestTheLogNamesUnreadFilesAndCountsTimedMessages(t *testing.T) {
+func TestTheLogNamesUnreadFiles(t *testing.T) {
 	log := openingLog(t, broker.Options{Name: "broker-a", Dir: golden.Unpack(t, "rocketmq-5.3.3/timer")})
-	require.Regexp(t, `does not read.*timerwheel.*config/consumerFilter.json`, log)
-	require.Regexp(t, `will not deliver.* messages=4\n`, log)
+	require.Regexp(t, `does not read.*config/consumerFilter.json`, log)
+	require.NotRegexp(t, `WARN.*(timed|timerwheel|timerlog|timercheck)`, log)
 }
 
 func TestAStoreWithoutTopicSettingsOffersItsQueues(t *testing.T) {

@@ -99,6 +99,12 @@ type Options struct {
 	NoTransactionChecks bool
 	// RejectTransactions refuses prepared messages. Java: rejectTransactionMessage.
 	RejectTransactions bool
+	// NoTimers refuses messages with a delivery time; those that wait are still delivered. NoRecall refuses their recall.
+	// Java: timerWheelEnable, recallMessageEnable.
+	NoTimers, NoRecall bool
+	// MaxTimerDelay limits how far ahead a delivery time may be. Default: the store's limit of ten years. Java:
+	// timerMaxDelaySec.
+	MaxTimerDelay time.Duration
 
 	// RegisterEvery is the time between two registrations, RegisterTimeout how long one may take. Default 30 s and 6 s. Java:
 	// registerNameServerPeriod, registerBrokerTimeoutMills.
@@ -165,6 +171,7 @@ type Options struct {
 	useTLS             bool   // NameServerTLS defaults to clientFiles
 	clientFiles        remoting.CertificateFiles
 	verifyCRC          bool
+	recallNeedsWrite   bool
 	disk               diskSettings
 	logSize, queueSize spellings
 }
@@ -273,6 +280,7 @@ func (o *Options) fillTimes() {
 		{&o.ClientTimeout, 120 * time.Second},
 		{&o.ScanEvery, 10 * time.Second},
 		{&o.LockTimeout, time.Minute},
+		{&o.MaxTimerDelay, tenYears},
 		{&o.Idle, 120 * time.Second},
 		{&o.Store.SyncTimeout, 5 * time.Second},
 	} {
@@ -336,6 +344,7 @@ func (o *Options) check() (errs []error) {
 		{"Stalled", int64(o.Stalled)},
 		{"LockTimeout", int64(o.LockTimeout)},
 		{"MaxConns", int64(min(o.MaxConns, o.MaxFrame))},
+		{"MaxTimerDelay", int64(o.MaxTimerDelay)},
 		{"Idle", int64(o.Idle)},
 	} {
 		if v.value < 0 {

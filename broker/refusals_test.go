@@ -36,7 +36,7 @@ func TestRefusalsAreCountedAndLoggedOnceForEachClientAndKind(t *testing.T) {
 				sql := pulling{topic: "T", flags: 4, tags: "a > 1"}.request()
 				sql.Fields = append(sql.Fields, remoting.String("expressionType", "SQL92"))
 				p.send(sql)
-				p.put(outgoing{topic: "T", properties: "TIMER_DELAY_SEC\x0160"})
+				p.put(outgoing{topic: "T", properties: "TIMER_DELAY_SEC\x01soon"})
 			}
 		}
 		stats := w.broker.Stats()

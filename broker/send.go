@@ -48,6 +48,11 @@ func (b *Broker) send(ctx context.Context, c *remoting.Conn, req *remoting.Comma
 		return resp, nil
 	}
 	b.counters.sendsRefused.Add(1)
+	return responseTo(req, err)
+}
+
+// responseTo turns the refusal of a put into a response. It returns other errors unchanged.
+func responseTo(req *remoting.Command, err error) (*remoting.Command, error) {
 	if no := (*refusal)(nil); errors.As(err, &no) {
 		resp := req.Refuse(no.code, "%s", no.text)
 		if no.text == deposedRemark {
@@ -81,9 +86,11 @@ func (b *Broker) endSend() {
 	b.sends.Add(-1)
 }
 
+const movedRemark = "service not available now: the store's folder was removed, moved or unmounted"
+
 func (b *Broker) sendChecked(ctx context.Context, c *remoting.Conn, req *remoting.Command, s *sendRequest) (*remoting.Command, error) {
 	if b.moved.Load() {
-		return nil, refused(remoting.ServiceNotAvailable, "service not available now: the store's folder was removed, moved or unmounted")
+		return nil, refused(remoting.ServiceNotAvailable, movedRemark)
 	}
 	t, err := b.topicForSend(s)
 	if err != nil {
@@ -110,18 +117,26 @@ func (b *Broker) sendChecked(ctx context.Context, c *remoting.Conn, req *remotin
 	if err := b.checkProperties(s); err != nil {
 		return nil, err
 	}
-	born := message.Host{}
-	if a := c.RemoteAddrPort(); a.IsValid() {
-		born = message.HostFrom(a)
-	}
 	m := message.Message{
-		Topic: s.topic, QueueID: s.queueID, Flag: s.flag, SysFlag: s.sysFlag, BornTimestamp: s.born, BornHost: born,
+		Topic: s.topic, QueueID: s.queueID, Flag: s.flag, SysFlag: s.sysFlag, BornTimestamp: s.born, BornHost: bornHost(c),
 		StoreHost: *b.host.Load(), ReconsumeTimes: s.reconsumeTimes, Body: req.Body, Properties: s.properties,
 	}
 	if s.batch {
 		return b.sendBatch(ctx, req, s, m)
 	}
 	return b.sendOne(ctx, req, s, userQueue, &m)
+}
+
+func bornHost(c *remoting.Conn) message.Host {
+	if a := c.RemoteAddrPort(); a.IsValid() {
+		return message.HostFrom(a)
+	}
+	return message.Host{}
+}
+
+// closedToClients reports whether only the broker and its store may write to a topic.
+func closedToClients(topic string) bool {
+	return systopic.BrokerOnly(topic) || systopic.OfTimers(topic)
 }
 
 // topicForSend finds or creates the topic, and refuses topics that clients must not send to.
@@ -136,7 +151,7 @@ func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 		return t, refused(b.invalidParameter(), "The specified topic contains illegal characters, allowing only ^[%%|a-zA-Z0-9_-]+$")
 	case len(s.topic) > maxTopicLength:
 		return t, refused(b.invalidParameter(), "The specified topic is longer than topic max length.")
-	case systopic.BrokerOnly(s.topic):
+	case closedToClients(s.topic):
 		return t, refused(remoting.NoPermission, "Sending message to topic[%s] is forbidden.", s.topic)
 	case t.compacted: // the store knows only the topics that it was opened with, and a member of a group receives more
 		return t, refused(remoting.MessageIllegal, "the message is illegal: %s", unread.Refusal(s.topic))
@@ -201,7 +216,7 @@ func (b *Broker) resend(req *remoting.Command, s *sendRequest) error {
 func (b *Broker) sendOne(ctx context.Context, req *remoting.Command, s *sendRequest, userQueue int32, m *message.Message) (*remoting.Command, error) {
 	put, drop := b.store.Put, ""
 	lacking := b.lacksSlave(m)
-	if wait, ok := m.Properties.Get(message.PropertyWait); ok && b.rules.DropsWait && plain(m) {
+	if wait, ok := m.Properties.Get(message.PropertyWait); ok && b.rules.DropsWait && !s.timed && plain(m) {
 		if drop = message.PropertyWait; wait != "true" {
 			put = b.store.PutLoose
 		}
@@ -219,7 +234,11 @@ func (b *Broker) sendOne(ctx context.Context, req *remoting.Command, s *sendRequ
 		return nil, err
 	}
 	b.countSent(m.Topic, 1, len(m.Body), int64(res.Size))
-	return b.sendReply(req, code, res.MessageID(), m.Properties, userQueue, res.QueueOffset), nil
+	resp := b.sendReply(req, code, res.MessageID(), m.Properties, userQueue, res.QueueOffset)
+	if s.timed {
+		b.addRecallHandle(resp, s.topic, &res)
+	}
+	return resp, nil
 }
 
 // countSent counts stored messages, the bytes of their bodies and the bytes of their records.

@@ -20,6 +20,7 @@ type sendRequest struct {
 	maxReconsumeTimes          int32 // -1: not given
 	batch                      bool
 	again                      bool // the message was stored before; set by resend
+	timed                      bool // the message has a delivery time; set by checkTimer
 }
 
 // sendField identifies a header field. The order follows the one-letter names of version 2.

@@ -12,15 +12,13 @@ import (
 // checkProperties refuses messages that the store would accept but the broker does not support.
 func (b *Broker) checkProperties(s *sendRequest) error {
 	delay, delayed := s.properties.Get(message.PropertyDelay)
-	if _, err := strconv.ParseInt(delay, 10, 32); delayed && err != nil { // it would be delivered without a delay
+	level, err := strconv.ParseInt(delay, 10, 32)
+	if delayed && err != nil { // it would be delivered without a delay
 		return refused(remoting.SystemError, "property %s: %.80q is not a delay level", message.PropertyDelay, delay)
 	}
-	delayed = delayed && delay != "0" && !strings.HasPrefix(delay, "-")
-	if !delayed && strings.Contains(string(s.properties), "TIMER_") {
-		for _, name := range []string{"TIMER_DELAY_SEC", "TIMER_DELAY_MS", "TIMER_DELIVER_MS"} {
-			if _, ok := s.properties.Get(name); ok {
-				return refused(remoting.MessageIllegal, "property %s: delivery at an arbitrary time is not supported, use DELAY", name)
-			}
+	if level <= 0 && s.properties.Mentions(timerPrefix) {
+		if err := b.checkTimer(s); err != nil {
+			return err
 		}
 	}
 	marked, _ := s.properties.Get(message.PropertyTransactionPrepared)

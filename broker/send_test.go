@@ -110,7 +110,7 @@ func TestSendsAreCheckedInOrder(t *testing.T) {
 			{"commit", remoting.MessageIllegal, outgoing{topic: "T", sysFlag: message.FlagCommit}},
 			{"body too long", remoting.MessageIllegal, outgoing{topic: "T", body: strings.Repeat("b", 4<<20+1)}},
 			{"properties too long", remoting.MessageIllegal, outgoing{topic: "T", properties: message.Properties("k\x01" + strings.Repeat("v", 40000) + "\x02")}},
-			{"any time", remoting.MessageIllegal, outgoing{topic: "T", properties: "TIMER_DELAY_SEC\x015\x02"}},
+			{"any time", remoting.Success, outgoing{topic: "T", properties: "TIMER_DELAY_SEC\x015\x02"}},
 			{"any time and a level", remoting.Success, outgoing{topic: "T", properties: "TIMER_DELAY_SEC\x015\x02DELAY\x011\x02"}},
 			{"any queue", remoting.Success, outgoing{topic: "T", queue: -1}},
 		} {

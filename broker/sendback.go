@@ -147,7 +147,7 @@ func (b *Broker) consumed(offset int64) (*message.Message, error) {
 		return nil, err
 	}
 	switch kind := m.SysFlag.Transaction(); {
-	case kind == message.FlagPrepared, kind == message.FlagRollback, systopic.ReadByStore(m.Topic):
+	case kind == message.FlagPrepared, kind == message.FlagRollback, systopic.ReadByStore(m.Topic), systopic.OfTimers(m.Topic):
 		return nil, refused(remoting.SystemError, "look message by offset failed, %d: the message is not visible to consumers", offset)
 	}
 	if id, ok := m.Properties.Get(propertyOriginID); !ok || id == "" {

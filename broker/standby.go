@@ -75,7 +75,7 @@ func (b *Broker) refuseAsStandby(c *remoting.Conn, req *remoting.Command) *remot
 	case remoting.CreateTopic, remoting.CreateTopicList, remoting.DeleteTopicInBroker,
 		remoting.CreateSubscriptionGroup, remoting.CreateSubscriptionGroups, remoting.DeleteSubscriptionGroup:
 		resp.Code = remoting.SystemError
-	case remoting.EndTransaction:
+	case remoting.EndTransaction, remoting.RecallMessage:
 		resp.Code = remoting.SlaveNotAvailable
 	case remoting.QueryConsumerOffset, // Java clients read any error as "no offset", and start at the queue's end
 		remoting.GetConsumerListByGroup,  // the Go client reads it as an empty group, and drops its queues

@@ -89,7 +89,7 @@ func (t *topics) get(name string) (topic, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	c, ok := t.entries.Get(name)
-	if !ok || name == systopic.Batch { // another broker may have listed it, but no client may read it or set offsets in it
+	if !ok || name == systopic.Batch || name == systopic.TimerDone { // another broker may have listed it, but no client may read it or set offsets in it
 		return topic{}, false
 	}
 	view := viewOf(c)

@@ -274,7 +274,7 @@ func TestARealSlaveCopiesOurWholeLog(t *testing.T) {
 		p.awaitAtSlave(remoting.GetAllConsumerOffset, `"Orders@G":{0:7`)
 		if l.version == "5.3.3" {
 			timer := binary.BigEndian.AppendUint64(make([]byte, 16), 0x1234_5678) // as if a real master had left it
-			require.NoError(t, os.WriteFile(filepath.Join(p.masterDir, "config", "timercheck"), timer, 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(p.masterDir, "config", "timercheck"), append(timer, make([]byte, 4096-24)...), 0o600))
 			p.awaitAtSlave(remoting.GetTimerCheckpoint, string(timer[16:]))
 			p.awaitAtSlave(remoting.GetTimerMetrics, `"timestamp":0`)
 			tool := &mqadmin{t, l.startJava(t, t.TempDir(), true, "rocketstore.interop.WireDriver"), p.namesrv}

@@ -111,6 +111,8 @@ func (p *Producer) checkBatchEntry(messages []*message.Message, i int) error {
 		reason = "the WAIT property differs from the first message's"
 	case m.Property(message.PropertyDelay) != "" && m.Property(message.PropertyDelay) != "0":
 		reason = "delayed messages cannot be batched"
+	case timed(m):
+		reason = "messages with a delivery time cannot be batched"
 	case strings.HasPrefix(m.Topic, systopic.RetryPrefix):
 		reason = "messages to a retry topic cannot be batched"
 	case m.Property(message.PropertyTransactionPrepared) == "true":

@@ -94,10 +94,18 @@ func (p *Producer) prepare(m *message.Message, sysFlag message.SysFlag, add ...s
 	return r, err
 }
 
+// timed reports whether a message asks for a delivery time. A message that a timer has delivered keeps the properties, and
+// also has TIMER_OUT_MS.
+func timed(m *message.Message) bool {
+	has := func(name string) bool { return m.Property(name) != "" }
+	return m.Properties.Mentions("TIMER_DE") && !has("TIMER_OUT_MS") &&
+		(has(message.PropertyTimerDeliverMillis) || has(message.PropertyTimerDelayMillis) || has(message.PropertyTimerDelaySeconds))
+}
+
 // typeOf returns a message's type for tracing.
 func typeOf(m *message.Message, add []string) trace.MessageType {
 	switch {
-	case len(add) == 0 && (m.Property(message.PropertyDelay) != "" || m.Property(message.PropertyStartDeliverTime) != ""):
+	case len(add) == 0 && (m.Property(message.PropertyDelay) != "" || timed(m) || m.Property(message.PropertyStartDeliverTime) != ""):
 		return trace.Delay
 	case slices.Contains(add, message.PropertyTransactionPrepared) || m.Property(message.PropertyTransactionPrepared) == "true":
 		return trace.Half

@@ -158,6 +158,7 @@ func TestABatchThatCannotBeStoredAsOneIsRefused(t *testing.T) {
 			nil,
 			{msg("T", "x"), msg("U", "x")},
 			{msg("T", "x"), delayed},
+			{{Topic: "T", Body: []byte("x"), Properties: "TIMER_DELAY_SEC\x015"}},
 			{msg("T", "x"), waits},
 			{prepared},
 			{retried},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -123,6 +124,9 @@ func (c *brokerCollector) Describe(descs chan<- *prometheus.Desc) {
 	descs <- behind
 	descs <- oldest
 	descs <- dead
+	for _, m := range storeMetrics(rocketstore.Stats{}) {
+		descs <- m.Desc()
+	}
 	describeMember(descs)
 }
 
@@ -151,6 +155,21 @@ func (c *brokerCollector) Collect(metrics chan<- prometheus.Metric) {
 	}
 	metrics <- prometheus.MustNewConstHistogram(brokerPuts(), uint64(stats.Puts.Count()), stats.PutTime.Seconds(), putBuckets(&stats))
 	collectLags(b, metrics)
+	for _, m := range storeMetrics(b.Store().Stats()) {
+		metrics <- m
+	}
+}
+
+// storeMetrics returns what the store has yet to deliver.
+func storeMetrics(s rocketstore.Stats) []prometheus.Metric {
+	gauge := func(name, help string, value float64) prometheus.Metric {
+		return prometheus.MustNewConstMetric(prometheus.NewDesc(brokerPrefix+name, help, nil, nil), prometheus.GaugeValue, value)
+	}
+	return []prometheus.Metric{
+		gauge("timers_waiting", "Timed messages that wait.", float64(s.Timers)),
+		gauge("timer_oldest_seconds", "Age of the oldest waiting timer's record, or 0.", s.OldestTimer.Seconds()),
+		gauge("timer_lag_seconds", "How long the earliest timer is overdue, or 0.", s.TimerLag.Seconds()),
+	}
 }
 
 // lagTime limits the time for collecting the lag of all groups.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -11,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 func TestMetricsSurviveAnyTextInNames(t *testing.T) {
@@ -45,6 +47,29 @@ func TestMetricsSurviveAnyTextInNames(t *testing.T) {
 		}
 	}
 	t.Fatal("no lag of consumers")
+}
+
+func TestMetricsShowWhatTheStoreHasYetToDeliver(t *testing.T) {
+	var now atomic.Int64
+	now.Store(1_800_000_000_000)
+	o := broker.Options{Dir: filepath.Join(golden.TempDir(t), "store")}
+	o.Store.SegmentSize, o.Store.IndexSlots, o.Store.IndexEntries, o.Store.Now = 1<<20, 100, 400, now.Load
+	b, err := broker.New(t.Context(), &o)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, b.Shutdown(t.Context())) }()
+	_, err = b.Store().Put(t.Context(), &message.Message{Topic: "T", Properties: "TIMER_DELAY_SEC\x0160"})
+	require.NoError(t, err)
+	now.Add(7000)
+	c, registry := new(brokerCollector), prometheus.NewPedanticRegistry()
+	c.serve(b)
+	require.NoError(t, registry.Register(c))
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	got := map[string]float64{}
+	for _, f := range families {
+		got[f.GetName()[len(brokerPrefix):]] = f.GetMetric()[0].GetGauge().GetValue()
+	}
+	require.Subset(t, got, map[string]float64{"timers_waiting": 1, "timer_oldest_seconds": 7, "timer_lag_seconds": 0})
 }
 
 func TestLabelsAreReadable(t *testing.T) {

@@ -97,6 +97,7 @@ const (
 	GetSubscriptionGroup      int32 = 352  // B
 	UpdateGroupForbidden      int32 = 353  // B
 	LitePullMessage           int32 = 361  // B, 5.x
+	RecallMessage             int32 = 370  // B, 5.3
 	QueryAssignment           int32 = 400  // B, 5.x
 	SetMessageRequestMode     int32 = 401  // B
 	GetAllRequestModes        int32 = 402  // B, 5.x
