@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"net"
@@ -150,7 +151,15 @@ const minRetry, maxRetry = 100 * time.Millisecond, 3 * time.Second
 
 // followMaster runs one link after another.
 func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store) error {
-	writer := &tableWriter{store: s, master: m}
+	writer := &tableWriter{store: s, fsys: c.Store.FS, master: m}
+	if writer.fsys == nil {
+		fsys, err := mappedfile.OpenDir(c.Dir, nil)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = fsys.(io.Closer).Close() }() // each write is synced
+		writer.fsys = fsys
+	}
 	if last := s.Report().LastRecord; last >= 0 {
 		for r, err := range s.Records(last) {
 			if err != nil {

@@ -22,6 +22,8 @@ type master struct {
 	addr   string
 	client *remoting.Client
 	group  *group
+	// javaTimer reports that the last settings were those of a Java broker with a timer. Ours has its progress in the log.
+	javaTimer bool
 }
 
 func (m *master) call(ctx context.Context, code int32, fields ...remoting.Field) (*remoting.Command, error) {
@@ -101,6 +103,7 @@ func (m *master) settings(ctx context.Context) (remoting.Fields, error) {
 	case ours && all.Get("haEnable") != "true":
 		reason = "has no open HA port; see its log, and its settings haEnable, haListenPort and haAllowedAddresses"
 	default:
+		m.javaTimer = !ours && all.Get("timerWheelEnable") == "true"
 		return all, nil
 	}
 	return nil, fmt.Errorf("%w: %s %s", ErrUnsupported, m.addr, reason)

@@ -11,6 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // tables is a snapshot of a master's topics, groups and progress.
@@ -19,6 +21,7 @@ type tables struct {
 	groups  config.SubscriptionGroups
 	offsets config.ConsumerOffsets
 	delays  config.DelayOffsets
+	timers  timerlog.Checkpoint // zero unless the master runs RocketMQ's timer
 	// state is read after the progress. The progress is valid only for a log that reaches state.end: a shorter log may
 	// lack the retry, delivery or commit of a message that the progress counts as finished.
 	state masterState
@@ -30,6 +33,9 @@ func (m *master) tables(ctx context.Context) (t *tables, err error) {
 		return nil, err
 	}
 	if err := m.fetch(ctx, remoting.GetAllDelayOffset, &t.delays, &t.delays.Header); err != nil {
+		return nil, err
+	}
+	if t.timers, err = m.timerCheckpoint(ctx); err != nil {
 		return nil, err
 	}
 	if t.state, err = m.state(ctx); err != nil {
@@ -63,6 +69,7 @@ type queueKey struct {
 // tableWriter saves snapshots of the master's tables in the copy.
 type tableWriter struct {
 	store    *rocketstore.Store
+	fsys     mappedfile.FS // the store's directory
 	master   *master
 	previous *tables // the last snapshot that was saved, or nil
 	// copiedUntil is the store time of the copy's last record when it was opened, by the master's clock.
@@ -93,6 +100,9 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 		if err := w.store.SetDelayOffset(level, min(offset, ends[queueKey{systopic.Schedule, level - 1}])); err != nil {
 			return err
 		}
+	}
+	if err := w.saveTimers(t.timers, ends[queueKey{systopic.Timer, 0}]); err != nil {
+		return err
 	}
 	w.previous = t
 	return w.store.SaveConsumerOffsets()
