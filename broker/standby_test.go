@@ -113,7 +113,7 @@ func refusedByFollowers() map[int32]int32 {
 	for answer, codes := range map[int32][]int32{
 		-1:                         {14, 36, 38},
 		remoting.SystemError:       {17, 18, 200, 207, 215, 225},
-		remoting.SlaveNotAvailable: {37},
+		remoting.SlaveNotAvailable: {37, 370},
 		remoting.ServiceNotAvailable: {
 			10, 15, 25, 41, 42, 50, 51, 53, 222, 306, 308, 309, 310, 314, 316, 320, 323, 324, 325, 329, 353, 400, 401,
 			3001, 3002, 3003, 3006, 3007, 3008,
