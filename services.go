@@ -30,9 +30,10 @@ func (s *opener) createServices() {
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
 	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.dispatch.gate.OnNote = s.ledger.CatchUp
+	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{
 		FS: s.fsys, Ledger: s.ledger, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Copies: s.feed.copied.Load,
-		Sync: s.syncLog, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
+		Sync: s.syncLog, LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
 	s.services = services{s.delays, s.engine, s.ledger, s.timers}
 }

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"encoding/binary"
 	"errors"
 	"math"
 	"os"
@@ -263,11 +264,17 @@ func TestTimersWaitWhileTheStoreRefusesPuts(t *testing.T) {
 
 func TestTakeoverDeliversEachTimerOfRocketMQOnce(t *testing.T) {
 	for _, name := range []string{"timer-waiting-5.3.3", "default-5.5.0", "rocksdbstore-5.5.0"} {
-		for _, checkpoint := range []bool{true, false} {
+		for _, checkpoint := range []string{"kept", "lost", "far ahead"} {
 			synctest.Test(t, func(t *testing.T) {
 				dir := golden.UnpackMode(t, name)
-				if !checkpoint {
-					require.NoError(t, os.RemoveAll(filepath.Join(dir, "config", "timercheck")))
+				switch file := filepath.Join(dir, "config", "timercheck"); checkpoint {
+				case "lost":
+					require.NoError(t, os.Remove(file))
+				case "far ahead":
+					b, err := os.ReadFile(file)
+					require.NoError(t, err)
+					binary.BigEndian.PutUint64(b, 1_850_000_000_000)
+					require.NoError(t, os.WriteFile(file, b, 0o600))
 				}
 				var want, got []string
 				for _, hold := range []bool{true, false, false} {

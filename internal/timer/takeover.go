@@ -37,16 +37,22 @@ func (s *Service) readForeign() error {
 
 // adopt ends the timers that RocketMQ has delivered. The index has read the log up to a physical offset.
 func (s *Service) adopt(ctx context.Context, upTo int64) error {
-	if s.unknown && s.index.Earliest() <= s.store.Now() && (s.inherited || s.opts.Copies()) {
+	// A delivery leaves a record, so a checkpoint counts only up to the log's last second. It may be damaged, or the log may
+	// have lost its end.
+	proven := s.foreign
+	if !s.opts.Copies() {
+		proven.ReadTime = min(proven.ReadTime, timerindex.OutOf(s.opts.LastStoreTime+1))
+	}
+	if s.index.Adopt(proven) {
+		s.unnoted.Progress = proven
+	}
+	if s.index.WaitsDespite(s.foreign) || s.unknown && s.index.Earliest() <= s.store.Now() && (s.inherited || s.opts.Copies()) {
 		if s.opts.Hold {
 			return nil // a tool or a copy should not read the whole log
 		}
 		if err := s.findDeliveries(ctx, upTo); err != nil {
 			return err
 		}
-	}
-	if s.index.Adopt(s.foreign) {
-		s.unnoted.Progress = s.foreign
 	}
 	_, end := s.store.Reader().Bounds()
 	next, _ := s.index.Position()
@@ -63,7 +69,7 @@ func (s *Service) findDeliveries(ctx context.Context, upTo int64) error {
 	if r, _ := s.source.Record(systopic.Timer, first); r != nil {
 		from = r.PhysicalOffset
 	}
-	s.opts.Logger.Info("the timers have no checkpoint; searching the log for those that were delivered", "from", from, "to", upTo)
+	s.opts.Logger.Info("the timers have no reliable checkpoint; searching the log for those that were delivered", "from", from, "to", upTo)
 	log := rd.NewReader(from)
 	defer log.Close()
 	var readErr error

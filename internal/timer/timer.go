@@ -30,6 +30,8 @@ type Options struct {
 	Hold bool
 	// RealClock says that the store's time has fractions of a millisecond. A timer then waits until its millisecond is over.
 	RealClock bool
+	// LastStoreTime is the store time of the last record at opening, in ms.
+	LastStoreTime int64
 	// Refusal returns why the store accepts no messages at present, or nil.
 	Refusal func() error
 	// Copies reports whether the store has received records of another log.

@@ -119,6 +119,16 @@ func (x *Index) Adopt(p Progress) (ended bool) {
 	return ended
 }
 
+// WaitsDespite reports whether [Index.Adopt] would end a timer.
+func (x *Index) WaitsDespite(p Progress) bool {
+	for at := range x.dueWithin(1, p.ReadTime) {
+		if at < p.Enqueued {
+			return true
+		}
+	}
+	return false
+}
+
 // timerAt reads the timer at a queue offset. It returns false if the record is gone, damaged or no timer.
 func timerAt(src Source, at int64) (t Timer, ok bool, err error) {
 	r, err := src.Record(systopic.Timer, at)
