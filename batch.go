@@ -40,6 +40,7 @@ type Batch struct {
 	draft *ledger.Draft // nil after Commit
 	puts  int
 	err   error
+	jobAcks
 }
 
 // NewBatch returns an empty batch.
@@ -138,7 +139,7 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	if err := s.admitBatch(ctx, d); err != nil {
 		return nil, err
 	}
-	err := d.Commit(ctx)
+	err := s.jobs.Commit(ctx, d, b.jobAcks)
 	stored, ok := d.Stored()
 	if !ok {
 		return nil, err
@@ -146,8 +147,8 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	if d.End() <= s.dispatch.live.Limit() {
 		d.ShowOffsets(ctx, err != nil)
 	}
-	results := make([]PutResult, len(stored))
-	for i := range stored {
+	results := make([]PutResult, b.puts) // the records that finish jobs follow the puts
+	for i := range results {
 		results[i] = PutResult(stored[i])
 	}
 	return results, err

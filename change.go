@@ -22,6 +22,8 @@ type writePath interface {
 	append(ctx context.Context, c *change.Change) error
 	// saveTable replaces a file of config/.
 	saveTable(t config.Table) error
+	// sharesTables reports whether others than the store may write the tables of config/.
+	sharesTables() bool
 	// allowExpiry returns nil once the log before a physical offset may be deleted.
 	allowExpiry(before int64) error
 	// paceFeed is called before bytes of another log are appended.
@@ -168,6 +170,7 @@ func (p lonePath) saveTable(t config.Table) error {
 	return config.SaveChanges[mappedfile.File](p.store.fsys, t)
 }
 
+func (p lonePath) sharesTables() bool           { return len(p.store.opts.Tables) > 0 }
 func (p lonePath) allowExpiry(int64) error      { return nil }
 func (p lonePath) paceFeed(ctx context.Context) { p.store.retention.keepUp(ctx, false) }
 func (p lonePath) limits() (run, batch int64) {
@@ -244,6 +247,7 @@ func (p *groupPath) checkEnds(ctx context.Context, c *change.Change) (err error)
 }
 
 func (p *groupPath) saveTable(t config.Table) error { return p.group.SaveTable(t) }
+func (p *groupPath) sharesTables() bool             { return true }
 func (p *groupPath) allowExpiry(before int64) error { return p.group.Expire(before) }
 func (p *groupPath) leads() bool                    { return p.leading.Load() }
 func (p *groupPath) checkDir() error                { return nil }

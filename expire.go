@@ -45,12 +45,14 @@ type Owed struct {
 	Delayed      int64 // they wait for a delay level, or for a timer that retention cannot roll
 	Transactions int64 // they are neither committed nor rolled back
 	IDs          int64 // of [Batch.IfNew], within [Options].DedupWindow
+	Jobs         int64 // of work queues and POP: in flight, or waiting for another attempt
 }
 
 func (o *Owed) add(more Owed) {
 	o.Delayed += more.Delayed
 	o.Transactions += more.Transactions
 	o.IDs += more.IDs
+	o.Jobs += more.Jobs
 }
 
 // ExpiredFile is one deleted file.
@@ -61,7 +63,7 @@ type ExpiredFile struct {
 
 // Expire deletes the oldest commit log segments, at any hour, and stops at the first segment that is not due or has
 // [Owed] messages. Then it deletes the queue, index and transaction files that refer only to deleted records, and removes
-// empty queues. Without any limit it does only this second step. Waiting timers are first written again at the end of the
+// empty queues. Without any limit it does only this second step. Waiting timers and open jobs are first written again at the end of the
 // log, unless the store has [Options].HoldDelayed.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
@@ -169,6 +171,7 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		total += f.Length
 	}
 	var debts *debts
+	var dueEnd int64
 	for n, f := range files[:max(0, len(files)-1)] {
 		due := run.due(f, total)
 		if run.files > 0 && n >= run.files || due == notDue {
@@ -178,12 +181,14 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 			return errTiered
 		}
 		if debts == nil {
-			if debts, err = r.debtsFor(run); err != nil {
+			defer r.store.jobs.Unfence()
+			dueEnd = r.dueEnd(run, files, total)
+			if debts, err = r.debtsFor(ctx, run, dueEnd); err != nil {
 				return err
 			}
 		}
 		end := f.Start + r.store.log.SegmentSize()
-		if end > debts.upTo {
+		if end > min(debts.upTo, dueEnd) {
 			break
 		}
 		owed, err := r.owedIn(ctx, run, debts, f, due)
@@ -206,11 +211,18 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 }
 
 // debtsFor returns what a run must keep. The leader has already considered that for a deletion that the group agreed on.
-func (r *retainer) debtsFor(run *expiry) (*debts, error) {
+func (r *retainer) debtsFor(ctx context.Context, run *expiry, dueEnd int64) (*debts, error) {
 	if run.agreed {
 		return &debts{upTo: r.store.dispatch.offset.Load()}, nil
 	}
-	return r.store.readDebts()
+	if !run.dry {
+		r.store.jobs.Vacate(ctx, dueEnd)
+	}
+	d, err := r.store.readDebts()
+	if run.dry {
+		d.list = append(d.list, r.store.jobs.Relief(ctx, dueEnd))
+	}
+	return d, err
 }
 
 // errTiered stops deletion, because the store cannot tell which messages are uploaded. RocketMQ destroys the tiered copy of
@@ -266,14 +278,15 @@ func (r *retainer) logOwed(run *expiry) {
 	if run.Dropped.IDs > 0 {
 		log.Warn("ids of batches deleted by force; after a restart they count as new", "ids", run.Dropped.IDs)
 	}
-	if run.Dropped.Delayed+run.Dropped.Transactions > 0 {
-		log.Error("owed messages deleted by force; they will never be delivered", "delayed", run.Dropped.Delayed, "transactions", run.Dropped.Transactions)
+	if run.Dropped.Delayed+run.Dropped.Transactions+run.Dropped.Jobs > 0 {
+		log.Error("owed messages deleted by force; they will never be delivered",
+			"delayed", run.Dropped.Delayed, "transactions", run.Dropped.Transactions, "jobs", run.Dropped.Jobs)
 	}
 	switch kept := run.Kept != (Owed{}); {
 	case kept && !r.yielding:
 		start, _ := r.store.log.Bounds()
-		log.Warn("retention keeps old segments, even above MaxBytes, because delayed messages, open transactions or ids of batches wait in them",
-			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions, "ids", run.Kept.IDs)
+		log.Warn("retention keeps old segments, even above MaxBytes, because delayed messages, open transactions, jobs or ids of batches wait in them",
+			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions, "ids", run.Kept.IDs, "jobs", run.Kept.Jobs)
 		r.yielding = true
 	case !kept && len(run.Files) > 0:
 		r.yielding = false

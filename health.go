@@ -28,6 +28,10 @@ type Stats struct {
 	OldestTimer time.Duration
 	// TimerLag is how long the earliest timer is overdue. It stays near 0 while delivery keeps up.
 	TimerLag time.Duration
+	// Jobs counts the jobs in flight, of all work queues and of RocketMQ's POP. It includes those whose retry is not due yet.
+	Jobs int64
+	// OldestJob is how long ago the oldest of them was handed out.
+	OldestJob time.Duration
 }
 
 // statsPatience is how long Stats waits for the dispatch of earlier puts.
@@ -47,6 +51,7 @@ func (s *Store) Stats() (stats Stats) {
 		s.opts.Logger.Warn("timers not counted", "err", err)
 	}
 	stats.Timers, stats.OldestTimer, stats.TimerLag = timers.Waiting, timers.Age, timers.Lag
+	stats.Jobs, stats.OldestJob = s.jobs.Stats()
 	return stats
 }
 

@@ -35,7 +35,8 @@ func (s *opener) createServices() {
 		FS: s.fsys, Ledger: s.ledger, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Copies: s.feed.copied.Load,
 		Sync: s.syncLog, LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
-	s.services = services{s.delays, s.engine, s.ledger, s.timers}
+	s.createJobs()
+	s.services = services{s.delays, s.engine, s.ledger, s.timers, s.jobs}
 }
 
 // serviceStore is a store as its services see it. It keeps these methods out of the API of [Store].
@@ -123,7 +124,7 @@ func (d *debts) within(from, to int64) (_ Owed, movable int64, _ error) {
 			return Owed{}, 0, err
 		}
 	}
-	return Owed{Delayed: n.Delayed, Transactions: n.Transactions, IDs: n.IDs}, n.Movable, nil
+	return Owed{Delayed: n.Delayed, Transactions: n.Transactions, IDs: n.IDs, Jobs: n.Jobs}, n.Movable, nil
 }
 
 // owedIn returns what keeps a due segment. If only timers do, it first rolls them out of it.

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/jobs"
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
@@ -65,6 +66,8 @@ type Store struct {
 	delays   *delay.Service
 	timers   *timer.Service
 	engine   transaction.Engine
+	jobs     *jobs.Service
+	jobsHook
 
 	spares     sync.Pool // of *spare, for the results of Get
 	numbers    numbers
@@ -109,7 +112,7 @@ func (s *Store) syncLog() error {
 func (s *Store) Close(ctx context.Context) error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
-	if s.closed.Swap(true) {
+	if s.jobs.Close(ctx); s.closed.Swap(true) {
 		return nil
 	}
 	if s.opts.ReadOnly {
@@ -150,7 +153,7 @@ func (s *Store) Close(ctx context.Context) error {
 func (s *Store) Abandon() error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
-	if s.closed.Swap(true) {
+	if s.jobs.Stop(); s.closed.Swap(true) {
 		return nil
 	}
 	s.stopBackground()

@@ -95,7 +95,7 @@ func (c *cut) run(ctx context.Context) error {
 	if err := c.findLastRecord(ctx); err != nil {
 		return err
 	}
-	if err := c.apply(ctx); err != nil {
+	if err := c.jobs.Truncate(ctx, c.apply); err != nil {
 		return err
 	}
 	c.retention.armSizeWatch(true)

@@ -26,7 +26,7 @@ var (
 	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 
-	services = []string{"internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
+	services = []string{"internal/jobs", "internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
 	// forServices is what every service may import. The root is not among it.
 	forServices = join(formats, "internal/service", "internal/change", "internal/reader", "internal/progress", "internal/derive", "mappedfile", "message", "config")
 )
@@ -116,6 +116,9 @@ var table = map[string]layer{
 	"internal/transaction":     {join(forServices, "internal/checkback"), nil},
 	"internal/halftx":          {join(forServices, "internal/transaction", "internal/checkback"), []string{btree}},
 	"internal/statetx":         {join(forServices, "internal/transaction", "internal/checkback"), nil},
+	"internal/revive":          {[]string{"internal/fastjson"}, nil},
+	"internal/jobs":            {join(forServices, "internal/ledger", "internal/revive"), nil},
+	"workqueue":                {[]string{".", "internal/jobs", "internal/filter", "message"}, nil},
 	"internal/delay":           {forServices, nil},
 	"internal/timerindex":      {[]string{"timerlog", "commitlog", "mappedfile", "message"}, []string{xxhash}},
 	"internal/timer":           {join(forServices, "timerlog", "internal/timerindex", "internal/ledger", "internal/moved", "dialect"), nil},

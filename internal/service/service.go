@@ -99,5 +99,6 @@ type Owed struct {
 	Delayed      int64
 	Transactions int64
 	IDs          int64
+	Jobs         int64
 	Movable      int64 // those of Delayed that can be written again at the end of the log
 }

@@ -27,6 +27,12 @@ const (
 // TimerDone holds rocketstore's notes of finished timers; see package timerindex.
 const TimerDone = SystemPrefix + "TIMER_DONE"
 
+// What rocketstore adds for work queues; see package jobs.
+const (
+	Jobs      = SystemPrefix + "WORK_QUEUE" // marks
+	JobsGroup = GroupPrefix + "WORK_QUEUE"  // its offset is the first record whose marks may be valid
+)
+
 // The topics that replace Half and Op when RocketMQ 5.5 keeps transactions in RocksDB.
 const (
 	RocksDBHalf = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC"
@@ -51,16 +57,18 @@ const (
 
 // ReadByStore reports whether the store itself, not a consumer, reads the topic.
 func ReadByStore(topic string) bool {
-	return topic == Schedule || topic == Half || topic == Op || topic == Batch || topic == TimerDone
+	return topic == Schedule || topic == Half || topic == Op || topic == Batch || topic == TimerDone || topic == Jobs
 }
 
 // StoreGroup reports whether the store keeps its own progress under a group's name.
-func StoreGroup(group string) bool { return group == TransactionGroup || group == BatchGroup }
+func StoreGroup(group string) bool {
+	return group == TransactionGroup || group == BatchGroup || group == JobsGroup
+}
 
 // BrokerOnly reports whether clients are forbidden to send to the topic.
 func BrokerOnly(topic string) bool {
 	switch topic {
-	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp, Batch, TimerDone:
+	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp, Batch, TimerDone, Jobs:
 		return true
 	}
 	return false

@@ -1,0 +1,199 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+const (
+	propertyFirstPop = "1ST_POP_TIME"
+	// propertyOwner holds the group and the first queue id of a retry copy. Two groups can share a retry topic.
+	propertyOwner = "POP_OWNER"
+)
+
+// errForeign reports a retry copy of another group. For this group the message does not exist.
+var errForeign = fmt.Errorf("the copy belongs to another group: %w", mappedfile.ErrOutOfRange)
+
+// unitAt returns the unit of a message. If there is none, the error matches mappedfile.ErrOutOfRange.
+func unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
+	if q == nil {
+		return consumequeue.Unit{}, mappedfile.ErrOutOfRange
+	}
+	u, err := q.Get(at)
+	if err == nil && u.IsFiller() {
+		err = mappedfile.ErrOutOfRange
+	}
+	return u, err
+}
+
+// readUnit copies a message out of the log, as its worker sees it.
+func (g *group) readUnit(l *lane, q *consumequeue.Queue, at int64, u *consumequeue.Unit, m *message.Message) error {
+	r, v, err := g.store.Reader().RecordOf(q, at, u)
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	*m = message.Message{
+		Topic: g.topic, QueueID: l.id, Flag: r.Flag, SysFlag: r.SysFlag, BornTimestamp: r.BornTimestamp, BornHost: r.BornHost,
+		StoreHost: r.StoreHost, ReconsumeTimes: r.ReconsumeTimes, PreparedTransactionOffset: r.PreparedTransactionOffset,
+	}
+	err = mappedfile.Guard("commitlog", func() error {
+		m.Body, m.Properties = append([]byte(nil), r.Body...), message.Properties(r.Properties)
+		return nil
+	})
+	if err != nil || l.source == fromTopic {
+		return err
+	}
+	if owner, ok := m.Properties.Get(propertyOwner); ok {
+		name, queue, _ := strings.Cut(owner, " ")
+		if name != g.name {
+			return errForeign
+		}
+		id, _ := strconv.ParseUint(queue, 10, 31) // it only informs the worker
+		m.QueueID, m.Properties = int32(id), m.Properties.Delete(propertyOwner)
+	}
+	return nil
+}
+
+// readJob reads the message of a job.
+func (g *group) readJob(j *job, m *message.Message) error {
+	if j.physical < 0 {
+		return mappedfile.ErrOutOfRange
+	}
+	q := g.store.Reader().Queue(j.lane.topic, j.lane.id)
+	u, err := unitAt(q, j.offset)
+	if err == nil {
+		err = g.readUnit(j.lane, q, j.offset, &u, m)
+	}
+	if err == nil {
+		j.learn(&u, m)
+	}
+	return err
+}
+
+// learn notes what a job's record says about it.
+func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
+	if j.physical, j.size = u.PhysicalOffset, u.Size; j.lane.source != fromTopic {
+		j.earlier = max(0, m.ReconsumeTimes)
+	}
+}
+
+// reportLoss reports a message that the group passes over because it is damaged or deleted.
+func (g *group) reportLoss(l *lane, at int64, err error) {
+	if errors.Is(err, errForeign) {
+		return
+	}
+	g.logger.Error("a job is skipped, because its message is damaged or deleted", "topic", l.topic, "group", g.name, "queue", l.id, "offset", at, "err", err)
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		g.damage = fmt.Errorf("group %s skips the job at topic %s, queue %d, offset %d: %w", g.name, l.topic, l.id, at, err)
+		g.queue.wake()
+	}
+}
+
+// addCopy adds a copy of a job's message, with further properties.
+func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, more ...string) (err error) {
+	encoder := e.g.store.Encoder()
+	m.Topic, m.QueueID, m.ReconsumeTimes, m.StoreHost = topic, id, int32(attempts), message.Host{}
+	m.Properties = m.Properties.Delete(message.PropertyMultiDispatch).Delete(message.PropertyMultiQueueOffset).Delete(message.PropertyCRC32)
+	if m.Properties, err = encoder.WithProperties(m.Properties, more...); err != nil {
+		return err
+	}
+	if err := encoder.CheckRoomForCRC(&m); err != nil {
+		return err
+	}
+	size := commitlog.MinRecordSize + len(m.Body) + len(m.Properties)
+	if limit := encoder.MaxBatch - 2*maxEditBytes; int64(size) > limit {
+		return &commitlog.LimitError{What: "copy of a job", Size: int64(size), Limit: limit}
+	}
+	if err = e.draft.Add(encoder.WithoutTransaction(&m), true); err == nil {
+		e.bytes += size
+	}
+	return err
+}
+
+func (e *edit) addRetryCopy(j *job, m *message.Message, id int32, attempts int) error {
+	more := []string{propertyOwner, e.g.name + " " + strconv.Itoa(int(m.QueueID))}
+	if m.Property(propertyFirstPop) == "" {
+		more = append(more, propertyFirstPop, strconv.FormatInt(j.since, 10))
+	}
+	return e.addCopy(*m, e.g.topicOf(fromRetry), id, attempts, more...)
+}
+
+// move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
+// After an error the edit is as before.
+func (e *edit) move(j *job, reject bool) error {
+	var m message.Message
+	g := e.g
+	err := g.readJob(j, &m)
+	switch {
+	case reader.IsGone(err):
+		e.finish(j)
+		e.then(func() { g.reportLoss(j.lane, j.offset, err) })
+		return nil
+	case err != nil:
+	case !reject && !g.exhausted(j):
+		err = e.addRetryCopy(j, &m, 0, j.attempt())
+	case e.addCopy(m, g.deadLetters(), 0, j.attempt(), message.PropertyRetryTopic, g.topic) != nil:
+		err = e.addCopy(m, g.deadLetters(), 0, j.attempt())
+	}
+	if err == nil {
+		e.finish(j)
+	}
+	return err
+}
+
+func (g *group) exhausted(j *job) bool {
+	return g.queue != nil && j.attempt() >= g.queue.config.MaxAttempts
+}
+
+// hasDue reports whether expire has work.
+func (g *group) hasDue(now int64) bool {
+	return len(g.timeline) > 0 && g.timeline[0].deadline <= now && !g.timeline[0].busy
+}
+
+// retryPause is the time after which a failed move is tried again, in ms.
+const retryPause = 1000
+
+// expire lets the jobs whose time is over come again, as many as fit into one edit.
+func (g *group) expire(ctx context.Context, now int64) error {
+	e := g.newEdit()
+	for g.hasDue(now) && !e.full() {
+		j := g.timeline[0]
+		if g.staysInPlace(j) && !g.exhausted(j) {
+			g.release(j)
+			continue
+		}
+		g.unschedule(j)
+		if err := e.move(j, false); err != nil {
+			if j.unfit = g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal); j.unfit {
+				g.logger.Error("a job is too large for a dead letter, so it comes again", "topic", g.topic, "group", g.name, "err", err)
+			}
+			g.keep(j, now)
+		}
+	}
+	err := e.commit(ctx)
+	for _, j := range e.jobs {
+		if !j.finished {
+			g.keep(j, now)
+		}
+	}
+	return err
+}
+
+// keep handles a due job that could not be moved.
+func (g *group) keep(j *job, now int64) {
+	if g.queue == nil || j.physical < 0 || g.exhausted(j) && !j.unfit {
+		g.schedule(j, now+retryPause)
+	} else {
+		g.release(j)
+	}
+}

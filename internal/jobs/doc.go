@@ -1,0 +1,18 @@
+// Package jobs is the service behind work queues, and RocketMQ's POP. Package workqueue is its public face, and has most of
+// its tests.
+//
+// A job is a message that was handed out and is not finished. It starts in memory only. Three rules make it safe:
+//
+//   - A group's offset never passes a job, unless a check point for the job is in the log (package revive).
+//   - Every change is one atomic batch. Memory changes only after the batch is stored.
+//   - An offset that rests on records moves through a batch too. So it survives or falls with those records.
+//
+// Marks hold what RocketMQ's records cannot say; see mark.go. Ignoring them repeats jobs, but loses none.
+//
+// A job whose time is over moves to the group's retry topic as a copy. It is handed out again in place if its group is
+// ordered, if its process has died, or if the copy cannot be stored.
+//
+// The memory of all groups is a book. A book is read from the log, and ends with its term or at a truncation.
+//
+// Lock order: Service.turn before group.mu. No write holds group.mu; its jobs are busy instead.
+package jobs

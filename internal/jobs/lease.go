@@ -1,0 +1,198 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/ledger"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Errors that package workqueue documents.
+var (
+	ErrExpired = errors.New("the job's receipt has expired")
+	ErrInUse   = errors.New("the work queue is already open")
+)
+
+// Delivery is one attempt at a job.
+type Delivery struct {
+	Lease
+	Message message.Message
+	Attempt int
+	Receipt string
+}
+
+// Lease is the right to settle a job.
+type Lease struct {
+	queue  *Queue
+	group  *group
+	job    *job
+	number uint32
+}
+
+// receipt names the job's present attempt: source, queue id, queue offset, time and tries.
+func (j *job) receipt() string {
+	b := make([]byte, 0, 64)
+	for _, n := range [...]int64{int64(j.lane.source), int64(j.lane.id), j.offset, j.since, int64(j.tries)} {
+		b = append(strconv.AppendInt(b, n, 10), ' ')
+	}
+	return string(b[:len(b)-1])
+}
+
+// check returns an error unless the lease holds. The caller holds group.mu.
+func (l Lease) check() error {
+	g, j := l.group, l.job
+	var why error
+	switch {
+	case l.queue.open.Err() != nil:
+		why = context.Cause(l.queue.open)
+	case g.term.Err() != nil:
+		why = context.Cause(g.term)
+	case j.lease != l.number || j.deadline <= g.store.Now():
+		why = errors.New("its invisible time is over, or it was settled before")
+	default:
+		return nil
+	}
+	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", j.lane.topic, g.name, j.lane.id, j.offset, ErrExpired, why)
+}
+
+// admit waits until the jobs of some leases can be edited, and checks the leases. The caller holds mu.
+func (g *group) admit(ctx context.Context, leases ...Lease) error {
+	for g.pauses > 0 || slices.ContainsFunc(leases, func(l Lease) bool { return l.job.busy }) {
+		if err := g.await(ctx); err != nil {
+			return err
+		}
+	}
+	for _, l := range leases {
+		if err := l.check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errNoLease = errors.New("the job was not received from a work queue of this store")
+
+// settle calls f with group.mu held, if the lease holds.
+func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
+	if l.group == nil {
+		return errNoLease
+	}
+	if err := cmp.Or(ctx.Err(), l.queue.applyResets(ctx)); err != nil {
+		return err
+	}
+	l.group.mu.Lock()
+	defer l.group.mu.Unlock()
+	if err := l.group.admit(ctx, l); err != nil {
+		return err
+	}
+	return f(l.group, l.job)
+}
+
+// Ack finishes the job. It writes only if the log knows the job.
+func (l Lease) Ack(ctx context.Context) error {
+	return l.settle(ctx, func(g *group, j *job) error {
+		if !j.marked && len(j.points) == 0 {
+			g.remove(j)
+			return nil
+		}
+		e := g.newEdit()
+		e.finish(j)
+		return e.commit(ctx)
+	})
+}
+
+// Retry ends the lease, and lets the job come again after a time. An exhausted job becomes a dead letter at once.
+func (l Lease) Retry(ctx context.Context, after time.Duration) error {
+	return l.settle(ctx, func(g *group, j *job) error {
+		e := g.newEdit()
+		if moves := g.exhausted(j) || after == 0 && !g.staysInPlace(j); !moves || e.move(j, false) != nil {
+			e.record(j, g.store.Now()+millis(after))
+			e.then(func() { j.lease, j.attemptID = j.lease+1, "" })
+			e.then(l.queue.wake)
+		}
+		return e.commit(ctx)
+	})
+}
+
+// Extend makes the lease end d from now.
+func (l Lease) Extend(ctx context.Context, d time.Duration) error {
+	return l.settle(ctx, func(g *group, j *job) error {
+		e := g.newEdit()
+		e.record(j, g.store.Now()+millis(d))
+		return e.commit(ctx)
+	})
+}
+
+// Reject makes the job a dead letter.
+func (l Lease) Reject(ctx context.Context) error {
+	return l.settle(ctx, func(g *group, j *job) error {
+		e := g.newEdit()
+		return cmp.Or(e.move(j, true), e.commit(ctx))
+	})
+}
+
+// Acks lists the jobs that a batch finishes. The root package's Batch embeds it, which adds nothing to its API.
+type Acks struct{ leases []Lease }
+
+func (a *Acks) acks() *Acks { return a }
+
+// AckIn makes a batch finish the job.
+func (l Lease) AckIn(batch interface{ acks() *Acks }) {
+	a := batch.acks()
+	a.leases = append(a.leases, l)
+}
+
+// Commit commits a draft together with the records that finish its jobs, if all their leases hold.
+func (s *Service) Commit(ctx context.Context, d *ledger.Draft, a Acks) error {
+	if len(a.leases) == 0 {
+		return d.Commit(ctx)
+	}
+	for _, l := range a.leases {
+		if l.group == nil || l.group.Service != s {
+			return fmt.Errorf("%w: %w", ErrExpired, errNoLease)
+		}
+		if err := l.queue.applyResets(ctx); err != nil {
+			return err
+		}
+	}
+	// All batches claim their groups in one order, so that none waits for another in a circle.
+	slices.SortStableFunc(a.leases, func(x, y Lease) int {
+		return cmp.Or(cmp.Compare(x.group.topic, y.group.topic), cmp.Compare(x.group.name, y.group.name))
+	})
+	return commitLeases(ctx, d, a.leases)
+}
+
+// commitLeases claims the jobs of the first group, and goes on with the rest.
+func commitLeases(ctx context.Context, d *ledger.Draft, leases []Lease) error {
+	if len(leases) == 0 {
+		return d.Commit(ctx)
+	}
+	g, n := leases[0].group, 1
+	for n < len(leases) && leases[n].group == g {
+		n++
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := g.admit(ctx, leases[:n]...); err != nil {
+		return err
+	}
+	e := g.editIn(d)
+	defer e.end()
+	for _, l := range leases[:n] {
+		if !l.job.busy { // else it is listed twice
+			e.finish(l.job)
+		}
+	}
+	if err := e.seal(); err != nil {
+		return err
+	}
+	g.mu.Unlock()
+	defer g.mu.Lock()
+	return commitLeases(ctx, d, leases[n:])
+}

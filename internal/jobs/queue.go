@@ -1,0 +1,264 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Config holds the rules of an open group.
+type Config struct {
+	MaxAttempts int
+	Ordered     bool
+	// Cluster and Broker go into check points. Default: the names in the store.
+	Cluster, Broker string
+}
+
+// Queue is an open group. It outlives books.
+type Queue struct {
+	service *Service
+	key     groupKey
+	config  Config
+	names   names
+	open    context.Context // ends when the queue closes
+	close   context.CancelCauseFunc
+	group   atomic.Pointer[group]
+	woken   chan struct{} // capacity 1; each woken receiver wakes the next
+
+	resets    sync.Map // laneKey to the offset that was set from outside
+	hasResets atomic.Bool
+}
+
+// Open opens a group.
+func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
+	q := &Queue{service: s, key: groupKey{topic, name}, config: c, woken: make(chan struct{}, 1)}
+	ctx := context.Background()
+	err := s.inTurn(ctx, func() error {
+		if err := cmp.Or(s.store.Refusal(), s.checkNames(q), s.checkTakeover(q)); err != nil {
+			return err
+		}
+		if s.queueOf(q.key) != nil {
+			return fmt.Errorf("%w; share that Queue, or close it first", ErrInUse)
+		}
+		q.open, q.close = context.WithCancelCause(s.open)
+		if err := s.attach(ctx, q); err != nil && !errors.Is(err, errNotLeading) {
+			q.close(err)
+			return err
+		}
+		s.queues.Store(q.key, q)
+		s.opened.Add(1)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+func (s *Service) queueOf(k groupKey) *Queue {
+	found, _ := s.queues.Load(k)
+	q, _ := found.(*Queue)
+	return q
+}
+
+func (s *Service) checkNames(q *Queue) error {
+	k, encoder := q.key, s.store.Encoder()
+	_, from := keyOf(k.topic, k.name)
+	switch {
+	case !message.ValidTopic(k.topic) || !message.ValidTopic(k.name) || !message.ValidTopic(systopic.RevivePrefix+q.config.Cluster):
+		return errors.New("invalid topic, group or cluster: want letters, digits and %, |, - or _")
+	case strings.ContainsFunc(q.config.Broker, unicode.IsControl) || len(q.config.Broker) > 255:
+		return errors.New("invalid broker name: want at most 255 bytes without control characters")
+	case systopic.ReadByStore(k.topic) || strings.HasPrefix(k.topic, systopic.SystemPrefix) || strings.HasPrefix(k.name, systopic.GroupPrefix):
+		return errors.New("the topic or the group is reserved for the store")
+	case from != fromTopic || k.topic == k.deadLetters():
+		return errors.New("a group cannot work on its own retry topic or dead letters; use another group")
+	}
+	for i, topic := range []string{k.topicOf(fromRetry), k.deadLetters(), systopic.RevivePrefix + q.config.Cluster} {
+		limit := encoder.Dialect.MaxTopicLength
+		if i == 0 {
+			limit = encoder.Dialect.MaxRetryTopicLength
+		}
+		if len(topic) > limit {
+			return fmt.Errorf("it needs the topic %s of %d bytes, but the limit is %d; use shorter names", topic, len(topic), limit)
+		}
+	}
+	return nil
+}
+
+// attach gives a queue its group, as the log has it now. The caller holds the turn.
+func (s *Service) attach(ctx context.Context, q *Queue) error {
+	if g := q.group.Load(); q.open.Err() != nil || g != nil && g.term.Err() == nil {
+		return nil
+	}
+	q.resets.Clear() // the table has them
+	found, err := s.refresh(ctx, q.key)
+	if err != nil {
+		return err
+	}
+	g := found.groups[q.key]
+	q.names = s.readSetup(q, found.names)
+	g.mu.Lock()
+	g.queue = q
+	g.discover()
+	g.mu.Unlock()
+	q.group.Store(g)
+	signal(s.nudged)
+	if !s.SharedTables {
+		s.complain(s.register(g))
+	}
+	return nil
+}
+
+// current returns the queue's group in the present book.
+func (q *Queue) current(ctx context.Context) (*group, error) {
+	for s := q.service; ; {
+		if err := ctx.Err(); err != nil {
+			q.wake() // this receiver may have taken the signal
+			return nil, err
+		}
+		if q.open.Err() != nil {
+			return nil, context.Cause(q.open)
+		}
+		if g := q.group.Load(); g != nil && g.term.Err() == nil {
+			return g, q.applyResets(ctx)
+		}
+		err := s.inTurn(ctx, func() error { return s.attach(ctx, q) })
+		if errors.Is(err, errNotLeading) {
+			err = s.awaitLead(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// awaitLead pauses if the store is about to call Lead. Otherwise it returns the store's reason to refuse changes.
+func (s *Service) awaitLead(ctx context.Context) error {
+	c := s.store.Encoder().NewChange()
+	defer c.Release()
+	c.Whole, c.Wait = true, true
+	err := s.store.Refusal()
+	if err == nil {
+		err = s.store.Apply(ctx, c)
+	}
+	if err == nil {
+		time.Sleep(time.Millisecond)
+	}
+	return err
+}
+
+// discover starts to read the queues that are new, and reports whether there are any. The group must be open.
+func (g *group) discover() (found bool) {
+	rd := g.store.Reader()
+	for q := range rd.Queues(g.topic) {
+		g.lane(laneKey{fromTopic, q.ID()})
+	}
+	for _, l := range g.lanes {
+		if !l.watched && l.isRead() && rd.Queue(l.topic, l.id) != nil {
+			l.watched, found = true, true
+			go g.queue.watch(g.term, l.topic, l.id)
+		}
+	}
+	return found
+}
+
+// watch wakes a receiver whenever a queue grows.
+func (q *Queue) watch(term context.Context, topic string, id int32) {
+	ctx, cancel := context.WithCancel(term)
+	defer cancel()
+	defer context.AfterFunc(q.open, cancel)()
+	for store := q.service.store; ctx.Err() == nil && store.Refusal() == nil; {
+		_, end := store.Visible(store.Reader().Queue(topic, id))
+		q.wake()
+		store.WaitQueue(ctx, topic, id, end)
+	}
+}
+
+// wake lets a receiver look for jobs. The queue may be nil.
+func (q *Queue) wake() {
+	if q != nil {
+		signal(q.woken)
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func (q *Queue) sleep(ctx context.Context, g *group) {
+	select {
+	case <-q.woken:
+	case <-ctx.Done():
+	case <-q.open.Done():
+	case <-g.term.Done():
+	}
+}
+
+// Close records the open jobs and the offsets. A second call does nothing.
+func (q *Queue) Close(ctx context.Context) error {
+	q.close(fmt.Errorf("work queue %s: %w", q.key, mappedfile.ErrClosed))
+	s := q.service
+	// A program often closes with the context that has stopped its workers. That must not repeat their work.
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	return s.inTurn(context.WithoutCancel(ctx), func() error {
+		if !s.queues.CompareAndDelete(q.key, q) {
+			return nil
+		}
+		s.opened.Add(-1)
+		g := q.group.Load()
+		if g == nil || g.term.Err() != nil {
+			return nil
+		}
+		err := g.exclusively(context.WithoutCancel(ctx), func() error {
+			defer func() { g.queue = nil }()
+			return g.flush(ctx, true)
+		})
+		if !s.SharedTables {
+			s.complain(s.register(g))
+		}
+		return errors.Join(err, s.saveOrder(g), s.saveOffsets())
+	})
+}
+
+// NoteReset tells an open group that its offset was set from outside.
+func (s *Service) NoteReset(topic, name string, id int32, offset int64) {
+	if s.opened.Load() == 0 {
+		return
+	}
+	k, from := keyOf(topic, name)
+	if q := s.queueOf(k); q != nil && id >= 0 {
+		q.resets.Store(laneKey{from, id}, offset)
+		q.hasResets.Store(true)
+		q.wake()
+	}
+}
+
+// applyResets makes the offsets of NoteReset count before the caller goes on.
+func (q *Queue) applyResets(ctx context.Context) error {
+	if !q.hasResets.Load() {
+		return nil
+	}
+	return q.service.inTurn(ctx, func() error {
+		g := q.group.Load()
+		if q.open.Err() != nil || g.term.Err() != nil {
+			return nil
+		}
+		return g.exclusively(ctx, func() error { return g.followResets(ctx) })
+	})
+}

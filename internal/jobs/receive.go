@@ -1,0 +1,307 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Request asks for jobs.
+type Request struct {
+	Max       int
+	Invisible time.Duration
+	// Code and Match select new messages, by tags code and by content. The group passes over the others. Nil selects all.
+	Code  func(tagsCode int64) bool
+	Match func(*message.Message) bool
+	// AttemptID makes a request of an ordered group repeatable: the same id gets the same jobs while they are in flight.
+	AttemptID string
+}
+
+const (
+	// window is how many queue offsets one markLimit covers. After a crash, the attempts of these jobs are recorded.
+	window = 512
+	// maxSkips limits the messages that one round passes over, because it holds the group's lock.
+	maxSkips = 4096
+	// maxRoundBytes ends a round after the record that reaches it.
+	maxRoundBytes = 64 << 20
+)
+
+// Receive waits for at least one job.
+func (q *Queue) Receive(ctx context.Context, req *Request) ([]*Delivery, error) {
+	for {
+		g, err := q.current(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if req.Max > 1 {
+			_ = g.store.WaitReadable(ctx) // what is in the queues stays readable
+		}
+		r := round{group: g, Request: *req}
+		g.mu.Lock()
+		err = r.run(ctx, q)
+		g.mu.Unlock()
+		if len(r.got) > 0 {
+			q.wake() // there may be more
+			return r.got, nil
+		}
+		if err != nil {
+			q.wake()
+			return nil, err
+		}
+		if !r.again {
+			q.sleep(ctx, g)
+		}
+	}
+}
+
+// round is one search for jobs.
+type round struct {
+	*group
+	Request
+	now          int64
+	got          []*Delivery
+	counted      []*job // their attempts must be stored first
+	bytes, skips int
+	again        bool  // the next round may find something without a wait
+	failure      error // of a lane that cannot be read now
+}
+
+func (r *round) run(ctx context.Context, q *Queue) error {
+	for r.pauses > 0 {
+		if err := r.await(ctx); err != nil {
+			return err
+		}
+	}
+	if r.again = r.queue != q || r.term.Err() != nil || ctx.Err() != nil; r.again {
+		return nil
+	}
+	if err := r.damage; err != nil {
+		r.damage = nil
+		return err
+	}
+	if r.now = r.store.Now(); r.hasDue(r.now) {
+		r.again = true
+		_ = r.expire(ctx, r.now) // after a failure the jobs come again in place
+		return nil
+	}
+	if r.AttemptID != "" && r.ordered() {
+		if r.repeat(); len(r.got) > 0 {
+			return nil
+		}
+	}
+	if r.collect(); !r.full() && r.discover() {
+		r.collect()
+	}
+	if len(r.got) > 0 {
+		r.announce(ctx)
+	}
+	r.again = r.again || r.full()
+	return r.failure
+}
+
+func (r *round) full() bool {
+	return len(r.got) >= r.Max || r.bytes >= maxRoundBytes || r.skips >= maxSkips || r.damage != nil
+}
+
+// repeat hands out the jobs of the request's attempt id again.
+func (r *round) repeat() {
+	for _, j := range r.selectJobs(func(j *job) bool { return j.attemptID == r.AttemptID && j.index >= 0 }) {
+		if d := new(Delivery); r.readJob(j, &d.Message) == nil {
+			r.deliver(j, d)
+		}
+	}
+}
+
+// collect reads the lanes in turn. An ordered group first finishes its retry copies, which are older than the rest.
+func (r *round) collect() {
+	retriesFirst := r.ordered() && r.hasRetries()
+	for n := len(r.lanes); n > 0 && !r.full(); n-- {
+		l := r.lanes[r.cursor]
+		if r.cursor++; r.cursor == len(r.lanes) {
+			r.cursor = 0
+		}
+		if retriesFirst && l.source == fromTopic {
+			continue
+		}
+		if r.takeReady(l); l.watched {
+			r.takeNew(l)
+		}
+	}
+	r.again = r.again || retriesFirst && !r.hasRetries()
+}
+
+func (g *group) hasRetries() bool {
+	return slices.ContainsFunc(g.lanes, func(l *lane) bool {
+		if l.source == fromTopic || !l.watched {
+			return false
+		}
+		_, end := g.store.Reader().QueueBounds(l.topic, l.id)
+		return l.next < end || len(l.jobs) > 0
+	})
+}
+
+// takeReady hands out the jobs that come again in place.
+func (r *round) takeReady(l *lane) {
+	for i := 0; i < len(l.ready) && !r.full(); {
+		j := l.ready[i]
+		if !j.finished && j.index < 0 && j.lane == l && !r.takeAgain(j) {
+			i++
+		} else if i == 0 {
+			l.ready = l.ready[1:]
+		} else {
+			l.ready = slices.Delete(l.ready, i, i+1)
+		}
+	}
+}
+
+// takeAgain reports whether a ready job has left that state.
+func (r *round) takeAgain(j *job) bool {
+	if j.busy || j.alone && len(r.got) > 0 || r.staysInPlace(j) && j.offset >= j.lane.next {
+		return false
+	}
+	d := new(Delivery)
+	switch err := r.readJob(j, &d.Message); {
+	case reader.IsGone(err):
+		r.reportLoss(j.lane, j.offset, err)
+		r.remove(j)
+	case err != nil:
+		r.failure = err
+		return false
+	default:
+		r.handOut(j, d, true)
+	}
+	return true
+}
+
+// blocked reports whether an ordered lane waits for a job.
+func (r *round) blocked(l *lane) bool {
+	if r.ordered() {
+		for at, j := range l.jobs {
+			if at < l.next && len(j.points) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// takeNew hands out the messages from l.next on.
+func (r *round) takeNew(l *lane) {
+	q := r.store.Reader().Queue(l.topic, l.id)
+	first, end := r.store.Visible(q)
+	if l.next < first {
+		if err := r.store.Reader().MendMin(q); err != nil {
+			r.failure = err
+			return
+		}
+		first, end = r.store.Visible(q)
+	}
+	for l.next = max(l.next, first); l.next < end && !r.full() && !r.blocked(l); l.next++ {
+		if l.done[l.next] || l.jobs[l.next] != nil {
+			r.again = true // an ordered job may be ready
+			continue
+		}
+		switch err := r.takeNext(l, q); {
+		case err == nil:
+		case errors.Is(err, errFenced):
+			return
+		case errors.Is(err, mappedfile.ErrCorrupt):
+			r.reportLoss(l, l.next, err)
+		case reader.IsGone(err):
+			r.skips++
+		default:
+			r.failure = err
+			return
+		}
+	}
+}
+
+var errFenced = errors.New("retention may be deleting the message")
+
+func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
+	fresh := l.source == fromTopic
+	u, err := unitAt(q, l.next)
+	switch {
+	case err != nil:
+		return err
+	case u.Valid() && u.PhysicalOffset < r.fence.Load():
+		return errFenced
+	case fresh && r.Code != nil && u.Valid() && !r.Code(u.TagsCode):
+		r.skips++
+		return nil
+	}
+	d := new(Delivery)
+	if err := r.readUnit(l, q, l.next, &u, &d.Message); err != nil {
+		return err
+	}
+	if fresh && r.Match != nil && !r.Match(&d.Message) {
+		r.skips++
+		return nil
+	}
+	j := l.job(l.next)
+	j.learn(&u, &d.Message)
+	r.handOut(j, d, r.unclean && (!fresh || l.next < l.suspect && u.PhysicalOffset < r.started.Load()))
+	return nil
+}
+
+// handOut starts the next attempt of a job, or makes an exhausted job due.
+func (r *round) handOut(j *job, d *Delivery, count bool) {
+	if j.since = r.now; r.exhausted(j) && !j.unfit {
+		r.schedule(j, r.now)
+		r.skips, r.again = r.skips+1, true
+		return
+	}
+	if count {
+		r.counted = append(r.counted, j)
+	}
+	if j.alone {
+		r.Max = 1 // if it kills the process again, no other job of this call gets the blame
+	}
+	j.tries++
+	j.attemptID, j.recorded, j.slow, j.alone = r.AttemptID, false, false, false
+	r.schedule(j, r.now+millis(r.Invisible))
+	r.deliver(j, d)
+}
+
+func (r *round) deliver(j *job, d *Delivery) {
+	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.lease}
+	d.Receipt = j.receipt()
+	r.got, r.bytes = append(r.got, d), r.bytes+int(j.size)
+}
+
+// announce stores what lets the next process count the attempts of the round's jobs. A failure only loses that count, so the
+// jobs are handed out anyway, even on a full disk.
+func (r *round) announce(ctx context.Context) {
+	g := r.group
+	var limits []mark
+	for _, d := range r.got {
+		if l := d.job.lane; l.next > l.limit || g.announcedAt < 0 {
+			l.limit, g.announcedAt = l.next+window, g.store.Reader().Dispatched()
+			limits = append(limits, mark{kind: markLimit, lane: l.laneKey, offset: l.limit})
+		}
+	}
+	if len(limits)+len(r.counted) == 0 {
+		return
+	}
+	e := g.newEdit()
+	if e.marks = limits; len(limits) > 0 {
+		g.pauses++ // other receivers rely on the limits
+		defer g.resume()
+	}
+	for _, j := range r.counted {
+		e.countAttempt(j)
+	}
+	if err := e.commit(ctx); err != nil && cmp.Or(ctx.Err(), g.term.Err()) == nil {
+		g.complain(err)
+	}
+}
+
+// millis rounds up, so that no job comes early.
+func millis(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }

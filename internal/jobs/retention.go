@@ -1,0 +1,217 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// debt is what the groups owed at one moment. Check points and marks follow their messages in the log, so they stay too.
+type debt struct {
+	jobs    []consumequeue.Unit
+	retries []unreadCopies
+}
+
+// unreadCopies are the copies in a retry queue that a group has not looked at.
+type unreadCopies struct {
+	queue  *consumequeue.Queue
+	from   int64
+	except map[int64]bool
+}
+
+func debtOf(groups map[groupKey]*group, onlyMovable bool) (d debt) {
+	for _, g := range groups {
+		now := g.store.Now()
+		g.mu.Lock()
+		for _, l := range g.lanes {
+			for _, j := range l.jobs {
+				if !onlyMovable || g.canMove(j, now) {
+					d.jobs = append(d.jobs, consumequeue.Unit{PhysicalOffset: j.physical, Size: j.size})
+				}
+			}
+			if l.source != fromTopic && l.isRead() && (!onlyMovable || !g.ordered()) {
+				d.retries = append(d.retries, g.unreadCopies(l))
+			}
+		}
+		g.mu.Unlock()
+	}
+	return d
+}
+
+func (g *group) unreadCopies(l *lane) unreadCopies {
+	c := unreadCopies{g.store.Reader().Queue(l.topic, l.id), l.next, maps.Clone(l.done)}
+	if g.queue == nil {
+		c.from = g.storedOffset(l)
+	}
+	for at := range l.jobs {
+		c.except[at] = true
+	}
+	return c
+}
+
+// each visits the copies between two physical offsets.
+func (c unreadCopies) each(from, to int64, visit func(at int64, u consumequeue.Unit)) error {
+	return reader.EachUnitWithin(c.queue, from, to, func(at int64, u consumequeue.Unit) error {
+		if at >= c.from && !c.except[at] && !u.IsFiller() {
+			visit(at, u)
+		}
+		return nil
+	})
+}
+
+// within returns the number and the size of the owed messages between two physical offsets.
+func (d debt) within(from, to int64) (n, bytes int64, err error) {
+	add := func(_ int64, u consumequeue.Unit) { n, bytes = n+1, bytes+int64(u.Size) }
+	for _, u := range d.jobs {
+		if from <= u.PhysicalOffset && u.PhysicalOffset < to {
+			add(0, u)
+		}
+	}
+	for _, c := range d.retries {
+		err = errors.Join(err, c.each(from, to, add))
+	}
+	return n, bytes, err
+}
+
+// Debt counts the jobs and the retry copies that wait for a worker.
+func (s *Service) Debt() (service.Debt, error) {
+	groups, err := s.groups(context.Background())
+	d := debtOf(groups, false)
+	return func(from, to int64, owed *service.Owed) error {
+		n, _, err := d.within(from, to)
+		owed.Jobs += n
+		return err
+	}, err
+}
+
+// Vacate prepares the deletion of the log before a physical offset. Until Unfence, no message there becomes a
+// job. The owed messages there are written again at the end of the log, if that frees at least half of the space.
+func (s *Service) Vacate(ctx context.Context, before int64) {
+	s.fence.Store(before)
+	if !s.Hold {
+		s.complain(s.inTurn(ctx, func() error { return s.roll(ctx, before) }))
+	}
+}
+
+// Unfence ends what Vacate has begun.
+func (s *Service) Unfence() {
+	s.fence.Store(0)
+	for _, q := range s.queues.Range {
+		q.(*Queue).wake()
+	}
+}
+
+// Relief is the dry run of Vacate. Its result takes the messages that would move off the count of Debt.
+func (s *Service) Relief(ctx context.Context, before int64) service.Debt {
+	var moved debt
+	if groups, err := s.groups(ctx); err == nil && !s.Hold { // Debt reports the error
+		moved = s.movable(groups, before)
+	}
+	return func(from, to int64, owed *service.Owed) error {
+		n, _, err := moved.within(from, to)
+		owed.Jobs = max(0, owed.Jobs-n)
+		return err
+	}
+}
+
+// movable returns the debt that can move, or nothing if moving it out of the log before a physical offset does not pay.
+func (s *Service) movable(groups map[groupKey]*group, before int64) debt {
+	start, _ := s.store.Reader().Bounds()
+	d := debtOf(groups, true)
+	if n, bytes, err := d.within(start, before); err != nil || n == 0 || bytes+n*rollCost > (before-start)/2 {
+		return debt{}
+	}
+	return d
+}
+
+// canMove reports whether retention may move a job. An ordered job stays while its group is open or its time runs, because
+// the messages behind it wait for it.
+func (g *group) canMove(j *job, now int64) bool {
+	return !g.staysInPlace(j) || g.queue == nil && !j.waits(now)
+}
+
+func (j *job) waits(now int64) bool { return j.index >= 0 && j.deadline > now }
+
+// rollCost estimates the bytes that a moved job adds to the log besides its message.
+const rollCost = 128
+
+func (s *Service) roll(ctx context.Context, before int64) error {
+	if s.book.Load() == nil {
+		if _, err := s.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	groups := s.book.Load().groups
+	if d := s.movable(groups, before); len(d.jobs)+len(d.retries) == 0 {
+		return nil
+	}
+	var err error
+	for _, g := range groups {
+		err = errors.Join(err, g.exclusively(ctx, func() error { return g.roll(ctx, before) }))
+	}
+	return err
+}
+
+// roll moves the group's owed messages out of the log before a physical offset.
+func (g *group) roll(ctx context.Context, before int64) error {
+	if err := g.followResets(ctx); err != nil {
+		return err
+	}
+	now := g.store.Now()
+	for _, l := range g.lanes {
+		if l.source == fromTopic || !l.isRead() || g.ordered() {
+			continue
+		}
+		err := g.unreadCopies(l).each(0, before, func(at int64, u consumequeue.Unit) {
+			j := l.job(at)
+			j.physical, j.size, j.since, j.deadline, l.next = u.PhysicalOffset, u.Size, now, now, at+1
+			g.release(j)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	due := g.selectJobs(func(j *job) bool { return j.physical < before && !j.waits(now) && g.canMove(j, now) })
+	err := g.editEach(ctx, due, func(e *edit, j *job) { _ = e.move(j, false) }) // a job that stays keeps its segment
+	if err == nil {
+		err = g.park(ctx, g.selectJobs(func(j *job) bool { return j.physical < before && j.waits(now) && g.canMove(j, now) }))
+	}
+	return cmp.Or(err, g.publish(ctx, false))
+}
+
+// park gives jobs new records in the parking queue, and keeps their receipts and deadlines. The copies are stored first,
+// because a check point needs their offsets. A copy without a check point is never read.
+func (g *group) park(ctx context.Context, jobs []*job) error {
+	copies := map[*job]*job{}
+	err := g.editEach(ctx, jobs, func(e *edit, j *job) {
+		var m message.Message
+		if n := len(e.jobs); g.readJob(j, &m) == nil && e.addRetryCopy(j, &m, parkingQueue, max(0, j.attempt()-1)) == nil {
+			e.claim(j, func() {
+				results, _ := e.draft.Stored()
+				c := *j
+				c.lane, c.offset, c.physical = g.lane(laneKey{fromRetry, parkingQueue}), results[n].QueueOffset, results[n].PhysicalOffset
+				c.earlier, c.tries, copies[j] = int32(max(0, j.attempt()-1)), 1, &c
+			})
+		}
+	})
+	if err := cmp.Or(err, g.store.WaitReadable(ctx)); err != nil {
+		return err
+	}
+	return g.editEach(ctx, jobs, func(e *edit, j *job) {
+		if c := copies[j]; c != nil {
+			c.points, c.marked, c.recorded = []*point{e.addPoint(c, j.deadline)}, false, true
+			e.leave(j)
+			e.claim(j, func() {
+				delete(j.lane.jobs, j.offset)
+				c.index = j.index
+				*j, c.lane.jobs[c.offset] = *c, j
+			})
+		}
+	})
+}

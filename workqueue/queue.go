@@ -1,0 +1,133 @@
+// Package workqueue hands the messages of a topic to workers, who acknowledge them singly and in any order. A job that is not
+// acknowledged always comes again, also after a crash or a change of leader, until it becomes a dead letter.
+//
+// Any number of goroutines may share a [Queue] and its jobs. The state on disk is that of RocketMQ 5's POP consumption.
+// docs/workqueues.md says what is durable when.
+package workqueue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/filter"
+	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Errors to test for with errors.Is.
+var (
+	// ErrExpired reports that a job's receipt has ended, and that the call has changed nothing. A receipt ends with its
+	// invisible time, when the job is settled, when the queue closes, and at a change of leader, a truncation or a reset of the offset.
+	ErrExpired = jobs.ErrExpired
+	// ErrInUse reports that the store already has an open queue for this topic and group.
+	ErrInUse = jobs.ErrInUse
+)
+
+// Options configure a [Queue]. The zero value, and nil, mean the defaults below.
+type Options struct {
+	// Invisible is how long a worker has for a job, by the store's clock. Then the job comes again. Default 30 s.
+	Invisible time.Duration
+	// MaxAttempts is how often a job is handed out before it goes to the topic "%DLQ%" + group. Default 17, as in RocketMQ.
+	MaxAttempts int
+	// Ordered hands out one job of each queue at a time. The next one follows when that job is acknowledged or a dead letter.
+	Ordered bool
+	// Filter is a tag expression such as "paid || sent". The group passes over other messages for good. Default: all.
+	Filter string
+	// Cluster and BrokerName are the names of a RocketMQ broker that may continue the store later. It ignores open jobs that
+	// carry other names. Default: the names that a broker has left in the store, else DefaultCluster and the host name.
+	Cluster, BrokerName string
+}
+
+// Queue is one consumer group's work on all queues of one topic.
+type Queue struct {
+	core    *jobs.Queue
+	request jobs.Request
+}
+
+// Open starts or continues the work of a group. A new group starts at the oldest message, and the topic need not exist yet.
+// Open refuses a read-only store, and names whose retry topic "%RETRY%" + group + "_" + topic would be too long.
+func Open(store *rocketstore.Store, topic, group string, o *Options) (*Queue, error) {
+	q, err := open(store, topic, group, cmp.Or(o, &Options{}))
+	if err != nil {
+		return nil, fmt.Errorf("open the work queue of topic %q and group %q: %w", topic, group, err)
+	}
+	return q, nil
+}
+
+func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, err error) {
+	tags := slices.Collect(filter.Tags(o.Filter))
+	switch {
+	case store == nil:
+		return nil, errors.New("the store is nil")
+	case o.MaxAttempts < 0:
+		return nil, fmt.Errorf("MaxAttempts is %d, want 0 or more", o.MaxAttempts)
+	case len(tags) == 0 && !filter.All(o.Filter):
+		return nil, fmt.Errorf("the Filter %q has no tag", o.Filter)
+	}
+	if err := checkDuration("Invisible", o.Invisible); err != nil {
+		return nil, err
+	}
+	q = &Queue{request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second)}}
+	if len(tags) > 0 {
+		q.request.Code = filter.Parse(o.Filter).Matches
+		q.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
+	}
+	q.core, err = jobs.Of(store).Open(topic, group, jobs.Config{MaxAttempts: cmp.Or(o.MaxAttempts, 17), Ordered: o.Ordered, Cluster: o.Cluster, Broker: o.BrokerName})
+	return q, err
+}
+
+func checkDuration(what string, d time.Duration) error {
+	if d < 0 || d > 3653*24*time.Hour {
+		return fmt.Errorf("%s is %v, want 0 to ten years", what, d)
+	}
+	return nil
+}
+
+// Receive waits for at least one job, and returns at most n. It returns jobs or an error, never both.
+//
+// An error that matches [rocketstore.ErrCorrupt] reports a damaged message, and the next call continues after it. A closed
+// queue or store returns [rocketstore.ErrClosed]. A member of a group returns replicated.ErrNotLeader unless it leads.
+func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
+	if n < 1 {
+		return nil, fmt.Errorf("receive %d jobs: want 1 or more", n)
+	}
+	request := q.request
+	request.Max = n
+	got, err := q.core.Receive(ctx, &request)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]*Job, len(got))
+	for i, d := range got {
+		list[i] = &Job{Message: &d.Message, Attempt: d.Attempt, Receipt: d.Receipt, lease: d.Lease}
+	}
+	return list, nil
+}
+
+// Jobs yields jobs one at a time, so that no invisible time runs before the loop has its job. It continues after an error
+// that matches [rocketstore.ErrCorrupt]. Any other error of [Queue.Receive] is the last value.
+func (q *Queue) Jobs(ctx context.Context) iter.Seq2[*Job, error] {
+	return func(yield func(*Job, error) bool) {
+		for {
+			var job *Job
+			got, err := q.Receive(ctx, 1)
+			if err == nil {
+				job = got[0]
+			}
+			if !yield(job, err) || err != nil && !errors.Is(err, rocketstore.ErrCorrupt) {
+				return
+			}
+		}
+	}
+}
+
+// Close ends all receipts and saves the group's progress, even if ctx has already ended. Jobs in flight come again when their
+// invisible time is over. After an error the queue is closed too, and acknowledged jobs may repeat.
+// A second call does nothing. [rocketstore.Store.Close] closes the store's queues.
+func (q *Queue) Close(ctx context.Context) error { return q.core.Close(ctx) }
