@@ -33,6 +33,7 @@ type owedRow struct {
 	Delayed      int64 `json:"delayed"`
 	Transactions int64 `json:"transactions"`
 	IDs          int64 `json:"ids,omitempty"`
+	Jobs         int64 `json:"jobs,omitempty"`
 }
 
 func (o owedRow) String() string {
@@ -147,6 +148,12 @@ func (a *app) expired(done rocketstore.Expired, dryRun bool) error {
 	}
 	if row.Kept.Delayed+row.Kept.Transactions > 0 {
 		fmt.Fprintf(a.out, "more segments are due, but stay for %v; --force deletes them\n", row.Kept)
+	}
+	if row.Kept.Jobs > 0 {
+		fmt.Fprintf(a.out, "more segments are due, but stay for %d unacknowledged jobs; --force deletes them\n", row.Kept.Jobs)
+	}
+	if row.Dropped.Jobs > 0 {
+		fmt.Fprintf(a.out, "%s %d unacknowledged jobs; they never come again\n", verb, row.Dropped.Jobs)
 	}
 	if row.Kept.IDs > 0 {
 		fmt.Fprintf(a.out, "more segments are due, but stay for %d remembered ids of batches; --force deletes them\n", row.Kept.IDs)

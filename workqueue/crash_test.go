@@ -195,6 +195,8 @@ func TestJobsComeAgainOnAFullDisk(t *testing.T) {
 		r.expect("a", 2)
 		r.disk.Limit(0)
 		time.Sleep(time.Second)
+		require.NotContains(r, r.drain(), "a") // the last fillers reach their queue only now
+		time.Sleep(time.Second)
 		r.kill()
 		r.jump(time.Minute)
 		r.ok(r.expect("a", 3).Ack(r.ctx))
