@@ -18,7 +18,7 @@ import (
 // feed counts what a replica has received, so that its own next put gets the right queue offset.
 type feed struct {
 	received atomic.Int64 // calls of AppendRaw
-	copied   atomic.Bool  // AppendRaw was called
+	copied   atomic.Bool  // AppendRaw was called, and not by a group
 	counted  atomic.Int64 // value of received when continueFeed last finished
 	mu       sync.Mutex   // held by continueFeed
 	cuts     cutHistory
@@ -44,7 +44,8 @@ func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 		return err
 	}
 	defer s.feed.received.Add(1)
-	s.feed.copied.Store(true)
+	_, lone := s.path.(lonePath)
+	s.feed.copied.Store(lone)
 	if err := s.fillBefore(ctx, offset); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -351,6 +352,15 @@ const fillerBody = 64 << 10
 // fillHoles overwrites skipped damage with filler records, or with a blank if the damage reaches the end of its
 // segment.
 func (r *runner) fillHoles() error {
+	if len(r.d.holes) > 0 { // the cache may list a timer that is lost now
+		err := r.FS.Remove(timerindex.CacheFile)
+		if err == nil || errors.Is(err, fs.ErrNotExist) {
+			err = r.FS.SyncDir(path.Dir(timerindex.CacheFile))
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
 	for _, h := range r.d.holes {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
 		b := Fillers(h.from, h.to, r.d.lastTime)

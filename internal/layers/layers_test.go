@@ -105,7 +105,7 @@ var table = map[string]layer{
 	"internal/moved":           {[]string{"mappedfile"}, nil},
 	"internal/derive":          {join(formats, "mappedfile", "dialect", "message", "config"), below},
 	"internal/unread":          {[]string{"mappedfile", "config", "internal/fastjson"}, nil},
-	"recovery":                 {join(formats, "internal/derive", "mappedfile", "dialect", "message"), below},
+	"recovery":                 {join(formats, "internal/derive", "internal/timerindex", "mappedfile", "dialect", "message"), below},
 	"internal/mend":            {[]string{"commitlog", "recovery", "internal/derive", "mappedfile"}, nil},
 	"internal/progress":        {[]string{"internal/batchlog", "commitlog", "mappedfile", "config"}, nil},
 	"internal/change":          {[]string{"internal/progress", "internal/unread", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},

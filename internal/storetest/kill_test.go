@@ -35,13 +35,17 @@ type victim struct {
 	Round int
 	Write mappedfile.WriteMode
 	Sync  rocketstore.SyncPolicy
-	Table bool   // the engine is the state table
-	Move  *mover // replaces the puts, or nil
+	Table bool     // the engine is the state table
+	Move  *mover   // replaces the puts, or nil
+	Drain *drainer // the same
 
 	patience time.Duration // between the last awaited line and the kill
 }
 
 func (v *victim) options() *rocketstore.Options {
+	if v.Drain != nil {
+		return v.Drain.options()
+	}
 	if v.Move != nil {
 		return &rocketstore.Options{SegmentSize: v.Move.SegmentSize, Sync: v.Sync}
 	}
@@ -113,6 +117,9 @@ func (v *victim) run(out io.Writer) error {
 	}
 	if v.Move != nil {
 		return v.Move.run(s, l)
+	}
+	if v.Drain != nil {
+		return v.Drain.run(s, l)
 	}
 	failed := make(chan error)
 	for w := range int32(writers) {
