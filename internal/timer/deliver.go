@@ -123,6 +123,8 @@ func (d *delivery) deliverDue(ctx context.Context, now int64) error {
 			return err
 		}
 		d.settledAt = now
+	} else if err := d.awaitRolled(ctx); err != nil { // or later timers would overtake the rolled ones
+		return err
 	}
 	if err := d.noteEnded(ctx); err != nil { // first, because the next opening takes any note as a sign that all are there
 		return err
