@@ -15,8 +15,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 const configDir = "config"
@@ -56,6 +58,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) error {
 	switch {
 	case strings.HasPrefix(name, config.MarkerFile), strings.HasPrefix(name, "config/timer") && !c.targetIs5():
+	case strings.HasPrefix(name, timerindex.CacheFile), name == timerlog.CheckpointFile && c.hasTimers():
 	case slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool { return db.Path == name }):
 	case name == moved.File && c.report.Moved:
 		c.lostf("the offset message ids from before the previous conversion")

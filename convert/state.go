@@ -3,25 +3,23 @@ package convert
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
-	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
-
-const timerLogDir = "timerlog"
 
 // copyState handles everything in the source's root apart from log, queues, index and settings.
 func (c *conversion) copyState(ctx context.Context) error {
@@ -55,16 +53,16 @@ func (c *conversion) copyState(ctx context.Context) error {
 func (c *conversion) reportWaiting(w *inspect.Waiting) {
 	report, fate := c.lostf, "4.9 never delivers them"
 	if c.targetIs5() {
-		report, fate = c.notef, "only a real 5.x broker delivers them"
+		report, fate = c.notef, "a real 5.x broker delivers them"
 	}
 	if w.Timers > 0 {
-		report("messages that wait in the timer: %d; %s", w.Timers, fate)
+		report("messages that wait in the timer: %d; rocketstore and RocketMQ 5 deliver them, RocketMQ 4.9 never does", w.Timers)
 	}
 	if len(w.Popped) > 0 {
 		report("messages that POP consumers have not acknowledged: %d; %s again", len(w.Popped), fate)
 	}
 	if w.TimersInRocksDB && c.targetIs5() {
-		c.lostf("the timer's progress in rocksdbstore: a broker may deliver timed messages a second time")
+		c.notef("the timers have moved from rocksdbstore to the wheel: start the broker without timerRocksDBEnable")
 	}
 	if w.RocksDBTransactions > 0 {
 		c.lostf("open transactions in rocksdbstore: %d; no broker will ask their producers for the outcome", w.RocksDBTransactions)
@@ -76,8 +74,8 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 	switch strings.TrimSuffix(name, ".bak") {
 	case recovery.CommitLogDir, recovery.QueueDir, recovery.ExtensionDir, recovery.IndexDir, configDir, c.layout.DLedger,
 		recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile, derive.LostAndFound, derive.OwnLostAndFound, "rocksdbstore":
-	case "timerwheel", timerLogDir:
-		return c.targetIs5()
+	case timerlog.WheelFile, timerlog.Dir:
+		return c.targetIs5() && !c.hasTimers()
 	case "kvStore":
 		if c.targetIs5() && len(waiting.Popped) > 0 {
 			c.notef("the POP state stays in kvStore; keep popConsumerKVServiceEnable=true until those messages are acknowledged")
@@ -93,7 +91,7 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 			c.lostf("%s: these files need 5.x and unchanged physical offsets", name)
 		}
 	default:
-		if slices.Contains(c.layout.LogFolders, name) {
+		if slices.Contains(c.layout.LogFolders, name) || timerlog.IsTemporary(name) {
 			break
 		}
 		report := c.notef
@@ -134,12 +132,6 @@ func (c *conversion) copyTree(ctx context.Context, root string) error {
 	})
 }
 
-// A unit of the timer log starts with its size, and holds the physical offset of its record.
-const (
-	timerUnitSize = 52
-	timerOffsetAt = 28
-)
-
 // copyFile copies a file and leaves holes for zeros.
 func (c *conversion) copyFile(name string) error {
 	from, err := c.source.FS().Open(name)
@@ -154,14 +146,11 @@ func (c *conversion) copyFile(name string) error {
 	var chunk bytes.Buffer
 	for at := int64(0); ; at += int64(chunk.Len()) {
 		chunk.Reset()
-		if n, err := chunk.ReadFrom(io.LimitReader(from, 1024*timerUnitSize)); n == 0 || err != nil {
+		if n, err := chunk.ReadFrom(io.LimitReader(from, 64<<10)); n == 0 || err != nil {
 			return errors.Join(err, to.file.Truncate(at), to.close())
 		}
 		b := chunk.Bytes()
-		if c.report.Moved && path.Dir(name) == timerLogDir {
-			err = c.moveTimerUnits(b)
-		}
-		if err == nil && bytes.Count(b, []byte{0}) < len(b) {
+		if bytes.Count(b, []byte{0}) < len(b) {
 			_, err = to.file.WriteAt(b, at)
 		}
 		if err != nil {
@@ -170,14 +159,23 @@ func (c *conversion) copyFile(name string) error {
 	}
 }
 
-func (c *conversion) moveTimerUnits(b []byte) error {
-	be := binary.BigEndian
-	for ; len(b) >= timerUnitSize && be.Uint32(b) == timerUnitSize && be.Uint32(b[12:]) != commitlog.MagicBlank; b = b[timerUnitSize:] {
-		now, err := moved.Resolve(c.target, int64(be.Uint64(b[timerOffsetAt:])))
-		if err != nil {
-			return err
-		}
-		be.PutUint64(b[timerOffsetAt:], uint64(now))
+func (c *conversion) hasTimers() bool { return c.queues[queueID{systopic.Timer, 0}] != nil }
+
+// writeTimers derives the timer files. The pass over the source carries its progress, also from RocksDB. If the result's log
+// differs, a second pass fits the files to it.
+func (c *conversion) writeTimers(ctx context.Context) error {
+	if !c.hasTimers() {
+		return nil
 	}
-	return nil
+	lost := func(f inspect.Finding) { c.lostf("%s: %s", f.File, f.Text) }
+	if _, err := c.source.RebuildTimers(ctx, c.target, lost); err != nil {
+		c.lostf("the timer's progress, so timed messages may arrive a second time: %v", err)
+	} else if !c.report.Moved && !c.opts.DropUncommitted {
+		return nil
+	}
+	result, err := inspect.Open(os.DirFS(c.dir))
+	if err == nil {
+		_, err = result.RebuildTimers(ctx, c.target, lost)
+	}
+	return err
 }

@@ -225,5 +225,10 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	QueueHidden:      byHand("consumers do not get these messages", "raise the topic's readQueueNums, or allow reading in its perm, until the messages are consumed"),
 	MissingGroup:     byHand("the broker refuses the group if autoCreateSubscriptionGroup is false", "create the group on the broker"),
 	GroupDisabled:    byHand("the group gets no messages", "set the group's consumeEnable to true, unless it was paused on purpose"),
-	TimersWaiting:    byHand("RocketMQ 5 delivers these messages when they are due; rocketstore's broker does not", "keep the store on RocketMQ 5 until the last one is due, or send them again"),
+	TimersWaiting:    byHand("rocketstore and RocketMQ 5 deliver these messages when they are due; RocketMQ 3 and 4 do not", doNothing),
+	BadTimerFile:     by("RocketMQ 5 may lose timed messages or refuse to start; rocketstore does not need the file", remedy.Rebuild),
+	StrayTimer:       by("RocketMQ 5 delivers a wrong message at that time, or none", remedy.Rebuild),
+	WrongTimer:       by("RocketMQ 5 delivers timed messages at a wrong time, twice or never", remedy.Rebuild),
+	NoTimerProgress:  by("timed messages that were delivered may arrive again", remedy.Rebuild),
+	BadTimerNote:     byHand("timed messages that were delivered or cancelled may arrive again", "if a later release wrote the store, use that release; otherwise expect the repeats"),
 }

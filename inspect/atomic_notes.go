@@ -72,6 +72,7 @@ func (d *Dir) unsavedNotesFrom(next int64) (from int64, ok bool, err error) {
 // checkBatch reports what is wrong with an atomic batch at its head, and with a note. It returns true for the records of an
 // unfinished batch, which need no units and no index entries.
 func (c *checker) checkBatch(r *LogRecord) (unfinished bool, err error) {
+	c.checkTimerNote(r)
 	b, err := c.batches.ofWalk(r)
 	if err != nil || string(r.Topic) != systopic.Batch {
 		return b.State == BatchUnfinished, err

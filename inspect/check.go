@@ -10,7 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/derive"
-	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -160,10 +159,8 @@ func (c *checker) run(ctx context.Context) error {
 	if err := newCheckConfig(c.dir, c.out).run(ctx, c.queues.spans(), c.queues.samples); err != nil {
 		return err
 	}
-	if c.queues.byTopic[systopic.Timer] != nil {
-		if err := c.out.handleError(ctx, checkTimers(ctx, c.dir, c.out.report)); err != nil {
-			return err
-		}
+	if err := c.out.handleError(ctx, checkTimers(ctx, c.dir, c.out.report)); err != nil {
+		return err
 	}
 	c.out.finish()
 	return nil

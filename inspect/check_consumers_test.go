@@ -123,13 +123,13 @@ func TestCheckWhyAndLagAgreeOnGroupOffsets(t *testing.T) {
 	}
 }
 
-func TestCheckWarnsOfTimersOnlyWhileMessagesWait(t *testing.T) {
+func TestCheckMentionsTimersOnlyWhileMessagesWait(t *testing.T) {
 	inRocksDB := open(t, golden.UnpackMode(t, "rocksdbstore-5.5.0"))
 	require.Equal(t, 1, kinds(check(t, inRocksDB, inspect.CheckOptions{}))[inspect.TimersWaiting])
 	for name, want := range map[string]int{"timer-waiting-5.3.3": 1, "default-5.5.0": 1, "pop-5.3.3": 0, "pop-kv-5.3.3": 0} {
 		h := planted.New(t, golden.UnpackMode(t, name))
 		require.Equal(t, want, kinds(check(t, open(t, h.Dir), inspect.CheckOptions{}))[inspect.TimersWaiting], name)
-		h.Put64("config/timercheck", 0, 1<<50) // the timer has passed every delivery time
+		h.Put64("config/timercheck", 0, 1<<42) // the timer has passed every delivery time
 		h.Put64("config/timercheck", 16, 1<<20)
 		require.Zero(t, kinds(check(t, open(t, h.Dir), inspect.CheckOptions{}))[inspect.TimersWaiting], name)
 	}

@@ -1,38 +1,288 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"time"
 
-	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
-// A file and a message property of the 5.x timer.
-const (
-	timerWheelFile      = "timerwheel"
-	propertyTimerRecall = "TIMER_DEL_UNIQKEY"
-)
+// timerCheck compares the timer log, the wheel and their checkpoint with each other and with the commit log.
+type timerCheck struct {
+	*timers
+	dir     *Dir
+	deliver func(Finding)
+	clean   bool
+	shape   timerlog.Shape
+	files   []timerlog.File
 
-// timerProgress reads the timer's checkpoint.
-func (d *Dir) timerProgress() (derive.TimerProgress, error) {
-	b, err := d.readPrefix(derive.TimerCheckpointFile, derive.TimerProgressSize)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	p, _ := derive.DecodeTimerProgress(b)
-	return p, err
+	slots  map[int64]timerlog.Slot // by number, as the timer log implies them
+	linked map[int64]uint64        // one bit for the queue offset of each timer that has a unit
 }
 
-// checkTimers warns about messages that wait in the 5.x timer, because only RocketMQ 5 delivers them. Nearly every 5.x
-// store has timer files, so the files alone are not worth a warning.
+// checkTimers checks the timers' files. Waiting timers are no fault.
 func checkTimers(ctx context.Context, d *Dir, report func(Finding)) error {
-	waiting, err := d.Waiting(ctx)
-	if err == nil && waiting.Timers > 0 {
-		report(Finding{
-			Kind: TimersWaiting, Severity: Warning, File: timerWheelFile,
-			Text: "the timer holds " + countText(int64(waiting.Timers), "undelivered message", "undelivered messages"),
-		})
+	if !slices.ContainsFunc([]string{path.Join(queueDir, systopic.Timer), timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile}, d.exists) {
+		return nil
 	}
-	return err
+	return d.withTimers(ctx, (*timerSource).useQueues, func(t *timers) error {
+		if n := t.index.Waiting(timerindex.Messages).Len(); n > 0 {
+			report(Finding{
+				Kind: TimersWaiting, Severity: Info, File: timerlog.WheelFile,
+				Text: "the timer holds " + countText(n, "undelivered message", "undelivered messages"),
+			})
+		}
+		c := &timerCheck{timers: t, dir: d, deliver: report, clean: d.Clean(), slots: map[int64]timerlog.Slot{}, linked: map[int64]uint64{}}
+		c.checkCheckpoint()
+		if (t.checkpoint.Own || t.checkpoint.Carried) && t.checkpoint.LogEnd == 0 && !d.exists(timerlog.WheelFile) {
+			return nil // the checkpoint sends RocketMQ to the queue
+		}
+		if err := c.checkFiles(ctx); !c.replaced() {
+			return err
+		}
+		return ctx.Err()
+	})
+}
+
+// replaced reports whether a running store has written the files again since the check began.
+func (c *timerCheck) replaced() bool {
+	if c.clean {
+		return false
+	}
+	now, _ := timerlog.ReadCheckpoint(c.dir.mapped()) // an unreadable file is not Own
+	return now.Own && (now != c.checkpoint || now.LogEnd == 0)
+}
+
+func (c *timerCheck) report(kind Kind, severity Severity, file string, offset int64, format string, args ...any) {
+	if !c.replaced() {
+		c.deliver(Finding{Kind: kind, Severity: severity, File: file, Offset: offset, Text: fmt.Sprintf(format, args...)})
+	}
+}
+
+// reportDamage turns an error about invalid bytes into a finding, and returns any other error.
+func (c *timerCheck) reportDamage(kind Kind, err error) error {
+	f, ok := corruption(err, kind)
+	if !ok {
+		return err
+	}
+	c.report(kind, Error, f.File, f.Offset, "%s", f.Text)
+	return nil
+}
+
+// ifClean returns the severity of a disagreement that a kill can explain.
+func (c *timerCheck) ifClean(s Severity) Severity {
+	if c.clean {
+		return s
+	}
+	return Info
+}
+
+func (c *timerCheck) checkCheckpoint() {
+	const file = timerlog.CheckpointFile
+	_, end := c.Bounds(systopic.Timer)
+	_, notes := c.Bounds(systopic.TimerDone)
+	missing := c.reportDamage(NoTimerProgress, c.checkpointErr) != nil
+	// A store of ours has no files before its first export, and needs none while every timer waits.
+	needed := c.dir.exists(timerlog.WheelFile) || !c.dir.exists(config.MarkerFile) || c.clean && notes > 0
+	if missing && needed && end > 0 && !c.inRocksDB && c.dir.exists(commitLogDir) {
+		c.report(NoTimerProgress, Warning, file, 0, "the file is missing or empty, but the store has timers")
+	}
+	if end > 0 && c.checkpoint.QueueOffset > end {
+		c.report(WrongTimer, c.ifClean(Warning), file, 16, "the queue offset is %d, but the timer queue ends at %d", c.checkpoint.QueueOffset, end)
+	}
+	const day = 24 * 60 * 60 * 1000
+	newest, _ := c.Record(systopic.Timer, end-1) // the index has read it
+	if newest != nil && c.progress.ReadTime > max(time.Now().UnixMilli(), newest.StoreTimestamp)+day {
+		c.report(BadFile, Warning, file, 0, "the read time %s is in the future, so earlier timers count as delivered", timeText(c.progress.ReadTime))
+	}
+}
+
+func (c *timerCheck) checkFiles(ctx context.Context) (err error) {
+	fsys := c.dir.mapped()
+	if c.shape, err = timerlog.ReadShape(fsys); err != nil {
+		return err
+	}
+	if c.files, err = timerlog.Files(fsys); err != nil {
+		return err
+	}
+	for i, f := range c.files {
+		if creating := f.Size == 0 && i == len(c.files)-1 && !c.clean; f.Size != c.shape.FileSize && !creating {
+			c.report(BadTimerFile, Error, f.Name(), min(f.Size, c.shape.FileSize), "the file has %d bytes, expected %d", f.Size, c.shape.FileSize)
+		}
+	}
+	end, err := timerlog.ScanLog(fsys, func(at int64, u timerlog.Unit) error {
+		c.linkUnit(at, u)
+		return cmp.Or(c.checkUnit(at, u), ctx.Err())
+	})
+	if torn := errors.Is(err, mappedfile.ErrCorrupt) && c.unflushed(end); err != nil && !torn {
+		return c.reportDamage(BadTimerFile, err)
+	}
+	if end < c.checkpoint.LogEnd {
+		file, offset := c.place(end)
+		c.report(BadTimerFile, Error, file, offset, "the timer log ends at position %d, but %s says %d", end, timerlog.CheckpointFile, c.checkpoint.LogEnd)
+		return nil
+	}
+	return errors.Join(c.checkWheel(), c.checkWaiting(ctx))
+}
+
+// unflushed reports whether a running or killed RocketMQ may not have finished writing a position of the timer log.
+func (c *timerCheck) unflushed(position int64) bool {
+	return !c.clean && position >= c.checkpoint.LogEnd
+}
+
+// expired reports whether a position lies in a file of the timer log that RocketMQ has deleted.
+func (c *timerCheck) expired(position int64) bool {
+	return len(c.files) > 0 && position < c.files[0].Start
+}
+
+func (c *timerCheck) place(position int64) (file string, offset int64) {
+	offset = position % c.shape.FileSize
+	return timerlog.File{Start: position - offset}.Name(), offset
+}
+
+// severityAt returns Error for a slot that RocketMQ has yet to deliver, and Warning for an older one.
+func (c *timerCheck) severityAt(tick int64) Severity {
+	if tick >= c.checkpoint.ReadTime/c.shape.Precision {
+		return Error
+	}
+	return Warning
+}
+
+// linkUnit adds a unit to its expected slot, and checks its link.
+func (c *timerCheck) linkUnit(at int64, u timerlog.Unit) {
+	tick := u.SlotTime() / c.shape.Precision
+	s, ok := c.slots[timerlog.SlotNumber(tick)]
+	if !ok || s.Tick != tick {
+		s = timerlog.Slot{Tick: tick, First: at, Last: -1}
+	}
+	if u.Previous != s.Last && (s.Last >= 0 || !c.expired(u.Previous)) && !c.unflushed(at) {
+		file, offset := c.place(at)
+		c.report(BadTimerFile, c.severityAt(tick), file, offset, "the unit's previous position is %d, expected %d", u.Previous, s.Last)
+	}
+	if s.Last, s.Count = at, s.Count+1; u.Magic&timerlog.MagicDelete != 0 {
+		s.Count -= 2
+	}
+	c.slots[timerlog.SlotNumber(tick)] = s
+}
+
+// checkUnit compares a unit with its record.
+func (c *timerCheck) checkUnit(at int64, u timerlog.Unit) error {
+	if u.PhysicalOffset == timerlog.NoRecord {
+		return nil
+	}
+	r, ok, err := c.log.read(u.PhysicalOffset, func(Finding) {})
+	if err != nil || ok && r.Damaged != "" || u.PhysicalOffset >= 0 && u.PhysicalOffset < c.log.start() {
+		return err // the check of the log reports damaged records
+	}
+	tick := u.SlotTime() / c.shape.Precision
+	report := func(kind Kind, severity Severity, format string, args ...any) {
+		file, offset := c.place(at)
+		c.report(kind, severity, file, offset, format, args...)
+	}
+	t, isTimer := timerindex.Parse(&r.Record)
+	if !ok || !isTimer || string(r.Topic) != systopic.Timer || r.Size != u.Size || r.PhysicalOffset != u.PhysicalOffset {
+		report(StrayTimer, c.ifClean(c.severityAt(tick)), "the unit points to %d, where the log has no timer of %d bytes", u.PhysicalOffset, u.Size)
+		return nil
+	}
+	if c.severityAt(tick) != Error || c.checkpointErr != nil {
+		return nil
+	}
+	c.linked[r.QueueOffset>>6] |= 1 << (r.QueueOffset & 63)
+	switch early := tick < t.Out/c.shape.Precision; {
+	case u.SlotTime() > t.Due, early && u.Magic&timerlog.MagicRoll == 0:
+		report(WrongTimer, c.ifClean(Error), "the unit's time is %s, but the record at %d is due at %s", timeText(u.SlotTime()), u.PhysicalOffset, timeText(t.Due))
+	case t.Recall != (u.Magic&timerlog.MagicDelete != 0):
+		report(WrongTimer, c.ifClean(Error), "the unit's magic %d and the record at %d disagree on whether it is a recall", u.Magic, u.PhysicalOffset)
+	case c.clean && c.checkpoint.Own && !c.index.Waits(r.QueueOffset):
+		report(WrongTimer, Warning, "the timer at %d is finished, but RocketMQ would deliver it", u.PhysicalOffset)
+	}
+	return nil
+}
+
+func (c *timerCheck) checkWheel() error {
+	err := timerlog.ScanWheel(c.dir.mapped(), func(number int64, s timerlog.Slot) error {
+		c.checkSlot(number, s)
+		return nil
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		if len(c.slots) > 0 {
+			c.report(BadTimerFile, Warning, timerlog.WheelFile, 0, "the file is missing, but the timer log has units")
+		}
+		return nil
+	}
+	if err != nil {
+		return c.reportDamage(BadTimerFile, err)
+	}
+	for _, number := range slices.Sorted(maps.Keys(c.slots)) {
+		c.checkSlot(number, timerlog.Slot{})
+	}
+	return nil
+}
+
+func (c *timerCheck) checkSlot(number int64, s timerlog.Slot) {
+	want, used := c.slots[number]
+	delete(c.slots, number)
+	report := func(severity Severity, format string, args ...any) {
+		c.report(BadTimerFile, severity, timerlog.WheelFile, number*timerlog.SlotSize, format, args...)
+	}
+	switch {
+	case s == want, c.unflushed(max(s.Last, want.Last)):
+	case !used:
+		if c.severityAt(s.Tick) == Error && !c.expired(s.Last) {
+			report(Error, "the slot points to position %d, but the timer log has no unit for it", s.Last)
+		}
+	case s.Tick != want.Tick || s.Last != want.Last:
+		report(c.severityAt(want.Tick), "the slot has time %d and last position %d, expected %d and %d", s.Tick, s.Last, want.Tick, want.Last)
+	case !c.expired(s.First): // RocketMQ's recovery does not restore these two fields, and delivery needs neither
+		report(Info, "the slot has first position %d and count %d, expected %d and %d", s.First, s.Count, want.First, want.Count)
+	}
+}
+
+// checkWaiting reports the waiting timers that RocketMQ would find neither in the wheel nor in the queue.
+func (c *timerCheck) checkWaiting(ctx context.Context) error {
+	if c.inRocksDB {
+		return nil
+	}
+	var n, first int64
+	for at := range c.index.Waiting(timerindex.Any).Within(0, min(c.checkpoint.QueueOffset, c.checkpoint.MasterQueueOffset)) {
+		if c.linked[at>>6]>>(at&63)&1 != 0 {
+			continue
+		}
+		r, err := c.Record(systopic.Timer, at)
+		if err = cmp.Or(err, ctx.Err()); err != nil || r == nil {
+			return err
+		}
+		if t, _ := timerindex.Parse(r); t.Out > r.StoreTimestamp { // RocketMQ may deliver the others without a unit
+			if n++; n == 1 {
+				first = r.PhysicalOffset
+			}
+		}
+	}
+	if n > 0 {
+		c.report(WrongTimer, c.ifClean(Warning), timerlog.Dir, 0, "%s no unit; the first is the record at %d", countText(n, "waiting timer has", "waiting timers have"), first)
+	}
+	return nil
+}
+
+// checkTimerNote reports a record among the notes of finished timers that cannot be decoded.
+func (c *checker) checkTimerNote(r *LogRecord) {
+	if string(r.Topic) != systopic.TimerDone {
+		return
+	}
+	if err := new(timerindex.Note).Decode(r.Body); err != nil {
+		f := Finding{Kind: BadTimerNote, Severity: Warning, Text: fmt.Sprintf("the record at %d: %v", r.PhysicalOffset, err)}
+		f.File, f.Offset = r.place()
+		c.out.report(f)
+	}
 }

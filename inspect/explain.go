@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
+	"github.com/rocketstore/rocketstore/timerlog"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
@@ -125,10 +127,14 @@ func (x *explainer) explain() error {
 		return x.index()
 	case x.File == recovery.CheckpointFile:
 		return x.checkpoint()
-	case dir == "timerlog" && segment:
-		return x.unit(52, start, "the timer log", x.timerLog)
-	case x.File == "timerwheel":
-		return x.unit(32, 0, "the timer wheel", x.timerWheel)
+	case dir == timerlog.Dir && segment:
+		return x.timerLog(start)
+	case x.File == timerlog.WheelFile:
+		return x.unit(timerlog.SlotSize, 0, "the timer wheel", x.timerSlot)
+	case x.File == timerlog.CheckpointFile:
+		return x.timerCheckpoint()
+	case x.File == timerindex.CacheFile:
+		return x.timerCache()
 	case dir == configDir:
 		return x.text()
 	}

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -75,7 +77,7 @@ func (x *explainer) noteBatch(r *commitlog.Record) error {
 	if batch != (Batch{}) {
 		x.Notes = append(x.Notes, "part of the "+batch.String())
 	}
-	if text := batchlog.Describe(r); text != "" {
+	if text := cmp.Or(batchlog.Describe(r), timerindex.Describe(r)); text != "" {
 		x.Notes = append(x.Notes, text)
 	}
 	return err

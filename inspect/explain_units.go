@@ -86,29 +86,6 @@ func (x *explainer) redo() {
 	}
 }
 
-func (x *explainer) timerLog() {
-	x.number("unit size", 4, nil)
-	x.number("position of the one before", 8, nil)
-	x.number("magic", 4, nil)
-	x.number("write time", 8, timeText)
-	x.number("delay, ms", 4, nil)
-	off := x.number("physical offset", 8, nil)
-	size := x.number("record size", 4, nil)
-	x.number("hash of the topic", 4, nil)
-	x.number("reserved", 8, nil)
-	if size > 0 {
-		x.pointsTo(off)
-	}
-}
-
-func (x *explainer) timerWheel() {
-	x.number("time / precision", 8, nil)
-	x.number("first position", 8, nil)
-	x.number("last position", 8, nil)
-	x.number("count", 4, nil)
-	x.number("magic", 4, nil)
-}
-
 func (x *explainer) checkpoint() error {
 	x.What = "checkpoint"
 	if err := x.read(0, x.f.size); err != nil {

@@ -71,8 +71,18 @@ const (
 	MissingGroup Kind = "group missing from the settings"
 	// GroupDisabled: a group has unread messages but is not allowed to consume.
 	GroupDisabled Kind = "group may not consume"
-	// TimersWaiting: messages wait in the 5.x timer, which only RocketMQ 5 runs.
+	// TimersWaiting: messages wait for their delivery time. This is no fault.
 	TimersWaiting Kind = "timer messages waiting"
+	// BadTimerFile: the timer log or the wheel is damaged or missing.
+	BadTimerFile Kind = "timer file damaged"
+	// StrayTimer: a unit of the timer log points past the commit log, or to a record that is not its timer.
+	StrayTimer Kind = "timer unit without its record"
+	// WrongTimer: the timer files and the commit log disagree about which timers wait, or until when.
+	WrongTimer Kind = "timer files contradict the log"
+	// NoTimerProgress: config/timercheck is missing or damaged.
+	NoTimerProgress Kind = "timer progress lost"
+	// BadTimerNote: a note of finished timers cannot be decoded.
+	BadTimerNote Kind = "invalid note of finished timers"
 	// WrongState: a 3.1 state record does not match the prepared message that it points to.
 	WrongState Kind = "state record does not match its message"
 	// StateBehind: the state table and the log disagree about a transaction's outcome.

@@ -67,7 +67,7 @@ func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
 			require.Empty(t, units)
 
 			for _, f := range check(t, d, inspect.CheckOptions{}) {
-				if f.Kind == inspect.ForeignFile || f.Severity != inspect.Info && f.Kind != inspect.TimersWaiting {
+				if f.Kind == inspect.ForeignFile || f.Severity != inspect.Info {
 					t.Error(f)
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -21,6 +22,8 @@ import (
 // Derived selects structures that are derived from the commit log. States and Redo exist only in 3.1.
 type Derived struct {
 	Queues, Index, States, Redo, Checkpoint bool
+	// Timers selects the timer log, the wheel and their checkpoint, if the store has timers.
+	Timers bool
 }
 
 // RebuildOptions configure [Dir.Rebuild].
@@ -49,6 +52,7 @@ type Rebuilt struct {
 	Keys       int64 `json:"keys"`
 	States     int64 `json:"states"` // records of the state table
 	RedoUnits  int64 `json:"redoUnits"`
+	Timers     int64 `json:"timers,omitempty"` // that wait
 	// LastStoreTime is the store time of the last record, ms; the checkpoint holds it.
 	LastStoreTime int64 `json:"-"`
 	// ResumedAt is the physical offset at which an interrupted rebuild continued, or 0.
@@ -131,6 +135,9 @@ func (b *builder) build(ctx context.Context, o RebuildOptions) error {
 	err = runSteps(ctx, b.resume, b.rewindFiles, b.open, b.run, b.keepEnds)
 	if err == nil && b.states != nil {
 		err = b.makeStates(ctx, b.dir, b.deliver)
+	}
+	if err == nil && b.progress.Options.Timers {
+		err = b.makeTimers(ctx)
 	}
 	if err == nil && o.Checkpoint {
 		t := b.progress.LastStoreTime
@@ -282,6 +289,9 @@ func (b *builder) apply(r *commitlog.Record) error {
 		if err := s.Apply(r); err != nil {
 			return fmt.Errorf("%s: record at %d: %w", s.Name(), r.PhysicalOffset, err)
 		}
+	}
+	if b.progress.FirstTimer == nil && string(r.Topic) == systopic.Timer {
+		b.progress.FirstTimer = new(r.PhysicalOffset)
 	}
 	b.progress.Records++
 	b.progress.LastStoreTime = max(b.progress.LastStoreTime, r.StoreTimestamp)

@@ -36,7 +36,7 @@ func (p *RebuiltPart) check(d Derived) error {
 		return errors.New("the range of offsets ends before it begins")
 	case p.Queue != nil && p.Topic == "":
 		return errors.New("a queue id needs a topic")
-	case !p.all() && (d.Index || d.States || d.Redo || d.Checkpoint):
+	case !p.all() && (d.Index || d.States || d.Redo || d.Checkpoint || d.Timers):
 		return errors.New("only consume queues can be rebuilt in part; everything else needs the whole log")
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // These files exist in the target only until the rebuild is complete.
@@ -38,6 +39,8 @@ type rebuildProgress struct {
 	Findings      []Finding             `json:"findings"`
 	Files         map[string]fileExtent `json:"files"`
 	IndexMark     *index.Mark           `json:"indexMark"`
+	// FirstTimer is the physical offset of the first record of the timer topic.
+	FirstTimer *int64 `json:"firstTimer,omitempty"`
 }
 
 // fileExtent describes a rebuilt file: only zeros follow its used bytes.
@@ -57,10 +60,11 @@ func checkTarget(to mappedfile.FS) error {
 	var note rebuiltNote
 	unfinished := readJSON(to, RebuiltFile, &note) == nil && note.Unfinished
 	if unfinished {
-		allowed = append(allowed, RebuiltFile, progressFile, progressFile+".tmp", queueDir, indexDir, transactionDir, recovery.CheckpointFile)
+		allowed = append(allowed, RebuiltFile, progressFile, progressFile+".tmp", queueDir, indexDir, transactionDir, recovery.CheckpointFile,
+			configDir, timerlog.Dir, timerlog.WheelFile)
 	}
 	for _, e := range entries {
-		if temporary := unfinished && strings.HasPrefix(e.Name(), temporaryPrefix); !temporary && !slices.Contains(allowed, e.Name()) {
+		if temporary := unfinished && (strings.HasPrefix(e.Name(), temporaryPrefix) || timerlog.IsTemporary(e.Name())); !temporary && !slices.Contains(allowed, e.Name()) {
 			return errors.New("the target directory is not empty and holds no rebuild to resume; if it holds a finished rebuild, swap that in, otherwise choose a new directory")
 		}
 	}
@@ -77,6 +81,9 @@ func loadProgress(to mappedfile.FS, o RebuildOptions) (*rebuildProgress, error) 
 		return nil, cannotResume("%s: %v", progressFile, err)
 	}
 	was := &p.Options
+	if o.Timers && o.Queues && !was.Timers { // an older release began the rebuild, and did not look for timers
+		o.Timers = false
+	}
 	switch {
 	case was.Derived != o.Derived || was.From != o.From || was.To != o.To || was.Tree() != o.Tree():
 		return nil, cannotResume("it rebuilds another part of the store and resumes only with its first arguments")

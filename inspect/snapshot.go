@@ -66,7 +66,7 @@ type Snapshot struct {
 func (d *Dir) Snapshot(ctx context.Context, to SnapshotTarget, report func(Finding)) (*Snapshot, error) {
 	s := &snapshotter{dir: d.stored(), to: to, report: report, out: &Snapshot{At: time.Now().UnixMilli(), Clean: !d.exists(recovery.AbortFile)}}
 	s.buf = make([]byte, 256<<10)
-	if err := runSteps(ctx, s.copyConfig, s.copyDerived, s.copyLog, s.reportMissingLog, s.cut); err != nil {
+	if err := runSteps(ctx, s.copyOwnTimerFiles, s.copyConfig, s.copyDerived, s.copyLog, s.reportMissingLog, s.cut); err != nil {
 		return nil, err
 	}
 	return s.out, nil
@@ -82,6 +82,8 @@ type snapshotter struct {
 	units  []unitsCopy
 	index  []string      // copied index files
 	above  []fs.FileInfo // the parents of the current folder, to detect link cycles
+
+	timersCopied bool
 }
 
 // unitsCopy is a copied file of units. Only zeros follow its used bytes.
@@ -136,7 +138,7 @@ func (s *snapshotter) copyDerived(ctx context.Context) error {
 
 // copyTree copies a file or folder recursively. It skips files that disappear meanwhile.
 func (s *snapshotter) copyTree(ctx context.Context, name string) error {
-	if err := ctx.Err(); err != nil {
+	if err := ctx.Err(); err != nil || s.skipsTimerFile(name) {
 		return err
 	}
 	if !fs.ValidPath(name) {

@@ -1,8 +1,6 @@
 package inspect
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -12,9 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -24,7 +22,7 @@ const (
 	reviveGroup       = "CID_RMQ_SYS_REVIVE_GROUP"
 )
 
-// Waiting is what a RocketMQ 5 broker has yet to deliver, apart from what the group offsets show.
+// Waiting is what a broker has yet to deliver, apart from what the group offsets show.
 type Waiting struct {
 	// Timers counts the timed messages that are neither delivered nor recalled.
 	Timers int
@@ -48,24 +46,18 @@ type PoppedMessage struct {
 func (d *Dir) Waiting(ctx context.Context) (*Waiting, error) {
 	s := &waitingScan{
 		Waiting: Waiting{Popped: make(map[PoppedMessage]int64)},
-		timers:  make(map[string]bool), pops: make(map[pop]int64), acked: make(map[pop]bool),
+		pops:    make(map[pop]int64), acked: make(map[pop]bool),
 	}
-	var err error
-	if s.progress, err = d.timerProgress(); err != nil {
-		return nil, err
-	}
-	err = errors.Join(d.eachPair(popStateDir, "popState", s.addPopState), d.eachPair(messageStateDir, "timer", s.addTimerState),
-		d.eachPair(messageStateDir, "trans", s.addTransaction))
+	err := d.withTimers(ctx, (*timerSource).useQueues, func(t *timers) error {
+		s.Timers, s.TimersInRocksDB = int(t.index.Waiting(timerindex.Messages).Len()), t.inRocksDB
+		return t.eachWaiting(ctx, timerindex.Revives, s.addRevive)
+	})
+	err = errors.Join(err, d.eachPair(popStateDir, "popState", s.addPopState), d.eachPair(messageStateDir, "trans", s.addTransaction))
 	if err == nil {
 		err = s.scanQueues(ctx, d)
 	}
 	if err != nil {
 		return nil, err
-	}
-	for _, waits := range s.timers {
-		if waits {
-			s.Timers++
-		}
 	}
 	for p, due := range s.pops {
 		if !s.acked[p] {
@@ -77,10 +69,8 @@ func (d *Dir) Waiting(ctx context.Context) (*Waiting, error) {
 
 type waitingScan struct {
 	Waiting
-	progress derive.TimerProgress
-	timers   map[string]bool // by unique key; false once recalled
-	pops     map[pop]int64   // the time of coming back, ms
-	acked    map[pop]bool
+	pops  map[pop]int64 // the time of coming back, ms
+	acked map[pop]bool
 }
 
 // pop is one delivery of a message.
@@ -118,18 +108,6 @@ func (s *waitingScan) addPopState(p rocksdb.Pair) bool {
 	return true
 }
 
-func (s *waitingScan) addTimerState(p rocksdb.Pair) bool {
-	switch {
-	case len(p.Value) != 8:
-		s.TimersInRocksDB = true
-	case string(p.Key) == "timeline_checkpoint":
-		s.progress.ReadTime = int64(binary.BigEndian.Uint64(p.Value))
-	case string(p.Key) == "sys_topic_scan_offset_checkpoint":
-		s.progress.Enqueued = int64(binary.BigEndian.Uint64(p.Value))
-	}
-	return true
-}
-
 func (s *waitingScan) addTransaction(p rocksdb.Pair) bool {
 	if string(p.Key) != "lastOffsetPy" {
 		s.RocksDBTransactions++
@@ -137,10 +115,10 @@ func (s *waitingScan) addTransaction(p rocksdb.Pair) bool {
 	return true
 }
 
-// scanQueues reads the unprocessed records of the timer topic and the revive topic.
+// scanQueues reads the unprocessed records of the revive topics.
 func (s *waitingScan) scanQueues(ctx context.Context, d *Dir) error {
 	topics, err := d.topics()
-	topics = slices.DeleteFunc(topics, func(t string) bool { return t != systopic.Timer && !strings.HasPrefix(t, reviveTopicPrefix) })
+	topics = slices.DeleteFunc(topics, func(t string) bool { return !strings.HasPrefix(t, reviveTopicPrefix) })
 	if err != nil || len(topics) == 0 {
 		return err
 	}
@@ -163,29 +141,11 @@ func (s *waitingScan) scanQueues(ctx context.Context, d *Dir) error {
 				return err
 			}
 			if r != nil {
-				s.addRecord(r)
+				s.addRevive(r)
 			}
 		}
 	}
 	return nil
-}
-
-func (s *waitingScan) addRecord(r *commitlog.Record) {
-	_, pending := s.progress.Pending(r)
-	switch recalled := message.Lookup(r.Properties, propertyTimerRecall); {
-	case string(r.Topic) != systopic.Timer:
-		s.addRevive(r)
-	case !pending:
-	case bytes.HasPrefix(message.Lookup(r.Properties, message.PropertyRealTopic), []byte(reviveTopicPrefix)):
-		s.addRevive(r)
-	case recalled != nil: // "topic+key", or only the key
-		s.timers[string(recalled[bytes.IndexByte(recalled, '+')+1:])] = false
-	default:
-		key := cmp.Or(string(message.Lookup(r.Properties, message.PropertyUniqueKey)), r.ID())
-		if _, seen := s.timers[key]; !seen { // a long delay stores the message several times
-			s.timers[key] = true
-		}
-	}
 }
 
 // reviveBody is the body of a record that notes a pop (tag ck) or acknowledgements (tags ack and bAck).

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/txstate"
 )
@@ -151,26 +152,23 @@ func (w *tracer) findOp(ctx context.Context, h *LogRecord, t *foldedHalf) (*LogR
 	return nil, nil
 }
 
-// followTimer traces a record in the 5.x timer topic.
-func (w *tracer) followTimer(r *LogRecord, delivered bool) error {
-	progress, err := w.dir.timerProgress()
-	if err != nil {
-		return err
+// followTimer traces a record in the timer topic.
+func (w *tracer) followTimer(r *LogRecord, waits, delivered bool) error {
+	t, _ := timerindex.Parse(&r.Record)
+	if waits && !delivered {
+		return w.stepAt(r, "timer", StepWaiting, "%s, due %s: rocketstore or RocketMQ 5 delivers it then", describeRecord(&r.Record), timeText(t.Due))
 	}
 	for i := range w.copies {
-		if recall := &w.copies[i]; !delivered && message.Lookup(recall.Properties, propertyTimerRecall) != nil {
+		if recall := &w.copies[i]; !delivered && message.Lookup(recall.Properties, timerindex.PropertyRecall) != nil {
 			return w.stepAt(r, "timer", StepBroken, "%s: the producer recalled it with the record at %d", describeRecord(&r.Record), recall.PhysicalOffset)
 		}
 	}
-	due, pending := progress.Pending(&r.Record)
-	if pending && !delivered {
-		return w.stepAt(r, "timer", StepWaiting, "%s, due %s: only RocketMQ 5 delivers timer messages", describeRecord(&r.Record), timeText(due))
-	}
-	return w.stepAt(r, "timer", StepNote, "%s, was due %s", describeRecord(&r.Record), timeText(due))
+	return w.stepAt(r, "timer", StepNote, "%s, was due %s", describeRecord(&r.Record), timeText(t.Due))
 }
 
 // followDelay traces a delayed message.
-func (w *tracer) followDelay(context.Context) error {
+func (w *tracer) followDelay(ctx context.Context) error {
+	var index *timerindex.Index
 	var waits, delivered *LogRecord
 	target := w.target()
 	for i := range w.copies {
@@ -179,7 +177,13 @@ func (w *tracer) followDelay(context.Context) error {
 		case topic == systopic.Schedule && target != nil && target.PhysicalOffset < r.PhysicalOffset && !w.isRequested(r):
 			// This copy is a retry after the first delivery.
 		case topic == systopic.Timer:
-			if err := w.followTimer(r, target != nil); err != nil {
+			if index == nil {
+				if err := w.dir.withTimers(ctx, (*timerSource).useQueues, func(t *timers) error { index = t.index; return nil }); err != nil {
+					return err
+				}
+			}
+			queued, _ := index.Position()
+			if err := w.followTimer(r, index.Waits(r.QueueOffset) || r.QueueOffset >= queued, target != nil); err != nil {
 				return err
 			}
 		case topic == systopic.Schedule && (waits == nil || w.isRequested(r) || !w.isRequested(waits)):

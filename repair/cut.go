@@ -44,12 +44,13 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 		return nil, err
 	}
 	p.cutLog(segs, size, end)
-	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates, p.cutOffsets} {
+	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates, p.cutOffsets, p.cutTimers} {
 		if err := part(ctx, at); err != nil {
 			return nil, err
 		}
 	}
 	p.moveAside(recovery.CheckpointFile, "recovery then reads the whole log")
+	p.dropTimerCache()
 	p.markUnclean()
 	if p.err != nil {
 		return nil, p.err

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"errors"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -34,15 +35,23 @@ func (p *plan) cutRedo(ctx context.Context, at int64) error {
 }
 
 // Drop removes the queue units and the trailing redo units that point past the end of the commit log. A stale queue
-// unit between good ones becomes a filler.
+// unit between good ones becomes a filler. It also drops the units of the timer log that do not point to their timer.
 func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
 	if err := r.checkLog(ctx); err != nil {
 		return nil, err
 	}
 	stats := &inspect.CheckStats{}
-	for _, err := range r.dir.Check(ctx, inspect.CheckOptions{Stats: stats}) {
+	type place struct {
+		file   string
+		offset int64
+	}
+	stray := make(map[place]bool)
+	for f, err := range r.dir.Check(ctx, inspect.CheckOptions{Stats: stats, Max: -1}) {
 		if err != nil {
 			return nil, err
+		}
+		if f.Kind == inspect.StrayTimer {
+			stray[place{f.File, f.Offset}] = true
 		}
 	}
 	p := &plan{Repair: r}
@@ -51,6 +60,11 @@ func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
 	}
 	if err := p.cutRedo(ctx, stats.LogEnd); err != nil {
 		return nil, err
+	}
+	p.lowerTimerOffset()
+	err := p.dropTimerUnits(ctx, func(file string, offset, _ int64) bool { return stray[place{file, offset}] })
+	if p.dropTimerCache(); err != nil || p.err != nil {
+		return nil, errors.Join(err, p.err)
 	}
 	return p.run(ctx, "drop", nextCheck)
 }

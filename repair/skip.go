@@ -67,6 +67,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		}
 	}
 	if len(holes) > 0 {
+		p.dropTimerCache()
 		p.markUnclean()
 	}
 	if p.err != nil {
@@ -83,6 +84,9 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 func (p *plan) skipUnits(ctx context.Context, holes []inspect.Finding) error {
 	if len(holes) == 0 {
 		return nil
+	}
+	if err := p.dropTimerUnits(ctx, func(_ string, _, physical int64) bool { return inHoles(holes, physical) }); err != nil {
+		return err
 	}
 	return p.removeUnits(ctx, loss{
 		logEnd: holes[0].To, keepsOffsets: true, why: "the records are skipped",

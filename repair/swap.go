@@ -19,7 +19,7 @@ import (
 )
 
 // Swap replaces the store's files with those that [inspect.Dir.Rebuild] wrote to made, which is only read. It
-// replaces each structure that made contains: queues, index, state table, redo log, checkpoint. A partial rebuild
+// replaces each structure that made contains: queues, index, state table, redo log, timer files, checkpoint. A partial rebuild
 // replaces only its topic, queue or range. Queues whose messages have all expired stay. An interrupted rebuild
 // is refused with [inspect.ErrInterrupted].
 func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error) {
@@ -76,8 +76,16 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		p.moveAside(recovery.CheckpointFile, "rebuilt")
 		p.place(made, recovery.CheckpointFile, recovery.CheckpointFile, "rebuilt")
 	}
-	if p.err != nil {
-		return nil, p.err
+	outdated, err := p.swapTimers(made)
+	if p.dropTimerCache(); err != nil || p.err != nil {
+		return nil, errors.Join(err, p.err)
+	}
+	const kept = "the timer files were kept, because the timer has run since the rebuild"
+	switch {
+	case outdated && len(p.steps) == 0:
+		return nil, errors.New(kept + ": rebuild them again")
+	case outdated:
+		return p.run(ctx, "swap", nextCheck+"; "+kept)
 	}
 	return p.run(ctx, "swap", nextCheck)
 }
@@ -218,6 +226,7 @@ func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect
 	if err != nil {
 		return err
 	}
+	var unit [consumequeue.UnitSize]byte
 	placed, begun := "", ""
 	for u, err := range dir.Queues(ctx, inspect.QueueFilter{}, func(inspect.Finding) {}) {
 		if err != nil {
@@ -240,22 +249,23 @@ func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect
 			p.place(made, u.File, u.File, "rebuilt")
 			continue
 		}
-		p.patchUnit(u)
+		p.patch(u.File, u.Offset, u.AppendTo(unit[:0]), "rebuilt")
 	}
+	p.dropTimerCache()
 	return errors.Join(ctx.Err(), p.err)
 }
 
-// patchUnit adds a unit to the plan. Consecutive units share a step.
-func (p *plan) patchUnit(u inspect.QueueUnit) {
+// patch adds new bytes for a file to the plan. Consecutive ranges share a step.
+func (p *plan) patch(file string, offset int64, b []byte, why string) {
 	if n := len(p.steps); n > 0 {
 		s := &p.steps[n-1]
-		if s.Op == Patch && s.File == u.File && s.Offset+s.Length == u.Offset && s.Length < fillPart {
-			s.content = u.AppendTo(s.content)
-			s.Length += consumequeue.UnitSize
+		if s.Op == Patch && s.File == file && s.Offset+s.Length == offset && s.Length < fillPart {
+			s.content = append(s.content, b...)
+			s.Length += int64(len(b))
 			return
 		}
 	}
-	p.steps = append(p.steps, Step{Op: Patch, File: u.File, Offset: u.Offset, Length: consumequeue.UnitSize, content: u.AppendTo(nil), Why: "rebuilt"})
+	p.steps = append(p.steps, Step{Op: Patch, File: file, Offset: offset, Length: int64(len(b)), content: slices.Clone(b), Why: why})
 }
 
 // sizeOf returns the length of a file, or 0 if it is missing.

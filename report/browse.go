@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -138,7 +140,7 @@ func (s *Server) record(r *http.Request) (string, *view, error) {
 	} else if batch != (inspect.Batch{}) {
 		add("Part of", batch, "/records?from="+strconv.FormatInt(batch.Start, 10))
 	}
-	if text := batchlog.Describe(&rec.Record); text != "" {
+	if text := cmp.Or(batchlog.Describe(&rec.Record), timerindex.Describe(&rec.Record)); text != "" {
 		add("Content", text[:min(len(text), pageBody)], "")
 	}
 	for name, value := range message.Properties(rec.Properties).All() {

@@ -135,7 +135,7 @@ func (c *carving) print(r *inspect.Carved, batch inspect.Batch) error {
 	case c.export != "" && r.Damaged != "":
 		return nil
 	case c.export != "":
-		return c.app.exportRecord(&rec, "stored", c.export)
+		return c.app.exportRecord(&rec, "stored", c.export, "")
 	case c.app.json:
 		return c.app.line(carvedRow{r.File, r.Offset, c.table.json(&rec, batch)})
 	}

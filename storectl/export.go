@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/transfer"
@@ -28,6 +30,7 @@ func (a *app) export() *cobra.Command {
 record in base64. It also shows the topic, queue, offsets, store time, tags and keys as plain
 fields. --format raw writes only the records' bytes. Damaged records are skipped and reported as
 findings. Of an atomic batch, only the messages are written, and none if it is unfinished.
+The line of a delivered or cancelled timer has "timer":"finished", so that import leaves it out.
 
 --body plain decompresses bodies. --body redacted replaces each body with "redacted: SIZE bytes,
 xxh64 HASH", except for the broker's own marks that end transactions. Both update the lengths and
@@ -48,11 +51,20 @@ the last line's physicalOffset plus 1.`,
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				began := time.Now()
+				var timerState func(*commitlog.Record) transfer.TimerState
 				err := s.each(cmd.Context(), a, d, func(rec *inspect.LogRecord, _ inspect.Batch) error {
 					if rec.Damaged != "" {
 						return nil
 					}
-					return a.exportRecord(rec, body, format)
+					if format == "raw" || string(rec.Topic) != systopic.Timer {
+						return a.exportRecord(rec, body, format, "")
+					}
+					if timerState == nil {
+						if timerState = a.timerStates(cmd.Context(), d, rec.PhysicalOffset); cmd.Context().Err() != nil {
+							return s.cursor.resumable(cmd.Context().Err())
+						}
+					}
+					return a.exportRecord(rec, body, format, timerState(&rec.Record))
 				})
 				a.seen(d, began)
 				return err
@@ -66,9 +78,31 @@ the last line's physicalOffset plus 1.`,
 	return cmd
 }
 
-// exportRecord writes one record, unless it is the head or the note of a batch.
-func (a *app) exportRecord(r *inspect.LogRecord, body, format string) error {
-	if string(r.Topic) == systopic.Batch {
+// timerStates reads the log from a physical offset on, to tell the waiting timers from the finished ones.
+func (a *app) timerStates(ctx context.Context, d *inspect.Dir, from int64) func(*commitlog.Record) transfer.TimerState {
+	finished, err := d.FinishedTimers(ctx, from)
+	if err != nil && ctx.Err() == nil {
+		a.trouble(fmt.Errorf("finished timers are not marked, so an import may deliver them again: %w", err))
+	}
+	return func(r *commitlog.Record) transfer.TimerState {
+		switch {
+		case err != nil:
+			return ""
+		case finished(r):
+			return transfer.TimerFinished
+		}
+		return transfer.TimerWaiting
+	}
+}
+
+// isBookkeeping reports whether a record is a head or a note. Those hold offsets, which are wrong in another store.
+func isBookkeeping(r *inspect.LogRecord) bool {
+	return string(r.Topic) == systopic.Batch || string(r.Topic) == systopic.TimerDone
+}
+
+// exportRecord writes one record, unless it is a head or a note. Only a line can mark a timer as finished.
+func (a *app) exportRecord(r *inspect.LogRecord, body, format string, timer transfer.TimerState) error {
+	if isBookkeeping(r) {
 		return nil
 	}
 	b := r.AppendTo(nil)
@@ -89,6 +123,8 @@ func (a *app) exportRecord(r *inspect.LogRecord, body, format string) error {
 		_, err := a.out.Write(b)
 		return err
 	}
+	line := transfer.NewLine(&r.Record, b)
+	line.Timer = timer
 	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
-	return a.writeJSON(a.out, transfer.NewLine(&r.Record, b), func(rune) bool { return false })
+	return a.writeJSON(a.out, line, func(rune) bool { return false })
 }

@@ -83,7 +83,7 @@ func (a *app) exportTail(s *rocketstore.Store, file string, account owner.Accoun
 		if err != nil {
 			return err
 		}
-		if err := to.exportRecord(&inspect.LogRecord{Record: *r}, "stored", "lines"); err != nil {
+		if err := to.exportRecord(&inspect.LogRecord{Record: *r}, "stored", "lines", ""); err != nil {
 			return err
 		}
 	}

@@ -36,6 +36,9 @@ its topic, queue id, properties, flag, born time and body. If it has no unique k
 id becomes one. The broker assigns new offsets, hosts and store time, and resets the retry count
 outside %RETRY% topics. Properties of a completed delay or transaction are removed.
 
+A waiting timer keeps its delivery time, and a finished one is left out. RocketMQ 3 and 4 have no
+timers and deliver such a message at once.
+
 These records are counted but not sent: system topics, prepared and rollback records of 3.1,
 replies, and batches of 5.x. --delayed also sends the records of the schedule topic and restarts
 their delay, so export only those that were still waiting.
@@ -136,6 +139,9 @@ func (a *app) printImported(done transfer.Result, o *rocketstore.Options) error 
 	}
 	if done.Marks > 0 {
 		a.remark(fmt.Sprintf("heads and notes of atomic batches that were left out: %d", done.Marks))
+	}
+	if done.Finished > 0 {
+		a.remark(fmt.Sprintf("finished timers and recalls that were left out: %d", done.Finished))
 	}
 	if done.Renumbered > 0 {
 		a.remark(fmt.Sprintf("messages with a new queue offset: %d (old consumer offsets do not apply to their queues)", done.Renumbered))

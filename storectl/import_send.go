@@ -18,9 +18,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -183,7 +183,7 @@ func (i *brokerImport) run(ctx context.Context, records iter.Seq2[*transfer.Reco
 func (i *brokerImport) prepare(n int64, r *transfer.Record) (o *outgoing, err error) {
 	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s/%d/%d at %d)", r.Number+1, r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset)}
 	why := ""
-	if o.msg, o.queue, why = i.message(&r.Record); why != "" {
+	if o.msg, o.queue, why = i.message(r); why != "" {
 		i.skipped[why]++
 		return nil, nil
 	}
@@ -320,14 +320,15 @@ const (
 func doneMarks() []string {
 	return []string{
 		message.PropertyDelay, message.PropertyTransactionPrepared, message.PropertyRealTopic, message.PropertyRealQueueID,
-		message.PropertyTimerDelayMillis, message.PropertyTimerDelaySeconds, message.PropertyTimerDeliverMillis, "TIMER_OUT_MS", "TIMER_ENQUEUE_MS",
-		"TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES", message.PropertyCRC32, message.PropertyMultiQueueOffset,
+		message.PropertyTimerDelayMillis, message.PropertyTimerDelaySeconds, message.PropertyTimerDeliverMillis,
+		timerindex.PropertyOut, timerindex.PropertyEnqueued, timerindex.PropertyDequeued, timerindex.PropertyRolls, timerindex.PropertyOrigin,
+		message.PropertyCRC32, message.PropertyMultiQueueOffset,
 		message.PropertyTransactionCheckTimes, message.PropertyPreparedQueueOffset,
 	}
 }
 
 // message returns the message, without its body, and the queue for a record. A non-empty why is the reason to skip it.
-func (i *brokerImport) message(r *commitlog.Record) (m *message.Message, queue int32, why string) {
+func (i *brokerImport) message(r *transfer.Record) (m *message.Message, queue int32, why string) {
 	m = &message.Message{Topic: string(r.Topic), Flag: r.Flag, BornTimestamp: r.BornTimestamp, Properties: message.Properties(r.Properties)}
 	queue = r.QueueID
 	level := m.Property(message.PropertyDelay)
@@ -338,6 +339,10 @@ func (i *brokerImport) message(r *commitlog.Record) (m *message.Message, queue i
 		}
 	} else {
 		level = ""
+	}
+	timer, waits := r.WaitingTimer()
+	if waits && len(timer.Topic) > 0 {
+		m.Topic, queue = string(timer.Topic), timer.QueueID
 	}
 	switch {
 	case systopic.BrokerOnly(m.Topic), m.Topic == systopic.AutoCreate, strings.HasPrefix(m.Topic, systopic.SystemPrefix):
@@ -353,6 +358,9 @@ func (i *brokerImport) message(r *commitlog.Record) (m *message.Message, queue i
 		m.Properties = m.Properties.Delete(name)
 	}
 	set := func(name, value string) { m.Properties, _ = m.Properties.Set(name, value) } // these values hold no separators
+	if waits {
+		set(message.PropertyTimerDeliverMillis, strconv.FormatInt(timer.Due, 10))
+	}
 	if level != "" {
 		set(message.PropertyDelay, level)
 	}

@@ -20,16 +20,17 @@ func (a *app) rebuild() *cobra.Command {
 	var r reading
 	var to string
 	var o inspect.RebuildOptions
-	kinds := []string{"queues", "index", "states", "redo", "checkpoint", "all"}
+	kinds := []string{"queues", "index", "states", "redo", "timers", "checkpoint", "all"}
 	var queue *int32
 	cmd := &cobra.Command{
-		Use:   "rebuild DIR --to NEW [queues|index|states|redo|checkpoint|all]",
+		Use:   "rebuild DIR --to NEW [queues|index|states|redo|timers|checkpoint|all]",
 		Short: "Rebuild queues, index and transaction files from the commit log into another directory",
 		Long: `Rebuild consume queues and index from the commit log of DIR into the new or empty directory NEW. DIR is
 only read. Queues can be limited to a topic, a queue or a range of the log.
 
 For a 3.1 store, "all" includes the state table and the redo log, and transactions keep their numbers. If the
 store has lost its folder "transaction", it may not be recognized as 3.1: name "states" and "redo" then.
+"timers" is part of "all". It makes timerwheel, timerlog and config/timercheck if the store has timers.
 "checkpoint" is not part of "all"; it declares everything up to the last record durable.
 
 The same command resumes an interrupted rebuild. It refuses if the records already read have changed.
@@ -51,7 +52,7 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 				o.Derived = inspect.Derived{
 					Queues: all || what == "queues", Index: all || what == "index",
 					States: all && d.HasStateTable() || what == "states", Redo: all && d.HasStateTable() || what == "redo",
-					Checkpoint: what == "checkpoint",
+					Timers: all || what == "timers", Checkpoint: what == "checkpoint",
 				}
 				if *queue >= 0 {
 					o.Queue = queue
@@ -91,6 +92,9 @@ func (a *app) rebuildInto(ctx context.Context, d *inspect.Dir, to string, accoun
 	}
 	if made.ResumedAt > 0 {
 		a.remark(fmt.Sprintf("resumed an interrupted rebuild at offset %d", made.ResumedAt))
+	}
+	if made.Timers > 0 {
+		a.remark(fmt.Sprintf("timers that wait in the rebuilt files: %d", made.Timers))
 	}
 	if o.Topic != "" && made.Queues == 0 {
 		a.remark("no queue was rebuilt, because no record matches; check --topic and --queue")

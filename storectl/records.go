@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -146,7 +147,7 @@ func (p *records) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
 	if keys == "" {
 		keys = properties[message.PropertyUniqueKey]
 	}
-	states := slices.DeleteFunc([]string{state(r), batch.String(), batchlog.Describe(&r.Record)}, func(s string) bool { return s == "" })
+	states := slices.DeleteFunc([]string{state(r), batch.String(), batchlog.Describe(&r.Record), timerindex.Describe(&r.Record)}, func(s string) bool { return s == "" })
 	cells := []any{
 		r.PhysicalOffset, r.Size, string(r.Topic), r.QueueID, r.QueueOffset, clock(r.StoreTimestamp),
 		properties[message.PropertyTags], keys, strings.Join(states, "; "),

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -110,7 +109,7 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 			a.remark("stopped before the " + batch.String())
 			break
 		}
-		if d.Match(&s.filter, &r) && (!s.messagesOnly || string(r.Topic) != systopic.Batch) {
+		if d.Match(&s.filter, &r) && (!s.messagesOnly || !isBookkeeping(&r)) {
 			if failed = f(&r, batch); failed != nil {
 				break
 			}

@@ -11,7 +11,6 @@ const (
 	rollSlots    = 2 * daySlots // RocketMQ's timerRollWindowSlot
 	overdueSlots = 6 * daySlots // RocketMQ looks back seven days; one is left for it to start
 	pageSlots    = mappedfile.PageSize / SlotSize
-	noRecord     = 1 << 62 // a physical offset that no log reaches
 )
 
 // builder writes the temporary files. It streams the log, and holds only the used pages of the wheel: at most 22 MB.
@@ -27,7 +26,10 @@ type builder struct {
 }
 
 func newBuilder(fsys mappedfile.FS, shape Shape, s State) *builder {
-	now := max(s.Now, 0) / 1000 * 1000
+	now := max(s.Now, 0)
+	if !s.Carried {
+		now -= now % 1000
+	}
 	return &builder{
 		fsys: fsys, shape: shape,
 		nowTick: now / shape.Precision, readTick: max(min(now, s.Earliest), 0) / shape.Precision,
@@ -108,7 +110,7 @@ func (b *builder) addNewest(t Timer) error {
 		tick -= pageSlots
 	}
 	if t.Size == 0 {
-		t = Timer{PhysicalOffset: noRecord}
+		t = Timer{PhysicalOffset: NoRecord}
 	}
 	return b.add(t, max(tick, 0), MagicDefault)
 }

@@ -21,6 +21,9 @@ const (
 	MagicDelete  = 4 // the record recalls another record of its slot
 )
 
+// NoRecord is the physical offset of a unit without a record. No log reaches it, so RocketMQ skips the unit.
+const NoRecord = 1 << 62
+
 const blankMagic = 0xcbd43194
 
 // [DecodeUnit] returns these errors for valid bytes that are not a unit.

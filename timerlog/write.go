@@ -26,6 +26,9 @@ type State struct {
 
 	Waiting iter.Seq2[Timer, error] // in queue order; it may be run twice
 	Newest  Timer                   // the record at End-1; Size is 0 if the record is gone
+
+	// Carried marks the checkpoint as Carried instead of Own. Now and End are then RocketMQ's read time and queue offset.
+	Carried bool
 }
 
 // Write replaces the timer log, the wheel and the checkpoint, so that RocketMQ 5 delivers each waiting timer once and
@@ -63,7 +66,7 @@ func write(fsys mappedfile.FS, s State) error {
 	if err = errors.Join(err, b.closeFile()); err != nil {
 		return err
 	}
-	c.Own, c.ReadTime = true, b.readTick*c.Shape.Precision
+	c.Own, c.Carried, c.ReadTime = !s.Carried, s.Carried, b.readTick*c.Shape.Precision
 	c.LogEnd, c.QueueOffset, c.MasterQueueOffset = 0, s.First, s.First
 	if err := WriteCheckpoint(fsys, c); err != nil {
 		return err

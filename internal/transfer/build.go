@@ -22,6 +22,7 @@ type Result struct {
 	Readable   int64 // messages that consumers can read
 	Batches    int64 // batch records of 5.x, which get no queue unit because the store writes no batch queues
 	Marks      int64 // heads and notes of atomic batches, which are left out: edits and filters make them wrong
+	Finished   int64 // finished timers and recalls, which are left out
 	Delayed    int64 // records of the schedule topic
 	Prepared   int64 // prepared messages of 3.1 whose transaction is open
 	Renumbered int64 // messages whose queue offset changed
@@ -91,8 +92,14 @@ type preparedPlace struct {
 type queueEnd struct{ offset, physical int64 }
 
 func (b *builder) add(ctx context.Context, r *Record) error {
-	if string(r.Topic) == systopic.Batch {
+	if string(r.Topic) == systopic.Batch || string(r.Topic) == systopic.TimerDone {
 		b.Marks++
+		return nil
+	}
+	if _, waits := r.WaitingTimer(); waits {
+		r.dropOrigin()
+	} else if string(r.Topic) == systopic.Timer {
+		b.Finished++
 		return nil
 	}
 	need := int64(r.Size) + commitlog.BlankSize
@@ -145,6 +152,9 @@ func (b *builder) assignQueueOffset(r *Record) error {
 		}
 		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
 		b.queues[key] = end
+	}
+	if key.topic == systopic.Timer {
+		r.QueueOffset = end.offset // no consumer knows the old one
 	}
 	usable := r.keepsOffset() && r.QueueOffset > end.offset && derive.HoleFits(r.QueueOffset-end.offset, end.physical, r.PhysicalOffset)
 	if r.QueueOffset != end.offset && !usable {

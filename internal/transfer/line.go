@@ -21,14 +21,15 @@ import (
 // Line is one record of an export in JSON. The plain fields repeat parts of Record so that people can select and edit
 // lines. On import they override Record, except for PhysicalOffset.
 type Line struct {
-	Topic          string `json:"topic"`
-	QueueID        int32  `json:"queueId"`
-	QueueOffset    int64  `json:"queueOffset"`
-	PhysicalOffset int64  `json:"physicalOffset"`
-	StoreTimestamp int64  `json:"storeTimestamp"` // ms
-	Record         []byte `json:"record"`         // as in the log; base64 in JSON
-	Tags           string `json:"tags,omitempty"`
-	Keys           string `json:"keys,omitempty"` // separated by spaces
+	Topic          string     `json:"topic"`
+	QueueID        int32      `json:"queueId"`
+	QueueOffset    int64      `json:"queueOffset"`
+	PhysicalOffset int64      `json:"physicalOffset"`
+	StoreTimestamp int64      `json:"storeTimestamp"` // ms
+	Record         []byte     `json:"record"`         // as in the log; base64 in JSON
+	Tags           string     `json:"tags,omitempty"`
+	Keys           string     `json:"keys,omitempty"` // separated by spaces
+	Timer          TimerState `json:"timer,omitempty"`
 }
 
 // NewLine returns the line for the record r, whose exported bytes are encoded.
@@ -48,6 +49,7 @@ type editedLine struct {
 	Record                               []byte
 	Tags, Keys                           *words
 	Tag, Key                             *words // as the flags of storectl spell them
+	Timer                                TimerState
 
 	// Export does not write these parts of a message, and import cannot change them.
 	Body, Properties, Flag, SysFlag, BornTimestamp, BornHost, StoreHost, ReconsumeTimes, MsgID json.RawMessage
@@ -110,6 +112,9 @@ func parseLine(object []byte) (Record, error) {
 	r, err := decodeChecked(l.Record)
 	if err != nil {
 		return r, err
+	}
+	if r.timer = l.Timer; !slices.Contains([]TimerState{"", TimerWaiting, TimerFinished}, l.Timer) {
+		return r, fmt.Errorf(`"timer" must be %q or %q, not %.40q`, TimerWaiting, TimerFinished, l.Timer)
 	}
 	err = errors.Join(
 		l.refuseOtherEdits(), l.applyTopic(&r), l.applyNumbers(&r),

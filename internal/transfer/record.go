@@ -22,6 +22,8 @@ type Record struct {
 
 	moved  bool // an edit changed the topic or queue, so QueueOffset means nothing
 	hasCRC bool // the last property is the CRC of the whole record (5.x)
+
+	timer TimerState
 }
 
 // AppendTo appends the record's bytes to b. It recomputes the CRC of the whole record if the record has one.

@@ -16,12 +16,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // Spool holds the records of an export in a temporary file. The input consists of runs, in which the physical offsets
 // ascend; the parts of an export are such runs. Memory grows with the number of runs and queues, not of records.
 //
-// In the file, each record follows a header: its Number (8 bytes) and whether it was moved (1 byte).
+// In the file, each record follows a header: its Number (8 bytes) and its flags (1 byte).
 type Spool struct {
 	// Duplicates counts the repeated records that the last iteration skipped.
 	Duplicates int64
@@ -30,9 +31,16 @@ type Spool struct {
 	runs   []run
 	byTime bool               // the records come from several stores, so their physical offsets are not comparable
 	first  map[queueKey]int64 // the lowest queue offset in each queue, ignoring moved records
+
+	hasTimers      bool           // that the export has not marked as finished
+	finishedTimers map[int64]bool // by Number
 }
 
-const headerSize = 9
+const (
+	headerSize   = 9
+	flagMoved    = 1
+	flagFinished = 2
+)
 
 type queueKey struct {
 	topic string
@@ -43,7 +51,8 @@ func queueOf(r *Record) queueKey { return queueKey{string(r.Topic), r.QueueID} }
 
 // keepsOffset reports whether the record brings a usable queue offset.
 func (r *Record) keepsOffset() bool {
-	return r.SysFlag.Queued() && !r.moved && derive.InRange(r.QueueOffset)
+	renumbered := string(r.Topic) == systopic.Timer || string(r.Topic) == systopic.TimerDone // finished timers leave no gaps
+	return r.SysFlag.Queued() && !r.moved && !renumbered && derive.InRange(r.QueueOffset)
 }
 
 // run is a range of the spool file, with the sort keys of its first record.
@@ -62,6 +71,9 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 	s := &Spool{file: file, first: make(map[queueKey]int64)}
 	if err = s.fill(ctx, in); err == nil && len(s.runs) > 1 {
 		s.byTime, err = s.mixesStores(ctx)
+	}
+	if err == nil && s.hasTimers {
+		err = s.findFinishedTimers(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -97,7 +109,12 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 		}
 		b = append(binary.BigEndian.AppendUint64(b[:0], uint64(r.Number)), 0)
 		if r.moved {
-			b[headerSize-1] = 1
+			b[headerSize-1] = flagMoved
+		}
+		if r.timer == TimerFinished {
+			b[headerSize-1] |= flagFinished
+		} else if string(r.Topic) == systopic.Timer {
+			s.hasTimers = true
 		}
 		b = r.AppendTo(b)
 		if _, err := w.Write(b); err != nil {
@@ -183,7 +200,10 @@ func (s *Spool) readAt(offset int64, b []byte, r *Record) ([]byte, error) {
 	if err == nil {
 		r.Record, err = commitlog.Decode(b)
 	}
-	r.Number, r.moved = int64(binary.BigEndian.Uint64(head[:])), head[headerSize-1] == 1
+	r.Number, r.moved = int64(binary.BigEndian.Uint64(head[:])), head[headerSize-1]&flagMoved != 0
+	if r.timer = TimerWaiting; head[headerSize-1]&flagFinished != 0 || s.finishedTimers[r.Number] {
+		r.timer = TimerFinished
+	}
 	_, _, r.hasCRC = commitlog.PropertyCRC(b)
 	return b, err
 }

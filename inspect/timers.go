@@ -1,0 +1,211 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"math"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/rocksdb"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+// timerSource is the [timerindex.Source] of a directory. It finds the records through the queues or by a scan of the log.
+type timerSource struct {
+	log    recordReader
+	queues map[string]*timerQueue
+	end    int64 // physical offset where the scan ended
+}
+
+type timerQueue struct {
+	first, end int64
+	units      unitFile
+	scanned    []timerPlace // ascending
+}
+
+type timerPlace struct{ queueOffset, physical int64 }
+
+func (d *Dir) newTimerSource() *timerSource {
+	return &timerSource{log: recordReader{dir: d}, queues: map[string]*timerQueue{systopic.Timer: {}, systopic.TimerDone: {}}}
+}
+
+// useQueues opens the two queues. The notes come first, so that a running store adds no note of an unknown timer.
+func (s *timerSource) useQueues() (err error) {
+	d := s.log.dir
+	for _, topic := range []string{systopic.TimerDone, systopic.Timer} {
+		q := s.queues[topic]
+		if q.first, q.end, err = d.queueBounds(topic, 0); err != nil {
+			return err
+		}
+		q.units.dir = d
+		if q.units.segs, err = d.queueSegments(queueDir, topic, 0); err != nil {
+			return err
+		}
+		var room int64 // a misnamed file must not make the walk endless
+		for _, seg := range q.units.segs {
+			room += seg.Length / consumequeue.UnitSize
+		}
+		q.end = min(q.end, q.first+room+derive.MaxHole)
+	}
+	return nil
+}
+
+// useLog scans the log from a physical offset, so damaged or lagging queues do not matter. It keeps 16 bytes per record.
+func (s *timerSource) useLog(ctx context.Context, from int64) error {
+	return s.log.dir.eachServed(ctx, from, func(r *LogRecord) {
+		s.end = r.PhysicalOffset + int64(r.Size)
+		q := s.queues[string(r.Topic)]
+		if q == nil || r.QueueID != 0 || !r.SysFlag.Queued() || !derive.InRange(r.QueueOffset) || r.QueueOffset < q.end {
+			return
+		}
+		if n := len(q.scanned); n == 0 {
+			q.first = r.QueueOffset
+		} else if r.QueueOffset > q.end && !derive.HoleFits(r.QueueOffset-q.end, q.scanned[n-1].physical, r.PhysicalOffset) {
+			return
+		}
+		q.scanned, q.end = append(q.scanned, timerPlace{r.QueueOffset, r.PhysicalOffset}), r.QueueOffset+1
+	})
+}
+
+// eachServed visits the intact records from a physical offset on, and stops before an unfinished batch.
+func (d *Dir) eachServed(ctx context.Context, from int64, visit func(*LogRecord)) (failed error) {
+	batches := d.BatchFinder()
+	defer batches.Close()
+	d.readLog(ctx, LogRange{From: from}, func(Finding) {}, func(r *LogRecord, err error) bool {
+		var batch Batch
+		if err == nil {
+			batch, err = batches.ofWalk(r)
+		}
+		if failed = err; err != nil || batch.State == BatchUnfinished {
+			return false
+		}
+		if r.Damaged == "" {
+			visit(r)
+		}
+		return true
+	})
+	return cmp.Or(failed, ctx.Err())
+}
+
+// Bounds implements [timerindex.Source].
+func (s *timerSource) Bounds(topic string) (first, end int64) {
+	return s.queues[topic].first, s.queues[topic].end
+}
+
+// Record implements [timerindex.Source]. It treats a damaged record as gone.
+func (s *timerSource) Record(topic string, at int64) (*commitlog.Record, error) {
+	physical, ok, err := s.queues[topic].find(at)
+	if !ok {
+		return nil, err
+	}
+	r, err := s.log.at(physical)
+	if r == nil || string(r.Topic) != topic {
+		return nil, err
+	}
+	return r, nil
+}
+
+func (q *timerQueue) find(at int64) (physical int64, ok bool, err error) {
+	if i, ok := slices.BinarySearchFunc(q.scanned, at, func(p timerPlace, at int64) int { return cmp.Compare(p.queueOffset, at) }); ok {
+		return q.scanned[i].physical, true, nil
+	}
+	u, ok, err := q.units.unit(at)
+	return u.PhysicalOffset, ok && u.Valid() && !u.IsFiller(), err
+}
+
+func (s *timerSource) close() {
+	s.log.close()
+	for _, q := range s.queues {
+		q.units.close()
+	}
+}
+
+// timers is the state of a directory's timers.
+type timers struct {
+	*timerSource
+	index         *timerindex.Index
+	checkpoint    timerlog.Checkpoint
+	checkpointErr error               // it is missing or damaged
+	progress      timerindex.Progress // of RocketMQ
+	inRocksDB     bool
+}
+
+// withTimers works out which timers wait, and calls use. Locate prepares the source.
+func (d *Dir) withTimers(ctx context.Context, locate func(*timerSource) error, use func(*timers) error) error {
+	t := &timers{timerSource: d.newTimerSource(), index: timerindex.New()}
+	defer t.close()
+	if err := t.readProgress(d); err != nil {
+		return err
+	}
+	if err := locate(t.timerSource); err != nil {
+		return err
+	}
+	if _, err := t.index.CatchUp(ctx, t, math.MaxInt64); err != nil { // a check reports the invalid notes
+		return err
+	}
+	t.index.Adopt(t.progress)
+	return use(t)
+}
+
+// readProgress reads how far RocketMQ has come. 5.5 can keep that in RocksDB instead of the checkpoint.
+func (t *timers) readProgress(d *Dir) error {
+	c, err := timerlog.ReadCheckpoint(d.mapped())
+	if err != nil && d.exists(timerlog.CheckpointFile) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, mappedfile.ErrCorrupt) {
+		return err
+	}
+	if t.checkpoint, t.checkpointErr = c, err; !c.Own && c.QueueOffset > 0 {
+		t.progress = timerindex.Progress{ReadTime: c.ReadTime, Enqueued: c.QueueOffset}
+	}
+	var stored timerindex.Progress
+	err = d.eachPair(messageStateDir, "timer", func(p rocksdb.Pair) bool {
+		switch {
+		case len(p.Value) != 8:
+			t.inRocksDB = true
+		case string(p.Key) == "timeline_checkpoint":
+			stored.ReadTime = int64(binary.BigEndian.Uint64(p.Value))
+		case string(p.Key) == "sys_topic_scan_offset_checkpoint":
+			stored.Enqueued = int64(binary.BigEndian.Uint64(p.Value))
+		}
+		return true
+	})
+	if stored.Enqueued > t.progress.Enqueued {
+		t.progress, t.inRocksDB = stored, true
+	}
+	return err
+}
+
+// eachWaiting visits the readable records of the waiting timers of a kind.
+func (t *timers) eachWaiting(ctx context.Context, kind timerindex.Kind, visit func(*commitlog.Record)) error {
+	for at := range t.index.Waiting(kind).All() {
+		r, err := t.Record(systopic.Timer, at)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if r != nil {
+			visit(r)
+		}
+	}
+	return nil
+}
+
+// FinishedTimers reads the log from a physical offset to its end. The returned function reports whether a record of that
+// range is in the timer topic and does not wait: it was delivered, cancelled or written again, or it is a recall.
+func (d *Dir) FinishedTimers(ctx context.Context, from int64) (finished func(*commitlog.Record) bool, err error) {
+	err = d.withTimers(ctx, func(s *timerSource) error { return s.useLog(ctx, from) }, func(t *timers) error {
+		index, end := t.index, t.end
+		finished = func(r *commitlog.Record) bool {
+			return string(r.Topic) == systopic.Timer && from <= r.PhysicalOffset && r.PhysicalOffset < end && !index.Waits(r.QueueOffset)
+		}
+		return nil
+	})
+	return finished, err
+}

@@ -1,0 +1,101 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+// dropTimerCache makes the next opening read the timers from the log, if the repair changes anything.
+func (p *plan) dropTimerCache() {
+	if len(p.steps) > 0 {
+		p.moveAside(timerindex.CacheFile, "the next opening reads the timers from the log")
+	}
+}
+
+// dropTimerUnits takes the record from the units of the timer log that stray selects. RocketMQ would otherwise deliver
+// whatever is stored at that offset later. The units stay in their chains.
+func (p *plan) dropTimerUnits(ctx context.Context, stray func(file string, offset, physical int64) bool) error {
+	files, err := timerlog.Files(p.fsys)
+	if err != nil {
+		return err
+	}
+	var name string
+	var start int64
+	_, err = timerlog.ScanLog(p.fsys, func(at int64, u timerlog.Unit) error {
+		for ; len(files) > 0 && at >= files[0].Start; files = files[1:] {
+			name, start = files[0].Name(), files[0].Start
+		}
+		if u.PhysicalOffset != timerlog.NoRecord && stray(name, at-start, u.PhysicalOffset) {
+			u.PhysicalOffset = timerlog.NoRecord
+			p.patch(name, at-start, u.Append(nil), "the timers' records are not in the log")
+		}
+		return ctx.Err()
+	})
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		return nil // a damaged timer log needs a rebuild
+	}
+	return err
+}
+
+// cutTimers drops the timers at or past a physical offset from RocketMQ's files.
+func (p *plan) cutTimers(ctx context.Context, at int64) error {
+	p.lowerTimerOffset()
+	return p.dropTimerUnits(ctx, func(_ string, _, physical int64) bool { return physical >= at })
+}
+
+// lowerTimerOffset moves the checkpoint back before the lost timers. RocketMQ would skip new ones at their queue offsets.
+func (p *plan) lowerTimerOffset() {
+	c, err := timerlog.ReadCheckpoint(p.fsys)
+	if err != nil {
+		return // a damaged file needs a rebuild
+	}
+	before := c
+	for _, l := range slices.Backward(p.lost) {
+		if l.Topic == systopic.Timer && l.From < c.QueueOffset && c.QueueOffset <= l.NextReadable {
+			c.QueueOffset, c.MasterQueueOffset = l.From, min(c.MasterQueueOffset, l.From)
+		}
+	}
+	if c != before {
+		const why = "the timer queue has become shorter"
+		p.moveAside(timerlog.CheckpointFile, why)
+		p.steps = append(p.steps, Step{Op: Place, File: timerlog.CheckpointFile, content: c.Append(nil), Why: why})
+	}
+}
+
+// swapTimers replaces the timers' three files together. It keeps them, and returns true, if the store has made progress
+// that the rebuilt checkpoint lacks.
+func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
+	fresh, err := timerlog.ReadCheckpoint(made)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	now, err := timerlog.ReadCheckpoint(p.fsys)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, mappedfile.ErrCorrupt) {
+		return false, err
+	}
+	const slot = timerlog.DefaultPrecision // a rebuild rounds the read time down to its slot
+	if now.QueueOffset > 0 && (now.Own != fresh.Own || !now.Own && now.ReadTime >= fresh.ReadTime+slot) {
+		return true, nil
+	}
+	old, oldErr := listFiles(p.fsys, timerlog.Dir)
+	logs, err := listFiles(made, timerlog.Dir)
+	for _, name := range append([]string{timerlog.WheelFile}, old...) {
+		p.moveAside(name, "rebuilt")
+	}
+	for _, name := range append(logs, timerlog.WheelFile) {
+		p.place(made, name, name, "rebuilt")
+	}
+	p.moveAside(timerlog.CheckpointFile, "rebuilt")
+	p.place(made, timerlog.CheckpointFile, timerlog.CheckpointFile, "rebuilt")
+	return false, errors.Join(oldErr, err)
+}

@@ -1,0 +1,312 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
+	"github.com/rocketstore/rocketstore/internal/transfer"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+const (
+	realTimers    = "timer-waiting-5.3.3"
+	firstTimerLog = "timerlog/00000000000000000000"
+	hour          = 3_600_000
+)
+
+// openAt opens a store with a clock that stands still.
+func openAt(t *testing.T, dir string, now int64, o rocketstore.Options) *rocketstore.Store {
+	t.Helper()
+	o.Now = func() int64 { return now }
+	s, err := rocketstore.Open(dir, &o)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = s.Close(context.Background()) })
+	return s
+}
+
+// storeWithTimers returns a store with a delivered, a cancelled, an overdue and a far timer, and their physical offsets.
+func storeWithTimers(t *testing.T, dialect string) (dir string, offsets map[string]int64) {
+	t.Helper()
+	dir, offsets = filepath.Join(golden.TempDir(t), "store"), make(map[string]int64)
+	start := time.Now().UnixMilli() - 10*hour
+	s := openAt(t, dir, start, rocketstore.Options{Dialect: dialect, SegmentSize: 1 << 16, QueueSegmentSize: 1000, IndexSlots: 100, IndexEntries: 400})
+	for i, body := range []string{"delivered", "cancelled", "overdue", "far"} {
+		m := &message.Message{Topic: "T", Body: []byte(body)}
+		m.Properties, _ = m.Properties.Set(message.PropertyTimerDeliverMillis, strconv.FormatInt(start+[]int64{1, 30, 5, 900}[i]*hour, 10))
+		put, err := s.Put(t.Context(), m)
+		require.NoError(t, err)
+		offsets[body] = put.PhysicalOffset
+	}
+	require.NoError(t, s.CancelTimer(t.Context(), offsets["cancelled"]))
+	require.NoError(t, s.Close(t.Context()))
+	deliverUntil(t, dir, start+2*hour, 2)
+	return dir, offsets
+}
+
+// deliverUntil runs a store at a time until so many timers are left. It returns the bodies in the topic T.
+func deliverUntil(t *testing.T, dir string, now int64, left int) (bodies []string) {
+	t.Helper()
+	s := openAt(t, dir, now, rocketstore.Options{})
+	require.Eventually(t, func() bool { return waitingTimers(t, dir) == left }, time.Minute, 5*time.Millisecond)
+	require.NoError(t, s.Close(t.Context()))
+	for _, r := range logOf(t, dir) {
+		if string(r.Topic) == "T" {
+			bodies = append(bodies, string(r.Body))
+		}
+	}
+	return bodies
+}
+
+func waitingTimers(t *testing.T, dir string) int {
+	t.Helper()
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	w, err := d.Waiting(t.Context())
+	require.NoError(t, err)
+	return w.Timers
+}
+
+func requireEachTimerOnce(t *testing.T, dir string) {
+	t.Helper()
+	requireNoWarning(t, dir)
+	require.Equal(t, 2, waitingTimers(t, dir))
+	require.Equal(t, []string{"delivered", "overdue", "far"}, deliverUntil(t, dir, time.Now().UnixMilli()+1000*hour, 0))
+}
+
+func succeed(t *testing.T, args ...string) string {
+	t.Helper()
+	status, out, errOut := call(t, args...)
+	require.Zero(t, status, out+errOut)
+	return out
+}
+
+func requireNoWarning(t *testing.T, dir string) {
+	t.Helper()
+	require.Contains(t, succeed(t, "check", dir), "0 errors, 0 warnings")
+}
+
+func TestEveryVerbKeepsTimersExactlyOnce(t *testing.T) {
+	for name, commands := range map[string]string{
+		"open":     "recover DIR; put DIR --topic U --body x; expire DIR --older-than 1000h",
+		"rebuild":  "rebuild DIR --to NEW; swap DIR --from NEW",
+		"snapshot": "snapshot DIR --to NEW",
+		"convert":  "convert DIR --to NEW",
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, _ := storeWithTimers(t, "4.9")
+			result := dir
+			for command := range strings.SplitSeq(commands, ";") {
+				args := strings.Fields(command)
+				for i := range args {
+					args[i] = strings.NewReplacer("DIR", dir, "NEW", dir+".new").Replace(args[i])
+				}
+				succeed(t, args...)
+			}
+			if name == "snapshot" || name == "convert" {
+				result += ".new"
+			}
+			requireEachTimerOnce(t, result)
+		})
+	}
+}
+
+func TestOurTimerFilesDoNotChangeTheDialect(t *testing.T) {
+	for _, dialect := range []string{"3.1", "4.9"} {
+		dir, _ := storeWithTimers(t, dialect)
+		requireNoWarning(t, dir)
+		require.Contains(t, succeed(t, "identify", "--json", dir), `"dialect":"`+dialect)
+		require.NoError(t, os.Remove(filepath.Join(dir, timerlog.CheckpointFile)))
+		require.Contains(t, succeed(t, "identify", "--json", dir), `"dialect":"`+dialect)
+	}
+}
+
+func TestImportDeliversOnlyTheWaitingTimers(t *testing.T) {
+	from, _ := storeWithTimers(t, "4.9")
+	imported := func(parts ...string) string {
+		dir, status, errOut := importSmall(t, parts)
+		require.Zero(t, status, errOut)
+		return dir
+	}
+	lines := succeed(t, "export", from)
+	require.NotContains(t, lines, systopic.TimerDone)
+	requireEachTimerOnce(t, imported(lines))
+	requireEachTimerOnce(t, imported(succeed(t, "export", from, "--format", "raw")))
+	require.Equal(t, 2, waitingTimers(t, imported(succeed(t, "export", from, "--topic", systopic.Timer))))
+
+	other := golden.UnpackMode(t, realTimers)
+	require.Equal(t, 2+waitingTimers(t, other), waitingTimers(t, imported(lines, succeed(t, "export", other))))
+
+	deliverUntil(t, from, time.Now().UnixMilli(), 1)
+	require.Equal(t, 1, waitingTimers(t, imported(lines, succeed(t, "export", from))), "the first part still calls the timer waiting")
+}
+
+func TestImportSendsWaitingTimersWithTheirTime(t *testing.T) {
+	from, _ := storeWithTimers(t, "4.9")
+	var sent []string
+	for r, err := range transfer.Read(strings.NewReader(succeed(t, "export", from))) {
+		require.NoError(t, err)
+		if m, _, why := (&brokerImport{importSend: &importSend{}}).message(r); why == "" {
+			sent = append(sent, fmt.Sprint(m.Topic, " ", string(r.Body), " ", m.Property(message.PropertyTimerDeliverMillis) != ""))
+			require.Empty(t, m.Property(timerindex.PropertyOut))
+		}
+	}
+	require.Equal(t, []string{"T overdue true", "T far true", "T delivered false"}, sent)
+}
+
+// liveUnit returns the place of the first plain unit that RocketMQ has yet to deliver, and the offset of its slot.
+func liveUnit(t *testing.T, dir string) (file string, offset, slot int64) {
+	t.Helper()
+	fsys := mappedfile.IOFS(os.DirFS(dir))
+	c, err := timerlog.ReadCheckpoint(fsys)
+	require.NoError(t, err)
+	at, err := timerlog.ScanLog(fsys, func(_ int64, u timerlog.Unit) error {
+		if slot = timerlog.SlotNumber(u.SlotTime()/1000) * timerlog.SlotSize; u.SlotTime() >= c.ReadTime && u.Magic == timerlog.MagicDefault {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	require.ErrorIs(t, err, fs.SkipAll)
+	return timerlog.File{Start: at - at%520}.Name(), at % 520, slot
+}
+
+func TestCheckFindsDamagedTimerFilesAndRebuildMendsThem(t *testing.T) {
+	sound := golden.UnpackMode(t, realTimers)
+	requireNoWarning(t, sound)
+	want := waitingTimers(t, sound)
+	file, unit, slot := liveUnit(t, sound)
+	const remove, shorten = -1, -2
+	for name, c := range map[string]struct {
+		file string
+		at   int64
+		kind inspect.Kind
+	}{
+		"unit size": {file, unit, inspect.BadTimerFile}, "link": {file, unit + 4, inspect.BadTimerFile},
+		"time": {file, unit + 16, inspect.BadTimerFile}, "record": {file, unit + 28, inspect.StrayTimer},
+		"slot": {timerlog.WheelFile, slot + 16, inspect.BadTimerFile}, "short wheel": {timerlog.WheelFile, shorten, inspect.BadTimerFile},
+		"no wheel": {timerlog.WheelFile, remove, inspect.BadTimerFile}, "no log": {timerlog.Dir, remove, inspect.BadTimerFile},
+		"short log": {file, shorten, inspect.BadTimerFile}, "no first file": {firstTimerLog, remove, inspect.WrongTimer},
+		"no checkpoint": {timerlog.CheckpointFile, remove, inspect.NoTimerProgress}, "short checkpoint": {timerlog.CheckpointFile, shorten, inspect.NoTimerProgress},
+		"queue offset": {timerlog.CheckpointFile, 16, inspect.WrongTimer}, "no queue": {"consumequeue/" + systopic.Timer, remove, inspect.MissingQueue},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, made := golden.UnpackMode(t, realTimers), filepath.Join(golden.TempDir(t), "new")
+			switch c.at {
+			case remove:
+				require.NoError(t, os.RemoveAll(filepath.Join(dir, c.file)))
+			case shorten:
+				require.NoError(t, os.Truncate(filepath.Join(dir, c.file), 30))
+			default:
+				planted.New(t, dir).Put64(c.file, c.at, 77777)
+			}
+			_, out, _ := call(t, "check", dir)
+			require.Contains(t, out, string(c.kind))
+			require.Contains(t, out, "storectl rebuild")
+			_, out, errOut := call(t, "rebuild", dir, "--to", made)
+			require.Equal(t, c.kind == inspect.NoTimerProgress, strings.Contains(out+errOut, "may repeat"), errOut)
+			succeed(t, "swap", dir, "--from", made)
+			requireNoWarning(t, dir)
+			require.Equal(t, want, waitingTimers(t, dir))
+		})
+	}
+}
+
+func TestSwapKeepsNewerProgressOfRocketMQ(t *testing.T) {
+	dir, made := golden.UnpackMode(t, realTimers), filepath.Join(golden.TempDir(t), "new")
+	succeed(t, "rebuild", dir, "--to", made)
+	planted.New(t, dir).Put64(timerlog.CheckpointFile, 0, 1<<42)
+	require.Contains(t, succeed(t, "swap", dir, "--from", made), "timer files were kept")
+	require.Zero(t, waitingTimers(t, dir))
+}
+
+func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
+	dir := golden.UnpackMode(t, realTimers)
+	file, unit, _ := liveUnit(t, dir)
+	planted.New(t, dir).Put64(file, unit+28, 1<<30)
+	succeed(t, "repair", dir, "drop")
+	require.Contains(t, succeed(t, "explain", dir, file, strconv.FormatInt(unit, 10)), "RocketMQ skips it")
+
+	dir = golden.UnpackMode(t, realTimers)
+	records := golden.LoadMode(t, realTimers).Raw.CommitLog.Records
+	cut := records[slices.IndexFunc(records, func(r golden.ModeRecord) bool { return r.Topic == systopic.Timer && r.QueueOffset == 10 })]
+	call(t, "repair", dir, "cut", "--at", strconv.FormatInt(cut.PhysicalOffset, 10))
+	call(t, "recover", dir)
+	c, err := timerlog.ReadCheckpoint(mappedfile.IOFS(os.DirFS(dir)))
+	require.NoError(t, err)
+	require.EqualValues(t, 10, c.QueueOffset)
+	_, out, _ := call(t, "check", dir)
+	require.NotContains(t, out, timerlog.Dir)
+
+	dir, offsets := storeWithTimers(t, "4.9")
+	require.FileExists(t, filepath.Join(dir, timerindex.CacheFile))
+	call(t, "repair", dir, "cut", "--at", strconv.FormatInt(offsets["far"], 10))
+	require.NoFileExists(t, filepath.Join(dir, timerindex.CacheFile))
+	call(t, "recover", dir)
+	requireNoWarning(t, dir)
+	require.Equal(t, 3, waitingTimers(t, dir), "the cut took the delivery and the cancellation")
+}
+
+func TestConvertKeepsTheTimersProgress(t *testing.T) {
+	for _, name := range []string{realTimers, "rocksdbstore-5.5.0"} {
+		for _, dialect := range []string{"4.9", "5.3"} {
+			dir, made := golden.UnpackMode(t, name), filepath.Join(golden.TempDir(t), "new")
+			call(t, "convert", dir, "--to", made, "--dialect", dialect)
+			require.Equal(t, waitingTimers(t, dir), waitingTimers(t, made))
+			requireNoWarning(t, made)
+		}
+	}
+}
+
+func TestSnapshotOfARunningStoreHasOneVersionOfTheTimerFiles(t *testing.T) {
+	dir, _ := storeWithTimers(t, "4.9")
+	for _, name := range []string{"abort", "timerwheel.tmp"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	succeed(t, "snapshot", dir, "--to", dir+".whole")
+	require.FileExists(t, filepath.Join(dir+".whole", firstTimerLog))
+	require.NoFileExists(t, filepath.Join(dir+".whole", "timerwheel.tmp"))
+	requireEachTimerOnce(t, dir+".whole")
+
+	swapping := timerlog.Checkpoint{Own: true, QueueOffset: 2, MasterQueueOffset: 2}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, timerlog.CheckpointFile), swapping.Append(nil), 0o600))
+	succeed(t, "snapshot", dir, "--to", dir+".half")
+	require.NoFileExists(t, filepath.Join(dir+".half", timerlog.WheelFile))
+	requireEachTimerOnce(t, dir+".half")
+}
+
+func TestExplainAndWhyKnowTimers(t *testing.T) {
+	own, _ := storeWithTimers(t, "4.9")
+	theirs := golden.UnpackMode(t, realTimers)
+	_, _, slot := liveUnit(t, theirs)
+	for want, args := range map[string][]string{
+		"a roll":                  {"explain", own, firstTimerLog, "60"},
+		"rocketstore wrote":       {"explain", own, timerlog.CheckpointFile, "57"},
+		"deleting the file":       {"explain", own, timerindex.CacheFile, "0"},
+		"RocketMQ's progress":     {"explain", theirs, timerlog.CheckpointFile, "0"},
+		"blank at the end":        {"explain", theirs, firstTimerLog, "500"},
+		"its last unit is in":     {"explain", theirs, timerlog.WheelFile, strconv.FormatInt(slot, 10)},
+		"note of finished timers": {"cat", own},
+		"recalled":                {"why", own, systopic.Timer, "0", "1"},
+		"delivers it then":        {"why", own, systopic.Timer, "0", "3"},
+	} {
+		_, out, errOut := call(t, args...)
+		require.Contains(t, out, want, errOut)
+	}
+}
