@@ -51,15 +51,15 @@ func (c *conversion) copyState(ctx context.Context) error {
 }
 
 func (c *conversion) reportWaiting(w *inspect.Waiting) {
-	report, fate := c.lostf, "4.9 never delivers them"
-	if c.targetIs5() {
-		report, fate = c.notef, "a real 5.x broker delivers them"
+	report := c.notef
+	if !c.targetIs5() && c.deriver.Dialect.Name != c.rules.Name { // the source's RocketMQ delivered them
+		report = c.lostf
 	}
 	if w.Timers > 0 {
 		report("messages that wait in the timer: %d; rocketstore and RocketMQ 5 deliver them, RocketMQ 4.9 never does", w.Timers)
 	}
 	if len(w.Popped) > 0 {
-		report("messages that POP consumers have not acknowledged: %d; %s again", len(w.Popped), fate)
+		report("messages that POP consumers have not acknowledged: %d; RocketMQ 4.9 never delivers them again, but 5.x does", len(w.Popped))
 	}
 	if w.TimersInRocksDB && c.targetIs5() {
 		c.notef("the timers have moved from rocksdbstore to the wheel: start the broker without timerRocksDBEnable")

@@ -246,7 +246,7 @@ func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
 	dir = golden.UnpackMode(t, realTimers)
 	records := golden.LoadMode(t, realTimers).Raw.CommitLog.Records
 	cut := records[slices.IndexFunc(records, func(r golden.ModeRecord) bool { return r.Topic == systopic.Timer && r.QueueOffset == 10 })]
-	call(t, "repair", dir, "cut", "--at", strconv.FormatInt(cut.PhysicalOffset, 10))
+	call(t, "repair", dir, "cut", strconv.FormatInt(cut.PhysicalOffset, 10))
 	call(t, "recover", dir)
 	c, err := timerlog.ReadCheckpoint(mappedfile.IOFS(os.DirFS(dir)))
 	require.NoError(t, err)
@@ -256,7 +256,7 @@ func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
 
 	dir, offsets := storeWithTimers(t, "4.9")
 	require.FileExists(t, filepath.Join(dir, timerindex.CacheFile))
-	call(t, "repair", dir, "cut", "--at", strconv.FormatInt(offsets["far"], 10))
+	call(t, "repair", dir, "cut", strconv.FormatInt(offsets["far"], 10))
 	require.NoFileExists(t, filepath.Join(dir, timerindex.CacheFile))
 	call(t, "recover", dir)
 	requireNoWarning(t, dir)
