@@ -124,13 +124,21 @@ func TestCheckWhyAndLagAgreeOnGroupOffsets(t *testing.T) {
 }
 
 func TestCheckMentionsTimersOnlyWhileMessagesWait(t *testing.T) {
-	inRocksDB := open(t, golden.UnpackMode(t, "rocksdbstore-5.5.0"))
-	require.Equal(t, 1, kinds(check(t, inRocksDB, inspect.CheckOptions{}))[inspect.TimersWaiting])
+	mentions := func(dir string) (n int) {
+		for _, f := range check(t, open(t, dir), inspect.CheckOptions{}) {
+			if f.Kind == inspect.TimersWaiting {
+				require.Equal(t, inspect.Info, f.Severity)
+				n++
+			}
+		}
+		return n
+	}
+	require.Equal(t, 1, mentions(golden.UnpackMode(t, "rocksdbstore-5.5.0")))
 	for name, want := range map[string]int{"timer-waiting-5.3.3": 1, "default-5.5.0": 1, "pop-5.3.3": 0, "pop-kv-5.3.3": 0} {
 		h := planted.New(t, golden.UnpackMode(t, name))
-		require.Equal(t, want, kinds(check(t, open(t, h.Dir), inspect.CheckOptions{}))[inspect.TimersWaiting], name)
+		require.Equal(t, want, mentions(h.Dir), name)
 		h.Put64("config/timercheck", 0, 1<<42) // the timer has passed every delivery time
 		h.Put64("config/timercheck", 16, 1<<20)
-		require.Zero(t, kinds(check(t, open(t, h.Dir), inspect.CheckOptions{}))[inspect.TimersWaiting], name)
+		require.Zero(t, mentions(h.Dir), name)
 	}
 }

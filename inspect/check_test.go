@@ -68,7 +68,6 @@ func known() map[string]map[inspect.Kind]int {
 		"rocketmq-5.3.3/abort-badcrc":                 {inspect.BadCRC: 1},
 		"rocketmq-5.3.3/abort-short":                  {inspect.ShortSegment: 1, inspect.BadSize: 1, inspect.CheckpointBeyond: 1},
 		"rocketmq-5.3.3/abort-torn":                   {inspect.BadSize: 1, inspect.CheckpointBeyond: 1},
-		"rocketmq-5.3.3/timer":                        {inspect.TimersWaiting: 1},
 		"rocketmq-5.3.3/missing-cq":                   {inspect.MissingQueue: 20},
 		"rocketmq-5.3.3/missing-cq-abort":             {inspect.MissingQueue: 20},
 	}

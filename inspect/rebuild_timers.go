@@ -19,6 +19,13 @@ func (d *Dir) RebuildTimers(ctx context.Context, to mappedfile.FS, report func(F
 
 // makeTimers is the last step of a rebuild. A store that never had a timer gets no files, and keeps sound ones.
 func (b *builder) makeTimers(ctx context.Context) (err error) {
+	var t timers
+	if err := t.readProgress(b.dir); err != nil || t.inRocksDB { // a wheel beside RocksDB would deliver each timer twice
+		if err != nil {
+			b.deliver(Finding{Kind: Unreadable, Severity: Warning, File: timerlog.CheckpointFile, Text: "the timer files were not rebuilt: " + err.Error()})
+		}
+		return nil
+	}
 	locate := func(*timerSource) error { return nil }
 	if first := b.progress.FirstTimer; first != nil {
 		locate = func(s *timerSource) error { return s.useLog(ctx, *first) }

@@ -20,7 +20,7 @@ func (a *app) rebuild() *cobra.Command {
 	var r reading
 	var to string
 	var o inspect.RebuildOptions
-	kinds := []string{"queues", "index", "states", "redo", "timers", "checkpoint", "all"}
+	kinds := []string{"queues", "index", "states", "redo", "checkpoint", "all", "timers"}
 	var queue *int32
 	cmd := &cobra.Command{
 		Use:   "rebuild DIR --to NEW [queues|index|states|redo|timers|checkpoint|all]",

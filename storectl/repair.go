@@ -29,7 +29,7 @@ func (a *app) repair() *cobra.Command {
 
   skip          skip damage in the middle of the log, so that later records can be read
   cut [OFFSET]  end the log at the first damage, or at the record boundary OFFSET, and drop what points past it
-  drop          drop queue and redo units that point past the end of the log
+  drop          drop queue and redo units that point past the end of the log, and timer units without their record
   restore       replace damaged or missing files under config with their .bak
 
 Everything that a repair removes or overwrites is first saved in a journal, lost+found/repair.<number>.

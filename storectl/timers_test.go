@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
@@ -309,4 +311,48 @@ func TestExplainAndWhyKnowTimers(t *testing.T) {
 		_, out, errOut := call(t, args...)
 		require.Contains(t, out, want, errOut)
 	}
+}
+
+func TestRebuildMakesNoWheelBesideRocksDB(t *testing.T) {
+	made := filepath.Join(golden.TempDir(t), "new")
+	succeed(t, "rebuild", golden.UnpackMode(t, "rocksdbstore-5.5.0"), "--to", made)
+	require.NoFileExists(t, filepath.Join(made, timerlog.WheelFile))
+}
+
+func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
+	from, _ := storeWithTimers(t, "4.9")
+	before := succeed(t, "export", from)
+	s := openAt(t, from, time.Now().UnixMilli()-7*hour, rocketstore.Options{})
+	for range 3 {
+		_, err := s.Put(t.Context(), &message.Message{Topic: "U", Body: make([]byte, 40_000)})
+		require.NoError(t, err)
+	}
+	_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.NoError(t, errors.Join(err, s.Close(t.Context())))
+	requireNoWarning(t, from)
+	rolled := func(r commitlog.Record) bool { return message.Lookup(r.Properties, timerindex.PropertyOrigin) != nil }
+	require.True(t, slices.ContainsFunc(logOf(t, from), func(r commitlog.Record) bool { return rolled(r) && string(r.Body) == "far" }))
+
+	dir, status, errOut := importSmall(t, []string{succeed(t, "export", from), before})
+	require.Zero(t, status, errOut)
+	require.False(t, slices.ContainsFunc(logOf(t, dir), rolled))
+	requireEachTimerOnce(t, dir)
+}
+
+func TestCheckFindsAnInvalidNoteAndAFutureReadTime(t *testing.T) {
+	dir, _ := storeWithTimers(t, "4.9")
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	u, _, err := d.UnitAt(systopic.TimerDone, 0, 0)
+	require.NoError(t, err)
+	r, _, err := d.RecordAt(u.PhysicalOffset, func(inspect.Finding) {})
+	require.NoError(t, err)
+	log, err := os.OpenFile(filepath.Join(dir, r.File), os.O_WRONLY, 0)
+	require.NoError(t, err)
+	_, err = log.WriteAt(inspect.WithPlainBody(&r.Record, make([]byte, len(r.Body))), r.PhysicalOffset)
+	require.NoError(t, errors.Join(err, log.Close()))
+	planted.New(t, dir).Put64(timerlog.CheckpointFile, 0, 1<<42)
+	_, out, _ := call(t, "check", dir)
+	require.Contains(t, out, string(inspect.BadTimerNote))
+	require.Contains(t, out, "is in the future")
 }
