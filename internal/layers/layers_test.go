@@ -117,7 +117,7 @@ var table = map[string]layer{
 	"internal/halftx":          {join(forServices, "internal/transaction", "internal/checkback"), []string{btree}},
 	"internal/statetx":         {join(forServices, "internal/transaction", "internal/checkback"), nil},
 	"internal/revive":          {[]string{"internal/fastjson"}, nil},
-	"internal/jobs":            {join(forServices, "internal/ledger", "internal/revive"), nil},
+	"internal/jobs":            {join(forServices, "internal/timerindex", "internal/ledger", "internal/revive"), nil},
 	"workqueue":                {[]string{".", "internal/jobs", "internal/filter", "message"}, nil},
 	"internal/delay":           {forServices, nil},
 	"internal/timerindex":      {[]string{"timerlog", "commitlog", "mappedfile", "message"}, []string{xxhash}},
