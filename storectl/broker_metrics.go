@@ -169,6 +169,8 @@ func storeMetrics(s rocketstore.Stats) []prometheus.Metric {
 		gauge("timers_waiting", "Timed messages that wait.", float64(s.Timers)),
 		gauge("timer_oldest_seconds", "Age of the oldest waiting timer's record, or 0.", s.OldestTimer.Seconds()),
 		gauge("timer_lag_seconds", "How long the earliest timer is overdue, or 0.", s.TimerLag.Seconds()),
+		gauge("jobs_in_flight", "Jobs of work queues that are handed out or wait for a retry.", float64(s.Jobs)),
+		gauge("job_oldest_seconds", "How long ago the oldest job in flight was handed out, or 0.", s.OldestJob.Seconds()),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 func TestMetricsSurviveAnyTextInNames(t *testing.T) {
@@ -59,7 +60,14 @@ func TestMetricsShowWhatTheStoreHasYetToDeliver(t *testing.T) {
 	defer func() { require.NoError(t, b.Shutdown(t.Context())) }()
 	_, err = b.Store().Put(t.Context(), &message.Message{Topic: "T", Properties: "TIMER_DELAY_SEC\x0160"})
 	require.NoError(t, err)
-	now.Add(7000)
+	now.Add(4000)
+	_, err = b.Store().Put(t.Context(), &message.Message{Topic: "T"})
+	require.NoError(t, err)
+	q, err := workqueue.Open(b.Store(), "T", "G", nil)
+	require.NoError(t, err)
+	_, err = q.Receive(t.Context(), 1)
+	require.NoError(t, err)
+	now.Add(3000)
 	c, registry := new(brokerCollector), prometheus.NewPedanticRegistry()
 	c.serve(b)
 	require.NoError(t, registry.Register(c))
@@ -69,7 +77,7 @@ func TestMetricsShowWhatTheStoreHasYetToDeliver(t *testing.T) {
 	for _, f := range families {
 		got[f.GetName()[len(brokerPrefix):]] = f.GetMetric()[0].GetGauge().GetValue()
 	}
-	require.Subset(t, got, map[string]float64{"timers_waiting": 1, "timer_oldest_seconds": 7, "timer_lag_seconds": 0})
+	require.Subset(t, got, map[string]float64{"timers_waiting": 1, "timer_oldest_seconds": 7, "timer_lag_seconds": 0, "jobs_in_flight": 1, "job_oldest_seconds": 3})
 }
 
 func TestLabelsAreReadable(t *testing.T) {
