@@ -1,0 +1,109 @@
+//go:build interop
+
+package interop_test
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+const invisible = 20 * time.Second
+
+func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
+	for _, name := range []string{"clean", "kill", "clean_late", "kill_late"} {
+		inShifts(t, wireLines()[2], name, false, func(t *testing.T, s *shifts) {
+			kill := strings.HasPrefix(name, "kill")
+			s.beginOurs()
+			s.must(remoting.CreateTopic, "topic=Jobs defaultTopic=TBW102 readQueueNums=2 writeQueueNums=2 perm=6 topicFilterType=SINGLE_TAG")
+			open := leaveJobs(t, s.ours.Store())
+			if s.end(kill); strings.HasSuffix(name, "late") {
+				time.Sleep(invisible)
+			}
+			s.beginReal(map[string]string{"defaultMessageRequestMode": "POP"})
+			eventually(t, answerTime, s.master, "a route", func() bool {
+				_, err := s.request(s.namesrv, remoting.GetRouteByTopic, "topic=Jobs", nil)
+				return err == nil
+			})
+			client := s.line.startJava(t, t.TempDir(), true, "rocketstore.interop.TimerDriver", s.namesrv, "Jobs")
+			client.do(t, "pop kitchen")
+			for began := time.Now(); time.Since(began) < answerTime; time.Sleep(time.Second) {
+				seen := client.do(t, "seen")
+				if !slices.ContainsFunc(open, func(body string) bool { return !slices.Contains(seen, body) }) {
+					break
+				}
+			}
+			time.Sleep(20 * time.Second) // a surplus retry may wait for the end of a poll
+			if seen := client.do(t, "seen"); kill {
+				require.Subset(t, seen, open)
+			} else {
+				require.ElementsMatch(t, open, seen)
+			}
+		})
+	}
+}
+
+// leaveJobs brings jobs into every state, and returns the bodies of those that are not finished.
+func leaveJobs(t *testing.T, store *rocketstore.Store) (open []string) {
+	ctx := t.Context()
+	q, err := workqueue.Open(store, "Jobs", "kitchen", &workqueue.Options{Invisible: invisible})
+	require.NoError(t, err)
+	put := func(body string) {
+		_, err := store.Put(ctx, &message.Message{Topic: "Jobs", QueueID: int32(len(body) % 2), Body: []byte(body)})
+		require.NoError(t, err)
+	}
+	receive := func() *workqueue.Job {
+		jobs, err := q.Receive(ctx, 1)
+		require.NoError(t, err)
+		return jobs[0]
+	}
+	var slow []*workqueue.Job
+	for round := range 2 { // the first round becomes old enough for check points
+		for _, steps := range []string{"hold", "ack", "later", "extend", "reject", "batch", "extend-ack", "again", "again-ack", "again-later", "slow"} {
+			body, finished := steps+strconv.Itoa(round), false
+			put(body)
+			job := receive()
+			for step := range strings.SplitSeq(steps, "-") {
+				switch step {
+				case "ack":
+					finished, err = true, job.Ack(ctx)
+				case "reject":
+					finished, err = true, job.Reject(ctx)
+				case "batch":
+					b := store.NewBatch()
+					job.AckIn(b)
+					_, err = b.Commit(ctx)
+					finished = true
+				case "slow":
+					finished, slow = true, append(slow, job)
+				case "later":
+					err = job.Retry(ctx, invisible)
+				case "extend":
+					err = job.Extend(ctx, invisible+time.Second)
+				case "again":
+					require.NoError(t, job.Retry(ctx, 0))
+					job = receive()
+				}
+				require.NoError(t, err)
+			}
+			if !finished {
+				open = append(open, body)
+			}
+		}
+		time.Sleep(time.Duration(1-round) * 6 * time.Second)
+	}
+	for _, job := range slow {
+		require.NoError(t, job.Ack(ctx))
+	}
+	put("unreceived")
+	return append(open, "unreceived")
+}
