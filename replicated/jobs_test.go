@@ -1,0 +1,56 @@
+package replicated
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+func TestAWorkQueueForgetsWhatItKnewInAnEarlierTerm(t *testing.T) {
+	g, ctx := startGroup(t), t.Context()
+	g.put("Jobs", 3)
+	var queues []*workqueue.Queue
+	for _, m := range g.members {
+		q, err := workqueue.Open(m.Store(), "Jobs", "workers", &workqueue.Options{Invisible: 2 * time.Second, MaxAttempts: 1000})
+		require.NoError(t, err)
+		queues = append(queues, q)
+	}
+	var stale []*workqueue.Job
+	first := g.leader()
+	for round, leader := range []int{first, (first + 1) % 3, first} { // each term takes all jobs, and finishes one
+		if g.leader() != leader {
+			g.transfer(leader)
+		}
+		for _, job := range stale {
+			g.await("the end of the old receipts", func() bool { return errors.Is(job.Extend(ctx, time.Hour), workqueue.ErrExpired) })
+		}
+		g.await("a result", func() bool {
+			if g.queueEnd("Results") > int64(round) {
+				return true
+			}
+			i, term := g.term()
+			if stale, _ = queues[i].Receive(ctx, 3); len(stale) > 0 {
+				job, b := stale[len(stale)-1], term.Store().NewBatch()
+				b.Put(&message.Message{Topic: "Results", Body: job.Message.Body})
+				job.AckIn(b)
+				_, _ = b.Commit(ctx) // the end of the queue shows the outcome
+			}
+			return false
+		})
+	}
+	bodies := map[string][]string{}
+	for _, topic := range []string{"Jobs", "Results"} {
+		for r, err := range g.members[g.leader()].Store().Messages(topic, 0, 0) {
+			require.NoError(t, err)
+			bodies[topic] = append(bodies[topic], string(r.Body))
+		}
+	}
+	require.ElementsMatch(t, bodies["Jobs"], bodies["Results"])
+	_, err := queues[(g.leader()+1)%3].Receive(ctx, 1)
+	require.ErrorIs(t, err, ErrNotLeader)
+}

@@ -1,0 +1,365 @@
+package workqueue_test
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/internal/revive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+// revive stores a record as RocketMQ's timer leaves it in the revive topic.
+func (r *rig) revive(tag string, start int, members string) {
+	body := fmt.Appendf(nil, `{"t":%q,"c":%q,"q":0,"so":%d,"pt":1000,%s}`, topic, group, start, members)
+	r.send(&message.Message{Topic: reviveTopic, Body: body, Properties: message.Properties("TAGS\x01" + tag)})
+}
+
+// popped opens a store in which RocketMQ has handed out all messages.
+func (r *rig) popped(bodies ...string) {
+	r.openStore()
+	r.put(0, bodies...)
+	r.store.SetConsumerOffset(topic, group, 0, int64(len(bodies)))
+}
+
+func (r *rig) requireReviveTopicFinished() {
+	r.Helper()
+	time.Sleep(5 * time.Second)
+	last, ok := r.store.ConsumerOffset(reviveTopic, revive.Group, 0)
+	require.True(r, ok)
+	require.Len(r, r.bodies(reviveTopic), int(last+1))
+}
+
+func TestTakesOverWhatARealBrokerOwes(t *testing.T) {
+	states := map[string][]string{}
+	for _, m := range golden.LoadMode(t, "pop-5.3.3").Owed.Messages {
+		states[m[3].(string)] = append(states[m[3].(string)], m[2].(string))
+	}
+	bubble(t, func(r *rig) {
+		r.dir, r.options = golden.UnpackMode(r, "pop-5.3.3"), rocketstore.Options{Now: r.now, ReadOnly: true}
+		r.jump(time.Until(time.UnixMilli(1798125020000)))
+		r.openStore()
+		require.Len(r, states["owed"], int(r.store.Stats().Jobs))
+		r.ok(r.store.Close(r.ctx))
+		r.options.ReadOnly = false
+		r.openStore()
+		r.openQueue("AmberTasks", "AmberWorkers")
+		byAttempt := map[int][]string{}
+		for _, job := range r.receive(100) {
+			byAttempt[job.Attempt] = append(byAttempt[job.Attempt], job.Message.Keys()...)
+			r.ok(job.Ack(r.ctx))
+		}
+		require.ElementsMatch(r, states["not popped"], byAttempt[1])
+		require.ElementsMatch(r, states["in retry topic"], byAttempt[2])
+		r.jump(time.Hour)
+		var owed []string
+		for _, job := range r.receive(100) {
+			owed = append(owed, job.Message.Keys()...)
+		}
+		require.ElementsMatch(r, states["owed"], owed)
+
+		r.ok(r.queue.Close(r.ctx))
+		for record, err := range r.store.Messages("rmq_sys_wheel_timer", 0, 0) {
+			r.ok(err)
+			require.Contains(r, string(record.Body), `"bn":"golden-broker"`)
+			require.Contains(r, string(record.Properties), "REVIVE_LOG_GoldenCluster")
+		}
+		r.requireHealthyWithPopped(len(owed))
+	})
+}
+
+func (r *rig) requireHealthyWithPopped(n int) {
+	r.ok(r.store.Close(r.ctx))
+	dir, err := inspect.Open(os.DirFS(r.dir))
+	r.ok(err)
+	waiting, err := dir.Waiting(r.ctx)
+	r.ok(err)
+	require.Len(r, waiting.Popped, n)
+	for finding, err := range dir.Check(r.ctx, inspect.CheckOptions{}) {
+		r.ok(err)
+		require.Equal(r, inspect.Info, finding.Severity, finding.Text)
+	}
+}
+
+func TestAStoreWithOpenJobsIsHealthy(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.dir, r.options.FS = r.TempDir(), nil
+		r.start("a", "b", "c")
+		r.send(&message.Message{Topic: "Other"})
+		jobs := r.receive(3)
+		r.ok(jobs[0].Reject(r.ctx))
+		r.expire()
+		r.requireHealthyWithPopped(2)
+	})
+}
+
+func TestPopStateInRocksDBIsRefused(t *testing.T) {
+	store, err := rocketstore.Open(golden.UnpackMode(t, "pop-kv-5.3.3"), nil)
+	require.NoError(t, err)
+	_, err = workqueue.Open(store, "AmberTasks", "AmberWorkers", nil)
+	require.ErrorContains(t, err, "kvStore")
+	require.NoError(t, store.Abandon())
+}
+
+func TestRocketMQFindsTheGroupAndItsTopicsInItsTables(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		bubble(t, func(r *rig) {
+			var topics config.Topics
+			var groups config.SubscriptionGroups
+			if shared {
+				r.options.Tables = []config.Table{new(config.Topics)}
+			}
+			r.start()
+			r.put(4, "a")
+			r.expect("a", 1)
+			if time.Sleep(time.Second); shared {
+				r.ok(r.store.Close(r.ctx))
+			}
+			for _, table := range []config.Table{&topics, &groups} {
+				_, err := config.Load[mappedfile.File](r.disk, table)
+				r.ok(err)
+			}
+			queues := map[string]int32{}
+			for name, t := range topics.Table.All() {
+				queues[name] = t.ReadQueues
+			}
+			require.Equal(r, map[string]int32{topic: 5, retryTopic: 1}, queues)
+			_, known := groups.Table.Get(group)
+			require.True(r, known)
+		})
+	}
+}
+
+func TestOrderedPopsPassBothWays(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Ordered = true
+		r.openStore()
+		r.put(0, "a", "b", "c", "d")
+		r.store.SetConsumerOffset(topic, group, 0, 1)
+		r.ok(r.disk.WriteFile(revive.OrderFile, fmt.Appendf(nil, `{"table":{"Orders@kitchen":{0:{"popTime":%d,"i":10000,"o":[0,1,2],"oc":{1:2},"cm":5}}}}`, r.now())))
+		r.restart()
+		require.Empty(r, r.drain())
+		r.jump(10 * time.Second)
+		r.ok(r.expect("b", 4).Ack(r.ctx))
+		r.expect("d", 1)
+		r.ok(r.queue.Close(r.ctx))
+		orders, err := revive.DecodeOrders([]byte(golden.ReadFile(r, r.disk, revive.OrderFile)))
+		r.ok(err)
+		require.Equal(r, []revive.Ordered{{Offset: 3, Deadline: r.now() + 30_000, Tries: 1}}, orders["Orders@kitchen"][0].Messages)
+	})
+}
+
+func TestTheSecondFormOfRetryTopicsIsRead(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.openStore()
+		record := commitlog.Record{
+			Magic: commitlog.MagicV1, Topic: []byte("%RETRY%kitchen+Orders"), ReconsumeTimes: 2, StoreTimestamp: r.now(),
+			Body: []byte("a"), BodyCRC: message.CRC([]byte("a")),
+		}
+		r.ok(r.store.AppendRaw(r.ctx, 0, record.AppendTo(nil)))
+		r.restart()
+		r.expect("a", 3)
+		r.restart()
+		r.jump(time.Minute)
+		r.ok(r.expect("a", 4).Ack(r.ctx))
+		r.finished()
+	})
+}
+
+// The tests below cover faults that RocketMQ has or had.
+
+func TestAnUnacknowledgedJobComesAgainHoweverOldItIs(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		r.expect("a", 1)
+		r.ok(r.store.Close(r.ctx))
+		r.jump(400 * 24 * time.Hour)
+		r.openStore()
+		r.expire()
+		r.restart()
+		r.expect("a", 2)
+	})
+}
+
+func TestADeletedJobIsNotReplacedByTheNextMessage(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.popped("gone")
+		r.expire()
+		r.put(0, "next")
+		r.store.SetConsumerOffset(topic, group, 0, 2)
+		r.revive("ck", 0, `"n":1,"it":1`)
+		r.restart()
+		r.requireReviveTopicFinished()
+		r.finished()
+	})
+}
+
+func TestACheckPointPastTheEndOfItsQueueIsDropped(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.popped("a")
+		r.revive("ck", 1, `"n":3,"it":1`)
+		r.openQueue(topic, group)
+		r.requireReviveTopicFinished()
+		r.put(0, "new")
+		r.ok(r.expect("new", 1).Ack(r.ctx))
+		r.finished()
+	})
+}
+
+func TestAcknowledgementsWithoutACheckPointHoldNothingBack(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.popped("a")
+		r.revive("ack", 0, `"ao":0`)
+		r.revive("ack", 0, `"ao":0`)
+		r.revive("ack", 0, `garbage`)
+		r.restart()
+		r.requireReviveTopicFinished()
+		require.Contains(r, r.logged(), "unreadable")
+	})
+}
+
+func TestAnAcknowledgementMatchesWithoutABrokerName(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.popped("a", "b", "c", "d")
+		r.revive("ack", 0, `"ackOffset":0`)
+		r.revive("ck", 0, `"n":4,"it":1,"bn":"broker-a","bm":8`)
+		r.revive("bAck", 0, `"ao":-1,"aol":[2]`)
+		r.openQueue(topic, group)
+		require.Equal(r, []string{"b"}, r.drain())
+		r.finished()
+	})
+}
+
+func TestARetryKeepsFlagTagsKeysAndProperties(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start()
+		r.send(&message.Message{Topic: topic, QueueID: 3, Flag: 7, BornTimestamp: 5, Body: []byte("a"), Properties: "TAGS\x01t\x02KEYS\x01k\x02own\x01v"})
+		first := r.expect("a", 1)
+		first.Message.Body[0] = 'x'
+		r.ok(first.Retry(r.ctx, 0))
+		m := r.expect("a", 2).Message
+		require.Equal(r, []any{topic, int32(3), int32(7), int64(5)}, []any{m.Topic, m.QueueID, m.Flag, m.BornTimestamp})
+		require.Equal(r, first.Message.Properties.Map(), m.Properties.Delete("1ST_POP_TIME").Map())
+	})
+}
+
+func TestARetryWakesAWaitingWorker(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.start("a")
+		r.ok(r.expect("a", 1).Retry(r.ctx, time.Second))
+		time.Sleep(999 * time.Millisecond)
+		r.expect("a", 2)
+	})
+}
+
+func TestGroupsWithOneRetryTopicKeepTheirJobsApart(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.openStore()
+		r.send(&message.Message{Topic: "c", Body: []byte("a")})
+		r.openQueue("c", "a_b")
+		owner := r.queue
+		r.ok(r.expect("a", 1).Retry(r.ctx, 0))
+		r.openQueue("b_c", "a")
+		require.Empty(r, r.drain())
+		require.Contains(r, r.logged(), "share a retry topic")
+		r.queue = owner
+		r.expect("a", 2)
+	})
+}
+
+func TestAFilterThatRarelyMatchesReadsOn(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Filter = "Aa || paid"
+		r.start(numbers(13000)...)
+		for _, tag := range []string{"BB", "Aa", "paid"} { // the first two have the same hash
+			r.send(&message.Message{Topic: topic, Body: []byte(tag), Properties: message.Properties("TAGS\x01" + tag)})
+		}
+		require.Equal(r, []string{"Aa", "paid"}, r.drain())
+	})
+}
+
+func TestAResetOfTheOffsetClearsOpenJobs(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.start("a", "b", "c")
+		r.ok(r.commit(r.resultOf(r.expect("a", 1))))
+		job := r.expect("b", 1)
+		r.ok(job.Extend(r.ctx, time.Hour))
+		r.store.SetConsumerOffset(topic, group, 0, 0)
+		require.ErrorIs(r, job.Ack(r.ctx), workqueue.ErrExpired)
+		r.ok(r.expect("a", 1).Ack(r.ctx))
+		r.expect("b", 1)
+		r.restart()
+		require.EqualValues(r, 1, r.store.Stats().Jobs)
+		r.store.SetConsumerOffset(topic, group, 0, 2)
+		require.Equal(r, []string{"c"}, r.drain())
+		r.finished()
+	})
+}
+
+func TestAResetWhileTheQueueIsClosedRepeatsAllJobs(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.start("a", "b")
+		r.ok(r.commit(r.resultOf(r.expect("a", 1))))
+		r.expect("b", 1)
+		r.ok(r.queue.Close(r.ctx))
+		r.store.SetConsumerOffset(topic, group, 0, 0)
+		r.openQueue(topic, group)
+		require.Equal(r, []string{"a", "b"}, r.drain())
+		r.finished()
+	})
+}
+
+func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.openStore()
+		r.put(0, "a", "b")
+		q, err := jobs.Of(r.store).Open(topic, group, jobs.Config{MaxAttempts: 3, Ordered: true})
+		r.ok(err)
+		request := &jobs.Request{Max: 8, Invisible: time.Minute, AttemptID: "one"}
+		lost, err := q.Receive(r.ctx, request)
+		r.ok(err)
+		again, err := q.Receive(r.ctx, request)
+		r.ok(err)
+		require.Equal(r, lost[0].Receipt, again[0].Receipt)
+		request.AttemptID = "two"
+		later, err := q.Receive(r.ctx, request)
+		r.ok(err)
+		require.Equal(r, 2, later[0].Attempt)
+	})
+}
+
+func TestAnUnorderedGroupOnAFIFOTopicIsWarned(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.openStore()
+		r.ok(r.disk.WriteFile("config/topics.json", []byte(`{"topicConfigTable":{"Orders":{"topicName":"Orders","attributes":{"message.type":"FIFO"}}}}`)))
+		r.restart()
+		r.put(0, "a", "b")
+		require.Len(r, r.receive(2), 2)
+		require.Contains(r, r.logged(), "no order")
+	})
+}
+
+func TestAJobThatIsExtendedAndAcknowledgedNeverComesAgain(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.start("a")
+		job := r.expect("a", 1)
+		r.ok(job.Extend(r.ctx, time.Minute))
+		r.ok(job.Extend(r.ctx, time.Hour))
+		r.jump(59 * time.Minute)
+		require.Empty(r, r.drain())
+		r.ok(job.Ack(r.ctx))
+		r.kill()
+		r.finished()
+	})
+}
