@@ -189,6 +189,7 @@ func (p lonePath) checkDir() error {
 
 func (p lonePath) start(ctx context.Context) {
 	s := p.store
+	s.jobs.Begin(ctx)
 	s.background.Go(func() { s.services.lead(ctx) })
 	if s.opts.HoldDelayed { // otherwise delivery saves the progress
 		s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })

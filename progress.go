@@ -17,8 +17,8 @@ func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool)
 }
 
 // SetConsumerOffset sets the queue offset that a group reads next. Offsets are saved every 10 seconds, and by
-// [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group forgets its jobs of
-// that queue, and continues at the offset.
+// [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group continues at the offset,
+// and forgets its jobs from the lower of the old and the new offset on.
 func (s *Store) SetConsumerOffset(topic, group string, queueID int32, offset int64) {
 	s.progress.SetOffset(topic, group, queueID, offset)
 	s.jobs.NoteReset(topic, group, queueID, offset)

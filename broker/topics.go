@@ -89,7 +89,7 @@ func (t *topics) get(name string) (topic, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	c, ok := t.entries.Get(name)
-	if !ok || name == systopic.Batch || name == systopic.TimerDone { // another broker may have listed it, but no client may read it or set offsets in it
+	if !ok || name == systopic.Batch || name == systopic.TimerDone || name == systopic.Jobs { // another broker may have listed it, but no client may read it or set offsets in it
 		return topic{}, false
 	}
 	view := viewOf(c)
@@ -252,7 +252,7 @@ const clientDefaultQueues = 4
 
 // adoptTopics creates topics for the queues of a store that has no topic table, such as one made by an import.
 func (b *Broker) adoptTopics(ctx context.Context) error {
-	if b.topics.count() > 0 {
+	if b.topics.count() > 0 && !systopic.PartialTable(b.topics.entries.Get) {
 		return nil
 	}
 	queues := map[string]int32{}

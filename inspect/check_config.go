@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // checkConfig checks the files under config and compares them with the queues.
@@ -41,6 +42,9 @@ func (c *checkConfig) run(ctx context.Context, queues map[queueKey]queueSpan, sa
 		return err
 	}
 	slowest := c.compareOffsets(queues)
+	if systopic.PartialTable(c.topics.Table.Get) {
+		return nil
+	}
 	if c.loaded[&c.topics] || c.topics.Table.Len() > 0 {
 		c.compareTopics(queues, slowest)
 	} else {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
@@ -134,7 +135,7 @@ func TestRocketMQFindsTheGroupAndItsTopicsInItsTables(t *testing.T) {
 			for name, t := range topics.Table.All() {
 				queues[name] = t.ReadQueues
 			}
-			require.Equal(r, map[string]int32{topic: 5, retryTopic: 1}, queues)
+			require.Equal(r, map[string]int32{topic: 5, retryTopic: 1, "rmq_sys_WORK_QUEUE": 1}, queues)
 			_, known := groups.Table.Get(group)
 			require.True(r, known)
 		})
@@ -301,10 +302,37 @@ func TestAResetOfTheOffsetClearsOpenJobs(t *testing.T) {
 		r.expect("b", 1)
 		r.restart()
 		require.EqualValues(r, 1, r.store.Stats().Jobs)
+		r.store.SetConsumerOffset(topic, group, 0, 1)
+		r.expect("b", 1)
 		r.store.SetConsumerOffset(topic, group, 0, 2)
 		require.Equal(r, []string{"c"}, r.drain())
 		r.finished()
 	})
+}
+
+func TestAResetKeepsTheJobsBeforeBothOffsets(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a", "b")
+		r.expect("a", 1)
+		r.drain()
+		r.restart()
+		r.store.SetConsumerOffset(topic, group, 0, 1)
+		r.jump(time.Minute)
+		require.ElementsMatch(r, []string{"a", "b"}, r.drain())
+	})
+}
+
+func TestOurBrokerAdoptsTheTopicsThatNoWorkQueueHasListed(t *testing.T) {
+	r := &rig{T: t, ctx: t.Context(), dir: t.TempDir(), options: rocketstore.Options{SegmentSize: segment, NoIndex: true}}
+	r.start("a")
+	r.send(&message.Message{Topic: "Other"})
+	r.ok(r.store.Close(r.ctx))
+	b, err := broker.New(r.ctx, &broker.Options{Dir: r.dir, Store: r.options, AdvertisedIP: "127.0.0.1"})
+	r.ok(err)
+	r.ok(b.Shutdown(r.ctx))
+	text, err := os.ReadFile(r.dir + "/config/topics.json")
+	r.ok(err)
+	require.Contains(t, string(text), `"Other"`)
 }
 
 func TestAResetWhileTheQueueIsClosedRepeatsAllJobs(t *testing.T) {
@@ -331,7 +359,7 @@ func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
 		r.ok(err)
 		again, err := q.Receive(r.ctx, request)
 		r.ok(err)
-		require.Equal(r, lost[0].Receipt, again[0].Receipt)
+		require.Equal(r, lost[0].Receipt(), again[0].Receipt())
 		request.AttemptID = "two"
 		later, err := q.Receive(r.ctx, request)
 		r.ok(err)

@@ -105,7 +105,7 @@ func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
 	}
 	list := make([]*Job, len(got))
 	for i, d := range got {
-		list[i] = &Job{Message: &d.Message, Attempt: d.Attempt, Receipt: d.Receipt, lease: d.Lease}
+		list[i] = &Job{Message: &d.Message, Attempt: d.Attempt, Receipt: d.Receipt(), lease: d.Lease}
 	}
 	return list, nil
 }

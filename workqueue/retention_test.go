@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 func TestRetentionMovesOpenJobsAndKeepsTheirReceipts(t *testing.T) {
@@ -46,6 +48,46 @@ func TestAnAbandonedGroupPinsNothingAndLosesNothing(t *testing.T) {
 		r.restart()
 		r.ok(r.expect("a", 2).Ack(r.ctx))
 		r.finished()
+	})
+}
+
+func TestTheRetriesOfAForgottenGroupAreNotOwed(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		r.ok(r.expect("a", 1).Retry(r.ctx, 0))
+		r.ok(r.queue.Close(r.ctx))
+		r.store.ForgetConsumerOffsets(func(_, name string) bool { return name == group })
+		r.expire()
+		require.Empty(r, r.bodies(retryTopic))
+	})
+}
+
+func TestSlowWorkersLoseNoJobToRetentionBySize(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Retention.MaxBytes, r.rules = 3*segment, workqueue.Options{Invisible: 2 * time.Second, MaxAttempts: 1000}
+		r.start()
+		var done []string
+		for i, body := range numbers(120) {
+			r.put(int32(i%3), body)
+			jobs := r.receive(100)
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
+			time.Sleep(300 * time.Millisecond)
+			for n, job := range jobs {
+				if (i+n)%3 == 0 {
+					r.ok(job.Retry(r.ctx, time.Duration(i%5)*time.Second))
+				} else if (i+n)%3 == 1 {
+					r.ok(job.Ack(r.ctx))
+					done = append(done, string(job.Message.Body))
+				}
+			}
+			if i%25 == 0 {
+				r.restart()
+			}
+		}
+		start, end := r.store.Bounds()
+		require.Less(r, end-start, int64(6*segment))
+		r.jump(time.Hour)
+		require.ElementsMatch(r, numbers(120), append(done, r.drain()...))
 	})
 }
 

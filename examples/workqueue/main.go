@@ -1,7 +1,7 @@
-// Workqueue shows a work queue with retries and dead letters. A job that fails comes again a second later. After two
-// retries the broker moves it to the group's dead letter topic, where another consumer reports it.
+// Workqueue shows workers that share a work queue. A job that fails comes again a moment later, and becomes a dead letter after
+// three attempts. The result of a job is stored exactly once, together with its acknowledgement.
 //
-// The broker runs in memory here. In production, give the clients the addresses of your name servers instead.
+// The store is in memory here. In production, give Open a directory instead.
 package main
 
 import (
@@ -9,101 +9,95 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"sync"
 	"time"
 
-	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/producer"
-	"github.com/rocketstore/rocketstore/rocketstoretest"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 const (
-	jobTopic  = "Jobs"
-	workGroup = "workers"
-	deadTopic = "%DLQ%" + workGroup
+	jobTopic    = "Jobs"
+	resultTopic = "Results"
+	workGroup   = "workers"
+	deadTopic   = "%DLQ%" + workGroup
 )
 
 func main() {
-	if err := run(context.Background(), "easy", "flaky", "broken"); err != nil {
+	if err := run(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, jobs ...string) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	mq, err := rocketstoretest.Open(ctx, &rocketstoretest.Options{Topics: []string{jobTopic, deadTopic}})
+func run(ctx context.Context) (err error) {
+	store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 1 << 20, NoIndex: true})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, mq.Close(ctx)) }()
-
-	outcomes := make(chan string, len(jobs))
-	workers, err := consumer.Start(ctx, &consumer.Options{
-		NameServers: mq.NameServers(), Group: workGroup, Topics: map[string]string{jobTopic: "*"}, MaxReconsume: 2,
-		Listener: func(_ context.Context, b *consumer.Batch) error {
-			job := b.Messages[0]
-			if err := work(job); err != nil {
-				b.DelayLevel = 1 // one second; by default the delays grow from 10 seconds to 2 hours
-				return err
-			}
-			outcomes <- fmt.Sprintf("%s: done at try %d", job.Body, job.ReconsumeTimes+1)
-			return nil
-		},
-	})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, workers.Close(ctx)) }()
-
-	alerts, err := consumer.Start(ctx, &consumer.Options{
-		NameServers: mq.NameServers(), Group: "alerts", Topics: map[string]string{deadTopic: "*"},
-		Listener: func(_ context.Context, b *consumer.Batch) error {
-			job := b.Messages[0]
-			outcomes <- fmt.Sprintf("%s: dead letter after %d tries", job.Body, job.ReconsumeTimes)
-			return nil
-		},
-	})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, alerts.Close(ctx)) }()
-
-	if err := submit(ctx, mq.NameServers(), jobs); err != nil {
-		return err
-	}
-	for range jobs {
-		select {
-		case outcome := <-outcomes:
-			fmt.Println(outcome)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// work stands for your own code. A job can arrive twice, so doing it twice must be harmless.
-func work(job *message.Received) error {
-	if name := string(job.Body); name == "broken" || name == "flaky" && job.ReconsumeTimes == 0 {
-		return errors.New("the job failed")
-	}
-	return nil
-}
-
-func submit(ctx context.Context, nameServers, jobs []string) (err error) {
-	p, err := producer.New(&producer.Options{NameServers: nameServers, Group: "submitters"})
-	if err != nil {
-		return err
-	}
-	if err := p.Start(ctx); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, p.Shutdown(ctx)) }()
-	for _, job := range jobs {
-		if _, err := p.Send(ctx, &message.Message{Topic: jobTopic, Body: []byte(job)}); err != nil {
+	defer func() { err = errors.Join(err, store.Close(ctx)) }() // it closes the queue too
+	for _, name := range []string{"easy", "flaky", "broken"} {
+		if _, err := store.Put(ctx, &message.Message{Topic: jobTopic, Body: []byte(name)}); err != nil {
 			return err
 		}
 	}
-	return nil
+	queue, err := workqueue.Open(store, jobTopic, workGroup, &workqueue.Options{MaxAttempts: 3})
+	if err != nil {
+		return err
+	}
+
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	working, stop := context.WithTimeout(ctx, 2*time.Minute)
+	defer stop()
+	for range 4 {
+		workers.Go(func() {
+			for job, err := range queue.Jobs(working) {
+				if err == nil {
+					err = work(working, store, job)
+				}
+				if err != nil && working.Err() == nil {
+					log.Print(err) // a job that is not settled comes again
+				}
+			}
+		})
+	}
+	return report(working, store)
+}
+
+// work stands for your own code.
+func work(ctx context.Context, store *rocketstore.Store, job *workqueue.Job) error {
+	name := string(job.Message.Body)
+	if name == "broken" || name == "flaky" && job.Attempt == 1 {
+		return job.Retry(ctx, time.Duration(job.Attempt)*100*time.Millisecond)
+	}
+	batch := store.NewBatch()
+	batch.Put(&message.Message{Topic: resultTopic, Body: fmt.Appendf(nil, "%s: done at try %d", name, job.Attempt)})
+	job.AckIn(batch)
+	_, err := batch.Commit(ctx)
+	return err
+}
+
+// report waits for two results and one dead letter.
+func report(ctx context.Context, store *rocketstore.Store) error {
+	for result, err := range store.Tail(ctx, resultTopic, 0, rocketstore.FromOldest) {
+		if err != nil {
+			return err
+		}
+		fmt.Printf("%s\n", result.Body)
+		if result.QueueOffset == 1 {
+			break
+		}
+	}
+	alerts, err := workqueue.Open(store, deadTopic, "alerts", nil)
+	if err != nil {
+		return err
+	}
+	dead, err := alerts.Receive(ctx, 1)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%s: dead letter after %d tries\n", dead[0].Message.Body, dead[0].Message.ReconsumeTimes)
+	return dead[0].Ack(ctx)
 }

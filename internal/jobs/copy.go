@@ -35,24 +35,32 @@ func unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
 	return u, err
 }
 
-// readUnit copies a message out of the log, as its worker sees it.
-func (g *group) readUnit(l *lane, q *consumequeue.Queue, at int64, u *consumequeue.Unit, m *message.Message) error {
+// borrow reads a message as its worker sees it. The body is a part of the returned view.
+func (g *group) borrow(l *lane, q *consumequeue.Queue, at int64, u *consumequeue.Unit, m *message.Message) (mappedfile.View, error) {
 	r, v, err := g.store.Reader().RecordOf(q, at, u)
 	if err != nil {
-		return err
+		return v, err
 	}
-	defer v.Release()
 	*m = message.Message{
 		Topic: g.topic, QueueID: l.id, Flag: r.Flag, SysFlag: r.SysFlag, BornTimestamp: r.BornTimestamp, BornHost: r.BornHost,
 		StoreHost: r.StoreHost, ReconsumeTimes: r.ReconsumeTimes, PreparedTransactionOffset: r.PreparedTransactionOffset,
 	}
 	err = mappedfile.Guard("commitlog", func() error {
-		m.Body, m.Properties = append([]byte(nil), r.Body...), message.Properties(r.Properties)
+		m.Body, m.Properties = r.Body, message.Properties(r.Properties)
 		return nil
 	})
-	if err != nil || l.source == fromTopic {
-		return err
+	if err == nil && l.source != fromTopic {
+		err = g.removeOwner(m)
 	}
+	if err != nil {
+		v.Release()
+		return mappedfile.View{}, err
+	}
+	return v, nil
+}
+
+// removeOwner checks and removes the propertyOwner of a retry copy.
+func (g *group) removeOwner(m *message.Message) error {
 	if owner, ok := m.Properties.Get(propertyOwner); ok {
 		name, queue, _ := strings.Cut(owner, " ")
 		if name != g.name {
@@ -64,6 +72,15 @@ func (g *group) readUnit(l *lane, q *consumequeue.Queue, at int64, u *consumeque
 	return nil
 }
 
+// detach copies a borrowed body out of the log, and releases its view.
+func detach(m *message.Message, v mappedfile.View) error {
+	defer v.Release()
+	return mappedfile.Guard("commitlog", func() error {
+		m.Body = append([]byte(nil), m.Body...)
+		return nil
+	})
+}
+
 // readJob reads the message of a job.
 func (g *group) readJob(j *job, m *message.Message) error {
 	if j.physical < 0 {
@@ -71,13 +88,15 @@ func (g *group) readJob(j *job, m *message.Message) error {
 	}
 	q := g.store.Reader().Queue(j.lane.topic, j.lane.id)
 	u, err := unitAt(q, j.offset)
-	if err == nil {
-		err = g.readUnit(j.lane, q, j.offset, &u, m)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		j.learn(&u, m)
+	v, err := g.borrow(j.lane, q, j.offset, &u, m)
+	if err != nil {
+		return err
 	}
-	return err
+	j.learn(&u, m)
+	return detach(m, v)
 }
 
 // learn notes what a job's record says about it.

@@ -70,6 +70,7 @@ type lane struct {
 	limit   int64 // a mark covers unrecorded jobs before it
 	suspect int64 // a dead process may have worked on the messages before it
 	watched bool
+	rewound bool // the offset was set back while the group was closed
 
 	minPop, maxPop int64 // ms: the least time for a new check point, which keeps it apart from old ones, and the greatest so far
 }
@@ -224,6 +225,13 @@ func (g *group) remove(j *job) {
 	if g.ordered() {
 		g.queue.wake()
 	}
+}
+
+// forgotten reports whether the offsets of a closed group were removed, which deletes the group.
+func (g *group) forgotten() bool {
+	return g.queue == nil && !g.unclean && !slices.ContainsFunc([]source{fromTopic, fromRetry, fromRetryV2}, func(from source) bool {
+		return g.store.Progress().GroupOffsets(g.topicOf(from), g.name) != nil
+	})
 }
 
 func (g *group) ordered() bool { return g.queue != nil && g.queue.config.Ordered }

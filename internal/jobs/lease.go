@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/ledger"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -24,7 +25,10 @@ type Delivery struct {
 	Lease
 	Message message.Message
 	Attempt int
-	Receipt string
+
+	lane          laneKey
+	offset, since int64
+	view          mappedfile.View // lends the body during the round
 }
 
 // Lease is the right to settle a job.
@@ -35,10 +39,10 @@ type Lease struct {
 	number uint32
 }
 
-// receipt names the job's present attempt: source, queue id, queue offset, time and tries.
-func (j *job) receipt() string {
+// Receipt names the attempt by source, queue id, queue offset, time and number.
+func (d *Delivery) Receipt() string {
 	b := make([]byte, 0, 64)
-	for _, n := range [...]int64{int64(j.lane.source), int64(j.lane.id), j.offset, j.since, int64(j.tries)} {
+	for _, n := range [...]int64{int64(d.lane.source), int64(d.lane.id), d.offset, d.since, int64(d.Attempt)} {
 		b = append(strconv.AppendInt(b, n, 10), ' ')
 	}
 	return string(b[:len(b)-1])

@@ -110,6 +110,11 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	q.names = s.readSetup(q, found.names)
 	g.mu.Lock()
 	g.queue = q
+	for _, l := range g.lanes {
+		if l.rewound {
+			q.noteReset(l.laneKey, l.saved)
+		}
+	}
 	g.discover()
 	g.mu.Unlock()
 	q.group.Store(g)
@@ -243,10 +248,14 @@ func (s *Service) NoteReset(topic, name string, id int32, offset int64) {
 	}
 	k, from := keyOf(topic, name)
 	if q := s.queueOf(k); q != nil && id >= 0 {
-		q.resets.Store(laneKey{from, id}, offset)
-		q.hasResets.Store(true)
-		q.wake()
+		q.noteReset(laneKey{from, id}, offset)
 	}
+}
+
+func (q *Queue) noteReset(k laneKey, offset int64) {
+	q.resets.Store(k, offset)
+	q.hasResets.Store(true)
+	q.wake()
 }
 
 // applyResets makes the offsets of NoteReset count before the caller goes on.

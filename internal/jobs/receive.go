@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/revive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -17,7 +18,7 @@ import (
 type Request struct {
 	Max       int
 	Invisible time.Duration
-	// Code and Match select new messages, by tags code and by content. The group passes over the others. Nil selects all.
+	// Code and Match select new messages, by tags code and by properties. The group passes over the others. Nil selects all.
 	Code  func(tagsCode int64) bool
 	Match func(*message.Message) bool
 	// AttemptID makes a request of an ordered group repeatable: the same id gets the same jobs while they are in flight.
@@ -47,7 +48,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request) ([]*Delivery, error) 
 		g.mu.Lock()
 		err = r.run(ctx, q)
 		g.mu.Unlock()
-		if len(r.got) > 0 {
+		if err = cmp.Or(r.detachBodies(), err); len(r.got) > 0 {
 			q.wake() // there may be more
 			return r.got, nil
 		}
@@ -104,6 +105,20 @@ func (r *round) run(ctx context.Context, q *Queue) error {
 	}
 	r.again = r.again || r.full()
 	return r.failure
+}
+
+// detachBodies copies the borrowed bodies. That is half of a round's work, so it runs without the lock. A job whose body cannot
+// be read is left out, and comes again.
+func (r *round) detachBodies() (failure error) {
+	r.got = slices.DeleteFunc(r.got, func(d *Delivery) bool {
+		if d.view.Bytes() == nil {
+			return false
+		}
+		err := detach(&d.Message, d.view)
+		d.view, failure = mappedfile.View{}, cmp.Or(failure, err)
+		return err != nil
+	})
+	return failure
 }
 
 func (r *round) full() bool {
@@ -168,6 +183,8 @@ func (r *round) takeAgain(j *job) bool {
 	}
 	d := new(Delivery)
 	switch err := r.readJob(j, &d.Message); {
+	case reader.IsGone(err) && len(j.points) > 0:
+		r.schedule(j, r.now+retryPause) // its check point needs an acknowledgement
 	case reader.IsGone(err):
 		r.reportLoss(j.lane, j.offset, err)
 		r.remove(j)
@@ -238,16 +255,21 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 		return nil
 	}
 	d := new(Delivery)
-	if err := r.readUnit(l, q, l.next, &u, &d.Message); err != nil {
+	v, err := r.borrow(l, q, l.next, &u, &d.Message)
+	if err != nil {
 		return err
 	}
 	if fresh && r.Match != nil && !r.Match(&d.Message) {
+		v.Release()
 		r.skips++
 		return nil
 	}
 	j := l.job(l.next)
 	j.learn(&u, &d.Message)
 	r.handOut(j, d, r.unclean && (!fresh || l.next < l.suspect && u.PhysicalOffset < r.started.Load()))
+	if d.view = v; d.job == nil { // it was exhausted
+		v.Release()
+	}
 	return nil
 }
 
@@ -272,7 +294,10 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 
 func (r *round) deliver(j *job, d *Delivery) {
 	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.lease}
-	d.Receipt = j.receipt()
+	d.lane, d.offset, d.since = j.lane.laneKey, j.offset, j.since
+	if r.got == nil {
+		r.got = make([]*Delivery, 0, min(r.Max, revive.MaxOffsets))
+	}
 	r.got, r.bytes = append(r.got, d), r.bytes+int(j.size)
 }
 

@@ -49,6 +49,9 @@ func (g *group) unreadCopies(l *lane) unreadCopies {
 	if g.queue == nil {
 		c.from = g.storedOffset(l)
 	}
+	if g.forgotten() {
+		c.queue = nil
+	}
 	for at := range l.jobs {
 		c.except[at] = true
 	}

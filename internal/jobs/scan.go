@@ -206,9 +206,11 @@ func (c *scan) addMarks(body []byte) error {
 				l.done[m.offset] = true
 			}
 		case markPassed:
+			l.rewound = l.saved < m.offset
 			l.dropDoneBefore(m.offset)
 			maps.DeleteFunc(l.jobs, func(at int64, _ *job) bool { return at < m.offset })
 		case markReset:
+			l.rewound = l.saved < m.offset
 			clear(l.done)
 			clear(l.jobs)
 		}

@@ -109,8 +109,16 @@ func (s *Service) inTurn(ctx context.Context, f func() error) error {
 	}
 }
 
+// Begin lets the service act as a leader before Lead runs. ctx is that of Lead.
+func (s *Service) Begin(ctx context.Context) {
+	s.turn <- struct{}{}
+	s.leading = ctx
+	<-s.turn
+}
+
 // Lead keeps the groups' jobs and offsets up to date until ctx ends.
 func (s *Service) Lead(ctx context.Context) {
+	s.Begin(ctx)
 	defer func() {
 		s.turn <- struct{}{}
 		s.leading = nil
@@ -120,7 +128,6 @@ func (s *Service) Lead(ctx context.Context) {
 	for u := (upkeep{Service: s}); ctx.Err() == nil; {
 		var next <-chan time.Time
 		s.turn <- struct{}{}
-		s.leading = ctx
 		if pause := u.step(ctx); pause > 0 {
 			next = time.After(pause)
 		}
@@ -138,7 +145,7 @@ func (s *Service) dropBook(cause error) {
 	if b := s.book.Swap(nil); b != nil {
 		b.end(cause)
 		for _, g := range b.groups {
-			_ = g.exclusively(context.Background(), func() error { return nil }) // it cannot fail
+			_ = g.exclusively(context.Background(), g.advanceAll) // it cannot fail
 		}
 	}
 }
@@ -244,7 +251,9 @@ func (s *Service) Close(ctx context.Context) {
 		}
 		groups, err := s.groups(ctx)
 		for _, g := range groups {
-			err = errors.Join(err, s.register(g))
+			if !g.forgotten() {
+				err = errors.Join(err, s.register(g))
+			}
 		}
 		return err
 	}))

@@ -90,6 +90,11 @@ func (s *Service) register(g *group) error {
 			return err
 		}
 	}
+	if topics.Table.Len() == 0 { // see systopic.PartialTable
+		t := config.NewTopic(systopic.Jobs)
+		t.ReadQueues, t.WriteQueues, t.Perm = 1, 1, config.PermRead
+		topics.Table.Set(t.Name, t)
+	}
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		t, known := topics.Table.Get(name)
 		if !known {

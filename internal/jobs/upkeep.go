@@ -109,16 +109,7 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 	closing = closing && (g.announcedAt >= 0 || g.unclean)
 	e := g.newEdit()
 	for _, l := range g.lanes {
-		floor := l.floor()
-		if !l.isRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved {
-			continue
-		}
-		rests := l.restsOnRecords(floor)
-		if !rests && floor != l.saved {
-			g.store.Progress().SetOffset(l.topic, g.name, l.id, floor)
-			l.saved, g.unsaved = floor, true
-		}
-		if rests || closing { // the members of a group learn the offsets of a batch at once
+		if floor, ok := g.advance(l); ok && (floor != l.saved || closing) { // the members of a group learn the offsets of a batch at once
 			e.setOffset(l, markPassed, floor)
 			g.unsaved = true
 		}
@@ -131,6 +122,30 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 		e.then(func() { g.unclean, g.announcedAt = false, -1 })
 	}
 	return cmp.Or(err, e.commit(ctx))
+}
+
+// advance returns how far the group's offset in a lane may go, and moves it there unless that needs a batch. It reports false
+// if the offset is not the group's to move.
+func (g *group) advance(l *lane) (floor int64, ok bool) {
+	floor = l.floor()
+	if !l.isRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved {
+		return floor, false
+	}
+	if floor > l.saved && !l.restsOnRecords(floor) { // without a mark, a lower offset would look like a reset
+		g.store.Progress().SetOffset(l.topic, g.name, l.id, floor)
+		l.saved, g.unsaved = floor, true
+	}
+	return floor, true
+}
+
+// advanceAll moves the offsets that need no batch, before the memory of an open group ends.
+func (g *group) advanceAll() error {
+	if g.queue != nil && !g.queue.hasResets.Load() {
+		for _, l := range g.lanes {
+			g.advance(l)
+		}
+	}
+	return nil
 }
 
 // restsOnRecords reports whether the group's offset passes a mark or a check point on its way to floor.
@@ -180,9 +195,10 @@ func (g *group) followResets(ctx context.Context) error {
 	return nil
 }
 
-// reset forgets the jobs of a lane, and continues at a queue offset. The offset goes first, so that a crash loses no job.
+// reset continues a lane at a queue offset. Only the jobs before both the old and the new offset stay. The offset is stored
+// first, so that a crash loses no job.
 func (g *group) reset(ctx context.Context, l *lane, to int64) error {
-	e := g.newEdit()
+	e, from := g.newEdit(), min(l.saved, to)
 	e.setOffset(l, markReset, to)
 	e.then(func() {
 		g.seek(l, to)
@@ -193,7 +209,7 @@ func (g *group) reset(ctx context.Context, l *lane, to int64) error {
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
-	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.lane == l }), func(e *edit, j *job) {
+	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.lane == l && (j.offset >= from || len(j.points) == 0) }), func(e *edit, j *job) {
 		if e.ackPoints(j); len(j.points) == 0 {
 			g.remove(j)
 		} else {

@@ -80,7 +80,15 @@ func Is(topic string) bool {
 	return BrokerOnly(topic) || topic == AutoCreate || topic == Benchmark || topic == Trace || strings.HasPrefix(topic, SystemPrefix)
 }
 
-// OfTimers reports whether the topic holds timers, their progress, or the check points of work queues, which are timers too.
+// OfTimers reports whether the topic holds timers, their progress, or the records of work queues, which need timers.
 func OfTimers(topic string) bool {
-	return topic == Timer || topic == TimerDone || strings.HasPrefix(topic, RevivePrefix)
+	return topic == Timer || topic == TimerDone || topic == Jobs || strings.HasPrefix(topic, RevivePrefix)
+}
+
+// PartialTable reports whether work queues have begun a table of topics, and no broker has completed it. Such a table says
+// nothing about the store's other topics. get looks a topic up.
+func PartialTable[T any](get func(topic string) (T, bool)) bool {
+	_, begun := get(Jobs)
+	_, completed := get(SelfTest)
+	return begun && !completed
 }
