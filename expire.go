@@ -219,9 +219,11 @@ func (r *retainer) debtsFor(ctx context.Context, run *expiry, dueEnd int64) (*de
 		r.store.jobs.Vacate(ctx, dueEnd)
 	}
 	d, err := r.store.readDebts()
-	if run.dry {
-		d.list = append(d.list, r.store.jobs.Relief(ctx, dueEnd))
+	if err != nil || !run.dry {
+		return d, err
 	}
+	left, err := r.store.jobs.DebtAfterVacate(ctx, dueEnd)
+	d.list = append(d.list, left)
 	return d, err
 }
 

@@ -34,7 +34,8 @@ func (s jobsStore) SaveOffsets() error       { return s.store.progress.Save(s.st
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.visible(q) }
 
 func (s jobsStore) NextOffset(topic string, id int32) int64 {
-	return s.store.nextOffset(queueKey{topic, id})
+	_, end := s.store.reader.QueueBounds(topic, id)
+	return max(end, s.store.nextOffset(queueKey{topic, id}))
 }
 
 func (s jobsStore) EachRevive(ctx context.Context, visit func(*commitlog.Record) error) error {

@@ -10,16 +10,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/revive"
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
-)
-
-// A 5.x broker notes pops and acknowledgements as records in the revive topic. They wait in the timer first.
-const (
-	reviveTopicPrefix = systopic.SystemPrefix + "REVIVE_LOG_"
-	reviveGroup       = "CID_RMQ_SYS_REVIVE_GROUP"
 )
 
 // Waiting is what a broker has yet to deliver, apart from what the group offsets show.
@@ -118,7 +113,7 @@ func (s *waitingScan) addTransaction(p rocksdb.Pair) bool {
 // scanQueues reads the unprocessed records of the revive topics.
 func (s *waitingScan) scanQueues(ctx context.Context, d *Dir) error {
 	topics, err := d.topics()
-	topics = slices.DeleteFunc(topics, func(t string) bool { return !strings.HasPrefix(t, reviveTopicPrefix) })
+	topics = slices.DeleteFunc(topics, func(t string) bool { return !strings.HasPrefix(t, systopic.RevivePrefix) })
 	if err != nil || len(topics) == 0 {
 		return err
 	}
@@ -133,7 +128,7 @@ func (s *waitingScan) scanQueues(ctx context.Context, d *Dir) error {
 			if err != nil {
 				return err
 			}
-			if last, ok := offsets.At(topic, reviveGroup, u.QueueID); u.IsFiller() || ok && u.Index <= last {
+			if last, ok := offsets.At(topic, revive.Group, u.QueueID); u.IsFiller() || ok && u.Index <= last {
 				continue // the revive group stores the last processed offset, not the next one
 			}
 			r, err := log.at(u.PhysicalOffset)
@@ -148,42 +143,17 @@ func (s *waitingScan) scanQueues(ctx context.Context, d *Dir) error {
 	return nil
 }
 
-// reviveBody is the body of a record that notes a pop (tag ck) or acknowledgements (tags ack and bAck).
-type reviveBody struct {
-	Topic        string  `json:"t"`
-	Group        string  `json:"c"`
-	QueueID      int32   `json:"q"`
-	StartOffset  int64   `json:"so"`
-	PopTime      int64   `json:"pt"`
-	Invisible    int64   `json:"it"`
-	Count        uint8   `json:"n"`
-	Distances    []int64 `json:"d"` // from StartOffset
-	AckedBits    int64   `json:"bm"`
-	AckedOffset  int64   `json:"ao"`
-	AckedOffsets []int64 `json:"aol"`
-}
-
-func (s *waitingScan) addRevive(r *commitlog.Record) {
-	var b reviveBody
-	if json.Unmarshal(r.Body, &b) != nil {
+// addRevive takes in a record that notes a pop or acknowledgements.
+func (s *waitingScan) addRevive(stored *commitlog.Record) {
+	r, err := revive.Decode(string(message.Lookup(stored.Properties, message.PropertyTags)), stored.Body)
+	if err != nil {
 		return
 	}
-	at := func(offset int64) pop {
-		return pop{PoppedMessage{b.Group, b.Topic, b.QueueID, offset}, b.PopTime, b.StartOffset}
-	}
-	if string(message.Lookup(r.Properties, message.PropertyTags)) != "ck" {
-		for _, offset := range append(b.AckedOffsets, b.AckedOffset) {
-			s.acked[at(offset)] = true
-		}
-		return
-	}
-	for i := range int(b.Count) {
-		distance := int64(i)
-		if i < len(b.Distances) {
-			distance = b.Distances[i]
-		}
-		if b.AckedBits>>i&1 == 0 {
-			s.pops[at(b.StartOffset+distance)] = b.PopTime + b.Invisible
+	for _, offset := range r.Offsets {
+		if p := (pop{PoppedMessage{r.Group, r.Topic, r.QueueID, offset}, r.Time, r.StartOffset}); r.CheckPoint {
+			s.pops[p] = r.Time + r.Invisible
+		} else {
+			s.acked[p] = true
 		}
 	}
 }

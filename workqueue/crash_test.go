@@ -225,3 +225,21 @@ func TestADamagedJobIsReportedAndBlocksNoOther(t *testing.T) {
 		})
 	}
 }
+
+func TestOffsetsOfALongerLogHideNothing(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.openStore()
+		r.store.SetConsumerOffset(topic, group, 0, 50)
+		r.store.SetConsumerOffset("rmq_sys_WORK_QUEUE", "CID_RMQ_SYS_WORK_QUEUE", 0, 50)
+		r.store.SetConsumerOffset(reviveTopic, "CID_RMQ_SYS_REVIVE_GROUP", 0, 50)
+		r.restart()
+		r.put(0, "a", "b")
+		r.ok(r.expect("a", 1).Retry(r.ctx, 900*time.Millisecond))
+		r.ok(r.commit(r.resultOf(r.expect("b", 1))))
+		time.Sleep(100 * time.Millisecond)
+		r.kill()
+		r.jump(time.Minute)
+		r.ok(r.expect("a", 2).Ack(r.ctx))
+		r.finished()
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -30,6 +31,7 @@ func (r *rig) revive(tag string, start int, members string) {
 // popped opens a store in which RocketMQ has handed out all messages.
 func (r *rig) popped(bodies ...string) {
 	r.openStore()
+	synctest.Wait() // the store must not read half of what follows
 	r.put(0, bodies...)
 	r.store.SetConsumerOffset(topic, group, 0, int64(len(bodies)))
 }

@@ -122,3 +122,16 @@ func TestNoJobIsHandedOutOfASegmentThatIsBeingDeleted(t *testing.T) {
 		require.Contains(r, r.drain(), string(jobs[0].Message.Body))
 	})
 }
+
+func TestAQueueThatRetentionHasRemovedContinues(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a", "b")
+		r.drain()
+		r.expire()
+		r.restart()
+		time.Sleep(time.Second)
+		require.Equal(r, map[int32]int64{0: 2}, r.store.GroupOffsets(topic, group))
+		r.put(0, "c")
+		require.Equal(r, []string{"c"}, r.drain())
+	})
+}

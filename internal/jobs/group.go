@@ -180,7 +180,7 @@ func (g *group) storedOffset(l *lane) int64 {
 func (g *group) seek(l *lane, saved int64) {
 	l.saved, l.next = saved, max(0, saved)
 	if _, end := g.store.Reader().QueueBounds(l.topic, l.id); l.next > end {
-		l.next = min(l.next, max(end, g.store.NextOffset(l.topic, l.id)))
+		l.next = min(l.next, g.store.NextOffset(l.topic, l.id))
 	}
 	l.limit, l.suspect = l.next+window, l.next+window
 }

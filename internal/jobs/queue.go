@@ -106,13 +106,20 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	if err != nil {
 		return err
 	}
+	if s.lowerOffsets(s.store.NextOffset) { // a repair or an import has shortened the queues
+		s.unsaved = true
+		s.complain(s.saveOffsets())
+	}
 	g := found.groups[q.key]
 	q.names = s.readSetup(q, found.names)
 	g.mu.Lock()
 	g.queue = q
+	for id := range s.store.Progress().GroupOffsets(g.topic, g.name) {
+		g.lane(laneKey{fromTopic, max(0, id)})
+	}
 	for _, l := range g.lanes {
-		if l.rewound {
-			q.noteReset(l.laneKey, l.saved)
+		if l.rewound || l.next < l.saved {
+			q.noteReset(l.laneKey, l.next)
 		}
 	}
 	g.discover()

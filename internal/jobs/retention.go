@@ -25,23 +25,28 @@ type unreadCopies struct {
 	except map[int64]bool
 }
 
-func debtOf(groups map[groupKey]*group, onlyMovable bool) (d debt) {
+// debtOf returns the whole debt, and the part of it that cannot move.
+func debtOf(groups map[groupKey]*group) (all, fixed debt) {
 	for _, g := range groups {
 		now := g.store.Now()
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for _, j := range l.jobs {
-				if !onlyMovable || g.canMove(j, now) {
-					d.jobs = append(d.jobs, consumequeue.Unit{PhysicalOffset: j.physical, Size: j.size})
+				u := consumequeue.Unit{PhysicalOffset: j.physical, Size: j.size}
+				if all.jobs = append(all.jobs, u); !g.canMove(j, now) {
+					fixed.jobs = append(fixed.jobs, u)
 				}
 			}
-			if l.source != fromTopic && l.isRead() && (!onlyMovable || !g.ordered()) {
-				d.retries = append(d.retries, g.unreadCopies(l))
+			if l.source != fromTopic && l.isRead() {
+				c := g.unreadCopies(l)
+				if all.retries = append(all.retries, c); g.ordered() {
+					fixed.retries = append(fixed.retries, c)
+				}
 			}
 		}
 		g.mu.Unlock()
 	}
-	return d
+	return all, fixed
 }
 
 func (g *group) unreadCopies(l *lane) unreadCopies {
@@ -85,12 +90,13 @@ func (d debt) within(from, to int64) (n, bytes int64, err error) {
 // Debt counts the jobs and the retry copies that wait for a worker.
 func (s *Service) Debt() (service.Debt, error) {
 	groups, err := s.groups(context.Background())
-	d := debtOf(groups, false)
-	return func(from, to int64, owed *service.Owed) error {
-		n, _, err := d.within(from, to)
-		owed.Jobs += n
-		return err
-	}, err
+	all, _ := debtOf(groups)
+	return all.count, err
+}
+
+func (d debt) count(from, to int64, owed *service.Owed) (err error) {
+	owed.Jobs, _, err = d.within(from, to)
+	return err
 }
 
 // Vacate prepares the deletion of the log before a physical offset. Until Unfence, no message there becomes a
@@ -110,27 +116,20 @@ func (s *Service) Unfence() {
 	}
 }
 
-// Relief is the dry run of Vacate. Its result takes the messages that would move off the count of Debt.
-func (s *Service) Relief(ctx context.Context, before int64) service.Debt {
-	var moved debt
-	if groups, err := s.groups(ctx); err == nil && !s.Hold { // Debt reports the error
-		moved = s.movable(groups, before)
+// DebtAfterVacate is the dry run of Vacate. Its count replaces that of Debt.
+func (s *Service) DebtAfterVacate(ctx context.Context, before int64) (service.Debt, error) {
+	groups, err := s.groups(ctx)
+	all, fixed := debtOf(groups)
+	if !s.Hold && s.rollPays(all, before) {
+		return fixed.count, err
 	}
-	return func(from, to int64, owed *service.Owed) error {
-		n, _, err := moved.within(from, to)
-		owed.Jobs = max(0, owed.Jobs-n)
-		return err
-	}
+	return all.count, err
 }
 
-// movable returns the debt that can move, or nothing if moving it out of the log before a physical offset does not pay.
-func (s *Service) movable(groups map[groupKey]*group, before int64) debt {
+func (s *Service) rollPays(d debt, before int64) bool {
 	start, _ := s.store.Reader().Bounds()
-	d := debtOf(groups, true)
-	if n, bytes, err := d.within(start, before); err != nil || n == 0 || bytes+n*rollCost > (before-start)/2 {
-		return debt{}
-	}
-	return d
+	n, bytes, err := d.within(start, before)
+	return err == nil && n > 0 && bytes+n*rollCost <= (before-start)/2
 }
 
 // canMove reports whether retention may move a job. An ordered job stays while its group is open or its time runs, because
@@ -150,8 +149,9 @@ func (s *Service) roll(ctx context.Context, before int64) error {
 			return err
 		}
 	}
+	_ = s.store.WaitReadable(ctx) // for the newest copies; those that are missed keep their segment
 	groups := s.book.Load().groups
-	if d := s.movable(groups, before); len(d.jobs)+len(d.retries) == 0 {
+	if all, _ := debtOf(groups); !s.rollPays(all, before) {
 		return nil
 	}
 	var err error

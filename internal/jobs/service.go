@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -24,7 +25,7 @@ type Store interface {
 	Topics() iter.Seq[string]
 	// Visible returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
 	Visible(q *consumequeue.Queue) (first, end int64)
-	// NextOffset returns the queue offset of the next put.
+	// NextOffset returns the queue offset of the next message.
 	NextOffset(topic string, id int32) int64
 	// EachRevive visits the revive records that wait in the timer.
 	EachRevive(ctx context.Context, visit func(*commitlog.Record) error) error
@@ -210,20 +211,29 @@ func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error)
 	})
 }
 
-// Undo keeps the offsets in the revive topics before the next record, because they name the last finished one.
+// Undo lowers the service's own offsets.
 func (s *Service) Undo(cut service.Cut) error {
+	s.lowerOffsets(cut.QueueEnd)
+	return nil
+}
+
+// lowerOffsets keeps the offsets in the revive topics and in the marks from hiding the next records of those queues.
+func (s *Service) lowerOffsets(next func(topic string, id int32) int64) (changed bool) {
 	progress := s.store.Progress()
 	for _, o := range progress.List() {
-		if o.Group != revive.Group {
+		if o.Group != revive.Group && o.Group != systopic.JobsGroup {
 			continue
 		}
-		if end := cut.QueueEnd(o.Topic, o.QueueID); end == 0 {
-			progress.RemoveOffset(o.Topic, o.Group, o.QueueID)
-		} else if o.Offset >= end {
-			progress.SetOffset(o.Topic, o.Group, o.QueueID, end-1)
+		most := next(o.Topic, o.QueueID)
+		if o.Group == revive.Group {
+			most-- // it names the last finished record
+		}
+		if o.Offset > most {
+			progress.SetOffset(o.Topic, o.Group, o.QueueID, most)
+			changed = true
 		}
 	}
-	return nil
+	return changed
 }
 
 // Restore notes which messages an earlier process may have handed out. The book has ended before.

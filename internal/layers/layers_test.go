@@ -127,7 +127,7 @@ var table = map[string]layer{
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
 	"internal/transfer":        {join(formats, "internal/timerindex", ".", "internal/derive", "message"), above},
 	"convert":                  {join(formats, "internal/timerindex", "inspect", "recovery", "internal/derive", "internal/unread", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
-	"inspect":                  {join(formats, "internal/timerindex", "internal/dledger", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
+	"inspect":                  {join(formats, "internal/timerindex", "internal/dledger", "internal/revive", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
 	"repair":                   {join(formats, "internal/timerindex", "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
 	"report":                   {[]string{"inspect", "message", "internal/batchlog", "internal/timerindex"}, above},
 	"internal/remoting":        {[]string{"message", "config", "internal/fastjson"}, above},
