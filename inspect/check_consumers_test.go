@@ -137,8 +137,8 @@ func TestCheckMentionsTimersOnlyWhileMessagesWait(t *testing.T) {
 	for name, want := range map[string]int{"timer-waiting-5.3.3": 1, "default-5.5.0": 1, "pop-5.3.3": 0, "pop-kv-5.3.3": 0} {
 		h := planted.New(t, golden.UnpackMode(t, name))
 		require.Equal(t, want, mentions(h.Dir), name)
-		h.Put64("config/timercheck", 0, 1<<42) // the timer has passed every delivery time
+		h.Put64("config/timercheck", 0, 1<<42) // past every delivery time, but the log shows no delivery
 		h.Put64("config/timercheck", 16, 1<<20)
-		require.Zero(t, mentions(h.Dir), name)
+		require.Equal(t, want, mentions(h.Dir), name)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -101,10 +100,9 @@ func (c *timerCheck) checkCheckpoint() {
 	if end > 0 && c.checkpoint.QueueOffset > end {
 		c.report(WrongTimer, c.ifClean(Warning), file, 16, "the queue offset is %d, but the timer queue ends at %d", c.checkpoint.QueueOffset, end)
 	}
-	const day = 24 * 60 * 60 * 1000
-	newest, _ := c.Record(systopic.Timer, end-1) // the index has read it
-	if newest != nil && c.progress.ReadTime > max(time.Now().UnixMilli(), newest.StoreTimestamp)+day {
-		c.report(BadFile, Warning, file, 0, "the read time %s is in the future, so earlier timers count as delivered", timeText(c.progress.ReadTime))
+	if c.inferred && c.checkpoint.QueueOffset > 0 && !c.inRocksDB {
+		c.report(WrongTimer, c.ifClean(Warning), file, 0, "the read time is %s, but the log shows no delivery of a timer that is due at %s",
+			timeText(c.checkpoint.ReadTime), timeText(c.index.Earliest()))
 	}
 }
 

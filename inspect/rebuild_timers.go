@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -37,15 +37,19 @@ func (b *builder) makeTimers(ctx context.Context) (err error) {
 		}
 	}
 	b.made.Timers, err = b.dir.rebuildTimers(ctx, b.to, locate, b.deliver)
-	return err
+	if err != nil {
+		return err
+	}
+	return safefile.Replace(b.to, derive.TimerSourceFile, t.checkpoint.Append(nil), 0o640)
 }
 
 func (d *Dir) rebuildTimers(ctx context.Context, to mappedfile.FS, locate func(*timerSource) error, report func(Finding)) (waiting int64, err error) {
 	err = d.withTimers(ctx, locate, func(t *timers) error {
-		if t.checkpointErr != nil && !t.inRocksDB {
-			if err := t.inferProgress(ctx, report); err != nil {
-				return err
-			}
+		if t.inferred {
+			report(Finding{
+				Kind: NoTimerProgress, Severity: Warning, File: timerlog.CheckpointFile,
+				Text: "the file is missing or wrong; the log shows that all timers before " + timeText(t.progress.ReadTime) + " were delivered, and later deliveries may repeat",
+			})
 		}
 		shape, err := timerlog.ReadShape(lenientFS{d.mapped()})
 		if err != nil {
@@ -78,56 +82,4 @@ func carry(s timerlog.State, p timerindex.Progress) timerlog.State {
 		}
 	}
 	return s
-}
-
-// deliveryKey holds what a timer and its delivered copy have in common.
-type deliveryKey struct {
-	topic, key string
-	out, born  int64
-	bodyCRC    uint32
-}
-
-func deliveryKeyOf(r *commitlog.Record) (deliveryKey, bool) {
-	t, ok := timerindex.Parse(r)
-	if !ok {
-		return deliveryKey{}, false
-	}
-	if string(r.Topic) != systopic.Timer {
-		t.Topic = r.Topic
-	}
-	return deliveryKey{string(t.Topic), string(t.Key), t.Out, r.BornTimestamp, uint32(r.BodyCRC)}, true
-}
-
-// inferProgress replaces a lost checkpoint by looking for delivered copies in the log. The read time stops at the first
-// timer without a copy, so nothing is lost.
-func (t *timers) inferProgress(ctx context.Context, report func(Finding)) error {
-	open := make(map[deliveryKey]int)
-	var readTime int64
-	err := t.log.dir.eachServed(ctx, 0, func(r *LogRecord) {
-		switch key, ok := deliveryKeyOf(&r.Record); {
-		case !ok:
-		case string(r.Topic) == systopic.Timer:
-			if t.index.Waits(r.QueueOffset) {
-				open[key]++
-			}
-		case open[key] > 0:
-			if open[key]--; open[key] == 0 {
-				delete(open, key)
-			}
-			readTime = max(readTime, timerindex.OutOf(key.out+1)+1000)
-		}
-	})
-	if err != nil || readTime == 0 {
-		return err
-	}
-	for key := range open {
-		readTime = min(readTime, timerindex.OutOf(key.out+1))
-	}
-	t.progress = timerindex.Progress{ReadTime: readTime, Enqueued: t.queues[systopic.Timer].end}
-	t.index.Adopt(t.progress)
-	report(Finding{
-		Kind: NoTimerProgress, Severity: Warning, File: timerlog.CheckpointFile,
-		Text: "the file is missing or damaged; the log shows that all timers before " + timeText(readTime) + " were delivered, and later deliveries may repeat",
-	})
-	return nil
 }

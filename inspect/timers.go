@@ -136,6 +136,7 @@ type timers struct {
 	checkpoint    timerlog.Checkpoint
 	checkpointErr error               // it is missing or damaged
 	progress      timerindex.Progress // of RocketMQ
+	inferred      bool                // the progress comes from the delivered copies
 	inRocksDB     bool
 }
 
@@ -152,8 +153,55 @@ func (d *Dir) withTimers(ctx context.Context, locate func(*timerSource) error, u
 	if _, err := t.index.CatchUp(ctx, t, math.MaxInt64); err != nil { // a check reports the invalid notes
 		return err
 	}
-	t.index.Adopt(t.progress)
+	if err := t.adopt(ctx); err != nil {
+		return err
+	}
 	return use(t)
+}
+
+// adopt ends the timers that RocketMQ has delivered. As in a store, its progress counts only up to the log's last second.
+func (t *timers) adopt(ctx context.Context) error {
+	if t.index.WaitsDespite(t.progress) {
+		last, err := t.log.at(t.log.dir.lastGoodRecord(ctx))
+		if last == nil {
+			return cmp.Or(err, ctx.Err())
+		}
+		t.index.Adopt(timerindex.Progress{ReadTime: min(t.progress.ReadTime, timerindex.OutOf(last.StoreTimestamp+1)), Enqueued: t.progress.Enqueued})
+	}
+	_, notes := t.Bounds(systopic.TimerDone)
+	unknown := notes == 0 && !t.checkpoint.Own && t.progress.Enqueued == 0 && t.index.Earliest() != timerindex.Never
+	if unknown || t.index.WaitsDespite(t.progress) {
+		return t.inferProgress(ctx)
+	}
+	return nil
+}
+
+// inferProgress searches the log for delivered copies, as a store without a good checkpoint does. The read time stops at the
+// first timer without a copy, so nothing is lost.
+func (t *timers) inferProgress(ctx context.Context) error {
+	var from, readTime, lastTime int64
+	first, end := t.Bounds(systopic.Timer)
+	if r, _ := t.Record(systopic.Timer, first); r != nil { // the index has read it
+		from = r.PhysicalOffset
+	}
+	before := t.index.Waiting(timerindex.Any).Len()
+	var readErr error
+	err := t.index.EndDelivered(t, func(yield func(*commitlog.Record) bool) {
+		more := true
+		readErr = t.log.dir.eachServed(ctx, from, func(r *LogRecord) {
+			lastTime = r.StoreTimestamp
+			if delivered, ok := timerindex.Parse(&r.Record); ok && more && string(r.Topic) != systopic.Timer {
+				readTime, more = max(readTime, timerindex.OutOf(delivered.Due)+1000), yield(&r.Record)
+			}
+		})
+	})
+	if t.progress.Enqueued == 0 && t.index.Waiting(timerindex.Any).Len() < before {
+		t.progress, t.inferred = timerindex.Progress{ReadTime: readTime, Enqueued: end}, true
+	}
+	if t.index.WaitsDespite(t.progress) {
+		t.progress.ReadTime, t.inferred = min(timerindex.OutOf(t.index.Earliest()), max(readTime, timerindex.OutOf(lastTime+1))), true
+	}
+	return errors.Join(err, readErr)
 }
 
 // readProgress reads how far RocketMQ has come. 5.5 can keep that in RocksDB instead of the checkpoint.

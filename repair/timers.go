@@ -1,11 +1,13 @@
 package repair
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io/fs"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -69,10 +71,11 @@ func (p *plan) lowerTimerOffset() {
 	}
 }
 
-// swapTimers replaces the timers' three files together. It keeps them, and returns true, if the store has made progress
-// that the rebuilt checkpoint lacks.
+// swapTimers replaces the timers' three files together. It keeps them, and returns true, if the store has changed its
+// checkpoint since the rebuild.
 func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
-	fresh, err := timerlog.ReadCheckpoint(made)
+	source := make([]byte, timerlog.CheckpointSize)
+	err = readPadded(made, derive.TimerSourceFile, source, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -83,8 +86,7 @@ func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, mappedfile.ErrCorrupt) {
 		return false, err
 	}
-	const slot = timerlog.DefaultPrecision // a rebuild rounds the read time down to its slot
-	if now.QueueOffset > 0 && (now.Own != fresh.Own || !now.Own && now.ReadTime >= fresh.ReadTime+slot) {
+	if err == nil && !bytes.Equal(now.Append(nil), source) {
 		return true, nil
 	}
 	old, oldErr := listFiles(p.fsys, timerlog.Dir)

@@ -235,7 +235,25 @@ func TestSwapKeepsNewerProgressOfRocketMQ(t *testing.T) {
 	succeed(t, "rebuild", dir, "--to", made)
 	planted.New(t, dir).Put64(timerlog.CheckpointFile, 0, 1<<42)
 	require.Contains(t, succeed(t, "swap", dir, "--from", made), "timer files were kept")
-	require.Zero(t, waitingTimers(t, dir))
+	c, err := timerlog.ReadCheckpoint(mappedfile.IOFS(os.DirFS(dir)))
+	require.NoError(t, err)
+	require.Equal(t, int64(1<<42), c.ReadTime)
+}
+
+func TestReadTimeAheadOfTheLogLosesNoTimer(t *testing.T) {
+	dir, made := golden.UnpackMode(t, realTimers), filepath.Join(golden.TempDir(t), "new")
+	want := waitingTimers(t, dir)
+	planted.New(t, dir).Put64(timerlog.CheckpointFile, 0, 1<<42)
+	_, out, _ := call(t, "check", dir)
+	require.Contains(t, out, "shows no delivery")
+	call(t, "rebuild", dir, "--to", made)
+	succeed(t, "swap", dir, "--from", made)
+	requireNoWarning(t, dir)
+	require.Equal(t, want, waitingTimers(t, dir))
+	c, err := timerlog.ReadCheckpoint(mappedfile.IOFS(os.DirFS(dir)))
+	require.NoError(t, err)
+	records := logOf(t, dir)
+	require.LessOrEqual(t, c.ReadTime, records[len(records)-1].StoreTimestamp+1000, "RocketMQ would skip new timers")
 }
 
 func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
@@ -339,7 +357,7 @@ func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
 	requireEachTimerOnce(t, dir)
 }
 
-func TestCheckFindsAnInvalidNoteAndAFutureReadTime(t *testing.T) {
+func TestCheckFindsAnInvalidNote(t *testing.T) {
 	dir, _ := storeWithTimers(t, "4.9")
 	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)
@@ -351,8 +369,6 @@ func TestCheckFindsAnInvalidNoteAndAFutureReadTime(t *testing.T) {
 	require.NoError(t, err)
 	_, err = log.WriteAt(inspect.WithPlainBody(&r.Record, make([]byte, len(r.Body))), r.PhysicalOffset)
 	require.NoError(t, errors.Join(err, log.Close()))
-	planted.New(t, dir).Put64(timerlog.CheckpointFile, 0, 1<<42)
 	_, out, _ := call(t, "check", dir)
 	require.Contains(t, out, string(inspect.BadTimerNote))
-	require.Contains(t, out, "is in the future")
 }

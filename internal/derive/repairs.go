@@ -92,3 +92,6 @@ func NoteOpening(fsys mappedfile.FS) {
 		}
 	}
 }
+
+// TimerSourceFile is a rebuild's copy of the timer checkpoint that it read. It shows a swap whether the timer has run since.
+const TimerSourceFile = "config/timercheck.source"
