@@ -272,7 +272,11 @@ func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 10, c.QueueOffset)
 	_, out, _ := call(t, "check", dir)
-	require.NotContains(t, out, timerlog.Dir)
+	require.NotContains(t, out, string(inspect.StrayTimer))
+	require.Contains(t, out, "shows no delivery", "the cut took a delivery, and RocketMQ would not repeat it")
+	call(t, "rebuild", dir, "--to", dir+".new", "timers")
+	succeed(t, "swap", dir, "--from", dir+".new")
+	requireNoWarning(t, dir)
 
 	dir, offsets := storeWithTimers(t, "4.9")
 	require.FileExists(t, filepath.Join(dir, timerindex.CacheFile))
