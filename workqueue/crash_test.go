@@ -218,7 +218,7 @@ func TestADamagedJobIsReportedAndBlocksNoOther(t *testing.T) {
 			_, err = f.WriteAt([]byte("X"), 90)
 			r.ok(err)
 			r.jump(time.Minute)
-			_, err = r.queue.Receive(r.ctx, 8)
+			_, err = r.queue.Receive(r.ctx, 1)
 			require.ErrorIs(r, err, rocketstore.ErrCorrupt)
 			require.ErrorContains(r, err, "topic Orders, queue 0, offset 0")
 			require.Equal(r, []string{"sound"}, r.drain())

@@ -21,7 +21,8 @@ type Job struct {
 	// Receipt names this attempt, for example in logs. Its form may change.
 	Receipt string
 
-	lease jobs.Lease
+	lease   jobs.Lease
+	message message.Message
 }
 
 // Ack finishes the job. A crash within the next second may still repeat it; [Job.AckIn] prevents that.

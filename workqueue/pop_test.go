@@ -357,13 +357,13 @@ func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
 		q, err := jobs.Of(r.store).Open(topic, group, jobs.Config{MaxAttempts: 3, Ordered: true})
 		r.ok(err)
 		request := &jobs.Request{Max: 8, Invisible: time.Minute, AttemptID: "one"}
-		lost, err := q.Receive(r.ctx, request)
+		lost, err := q.Receive(r.ctx, request, nil)
 		r.ok(err)
-		again, err := q.Receive(r.ctx, request)
+		again, err := q.Receive(r.ctx, request, nil)
 		r.ok(err)
 		require.Equal(r, lost[0].Receipt(), again[0].Receipt())
 		request.AttemptID = "two"
-		later, err := q.Receive(r.ctx, request)
+		later, err := q.Receive(r.ctx, request, nil)
 		r.ok(err)
 		require.Equal(r, 2, later[0].Attempt)
 	})

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -48,6 +49,7 @@ type Options struct {
 type Queue struct {
 	core    *jobs.Queue
 	request jobs.Request
+	rooms   sync.Pool // of *[]jobs.Delivery
 }
 
 // Open starts or continues the work of a group. A new group starts at the oldest message, and the topic need not exist yet.
@@ -74,6 +76,7 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 		return nil, err
 	}
 	q = &Queue{request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second)}}
+	q.rooms.New = func() any { return new([]jobs.Delivery) }
 	if len(tags) > 0 {
 		q.request.Code = filter.Parse(o.Filter).Matches
 		q.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
@@ -99,14 +102,20 @@ func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
 	}
 	request := q.request
 	request.Max = n
-	got, err := q.core.Receive(ctx, &request)
+	room := q.rooms.Get().(*[]jobs.Delivery)
+	defer q.rooms.Put(room)
+	got, err := q.core.Receive(ctx, &request, *room)
 	if err != nil {
 		return nil, err
 	}
 	list := make([]*Job, len(got))
-	for i, d := range got {
-		list[i] = &Job{Message: &d.Message, Attempt: d.Attempt, Receipt: d.Receipt(), lease: d.Lease}
+	for i := range got {
+		d, j := &got[i], new(Job)
+		j.message, j.lease = d.Message, d.Lease
+		j.Message, j.Attempt, j.Receipt, list[i] = &j.message, d.Attempt, d.Receipt(), j
 	}
+	clear(got)
+	*room = got
 	return list, nil
 }
 

@@ -35,32 +35,24 @@ func unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
 	return u, err
 }
 
-// borrow reads a message as its worker sees it. The body is a part of the returned view.
-func (g *group) borrow(l *lane, q *consumequeue.Queue, at int64, u *consumequeue.Unit, m *message.Message) (mappedfile.View, error) {
+// readUnit copies a message out of the log, as its worker sees it. It does not need mu.
+func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consumequeue.Unit, m *message.Message) error {
 	r, v, err := g.store.Reader().RecordOf(q, at, u)
 	if err != nil {
-		return v, err
+		return err
 	}
+	defer v.Release()
 	*m = message.Message{
-		Topic: g.topic, QueueID: l.id, Flag: r.Flag, SysFlag: r.SysFlag, BornTimestamp: r.BornTimestamp, BornHost: r.BornHost,
+		Topic: g.topic, QueueID: q.ID(), Flag: r.Flag, SysFlag: r.SysFlag, BornTimestamp: r.BornTimestamp, BornHost: r.BornHost,
 		StoreHost: r.StoreHost, ReconsumeTimes: r.ReconsumeTimes, PreparedTransactionOffset: r.PreparedTransactionOffset,
 	}
 	err = mappedfile.Guard("commitlog", func() error {
-		m.Body, m.Properties = r.Body, message.Properties(r.Properties)
+		m.Body, m.Properties = append([]byte(nil), r.Body...), message.Properties(r.Properties)
 		return nil
 	})
-	if err == nil && l.source != fromTopic {
-		err = g.removeOwner(m)
+	if err != nil || from == fromTopic {
+		return err
 	}
-	if err != nil {
-		v.Release()
-		return mappedfile.View{}, err
-	}
-	return v, nil
-}
-
-// removeOwner checks and removes the propertyOwner of a retry copy.
-func (g *group) removeOwner(m *message.Message) error {
 	if owner, ok := m.Properties.Get(propertyOwner); ok {
 		name, queue, _ := strings.Cut(owner, " ")
 		if name != g.name {
@@ -70,15 +62,6 @@ func (g *group) removeOwner(m *message.Message) error {
 		m.QueueID, m.Properties = int32(id), m.Properties.Delete(propertyOwner)
 	}
 	return nil
-}
-
-// detach copies a borrowed body out of the log, and releases its view.
-func detach(m *message.Message, v mappedfile.View) error {
-	defer v.Release()
-	return mappedfile.Guard("commitlog", func() error {
-		m.Body = append([]byte(nil), m.Body...)
-		return nil
-	})
 }
 
 // readJob reads the message of a job.
@@ -91,12 +74,10 @@ func (g *group) readJob(j *job, m *message.Message) error {
 	if err != nil {
 		return err
 	}
-	v, err := g.borrow(j.lane, q, j.offset, &u, m)
-	if err != nil {
-		return err
+	if err = g.readUnit(j.lane.source, q, j.offset, &u, m); err == nil {
+		j.learn(&u, m)
 	}
-	j.learn(&u, m)
-	return detach(m, v)
+	return err
 }
 
 // learn notes what a job's record says about it.

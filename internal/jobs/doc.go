@@ -14,5 +14,5 @@
 //
 // The memory of all groups is a book. A book is read from the log, and ends with its term or at a truncation.
 //
-// Lock order: Service.turn before group.mu. No write holds group.mu; its jobs are busy instead.
+// Lock order: Service.turn before group.mu before group.reading. No write holds group.mu; its jobs are busy instead.
 package jobs

@@ -137,7 +137,8 @@ type reviveQueue struct {
 type group struct {
 	groupKey
 	*Service
-	term context.Context // of its book
+	term    context.Context // of its book
+	reading sync.RWMutex    // held for reading while a round reads the log without mu
 
 	mu       sync.Mutex
 	queue    *Queue // nil unless the group is open
@@ -145,7 +146,8 @@ type group struct {
 	byKey    map[laneKey]*lane
 	cursor   int // index of the lane that is read next
 	timeline timeline
-	damage   error // for the next Receive
+	spares   []*job // acknowledged jobs, to be used again
+	damage   error  // for the next Receive
 
 	unclean     bool             // the log had limits when it was read
 	announcedAt int64            // physical offset of the last markLimit, or -1
@@ -192,6 +194,21 @@ func (l *lane) job(offset int64) *job {
 		j = &job{lane: l, offset: offset, index: -1}
 		l.jobs[offset] = j
 	}
+	return j
+}
+
+// maxSpares limits group.spares.
+const maxSpares = 1024
+
+// newJob is lane.job for an offset without a job. It saves an allocation.
+func (g *group) newJob(l *lane, offset int64) *job {
+	last := len(g.spares) - 1
+	if last < 0 {
+		return l.job(offset)
+	}
+	j := g.spares[last]
+	*j = job{lane: l, offset: offset, index: -1, lease: j.lease}
+	g.spares, l.jobs[offset] = g.spares[:last], j
 	return j
 }
 
@@ -269,6 +286,11 @@ func (g *group) await(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func (g *group) awaitReads() {
+	g.reading.Lock()
+	defer g.reading.Unlock()
 }
 
 func (g *group) broadcast() {

@@ -3,14 +3,15 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/ledger"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -26,30 +27,36 @@ type Delivery struct {
 	Message message.Message
 	Attempt int
 
-	lane          laneKey
-	offset, since int64
-	view          mappedfile.View // lends the body during the round
+	source source
+	since  int64
+	unread *consumequeue.Queue // set if the round reads the message after it has released the lock
+	unit   consumequeue.Unit
 }
 
 // Lease is the right to settle a job.
 type Lease struct {
-	queue  *Queue
-	group  *group
-	job    *job
-	number uint32
+	queue   *Queue
+	group   *group
+	job     *job // may stand for another message once the lease has ended
+	offset  int64
+	number  uint32
+	queueID int32
 }
 
-// Receipt names the attempt by source, queue id, queue offset, time and number.
+// Receipt names the attempt by queue offset, time, queue id, number and source.
 func (d *Delivery) Receipt() string {
-	b := make([]byte, 0, 64)
-	for _, n := range [...]int64{int64(d.lane.source), int64(d.lane.id), d.offset, d.since, int64(d.Attempt)} {
-		b = append(strconv.AppendInt(b, n, 10), ' ')
-	}
-	return string(b[:len(b)-1])
+	var b [24]byte
+	var text [32]byte
+	binary.BigEndian.PutUint64(b[0:], uint64(d.offset))
+	binary.BigEndian.PutUint64(b[8:], uint64(d.since))
+	binary.BigEndian.PutUint32(b[16:], uint32(d.queueID))
+	binary.BigEndian.PutUint32(b[20:], uint32(d.Attempt)<<2|uint32(d.source))
+	base64.RawURLEncoding.Encode(text[:], b[:])
+	return string(text[:])
 }
 
 // check returns an error unless the lease holds. The caller holds group.mu.
-func (l Lease) check() error {
+func (l Lease) check(now int64) error {
 	g, j := l.group, l.job
 	var why error
 	switch {
@@ -57,23 +64,24 @@ func (l Lease) check() error {
 		why = context.Cause(l.queue.open)
 	case g.term.Err() != nil:
 		why = context.Cause(g.term)
-	case j.lease != l.number || j.deadline <= g.store.Now():
+	case j.lease != l.number || j.deadline <= now:
 		why = errors.New("its invisible time is over, or it was settled before")
 	default:
 		return nil
 	}
-	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", j.lane.topic, g.name, j.lane.id, j.offset, ErrExpired, why)
+	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", g.topic, g.name, l.queueID, l.offset, ErrExpired, why)
 }
 
-// admit waits until the jobs of some leases can be edited, and checks the leases. The caller holds mu.
-func (g *group) admit(ctx context.Context, leases ...Lease) error {
+// admit waits until the jobs of some leases can be edited, and checks the leases at the time of the caller's request. The caller
+// holds mu.
+func (g *group) admit(ctx context.Context, now int64, leases ...Lease) error {
 	for g.pauses > 0 || slices.ContainsFunc(leases, func(l Lease) bool { return l.job.busy }) {
 		if err := g.await(ctx); err != nil {
 			return err
 		}
 	}
 	for _, l := range leases {
-		if err := l.check(); err != nil {
+		if err := l.check(now); err != nil {
 			return err
 		}
 	}
@@ -90,9 +98,10 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	if err := cmp.Or(ctx.Err(), l.queue.applyResets(ctx)); err != nil {
 		return err
 	}
+	now := l.group.store.Now()
 	l.group.mu.Lock()
 	defer l.group.mu.Unlock()
-	if err := l.group.admit(ctx, l); err != nil {
+	if err := l.group.admit(ctx, now, l); err != nil {
 		return err
 	}
 	return f(l.group, l.job)
@@ -102,7 +111,9 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 func (l Lease) Ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		if !j.marked && len(j.points) == 0 {
-			g.remove(j)
+			if g.remove(j); len(g.spares) < maxSpares {
+				g.spares = append(g.spares, j)
+			}
 			return nil
 		}
 		e := g.newEdit()
@@ -183,7 +194,7 @@ func commitLeases(ctx context.Context, d *ledger.Draft, leases []Lease) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err := g.admit(ctx, leases[:n]...); err != nil {
+	if err := g.admit(ctx, g.store.Now(), leases[:n]...); err != nil {
 		return err
 	}
 	e := g.editIn(d)

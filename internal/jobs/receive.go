@@ -9,7 +9,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/reader"
-	"github.com/rocketstore/rocketstore/internal/revive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -18,7 +17,7 @@ import (
 type Request struct {
 	Max       int
 	Invisible time.Duration
-	// Code and Match select new messages, by tags code and by properties. The group passes over the others. Nil selects all.
+	// Code and Match select new messages, by tags code and by content. The group passes over the others. Nil selects all.
 	Code  func(tagsCode int64) bool
 	Match func(*message.Message) bool
 	// AttemptID makes a request of an ordered group repeatable: the same id gets the same jobs while they are in flight.
@@ -34,8 +33,8 @@ const (
 	maxRoundBytes = 64 << 20
 )
 
-// Receive waits for at least one job.
-func (q *Queue) Receive(ctx context.Context, req *Request) ([]*Delivery, error) {
+// Receive waits for at least one job. The result uses the memory of room, which may be nil.
+func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]Delivery, error) {
 	for {
 		g, err := q.current(ctx)
 		if err != nil {
@@ -44,11 +43,14 @@ func (q *Queue) Receive(ctx context.Context, req *Request) ([]*Delivery, error) 
 		if req.Max > 1 {
 			_ = g.store.WaitReadable(ctx) // what is in the queues stays readable
 		}
-		r := round{group: g, Request: *req}
+		r := round{group: g, Request: *req, got: room[:0]}
 		g.mu.Lock()
 		err = r.run(ctx, q)
+		g.reading.RLock()
 		g.mu.Unlock()
-		if err = cmp.Or(r.detachBodies(), err); len(r.got) > 0 {
+		failed := r.readMessages()
+		g.reading.RUnlock()
+		if r.takeBack(failed); len(r.got) > 0 {
 			q.wake() // there may be more
 			return r.got, nil
 		}
@@ -67,7 +69,7 @@ type round struct {
 	*group
 	Request
 	now          int64
-	got          []*Delivery
+	got          []Delivery
 	counted      []*job // their attempts must be stored first
 	bytes, skips int
 	again        bool  // the next round may find something without a wait
@@ -107,18 +109,37 @@ func (r *round) run(ctx context.Context, q *Queue) error {
 	return r.failure
 }
 
-// detachBodies copies the borrowed bodies. That is half of a round's work, so it runs without the lock. A job whose body cannot
-// be read is left out, and comes again.
-func (r *round) detachBodies() (failure error) {
-	r.got = slices.DeleteFunc(r.got, func(d *Delivery) bool {
-		if d.view.Bytes() == nil {
-			return false
+// readMessages reads the messages that the round has only reserved, and returns the leases of the unreadable ones. That is most of
+// a round's work, so it runs without the lock.
+func (r *round) readMessages() (failed []Lease) {
+	for i := 0; i < len(r.got); {
+		if d := &r.got[i]; d.unread == nil || r.readUnit(d.source, d.unread, d.offset, &d.unit, &d.Message) == nil {
+			i++
+		} else {
+			failed = append(failed, d.Lease)
+			r.got = slices.Delete(r.got, i, i+1)
 		}
-		err := detach(&d.Message, d.view)
-		d.view, failure = mappedfile.View{}, cmp.Or(failure, err)
-		return err != nil
-	})
-	return failure
+	}
+	return failed
+}
+
+// takeBack undoes attempts that have not begun. The next round reads their messages again, and reports the failure.
+func (r *round) takeBack(leases []Lease) {
+	for _, l := range leases {
+		r.mu.Lock()
+		if j := l.job; j.lease == l.number && !j.busy { // else it comes again at its time
+			j.tries--
+			r.release(j)
+		}
+		r.mu.Unlock()
+	}
+}
+
+// next returns the empty place after the round's deliveries. It counts once deliver is called.
+func (r *round) next() *Delivery {
+	n := len(r.got)
+	r.got = append(r.got, Delivery{})[:n]
+	return &r.got[:n+1][n]
 }
 
 func (r *round) full() bool {
@@ -128,7 +149,7 @@ func (r *round) full() bool {
 // repeat hands out the jobs of the request's attempt id again.
 func (r *round) repeat() {
 	for _, j := range r.selectJobs(func(j *job) bool { return j.attemptID == r.AttemptID && j.index >= 0 }) {
-		if d := new(Delivery); r.readJob(j, &d.Message) == nil {
+		if d := r.next(); r.readJob(j, &d.Message) == nil {
 			r.deliver(j, d)
 		}
 	}
@@ -145,7 +166,7 @@ func (r *round) collect() {
 		if retriesFirst && l.source == fromTopic {
 			continue
 		}
-		if r.takeReady(l); l.watched {
+		if r.takeReady(l); l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
 			r.takeNew(l)
 		}
 	}
@@ -181,7 +202,7 @@ func (r *round) takeAgain(j *job) bool {
 	if j.busy || j.alone && len(r.got) > 0 || r.staysInPlace(j) && j.offset >= j.lane.next {
 		return false
 	}
-	d := new(Delivery)
+	d := r.next()
 	switch err := r.readJob(j, &d.Message); {
 	case reader.IsGone(err) && len(j.points) > 0:
 		r.schedule(j, r.now+retryPause) // its check point needs an acknowledgement
@@ -254,22 +275,21 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 		r.skips++
 		return nil
 	}
-	d := new(Delivery)
-	v, err := r.borrow(l, q, l.next, &u, &d.Message)
-	if err != nil {
+	d := r.next()
+	d.unit = u
+	count := r.unclean && (!fresh || l.next < l.suspect && u.PhysicalOffset < r.started.Load())
+	if fresh && r.Match == nil && !count && u.Valid() {
+		d.unread = q
+	} else if err := r.readUnit(l.source, q, l.next, &d.unit, &d.Message); err != nil {
 		return err
 	}
 	if fresh && r.Match != nil && !r.Match(&d.Message) {
-		v.Release()
 		r.skips++
 		return nil
 	}
-	j := l.job(l.next)
-	j.learn(&u, &d.Message)
-	r.handOut(j, d, r.unclean && (!fresh || l.next < l.suspect && u.PhysicalOffset < r.started.Load()))
-	if d.view = v; d.job == nil { // it was exhausted
-		v.Release()
-	}
+	j := r.newJob(l, l.next)
+	j.learn(&d.unit, &d.Message)
+	r.handOut(j, d, count)
 	return nil
 }
 
@@ -293,12 +313,9 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 }
 
 func (r *round) deliver(j *job, d *Delivery) {
-	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.lease}
-	d.lane, d.offset, d.since = j.lane.laneKey, j.offset, j.since
-	if r.got == nil {
-		r.got = make([]*Delivery, 0, min(r.Max, revive.MaxOffsets))
-	}
-	r.got, r.bytes = append(r.got, d), r.bytes+int(j.size)
+	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.lane.id}
+	d.source, d.since = j.lane.source, j.since
+	r.got, r.bytes = r.got[:len(r.got)+1], r.bytes+int(j.size)
 }
 
 // announce stores what lets the next process count the attempts of the round's jobs. A failure only loses that count, so the
@@ -306,8 +323,8 @@ func (r *round) deliver(j *job, d *Delivery) {
 func (r *round) announce(ctx context.Context) {
 	g := r.group
 	var limits []mark
-	for _, d := range r.got {
-		if l := d.job.lane; l.next > l.limit || g.announcedAt < 0 {
+	for i := range r.got {
+		if l := r.got[i].job.lane; l.next > l.limit || g.announcedAt < 0 {
 			l.limit, g.announcedAt = l.next+window, g.store.Reader().Dispatched()
 			limits = append(limits, mark{kind: markLimit, lane: l.laneKey, offset: l.limit})
 		}

@@ -147,6 +147,7 @@ func (s *Service) dropBook(cause error) {
 		b.end(cause)
 		for _, g := range b.groups {
 			_ = g.exclusively(context.Background(), g.advanceAll) // it cannot fail
+			g.awaitReads()
 		}
 	}
 }
