@@ -13,7 +13,7 @@ import (
 // batchGroup is a group that only batches move. So the log alone decides its offsets.
 const batchGroup = "mover"
 
-// batch is an atomic batch that was given to the store.
+// batch is an atomic batch that was given to the store, or a pass of its timers.
 type batch struct {
 	messages []*sent
 	offsets  []batchlog.Offset
@@ -59,7 +59,7 @@ func (m *model) acceptBatch(records []*record) bool {
 	whole := len(records) > span.Records
 	records = records[:min(len(records), span.Records+1)]
 	for _, r := range records[1:] {
-		if s := m.sent[r.Flag]; r.StoreTimestamp != span.StoreTime || !batchlog.IsNote(r) && (s == nil || s.batch == nil) {
+		if s := m.sent[r.Flag]; r.StoreTimestamp != span.StoreTime || !batchlog.IsNote(r) && !isTimer(r) && !isDoneNote(r) && (s == nil || s.batch == nil && s.kind != timed) {
 			fail("the record at %d interrupts the batch at %d", r.PhysicalOffset, span.Start)
 		}
 	}
@@ -67,6 +67,9 @@ func (m *model) acceptBatch(records []*record) bool {
 		return false
 	}
 	i := slices.IndexFunc(m.pending, func(b *batch) bool { return b.matches(records[1:]) })
+	if isDoneNote(records[len(records)-1]) {
+		i, m.pending = len(m.pending), append(m.pending, &batch{})
+	}
 	if i < 0 {
 		fail("the records %v are not a batch that the store has accepted", numbers(records))
 	}

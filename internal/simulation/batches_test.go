@@ -23,11 +23,11 @@ func (w *world) forward() time.Time { return time.Now().Add(w.jumped).Truncate(t
 func (w *world) drawBatch() *batch {
 	b, long := &batch{began: w.forward(), window: w.window()}, w.oneIn(4)
 	for range pick(w, 0, 1, 2, 3, 5, 8) {
-		m := w.drawMessage(pick(w, plain, plain, plain, plain, delayed))
+		m := w.drawMessage(pick(w, plain, plain, plain, plain, delayed, timed))
 		if long && w.opts.MaxMessageSize == 0 {
 			m.Body, m.forged = []byte(w.drawText(int(w.shape.SegmentSize/2), func(s string) string { return s })), false
 		}
-		m.batch, b.messages, b.tight = b, append(b.messages, m), b.tight || m.tight
+		m.batch, b.messages, b.tight = b, append(b.messages, m), b.tight || m.tight || w.leavesNoRoom(m)
 	}
 	for range pick(w, 0, 1, 2, 4) {
 		q := pick(w, queues...)

@@ -43,7 +43,10 @@ func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*
 	if w.read(s, m); !o.ReadOnly {
 		w.checkIDs(s, m)
 	}
-	check(s.Close(w.ctx))
+	w.checkTimerStats(s, m)
+	if check(s.Close(w.ctx)); !o.ReadOnly {
+		w.promote(what, o, m)
+	}
 }
 
 // openReadOnly reads the directory of the running store.
@@ -186,19 +189,21 @@ func (w *world) truncate() {
 	}
 	if w.oneIn(2) {
 		w.checkIDs(w.store, w.model)
+		w.checkTimerStats(w.store, w.model)
 	}
 }
 
-// undo gives up the promises about the log from an offset on. A message whose delivery goes is not delivered again. A
-// transaction whose end goes is open again, if the cut does that and its message is still there.
+// undo gives up the promises about the log from an offset on. A delayed message whose delivery goes is not delivered again.
+// A transaction whose end goes is open again, if the cut does that and its message is still there.
 func (m *model) undo(from int64, reopens bool) {
+	m.undoTimers(from)
 	first := map[int32]int64{}
 	for _, r := range m.log {
 		number := m.numberOf(r)
 		if _, ok := first[number]; !ok {
 			first[number] = r.PhysicalOffset
 		}
-		if s := m.sent[number]; s != nil && r.PhysicalOffset >= from && first[number] < from {
+		if s := m.sent[number]; s != nil && s.kind != timed && r.PhysicalOffset >= from && first[number] < from {
 			s.excused = s.excused || s.kind == delayed || !reopens || first[number] < m.start
 		}
 	}

@@ -20,6 +20,8 @@ const (
 	plain kind = iota
 	delayed
 	prepared
+	timed
+	recall
 )
 
 // sent is a message that was given to the store. Its Flag is its number, which every copy keeps.
@@ -30,11 +32,14 @@ type sent struct {
 	troubles int    // model.troubles at its put
 	batch    *batch // or nil
 
+	due, delay int64 // of a timer, ms; delay is 0 if the message names a time
+	target     *sent // of a recall, or nil
+
 	tight   bool // it is near a limit, so the store may refuse it
 	forged  bool // its body holds a record that fits its place in the log
 	refused bool // as illegal, so it must not appear
 	waited  bool // its put waited for a sync
-	ended   bool // its producer has asked for the end of its transaction
+	ended   bool // its producer has asked for the end of its transaction, or of its timer
 	excused bool // damage, force or a truncation may have taken it, or may repeat it
 }
 
@@ -43,14 +48,19 @@ func commits(number int32) bool { return number%3 != 0 }
 
 var queues = []queue{{"Orders", 0}, {"Orders", 0}, {"Orders", 0}, {"Orders", 1}, {"Rare", 2}, {"%DLQ%" + strings.Repeat("x", 90), 0}}
 
+func (w *world) newMessage(k kind, q queue) *sent {
+	m := &sent{Message: &message.Message{Topic: q.topic, QueueID: q.id, Flag: int32(len(w.model.sent) + 1)}, kind: k, troubles: w.model.troubles}
+	w.model.sent[m.Flag] = m
+	return m
+}
+
 // drawMessage returns a new message that is legal, but unkind to the store.
 func (w *world) drawMessage(k kind) *sent {
 	q := pick(w, queues...)
 	if k == prepared && q.topic[0] == '%' { // dead letters begin no transactions
 		q.topic = q.topic[1:]
 	}
-	m := &sent{Message: &message.Message{Topic: q.topic, QueueID: q.id, Flag: int32(len(w.model.sent) + 1)}, kind: k, troubles: w.model.troubles}
-	w.model.sent[m.Flag] = m
+	m := w.newMessage(k, q)
 	m.Body = []byte(w.drawText(pick(w, 0, 20, 300, 1500), func(s string) string { return s }))
 	m.set(message.PropertyTags, pick(w, "a", "b"))
 	if w.oneIn(2) {
@@ -66,6 +76,8 @@ func (w *world) drawMessage(k kind) *sent {
 	case delayed:
 		m.level = 1 + w.rng.IntN(len(shortestDelays))
 		m.set(message.PropertyDelay, strconv.Itoa(m.level))
+	case timed:
+		w.drawTime(m)
 	case prepared:
 		m.set(message.PropertyTransactionPrepared, "true")
 		m.set(message.PropertyProducerGroup, producerGroup)
@@ -85,18 +97,28 @@ func (m *sent) set(name, value string) { m.Properties = must(m.Properties.Set(na
 // stretch sometimes brings a message near a limit, or hides a record in it.
 func (w *world) stretch(m *sent) {
 	size := int64(commitlog.MinRecordSize + len(m.Topic) + len(m.Properties))
+	room := int64(200)
+	if m.kind == timed {
+		room = timerRoom
+	}
 	switch n := w.rng.IntN(40); {
 	case n == 0:
-		m.Body, m.tight = make([]byte, w.shape.SegmentSize-size-w.rng.Int64N(200)), true
+		m.Body, m.tight = make([]byte, w.shape.SegmentSize-size-w.rng.Int64N(room)), true
 	case n < 8 && w.shape.SegmentSize > math.MaxInt16:
-		m.set("long", strings.Repeat("v", math.MaxInt16-len(m.Properties)-w.rng.IntN(120)))
+		m.set("long", strings.Repeat("v", math.MaxInt16-len(m.Properties)-w.rng.IntN(int(room*3/5))))
 		m.tight = true
 	case n == 1:
 		_, end := w.store.Bounds()
 		const bodyAt = 88
 		m.Body, m.forged = w.forgeRecord(end+bodyAt), true
 	}
+	m.tight = m.tight || w.leavesNoRoom(m)
 	m.tight = m.tight || w.opts.MaxMessageSize > 0 && size+int64(len(m.Body))+24 > int64(w.opts.MaxMessageSize)
+}
+
+// leavesNoRoom reports whether a timed message may be too large for its delivery.
+func (w *world) leavesNoRoom(m *sent) bool {
+	return m.kind == timed && int64(commitlog.MinRecordSize+2*len(m.Topic)+len(m.Properties)+len(m.Body)+timerRoom) > w.shape.SegmentSize
 }
 
 // drawText returns up to that many bytes of pieces that resemble the log's own.

@@ -37,6 +37,7 @@ type place struct {
 type removedSegment struct {
 	bytes  []byte
 	forced bool // the store was allowed to delete what it owed
+	stuck  bool // and it could not roll timers
 }
 
 // model says what the log may and must hold. It reads the log from the disk, accepts each record only with a reason, and
@@ -150,7 +151,7 @@ func (m *model) deleted(start int64) {
 		fail("the log before %d was deleted without a rule", start)
 	}
 	for _, r := range m.log {
-		if at := r.PhysicalOffset; at >= m.start && at < start && m.removed[at-at%m.shape.SegmentSize].forced && m.sent[r.Flag] != nil {
+		if at := r.PhysicalOffset; at >= m.start && at < start && m.removed[at-at%m.shape.SegmentSize].forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
 			m.sent[r.Flag].excused = true
 		}
 	}
@@ -158,6 +159,10 @@ func (m *model) deleted(start int64) {
 		if at := b.last().PhysicalOffset; at >= m.start && at < start && m.removed[at-at%m.shape.SegmentSize].forced {
 			b.excused = true
 		}
+	}
+	for _, t := range m.waitingTimers() {
+		at := t.newest().PhysicalOffset
+		t.excused = at < start && m.removed[at-at%m.shape.SegmentSize].stuck
 	}
 	m.start = start
 	m.checkPaid(start)
@@ -238,6 +243,11 @@ func (m *model) sentAs(r *record) *sent {
 		delete(got, name)
 		delete(want, name)
 	}
+	if s.kind == timed || s.kind == recall {
+		maps.DeleteFunc(got, func(name, _ string) bool {
+			return want[name] == "" && (name == message.PropertyUniqueKey || strings.HasPrefix(name, "TIMER_"))
+		})
+	}
 	if !maps.Equal(got, want) || !bytes.Equal(r.Body, s.Body) && r.SysFlag.Transaction() != message.FlagRollback {
 		fail("the record at %d differs from the message %v", r.PhysicalOffset, s)
 	}
@@ -257,7 +267,17 @@ func (m *model) accept(r *record) {
 	if string(r.Topic) == systopic.Batch && m.batchOf(r) != nil {
 		return
 	}
+	if r.Flag == 0 && m.inPass(r) { // the note, or the recall of a cancelled timer
+		if isDoneNote(r) {
+			m.acceptDone(r)
+		}
+		return
+	}
 	s := m.sentAs(r)
+	if s.kind == timed || s.kind == recall {
+		m.acceptTimed(r, s)
+		return
+	}
 	if s.batch != nil && (s.kind == plain || waits(r)) && m.batchOf(r) != s.batch {
 		fail("%v is stored without its batch", s)
 	}
@@ -285,7 +305,7 @@ func (m *model) accept(r *record) {
 
 // waits reports whether a record holds a message that consumers do not see yet.
 func waits(r *record) bool {
-	return string(r.Topic) == systopic.Schedule || string(r.Topic) == systopic.Half || r.SysFlag.Transaction() == message.FlagPrepared
+	return isTimer(r) || string(r.Topic) == systopic.Schedule || string(r.Topic) == systopic.Half || r.SysFlag.Transaction() == message.FlagPrepared
 }
 
 // early reports whether a delivery came too soon. After the clock has gone back, a message is due at once.
@@ -344,6 +364,7 @@ func (m *model) openTransactions() (open []*record) {
 
 // checkPaid checks that the store owes nothing for the messages whose newest waiting record lies before an offset.
 func (m *model) checkPaid(before int64) {
+	m.checkTimersKept(before)
 	owed, halves := map[int32]*record{}, map[string]int32{}
 	for _, r := range m.log {
 		switch topic := string(r.Topic); {
@@ -351,7 +372,7 @@ func (m *model) checkPaid(before int64) {
 			if number := halves[string(r.Body)]; !commits(number) && m.sent[number] != nil && m.sent[number].ended {
 				delete(owed, number)
 			}
-		case !waits(r):
+		case !waits(r) || isTimer(r):
 			delete(owed, r.Flag)
 		case topic == systopic.Half:
 			halves[strconv.FormatInt(r.QueueOffset, 10)] = r.Flag

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -30,7 +29,12 @@ func operations() []operation {
 		{"end a transaction", 5, (*world).endAny},
 		{"prepare and end at once", 2, (*world).transact},
 		{"put a copy", 2, (*world).putCopy},
-		{"put a timer", 1, (*world).putTimer},
+		{"put a timer", 8, (*world).putTimer},
+		{"cancel a timer", 3, (*world).cancelAny},
+		{"recall a timer", 2, (*world).recallAny},
+		{"roll timers", 1, (*world).rollTimers},
+		{"count timers", 3, (*world).countTimers},
+		{"stay off for a month", 1, (*world).stayOff},
 		{"put a batch", 4, (*world).putBatch},
 		{"put from many goroutines", 2, (*world).putTogether},
 		{"commit a batch", 12, (*world).commitBatch},
@@ -125,27 +129,18 @@ func (w *world) putCopy() {
 	w.answered(m, res, err)
 }
 
-// putTimer asks for a delivery in ten seconds. The store must refuse that, or keep the time.
-func (w *world) putTimer() {
-	m := w.drawMessage(plain)
-	m.kind, m.level, m.tight, m.waited = delayed, 3, true, w.waits(m)
-	m.set(pick(w, message.PropertyTimerDelayMillis, message.PropertyTimerDeliverMillis), strconv.FormatInt(w.now()+10_000, 10))
-	res, err := w.store.Put(w.ctx, m.Message)
-	w.answered(m, res, err)
-}
-
 func (w *world) putBatch() {
 	var batch []*sent
 	var messages []*message.Message
 	size, tight, waits := 0, false, true
 	for range 1 + w.rng.IntN(4) {
-		m := w.drawMessage(pick(w, plain, plain, plain, plain, plain, plain, plain, delayed))
+		m := w.drawMessage(pick(w, plain, plain, plain, plain, plain, plain, plain, pick(w, delayed, timed)))
 		if len(batch) > 0 {
 			m.Topic, m.QueueID = batch[0].Topic, batch[0].QueueID
 		}
 		batch, messages = append(batch, m), append(messages, m.Message)
 		size += 150 + len(m.Topic) + len(m.Body) + len(m.Properties)
-		tight, waits = tight || m.tight || m.kind == delayed || size > min(int(w.shape.SegmentSize), 1800), waits && w.waits(m)
+		tight, waits = tight || m.tight || m.kind != plain || size > min(int(w.shape.SegmentSize), 1800), waits && w.waits(m)
 		w.say("%v", m)
 	}
 	for _, m := range batch {
@@ -162,7 +157,7 @@ func (w *world) putTogether() {
 	var writers sync.WaitGroup
 	var answers []func()
 	for range 2 + w.rng.IntN(6) {
-		m := w.drawMessage(pick(w, plain, plain, plain, delayed, prepared))
+		m := w.drawMessage(pick(w, plain, plain, plain, delayed, timed, prepared))
 		m.waited = w.waits(m)
 		w.say("%v", m)
 		var res rocketstore.PutResult
@@ -281,6 +276,7 @@ func (w *world) sleep(d time.Duration) {
 	if w.settle(); d > w.opts.FlushEvery && w.healthy() && !w.faulty {
 		w.model.synced(end)
 	}
+	w.checkPunctual(d)
 }
 
 func (w *world) wait() {

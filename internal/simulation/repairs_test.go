@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -100,6 +101,7 @@ func (w *world) damage(r *record) {
 // lose removes a damaged record from the model.
 func (m *model) lose(r *record) {
 	m.skipped = true
+	m.loseTimerEnd(r)
 	if b := m.batchOf(r); b != nil && b.last() == r {
 		b.excused = true
 	}
@@ -181,7 +183,7 @@ func (w *world) rebuild() {
 	}
 	if w.oneIn(2) {
 		r := pick(w, live...)
-		folders := []string{recovery.IndexDir, recovery.CheckpointFile, "transaction"}
+		folders := []string{recovery.IndexDir, recovery.CheckpointFile, "transaction", timerindex.CacheFile}
 		if r.SysFlag.Queued() {
 			folders = append(folders, path.Join(recovery.QueueDir, string(r.Topic), strconv.Itoa(int(r.QueueID))))
 		}

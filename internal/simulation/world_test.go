@@ -59,7 +59,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w.disk = &disk{power: crashfs.New(memfs.New()), boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
 		forced := w.model.forcing.Load()
-		w.later(func() { w.model.removed[start] = removedSegment{b, forced} })
+		w.later(func() { w.model.removed[start] = removedSegment{b, forced, forced && !w.delivers()} })
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)
 	return w
@@ -279,7 +279,7 @@ func (w *world) finish() {
 	w.model.ending = true
 	w.open()
 	w.checkIDs(w.store, w.model)
-	w.skew.Add(int64(400 * 24 * time.Hour / time.Millisecond))
+	w.skew.Add(afterAllTimers.Milliseconds())
 	time.Sleep(2 * time.Second)
 	w.sync()
 	for _, r := range w.model.openTransactions() {
@@ -288,6 +288,7 @@ func (w *world) finish() {
 	w.sync()
 	w.read(w.store, w.model)
 	w.model.checkPaid(w.model.end)
+	w.countTimers()
 	w.stop(alive)
 	w.checkFiles()
 	w.open()
