@@ -8,18 +8,20 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // batchGroup is a group that only batches move. So the log alone decides its offsets.
 const batchGroup = "mover"
 
-// batch is an atomic batch that was given to the store, or a pass of its timers.
+// batch is an atomic batch that was given to the store, or one that it has written for timers or jobs.
 type batch struct {
 	messages []*sent
 	offsets  []batchlog.Offset
 	ids      []string
-	ifEnd    *place // or nil
-	tight    bool   // the store may refuse it as illegal
+	ifEnd    *place         // or nil
+	job      *workqueue.Job // that it finishes, or nil
+	tight    bool           // the store may refuse it as illegal
 
 	began  time.Time     // world.forward before its commit
 	window time.Duration // the shortest DedupWindow since then
@@ -39,7 +41,10 @@ func (b *batch) String() string {
 
 // matches reports whether the records after a head are exactly those of the batch.
 func (b *batch) matches(records []*record) bool {
-	if b.hasNote() {
+	if b.job != nil {
+		records = slices.DeleteFunc(slices.Clone(records), isJobRecord)
+	}
+	if b.hasNote() && len(records) > 0 {
 		last := records[len(records)-1]
 		note, err := batchlog.DecodeNote(last.Body)
 		for i := range note.Offsets {
@@ -59,7 +64,7 @@ func (m *model) acceptBatch(records []*record) bool {
 	whole := len(records) > span.Records
 	records = records[:min(len(records), span.Records+1)]
 	for _, r := range records[1:] {
-		if s := m.sent[r.Flag]; r.StoreTimestamp != span.StoreTime || !batchlog.IsNote(r) && !isTimer(r) && !isDoneNote(r) && (s == nil || s.batch == nil && s.kind != timed) {
+		if s := m.sent[r.Flag]; r.StoreTimestamp != span.StoreTime || !batchlog.IsNote(r) && !isTimer(r) && !isDoneNote(r) && !isJobRecord(r) && (s == nil || s.batch == nil && s.kind != timed) {
 			fail("the record at %d interrupts the batch at %d", r.PhysicalOffset, span.Start)
 		}
 	}
@@ -67,7 +72,7 @@ func (m *model) acceptBatch(records []*record) bool {
 		return false
 	}
 	i := slices.IndexFunc(m.pending, func(b *batch) bool { return b.matches(records[1:]) })
-	if isDoneNote(records[len(records)-1]) {
+	if isDoneNote(records[len(records)-1]) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
 		i, m.pending = len(m.pending), append(m.pending, &batch{})
 	}
 	if i < 0 {

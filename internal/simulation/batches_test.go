@@ -55,6 +55,9 @@ func (w *world) commit(s *rocketstore.Store, b *batch) ([]rocketstore.PutResult,
 	if at := b.ifEnd; at != nil {
 		draft.IfEnd(at.topic, at.id, at.offset)
 	}
+	if b.job != nil {
+		b.job.AckIn(draft)
+	}
 	return draft.Commit(w.ctx)
 }
 

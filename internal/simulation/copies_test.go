@@ -197,13 +197,14 @@ func (w *world) truncate() {
 // A transaction whose end goes is open again, if the cut does that and its message is still there.
 func (m *model) undo(from int64, reopens bool) {
 	m.undoTimers(from)
+	m.undoJobs(from)
 	first := map[int32]int64{}
 	for _, r := range m.log {
 		number := m.numberOf(r)
 		if _, ok := first[number]; !ok {
 			first[number] = r.PhysicalOffset
 		}
-		if s := m.sent[number]; s != nil && s.kind != timed && r.PhysicalOffset >= from && first[number] < from {
+		if s := m.sent[number]; s != nil && s.kind != timed && !isJobCopy(r) && r.PhysicalOffset >= from && first[number] < from {
 			s.excused = s.excused || s.kind == delayed || !reopens || first[number] < m.start
 		}
 	}

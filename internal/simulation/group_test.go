@@ -74,6 +74,7 @@ func (g *group) resign() {
 	if g != nil && g.stop != nil {
 		g.stop()
 		g.stop = nil
+		g.world.model.forgetJobs(g.world.model.end)
 	}
 }
 

@@ -54,6 +54,7 @@ type model struct {
 	shown      []place       // units that the store has announced to readers
 	offsets    offsets
 	topics     []string // saved in a table
+	crews      []*crew
 
 	batches []*batch              // those in log, in its order
 	pending []*batch              // committed, and not yet in log
@@ -135,7 +136,7 @@ func (m *model) observe(fsys mappedfile.FS, start, end int64) {
 	m.end, m.keptEnd = max(m.end, end), max(m.keptEnd, end)
 	for _, at := range m.shown {
 		i := slices.IndexFunc(m.log, func(r *record) bool { return r.SysFlag.Queued() && at == place{queueOf(r), r.QueueOffset} })
-		if i >= 0 && m.sent[m.log[i].Flag] != nil && m.sent[m.log[i].Flag].waited && m.sent[m.log[i].Flag].kind == plain {
+		if i >= 0 && !isJobCopy(m.log[i]) && m.sent[m.log[i].Flag] != nil && m.sent[m.log[i].Flag].waited && m.sent[m.log[i].Flag].kind == plain {
 			m.synced(endOf(m.log[i])) // a reader may have acted on it
 		}
 	}
@@ -151,7 +152,12 @@ func (m *model) deleted(start int64) {
 		fail("the log before %d was deleted without a rule", start)
 	}
 	for _, r := range m.log {
-		if at := r.PhysicalOffset; at >= m.start && at < start && m.removed[at-at%m.shape.SegmentSize].forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
+		at := r.PhysicalOffset
+		if at < m.start || at >= start {
+			continue
+		}
+		forced := m.removed[at-at%m.shape.SegmentSize].forced
+		if m.dropJobs(r, forced); forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
 			m.sent[r.Flag].excused = true
 		}
 	}
@@ -205,6 +211,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 // cut forgets the records from an offset on.
 func (m *model) cut(end int64) {
 	m.cutBatches(end)
+	m.forgetJobs(end)
 	m.log = slices.DeleteFunc(m.log, func(r *record) bool { return r.PhysicalOffset >= end })
 	m.end, m.keptEnd, m.durableEnd = min(m.end, end), min(m.keptEnd, end), min(m.durableEnd, end)
 }
@@ -265,6 +272,12 @@ func (m *model) accept(r *record) {
 		return // checkPaid judges what it ends
 	}
 	if string(r.Topic) == systopic.Batch && m.batchOf(r) != nil {
+		return
+	}
+	if isJobRecord(r) && m.batchOf(r) != nil {
+		if isJobCopy(r) {
+			m.acceptJobCopy(r)
+		}
 		return
 	}
 	if r.Flag == 0 && m.inPass(r) { // the note, or the recall of a cancelled timer

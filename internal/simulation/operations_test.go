@@ -35,6 +35,11 @@ func operations() []operation {
 		{"roll timers", 1, (*world).rollTimers},
 		{"count timers", 3, (*world).countTimers},
 		{"stay off for a month", 1, (*world).stayOff},
+		{"work on jobs", 8, (*world).work},
+		{"work into a fault", 1, func(w *world) { w.arm(pick(w, alive, alive, killed, powerCut)); w.work() }},
+		{"settle a job", 5, (*world).settleAny},
+		{"close a work queue", 2, (*world).closeQueue},
+		{"count jobs", 2, (*world).countJobs},
 		{"put a batch", 4, (*world).putBatch},
 		{"put from many goroutines", 2, (*world).putTogether},
 		{"commit a batch", 12, (*world).commitBatch},
@@ -174,6 +179,7 @@ func (w *world) putTogether() {
 // flood fills several segments at once. MaxBytes must hold unless something is owed.
 func (w *world) flood() {
 	owed := slices.ContainsFunc(w.model.live(), waits) || w.owesIDs() // a delivery may start the deletion just before the check
+	w.model.eachJob(func(j *job) { owed = owed || j.handouts > 0 && (j.excused || !j.finished()) })
 	for range 4 + w.rng.IntN(12) {
 		m := w.drawMessage(plain)
 		m.Body, m.tight, m.waited = make([]byte, w.shape.SegmentSize/3), true, w.waits(m)
@@ -276,7 +282,9 @@ func (w *world) sleep(d time.Duration) {
 	if w.settle(); d > w.opts.FlushEvery && w.healthy() && !w.faulty {
 		w.model.synced(end)
 	}
-	w.checkPunctual(d)
+	if w.checkPunctual(d); d >= time.Second {
+		w.secureJobs()
+	}
 }
 
 func (w *world) wait() {
@@ -288,6 +296,7 @@ func (w *world) wait() {
 func (w *world) jumpClock() {
 	by := pick[time.Duration](w, -1, 1) * pick(w, 50*time.Millisecond, 20*time.Second, 2*time.Hour, 30*24*time.Hour)
 	w.say("by %v", by)
+	w.passDeadlines()
 	w.skew.Add(by.Milliseconds())
 	w.jumped += max(0, by)
 }

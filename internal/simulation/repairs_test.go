@@ -58,7 +58,9 @@ func (w *world) damageAndRepair() {
 	r := pick(w, live[1:len(live)-1]...)
 	w.damage(r)
 	m.troubles, m.repaired, w.whole = m.troubles+1, true, false
-	m.offsets.forget()
+	if m.offsets.forget(); isJobRecord(r) {
+		m.excuseJobs()
+	}
 	switch w.rng.IntN(3) {
 	case 0:
 		w.repair("skip", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Skip(w.ctx) })
@@ -102,6 +104,7 @@ func (w *world) damage(r *record) {
 func (m *model) lose(r *record) {
 	m.skipped = true
 	m.loseTimerEnd(r)
+	m.eachJob(func(j *job) { j.excused = j.excused || j.record == r })
 	if b := m.batchOf(r); b != nil && b.last() == r {
 		b.excused = true
 	}

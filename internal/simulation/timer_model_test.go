@@ -45,7 +45,7 @@ func (m *model) timers() (list []*timer) {
 			}
 		case s != nil && s.kind == recall:
 			end(bySent[s.target], r)
-		case s == nil || s.kind != timed:
+		case s == nil || s.kind != timed || isJobCopy(r):
 		case isTimer(r):
 			t := bySent[s]
 			if t == nil {

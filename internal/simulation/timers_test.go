@@ -136,7 +136,7 @@ func (w *world) stayOff() {
 
 // delivers reports whether the store has no excuse for a late delivery.
 func (w *world) delivers() bool {
-	return w.healthy() && !w.faulty && !w.refusing && !w.opts.HoldDelayed
+	return w.unharmed() && !w.opts.HoldDelayed
 }
 
 // checkPunctual checks that no timer is overdue after the store was idle for a time.
@@ -197,7 +197,7 @@ func (w *world) promote(what string, o rocketstore.Options, m *model) {
 	var got, want []int32
 	_, end := s.Bounds()
 	for _, r := range m.scan(o.FS, s.Report().LogEnd, end) {
-		if sent := m.sent[r.Flag]; sent != nil && sent.kind == timed && !sent.excused {
+		if sent := m.sent[r.Flag]; sent != nil && sent.kind == timed && !sent.excused && !isJobCopy(r) {
 			got = append(got, m.sentAs(r).Flag)
 		}
 	}

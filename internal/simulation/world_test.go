@@ -56,6 +56,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true}
 	w.shape = w.drawShape()
 	w.model = newModel(&w.shape)
+	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])
 	w.disk = &disk{power: crashfs.New(memfs.New()), boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
 		forced := w.model.forcing.Load()
@@ -99,6 +100,9 @@ func (w *world) healthy() bool {
 	return !h.recent && !h.lasting && h.death == alive
 }
 
+// unharmed reports whether the store has had no excuse for an error since it was opened.
+func (w *world) unharmed() bool { return w.healthy() && !w.faulty && !w.refusing }
+
 // ok reports whether err is nil. Any other error needs a fault as its cause.
 func (w *world) ok(what string, err error) bool {
 	if err == nil {
@@ -134,7 +138,12 @@ func (w *world) settle() {
 			_ = w.store.Sync() // a put that has failed to sync holds readers back until the next sync
 		}
 	}
-	if w.store != nil {
+	w.observe()
+}
+
+// observe checks the records that have appeared. No time passes meanwhile.
+func (w *world) observe() {
+	if w.catchUp(); w.store != nil {
 		start, end := w.store.Bounds()
 		w.model.observe(w.disk.power, start, end)
 	}
@@ -175,7 +184,12 @@ func (w *world) stop(how death) {
 		}
 	}
 	w.abandon()
-	w.settle()
+	if w.settle(); w.model.clean {
+		w.secureJobs()
+	}
+	for _, c := range w.model.crews {
+		c.queue = nil
+	}
 	w.store, w.whole = nil, w.model.clean || w.group != nil && !w.faulty
 	w.revive()
 }
@@ -289,6 +303,7 @@ func (w *world) finish() {
 	w.read(w.store, w.model)
 	w.model.checkPaid(w.model.end)
 	w.countTimers()
+	w.drainJobs()
 	w.stop(alive)
 	w.checkFiles()
 	w.open()

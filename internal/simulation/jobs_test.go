@@ -1,0 +1,295 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+// receipt is a job in the hands of a worker.
+type receipt struct {
+	*workqueue.Job
+	state  *job
+	until  int64 // ms
+	ended  bool
+	unsure bool // a call has failed, or the clock has been past its time
+}
+
+// openQueue reports whether a group has an open queue now.
+func (w *world) openQueue(c *crew) bool {
+	if c.queue != nil {
+		return true
+	}
+	if c.jobs == nil {
+		c.jobs = map[*record]*job{}
+	}
+	c.Invisible = pick(w, 300*time.Millisecond, 2*time.Second, 30*time.Second, 30*time.Second, 40*day)
+	w.say("%s opens, invisible for %v", c.name, c.Invisible)
+	var err error
+	c.queue, err = workqueue.Open(w.store, jobTopic, c.name, &c.Options)
+	return w.ok("workqueue.Open", err)
+}
+
+// closeQueue closes a work queue, which must then repeat nothing.
+func (w *world) closeQueue() {
+	c := pick(w, w.model.crews...)
+	if c.queue == nil {
+		return
+	}
+	w.say("%s closes", c.name)
+	closed := w.ok("Queue.Close", c.queue.Close(w.ctx))
+	if w.settle(); closed && w.healthy() {
+		for _, j := range c.jobs {
+			j.secure(w.model.end)
+		}
+	}
+	c.queue = nil
+	c.forget(w.model.end)
+}
+
+// secureJobs notes that a store without faults has written all that it knows about jobs.
+func (w *world) secureJobs() {
+	if w.unharmed() {
+		w.model.eachJob(func(j *job) { j.secure(w.model.end) })
+	}
+}
+
+// work receives some jobs, and settles some of them at once.
+func (w *world) work() {
+	c := pick(w, w.model.crews...)
+	if !w.openQueue(c) {
+		return
+	}
+	for range 1 + w.rng.IntN(3) {
+		for _, h := range w.receive(c, pick(w, 1, 1, 3, 10)) {
+			if w.oneIn(2) {
+				w.settleJob(c, h)
+			}
+		}
+	}
+}
+
+// receive waits a moment for jobs, and judges what it gets.
+func (w *world) receive(c *crew, n int) (got []*receipt) {
+	if w.settle(); !w.healthy() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(w.ctx, 120*time.Millisecond)
+	defer cancel()
+	began, end := w.now(), w.model.end
+	list, err := c.queue.Receive(ctx, n)
+	now := w.now()
+	if ctx.Err() != nil && err != nil {
+		w.settle()
+		w.checkIdle(c, began, end)
+		return nil
+	}
+	w.ok("Receive", err)
+	w.observe()
+	for _, handed := range list {
+		m := handed.Message
+		j := w.model.jobFor(c, m.Flag, m.Body, m.Properties)
+		w.say("%s gets #%d, attempt %d", c.name, m.Flag, handed.Attempt)
+		if j.handouts++; !j.excused {
+			w.checkHandout(c, j, handed, now)
+		}
+		if j.taken == 0 {
+			j.taken = inMemory
+		}
+		j.attempt, j.current = handed.Attempt, inMemory
+		j.deadline = now + c.Invisible.Milliseconds()
+		j.latest = max(j.latest, j.deadline)
+		got = append(got, &receipt{Job: handed, state: j, until: j.deadline})
+	}
+	c.held = append(c.held, got...)
+	return got
+}
+
+// mayBeTooLarge reports whether a job's record may leave no room for the properties and the topic of a copy.
+func (w *world) mayBeTooLarge(j *job) bool {
+	const room = 200
+	return j.excused || int64(j.Size)+room > w.shape.SegmentSize || len(j.Properties)+room > math.MaxInt16
+}
+
+func (w *world) checkHandout(c *crew, j *job, got *workqueue.Job, now int64) {
+	switch {
+	case got.Message.Topic != jobTopic || got.Message.QueueID != j.QueueID:
+		fail("the job #%d names %s/%d", j.Flag, got.Message.Topic, got.Message.QueueID)
+	case j.finished():
+		fail("the finished job #%d of %s comes again", j.Flag, c.name)
+	case got.Attempt < 1 || got.Attempt > j.handouts || got.Attempt > c.MaxAttempts && !w.mayBeTooLarge(j):
+		fail("the job #%d of %s has the attempt %d at its handout %d", j.Flag, c.name, got.Attempt, j.handouts)
+	case j.dropped:
+		return
+	case j.current != 0 && now < j.deadline:
+		fail("the job #%d of %s comes again %d ms early", j.Flag, c.name, j.deadline-now)
+	case j.current != 0 && got.Attempt != j.attempt+1:
+		fail("the job #%d of %s has the attempt %d after %d", j.Flag, c.name, got.Attempt, j.attempt)
+	}
+	for _, e := range w.model.jobsOf(c) {
+		if c.Ordered && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() {
+			fail("the ordered job #%d overtakes #%d", j.Flag, e.Flag)
+		}
+	}
+}
+
+// checkIdle checks that no job before a physical offset was due at a time when a worker got none.
+func (w *world) checkIdle(c *crew, now, before int64) {
+	blocked := map[int32]bool{}
+	for _, j := range c.jobs {
+		if c.Ordered && (j.excused || !j.finished()) && j.dueAt() > now {
+			if blocked[j.QueueID] = true; j.excused || w.model.deletes {
+				return // a job that retention has moved blocks all queues
+			}
+		}
+	}
+	for _, j := range w.model.jobsOf(c) {
+		if j.owed() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[j.QueueID] && w.unharmed() {
+			fail("%s does not get the job #%d at %d after %d handouts", c.name, j.Flag, j.PhysicalOffset, j.handouts)
+		}
+	}
+}
+
+// dueAt returns the time in ms from which an open job must come again.
+func (j *job) dueAt() int64 {
+	if j.current != 0 && j.deadline != 0 && !j.excused {
+		return j.deadline
+	}
+	return j.latest
+}
+
+// passDeadlines notes the times that are over, before the clock jumps. The store may have acted on them.
+func (w *world) passDeadlines() {
+	for _, c := range w.model.crews {
+		for _, h := range c.held {
+			h.unsure = h.unsure || h.until <= w.now()
+		}
+	}
+	w.model.eachJob(func(j *job) {
+		if j.handouts > 0 && j.deadline <= w.now() {
+			j.deadline, j.latest = 0, max(j.latest, w.now()+time.Second.Milliseconds())
+		}
+	})
+}
+
+// settleAny uses a receipt, which is usually valid.
+func (w *world) settleAny() {
+	c := pick(w, w.model.crews...)
+	if !w.oneIn(4) {
+		c.held = slices.DeleteFunc(c.held, func(h *receipt) bool { return h.ended || h.until <= w.now() })
+	}
+	if len(c.held) > 0 {
+		w.settleJob(c, pick(w, c.held...))
+	}
+}
+
+// settleJob calls one method of a job, and judges the answer.
+func (w *world) settleJob(c *crew, h *receipt) {
+	way := pick(w, "Ack", "Ack", "AckIn", "AckIn", "Retry", "Retry", "Extend", "Reject")
+	w.useReceipt(c, h, way, pick(w, 0, 0, 100*time.Millisecond, 3*time.Second, time.Minute, 400*day))
+}
+
+func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
+	w.settle()
+	j, now := h.state, w.now()
+	var err error
+	switch way {
+	case "Ack":
+		err = h.Ack(w.ctx)
+	case "AckIn":
+		err = w.ackIn(h)
+	case "Retry":
+		err = h.Retry(w.ctx, d)
+	case "Extend":
+		err = h.Extend(w.ctx, d)
+	case "Reject":
+		err = h.Reject(w.ctx)
+	}
+	w.say("%s: %s #%d, %v: %v", c.name, way, j.Flag, d, err)
+	switch expired := errors.Is(err, workqueue.ErrExpired); {
+	case err == nil && (h.ended || h.until <= now):
+		fail("%s accepts an expired receipt", way)
+	case expired && !h.ended && !h.unsure && h.until > w.now() && !j.dropped && w.healthy():
+		fail("%s refuses a valid receipt: %v", way, err)
+	case expired, errors.Is(err, rocketstore.ErrDuplicate), errors.Is(err, rocketstore.ErrMessageIllegal) && (way == "AckIn" || w.mayBeTooLarge(j)):
+		return
+	}
+	j.mayBeAcked, j.mayBeRejected = j.mayBeAcked || way == "Ack", j.mayBeRejected || way == "Reject"
+	if way == "Retry" || way == "Extend" {
+		j.deadline, j.current = now+d.Milliseconds(), inMemory
+		j.latest, h.until = max(j.latest, w.now()+d.Milliseconds()), w.now()+d.Milliseconds()
+	}
+	if w.catchUp(); !w.ok(way, err) {
+		j.current, h.unsure, h.until = 0, true, j.latest
+		return
+	}
+	if h.ended = way != "Extend"; way == "Ack" {
+		w.observe()
+		j.acked = inMemory
+	} else if w.settle(); w.unharmed() {
+		j.secure(w.model.end)
+		if (way == "Reject" || way == "AckIn") && j.owed() {
+			fail("the job #%d is open after %s", j.Flag, way)
+		}
+	}
+}
+
+// ackIn finishes a job in a batch, which its condition may refuse.
+func (w *world) ackIn(h *receipt) error {
+	b, result := w.drawBatch(), w.newMessage(plain, queue{"Rare", 2})
+	if result.batch, b.messages, b.job = b, append(b.messages, result), h.Job; w.oneIn(4) {
+		b.ids = []string{pick(w, batchIDs...)}
+	}
+	results, err := w.commit(w.store, b)
+	if err == nil && h.state.finished() && !h.state.excused {
+		fail("the job #%d has a result, although it was finished", h.state.Flag)
+	}
+	if !errors.Is(err, workqueue.ErrExpired) {
+		h.state.results = append(h.state.results, b)
+		w.answeredBatch(b, results, err)
+	}
+	return err
+}
+
+// countJobs compares the running store's number of jobs with the model's.
+func (w *world) countJobs() {
+	w.sync()
+	var least, most int64
+	w.model.eachJob(func(j *job) {
+		if j.owed() && j.current != 0 && j.deadline > w.now() {
+			least++
+		}
+		if j.excused {
+			most += math.MaxInt32
+		} else if j.handouts > 0 && !j.finished() {
+			most++
+		}
+	})
+	if got := w.store.Stats().Jobs; w.unharmed() && (got < least || got > most) {
+		fail("Stats counts %d jobs, want %d to %d", got, least, most)
+	}
+}
+
+// drainJobs acknowledges all that is left. Then no job may be owed.
+func (w *world) drainJobs() {
+	for _, c := range w.model.crews {
+		for more := c.jobs != nil && w.openQueue(c); more; {
+			got := w.receive(c, 100)
+			for _, h := range got {
+				w.useReceipt(c, h, "Ack", 0)
+			}
+			more = len(got) > 0
+		}
+		for _, j := range w.model.jobsOf(c) {
+			if j.owed() {
+				fail("the job #%d of %s is lost", j.Flag, c.name)
+			}
+		}
+	}
+	w.countJobs()
+}
