@@ -43,7 +43,12 @@ type writePath interface {
 
 // apply stores a change. After an error, c.Results shows which runs are stored: a lone log may keep the first ones of a
 // change that is not Whole.
-func (s *Store) apply(ctx context.Context, c *change.Change) error { return s.path.append(ctx, c) }
+func (s *Store) apply(ctx context.Context, c *change.Change) error {
+	if c.Urgent {
+		s.retention.size.urgent.Add(int64(len(c.Records)))
+	}
+	return s.path.append(ctx, c)
+}
 
 // longBody is the length in bytes above which a message is encoded before the append lock is taken.
 const longBody = 64 << 10

@@ -26,7 +26,7 @@ type Stats struct {
 	Timers int64
 	// OldestTimer is how long ago the oldest of them was put, or rolled by retention.
 	OldestTimer time.Duration
-	// TimerLag is how long the earliest timer is overdue. It stays near 0 while delivery keeps up.
+	// TimerLag is how long the earliest timer is overdue, including those of work queues. It stays near 0 while delivery keeps up.
 	TimerLag time.Duration
 	// Jobs counts the jobs in flight, of all work queues and of RocketMQ's POP. It includes those whose retry is not due yet.
 	Jobs int64

@@ -77,6 +77,20 @@ func (m *model) waitingTimers() []*timer {
 	return slices.DeleteFunc(m.timers(), func(t *timer) bool { return t.end != nil || t.excused })
 }
 
+// reviveLag returns by how many ms the timers of work queues are overdue.
+func (m *model) reviveLag(now int64) (lag int64) {
+	var done []int64
+	for _, r := range slices.Backward(m.live()) {
+		if isDoneNote(r) {
+			done = append(done, doneBy(r)...)
+		} else if isTimer(r) && isJobRecord(r) && !slices.Contains(done, r.QueueOffset) {
+			t, _ := timerindex.Parse(r)
+			lag = max(lag, now-t.Due)
+		}
+	}
+	return lag
+}
+
 // inPass reports whether a record belongs to a batch in which the store delivers, rolls or cancels timers.
 func (m *model) inPass(r *record) bool {
 	b := m.batchOf(r)

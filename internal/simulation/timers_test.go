@@ -174,6 +174,7 @@ func (w *world) checkTimerStats(s *rocketstore.Store, m *model) {
 	}
 	var leastLag, mostLag, age int64
 	oldest := m.end
+	mostLag = m.reviveLag(w.now())
 	for _, t := range waiting {
 		leastLag, mostLag = max(leastLag, w.now()-t.latest()), max(mostLag, w.now()-t.due)
 		if r := t.newest(); r.PhysicalOffset < oldest {
