@@ -93,8 +93,10 @@ func (m *model) acceptBatch(records []*record) bool {
 
 // batchOf returns the stored batch that has a record, or nil.
 func (m *model) batchOf(r *record) *batch {
-	if i := slices.IndexFunc(m.batches, func(b *batch) bool { return slices.Contains(b.records, r) }); i >= 0 {
-		return m.batches[i]
+	for _, b := range slices.Backward(m.batches) {
+		if slices.Contains(b.records, r) {
+			return b
+		}
 	}
 	return nil
 }

@@ -22,6 +22,8 @@ type crew struct {
 	jobs  map[*record]*job // by the message's record in jobTopic; nil until the group is first opened
 	queue *workqueue.Queue // or nil
 	held  []*receipt
+	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
+	receiving bool
 }
 
 func newCrews() []*crew {
@@ -132,7 +134,7 @@ func (m *model) acceptJobCopy(r *record) {
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
 	switch dead := string(r.Topic) == systopic.DeadLetterPrefix+c.name; {
 	case j.excused:
-	case j.handouts == 0 || j.finished():
+	case j.handouts == 0 && !c.receiving || j.finished():
 		fail("the job #%d is copied to %s, although it is not open", r.Flag, r.Topic)
 	case dead && !j.mayBeRejected && j.handouts < c.MaxAttempts:
 		fail("the job #%d of %s is a dead letter after %d attempts", r.Flag, c.name, j.handouts)

@@ -90,7 +90,9 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		return nil
 	}
 	w.ok("Receive", err)
+	c.receiving = true
 	w.observe()
+	c.receiving = false
 	for _, handed := range list {
 		m := handed.Message
 		j := w.model.jobFor(c, m.Flag, m.Body, m.Properties)

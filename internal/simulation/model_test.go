@@ -135,7 +135,9 @@ func (m *model) observe(fsys mappedfile.FS, start, end int64) {
 	}
 	m.end, m.keptEnd = max(m.end, end), max(m.keptEnd, end)
 	for _, at := range m.shown {
-		i := slices.IndexFunc(m.log, func(r *record) bool { return r.SysFlag.Queued() && at == place{queueOf(r), r.QueueOffset} })
+		i := slices.IndexFunc(m.log, func(r *record) bool {
+			return r.QueueOffset == at.offset && r.SysFlag.Queued() && queueOf(r) == at.queue
+		})
 		if i >= 0 && !isJobCopy(m.log[i]) && m.sent[m.log[i].Flag] != nil && m.sent[m.log[i].Flag].waited && m.sent[m.log[i].Flag].kind == plain {
 			m.synced(endOf(m.log[i])) // a reader may have acted on it
 		}

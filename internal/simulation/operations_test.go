@@ -290,7 +290,10 @@ func (w *world) sleep(d time.Duration) {
 func (w *world) wait() {
 	d := time.Duration(1+w.rng.IntN(pick(w, 500, 3000, 3000, 15_000, 15_000, 90_000))) * time.Millisecond
 	w.say("%v", d)
-	w.sleep(d)
+	const part = 15 * time.Second
+	for ; d > 0 && len(w.model.log) < mostRecords; d -= part {
+		w.sleep(min(d, part))
+	}
 }
 
 func (w *world) jumpClock() {

@@ -59,6 +59,9 @@ func drawHistory(seed uint64) []step {
 // violation is a broken promise. The first line of its format names the kind.
 type violation struct{ kind, text string }
 
+// mostRecords ends a history early. Retention may roll timers and jobs every second, and the model's cost is quadratic.
+const mostRecords = 2000
+
 // run runs steps in a new world. It returns what happened, and the first violation.
 func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string, found *violation) {
 	const patience = 5 * time.Minute // of real time
@@ -79,7 +82,9 @@ func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string
 		}()
 		w.open()
 		for _, s := range steps {
-			w.do(s)
+			if len(w.model.log) < mostRecords {
+				w.do(s)
+			}
 		}
 		w.do(step{-1, &operation{name: "the end", run: (*world).finish}, seed})
 	})
