@@ -186,6 +186,11 @@ func (m *model) dropJobs(r *record, forced bool) {
 	})
 }
 
+// holdsJobState reports whether a work queue has written a record, or the record ends one of its timers.
+func (m *model) holdsJobState(r *record) bool {
+	return isJobRecord(r) || isDoneNote(r) && slices.ContainsFunc(m.parts[r], isJobRecord)
+}
+
 // excuseJobs gives up the promises about all jobs so far, because damage has taken a record of their state.
 func (m *model) excuseJobs() { m.eachJob(func(j *job) { j.excused = j.excused || j.handouts > 0 }) }
 
@@ -193,7 +198,7 @@ func (m *model) excuseJobs() { m.eachJob(func(j *job) { j.excused = j.excused ||
 func (m *model) undoJobs(from int64) {
 	m.eachJob(func(j *job) { j.dropped = j.dropped || j.PhysicalOffset < m.start })
 	for _, b := range m.batches {
-		if b.records[0].PhysicalOffset < from && from <= b.last().PhysicalOffset && slices.ContainsFunc(b.records, isJobRecord) {
+		if b.records[0].PhysicalOffset < from && from <= b.last().PhysicalOffset && slices.ContainsFunc(b.records, m.holdsJobState) {
 			m.excuseJobs()
 		}
 	}

@@ -100,8 +100,8 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		if j.handouts++; !j.excused {
 			w.checkHandout(c, j, handed, now)
 		}
-		if j.taken == 0 {
-			j.taken = inMemory
+		if j.taken == 0 || j.mayBeAcked {
+			j.taken, j.mayBeAcked = inMemory, false
 		}
 		j.attempt, j.current = handed.Attempt, inMemory
 		j.deadline = now + c.Invisible.Milliseconds()

@@ -58,7 +58,7 @@ func (w *world) damageAndRepair() {
 	r := pick(w, live[1:len(live)-1]...)
 	w.damage(r)
 	m.troubles, m.repaired, w.whole = m.troubles+1, true, false
-	if m.offsets.forget(); isJobRecord(r) {
+	if m.offsets.forget(); m.holdsJobState(r) {
 		m.excuseJobs()
 	}
 	switch w.rng.IntN(3) {

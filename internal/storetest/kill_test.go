@@ -38,6 +38,7 @@ type victim struct {
 	Table bool     // the engine is the state table
 	Move  *mover   // replaces the puts, or nil
 	Drain *drainer // the same
+	Work  *workers // the same
 
 	patience time.Duration // between the last awaited line and the kill
 }
@@ -45,6 +46,9 @@ type victim struct {
 func (v *victim) options() *rocketstore.Options {
 	if v.Drain != nil {
 		return v.Drain.options()
+	}
+	if v.Work != nil {
+		return v.Work.options(v.Round)
 	}
 	if v.Move != nil {
 		return &rocketstore.Options{SegmentSize: v.Move.SegmentSize, Sync: v.Sync}
@@ -79,7 +83,7 @@ func TestMain(m *testing.M) {
 // entry is a line of the ledger, which is kept outside the store. It records a put's result or the start of a
 // transaction's end.
 type entry struct {
-	What     string // "open", "put", "prepare", "ending", "ended", "moved" or "idle"
+	What     string // "open", "put", "prepare", "ending", "ended", "moved", "job" or "idle"
 	Queue    int32
 	Offset   int64 // queue offset, or number of the transaction
 	Physical int64
@@ -114,6 +118,9 @@ func (v *victim) run(out io.Writer) error {
 	s, err := rocketstore.Open(v.Dir, v.options())
 	if err != nil {
 		return err
+	}
+	if v.Work != nil {
+		return v.Work.run(s, l)
 	}
 	if v.Move != nil {
 		return v.Move.run(s, l)
