@@ -22,6 +22,19 @@ func TestAnAttemptWithAShortInvisibleTimeCountsAfterAKill(t *testing.T) {
 	})
 }
 
+func TestANewMessageInheritsNothingFromACutJob(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.options.HoldDelayed = true
+		r.start("cut")
+		r.expect("cut", 1)
+		r.ok(r.queue.Close(r.ctx))
+		r.ok(r.store.Truncate(r.ctx, 0))
+		r.put(0, "new")
+		r.restart()
+		r.expect("new", 1)
+	})
+}
+
 func TestRolledJobsDoNotStartTheNextDeletion(t *testing.T) {
 	bubble(t, func(r *rig) {
 		const size = 4096

@@ -111,6 +111,7 @@ type job struct {
 	slow     bool // it was open at the last tick
 	alone    bool // a process has died during its last attempt
 	unfit    bool // it is too large for a copy
+	adopted  bool // only revive.OrderFile knows its last attempt
 	finished bool
 }
 

@@ -249,6 +249,9 @@ func (c *scan) addOrders() {
 	for key, queues := range orders {
 		topic, name := config.SplitKey(key)
 		for id, o := range queues {
+			if o.AttemptID == ownAttempt {
+				continue
+			}
 			l := c.group(groupKey{topic, name}).lane(laneKey{fromTopic, id})
 			for _, m := range o.Messages {
 				switch j := l.jobs[m.Offset]; {
@@ -258,7 +261,7 @@ func (c *scan) addOrders() {
 				default:
 					j = l.job(m.Offset)
 					j.hold(mark{tries: max(0, m.Tries), since: o.Time, deadline: m.Deadline})
-					j.attemptID = o.AttemptID
+					j.attemptID, j.adopted = o.AttemptID, true
 				}
 			}
 		}

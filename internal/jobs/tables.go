@@ -149,12 +149,20 @@ func (s *Service) readOrders(name string) (revive.Orders, error) {
 	return revive.DecodeOrders(text)
 }
 
+// ownAttempt is the attempt id of an entry in revive.OrderFile that only repeats a mark. The store never reads such an entry,
+// because after a cut of the log its offset names another message.
+const ownAttempt = "rocketstore"
+
 // saveOrder tells RocketMQ which jobs block the queues of a closed group. The caller holds the turn.
 func (s *Service) saveOrder(g *group) error {
 	queues := map[int32]revive.Order{}
 	for _, l := range g.lanes {
 		if j := l.jobs[l.saved]; j != nil && j.marked && l.source == fromTopic {
-			queues[l.id] = revive.Order{Time: j.since, AttemptID: j.attemptID, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}
+			id := j.attemptID
+			if id == "" && !j.adopted {
+				id = ownAttempt
+			}
+			queues[l.id] = revive.Order{Time: j.since, AttemptID: id, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}
 		}
 	}
 	orders, err := s.loadOrders()

@@ -145,7 +145,7 @@ func storeFiles(fsys mappedfile.FS) fstest.MapFS {
 	files := copyFiles(fsys)
 	maps.DeleteFunc(files, func(name string, f *fstest.MapFile) bool {
 		return f.Mode.IsDir() || name == recovery.LockFile || strings.HasPrefix(name, "lost+found/") || strings.HasPrefix(name, "rocketstore.") ||
-			strings.HasSuffix(name, ".tmp") // never synced, so a power cut may change it
+			strings.HasSuffix(name, ".tmp") || name == timerindex.CacheFile // never synced, so a power cut may change it
 	})
 	return files
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,6 +60,35 @@ func TestMemberThatHoldsTimersKeepsAnOverdueOne(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, rocketstore.Owed{Delayed: 1}, done.Kept)
 	})
+}
+
+// scarceFiles fails the call of OpenFile at which left reaches 0, and the one after it.
+type scarceFiles struct {
+	mappedfile.FS
+	left atomic.Int32
+}
+
+func (f *scarceFiles) OpenFile(name string, flag int, perm os.FileMode) (mappedfile.File, error) {
+	if n := f.left.Add(-1); n == 0 || n == -1 {
+		return nil, syscall.EMFILE
+	}
+	return f.FS.OpenFile(name, flag, perm)
+}
+
+func TestCancelTimerDoesNotCallAnUnreadableTimerAbsent(t *testing.T) {
+	for n := range int32(12) {
+		files := &scarceFiles{FS: memfs.New()}
+		files.left.Store(-1)
+		withAlarms(t, func(t *testing.T, s alarms) {
+			offset := s.put(s.timed("a", time.Hour))
+			s.put(msg("T", 0, "plain", "", ""))
+			s.after(0)
+			files.left.Store(n + 1)
+			require.NotErrorIs(t, s.CancelTimer(t.Context(), offset), rocketstore.ErrNotFound)
+			files.left.Store(-1)
+			s.after(0)
+		}, func(o *rocketstore.Options) { o.FS, o.MaxMapped = files, 1 })
+	}
 }
 
 // drainEpoch is the time in ms at which a drainer's clock starts.

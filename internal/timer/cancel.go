@@ -67,7 +67,9 @@ func (s *Service) find(offset int64) (int64, error) {
 	if err != nil {
 		return -1, err
 	}
-	if u, err := q.Get(own); err != nil || u.PhysicalOffset != offset {
+	if u, err := q.Get(own); err != nil && !reader.IsGone(err) {
+		return -1, err
+	} else if err != nil || u.PhysicalOffset != offset {
 		own = -1
 	}
 	if s.index.Waits(own) {
@@ -83,9 +85,12 @@ func (s *Service) find(offset int64) (int64, error) {
 		}
 		return s.find(now)
 	}
-	r, _ := s.source.Record(systopic.Timer, own) // a damaged record has no key to search for
+	r, err := s.source.Record(systopic.Timer, own)
+	if reader.IsGone(err) { // a damaged record has no key to search for
+		err = nil
+	}
 	if r == nil {
-		return -1, nil
+		return -1, err
 	}
 	t, _ := timerindex.Parse(r)
 	return s.index.FindCopy(&s.source, &t)
