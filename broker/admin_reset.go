@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // resetRequest is the typed header of 222.
@@ -144,7 +143,7 @@ func (b *Broker) cloneOffsets(_ context.Context, c *remoting.Conn, req *remoting
 	}
 	cloned := 0
 	for _, name := range b.store.ConsumedTopics(from) {
-		if topic != "" && topic != name || b.topics.lacks(name) || name == systopic.Batch {
+		if topic != "" && topic != name || b.topics.lacks(name) || hiddenFromClients(name) {
 			continue
 		}
 		offsets := b.store.GroupOffsets(name, from)

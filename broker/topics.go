@@ -85,11 +85,16 @@ func (t *topics) addSystemTopics(o *Options, rules *dialect.Dialect) error {
 	return err
 }
 
+// hiddenFromClients reports whether no client may read a topic or set offsets in it, even if the table lists it.
+func hiddenFromClients(name string) bool {
+	return name == systopic.Batch || name == systopic.TimerDone || name == systopic.Jobs
+}
+
 func (t *topics) get(name string) (topic, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	c, ok := t.entries.Get(name)
-	if !ok || name == systopic.Batch || name == systopic.TimerDone || name == systopic.Jobs { // another broker may have listed it, but no client may read it or set offsets in it
+	if !ok || hiddenFromClients(name) {
 		return topic{}, false
 	}
 	view := viewOf(c)
