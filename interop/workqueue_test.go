@@ -20,13 +20,19 @@ import (
 const invisible = 20 * time.Second
 
 func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
-	for _, name := range []string{"clean", "kill", "clean_late", "kill_late"} {
+	for _, name := range []string{"clean", "kill", "clean_late", "kill_late", "clean_library", "kill_library"} {
 		inShifts(t, wireLines()[2], name, false, func(t *testing.T, s *shifts) {
 			kill := strings.HasPrefix(name, "kill")
-			s.beginOurs()
-			s.must(remoting.CreateTopic, "topic=Jobs defaultTopic=TBW102 readQueueNums=2 writeQueueNums=2 perm=6 topicFilterType=SINGLE_TAG")
-			open := leaveJobs(t, s.ours.Store())
-			if s.end(kill); strings.HasSuffix(name, "late") {
+			var open []string
+			if strings.HasSuffix(name, "library") {
+				open = leaveJobsWithoutBroker(t, s.masterDir, kill)
+			} else {
+				s.beginOurs()
+				s.must(remoting.CreateTopic, "topic=Jobs defaultTopic=TBW102 readQueueNums=2 writeQueueNums=2 perm=6 topicFilterType=SINGLE_TAG")
+				open = leaveJobs(t, s.ours.Store(), "")
+				s.end(kill)
+			}
+			if strings.HasSuffix(name, "late") {
 				time.Sleep(invisible)
 			}
 			s.beginReal(map[string]string{"defaultMessageRequestMode": "POP"})
@@ -52,10 +58,24 @@ func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
 	}
 }
 
+func leaveJobsWithoutBroker(t *testing.T, dir string, kill bool) []string {
+	store, err := rocketstore.Open(dir, &rocketstore.Options{
+		Dialect: "5.3", SegmentSize: pairSegment, QueueSegmentSize: 60000, IndexSlots: 1000, IndexEntries: 4000,
+	})
+	require.NoError(t, err)
+	open := leaveJobs(t, store, "broker-a")
+	if kill {
+		require.NoError(t, store.Abandon())
+	} else {
+		require.NoError(t, store.Close(t.Context()))
+	}
+	return open
+}
+
 // leaveJobs brings jobs into every state, and returns the bodies of those that are not finished.
-func leaveJobs(t *testing.T, store *rocketstore.Store) (open []string) {
+func leaveJobs(t *testing.T, store *rocketstore.Store, brokerName string) (open []string) {
 	ctx := t.Context()
-	q, err := workqueue.Open(store, "Jobs", "kitchen", &workqueue.Options{Invisible: invisible})
+	q, err := workqueue.Open(store, "Jobs", "kitchen", &workqueue.Options{Invisible: invisible, BrokerName: brokerName})
 	require.NoError(t, err)
 	put := func(body string) {
 		_, err := store.Put(ctx, &message.Message{Topic: "Jobs", QueueID: int32(len(body) % 2), Body: []byte(body)})

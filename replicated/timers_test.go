@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 const hour = 3_600_000 // ms
@@ -176,4 +177,27 @@ func TestTheFirstTimerOrCheckPointNeedsEveryMember(t *testing.T) {
 			return g.move(t.Store(), 1, func(b *rocketstore.Batch) { b.Put(m) })
 		}), kindTimers)
 	}
+}
+
+// Quick jobs need no record, so the first one may be due when the leader has died and cannot confirm the kind.
+func TestAWorkQueueRecordsItsFirstJobWhileAMemberIsDown(t *testing.T) {
+	g := startGroup(t)
+	g.put("Jobs", 10)
+	work := func(settle func(*workqueue.Job) error) (err error) {
+		g.await("a job within one term", func() bool {
+			_, term := g.term()
+			q, openErr := workqueue.Open(term.Store(), "Jobs", "workers", nil)
+			require.NoError(t, openErr)
+			var jobs []*workqueue.Job
+			if jobs, err = q.Receive(t.Context(), 1); err == nil {
+				err = settle(jobs[0])
+			}
+			err = errors.Join(err, q.Close(t.Context()))
+			return !errors.Is(err, ErrNotLeader) && !errors.Is(err, workqueue.ErrExpired)
+		})
+		return err
+	}
+	g.await("a quick job", func() bool { return work(func(j *workqueue.Job) error { return j.Ack(t.Context()) }) == nil })
+	g.kill(g.leader())
+	require.NoError(t, work(func(j *workqueue.Job) error { return j.Retry(t.Context(), time.Hour) }))
 }
