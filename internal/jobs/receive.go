@@ -130,6 +130,7 @@ func (r *round) takeBack(leases []Lease) {
 		if j := l.job; j.lease == l.number && !j.busy { // else it comes again at its time
 			j.tries--
 			r.release(j)
+			j.deadline = r.now // or recording it would hide it
 		}
 		r.mu.Unlock()
 	}

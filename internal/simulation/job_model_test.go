@@ -53,6 +53,7 @@ type job struct {
 	letter  *record  // its dead letter, if the log still has that
 
 	mayBeAcked, mayBeRejected bool
+	mayBeReserved             bool // by a Receive that could not read it
 	dropped                   bool // it need not come again
 	excused                   bool // nothing is promised
 }
@@ -63,6 +64,9 @@ func (c *crew) job(r *record) *job {
 	}
 	return c.jobs[r]
 }
+
+// touched reports whether the store may count the message as a job.
+func (j *job) touched() bool { return j.handouts > 0 || j.mayBeReserved }
 
 // finished reports whether a job must not come again.
 func (j *job) finished() bool {
@@ -134,7 +138,7 @@ func (m *model) acceptJobCopy(r *record) {
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
 	switch dead := string(r.Topic) == systopic.DeadLetterPrefix+c.name; {
 	case j.excused:
-	case j.handouts == 0 && !c.receiving || j.finished():
+	case !j.touched() && !c.receiving || j.finished():
 		fail("the job #%d is copied to %s, although it is not open", r.Flag, r.Topic)
 	case dead && !j.mayBeRejected && j.handouts < c.MaxAttempts:
 		fail("the job #%d of %s is a dead letter after %d attempts", r.Flag, c.name, j.handouts)
@@ -192,7 +196,7 @@ func (m *model) holdsJobState(r *record) bool {
 }
 
 // excuseJobs gives up the promises about all jobs so far, because damage has taken a record of their state.
-func (m *model) excuseJobs() { m.eachJob(func(j *job) { j.excused = j.excused || j.handouts > 0 }) }
+func (m *model) excuseJobs() { m.eachJob(func(j *job) { j.excused = j.excused || j.touched() }) }
 
 // undoJobs notes that a cut cannot bring back a job whose message is deleted, nor take back half of a broken batch.
 func (m *model) undoJobs(from int64) {

@@ -84,6 +84,9 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	began, end := w.now(), w.model.end
 	list, err := c.queue.Receive(ctx, n)
 	now := w.now()
+	for _, j := range w.model.jobsOf(c) {
+		j.mayBeReserved = j.mayBeReserved || !w.healthy()
+	}
 	if ctx.Err() != nil && err != nil {
 		w.settle()
 		w.checkIdle(c, began, end)
@@ -173,7 +176,7 @@ func (w *world) passDeadlines() {
 		}
 	}
 	w.model.eachJob(func(j *job) {
-		if j.handouts > 0 && j.deadline <= w.now() {
+		if j.touched() && j.deadline <= w.now() {
 			j.deadline, j.latest = 0, max(j.latest, w.now()+time.Second.Milliseconds())
 		}
 	})
@@ -268,7 +271,7 @@ func (w *world) countJobs() {
 		}
 		if j.excused {
 			most += math.MaxInt32
-		} else if j.handouts > 0 && !j.finished() {
+		} else if j.touched() && !j.finished() {
 			most++
 		}
 	})
