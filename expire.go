@@ -183,7 +183,7 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		if debts == nil {
 			defer r.store.jobs.Unfence()
 			dueEnd = r.dueEnd(run, files, total)
-			if debts, err = r.debtsFor(ctx, run, dueEnd); err != nil {
+			if debts, err = r.debtsFor(ctx, run, dueEnd, due); err != nil {
 				return err
 			}
 		}
@@ -211,12 +211,12 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 }
 
 // debtsFor returns what a run must keep. The leader has already considered that for a deletion that the group agreed on.
-func (r *retainer) debtsFor(ctx context.Context, run *expiry, dueEnd int64) (*debts, error) {
+func (r *retainer) debtsFor(ctx context.Context, run *expiry, dueEnd int64, due urgency) (*debts, error) {
 	if run.agreed {
 		return &debts{upTo: r.store.dispatch.offset.Load()}, nil
 	}
 	if !run.dry {
-		r.store.jobs.Vacate(ctx, dueEnd)
+		r.store.jobs.Vacate(ctx, dueEnd, run.asked || due == forced)
 	}
 	d, err := r.store.readDebts()
 	if err != nil || !run.dry {

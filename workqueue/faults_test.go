@@ -2,12 +2,14 @@ package workqueue_test
 
 import (
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -32,6 +34,49 @@ func TestANewMessageInheritsNothingFromACutJob(t *testing.T) {
 		r.put(0, "new")
 		r.restart()
 		r.expect("new", 1)
+	})
+}
+
+func TestAJobMovesOnceWhileSomethingElseKeepsTheLog(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Retention, r.rules.Invisible = rocketstore.Retention{MaxBytes: segment}, 24*time.Hour
+		r.start("a")
+		job := r.expect("a", 1)
+		r.send(&message.Message{Topic: "Late", Properties: message.PropertyDelay + "\x0114\x02"}) // ten minutes
+		for range 10 {
+			r.send(&message.Message{Topic: "Noise", Body: make([]byte, segment*2/3)})
+			time.Sleep(time.Second)
+		}
+		copies := 0
+		for _, err := range r.store.Messages(retryTopic, 1, 0) {
+			r.ok(err)
+			copies++
+		}
+		require.Equal(r, 1, copies)
+		r.jump(time.Hour)
+		time.Sleep(time.Minute)
+		start, end := r.store.Bounds()
+		require.LessOrEqual(r, end-start, int64(segment))
+		r.ok(job.Ack(r.ctx))
+	})
+}
+
+func TestAJobThatCouldNotBeReadStaysDue(t *testing.T) {
+	bubble(t, func(r *rig) {
+		disk := crashfs.New(r.disk)
+		r.options.FS, r.options.MaxMapped = disk, 1
+		r.start("a")
+		for range 3 {
+			r.send(&message.Message{Topic: "Noise", Body: make([]byte, segment*2/3)})
+		}
+		r.restart()
+		const first = "commitlog/00000000000000000000"
+		disk.Fail(crashfs.OpOpen, first, syscall.EMFILE)
+		_, err := r.queue.Receive(r.ctx, 1)
+		require.ErrorIs(r, err, syscall.EMFILE)
+		disk.Fail(crashfs.OpOpen, first, nil)
+		time.Sleep(2 * time.Second)
+		r.expect("a", 1)
 	})
 }
 

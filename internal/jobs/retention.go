@@ -101,10 +101,13 @@ func (d debt) count(from, to int64, owed *service.Owed) (err error) {
 
 // Vacate prepares the deletion of the log before a physical offset. Until Unfence, no message there becomes a
 // job. The owed messages there are written again at the end of the log, if that frees at least half of the space.
-func (s *Service) Vacate(ctx context.Context, before int64) {
+//
+// Unless the caller insists, they move on only after deletion has used the last move. Something else may keep the oldest
+// segment, and each run would then add another copy to the log.
+func (s *Service) Vacate(ctx context.Context, before int64, insist bool) {
 	s.fence.Store(before)
 	if !s.Hold {
-		s.complain(s.inTurn(ctx, func() error { return s.roll(ctx, before) }))
+		s.complain(s.inTurn(ctx, func() error { return s.roll(ctx, before, insist) }))
 	}
 }
 
@@ -143,7 +146,7 @@ func (j *job) waits(now int64) bool { return j.index >= 0 && j.deadline > now }
 // rollCost estimates the bytes that a moved job adds to the log besides its message.
 const rollCost = 128
 
-func (s *Service) roll(ctx context.Context, before int64) error {
+func (s *Service) roll(ctx context.Context, before int64, insist bool) error {
 	if s.book.Load() == nil {
 		if _, err := s.refresh(ctx); err != nil {
 			return err
@@ -154,6 +157,10 @@ func (s *Service) roll(ctx context.Context, before int64) error {
 	if all, _ := debtOf(groups); !s.rollPays(all, before) {
 		return nil
 	}
+	if start, _ := s.store.Reader().Bounds(); start < s.vacated && !insist {
+		before = min(before, s.vacated)
+	}
+	s.vacated = before
 	var err error
 	for _, g := range groups {
 		err = errors.Join(err, g.exclusively(ctx, func() error { return g.roll(ctx, before) }))

@@ -70,6 +70,7 @@ type Service struct {
 	queues  sync.Map // groupKey to *Queue
 	opened  atomic.Int32
 	unsaved bool
+	vacated int64 // physical offset before which retention has last moved the jobs
 }
 
 // book holds all groups. Its map never changes.

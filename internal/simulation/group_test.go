@@ -51,10 +51,14 @@ func (g *group) lead() {
 	for _, q := range queues {
 		raise(q, w.founding[q.topic][q.id])
 	}
+	last := map[queue]int64{}       // after a repair, a queue may have started again
 	for _, r := range w.model.log { // a group remembers the offsets of deleted messages
 		if q, numbered := sequenceOf(r); numbered {
-			raise(q, r.QueueOffset+1)
+			last[q] = r.QueueOffset
 		}
+	}
+	for q, offset := range last {
+		raise(q, offset+1)
 	}
 	if !w.ok("Restore", g.machine.Restore(w.ctx, state)) {
 		g.halt()
