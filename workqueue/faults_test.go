@@ -80,6 +80,26 @@ func TestAJobThatCouldNotBeReadStaysDue(t *testing.T) {
 	})
 }
 
+func TestAJobThatMustComeAloneDoesNotStarve(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("suspect")
+		for range 2 {
+			r.expect("suspect", 1)
+			r.kill()
+		}
+		r.send(&message.Message{Topic: retryTopic, Body: []byte("retry")})
+		time.Sleep(time.Second)
+		var got []string
+		for range 3 {
+			for _, job := range r.receive(8) {
+				got = append(got, string(job.Message.Body))
+				r.ok(job.Retry(r.ctx, 0))
+			}
+		}
+		require.Contains(r, got, "suspect")
+	})
+}
+
 func TestRolledJobsDoNotStartTheNextDeletion(t *testing.T) {
 	bubble(t, func(r *rig) {
 		const size = 4096

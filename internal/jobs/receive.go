@@ -200,7 +200,11 @@ func (r *round) takeReady(l *lane) {
 
 // takeAgain reports whether a ready job has left that state.
 func (r *round) takeAgain(j *job) bool {
-	if j.busy || j.alone && len(r.got) > 0 || r.staysInPlace(j) && j.offset >= j.lane.next {
+	if j.busy || r.staysInPlace(j) && j.offset >= j.lane.next {
+		return false
+	}
+	if j.alone && len(r.got) > 0 { // the next round starts with it, or it would starve and hold the group's offset back
+		r.Max, r.cursor = len(r.got), slices.Index(r.lanes, j.lane)
 		return false
 	}
 	d := r.next()

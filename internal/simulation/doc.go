@@ -11,6 +11,9 @@
 // A failure prints its seed, a shrunk history, and the command that repeats it with the store's log. The store's
 // goroutines share one processor, so a history nearly always repeats exactly. With -sim.procs=4 they run in parallel.
 //
+// The model of timers is exact, because the log alone says what waits. The model of work queues knows only what workers have
+// seen, and from which point of the log the store must remember that.
+//
 // # A new feature
 //
 // Add its operations to the table in operations_test.go, its options to options_test.go, and its promises to the model.

@@ -137,7 +137,8 @@ func (w *world) checkHandout(c *crew, j *job, got *workqueue.Job, now int64) {
 		fail("the job #%d of %s has the attempt %d after %d", j.Flag, c.name, got.Attempt, j.attempt)
 	}
 	for _, e := range w.model.jobsOf(c) {
-		if c.Ordered && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() {
+		staged := e.handouts >= c.MaxAttempts && !w.healthy() // its dead letter may not have reached the file
+		if c.Ordered && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() && !staged {
 			fail("the ordered job #%d overtakes #%d", j.Flag, e.Flag)
 		}
 	}
