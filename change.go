@@ -175,9 +175,13 @@ func (p lonePath) saveTable(t config.Table) error {
 	return config.SaveChanges[mappedfile.File](p.store.fsys, t)
 }
 
-func (p lonePath) sharesTables() bool           { return len(p.store.opts.Tables) > 0 }
-func (p lonePath) allowExpiry(int64) error      { return nil }
-func (p lonePath) paceFeed(ctx context.Context) { p.store.retention.keepUp(ctx, false) }
+func (p lonePath) sharesTables() bool      { return len(p.store.opts.Tables) > 0 }
+func (p lonePath) allowExpiry(int64) error { return nil }
+func (p lonePath) paceFeed(ctx context.Context) {
+	p.store.feed.copied.Store(true)
+	p.store.retention.keepUp(ctx, false)
+}
+
 func (p lonePath) limits() (run, batch int64) {
 	return p.store.shape.segment - commitlog.BlankSize, maxBatch
 }

@@ -42,7 +42,7 @@ type Expired struct {
 
 // Owed counts messages that the store has accepted, but that no consumer could read yet, and ids that it must remember.
 type Owed struct {
-	Delayed      int64 // they wait for a delay level, or for a timer that retention cannot roll
+	Delayed      int64 // they wait for a delay level, or in the timer, as the check points of jobs do too
 	Transactions int64 // they are neither committed nor rolled back
 	IDs          int64 // of [Batch.IfNew], within [Options].DedupWindow
 	Jobs         int64 // of work queues and POP: in flight, or waiting for another attempt
@@ -137,6 +137,8 @@ type expiry struct {
 	asked  bool                                                // by Store.Expire: trim and count completely
 	dry    bool                                                // change nothing
 	agreed bool                                                // the group has already agreed on the deletion
+	rolls  bool                                                // timers and jobs may be written again at the end of the log
+	rolled int64                                               // bytes that this has taken
 	Expired
 }
 
@@ -183,6 +185,7 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		if debts == nil {
 			defer r.store.jobs.Unfence()
 			dueEnd = r.dueEnd(run, files, total)
+			run.rolls = run.asked || due == forced || r.mayRoll(f)
 			if debts, err = r.debtsFor(ctx, run, dueEnd, due); err != nil {
 				return err
 			}
@@ -210,23 +213,6 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 	return nil
 }
 
-// debtsFor returns what a run must keep. The leader has already considered that for a deletion that the group agreed on.
-func (r *retainer) debtsFor(ctx context.Context, run *expiry, dueEnd int64, due urgency) (*debts, error) {
-	if run.agreed {
-		return &debts{upTo: r.store.dispatch.offset.Load()}, nil
-	}
-	if !run.dry {
-		r.store.jobs.Vacate(ctx, dueEnd, run.asked || due == forced)
-	}
-	d, err := r.store.readDebts()
-	if err != nil || !run.dry {
-		return d, err
-	}
-	left, err := r.store.jobs.DebtAfterVacate(ctx, dueEnd)
-	d.list = append(d.list, left)
-	return d, err
-}
-
 // errTiered stops deletion, because the store cannot tell which messages are uploaded. RocketMQ destroys the tiered copy of
 // a queue whose next message is gone.
 var errTiered = errors.New("old segments stay, because RocketMQ may not have uploaded them to tiered storage yet: delete them by force, " +
@@ -238,6 +224,7 @@ var errStopDeleting = errors.New("no more segments can be deleted")
 // deleteLog deletes the due segments one by one.
 func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 	defer r.logOwed(run)
+	defer r.pauseRolling(run)
 	first := true
 	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, owed Owed) (err error) {
 		switch {

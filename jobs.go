@@ -42,6 +42,10 @@ func (s jobsStore) EachRevive(ctx context.Context, visit func(*commitlog.Record)
 	return s.store.timers.EachRevive(ctx, visit)
 }
 
+func (s jobsStore) EndTimers(ctx context.Context, sets [][]int64) error {
+	return s.store.timers.EndTogether(ctx, sets)
+}
+
 func (s jobsStore) Commit(ctx context.Context, d *ledger.Draft) error {
 	if err := s.store.checkWritable(); err != nil {
 		return err

@@ -44,8 +44,6 @@ func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 		return err
 	}
 	defer s.feed.received.Add(1)
-	_, lone := s.path.(lonePath)
-	s.feed.copied.Store(lone)
 	if err := s.fillBefore(ctx, offset); err != nil {
 		return err
 	}

@@ -167,16 +167,19 @@ func (s *Store) DiskSpace() (mappedfile.Usage, error) { return s.retention.usage
 
 // retainer applies the retention rules. It changes derived files only through the dispatcher.
 type retainer struct {
-	store *Store
-	rules *Retention
-	full  atomic.Pointer[DiskFullError] // set by the goroutine while puts are refused
-	size  sizeWatch
+	store  *Store
+	rules  *Retention
+	full   atomic.Pointer[DiskFullError] // set by the goroutine while puts are refused
+	size   sizeWatch
+	urgent atomic.Int64 // bytes of the urgent changes so far, which include all rolls
 
 	mu        turn              // held during a run; guards the fields below
 	trimmedTo int64             // log start to which the derived files were last trimmed, or -1
 	swept     time.Time         // last removal of idle queues
 	idle      config.IdleQueues // next offsets of queues whose files do not show them
 	ages      *reader.SegmentAges
+	rollFrom  int64 // physical offset and time that end the pause of pauseRolling
+	rollAt    time.Time
 	yielding  bool // the log has said that owed messages keep a due segment
 }
 

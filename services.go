@@ -59,6 +59,9 @@ func (s serviceStore) WaitQueue(ctx context.Context, topic string, id int32, at 
 }
 
 func (s serviceStore) Apply(ctx context.Context, c *change.Change) error {
+	if c.Urgent {
+		s.store.retention.urgent.Add(int64(len(c.Records)))
+	}
 	return s.store.apply(ctx, c)
 }
 
@@ -127,6 +130,26 @@ func (d *debts) within(from, to int64) (_ Owed, movable int64, _ error) {
 	return Owed{Delayed: n.Delayed, Transactions: n.Transactions, IDs: n.IDs, Jobs: n.Jobs}, n.Movable, nil
 }
 
+// debtsFor returns what a run must keep, after moving the jobs that it can. The leader has already done that for a deletion
+// that the group agreed on.
+func (r *retainer) debtsFor(ctx context.Context, run *expiry, dueEnd int64, due urgency) (*debts, error) {
+	s := r.store
+	if run.agreed {
+		return &debts{upTo: s.dispatch.offset.Load()}, nil
+	}
+	if run.dry {
+		d, err := s.readDebts()
+		left, leftErr := s.jobs.DebtAfterVacate(ctx, dueEnd)
+		d.list = append(d.list, left)
+		return d, errors.Join(err, leftErr)
+	}
+	if s.jobs.Fence(dueEnd); run.rolls {
+		r.countRolled(run, func() { s.jobs.Vacate(ctx, run.asked || due == forced) })
+	}
+	s.jobs.DropFinished(ctx)
+	return s.readDebts()
+}
+
 // owedIn returns what keeps a due segment. If only timers do, it first rolls them out of it.
 func (r *retainer) owedIn(ctx context.Context, run *expiry, d *debts, f mappedfile.SegmentInfo, due urgency) (Owed, error) {
 	timers, end := r.store.timers, f.Start+r.store.log.SegmentSize()
@@ -135,14 +158,35 @@ func (r *retainer) owedIn(ctx context.Context, run *expiry, d *debts, f mappedfi
 	if rest.Delayed -= movable; movable == 0 || run.dry || run.Kept != (Owed{}) || rest != (Owed{}) && due != forced {
 		return rest, err
 	}
-	aged := r.rules.MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.now()), r.rules.MaxAge)
-	if !run.asked && !aged && due != forced {
-		if crowded, err := timers.Crowded(ctx); crowded || err != nil {
-			return owed, err
-		}
+	if !run.rolls && due != forced {
+		return owed, nil
 	}
-	if err = timers.Roll(ctx, end); due == forced && errors.Is(err, ErrDiskFull) {
+	r.countRolled(run, func() { err = timers.Roll(ctx, end) })
+	if due == forced && errors.Is(err, ErrDiskFull) {
 		return owed, nil
 	}
 	return rest, err
+}
+
+func (r *retainer) countRolled(run *expiry, roll func()) {
+	before := r.urgent.Load()
+	roll()
+	run.rolled += r.urgent.Load() - before
+}
+
+// longestRollPause lets an idle store, or one that refuses puts, try again.
+const longestRollPause = 15 * time.Minute
+
+// pauseRolling follows a run. If that has written more than half of what it freed, the next roll waits until others have written
+// as much. A store with more timers and jobs than its limit allows would otherwise copy them without end.
+func (r *retainer) pauseRolling(run *expiry) {
+	if run.rolled > run.Bytes/2 {
+		r.rollFrom, r.rollAt = r.store.log.Queue().Written()+run.rolled, time.Now().Add(longestRollPause)
+	}
+}
+
+// mayRoll reports whether a round that starts at a segment may roll. Age always allows it, since a copy is young again.
+func (r *retainer) mayRoll(f mappedfile.SegmentInfo) bool {
+	return r.store.log.Queue().Written() >= r.rollFrom || time.Now().After(r.rollAt) ||
+		r.rules.MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.now()), r.rules.MaxAge)
 }

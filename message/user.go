@@ -2,6 +2,7 @@ package message
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -126,7 +127,10 @@ func (m *Message) SetDeliverAt(t time.Time) {
 	for _, name := range [...]string{PropertyDelay, PropertyTimerDelaySeconds, PropertyTimerDelayMillis, PropertyTimerDeliverMillis, "TIMER_OUT_MS"} {
 		m.Properties = m.Properties.Delete(name)
 	}
-	if !t.IsZero() {
+	if last := time.UnixMilli(math.MaxInt64); t.After(last) {
+		t = last
+	}
+	if t.Unix() >= 0 {
 		_ = m.set(PropertyTimerDeliverMillis, strconv.FormatInt(t.UnixMilli(), 10)) // digits are always storable
 	}
 }

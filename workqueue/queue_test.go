@@ -193,7 +193,8 @@ func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
 			}
 			r.ok(r.queue.Close(r.ctx))
 			records := 0
-			for range r.store.Records(0) {
+			for _, err := range r.store.Records(0) {
+				r.ok(err)
 				records++
 			}
 			require.LessOrEqual(r, records-n, n/10)

@@ -73,9 +73,10 @@ func TestSlowWorkersLoseNoJobToRetentionBySize(t *testing.T) {
 			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
 			time.Sleep(300 * time.Millisecond)
 			for n, job := range jobs {
-				if (i+n)%3 == 0 {
+				switch (i + n) % 3 {
+				case 0:
 					r.ok(job.Retry(r.ctx, time.Duration(i%5)*time.Second))
-				} else if (i+n)%3 == 1 {
+				case 1:
 					r.ok(job.Ack(r.ctx))
 					done = append(done, string(job.Message.Body))
 				}
@@ -133,5 +134,43 @@ func TestAQueueThatRetentionHasRemovedContinues(t *testing.T) {
 		require.Equal(r, map[int32]int64{0: 2}, r.store.GroupOffsets(topic, group))
 		r.put(0, "c")
 		require.Equal(r, []string{"c"}, r.drain())
+	})
+}
+
+func TestRetentionComesToRestWhenJobsAndTimersExceedMaxBytes(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Retention.MaxBytes = 4 * segment
+		r.start()
+		timed := &message.Message{Topic: "Later", Body: make([]byte, 300)}
+		timed.SetDeliverAt(time.UnixMilli(r.now()).Add(time.Hour))
+		for range 600 {
+			r.put(0, "a")
+			r.ok(r.expect("a", 1).Retry(r.ctx, time.Hour))
+			r.send(timed)
+		}
+		time.Sleep(2 * time.Minute)
+		_, before := r.store.Bounds()
+		time.Sleep(time.Minute)
+		_, after := r.store.Bounds()
+		require.Equal(r, before, after)
+		r.jump(time.Hour)
+		require.Len(r, r.drain(), 600)
+	})
+}
+
+func TestTheCheckPointsOfFinishedJobsKeepNoSegment(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Retention.MaxBytes = 4 * segment
+		r.start()
+		for range 1000 {
+			r.put(0, "a")
+			job := r.expect("a", 1)
+			r.ok(job.Extend(r.ctx, time.Hour))
+			r.ok(job.Ack(r.ctx))
+		}
+		time.Sleep(2 * time.Minute)
+		start, end := r.store.Bounds()
+		require.LessOrEqual(r, end-start, int64(4*segment))
+		r.finished()
 	})
 }

@@ -99,19 +99,32 @@ func (d debt) count(from, to int64, owed *service.Owed) (err error) {
 	return err
 }
 
-// Vacate prepares the deletion of the log before a physical offset. Until Unfence, no message there becomes a
-// job. The owed messages there are written again at the end of the log, if that frees at least half of the space.
+// Fence keeps the messages before a physical offset from becoming jobs, because retention is about to delete them.
+func (s *Service) Fence(before int64) { s.fence.Store(before) }
+
+// Vacate writes the owed messages before the fence again at the end of the log, if that frees at least half of the space.
 //
 // Unless the caller insists, they move on only after deletion has used the last move. Something else may keep the oldest
 // segment, and each run would then add another copy to the log.
-func (s *Service) Vacate(ctx context.Context, before int64, insist bool) {
-	s.fence.Store(before)
+func (s *Service) Vacate(ctx context.Context, insist bool) {
 	if !s.Hold {
-		s.complain(s.inTurn(ctx, func() error { return s.roll(ctx, before, insist) }))
+		s.complain(s.inTurn(ctx, func() error { return s.roll(ctx, s.fence.Load(), insist) }))
 	}
 }
 
-// Unfence ends what Vacate has begun.
+// DropFinished keeps retention from rolling the check points of finished jobs.
+func (s *Service) DropFinished(ctx context.Context) {
+	if b := s.book.Load(); s.Hold || b == nil || len(b.groups) == 0 {
+		return
+	}
+	found, err := s.scan(ctx, false)
+	if err == nil {
+		err = found.dropFinished(ctx)
+	}
+	s.complain(err)
+}
+
+// Unfence ends what Fence has begun.
 func (s *Service) Unfence() {
 	s.fence.Store(0)
 	for _, q := range s.queues.Range {

@@ -36,7 +36,8 @@ type popState struct {
 	point       *point // nil if only acknowledgements were found
 	tries       int32
 	open, acked []int64
-	first, last int64 // offsets in the revive queue: of any of its records, and of the check point; notQueued for none
+	timers      []int64 // queue offsets of its records that wait in the timer
+	first, last int64   // offsets in the revive queue: of any of its records, and of the check point; notQueued for none
 }
 
 const notQueued = 1<<63 - 1
@@ -177,6 +178,9 @@ func (c *scan) addRevive(stored *commitlog.Record, place reviveQueue, at int64) 
 		p = &popState{first: notQueued}
 		c.pops[r.Pop] = p
 	}
+	if at == notQueued {
+		p.timers = append(p.timers, stored.QueueOffset)
+	}
 	if p.first = min(p.first, at); !r.CheckPoint {
 		p.acked = append(p.acked, r.Offsets...)
 		return nil
@@ -299,6 +303,19 @@ func (g *group) locateJobs() error {
 		}
 	}
 	return nil
+}
+
+// dropFinished takes the finished check points out of the timer, with their acknowledgements. They would otherwise stay in the
+// log until their invisible time ends.
+func (c *scan) dropFinished(ctx context.Context) error {
+	var sets [][]int64
+	for _, p := range c.pops {
+		if p.point != nil && len(p.open) == 0 && p.first == notQueued {
+			sets = append(sets, p.timers)
+		}
+	}
+	slices.SortFunc(sets, slices.Compare) // for short notes
+	return c.store.EndTimers(ctx, sets)
 }
 
 // reviveOffsets returns the offsets in the revive queues that can move. They stay before each open check point, and before

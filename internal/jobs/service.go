@@ -29,6 +29,8 @@ type Store interface {
 	NextOffset(topic string, id int32) int64
 	// EachRevive visits the revive records that wait in the timer.
 	EachRevive(ctx context.Context, visit func(*commitlog.Record) error) error
+	// EndTimers ends each set of timers of which all still wait.
+	EndTimers(ctx context.Context, sets [][]int64) error
 	// Commit stores a draft and applies its offsets.
 	Commit(ctx context.Context, d *ledger.Draft) error
 	// SaveOffsets makes the offsets of groups durable.
@@ -177,7 +179,7 @@ func (s *Service) refresh(ctx context.Context, add ...groupKey) (*scan, error) {
 	}
 	b.term, b.end = old.term, old.end
 	for _, g := range b.groups {
-		g.term = b.term
+		g.term = b.term //nolint:fatcontext // it is shared, not nested
 	}
 	for k, g := range old.groups {
 		if g.queue != nil {

@@ -242,7 +242,7 @@ func (u *upkeep) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return u.commitOffsets(ctx, found.reviveOffsets()...)
+	return cmp.Or(u.commitOffsets(ctx, found.reviveOffsets()...), found.dropFinished(ctx))
 }
 
 func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset) error {

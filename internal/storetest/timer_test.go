@@ -128,6 +128,13 @@ func TestDeliveredTimerKeepsItsFieldsAndWaitsAgainOnlyIfAsked(t *testing.T) {
 	})
 }
 
+func TestATimeBeyondTheRangeOfMillisecondsIsRefused(t *testing.T) {
+	m := &message.Message{Topic: "T"}
+	m.SetDeliverAt(time.Unix(1<<62, 0))
+	_, err := newBatcher(t).Put(t.Context(), m)
+	require.ErrorContains(t, err, "ten years")
+}
+
 func TestTimersSurviveAClockThatJumpsAndAMonthOff(t *testing.T) {
 	withAlarms(t, func(t *testing.T, s alarms) {
 		s.put(s.timed("a", time.Hour))
@@ -169,7 +176,7 @@ func TestRolledTimerIsCancelledByItsFirstOffsetOrRecalled(t *testing.T) {
 	})
 }
 
-func TestMaxBytesRollsAFewTimersButNotALogFullOfThem(t *testing.T) {
+func TestMaxBytesRollsTimersAndComesToRest(t *testing.T) {
 	withAlarms(t, func(t *testing.T, s alarms) {
 		s.put(s.timed("far", timerYear))
 		noise(t, s.Store, 40)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/moved"
@@ -46,6 +47,24 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 	defer c.Release()
 	c.Whole, c.Wait = true, true
 	return cmp.Or(s.store.Apply(ctx, c), err)
+}
+
+// EndTogether ends sets of timers, given by their queue offsets. It leaves a set alone unless all of it still waits.
+func (s *Service) EndTogether(ctx context.Context, sets [][]int64) (err error) {
+	fill := func(p *pass) error {
+		for ; len(sets) > 0 && p.fits(nil); sets = sets[1:] {
+			if !slices.ContainsFunc(sets[0], func(at int64) bool { return !s.index.Waits(at) }) {
+				for _, at := range sets[0] {
+					p.end(at)
+				}
+			}
+		}
+		return nil
+	}
+	for err == nil && len(sets) > 0 {
+		err = s.update(ctx, func() error { return s.runPass(ctx, fill) })
+	}
+	return err
 }
 
 // awaitPut blocks until the record at a physical offset is dispatched, if the log has one.

@@ -57,28 +57,6 @@ func (s *Service) within(timers timerindex.Set, from, to int64) (iter.Seq[int64]
 	return timers.Within(first, end), errors.Join(err1, err2)
 }
 
-// samples is about how many timers Crowded looks at.
-const samples = 4096
-
-// Crowded reports whether waiting timers fill more than half of the log. Rolling would then write more than it frees.
-func (s *Service) Crowded(ctx context.Context) (crowded bool, err error) {
-	rd := s.store.Reader()
-	err = s.update(ctx, func() error {
-		waiting, q := s.index.Waiting(timerindex.Any), rd.Queue(systopic.Timer, 0)
-		stride, n, size := waiting.Len()/samples+1, int64(0), int64(0)
-		for at := range waiting.All() {
-			if n++; n%stride == 0 {
-				u, _ := q.Get(at) // an unreadable unit counts as empty
-				size += stride * int64(u.Size)
-			}
-		}
-		start, end := rd.Bounds()
-		crowded = size > (end-start)/2
-		return nil
-	})
-	return crowded, err
-}
-
 // Roll writes the waiting timers before a physical offset again at the end of the log, and syncs the log.
 func (s *Service) Roll(ctx context.Context, before int64) error {
 	var timers iter.Seq[int64]

@@ -183,6 +183,7 @@ func (s *Service) EachRevive(ctx context.Context, f func(*commitlog.Record) erro
 		for at := range s.index.Waiting(timerindex.Revives).All() {
 			r, err := s.source.Record(systopic.Timer, at)
 			if r != nil {
+				r.QueueOffset = at // recovery may have moved its unit
 				err = mappedfile.Guard("commitlog", func() error { return f(r) })
 			}
 			if err != nil && (r != nil || !isLost(err)) {
