@@ -6,8 +6,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/jobs"
 	"github.com/rocketstore/rocketstore/internal/ledger"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -49,6 +51,10 @@ func (s jobsStore) EndTimers(ctx context.Context, sets [][]int64) error {
 func (s jobsStore) Commit(ctx context.Context, d *ledger.Draft) error {
 	if err := s.store.checkWritable(); err != nil {
 		return err
+	}
+	if _, end := s.store.log.Bounds(); len(d.Offsets) > 0 && end > s.store.dispatch.live.Limit() &&
+		s.NextOffset(systopic.Batch, batchlog.NoteQueue) > s.store.progress.NextNote() {
+		return errHeldBack // showing these offsets would also show those of the earlier batches
 	}
 	err := d.Commit(ctx)
 	if _, stored := d.Stored(); stored {

@@ -100,6 +100,22 @@ func TestAJobThatMustComeAloneDoesNotStarve(t *testing.T) {
 	})
 }
 
+func TestAWorkQueueShowsNoOffsetsThatTheDispatchLimitHolds(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a", "b")
+		r.ok(r.commit(r.resultOf(r.expect("a", 1))))
+		r.ok(r.expect("b", 1).Ack(r.ctx))
+		_, end := r.store.Bounds()
+		r.ok(r.store.LimitDispatch(end))
+		b := r.store.NewBatch()
+		b.SetOffset(topic, "other", 0, 1)
+		r.ok(r.commit(b))
+		time.Sleep(2 * time.Second)
+		require.Empty(r, r.store.GroupOffsets(topic, "other"))
+		r.finished()
+	})
+}
+
 func TestRolledJobsDoNotStartTheNextDeletion(t *testing.T) {
 	bubble(t, func(r *rig) {
 		const size = 4096
