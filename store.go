@@ -112,6 +112,9 @@ func (s *Store) syncLog() error {
 func (s *Store) Close(ctx context.Context) error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
+	if !s.opts.ReadOnly {
+		s.dispatch.setLimit(NoDispatchLimit)
+	}
 	if s.jobs.Close(ctx); s.closed.Swap(true) {
 		return nil
 	}
@@ -119,7 +122,6 @@ func (s *Store) Close(ctx context.Context) error {
 		return s.release()
 	}
 	end := s.log.Seal()
-	s.dispatch.setLimit(NoDispatchLimit)
 	// On a full disk the final writes need the space of the preallocated segment.
 	_, err := s.log.Queue().DropAhead()
 	if err == nil {

@@ -79,17 +79,24 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	if w.settle(); !w.healthy() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(w.ctx, 120*time.Millisecond)
+	began, end, patience := w.now(), w.model.end, 120*time.Millisecond
+	due := w.dueJob(c, began, end)
+	if due != nil && w.opts.Retention.Every > 0 {
+		patience = 3 * time.Second // a queue waits while retention deletes its next message
+	}
+	ctx, cancel := context.WithTimeout(w.ctx, patience)
 	defer cancel()
-	began, end := w.now(), w.model.end
 	list, err := c.queue.Receive(ctx, n)
 	now := w.now()
 	for _, j := range w.model.jobsOf(c) {
 		j.mayBeReserved = j.mayBeReserved || !w.healthy()
 	}
 	if ctx.Err() != nil && err != nil {
-		w.settle()
-		w.checkIdle(c, began, end)
+		if w.settle(); due != nil && w.unharmed() {
+			if j := w.dueJob(c, began, end); j != nil {
+				fail("%s does not get the job #%d at %d after %d handouts", c.name, j.Flag, j.PhysicalOffset, j.handouts)
+			}
+		}
 		return nil
 	}
 	w.ok("Receive", err)
@@ -144,21 +151,22 @@ func (w *world) checkHandout(c *crew, j *job, got *workqueue.Job, now int64) {
 	}
 }
 
-// checkIdle checks that no job before a physical offset was due at a time when a worker got none.
-func (w *world) checkIdle(c *crew, now, before int64) {
+// dueJob returns a job before a physical offset that a worker must get at a time, or nil.
+func (w *world) dueJob(c *crew, now, before int64) *job {
 	blocked := map[int32]bool{}
 	for _, j := range c.jobs {
 		if c.Ordered && (j.excused || !j.finished()) && j.dueAt() > now {
 			if blocked[j.QueueID] = true; j.excused || w.model.deletes {
-				return // a job that retention has moved blocks all queues
+				return nil // a job that retention has moved blocks all queues
 			}
 		}
 	}
 	for _, j := range w.model.jobsOf(c) {
-		if j.owed() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[j.QueueID] && w.unharmed() {
-			fail("%s does not get the job #%d at %d after %d handouts", c.name, j.Flag, j.PhysicalOffset, j.handouts)
+		if j.owed() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[j.QueueID] {
+			return j
 		}
 	}
+	return nil
 }
 
 // dueAt returns the time in ms from which an open job must come again.

@@ -62,6 +62,15 @@ func TestMemberThatHoldsTimersKeepsAnOverdueOne(t *testing.T) {
 	})
 }
 
+func TestStagedRecallEndsItsTimer(t *testing.T) {
+	withAlarms(t, func(t *testing.T, s alarms) {
+		s.put(s.timed("a", time.Millisecond, message.PropertyUniqueKey, "K"))
+		s.after(0)
+		s.put(s.timed("recall", time.Millisecond, "TIMER_DEL_UNIQKEY", "K"))
+		require.Empty(t, s.after(time.Millisecond))
+	}, func(o *rocketstore.Options) { o.Write = mappedfile.Staged })
+}
+
 // scarceFiles fails the call of OpenFile at which left reaches 0, and the one after it.
 type scarceFiles struct {
 	mappedfile.FS

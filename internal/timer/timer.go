@@ -116,6 +116,10 @@ func (s *Service) catchUp(ctx context.Context) error {
 
 // settle is catchUp that also waits for the records which dispatch has not reached.
 func (s *Service) settle(ctx context.Context) error {
+	_, end := s.store.Reader().Bounds()
+	if err := s.store.Reader().Unstage(end); err != nil { // a recall may be among the staged records
+		return err
+	}
 	if err := s.store.WaitReadable(ctx); err != nil {
 		return err
 	}
