@@ -44,7 +44,7 @@ const inMemory fact = math.MaxInt64
 type job struct {
 	*record
 	handouts, attempt int
-	deadline, latest  int64 // ms: of the last attempt, and of any attempt that the store may remember
+	deadline, latest  int64 // ms: of the last attempt or 0 if unknown, and of any attempt that the store may remember
 
 	taken   fact // retention must keep it
 	current fact // attempt and deadline

@@ -103,6 +103,8 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	c.receiving = true
 	w.observe()
 	c.receiving = false
+	// A write may wait for deletion, after the invisible time has begun.
+	stalled := w.opts.Retention.MaxBytes > 0 && now-began >= 100
 	for _, handed := range list {
 		m := handed.Message
 		j := w.model.jobFor(c, m.Flag, m.Body, m.Properties)
@@ -116,7 +118,10 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		j.attempt, j.current = handed.Attempt, inMemory
 		j.deadline = now + c.Invisible.Milliseconds()
 		j.latest = max(j.latest, j.deadline)
-		got = append(got, &receipt{Job: handed, state: j, until: j.deadline})
+		got = append(got, &receipt{Job: handed, state: j, until: j.deadline, unsure: stalled})
+		if stalled {
+			j.deadline = 0
+		}
 	}
 	c.held = append(c.held, got...)
 	return got

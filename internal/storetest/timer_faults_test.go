@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -69,6 +70,24 @@ func TestStagedRecallEndsItsTimer(t *testing.T) {
 		s.put(s.timed("recall", time.Millisecond, "TIMER_DEL_UNIQKEY", "K"))
 		require.Empty(t, s.after(time.Millisecond))
 	}, func(o *rocketstore.Options) { o.Write = mappedfile.Staged })
+}
+
+func TestCancelTimerDoesNotWaitForARecordWhoseSyncHasFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := crashfs.New(memfs.New())
+		s := alarms{newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Sync = disk, rocketstore.SyncGroup })}
+		defer func() { _ = s.Abandon() }() // the disk has failed
+		s.put(s.timed("a", time.Hour))
+		_, offset := s.Bounds()
+		disk.Fail(crashfs.OpSync, "", syscall.EIO)
+		disk.Fail(crashfs.OpSyncRange, "", syscall.EIO)
+		_, err := s.Put(t.Context(), s.timed("b", time.Hour))
+		require.ErrorIs(t, err, syscall.EIO)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.ErrorIs(t, s.CancelTimer(ctx, offset), syscall.EIO)
+		require.NoError(t, ctx.Err())
+	})
 }
 
 // scarceFiles fails the call of OpenFile at which left reaches 0, and the one after it.

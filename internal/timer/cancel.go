@@ -72,6 +72,11 @@ func (s *Service) awaitPut(ctx context.Context, offset int64) error {
 	if _, end := s.store.Reader().Bounds(); offset >= end {
 		return nil
 	}
+	if refusal := s.opts.Refusal(); refusal != nil { // after a failed sync, dispatch never reaches the record
+		if _ = s.store.WaitReadable(ctx); s.store.Reader().Dispatched() <= offset {
+			return refusal
+		}
+	}
 	return s.store.WaitDispatched(ctx, offset+1)
 }
 
