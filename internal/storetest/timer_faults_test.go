@@ -77,10 +77,9 @@ func TestCancelTimerDoesNotWaitForARecordWhoseSyncHasFailed(t *testing.T) {
 		disk := crashfs.New(memfs.New())
 		s := alarms{newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Sync = disk, rocketstore.SyncGroup })}
 		defer func() { _ = s.Abandon() }() // the disk has failed
-		s.put(s.timed("a", time.Hour))
 		_, offset := s.Bounds()
-		disk.Fail(crashfs.OpSync, "", syscall.EIO)
-		disk.Fail(crashfs.OpSyncRange, "", syscall.EIO)
+		disk.Fail(crashfs.OpSync, "commitlog/*", syscall.EIO)
+		disk.Fail(crashfs.OpSyncDir, "commitlog", syscall.EIO)
 		_, err := s.Put(t.Context(), s.timed("b", time.Hour))
 		require.ErrorIs(t, err, syscall.EIO)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

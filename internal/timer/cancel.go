@@ -72,10 +72,14 @@ func (s *Service) awaitPut(ctx context.Context, offset int64) error {
 	if _, end := s.store.Reader().Bounds(); offset >= end {
 		return nil
 	}
-	if refusal := s.opts.Refusal(); refusal != nil { // after a failed sync, dispatch never reaches the record
-		if _ = s.store.WaitReadable(ctx); s.store.Reader().Dispatched() <= offset {
-			return refusal
-		}
+	if s.store.Reader().Dispatched() > offset {
+		return nil
+	}
+	if err := s.store.WaitReadable(ctx); err != nil || s.store.Reader().Dispatched() > offset {
+		return err
+	}
+	if err := s.opts.Sync(); err != nil { // after a failed sync, dispatch never reaches the record
+		return err
 	}
 	return s.store.WaitDispatched(ctx, offset+1)
 }
