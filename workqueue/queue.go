@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -109,10 +110,14 @@ func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
 		return nil, err
 	}
 	list := make([]*Job, len(got))
+	var receipts strings.Builder
 	for i := range got {
-		d, j := &got[i], new(Job)
+		d, j := &got[i], new(Job) // in one slice, a kept job would keep the bodies of all
+		receipt, from := d.Receipt(), receipts.Len()
+		receipts.Grow(len(receipt) * (len(got) - i))
+		receipts.Write(receipt[:])
 		j.message, j.lease = d.Message, d.Lease
-		j.Message, j.Attempt, j.Receipt, list[i] = &j.message, d.Attempt, d.Receipt(), j
+		j.Message, j.Attempt, j.Receipt, list[i] = &j.message, d.Attempt, receipts.String()[from:], j
 	}
 	clear(got)
 	*room = got

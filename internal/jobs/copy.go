@@ -42,10 +42,7 @@ func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consum
 		return err
 	}
 	defer v.Release()
-	*m = message.Message{
-		Topic: g.topic, QueueID: q.ID(), Flag: r.Flag, SysFlag: r.SysFlag, BornTimestamp: r.BornTimestamp, BornHost: r.BornHost,
-		StoreHost: r.StoreHost, ReconsumeTimes: r.ReconsumeTimes, PreparedTransactionOffset: r.PreparedTransactionOffset,
-	}
+	setHeader(m, &r, g.topic, q.ID())
 	err = mappedfile.Guard("commitlog", func() error {
 		m.Body, m.Properties = append([]byte(nil), r.Body...), message.Properties(r.Properties)
 		return nil

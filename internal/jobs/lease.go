@@ -44,15 +44,14 @@ type Lease struct {
 }
 
 // Receipt names the attempt by queue offset, time, queue id, number and source.
-func (d *Delivery) Receipt() string {
+func (d *Delivery) Receipt() (text [32]byte) {
 	var b [24]byte
-	var text [32]byte
 	binary.BigEndian.PutUint64(b[0:], uint64(d.offset))
 	binary.BigEndian.PutUint64(b[8:], uint64(d.since))
 	binary.BigEndian.PutUint32(b[16:], uint32(d.queueID))
 	binary.BigEndian.PutUint32(b[20:], uint32(d.Attempt)<<2|uint32(d.source))
 	base64.RawURLEncoding.Encode(text[:], b[:])
-	return string(text[:])
+	return text
 }
 
 // check returns an error unless the lease holds. The caller holds group.mu.

@@ -113,7 +113,9 @@ func (r *round) run(ctx context.Context, q *Queue) error {
 // a round's work, so it runs without the lock.
 func (r *round) readMessages() (failed []Lease) {
 	for i := 0; i < len(r.got); {
-		if d := &r.got[i]; d.unread == nil || r.readUnit(d.source, d.unread, d.offset, &d.unit, &d.Message) == nil {
+		if n := r.readBulk(r.got[i:]); n > 0 {
+			i += n
+		} else if d := &r.got[i]; d.unread == nil || r.readUnit(d.source, d.unread, d.offset, &d.unit, &d.Message) == nil {
 			i++
 		} else {
 			failed = append(failed, d.Lease)

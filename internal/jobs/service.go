@@ -62,6 +62,7 @@ type Service struct {
 	fence      atomic.Int64 // physical offset before which no new job is handed out
 	started    atomic.Int64 // end of the log when the store opened or was restored
 	complained atomic.Int64 // time of the last logged failure, s
+	bulks      sync.Pool    // of *bulk
 	unreadable sync.Map     // physical offsets of the damaged records that were logged
 
 	// turn is held for all work that concerns more than one job, and to change the fields below. A sync.Mutex would stop the

@@ -31,6 +31,7 @@ type Log interface {
 	Flushed() int64
 	SegmentSize() int64
 	Peek(offset int64) (commitlog.Header, error)
+	ReadMany(places []commitlog.Place, trust commitlog.Trust, records []commitlog.Record, views []mappedfile.View) ([]commitlog.Record, []mappedfile.View)
 	NewReader(offset int64) *commitlog.Reader
 }
 
