@@ -346,3 +346,17 @@ func (t *timeline) Pop() any {
 	*t = (*t)[:last]
 	return j
 }
+
+// spins is how often lockSoon tries before it sleeps. That takes about as long as one round holds the lock.
+const spins = 10000
+
+// lockSoon takes mu. A sync.Mutex puts its caller to sleep at once while other workers are runnable, and many workers then
+// share one processor.
+func (g *group) lockSoon() {
+	for range spins {
+		if g.mu.TryLock() {
+			return
+		}
+	}
+	g.mu.Lock()
+}

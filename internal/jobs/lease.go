@@ -98,7 +98,7 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 		return err
 	}
 	now := l.group.store.Now()
-	l.group.mu.Lock()
+	l.group.lockSoon()
 	defer l.group.mu.Unlock()
 	if err := l.group.admit(ctx, now, l); err != nil {
 		return err

@@ -44,7 +44,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 			_ = g.store.WaitReadable(ctx) // what is in the queues stays readable
 		}
 		r := round{group: g, Request: *req, got: room[:0]}
-		g.mu.Lock()
+		g.lockSoon()
 		err = r.run(ctx, q)
 		g.reading.RLock()
 		g.mu.Unlock()
