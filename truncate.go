@@ -246,11 +246,11 @@ func (c *cut) withdrawCheckpoint() error {
 
 // endOf returns where a queue ends after the cut.
 func (c *cut) endOf(topic string, id int32) int64 {
-	if end, ok := c.ends[queueKey{topic, id}]; ok {
-		return end
+	end, ok := c.ends[queueKey{topic, id}]
+	if !ok {
+		_, end = c.reader.QueueBounds(topic, id)
 	}
-	_, end := c.reader.QueueBounds(topic, id)
-	return end
+	return max(end, c.retention.idle[config.IdleKey(topic, id)])
 }
 
 // lowerProgress lowers the offsets of groups to the new ends of their queues, and then the progress of the services.

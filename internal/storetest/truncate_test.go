@@ -326,3 +326,15 @@ func TestTheDispatchLimitHidesLaterRecords(t *testing.T) {
 	s = openCuttable(t, disk, "4.9")
 	requireVisible(43)
 }
+
+func TestTruncateKeepsTheOffsetInAQueueThatRetentionHasRemoved(t *testing.T) {
+	s := alarms{newBatcher(t)}
+	s.put(msg("T", 3, "read", "tag", "key"))
+	s.SetConsumerOffset("T", "group", 3, 1)
+	s.expireAll()
+	for _, topic := range []string{"Other", "T", "Other", "T"} {
+		require.NoError(t, s.Truncate(t.Context(), s.put(msg(topic, 3, "cut", "tag", "key"))))
+	}
+	at, _ := s.ConsumerOffset("T", "group", 3)
+	require.EqualValues(t, 1, at)
+}
