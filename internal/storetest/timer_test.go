@@ -240,6 +240,7 @@ func TestDamagedTimerHoldsUpNoOtherAndArrivesOnceRestored(t *testing.T) {
 			require.NoError(t, err)
 			_, err = f.WriteAt([]byte(body), offset+bodyAt)
 			require.NoError(t, errors.Join(err, f.Close()))
+			s.Stats() // orders the write before the next pass
 		}
 		s.after(0)
 		setBody("X")
