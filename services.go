@@ -21,12 +21,6 @@ import (
 // createServices creates the services after recovery.
 func (s *opener) createServices() {
 	store, checks := serviceStore{s.Store}, s.opts.Checks.options(s.dialect, s.opts.Logger)
-	if s.tx == nil {
-		s.engine = halftx.New(store, checks, s.opts.ReadOnly)
-	} else {
-		s.numbers.next = s.tx.States.Next()
-		s.engine = statetx.New(store, checks, s.tx.States, &s.numbers)
-	}
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
 	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.dispatch.gate.OnNote = s.ledger.CatchUp
@@ -35,6 +29,13 @@ func (s *opener) createServices() {
 		FS: s.fsys, Ledger: s.ledger, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Copies: s.feed.copied.Load,
 		Sync: s.syncLog, LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
+	if s.tx == nil {
+		halves := halftx.New(store, checks, s.opts.ReadOnly)
+		s.engine, halves.Timed = halves, s.timers.Committed
+	} else {
+		s.numbers.next = s.tx.States.Next()
+		s.engine = statetx.New(store, checks, s.tx.States, &s.numbers)
+	}
 	s.createJobs()
 	s.services = services{s.delays, s.engine, s.ledger, s.timers, s.jobs}
 }

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"log/slog"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -28,6 +29,9 @@ import (
 //
 // Lock order: a stripe, then reading, then halfSet.mu. A put takes only halfSet.mu, after the append.
 type Engine struct {
+	// Timed returns what to store for a committed message with timer properties. It may be nil.
+	Timed func(message.Message) (message.Message, error)
+
 	store    service.Store
 	logger   *slog.Logger
 	readOnly bool
@@ -206,7 +210,7 @@ func (e *Engine) halfMessage(t transaction.End) (commitlog.Record, mappedfile.Vi
 	return r, v, err
 }
 
-// commit appends a half message to its real queue, with its properties unchanged.
+// commit appends a half message to its real queue, with its properties unchanged, or to the timer.
 func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset, number int64) (res change.Result, err error) {
 	topic, id, ok := derive.RealQueue(m.Properties)
 	if !ok {
@@ -217,7 +221,12 @@ func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset, 
 	}
 	m.Topic, m.QueueID = topic, id
 	m.SysFlag, m.PreparedTransactionOffset = m.SysFlag.WithTransaction(message.FlagCommit), preparedOffset
-	queue, err := e.store.Encoder().Queue(topic, id)
+	if e.Timed != nil && strings.Contains(string(m.Properties), "TIMER_DE") {
+		if m, err = e.Timed(m); err != nil {
+			return res, err
+		}
+	}
+	queue, err := e.store.Encoder().Queue(m.Topic, m.QueueID)
 	if err != nil {
 		return res, err
 	}

@@ -314,3 +314,17 @@ func timerKeys(t *testing.T, s *rocketstore.Store) (sent, arrived []string) {
 	}
 	return sent, arrived
 }
+
+// RocketMQ accepts such a half message, so a store may inherit one.
+func TestAHalfMessageWithATimeWaitsAfterItsCommit(t *testing.T) {
+	withAlarms(t, func(t *testing.T, s alarms) {
+		m := transactional(t, "a")
+		m.SetDeliverAt(time.UnixMilli(s.clock.Load()).Add(time.Hour))
+		prepared, err := s.PutAgain(t.Context(), m)
+		require.NoError(t, err)
+		commit(t, s.Store, prepared)
+		s.kill()
+		require.Empty(t, s.after(time.Minute))
+		require.Equal(t, "a", s.after(time.Hour))
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -113,6 +114,21 @@ func (s *Service) Schedule(m *message.Message, wish Wish, put func(*message.Mess
 	}
 	w.Topic, w.QueueID = systopic.Timer, 0
 	return put(&w.Message)
+}
+
+// Committed returns the message that waits for a committed one, or m itself if it has no valid time ahead. The store refuses a
+// time in a transaction, but RocketMQ may have accepted one.
+func (s *Service) Committed(m message.Message) (message.Message, error) {
+	wish, _ := WishOf(m.Properties, s.store.Now())
+	if wish.Due == 0 {
+		return m, nil
+	}
+	err := s.Schedule(&m, wish, func(waiting *message.Message) error {
+		m = *waiting
+		m.Properties = message.Properties(strings.Clone(string(m.Properties)))
+		return nil
+	})
+	return m, err
 }
 
 // addKey adds a unique key of 32 hex digits. Without one, nobody could match the copy that RocketMQ rolls with its original.
