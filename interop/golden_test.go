@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -59,6 +60,7 @@ func continueAndReturn(t *testing.T, l line, name string) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
 	require.Equal(t, l.dialect, s.Dialect().Name)
+	require.Eventually(t, func() bool { return s.Stats().TimerLag == 0 }, time.Minute, 10*time.Millisecond)
 	b := newBook(t, l)
 	b.add(putOurs(t, s, workload("continued", continuedMessages, kind{batches: l.batches, ipv6: l.ipv6, uniqueKeys: true})))
 	view := lookAt(t, s)
