@@ -130,3 +130,23 @@ func TestRolledJobsDoNotStartTheNextDeletion(t *testing.T) {
 		require.Len(r, r.drain(), 6)
 	})
 }
+
+func TestAnOldMarkHidesNoMessageInAQueueThatStartsAgain(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("old")
+		job := r.expect("old", 1)
+		for range 2 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
+		}
+		r.ok(r.commit(r.resultOf(job)))
+		r.ok(r.store.Abandon())
+		r.options.HoldDelayed = true
+		r.openStore()
+		_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1})
+		r.ok(err)
+		r.ok(r.store.Close(r.ctx))
+		r.ok(r.disk.Remove("config/rocketstoreQueues.json"))
+		r.start("new")
+		r.expect("new", 1)
+	})
+}

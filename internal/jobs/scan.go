@@ -153,7 +153,7 @@ func (c *scan) addRecord(r *commitlog.Record) error {
 		place, at := reviveQueue{string(r.Topic), r.QueueID}, r.QueueOffset
 		switch place.topic {
 		case systopic.Jobs:
-			err = c.addMarks(r.Body)
+			err = c.addMarks(r.Body, r.PhysicalOffset)
 		case systopic.Timer:
 			id, _ := strconv.ParseUint(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 31) // else queue 0
 			place, at = reviveQueue{string(message.Lookup(r.Properties, message.PropertyRealTopic)), int32(id)}, notQueued
@@ -192,7 +192,7 @@ func (c *scan) addRevive(stored *commitlog.Record, place reviveQueue, at int64) 
 	return nil
 }
 
-func (c *scan) addMarks(body []byte) error {
+func (c *scan) addMarks(body []byte, physical int64) error {
 	k, marks, err := decodeMarks(body)
 	for _, m := range marks {
 		g := c.group(k)
@@ -206,7 +206,7 @@ func (c *scan) addMarks(body []byte) error {
 				l.job(m.offset).hold(m)
 			}
 		case markDone:
-			if delete(l.jobs, m.offset); m.offset >= l.next {
+			if delete(l.jobs, m.offset); m.offset >= l.next && c.precedes(l, m.offset, physical) {
 				l.done[m.offset] = true
 			}
 		case markPassed:
@@ -220,6 +220,17 @@ func (c *scan) addMarks(body []byte) error {
 		}
 	}
 	return err
+}
+
+// precedes reports whether the message at a queue offset may lie before a physical offset. A repair can make a queue use the
+// offsets of deleted messages again, and their marks must not hide the new ones.
+func (c *scan) precedes(l *lane, at, physical int64) bool {
+	rd := c.store.Reader()
+	if _, end := rd.QueueBounds(l.topic, l.id); at >= end {
+		return false
+	}
+	u, err := unitAt(rd.Queue(l.topic, l.id), at)
+	return err != nil || u.PhysicalOffset < physical
 }
 
 func (j *job) hold(m mark) {
