@@ -328,3 +328,12 @@ func TestAHalfMessageWithATimeWaitsAfterItsCommit(t *testing.T) {
 		require.Equal(t, "a", s.after(time.Hour))
 	})
 }
+
+func TestAFarTimerIsRecalledAfterTheClockWentBack(t *testing.T) {
+	withAlarms(t, func(t *testing.T, s alarms) {
+		s.put(s.timed("a", 10*timerYear, "UNIQ_KEY", "K"))
+		s.after(-timerYear)
+		s.put(s.timed("0", 11*timerYear, timerindex.PropertyRecall, "K"))
+		require.Empty(t, s.after(12*timerYear))
+	})
+}

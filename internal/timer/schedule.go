@@ -31,7 +31,7 @@ type Wish struct {
 }
 
 // WishOf reads the timer properties. The first one in RocketMQ's order counts, but a delay counts only once: not in a message
-// that a timer has delivered. A recall always goes to the timer topic, even if it is late.
+// that a timer has delivered. A recall always goes to the timer topic, even if it is late or the clock has gone back.
 func WishOf(p message.Properties, now int64) (Wish, error) {
 	for _, name := range [...]string{message.PropertyTimerDelaySeconds, message.PropertyTimerDelayMillis, message.PropertyTimerDeliverMillis} {
 		text, ok := p.Get(name)
@@ -50,17 +50,20 @@ func WishOf(p message.Properties, now int64) (Wish, error) {
 		default:
 			due = now + delay
 		}
-		if due > min(now+maxDelay, timerindex.MaxDue) {
+		if due > timerindex.MaxDue || due > now+maxDelay && !isRecall(p) {
 			return Wish{}, &commitlog.LimitError{What: "property " + name, Text: text + " is more than ten years ahead; check its unit"}
 		}
-		if due <= now {
-			if _, recall := p.Get(timerindex.PropertyRecall); !recall {
-				break
-			}
+		if due <= now && !isRecall(p) {
+			break
 		}
 		return Wish{max(due, 1), name}, nil
 	}
 	return Wish{}, nil
+}
+
+func isRecall(p message.Properties) bool {
+	_, ok := p.Get(timerindex.PropertyRecall)
+	return ok
 }
 
 func wasDelivered(p message.Properties, now int64) bool {
