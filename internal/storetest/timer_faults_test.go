@@ -77,9 +77,10 @@ func TestCancelTimerDoesNotWaitForARecordWhoseSyncHasFailed(t *testing.T) {
 		disk := crashfs.New(memfs.New())
 		s := alarms{newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Sync = disk, rocketstore.SyncGroup })}
 		defer func() { _ = s.Abandon() }() // the disk has failed
+		s.put(s.timed("a", time.Hour))     // or creating the segment may fail instead
+		synctest.Wait()
 		_, offset := s.Bounds()
-		disk.Fail(crashfs.OpSync, "commitlog/*", syscall.EIO)
-		disk.Fail(crashfs.OpSyncDir, "commitlog", syscall.EIO)
+		disk.Fail(crashfs.OpSync, "", syscall.EIO)
 		_, err := s.Put(t.Context(), s.timed("b", time.Hour))
 		require.ErrorIs(t, err, syscall.EIO)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -195,4 +196,18 @@ func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
 	s = open(t, v.Dir, v.options())
 	require.Eventually(t, func() bool { return s.Stats().Timers == 0 }, time.Minute, 10*time.Millisecond)
 	collect()
+}
+
+func TestASecondCancelTimerDoesNotHideANoteThatIsNotWritten(t *testing.T) {
+	disk := crashfs.New(memfs.New())
+	s := alarms{newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Write = disk, mappedfile.Staged })}
+	defer func() { _ = s.Abandon() }() // the disk has failed
+	offset := s.put(s.timed("a", time.Hour))
+	require.NoError(t, s.Sync())
+	require.EqualValues(t, 1, s.Stats().Timers)
+	disk.Fail(crashfs.OpWrite, "*commitlog*", syscall.ENOSPC)
+	disk.Fail(crashfs.OpWrite, "commitlog/*", syscall.ENOSPC)
+	for range 2 {
+		require.ErrorIs(t, s.CancelTimer(t.Context(), offset), syscall.ENOSPC)
+	}
 }

@@ -21,7 +21,8 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 		return err
 	}
 	err := s.update(ctx, func() error {
-		if err := s.awaitRolled(ctx); err != nil {
+		// An earlier attempt may have left its note in the write buffer.
+		if err := errors.Join(s.store.Reader().Unstage(s.written-1), s.awaitRolled(ctx)); err != nil {
 			return err
 		}
 		at, err := s.find(offset)
