@@ -46,7 +46,7 @@ func (s *Service) adopt(ctx context.Context, upTo int64) error {
 	if s.index.Adopt(proven) {
 		s.unnoted.Progress = proven
 	}
-	if s.index.WaitsDespite(s.foreign) || s.unknown && s.index.Earliest() <= s.store.Now() && (s.inherited || s.opts.Copies()) {
+	if s.index.WaitsDespite(s.foreign) || s.unknown && s.index.Earliest() <= s.store.Now() {
 		if s.opts.Hold {
 			return nil // a tool or a copy should not read the whole log
 		}

@@ -44,9 +44,8 @@ type Options struct {
 // Service is the timers' [service.Service].
 type Service struct {
 	service.Passive
-	store     service.Store
-	opts      Options
-	inherited bool // the store had timers when it was opened
+	store service.Store
+	opts  Options
 
 	scheduled sync.Pool // of *scheduled
 	keyPrefix [8]byte
@@ -69,7 +68,7 @@ type Service struct {
 // New returns the service of a store.
 func New(store service.Store, o Options) *Service {
 	s := &Service{store: store, opts: o, turn: make(chan struct{}, 1), source: source{reader: store.Reader()}}
-	s.keyPrefix, s.pass.Service, s.inherited = randomPrefix(), s, !s.unused()
+	s.keyPrefix, s.pass.Service = randomPrefix(), s
 	return s
 }
 
