@@ -45,7 +45,7 @@ type writePath interface {
 // change that is not Whole.
 func (s *Store) apply(ctx context.Context, c *change.Change) error {
 	if c.Urgent {
-		s.retention.size.urgent.Add(int64(len(c.Records)))
+		s.retention.urgent.Add(int64(len(c.Records)))
 	}
 	return s.path.append(ctx, c)
 }

@@ -329,7 +329,6 @@ const longestStall = 100 * time.Millisecond
 type sizeWatch struct {
 	wakeAt   atomic.Int64 // past it, a put wakes the retainer
 	stallAt  atomic.Int64 // past it, the put also waits for the deletion
-	urgent   atomic.Int64 // bytes of the urgent changes so far, which include rolled timers and jobs
 	exceeded chan struct{}
 	deleted  atomic.Pointer[chan struct{}] // closed and replaced when the limits move
 }
@@ -417,10 +416,10 @@ func (r *retainer) shrink(ctx context.Context) error {
 	run := &expiry{pause: r.rules.Interval}
 	run.due = func(_ mappedfile.SegmentInfo, total int64) urgency { return dueIf(total > r.rules.MaxBytes) }
 	start, _ := r.store.log.Bounds()
-	before := r.size.urgent.Load()
+	before := r.urgent.Load()
 	err := r.expire(ctx, run)
 	// Rolled records may fill as many segments as they have left. They must not start the next run, or it would never end.
-	futile := 3*(r.size.urgent.Load()-before) > run.LogStart-start
+	futile := 3*(r.urgent.Load()-before) > run.LogStart-start
 	if futile && len(r.size.exceeded) > 0 {
 		<-r.size.exceeded // only this goroutine receives
 	}

@@ -60,9 +60,6 @@ func (s serviceStore) WaitQueue(ctx context.Context, topic string, id int32, at 
 }
 
 func (s serviceStore) Apply(ctx context.Context, c *change.Change) error {
-	if c.Urgent {
-		s.store.retention.urgent.Add(int64(len(c.Records)))
-	}
 	return s.store.apply(ctx, c)
 }
 

@@ -19,8 +19,7 @@ import (
 
 const (
 	timerPrefix = "TIMER_DE" // begins the three timer properties and timerindex.PropertyRecall
-	recallTag   = "_RECALL_TAG_"
-	tenYears    = 3654 * 24 * time.Hour // as in the store
+	tenYears    = time.Duration(timer.MaxDelay) * time.Millisecond
 )
 
 func timerSettings() []setting {
@@ -159,7 +158,7 @@ func (b *Broker) checkRecall(topic, text string) (recall.Handle, error) {
 
 // storeRecall stores RocketMQ's recall record.
 func (b *Broker) storeRecall(ctx context.Context, c *remoting.Conn, h recall.Handle) error {
-	p, err := message.NewProperties(message.PropertyTags, recallTag, timerindex.PropertyRecall, h.Topic+"+"+h.Key,
+	p, err := message.NewProperties(message.PropertyTags, timerindex.TagRecall, timerindex.PropertyRecall, h.Topic+"+"+h.Key,
 		message.PropertyUniqueKey, h.Key, message.PropertyTimerDeliverMillis, strconv.FormatInt(h.Time, 10))
 	if err != nil {
 		return refused(remoting.IllegalOperation, "recall handle is invalid: %v", err)

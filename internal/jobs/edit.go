@@ -171,7 +171,7 @@ func (e *edit) seal() error {
 func (e *edit) addTimer(r *revive.Record, to reviveQueue) error {
 	encoder, due := e.g.store.Encoder(), max(1, r.Due())
 	properties, err := encoder.WithProperties("", message.PropertyTags, r.Tag(), message.PropertyUniqueKey, r.UniqueKey(),
-		message.PropertyTimerDeliverMillis, strconv.FormatInt(due, 10), timerindex.PropertyOut, strconv.FormatInt((due-1)/1000*1000, 10),
+		message.PropertyTimerDeliverMillis, strconv.FormatInt(due, 10), timerindex.PropertyOut, strconv.FormatInt(timerindex.OutOf(due), 10),
 		message.PropertyRealTopic, to.topic, message.PropertyRealQueueID, strconv.Itoa(int(to.id)))
 	if err != nil {
 		return err

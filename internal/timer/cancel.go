@@ -133,7 +133,7 @@ func (p *pass) recall(at int64, r *commitlog.Record) bool {
 	}
 	list, topic, key := &p.properties, borrow(t.Topic), borrow(t.Key)
 	list.copyOf(nil)
-	list.add(message.PropertyTags, "_RECALL_TAG_")
+	list.add(message.PropertyTags, timerindex.TagRecall)
 	list.add(timerindex.PropertyRecall, topic, "+", key)
 	list.add(message.PropertyUniqueKey, key)
 	list.add(message.PropertyRealTopic, topic)

@@ -87,7 +87,7 @@ func (p *pass) replaceByCopy(at int64, r *commitlog.Record, topic string, queueI
 	return p.replace(at)
 }
 
-// replace adds p.message in place of a timer.
+// replace adds p.message to the batch, and ends the timer at a queue offset.
 func (p *pass) replace(at int64) error {
 	m := p.store.Encoder().WithoutTransaction(&p.message)
 	if err := mappedfile.Guard("commitlog", func() error { return p.draft.Add(m, false) }); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// maxDelay is ten years with their leap days and a day for time zones, in ms.
-const maxDelay int64 = (10*365 + 4) * 24 * 60 * 60 * 1000
+// MaxDelay is ten years with their leap days and a day for time zones, in ms.
+const MaxDelay int64 = (10*365 + 4) * 24 * 60 * 60 * 1000
 
 const (
 	// growth is the most bytes that rolling and delivery add to a record.
@@ -39,7 +39,7 @@ func WishOf(p message.Properties, now int64) (Wish, error) {
 			continue
 		}
 		due, err := strconv.ParseInt(text, 10, 64)
-		switch delay := min(max(due, 0), maxDelay+1); {
+		switch delay := min(max(due, 0), MaxDelay+1); {
 		case err != nil:
 			return Wish{}, &commitlog.LimitError{What: "property " + name, Text: fmt.Sprintf("%.40q is not a number", text)}
 		case name == message.PropertyTimerDeliverMillis:
@@ -50,7 +50,7 @@ func WishOf(p message.Properties, now int64) (Wish, error) {
 		default:
 			due = now + delay
 		}
-		if due > timerindex.MaxDue || due > now+maxDelay && !isRecall(p) {
+		if due > timerindex.MaxDue || due > now+MaxDelay && !isRecall(p) {
 			return Wish{}, &commitlog.LimitError{What: "property " + name, Text: text + " is more than ten years ahead; check its unit"}
 		}
 		if due <= now && !isRecall(p) {

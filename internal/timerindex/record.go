@@ -21,6 +21,9 @@ const (
 	PropertyOrigin = "TIMER_ORIGIN"
 )
 
+// TagRecall is the tag of a recall record.
+const TagRecall = "_RECALL_TAG_"
+
 const second = 1000
 
 // MaxDue is the latest due time in ms, in the year 2527.
