@@ -2,9 +2,13 @@ package rocketstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -110,3 +114,26 @@ func (s *Store) checkWritable() error {
 	}
 	return nil
 }
+
+// ErrClosed is returned by a closed store.
+var ErrClosed = mappedfile.ErrClosed
+
+// Errors to test for with errors.Is.
+var (
+	// ErrMessageIllegal matches the error for a message that cannot be stored.
+	ErrMessageIllegal = commitlog.ErrMessageIllegal
+	// ErrSyncTimeout reports that a message is stored, but its sync did not finish in time.
+	ErrSyncTimeout = commitlog.ErrSyncTimeout
+	// ErrCorrupt matches every error about damaged bytes on disk.
+	ErrCorrupt = mappedfile.ErrCorrupt
+	// ErrNotMended reports damage in a member of a group while another member may have a sound copy. The reader has not
+	// passed the message. The error does not match ErrCorrupt.
+	ErrNotMended = reader.ErrNotMended
+	// ErrLocked reports that another writer has the directory.
+	ErrLocked = mappedfile.ErrLocked
+	// ErrMember reports that a directory cannot be written alone, because it belongs to a group.
+	ErrMember = errors.New("the directory belongs to a member of a broker group (" + MemberFile +
+		"): start it with its peers, or take it out of the group with `storectl members recover`")
+	// ErrDiskFull matches the operating system's errors for a full disk, and [*DiskFullError].
+	ErrDiskFull error = syscall.ENOSPC
+)
