@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"unsafe"
 
 	"github.com/rocketstore/rocketstore/message"
@@ -275,3 +276,13 @@ func (r *Record) Clone() Record {
 
 // ID returns the record's offset message id.
 func (r *Record) ID() string { return message.OffsetID(r.StoreHost, r.PhysicalOffset) }
+
+// Header is [message.Message.Header]. The value is a copy, so it outlives the record's bytes.
+func (r *Record) Header(name string) ([]byte, bool) {
+	return message.Properties(r.Properties).Header(name)
+}
+
+// Headers is [message.Message.Headers]. Names and values are copies, so they outlive the record's bytes.
+func (r *Record) Headers() iter.Seq2[string, []byte] {
+	return message.Properties(r.Properties).Headers()
+}

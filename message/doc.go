@@ -7,5 +7,7 @@
 //	p, _ := message.NewProperties("KEYS", "order-7", "TAGS", "paid")
 //	m := &message.Message{Topic: "Orders", Body: []byte("hello"), Properties: p}
 //
+// For names and headers that come from another protocol, use [EscapeName] and [Message.SetHeader]. They accept any bytes.
+//
 // Everything here is a value or a pure function; nothing needs a lock. docs/formats.md has the layouts.
 package message

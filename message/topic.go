@@ -1,7 +1,7 @@
 package message
 
 // ValidTopic reports whether a name may be a topic: letters, digits and % | - _ only. Such a name is also safe as a folder
-// name. The length limit depends on the dialect.
+// name. The length limit depends on the dialect. [EscapeName] makes a valid name of any string.
 func ValidTopic(topic string) bool {
 	for i := range len(topic) {
 		if !inTopic[topic[i]] {

@@ -58,6 +58,7 @@ func SystemProperties() []string {
 var ErrReserved = errors.New("the property's name is reserved")
 
 // SetProperty sets one of the user's own properties. Errors match [ErrReserved] or [ErrProperty].
+// [Message.SetHeader] accepts any name and value.
 func (m *Message) SetProperty(name, value string) error {
 	if slices.Contains(SystemProperties(), name) {
 		return ErrReserved
