@@ -2,16 +2,20 @@ package rocketstore
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -20,6 +24,8 @@ import (
 type writePath interface {
 	// append stores the records of a change, and then its progress.
 	append(ctx context.Context, c *change.Change) error
+	// waitDurable blocks until no power cut can take the record at a physical offset, or a part of its batch.
+	waitDurable(ctx context.Context, offset int64) error
 	// saveTable replaces a file of config/.
 	saveTable(t config.Table) error
 	// sharesTables reports whether others than the store may write the tables of config/.
@@ -39,6 +45,29 @@ type writePath interface {
 	resume(o *opener) error
 	// start starts the path's share of the background work.
 	start(ctx context.Context)
+}
+
+// WaitDurable blocks until the record at a physical offset is on the disk, with its whole [Batch] and all earlier
+// records. So a program can put without waiting, and answer its client after WaitDurable(ctx, result.PhysicalOffset).
+// Under [SyncGroup], put with [Store.PutLoose], or give each message the property WAIT=false. Readers may see such a message
+// before it is durable.
+//
+// WaitDurable starts a sync at once, under every policy, and concurrent callers share it. It returns nil without a sync
+// if the record is durable already, even if retention has deleted it. In a group, every stored record is durable.
+//
+// Only ctx limits the wait, not [Options].SyncTimeout. After the error of ctx or of a failed sync, the record may survive
+// or not. An offset at or past the end of the log returns mappedfile.ErrOutOfRange, and so does a record or batch that a
+// replica has only partly received. After [Store.Truncate], an offset stands for the record that is there now. A closed
+// store returns [ErrClosed], and a read-only one mappedfile.ErrReadOnly.
+func (s *Store) WaitDurable(ctx context.Context, physicalOffset int64) error {
+	if err := s.checkOpenForWriting(); err != nil {
+		return err
+	}
+	err := s.path.waitDurable(ctx, physicalOffset)
+	if err != nil && !errors.Is(err, ctx.Err()) {
+		return fmt.Errorf("wait for the record at physical offset %d: %w", physicalOffset, err)
+	}
+	return err
 }
 
 // apply stores a change. After an error, c.Results shows which runs are stored: a lone log may keep the first ones of a
@@ -171,6 +200,46 @@ func (p lonePath) prepare(ctx context.Context, urgent bool) error {
 	return s.dispatch.throttle(ctx)
 }
 
+func (p lonePath) waitDurable(ctx context.Context, offset int64) error {
+	s := p.store
+	if err := s.log.WaitDurable(ctx, offset); err != nil || !s.feed.copied.Load() {
+		return err
+	}
+	end, err := p.copiedEnd(offset)
+	if err != nil {
+		return err
+	}
+	return s.log.WaitDurable(ctx, end-1)
+}
+
+// copiedEnd returns the end of the record at a physical offset, or of its batch. A replica must read it from the log,
+// because its appends end anywhere.
+func (p lonePath) copiedEnd(offset int64) (int64, error) {
+	s := p.store
+	if err := s.log.Queue().Commit(); err != nil {
+		return 0, err
+	}
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
+	dispatched := s.dispatch.offset.Load()
+	if offset < dispatched {
+		return dispatched, nil
+	}
+	records := s.log.NewReader(offset)
+	defer records.Close()
+	r, err := records.Next()
+	if err != nil {
+		return 0, err
+	}
+	if r != nil {
+		span, err := batchlog.Around(s.log, s.queues.Lookup(systopic.Batch, batchlog.HeadQueue), dispatched, records.Offset())
+		if err != nil || span.State != batchlog.Unfinished {
+			return max(records.Offset(), span.End), err
+		}
+	}
+	return 0, fmt.Errorf("%w: %w; append the rest first", mappedfile.ErrOutOfRange, errTornFeed)
+}
+
 func (p lonePath) saveTable(t config.Table) error {
 	return config.SaveChanges[mappedfile.File](p.store.fsys, t)
 }
@@ -254,6 +323,14 @@ func (p *groupPath) checkEnds(ctx context.Context, c *change.Change) (err error)
 		p.store.log.Hold(func() { err = c.Check() })
 	}
 	return err
+}
+
+// waitDurable need not sync: the log holds only what a majority has on its disks.
+func (p *groupPath) waitDurable(_ context.Context, offset int64) error {
+	if _, end := p.store.log.Bounds(); offset < 0 || offset >= end {
+		return fmt.Errorf("%w: the log of this member ends at %d", mappedfile.ErrOutOfRange, end)
+	}
+	return nil
 }
 
 func (p *groupPath) saveTable(t config.Table) error { return p.group.SaveTable(t) }

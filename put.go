@@ -94,13 +94,14 @@ func (s *Store) PutNow(ctx context.Context, m *message.Message) (res PutResult, 
 	return res, err
 }
 
-// PutLoose is Put without waiting for a sync. A 4.9 broker needs it, because it does not store WAIT=false.
+// PutLoose is Put without waiting for a sync. [Store.WaitDurable] waits for it later.
 func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult, err error) {
 	var a putProperties
 	switch err = s.admitTimed(m, &a); {
 	case err != nil:
 	case a.prepares(m) || a.wish.Due > 0 || s.delays.LevelOf(m.Topic, a.delay) > 0:
-		err = s.put(ctx, m, &a, &res) // these messages keep their WAIT property
+		a.wait = "false"
+		err = s.put(ctx, m, &a, &res)
 	default:
 		err = s.putTo(ctx, m, false, &res)
 	}

@@ -42,6 +42,10 @@ func (l *Log) appendAll(records []byte, p placer) error {
 	if err := l.makeRoom(room); err != nil {
 		return err
 	}
+	if room < len(records) {
+		l.setSpanning(true)
+		defer l.setSpanning(false)
+	}
 	start, storeTime := l.queue.Written(), l.opts.Now()
 	for placed := 0; len(records) > 0; {
 		if err := l.makeRoom(sizeOf(records)); err != nil {

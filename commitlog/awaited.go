@@ -89,5 +89,5 @@ func (l *Log) syncPages(leastPages int) error {
 	if l.opts.Sync == SyncGroup {
 		defer l.signalGrown()
 	}
-	return l.queue.Sync(leastPages)
+	return l.syncQueue(leastPages)
 }

@@ -39,8 +39,8 @@ type Result struct {
 	StoreTimestamp int64 // ms, the same for all records
 }
 
-// Log is an append-only sequence of segments. It is safe for concurrent use. Lock order: appendMu before any lock of
-// package mappedfile.
+// Log is an append-only sequence of segments. It is safe for concurrent use. Lock order: whole.cutting, appendMu,
+// any lock of package mappedfile.
 type Log struct {
 	opts  Options // set by Open, read-only after it
 	queue *mappedfile.Queue
@@ -59,7 +59,8 @@ type Log struct {
 	scratch  []byte     // guarded by appendMu: a record of Put that cannot be encoded in place
 
 	awaited awaited
-	syncing atomic.Bool  // syncForGroup is running
+	whole   wholeAppends
+	syncing atomic.Bool  // syncForGroup is running under SyncGroup
 	foreign atomic.Bool  // AppendRaw was called, so some records were encoded elsewhere
 	began   atomic.Int64 // offset passed to Begin; readers before it skip ahead
 
@@ -93,8 +94,8 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 
 // syncForGroup writes and syncs for the waiting appends.
 func (l *Log) syncForGroup() (durable int64, err error) {
-	l.syncing.Store(true)
-	err = l.queue.Sync(0)
+	l.syncing.Store(l.opts.Sync == SyncGroup)
+	err = l.syncQueue(0)
 	l.syncing.Store(false)
 	l.signalGrown()
 	return l.queue.Flushed(), err
@@ -164,19 +165,12 @@ func (l *Log) Flushed() int64 { return l.queue.Flushed() }
 
 // SetEnd sets the end that recovery found. lastTime is the last record's store time, or 0 if there is no record.
 func (l *Log) SetEnd(end, lastTime int64) error {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	l.lastTime = lastTime
-	return l.queue.SetEnd(end)
+	return l.moveEnd(end, lastTime, l.queue.SetEnd)
 }
 
 // Truncate removes everything at and after end from the disk. lastTime is as in [Log.SetEnd].
 func (l *Log) Truncate(end, lastTime int64) error {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	l.lastTime = lastTime
-	l.awaited.reset()
-	return l.queue.TruncateAfter(end)
+	return l.moveEnd(end, lastTime, l.queue.TruncateAfter)
 }
 
 // Begin makes an empty log start at offset, as a new replica or an emptied store requires.
@@ -191,6 +185,7 @@ func (l *Log) startAt(offset int64) error {
 		return err
 	}
 	l.began.Store(offset)
+	l.whole.durable.Store(0) // an emptied log may begin before its old end
 	return nil
 }
 

@@ -3,15 +3,7 @@ package commitlog
 // TruncateLive is [Log.Truncate] for a log that is in use. Records that were read before keep their bytes. No append may
 // run at the same time.
 func (l *Log) TruncateLive(end, lastTime int64) error {
-	l.group.waitIdle()
-	l.writes.waitIdle()
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	l.lastTime = lastTime
-	l.group.durable.Store(0) // new records at the old offsets need their own sync
-	l.awaited.reset()
-	l.writes.durable.Store(0)
-	return l.queue.TruncateLive(end)
+	return l.moveEnd(end, lastTime, l.queue.TruncateLive)
 }
 
 // Unread moves the reader back to a record of the last Read. Unlike [Reader.SeekTo], it keeps those records valid.
