@@ -7,7 +7,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -30,16 +32,17 @@ var errBatchUsed = errors.New("a batch can be committed only once; get a new one
 // maxIDLength limits an id of [Batch.IfNew], in bytes.
 const maxIDLength = 32 << 10
 
-// Batch stores messages for any queues together with consumer offsets. After any crash all of it is there, or none, and no
+// Batch stores messages for any queues together with consumer offsets and values. After any crash all of it is there, or none, and no
 // reader sees a part. So a program that reads one queue and writes others can handle each message exactly once.
 //
 // A batch belongs to one goroutine and to one call of Commit. Commit also reports the first error of the other methods.
 // A batch that is never committed needs no cleanup. Its records may have 256 MiB, or 16 MiB in a group.
 type Batch struct {
-	store *Store
-	draft *ledger.Draft // nil after Commit
-	puts  int
-	err   error
+	store  *Store
+	draft  *ledger.Draft // nil after Commit
+	puts   int
+	values []catalog.Entry
+	err    error
 	jobAcks
 }
 
@@ -96,6 +99,28 @@ func (b *Batch) SetOffset(topic, group string, queueID int32, offset int64) {
 	b.draft.Offsets = append(b.draft.Offsets, batchlog.Offset{Topic: topic, Group: group, QueueID: queueID, Offset: offset})
 }
 
+// SetValue stores a copy of a value under a key, for [Store.Value]. Values are for a program's own small state, such as its topics
+// or sessions. Retention never takes them, and the store holds them all in memory.
+//
+// A key has 1 to 1,024 bytes of any kind. A value has up to 256 KiB and must fit into a segment. Together they may take 64 MiB,
+// counting 32 bytes more for each key. The last call for a key counts.
+func (b *Batch) SetValue(key string, value []byte) { b.addValue(catalog.SetValue, key, value) }
+
+// DeleteValue removes a key, if the store has it.
+func (b *Batch) DeleteValue(key string) { b.addValue(catalog.DeleteValue, key, nil) }
+
+func (b *Batch) addValue(kind catalog.Kind, key string, value []byte) {
+	switch {
+	case !b.usable():
+	case key == "" || len(key) > keeper.MaxKey:
+		b.err = &commitlog.LimitError{What: "key of a value", Text: fmt.Sprintf("%.40q has %d bytes, want 1 to %d", key, len(key), keeper.MaxKey)}
+	case len(value) > keeper.MaxValue:
+		b.err = &commitlog.LimitError{What: fmt.Sprintf("value %.40q", key), Size: int64(len(value)), Limit: keeper.MaxValue}
+	default:
+		b.values = append(b.values, catalog.Entry{Kind: kind, Name: key, Value: string(value)})
+	}
+}
+
 // IfEnd makes Commit fail with [ErrConflict] unless next is the offset that the queue's next message would get, before
 // this batch. That is 0 for a queue that does not exist. The batch need not write to the queue. A delayed message
 // counts for its queue only from its delivery on.
@@ -139,7 +164,7 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	if err := s.admitBatch(ctx, d); err != nil {
 		return nil, err
 	}
-	err := s.jobs.Commit(ctx, d, b.jobAcks)
+	err := s.keeper.WithValues(ctx, d, b.values, func() error { return s.jobs.Commit(ctx, d, b.jobAcks) })
 	stored, ok := d.Stored()
 	if !ok {
 		return nil, err
@@ -147,7 +172,7 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	if d.End() <= s.dispatch.live.Limit() {
 		d.ShowOffsets(ctx, err != nil)
 	}
-	results := make([]PutResult, b.puts) // the records that finish jobs follow the puts
+	results := make([]PutResult, b.puts) // the records of values and finished jobs follow the puts
 	for i := range results {
 		results[i] = PutResult(stored[i])
 	}

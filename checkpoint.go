@@ -66,6 +66,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 	if err := s.dispatch.live.Sync(ctx); err != nil {
 		return err
 	}
+	s.keeper.Checkpoint(s.syncLog)
 	next := c.last
 	if physic > 0 {
 		next.Physic = physic

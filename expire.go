@@ -25,7 +25,8 @@ type ExpireOptions struct {
 	// Force also deletes segments with delayed messages that still wait, or with open transactions. Those messages are lost.
 	// So are, at the next opening, the ids of batches in the deleted segments.
 	Force bool
-	// DryRun only reports what would be deleted. It also works on a read-only store.
+	// DryRun only reports what would be deleted. It also works on a read-only store. It does not foresee the trims of
+	// Retention.TopicAge.
 	DryRun bool
 }
 
@@ -38,6 +39,7 @@ type Expired struct {
 	Messages int64         // queue offsets that are no longer readable, over all queues
 	Kept     Owed          // owed messages in segments that were due; the first of these segments ended the deletion
 	Dropped  Owed          // owed messages that were deleted by force
+	KeptFor  string        // the topic@group for which [Retention].KeepUnconsumed keeps old segments, or ""
 }
 
 // Owed counts messages that the store has accepted, but that no consumer could read yet, and ids that it must remember.
@@ -63,8 +65,8 @@ type ExpiredFile struct {
 
 // Expire deletes the oldest commit log segments, at any hour, and stops at the first segment that is not due or has
 // [Owed] messages. Then it deletes the queue, index and transaction files that refer only to deleted records, and removes
-// empty queues. Without any limit it does only this second step. Waiting timers and open jobs are first written again at the end of the
-// log, unless the store has [Options].HoldDelayed.
+// empty queues. A segment without a live message is always due, and [Retention].TopicAge and KeepUnconsumed apply.
+// Waiting timers, open jobs and values are first written again at the end of the log, unless the store has [Options].HoldDelayed.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
 // they are released. A crash at any point is safe. If ctx ends, the result lists what was deleted so far.
@@ -96,36 +98,20 @@ func (r *retainer) expireNow(ctx context.Context, o ExpireOptions) (Expired, err
 	now := time.UnixMilli(r.store.now())
 	run := &expiry{files: o.Files, pause: r.interval(), sweep: !r.rules.KeepQueues, asked: true, dry: o.DryRun}
 	run.due = func(f mappedfile.SegmentInfo, total int64) urgency {
-		due := o.MaxBytes > 0 && total > o.MaxBytes || o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)
-		if due && o.Force {
-			return forced
-		}
-		return dueIf(due)
+		due := max(tooBig.when(o.MaxBytes > 0 && total > o.MaxBytes), aged.when(o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)))
+		return max(due, forced.when(o.Force && due != notDue))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if o.DryRun {
+	if r.keepUnconsumed(run); o.DryRun {
+		r.addDead(run)
 		err := r.preview(ctx, run, &run.Expired)
 		return run.Expired, err
 	}
-	err := r.expire(ctx, run)
+	err := r.trimAged(ctx)
+	r.addDead(run)
+	err = cmp.Or(r.expire(ctx, run), err)
 	return run.Expired, err
-}
-
-// urgency is what the rules say about a segment.
-type urgency int
-
-const (
-	notDue urgency = iota
-	isDue          // delete it unless it has owed messages
-	forced         // delete it even then
-)
-
-func dueIf(due bool) urgency {
-	if due {
-		return isDue
-	}
-	return notDue
 }
 
 // expiry is one run of deletion.
@@ -139,6 +125,8 @@ type expiry struct {
 	agreed bool                                                // the group has already agreed on the deletion
 	rolls  bool                                                // timers and jobs may be written again at the end of the log
 	rolled int64                                               // bytes that this has taken
+
+	unconsumed func() (physical int64, consumer string) // keeper.FirstUnconsumed before the run; nil without the rule
 	Expired
 }
 
@@ -199,9 +187,14 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		case err != nil:
 			return err
 		case run.Kept == Owed{} && (owed == Owed{} || due == forced):
+			if ok, err := r.rollValues(ctx, run, end, due); !ok {
+				return err
+			}
 			if err := yield(f, owed); err != nil {
 				return err
 			}
+		case due == dead && !run.asked:
+			return nil
 		case !run.asked:
 			run.Kept = owed
 			return nil
@@ -224,12 +217,15 @@ var errStopDeleting = errors.New("no more segments can be deleted")
 // deleteLog deletes the due segments one by one.
 func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 	defer r.logOwed(run)
+	defer r.logUnconsumed(run)
 	defer r.pauseRolling(run)
 	first := true
 	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, owed Owed) (err error) {
 		switch {
 		case first:
-			first, err = false, r.syncDerived(ctx)
+			if first, err = false, r.syncDerived(ctx); run.unconsumed != nil {
+				run.unconsumed() // while the messages are there
+			}
 		case r.rules.Interval == 0 && r.tooLong():
 			err = ctx.Err()
 		default:
@@ -242,7 +238,11 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 		if err != nil {
 			return err
 		}
-		names, err := r.store.log.DeleteBefore(end)
+		var names []string
+		err = r.store.keeper.Outlive(end, func() (err error) {
+			names, err = r.store.log.DeleteBefore(end)
+			return err
+		})
 		r.recordDeleted(run, names, f.Length)
 		if len(names) > 0 {
 			run.Dropped.add(owed)
@@ -347,7 +347,7 @@ func (r *retainer) trimDerived(ctx context.Context, run *expiry) error {
 		var names []string
 		err := r.store.dispatch.runJob(ctx, func() error {
 			for _, q := range batch {
-				gone, lost, err := trimQueue(q, start)
+				gone, lost, err := r.trimQueue(q, start)
 				names, run.Messages = append(names, gone...), run.Messages+lost
 				if err != nil {
 					return err
@@ -390,8 +390,8 @@ func (r *retainer) trimDerived(ctx context.Context, run *expiry) error {
 
 // trimQueue deletes a queue's files before the start of the log and raises its minimum. It returns the file names and
 // the number of queue offsets removed.
-func trimQueue(q *consumequeue.Queue, start int64) (names []string, gone int64, err error) {
-	before, _ := q.Bounds()
+func (r *retainer) trimQueue(q *consumequeue.Queue, start int64) (names []string, gone int64, err error) {
+	before, _ := r.store.visible(q)
 	if names, err = q.DeleteBefore(start); err == nil {
 		err = q.SetMin(start)
 	}
@@ -452,7 +452,7 @@ func (r *retainer) preview(ctx context.Context, run *expiry, out *Expired) error
 
 func (r *retainer) previewQueues(run *expiry, out *Expired, add func([]mappedfile.SegmentInfo)) error {
 	for q := range r.store.queues.All() {
-		before, _ := q.Bounds()
+		before, _ := r.store.visible(q)
 		after, err := q.MinFor(out.LogStart)
 		if err != nil {
 			return err

@@ -158,8 +158,12 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	return res, nil
 }
 
-// visible returns the bounds of a queue without a batch that is only partly dispatched. The queue may be nil.
-func (s *Store) visible(q *consumequeue.Queue) (first, end int64) { return s.dispatch.gate.Bounds(q) }
+// visible returns the bounds of a queue without removed messages, and without a batch that is only partly dispatched.
+// The queue may be nil.
+func (s *Store) visible(q *consumequeue.Queue) (first, end int64) {
+	first, end = s.dispatch.gate.Bounds(q)
+	return max(first, min(end, s.keeper.Floor(q))), end
+}
 
 func bounds(q *consumequeue.Queue) (first, end int64) {
 	if q == nil {

@@ -66,6 +66,9 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record, found bool, err error) {
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
+	if at < s.keeper.Floor(q) {
+		return r, false, mappedfile.ErrOutOfRange
+	}
 	u, err := q.Get(at)
 	if err != nil || u.IsFiller() {
 		return r, false, err

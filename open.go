@@ -155,8 +155,7 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	s.chooseEncoding()
-	s.createServices()
-	return s.ledger.CatchUp()
+	return errors.Join(s.createServices(), s.ledger.CatchUp())
 }
 
 // runRecovery repairs the files and prepares them for writing.
@@ -184,8 +183,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	if err := errors.Join(s.path.resume(s), s.saveMarker(begun), s.makeStateDirs()); err != nil {
 		return err
 	}
-	s.createServices()
-	if err := s.ledger.Resume(); err != nil {
+	if err := errors.Join(s.createServices(), s.ledger.Resume()); err != nil {
 		return err
 	}
 	if s.replayPostponed() {

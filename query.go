@@ -64,7 +64,7 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 				r, err = detach(&r, v)
 			}
 			switch {
-			case errors.Is(err, mappedfile.ErrOutOfRange), err == nil && !req.matches(&r):
+			case errors.Is(err, mappedfile.ErrOutOfRange), err == nil && (!req.matches(&r) || s.keeper.Hides(&r)):
 				continue
 			case err == nil:
 				given++
@@ -186,7 +186,12 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 			return commitlog.Record{}, mappedfile.View{}, ErrNotFound // a copy has only a part of its batch so far
 		}
 	}
-	return s.reader.Find(offset)
+	r, v, err := s.reader.Find(offset)
+	if err == nil && s.keeper.Hides(&r) {
+		v.Release()
+		return commitlog.Record{}, mappedfile.View{}, ErrNotFound
+	}
+	return r, v, err
 }
 
 // IndexEnd returns the store time (ms) and physical offset of the newest message in the key index, or zeros.
@@ -216,9 +221,9 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	}
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
-	_, end := s.visible(q)
+	first, end := s.visible(q)
 	at, err := q.OffsetAt(time, s.reader.StoreTime)
-	if err == nil && at >= end {
+	if at = max(at, first); err == nil && at >= end {
 		at, err = end, stalled
 	}
 	return at, err
@@ -231,7 +236,8 @@ type QueueInfo struct {
 	Min, Max int64 // queue offsets of the first message and after the last message
 }
 
-// Queues yields all queues, by topic and then by id. It sees every message whose put returned before the call.
+// Queues yields the queues by topic and then by id, without those of deleted topics.
+// It sees every message whose put returned before the call.
 // While a full disk keeps messages out of the queues, [ErrDiskFull] comes first, and the queues follow without them.
 func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 	return func(yield func(QueueInfo, error) bool) {
@@ -241,6 +247,9 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 		horizon := s.dispatch.gate.Horizon()
 		for q := range s.queues.All() {
 			first, end := s.dispatch.gate.BoundsAt(q, horizon)
+			if first = max(first, min(end, s.keeper.Floor(q))); first == end && s.keeper.IsDeleted(q) {
+				continue
+			}
 			if !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {
 				return
 			}
@@ -249,6 +258,7 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 }
 
 // Records yields copies of the log's records in order. from is the physical offset at which the first record starts.
+// It includes the store's own records, and the messages that [Store.Trim] and [Store.DeleteTopic] have removed.
 // If [Store.Truncate] runs meanwhile, the last value is [ErrTruncated].
 func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {

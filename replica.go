@@ -193,6 +193,7 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 		if err := q.Retire(); err != nil {
 			return err
 		}
+		s.keeper.Restart(q)
 		return q.Resume(0)
 	})
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // Retention decides when the oldest commit log segments are deleted, with the queue and index files that depend on them.
-// The zero value deletes nothing, unlike a RocketMQ broker, which keeps 72 hours by default. Setting MaxAge, MaxBytes or
-// a ratio starts retention in the background. [Store.Expire] deletes on request.
+// The zero value deletes only what [Store.Trim] and [Store.DeleteTopic] have removed. A RocketMQ broker keeps 72 hours by default.
+// The rules work in the background. [Store.Expire] deletes on request.
 //
 // Retention deletes whole segments, oldest first, and stops at the first segment that no rule selects. It never deletes
 // the segment that is being written.
@@ -37,6 +37,14 @@ type Retention struct {
 	// MaxBytes limits the total length of the commit log, at any hour. 0 means no limit. It acts as soon as a put exceeds
 	// it, and slows puts down if they outrun deletion. If you set FilesPerRound or Interval, they come first.
 	MaxBytes int64
+
+	// TopicAge returns how long a topic keeps its messages, or 0 for no limit of its own. Each round trims older messages as
+	// [Store.Trim] does, at any hour, but not from an open job on. An age above MaxAge has no effect. TopicAge may read
+	// [Store.Value].
+	TopicAge func(topic string) time.Duration
+	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
+	// MaxBytes and the ratios still delete it, and log that.
+	KeepUnconsumed bool
 
 	// The ratios are the used share of the log's file system, from 0 to 1. A ratio acts only when it is set, and 1 means
 	// never. Those that are set must be in ascending order. They have no effect where disk use is unknown, as outside Linux.
@@ -88,8 +96,10 @@ func (r *Retention) byDisk() bool { return r.DiskRatio > 0 || r.ForceRatio > 0 |
 // above reports whether a limit is set and the disk is fuller.
 func above(u mappedfile.Usage, limit float64) bool { return limit > 0 && u.Ratio() > limit }
 
-// automatic reports whether any rule needs the background goroutine.
-func (r *Retention) automatic() bool { return r.MaxAge > 0 || r.MaxBytes > 0 || r.byDisk() }
+// automatic reports whether any rule is set.
+func (r *Retention) automatic() bool {
+	return r.MaxAge > 0 || r.MaxBytes > 0 || r.byDisk() || r.TopicAge != nil
+}
 
 // withDefaults returns a copy with the defaults filled in, and an error for each invalid field.
 func (r *Retention) withDefaults() (Retention, []error) {
@@ -172,6 +182,8 @@ type retainer struct {
 	full   atomic.Pointer[DiskFullError] // set by the goroutine while puts are refused
 	size   sizeWatch
 	urgent atomic.Int64 // bytes of the urgent changes so far, which include all rolls
+	// reclaims is false for a tool or a backup: a store with HoldDelayed that has no rules, and has removed nothing itself.
+	reclaims atomic.Bool
 
 	mu        turn              // held during a run; guards the fields below
 	trimmedTo int64             // log start to which the derived files were last trimmed, or -1
@@ -180,7 +192,8 @@ type retainer struct {
 	ages      *reader.SegmentAges
 	rollFrom  int64 // physical offset and time that end the pause of pauseRolling
 	rollAt    time.Time
-	yielding  bool // the log has said that owed messages keep a due segment
+	keptFor   string // the last Expired.KeptFor that was logged
+	yielding  bool   // the log has said that owed messages keep a due segment
 }
 
 // turn is a lock that may be held during a pause. A sync.Mutex would stop the clock of package testing/synctest.
@@ -194,6 +207,7 @@ func newRetainer(store *Store) *retainer {
 		store: store, mu: make(turn, 1), rules: &store.opts.Retention, trimmedTo: -1, swept: time.Now(), idle: config.IdleQueues{},
 		ages: reader.NewSegmentAges(store.log, store.queues),
 	}
+	r.reclaims.Store(!store.opts.HoldDelayed || r.rules.automatic())
 	r.size.exceeded = make(chan struct{}, 1)
 	r.size.set(math.MaxInt64, math.MaxInt64)
 	return r
@@ -210,14 +224,17 @@ func (r *retainer) wait() {
 
 // run applies the rules in rounds until ctx ends.
 func (r *retainer) run(ctx context.Context) {
-	if _, err := r.usage(); err != nil && r.rules.byDisk() {
-		r.store.opts.Logger.Warn("disk use is unknown; the retention ratios have no effect", "err", err)
+	if r.rules.byDisk() {
+		if _, err := r.usage(); err != nil {
+			r.store.opts.Logger.Warn("disk use is unknown; the retention ratios have no effect", "err", err)
+		}
 	}
 	r.applyRefuseRatio()
 	timer := time.NewTimer(firstRound)
 	defer timer.Stop()
 	last := ""
-	var retry <-chan time.Time // set while the log is too long
+	var retry <-chan time.Time   // set while the log is too long
+	var reclaim <-chan time.Time // set after a removal
 	defer r.size.set(math.MaxInt64, math.MaxInt64)
 	for {
 		var err error
@@ -228,8 +245,15 @@ func (r *retainer) run(ctx context.Context) {
 			err = r.shrink(ctx)
 		case <-retry:
 			err = r.shrink(ctx)
+		case <-r.store.keeper.Removed():
+			if reclaim == nil {
+				reclaim = time.After(min(reclaimDelay, r.rules.Every))
+			}
+			continue
+		case <-reclaim:
+			reclaim, err = nil, r.reclaim(ctx)
 		case <-timer.C:
-			err = errors.Join(r.shrink(ctx), r.round(ctx))
+			err = errors.Join(r.shrink(ctx), r.round(ctx), r.reclaim(ctx))
 			timer.Reset(r.rules.Every)
 		}
 		if retry = nil; r.tooLong() {
@@ -249,14 +273,16 @@ func (r *retainer) run(ctx context.Context) {
 
 // round applies the rules once.
 func (r *retainer) round(ctx context.Context) error {
-	if !r.store.path.leads() {
+	if !r.store.path.leads() || !r.rules.automatic() {
 		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.applyRefuseRatio()
 	defer r.applyRefuseRatio()
-	return r.expire(ctx, r.newRound(r.byRules(time.UnixMilli(r.store.now()))))
+	run := r.newRound(r.byRules(time.UnixMilli(r.store.now())))
+	r.keepUnconsumed(run)
+	return errors.Join(r.trimAged(ctx), r.expire(ctx, run))
 }
 
 // newRound returns a run at the pace of the rules. The caller holds mu.
@@ -275,21 +301,40 @@ func (r *retainer) sweepDue() bool {
 	return true
 }
 
+// urgency is what the rules say about a segment. Owed messages keep it, unless it is forced.
+type urgency int
+
+const (
+	notDue urgency = iota
+	dead           // removals have left no message in it
+	aged
+	tooBig // the log or the disk is over its limit
+	forced
+)
+
+// when returns u if a condition holds, and else notDue.
+func (u urgency) when(holds bool) urgency {
+	if holds {
+		return u
+	}
+	return notDue
+}
+
 // byRules returns the test for expiry.due at the given time.
 func (r *retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int64) urgency {
 	o := r.rules
 	hour := slices.Contains(o.Hours, now.In(o.Location).Hour())
 	return func(f mappedfile.SegmentInfo, total int64) urgency {
-		aged := o.MaxAge > 0 && r.hasAge(f, now, o.MaxAge)
-		due := aged && hour || o.MaxBytes > 0 && total > o.MaxBytes
+		old := o.MaxAge > 0 && r.hasAge(f, now, o.MaxAge)
+		due := max(aged.when(old && hour), tooBig.when(o.MaxBytes > 0 && total > o.MaxBytes))
 		if !o.byDisk() {
-			return dueIf(due)
+			return due
 		}
 		u, err := r.usage()
 		if err == nil && above(u, o.ForceRatio) {
 			return forced
 		}
-		return dueIf(due || err == nil && above(u, o.DiskRatio) && (aged || o.MaxAge == 0))
+		return max(due, tooBig.when(err == nil && above(u, o.DiskRatio) && (old || o.MaxAge == 0)))
 	}
 }
 
@@ -414,7 +459,8 @@ func (r *retainer) shrink(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	run := &expiry{pause: r.rules.Interval}
-	run.due = func(_ mappedfile.SegmentInfo, total int64) urgency { return dueIf(total > r.rules.MaxBytes) }
+	run.due = func(_ mappedfile.SegmentInfo, total int64) urgency { return tooBig.when(total > r.rules.MaxBytes) }
+	r.keepUnconsumed(run)
 	start, _ := r.store.log.Bounds()
 	before := r.urgent.Load()
 	err := r.expire(ctx, run)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"path"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/halftx"
 	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
@@ -22,14 +24,16 @@ import (
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timer"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // createServices creates the services after recovery.
-func (s *opener) createServices() {
+func (s *opener) createServices() error {
 	store, checks := serviceStore{s.Store}, s.opts.Checks.options(s.dialect, s.opts.Logger)
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
 	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
-	s.dispatch.gate.OnNote = s.ledger.CatchUp
+	s.keeper = keeper.New(store, keeper.Options{FS: s.fsys, Ledger: s.ledger, ReadOnly: s.opts.ReadOnly, Logger: s.opts.Logger})
+	s.dispatch.gate.OnNote, s.dispatch.gate.OnPass = s.ledger.CatchUp, s.keeper.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{
 		FS: s.fsys, Ledger: s.ledger, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Copies: s.feed.copied.Load,
@@ -43,7 +47,12 @@ func (s *opener) createServices() {
 		s.engine = statetx.New(store, checks, s.tx.States, &s.numbers)
 	}
 	s.createJobs()
-	s.services = services{s.delays, s.engine, s.ledger, s.timers, s.jobs}
+	s.services = services{s.keeper, s.delays, s.engine, s.ledger, s.timers, s.jobs}
+	warnings, err := s.keeper.Open()
+	for _, text := range warnings {
+		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindDamagedTable, File: path.Join(recovery.QueueDir, systopic.Catalog), Text: text})
+	}
+	return err
 }
 
 // serviceStore is a store as its services see it. It keeps these methods out of the API of [Store].
@@ -54,6 +63,9 @@ func (s serviceStore) Encoder() *change.Encoder   { return s.store.encoder }
 func (s serviceStore) Progress() *progress.Tables { return s.store.progress }
 func (s serviceStore) SaveProgress() error        { return s.store.saveProgress() }
 func (s serviceStore) Now() int64                 { return s.store.now() }
+
+func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.keeper.Hides(r) }
+func (s serviceStore) LastDeletion() int64              { return s.store.keeper.LastDeletion() }
 
 func (s serviceStore) WaitReadable(ctx context.Context) error { return s.store.waitReadable(ctx) }
 
@@ -154,10 +166,16 @@ func (r *retainer) debtsFor(ctx context.Context, run *expiry, dueEnd int64, due 
 	return s.readDebts()
 }
 
+// timerCost is how many bytes a dead segment must free for each timer that it rolls.
+const timerCost = 2 << 10
+
 // owedIn returns what keeps a due segment. If only timers do, it first rolls them out of it.
 func (r *retainer) owedIn(ctx context.Context, run *expiry, d *debts, f mappedfile.SegmentInfo, due urgency) (Owed, error) {
 	timers, end := r.store.timers, f.Start+r.store.log.SegmentSize()
 	owed, movable, err := d.within(f.Start, end)
+	if due == dead && movable*timerCost > f.Length { // they are live, and too many to copy without need
+		return owed, err
+	}
 	rest := owed
 	if rest.Delayed -= movable; movable == 0 || run.dry || run.Kept != (Owed{}) || rest != (Owed{}) && due != forced {
 		return rest, err

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
@@ -231,6 +232,7 @@ func (s *opener) checkPlaces() error {
 		return err
 	}
 	files := []string{
+		catalog.BaseFile, catalog.CacheFile,
 		config.MarkerFile, config.IdleQueuesFile, config.ConsumerOffsetsFile, config.LMQOffsetsFile,
 		(&config.DelayOffsets{}).File(), (&config.Topics{}).File(),
 	}

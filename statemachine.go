@@ -189,7 +189,7 @@ func (m *StateMachine) Expire(ctx context.Context, before int64) error {
 	r := m.store.retention
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	due := func(f mappedfile.SegmentInfo, _ int64) urgency { return dueIf(f.Start < before) }
+	due := func(f mappedfile.SegmentInfo, _ int64) urgency { return tooBig.when(f.Start < before) }
 	run := r.newRound(due)
 	if run.agreed = true; r.watchesSize() {
 		run.files = 0 // a follower must keep up with its leader

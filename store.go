@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
@@ -63,6 +64,7 @@ type Store struct {
 	// The services. Some also take part in puts.
 	services services
 	ledger   *ledger.Ledger
+	keeper   *keeper.Keeper
 	delays   *delay.Service
 	timers   *timer.Service
 	engine   transaction.Engine
@@ -187,10 +189,8 @@ func (s *Store) startBackground() {
 	s.background.Go(func() { s.checkpoints.run(ctx) })
 	s.background.Go(func() { s.watchLog(ctx) })
 	s.path.start(ctx)
-	if s.opts.Retention.automatic() {
-		s.retention.armSizeWatch(true)
-		s.background.Go(func() { s.retention.run(ctx) })
-	}
+	s.retention.armSizeWatch(true)
+	s.background.Go(func() { s.retention.run(ctx) })
 }
 
 // stopBackground stops the store's goroutines and waits for them.

@@ -87,7 +87,7 @@ func (t *topics) addSystemTopics(o *Options, rules *dialect.Dialect) error {
 
 // hiddenFromClients reports whether no client may read a topic or set offsets in it, even if the table lists it.
 func hiddenFromClients(name string) bool {
-	return name == systopic.Batch || name == systopic.TimerDone || name == systopic.Jobs
+	return systopic.Added(name)
 }
 
 func (t *topics) get(name string) (topic, bool) {

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -23,7 +24,7 @@ func (d *Dir) ApplyBatchOffsets(ctx context.Context, offsets *config.ConsumerOff
 	apply := func(r *commitlog.Record) {
 		note, _ := batchlog.DecodeNote(r.Body)
 		for _, o := range note.Offsets {
-			offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
+			progress.Apply(offsets, o)
 		}
 		next = r.QueueOffset + 1
 		offsets.Set(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue, next)

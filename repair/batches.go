@@ -2,11 +2,13 @@ package repair
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -90,7 +92,7 @@ func (p *plan) cutOffsets(ctx context.Context, at int64) error {
 		return nil
 	}
 	for _, o := range slices.Backward(cut) {
-		undoOffset(&offsets, o)
+		progress.Undo(&offsets, o, math.MaxInt64)
 	}
 	offsets.Set(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue, first)
 	content, err := config.Text(&offsets)
@@ -101,16 +103,4 @@ func (p *plan) cutOffsets(ctx context.Context, at int64) error {
 	p.moveAside(offsets.File(), why)
 	p.steps = append(p.steps, Step{Op: Place, File: offsets.File(), content: content, Why: why})
 	return nil
-}
-
-// undoOffset takes back one offset of a batch, as Store.Truncate does.
-func undoOffset(offsets *config.ConsumerOffsets, o batchlog.Offset) {
-	switch at, ok := offsets.At(o.Topic, o.Group, o.QueueID); {
-	case !ok, at < o.Before && at != o.Offset: // it was removed or set back since
-	case o.Before < 0:
-		queues, _ := offsets.Table.Get(o.Topic + "@" + o.Group)
-		queues.Delete(o.QueueID)
-	default:
-		offsets.Set(o.Topic, o.Group, o.QueueID, o.Before)
-	}
 }

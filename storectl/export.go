@@ -97,7 +97,7 @@ func (a *app) timerStates(ctx context.Context, d *inspect.Dir, from int64) func(
 
 // isBookkeeping reports whether a record is a head, a note or a mark of work queues. Those hold offsets, which are wrong in another store.
 func isBookkeeping(r *inspect.LogRecord) bool {
-	return string(r.Topic) == systopic.Batch || string(r.Topic) == systopic.TimerDone || string(r.Topic) == systopic.Jobs
+	return systopic.Added(string(r.Topic))
 }
 
 // exportRecord writes one record, unless it is a head or a note. Only a line can mark a timer as finished.

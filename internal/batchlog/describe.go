@@ -22,6 +22,10 @@ func Describe(r *commitlog.Record) string {
 	}
 	var parts []string
 	for _, o := range note.Offsets {
+		if o.Offset < 0 {
+			parts = append(parts, fmt.Sprintf("group %s forgets %s/%d", o.Group, o.Topic, o.QueueID))
+			continue
+		}
 		parts = append(parts, fmt.Sprintf("group %s reads %s/%d from %d", o.Group, o.Topic, o.QueueID, o.Offset))
 	}
 	for _, id := range note.IDs {

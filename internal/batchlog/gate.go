@@ -14,6 +14,8 @@ import (
 type Gate struct {
 	// OnNote, if not nil, is called when notes have entered their queue, before readers see their batches.
 	OnNote func() error
+	// OnPass, if not nil, is called before readers see the whole batches up to a physical offset.
+	OnPass func(upTo int64) error
 
 	log      *commitlog.Log
 	horizon  atomic.Int64
@@ -86,7 +88,13 @@ func (g *Gate) Pass(offset int64) error {
 			return err
 		}
 	}
-	g.current = g.admitted
+	before := g.current
+	if g.current = g.admitted; g.OnPass != nil {
+		if err := g.OnPass(g.Settled(offset)); err != nil {
+			g.current = before
+			return err
+		}
+	}
 	g.horizon.Store(max(g.Settled(offset), g.horizon.Load()))
 	return nil
 }

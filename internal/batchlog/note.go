@@ -11,7 +11,7 @@ import (
 type Offset struct {
 	Topic, Group string
 	QueueID      int32
-	Offset       int64
+	Offset       int64 // -1 removes the offset
 	Before       int64 // the group's offset at the commit, or -1; a truncation goes back to it
 }
 
@@ -55,7 +55,7 @@ func DecodeNote(body []byte) (Note, error) {
 	for left := d.number(math.MaxInt32); left > 0 && !d.failed; left-- {
 		n.Offsets = append(n.Offsets, Offset{
 			Topic: d.text(), Group: d.text(), QueueID: int32(d.number(math.MaxInt32)),
-			Offset: int64(d.number(math.MaxInt64)), Before: int64(d.number(math.MaxInt64+1) - 1),
+			Offset: d.offset(), Before: int64(d.number(math.MaxInt64+1) - 1),
 		})
 	}
 	for left := d.number(math.MaxInt32); left > 0 && !d.failed; left-- {
@@ -80,6 +80,12 @@ func (d *decoder) number(most uint64) uint64 {
 		return 0
 	}
 	d.at += n
+	return v
+}
+
+func (d *decoder) offset() int64 {
+	v := int64(d.number(math.MaxUint64))
+	d.failed = d.failed || v < -1
 	return v
 }
 

@@ -83,6 +83,8 @@ func (e *Encoder) Check(m *message.Message) error {
 		return &commitlog.LimitError{What: "topic", Text: systopic.TimerDone + " belongs to the store's timers; leave its records out when you copy messages"}
 	case m.Topic == systopic.Jobs:
 		return &commitlog.LimitError{What: "topic", Text: systopic.Jobs + " belongs to the store's work queues; leave its records out when you copy messages"}
+	case m.Topic == systopic.Catalog:
+		return &commitlog.LimitError{What: "topic", Text: systopic.Catalog + " belongs to the store's trims and values; leave its records out when you copy messages"}
 	case m.QueueID < 0:
 		return &commitlog.LimitError{What: "queue id", Text: fmt.Sprintf("%d is negative", m.QueueID)}
 	case m.SysFlag.Has(message.FlagInnerBatch):

@@ -43,10 +43,16 @@ type Service struct {
 	service.Passive
 	store service.Store
 	opts  Options
+	turn  service.Turn // held during a pass over a level
 }
 
 // New returns the service of a store.
-func New(store service.Store, o Options) *Service { return &Service{store: store, opts: o} }
+func New(store service.Store, o Options) *Service {
+	return &Service{store: store, opts: o, turn: service.NewTurn()}
+}
+
+// Pause calls f between two passes.
+func (s *Service) Pause(ctx context.Context, f func() error) error { return s.turn.Do(ctx, f) }
 
 // LevelOf returns the delay level that a DELAY property asks for, capped at the highest level, or 0 for no delay.
 func (s *Service) LevelOf(topic, text string) int {
@@ -92,7 +98,7 @@ func (s *Service) Lead(ctx context.Context) {
 		next := idle
 		if s.store.Now() >= pause {
 			var err error
-			if next, err = deliverDue(ctx, levels); err != nil && ctx.Err() == nil {
+			if next, err = s.deliverDue(ctx, levels); err != nil && ctx.Err() == nil {
 				pause = s.store.Now() + retryAfter.Milliseconds()
 				if !failing {
 					s.opts.Logger.Error("cannot deliver delayed messages; will retry", "err", err)
@@ -114,14 +120,17 @@ func (s *Service) Lead(ctx context.Context) {
 
 // deliverDue makes one pass over the levels and returns the time until the next message is due.
 // Here and in level, an error means that the store accepts no messages at present.
-func deliverDue(ctx context.Context, levels []*level) (time.Duration, error) {
+func (s *Service) deliverDue(ctx context.Context, levels []*level) (time.Duration, error) {
 	next := idle
 	for _, l := range levels {
-		rest, err := l.deliver(ctx)
+		err := s.turn.Do(ctx, func() error {
+			rest, err := l.deliver(ctx)
+			next = min(next, rest)
+			return err
+		})
 		if err != nil {
 			return idle, err
 		}
-		next = min(next, rest)
 	}
 	return next, nil
 }

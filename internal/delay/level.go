@@ -270,8 +270,10 @@ func (l *level) stage(q *consumequeue.Queue, at int64, u consumequeue.Unit) erro
 	if err != nil {
 		return service.MessageError(err) // also for damage: a rebuild or a restored segment may bring the message back
 	}
-	m := r.Message()
-	v.Release()
+	m, removed := r.Message(), s.Removed(&r)
+	if v.Release(); removed {
+		return nil
+	}
 	topic, id, ok := derive.RealQueue(m.Properties)
 	if !ok {
 		text, _ := m.Properties.Get(message.PropertyRealQueueID)
@@ -306,9 +308,11 @@ func (l *level) countWaiting(from, to int64, n *service.Owed) error {
 		if !l.waits(at) {
 			return nil
 		}
-		if at < l.next { // it was postponed, perhaps for damage that would keep the segment for ever
-			_, v, err := l.store.Reader().RecordOf(q, at, &u)
-			if v.Release(); err != nil && !errors.Is(err, reader.ErrNotMended) {
+		// It may be postponed for damage that would keep the segment for ever, or its topic may be deleted.
+		if at < l.next || u.PhysicalOffset < l.store.LastDeletion() {
+			r, v, err := l.store.Reader().RecordOf(q, at, &u)
+			removed := err == nil && l.store.Removed(&r)
+			if v.Release(); removed || err != nil && !errors.Is(err, reader.ErrNotMended) {
 				return err
 			}
 		}

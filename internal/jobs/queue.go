@@ -43,7 +43,7 @@ type Queue struct {
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: groupKey{topic, name}, config: c, woken: make(chan struct{}, 1)}
 	ctx := context.Background()
-	err := s.inTurn(ctx, func() error {
+	err := s.turn.Do(ctx, func() error {
 		if err := cmp.Or(s.store.Refusal(), s.checkNames(q), s.checkTakeover(q)); err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (q *Queue) current(ctx context.Context) (*group, error) {
 		if g := q.group.Load(); g != nil && g.term.Err() == nil {
 			return g, q.applyResets(ctx)
 		}
-		err := s.inTurn(ctx, func() error { return s.attach(ctx, q) })
+		err := s.turn.Do(ctx, func() error { return s.attach(ctx, q) })
 		if errors.Is(err, errNotLeading) {
 			err = s.awaitLead(ctx)
 		}
@@ -228,7 +228,7 @@ func (q *Queue) Close(ctx context.Context) error {
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)
 	}
-	return s.inTurn(context.WithoutCancel(ctx), func() error {
+	return s.turn.Do(context.WithoutCancel(ctx), func() error {
 		if !s.queues.CompareAndDelete(q.key, q) {
 			return nil
 		}
@@ -270,7 +270,7 @@ func (q *Queue) applyResets(ctx context.Context) error {
 	if !q.hasResets.Load() {
 		return nil
 	}
-	return q.service.inTurn(ctx, func() error {
+	return q.service.turn.Do(ctx, func() error {
 		g := q.group.Load()
 		if q.open.Err() != nil || g.term.Err() != nil {
 			return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -108,7 +109,7 @@ func (s *Service) Fence(before int64) { s.fence.Store(before) }
 // segment, and each run would then add another copy to the log.
 func (s *Service) Vacate(ctx context.Context, insist bool) {
 	if !s.Hold {
-		s.complain(s.inTurn(ctx, func() error { return s.roll(ctx, s.fence.Load(), insist) }))
+		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, s.fence.Load(), insist) }))
 	}
 }
 
@@ -237,4 +238,44 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 			})
 		}
 	})
+}
+
+// FirstOwed returns the queue offset of the first job or unread retry copy, for each queue that has one.
+func (s *Service) FirstOwed(ctx context.Context) (map[*consumequeue.Queue]int64, error) {
+	first := map[*consumequeue.Queue]int64{}
+	lower := func(q *consumequeue.Queue, at int64) {
+		if known, ok := first[q]; !ok || at < known {
+			first[q] = at
+		}
+	}
+	groups, err := s.groups(ctx)
+	for _, g := range groups {
+		g.mu.Lock()
+		for _, l := range g.lanes {
+			for at := range l.jobs {
+				lower(s.store.Reader().Queue(l.topic, l.id), at)
+			}
+			if l.source != fromTopic && l.isRead() {
+				c := g.unreadCopies(l)
+				lower(c.queue, c.from)
+			}
+		}
+		g.mu.Unlock()
+	}
+	return first, err
+}
+
+// IsParking reports whether a queue of a retry topic holds parked jobs, rather than the retries of a pull consumer.
+func (s *Service) IsParking(q *consumequeue.Queue) (parked bool) {
+	first, end := q.Bounds()
+	if q.ID() != parkingQueue || first == end {
+		return false
+	}
+	u, _ := q.Get(first) // an empty unit fails the read
+	r, v, err := s.store.Reader().ReadUnit(q, first, &u)
+	defer v.Release()
+	return err == nil && mappedfile.Guard("commitlog", func() error {
+		parked = len(message.Lookup(r.Properties, propertyOwner)) > 0
+		return nil
+	}) == nil && parked
 }

@@ -65,9 +65,8 @@ type Service struct {
 	bulks      sync.Pool    // of *bulk
 	unreadable sync.Map     // physical offsets of the damaged records that were logged
 
-	// turn is held for all work that concerns more than one job, and to change the fields below. A sync.Mutex would stop the
-	// clock of package testing/synctest.
-	turn    chan struct{}
+	// turn is held for all work that concerns more than one job, and to change the fields below.
+	turn    service.Turn
 	leading context.Context // nil between two terms
 	book    atomic.Pointer[book]
 	queues  sync.Map // groupKey to *Queue
@@ -98,20 +97,10 @@ func Of(store interface{ hooked() *Service }) *Service { return store.hooked() }
 
 // New returns the service of a store, and its hook.
 func New(store Store, l *ledger.Ledger, logger *slog.Logger, o Options) (*Service, Hook) {
-	s := &Service{Options: o, store: store, ledger: l, logger: logger, nudged: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	s := &Service{Options: o, store: store, ledger: l, logger: logger, nudged: make(chan struct{}, 1), turn: service.NewTurn()}
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	_ = s.Restore() // it cannot fail
 	return s, Hook{s}
-}
-
-func (s *Service) inTurn(ctx context.Context, f func() error) error {
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-		return f()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // Begin lets the service act as a leader before Lead runs. ctx is that of Lead.
@@ -210,7 +199,7 @@ func (s *Service) awaitOwnRecords(ctx context.Context) error {
 
 // Truncate runs a truncation of the log while the service stands still. All receipts expire.
 func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error) error {
-	return s.inTurn(ctx, func() error {
+	return s.turn.Do(ctx, func() error {
 		s.dropBook(errTruncated)
 		return cut(ctx)
 	})
@@ -258,7 +247,7 @@ func (s *Service) Close(ctx context.Context) {
 	for _, q := range s.queues.Range {
 		s.complain(q.(*Queue).Close(ctx))
 	}
-	s.complain(s.inTurn(ctx, func() error {
+	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropBook(mappedfile.ErrClosed)
 		if s.journal().to == 0 || s.Hold && s.book.Load() == nil {

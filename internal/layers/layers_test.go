@@ -20,13 +20,13 @@ const module = "github.com/rocketstore/rocketstore"
 
 // Short names of what the table repeats. "." is the root package.
 var (
-	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "timerlog", "redolog", "internal/batchlog"}
+	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "timerlog", "redolog", "internal/batchlog", "internal/catalog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves, so every package may import them.
 	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 
-	services = []string{"internal/jobs", "internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
+	services = []string{"internal/keeper", "internal/jobs", "internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
 	// forServices is what every service may import. The root is not among it.
 	forServices = join(formats, "internal/service", "internal/change", "internal/reader", "internal/progress", "internal/derive", "mappedfile", "message", "config")
 )
@@ -119,6 +119,8 @@ var table = map[string]layer{
 	"internal/revive":          {[]string{"internal/fastjson"}, nil},
 	"internal/jobs":            {join(forServices, "internal/timerindex", "internal/ledger", "internal/revive"), nil},
 	"workqueue":                {[]string{".", "internal/jobs", "internal/filter", "message"}, nil},
+	"internal/catalog":         {[]string{"internal/timerindex", "commitlog", "mappedfile"}, []string{btree}},
+	"internal/keeper":          {join(forServices, "internal/ledger"), nil},
 	"internal/delay":           {forServices, nil},
 	"internal/timerindex":      {[]string{"timerlog", "commitlog", "mappedfile", "message"}, []string{xxhash}},
 	"internal/timer":           {join(forServices, "timerlog", "internal/timerindex", "internal/ledger", "internal/moved", "dialect"), nil},
@@ -127,8 +129,8 @@ var table = map[string]layer{
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
 	"internal/transfer":        {join(formats, "internal/timerindex", ".", "internal/derive", "message"), above},
 	"convert":                  {join(formats, "internal/timerindex", "inspect", "recovery", "internal/derive", "internal/unread", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
-	"inspect":                  {join(formats, "internal/timerindex", "internal/dledger", "internal/revive", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
-	"repair":                   {join(formats, "internal/timerindex", "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
+	"inspect":                  {join(formats, "internal/progress", "internal/timerindex", "internal/dledger", "internal/revive", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
+	"repair":                   {join(formats, "internal/progress", "internal/timerindex", "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
 	"report":                   {[]string{"inspect", "message", "internal/batchlog", "internal/timerindex"}, above},
 	"internal/remoting":        {[]string{"message", "config", "internal/fastjson"}, above},
 	"internal/protect":         {[]string{"internal/remoting", "internal/fastjson"}, nil},

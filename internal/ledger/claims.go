@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/service"
 )
 
 // ErrDuplicate reports an id that was committed within the window.
@@ -22,7 +24,7 @@ func (l *Ledger) claim(ctx context.Context, d *Draft) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for slices.ContainsFunc(d.keys, func(k idKey) bool { return l.claimed[k] }) {
-		if err := l.awaitRelease(ctx); err != nil {
+		if err := service.Await(ctx, &l.released); err != nil {
 			return err
 		}
 	}
@@ -40,18 +42,6 @@ func (l *Ledger) claim(ctx context.Context, d *Draft) error {
 		l.claimed[k] = true
 	}
 	return nil
-}
-
-// awaitRelease blocks until some claims or ctx end. The caller holds mu.
-func (l *Ledger) awaitRelease(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.released.Broadcast()
-	})
-	defer stop()
-	l.released.Wait()
-	return ctx.Err()
 }
 
 // settle ends the claims of a draft, and remembers its ids if it is stored.

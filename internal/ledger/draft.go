@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
@@ -79,6 +80,27 @@ func (d *Draft) encode(m *message.Message) error {
 
 // IfEnd adds a condition.
 func (d *Draft) IfEnd(e change.End) { d.change.Ends = append(d.change.Ends, e) }
+
+// RemoveOffsets makes the draft remove the offsets of all groups in some topics. It starts another note whenever one has reached
+// a size in bytes, so it must follow the last call of Add.
+func (d *Draft) RemoveOffsets(topics []string, noteSize int64) error {
+	const overhead = 32 // bytes of an offset besides its names
+	size := int64(0)
+	for _, o := range d.ledger.store.Progress().List() {
+		if !slices.Contains(topics, o.Topic) || o.QueueID < 0 {
+			continue
+		}
+		if size >= noteSize {
+			if err := d.addNote(); err != nil {
+				return err
+			}
+			d.Offsets, size = d.Offsets[:0], 0
+		}
+		d.Offsets = append(d.Offsets, batchlog.Offset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID, Offset: -1})
+		size += int64(overhead + len(o.Topic) + len(o.Group))
+	}
+	return nil
+}
 
 // Hurry makes the draft's change urgent.
 func (d *Draft) Hurry() { d.change.Urgent = true }

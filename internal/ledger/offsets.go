@@ -103,14 +103,7 @@ func (l *Ledger) Undo(cut service.Cut) error {
 	progress := l.store.Progress()
 	for _, n := range slices.Backward(notes) {
 		for _, o := range n.Offsets {
-			end := cut.QueueEnd(o.Topic, o.QueueID)
-			switch at, ok := progress.Offset(o.Topic, o.Group, o.QueueID); {
-			case !ok, at < o.Before && at != o.Offset: // it was removed or set back since
-			case o.Before < 0:
-				progress.RemoveOffset(o.Topic, o.Group, o.QueueID)
-			default:
-				progress.SetOffset(o.Topic, o.Group, o.QueueID, min(o.Before, end))
-			}
+			progress.UndoNote(o, cut.QueueEnd(o.Topic, o.QueueID))
 		}
 	}
 	return nil

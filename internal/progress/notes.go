@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
@@ -30,7 +31,7 @@ func (p *Tables) ApplyNote(from, to int64, offsets []batchlog.Offset) {
 		return
 	}
 	for _, o := range offsets {
-		p.offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
+		Apply(p.offsets, o)
 	}
 	if marks, ok := p.offsets.Table.Get(notesKey); ok {
 		marks.Set(batchlog.NoteQueue, to)
@@ -40,15 +41,34 @@ func (p *Tables) ApplyNote(from, to int64, offsets []batchlog.Offset) {
 	p.MarkUnsaved()
 }
 
-// RemoveOffset removes a group's offset in one queue.
-func (p *Tables) RemoveOffset(topic, group string, queueID int32) {
+// UndoNote takes back an offset of a batch that is cut. end is the queue offset at which its queue will end.
+func (p *Tables) UndoNote(o batchlog.Offset, end int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	key := topic + "@" + group
-	if offsets, ok := p.offsets.Table.Get(key); ok {
-		if offsets.Delete(queueID); offsets.Len() == 0 {
-			p.offsets.Table.Delete(key)
+	Undo(p.offsets, o, end)
+	p.MarkUnsaved()
+}
+
+// Undo is [Tables.UndoNote] for a loaded file.
+func Undo(offsets *config.ConsumerOffsets, o batchlog.Offset, end int64) {
+	at, ok := offsets.At(o.Topic, o.Group, o.QueueID)
+	if o.Offset >= 0 && (!ok || at < o.Before && at != o.Offset) { // it was removed or set back since
+		return
+	}
+	o.Offset = min(o.Before, end)
+	Apply(offsets, o)
+}
+
+// Apply sets or removes one offset of a batch.
+func Apply(offsets *config.ConsumerOffsets, o batchlog.Offset) {
+	if o.Offset >= 0 {
+		offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
+		return
+	}
+	key := o.Topic + "@" + o.Group
+	if queues, ok := offsets.Table.Get(key); ok {
+		if queues.Delete(o.QueueID); queues.Len() == 0 {
+			offsets.Table.Delete(key)
 		}
-		p.MarkUnsaved()
 	}
 }

@@ -75,6 +75,11 @@ func (rd *Reader) TagsCode(q *consumequeue.Queue, u consumequeue.Unit) (int64, b
 	return derive.TagsCode(rd.fsys, q, u)
 }
 
+// ReadAsIs is commitlog.Log.Read.
+func (rd *Reader) ReadAsIs(offset int64) (commitlog.Record, mappedfile.View, error) {
+	return rd.log.Read(offset)
+}
+
 // Read is commitlog.Log.Read that mends a damaged record.
 func (rd *Reader) Read(offset int64) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.log.Read(offset)

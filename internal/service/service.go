@@ -25,6 +25,11 @@ type Store interface {
 	// WaitQueue blocks until a queue may hold a queue offset, ctx ends or the store closes.
 	WaitQueue(ctx context.Context, topic string, id int32, at int64)
 
+	// Removed reports whether a trim or the deletion of its topic has removed a record. That includes a waiting one.
+	Removed(r *commitlog.Record) bool
+	// LastDeletion returns the physical offset at which a topic was last deleted, or 0.
+	LastDeletion() int64
+
 	// Encoder builds changes.
 	Encoder() *change.Encoder
 	// Apply stores a change. After an error, c.Results shows which runs are stored.

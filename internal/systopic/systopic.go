@@ -27,6 +27,9 @@ const (
 // TimerDone holds rocketstore's notes of finished timers; see package timerindex.
 const TimerDone = SystemPrefix + "TIMER_DONE"
 
+// Catalog holds rocketstore's trims, deletions of topics and values; see package catalog.
+const Catalog = SystemPrefix + "CATALOG"
+
 // What rocketstore adds for work queues; see package jobs.
 const (
 	Jobs      = SystemPrefix + "WORK_QUEUE" // marks
@@ -57,8 +60,16 @@ const (
 
 // ReadByStore reports whether the store itself, not a consumer, reads the topic.
 func ReadByStore(topic string) bool {
-	return topic == Schedule || topic == Half || topic == Op || topic == Batch || topic == TimerDone || topic == Jobs
+	return topic == Schedule || topic == Half || topic == Op || Added(topic)
 }
+
+// Added reports whether rocketstore has added the topic for its own bookkeeping. Such records are no messages.
+func Added(topic string) bool {
+	return topic == Batch || topic == TimerDone || topic == Jobs || topic == Catalog
+}
+
+// OfStore reports whether the store's services decide how long the records of the topic are needed.
+func OfStore(topic string) bool { return ReadByStore(topic) || OfTimers(topic) }
 
 // StoreGroup reports whether the store keeps its own progress under a group's name.
 func StoreGroup(group string) bool {
@@ -68,7 +79,7 @@ func StoreGroup(group string) bool {
 // BrokerOnly reports whether clients are forbidden to send to the topic.
 func BrokerOnly(topic string) bool {
 	switch topic {
-	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp, Batch, TimerDone, Jobs:
+	case Schedule, Half, Op, GiveUp, SelfTest, OffsetMoved, RocksDBHalf, RocksDBOp, Batch, TimerDone, Jobs, Catalog:
 		return true
 	}
 	return false

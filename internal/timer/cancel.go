@@ -30,7 +30,7 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 			return err
 		}
 		r, err := s.source.Record(systopic.Timer, at)
-		if at < 0 || r == nil && err == nil {
+		if at < 0 || r == nil && err == nil || r != nil && s.store.Removed(r) {
 			return fmt.Errorf("%w: no timer waits for offset %d; it may be delivered or cancelled", reader.ErrNotFound, offset)
 		}
 		return s.runPass(ctx, func(p *pass) error {

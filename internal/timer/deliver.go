@@ -170,6 +170,10 @@ func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid
 		p.end(at)
 		return nil
 	}
+	if p.store.Removed(r) {
+		p.end(at)
+		return nil
+	}
 	p.properties.copyOf(r.Properties)
 	plain := len(p.properties)
 	p.properties.addNumbers(timerindex.PropertyEnqueued, r.StoreTimestamp/1000*1000)

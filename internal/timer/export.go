@@ -29,7 +29,7 @@ type exportMark struct{ timer, note, period int64 }
 // exportChanges exports the state after changes, until ctx ends.
 func (s *Service) exportChanges(ctx context.Context) {
 	for pause, failing := exportEvery, false; sleep(ctx, pause); {
-		err := s.update(ctx, func() error { return s.noteEnded(ctx) })
+		err := s.updateSwept(ctx, func() error { return s.noteEnded(ctx) })
 		began := time.Now()
 		if err == nil {
 			err = s.export(ctx)
@@ -59,7 +59,7 @@ func (s *Service) export(ctx context.Context) error {
 	var state *timerlog.State
 	var mark exportMark
 	var cacheErr error
-	err := s.update(ctx, func() error {
+	err := s.updateSwept(ctx, func() error {
 		if s.store.Reader().Dispatched() < s.written {
 			if err := s.store.WaitReadable(ctx); err != nil || s.store.Reader().Dispatched() < s.written {
 				return err

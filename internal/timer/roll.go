@@ -17,7 +17,7 @@ func (s *Service) Debt() (service.Debt, error) {
 	}
 	var waiting timerindex.Set
 	delivered := int64(0) // ms
-	err := s.update(context.Background(), func() error {
+	err := s.updateSwept(context.Background(), func() error {
 		if waiting = s.index.Waiting(timerindex.Any); s.lacksProgress() {
 			delivered = s.store.Now()
 		}
@@ -106,6 +106,9 @@ func (p *pass) roll(at int64) (bool, error) {
 		return true, err
 	case !p.fits(r):
 		return false, nil
+	case p.store.Removed(r):
+		p.end(at)
+		return true, nil
 	}
 	t, _ := timerindex.Parse(r)
 	p.properties.copyOf(r.Properties, timerindex.PropertyRolls)

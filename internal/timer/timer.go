@@ -52,13 +52,14 @@ type Service struct {
 	keys      atomic.Uint64 // counts the unique keys that were made
 	restored  atomic.Bool   // another store may depend on this log
 
-	// turn guards the fields below. It is held during commits, where a sync.Mutex would ignore the callers' contexts.
-	turn     chan struct{}
+	// turn guards the fields below.
+	turn     service.Turn
 	index    *timerindex.Index // nil until it is needed
 	source   source
 	pass     pass
 	written  int64           // physical offset after the last pass
 	rolled   int64           // the same for the last pass that rolled timers
+	swept    int64           // physical offset of the last deletion of a topic whose timers have ended
 	unnoted  timerindex.Note // what has ended, but no note says so yet
 	exported exportMark
 	logged   time.Time // of the last failure of one message
@@ -67,7 +68,7 @@ type Service struct {
 
 // New returns the service of a store.
 func New(store service.Store, o Options) *Service {
-	s := &Service{store: store, opts: o, turn: make(chan struct{}, 1), source: source{reader: store.Reader()}}
+	s := &Service{store: store, opts: o, turn: service.NewTurn(), source: source{reader: store.Reader()}}
 	s.keyPrefix, s.pass.Service = randomPrefix(), s
 	return s
 }
@@ -76,19 +77,13 @@ func (s *Service) unused() bool { return s.store.Reader().Queue(systopic.Timer, 
 
 // update takes the turn, brings the index up to date and calls f.
 func (s *Service) update(ctx context.Context, f func() error) error {
-	select {
-	case s.turn <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() {
-		s.source.release()
-		<-s.turn
-	}()
-	if err := s.catchUp(ctx); err != nil {
-		return err
-	}
-	return f()
+	return s.turn.Do(ctx, func() error {
+		defer s.source.release()
+		if err := s.catchUp(ctx); err != nil {
+			return err
+		}
+		return f()
+	})
 }
 
 // catchUp reads the dispatched records into the index.
@@ -140,7 +135,7 @@ func (s *Service) Undo(service.Cut) error {
 func (s *Service) Restore() error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
-	s.index, s.written, s.rolled = nil, 0, 0
+	s.index, s.written, s.rolled, s.swept = nil, 0, 0, 0
 	s.unnoted, s.exported, s.takeover = timerindex.Note{}, exportMark{}, takeover{}
 	s.restored.Store(true)
 	return nil
@@ -157,7 +152,7 @@ func (s *Service) Stats() (stats Stats, err error) {
 	if s.unused() {
 		return stats, nil
 	}
-	err = s.update(context.Background(), func() error {
+	err = s.updateSwept(context.Background(), func() error {
 		waiting, now := s.index.Waiting(timerindex.Messages), s.store.Now()
 		stats.Waiting, stats.Lag = waiting.Len(), millis(now-min(now, s.index.Earliest()))
 		for at := range waiting.All() {

@@ -92,7 +92,7 @@ type preparedPlace struct {
 type queueEnd struct{ offset, physical int64 }
 
 func (b *builder) add(ctx context.Context, r *Record) error {
-	if string(r.Topic) == systopic.Batch || string(r.Topic) == systopic.TimerDone || string(r.Topic) == systopic.Jobs {
+	if systopic.Added(string(r.Topic)) {
 		b.Marks++
 		return nil
 	}

@@ -84,6 +84,12 @@ func (s *Store) WaitReadable(context.Context) error { return nil }
 // WaitQueue pauses for a moment.
 func (s *Store) WaitQueue(context.Context, string, int32, int64) { time.Sleep(time.Millisecond) }
 
+// Removed reports false, because this store removes nothing.
+func (s *Store) Removed(*commitlog.Record) bool { return false }
+
+// LastDeletion returns 0.
+func (s *Store) LastDeletion() int64 { return 0 }
+
 // Now returns the time of the system, or of package synctest.
 func (s *Store) Now() int64 { return time.Now().UnixMilli() }
 
