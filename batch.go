@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/ledger"
-	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -93,7 +93,7 @@ func (b *Batch) SetOffset(topic, group string, queueID int32, offset int64) {
 	if !b.usable() {
 		return
 	}
-	if err := errors.Join(checkPlace(topic, queueID, offset), checkGroup(group)); err != nil {
+	if err := errors.Join(checkPlace(topic, queueID, offset), b.store.progress.CheckGroup(group)); err != nil {
 		b.err = fmt.Errorf("SetOffset of the batch: %w", err)
 	}
 	b.draft.Offsets = append(b.draft.Offsets, batchlog.Offset{Topic: topic, Group: group, QueueID: queueID, Offset: offset})
@@ -193,20 +193,9 @@ func (s *Store) admitBatch(ctx context.Context, d *ledger.Draft) error {
 func checkPlace(topic string, queueID int32, offset int64) error {
 	switch {
 	case !message.ValidTopic(topic):
-		return fmt.Errorf("invalid topic %q: want letters, digits and %%, |, - or _", topic)
+		return fmt.Errorf("invalid topic %q: %s", topic, naming.Want)
 	case queueID < 0 || offset < 0:
 		return fmt.Errorf("queue id %d, offset %d: want 0 or more for both", queueID, offset)
-	}
-	return nil
-}
-
-// checkGroup refuses a name that a consumer group cannot have.
-func checkGroup(group string) error {
-	switch {
-	case !message.ValidTopic(group):
-		return fmt.Errorf("invalid group %q: want letters, digits and %%, |, - or _", group)
-	case systopic.StoreGroup(group):
-		return fmt.Errorf("group %s is reserved for the store's transactions and batches", group)
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ type Cursor struct {
 }
 
 // Cursor returns the position of a group in a queue. Neither has to exist yet, and nothing is stored before a commit.
+// [Store.SetConsumerOffset] says which names a group can have.
 func (s *Store) Cursor(topic, group string, queueID int32) Cursor {
 	return Cursor{s, group, queueKey{topic, queueID}}
 }
@@ -74,7 +75,7 @@ func (c Cursor) Commit(r commitlog.Record) error {
 		return err
 	}
 	light := strings.HasPrefix(c.queue.topic, systopic.LightQueuePrefix) // holds records of other topics
-	switch err := checkGroup(c.group); {
+	switch err := c.store.progress.CheckGroup(c.group); {
 	case err != nil:
 		return fmt.Errorf("commit: %w", err)
 	case len(r.Topic) == 0 || !light && (string(r.Topic) != c.queue.topic || r.QueueID != c.queue.id):

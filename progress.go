@@ -1,7 +1,11 @@
 package rocketstore
 
 import (
+	"fmt"
+
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // ConsumerProgress is how far a group has read one queue.
@@ -19,7 +23,23 @@ func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool)
 // SetConsumerOffset sets the queue offset that a group reads next. Offsets are saved every 10 seconds, and by
 // [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group continues at the offset,
 // and forgets its jobs from the lower of the old and the new offset on.
+//
+// A group's name has 1 to 120 letters, digits and %, |, - or _; message.EscapeName makes any name valid. A group that already
+// has offsets keeps working, whatever its name. For any other name nothing is set: the error is logged, and the next
+// SaveConsumerOffsets returns it. Only this call can move the store's own groups, such as [TransactionGroup].
 func (s *Store) SetConsumerOffset(topic, group string, queueID int32, offset int64) {
+	if err := s.progress.CheckGroup(group); err != nil && !systopic.StoreGroup(group) {
+		s.opts.Logger.Error("consumer offset not set", "topic", topic, "queue", queueID, "err", err)
+		s.progress.NoteRefusal(fmt.Errorf("SetConsumerOffset has refused an offset in topic %q: %w", topic, err))
+		return
+	}
+	s.setOffset(topic, group, queueID, offset)
+}
+
+// progressHook gives the embedded field an unexported name.
+type progressHook = progress.Hook
+
+func (s *Store) setOffset(topic, group string, queueID int32, offset int64) {
 	s.progress.SetOffset(topic, group, queueID, offset)
 	s.jobs.NoteReset(topic, group, queueID, offset)
 }
@@ -54,12 +74,16 @@ func (s *Store) ForgetConsumerOffsets(forget func(topic, group string) bool) {
 // DelayOffsets returns, for each delay level, the queue offset in the schedule topic up to which it is delivered.
 func (s *Store) DelayOffsets() map[int32]int64 { return s.progress.DelayOffsets() }
 
-// SaveConsumerOffsets makes the offsets of all groups durable in config/consumerOffset.json.
+// SaveConsumerOffsets makes the offsets of all groups durable in config/consumerOffset.json. If
+// [Store.SetConsumerOffset] has refused a group since the last call, it saves the others and returns that error.
 func (s *Store) SaveConsumerOffsets() error {
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	return s.saveProgress()
+	if err := s.saveProgress(); err != nil {
+		return err
+	}
+	return s.progress.TakeRefusal()
 }
 
 // SaveTable writes one of [Options.Tables] if it has changed. No other goroutine may change or save that table meanwhile.

@@ -221,6 +221,7 @@ type (
 
 // createJobs creates the service behind work queues.
 func (s *Store) createJobs() {
+	s.progressHook = s.setOffset
 	s.jobs, s.jobsHook = jobs.New(jobsStore{serviceStore{s}}, s.ledger, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, SharedTables: s.path.sharesTables(),
 	})

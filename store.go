@@ -70,6 +70,7 @@ type Store struct {
 	engine   transaction.Engine
 	jobs     *jobs.Service
 	jobsHook
+	progressHook
 
 	spares     sync.Pool // of *spare, for the results of Get
 	numbers    numbers

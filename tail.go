@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -173,11 +174,11 @@ func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
 	}
 	q := s.queues.Lookup(k.topic, k.id)
 	if q == nil {
-		if err := consumequeue.CheckName(k.topic, k.id); err != nil {
+		if err := consumequeue.CheckName(k.topic, k.id); err != nil && message.ValidTopic(k.topic) {
 			return QueueInfo{}, err
 		}
 		if !message.ValidTopic(k.topic) {
-			return QueueInfo{}, fmt.Errorf("%w: topic %q: want letters, digits and %%, |, - or _", consumequeue.ErrName, k.topic)
+			return QueueInfo{}, fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, k.topic, naming.Want)
 		}
 	}
 	first, end := s.visible(q)

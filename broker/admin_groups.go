@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // Limits of a group's settings. Each retry queue takes a directory.
@@ -96,7 +97,7 @@ func (b *Broker) createGroupList(_ context.Context, c *remoting.Conn, req *remot
 // saveGroups saves all groups, or none if one is invalid.
 func (b *Broker) saveGroups(c *remoting.Conn, req *remoting.Command, list ...*config.Group) (*remoting.Command, error) {
 	for _, g := range list {
-		if !validGroup(g.Name) || g.RetryQueues < 0 || g.RetryQueues > maxRetryQueues || g.RetryMaxTimes < -1 || g.RetryMaxTimes > maxRetries {
+		if !validGroup(g.Name) && !systopic.StoreGroup(g.Name) || g.RetryQueues < 0 || g.RetryQueues > maxRetryQueues || g.RetryMaxTimes < -1 || g.RetryMaxTimes > maxRetries {
 			return req.Refuse(remoting.SystemError, "group %q: %d retry queues, %d retries: want a name of 1 to %d letters, digits and %%, |, - or _, "+
 				"0 to %d queues and -1 to %d retries", g.Name, g.RetryQueues, g.RetryMaxTimes, maxGroupLength, maxRetryQueues, maxRetries), nil
 		}

@@ -10,7 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // resetRequest is the typed header of 222.
@@ -61,7 +63,7 @@ func (b *Broker) resetOffsets(ctx context.Context, c *remoting.Conn, req *remoti
 	}
 	if stores {
 		for i, q := range queues {
-			b.store.SetConsumerOffset(q.topic, r.group, q.id, offsets[i])
+			progress.SetUnchecked(b.store, q.topic, r.group, q.id, offsets[i])
 		}
 	} else if len(b.clients.conns(r.group)) == 0 {
 		return req.Refuse(remoting.ConsumerNotOnline, "Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", r.group, r.topic, r.time), nil
@@ -75,6 +77,9 @@ func (b *Broker) resetQueue(ctx context.Context, c *remoting.Conn, req *remoting
 	if _, ok := b.groups.get(r.group); !ok {
 		return req.Refuse(remoting.SubscriptionGroupNotExist, "subscription group [%s] does not exist", r.group), nil
 	}
+	if err := b.checkGroup(r.group); err != nil && !systopic.StoreGroup(r.group) {
+		return nil, err
+	}
 	q, offset := queueName{r.topic, r.queue}, r.offset
 	first, end, err := b.bounds(ctx, q.topic, q.id)
 	if err == nil && offset == -1 {
@@ -85,7 +90,7 @@ func (b *Broker) resetQueue(ctx context.Context, c *remoting.Conn, req *remoting
 	if err != nil {
 		return nil, err
 	}
-	b.store.SetConsumerOffset(q.topic, r.group, q.id, offset)
+	progress.SetUnchecked(b.store, q.topic, r.group, q.id, offset)
 	b.audit(c, req, "offset reset", "group", r.group, "topic", q.topic, "queue", q.id, "offset", offset)
 	return b.pushReset(req, r, []queueName{q}, []int64{offset})
 }
@@ -138,8 +143,8 @@ func (b *Broker) cloneOffsets(_ context.Context, c *remoting.Conn, req *remoting
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	if !validGroup(to) {
-		return req.Refuse(remoting.SystemError, "destGroup %q is not a valid group name", to), nil
+	if err := b.checkGroup(to); err != nil {
+		return nil, err
 	}
 	cloned := 0
 	for _, name := range b.store.ConsumedTopics(from) {
@@ -148,7 +153,7 @@ func (b *Broker) cloneOffsets(_ context.Context, c *remoting.Conn, req *remoting
 		}
 		offsets := b.store.GroupOffsets(name, from)
 		for _, id := range slices.Sorted(maps.Keys(offsets)) {
-			b.store.SetConsumerOffset(name, to, id, offsets[id])
+			progress.SetUnchecked(b.store, name, to, id, offsets[id])
 			cloned++
 		}
 	}

@@ -5,8 +5,9 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // group holds the consumer group settings that request handlers use.
@@ -27,10 +28,19 @@ func newGroups() *groups {
 }
 
 // maxGroupLength limits a group's name, in bytes, so that the name of its retry topic fits.
-const maxGroupLength = maxTopicLength - len(systopic.RetryPrefix)
+const maxGroupLength = naming.MaxGroup
 
 // validGroup reports whether a group name is valid. The name becomes part of topic names and file keys.
-func validGroup(name string) bool { return message.ValidTopic(name) && len(name) <= maxGroupLength }
+func validGroup(name string) bool { return naming.CheckGroup(name) == nil }
+
+// checkGroup refuses a group that cannot have offsets. An existing group keeps working, whatever its name.
+func (b *Broker) checkGroup(name string) error {
+	err := naming.CheckGroup(name)
+	if err == nil || !systopic.StoreGroup(name) && (!b.groups.lacks(name) || len(b.store.ConsumedTopics(name)) > 0) {
+		return nil
+	}
+	return refused(remoting.SystemError, "%v", err)
+}
 
 // systemGroups returns the groups that every broker has.
 func systemGroups() []string {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -67,10 +68,13 @@ func (b *Broker) updateConsumerOffset(_ context.Context, _ *remoting.Conn, req *
 	switch {
 	case !ok: // unknown topics would fill the offsets file
 		return req.Refuse(remoting.TopicNotExist, "topic[%s] not exist, apply first please!", topic), nil
-	case !validGroup(group), id < 0, id >= max(t.readQueues, t.writeQueues), offset < 0:
+	case id < 0, id >= max(t.readQueues, t.writeQueues), offset < 0:
 		return req.Refuse(remoting.SystemError, "offset %d of queue %d, group %q: not one of the topic's queues", offset, id, group), nil
 	}
-	b.store.SetConsumerOffset(topic, group, id, offset)
+	if err := b.checkGroup(group); err != nil {
+		return nil, err
+	}
+	progress.SetUnchecked(b.store, topic, group, id, offset)
 	if b.term != nil && !req.IsOneway() && b.term.AwaitOffsets() != nil {
 		return req.Refuse(remoting.ServiceNotAvailable, "this broker has lost the lead: commit the offset again at the next leader"), nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/filter"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -100,7 +101,7 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 		}
 	}
 	if flags&pullCommits != 0 && commit >= 0 {
-		b.store.SetConsumerOffset(p.topic, p.group, p.queueID, commit)
+		progress.SetUnchecked(b.store, p.topic, p.group, p.queueID, commit)
 	}
 	return p, nil
 }

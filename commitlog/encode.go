@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -20,7 +21,7 @@ var ErrMessageIllegal = errors.New("message illegal")
 type LimitError struct {
 	What        string // "topic", "properties", "body", "record", "queue id", …
 	Size, Limit int64  // bytes
-	Text        string // the reason, if it is not a size
+	Text        string // the reason, if the sizes alone do not explain it
 }
 
 func (e *LimitError) Error() string {
@@ -109,6 +110,14 @@ func hostFlags(born, store *message.Host) (flags message.SysFlag) {
 	return flags
 }
 
+func topicTooLong(topic string, limit int) error {
+	err := &LimitError{What: "topic", Size: int64(len(topic)), Limit: int64(limit)}
+	if message.UnescapeName(topic) != topic {
+		err.Text = naming.TooLong(topic, limit)
+	}
+	return err
+}
+
 // checkFormat checks the limits of the record's format.
 func checkFormat(m *message.Message, d *dialect.Dialect, hosts message.SysFlag) error {
 	most := d.MaxTopicLength
@@ -119,7 +128,7 @@ func checkFormat(m *message.Message, d *dialect.Dialect, hosts message.SysFlag) 
 	case m.Topic == "":
 		return &LimitError{What: "topic", Text: "it is empty"}
 	case len(m.Topic) > most:
-		return &LimitError{What: "topic", Size: int64(len(m.Topic)), Limit: int64(most)}
+		return topicTooLong(m.Topic, most)
 	case len(m.Properties) > math.MaxInt16:
 		return &LimitError{What: "properties", Size: int64(len(m.Properties)), Limit: math.MaxInt16}
 	case m.QueueID < 0:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -39,6 +40,9 @@ func (w *tracer) checkSettings(r *LogRecord) error {
 func (w *tracer) checkGroups(ctx context.Context, r *LogRecord) error {
 	topic := string(r.Topic)
 	groups := []string{w.q.Group}
+	if old := naming.Show(w.q.Group); len(w.offsets.Topics(w.q.Group)) == 0 && len(w.offsets.Topics(old)) > 0 {
+		groups[0] = old // earlier releases stored any name as it was
+	}
 	if w.q.Group == "" {
 		groups = nil
 		for key := range w.offsets.Table.All() {

@@ -152,7 +152,7 @@ func checkGroup(group string) error {
 	case len(group) > 255:
 		return fmt.Errorf("group of %d bytes, at most 255 are allowed", len(group))
 	case !legalGroup.MatchString(group):
-		return fmt.Errorf("group %q may contain only letters, digits and %% | - _", group)
+		return fmt.Errorf("group %q may contain only letters, digits and %% | - _; message.EscapeName makes any name valid", group)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -30,9 +31,9 @@ func (p *Producer) checkTopic(topic string) error {
 	case strings.TrimSpace(topic) == "":
 		return fmt.Errorf("%w: the topic is blank", ErrInvalidMessage)
 	case len(topic) > maxTopic:
-		return fmt.Errorf("%w: topic of %d bytes, at most %d are allowed", ErrInvalidMessage, len(topic), maxTopic)
+		return fmt.Errorf("%w: topic %s", ErrInvalidMessage, naming.TooLong(topic, maxTopic))
 	case !message.ValidTopic(topic):
-		return fmt.Errorf("%w: topic %q may contain only letters, digits and %% | - _", ErrInvalidMessage, topic)
+		return fmt.Errorf("%w: topic %q may contain only letters, digits and %% | - _; message.EscapeName makes any name valid", ErrInvalidMessage, topic)
 	case topic == p.opts.DefaultTopic:
 		return fmt.Errorf("%w: topic %s is the template for new topics and accepts no messages", ErrInvalidMessage, topic)
 	case systopic.BrokerOnly(topic):

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -169,7 +170,7 @@ func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
 			if offset < own && !systopic.ReadByStore(topic) && !w.wasReset(t, queueKey{topic, id}, group, offset) {
 				offset = own
 			}
-			w.store.SetConsumerOffset(topic, group, id, min(offset, ends[queueKey{topic, id}]))
+			progress.SetUnchecked(w.store, topic, group, id, min(offset, ends[queueKey{topic, id}]))
 		}
 	}
 	// The progress in the notes of batches goes last, so that the store applies newer notes over the snapshot.

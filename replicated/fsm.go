@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -72,7 +73,7 @@ func (f fsm) editStore(machine *rocketstore.StateMachine, e *edit) {
 		machine.SetOffsets(f.state.Offsets.list())
 	default:
 		for _, p := range e.Offsets {
-			machine.Store().SetConsumerOffset(p.Topic, p.Group, p.QueueID, p.Offset)
+			progress.SetUnchecked(machine.Store(), p.Topic, p.Group, p.QueueID, p.Offset)
 		}
 	}
 }

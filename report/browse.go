@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -70,7 +71,7 @@ func (s *Server) records(r *http.Request) (string, *view, error) {
 			list.NextLink = "/records?" + url.Values{"from": {strconv.FormatInt(list.Next, 10)}, "topic": {list.Topic}}.Encode()
 			break
 		}
-		if list.Topic == "" || list.Topic == string(rec.Topic) {
+		if list.Topic == "" || list.Topic == string(rec.Topic) || naming.Parse(list.Topic) == string(rec.Topic) {
 			batch, err := batches.Of(&rec)
 			if err != nil {
 				return "", nil, err
@@ -90,6 +91,7 @@ type named struct{ Name, Value, Link string }
 type oneRecord struct {
 	Fields     []named
 	Properties []named
+	Headers    []named
 	Body       string
 	BodySize   int
 	Cut        bool
@@ -119,7 +121,7 @@ func (s *Server) record(r *http.Request) (string, *view, error) {
 	add("File", rec.File, hexLink(rec.File, off-start))
 	add("Physical offset", rec.PhysicalOffset, "")
 	add("Bytes", rec.Size, "")
-	add("Topic", string(rec.Topic), "")
+	add("Topic", naming.Show(string(rec.Topic)), "")
 	add("Queue", rec.QueueID, "/queue?"+url.Values{"topic": {string(rec.Topic)}, "id": {strconv.Itoa(int(rec.QueueID))}, "from": {strconv.FormatInt(max(rec.QueueOffset, 0), 10)}}.Encode())
 	add("Queue offset", rec.QueueOffset, "")
 	add("Message id", rec.ID(), "")
@@ -142,6 +144,9 @@ func (s *Server) record(r *http.Request) (string, *view, error) {
 	}
 	if text := cmp.Or(batchlog.Describe(&rec.Record), timerindex.Describe(&rec.Record)); text != "" {
 		add("Content", text[:min(len(text), pageBody)], "")
+	}
+	for name, value := range rec.Headers() {
+		one.Headers = append(one.Headers, named{printable(name), printable(string(value)), ""})
 	}
 	for name, value := range message.Properties(rec.Properties).All() {
 		one.Properties = append(one.Properties, named{printable(name), printable(value), ""})
@@ -240,7 +245,7 @@ func (s *Server) queue(r *http.Request) (string, *view, error) {
 	if len(list.Rows) < pageRows {
 		list.Next = 0
 	}
-	return "queue", newView(fmt.Sprintf("Queue %s/%d", printable(list.Topic), id), true, list), nil
+	return "queue", newView(fmt.Sprintf("Queue %s/%d", printable(naming.Show(list.Topic)), id), true, list), nil
 }
 
 // transactions lists the open transactions.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/naming"
 )
 
 // The page and its style are constants from files of their own.
@@ -29,7 +30,7 @@ var (
 // pages returns the parsed templates.
 func pages() (*template.Template, error) {
 	return template.New("").Funcs(template.FuncMap{
-		"time": clock, "bytes": bytesText, "percent": percent, "ratio": ratio,
+		"time": clock, "bytes": bytesText, "percent": percent, "ratio": ratio, "names": naming.ShowAll,
 		"recordlink":  func(off int64) string { return "/record?offset=" + strconv.FormatInt(off, 10) },
 		"recordslink": func(off int64) string { return "/records?from=" + strconv.FormatInt(off, 10) },
 		"hexlink":     hexLink,

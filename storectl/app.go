@@ -75,6 +75,9 @@ DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only
 zip or tar archive of it, except plan and expire --dry-run. If the commit log is elsewhere, name it
 with --commitlog. A store remembers that place once it has been opened for writing.
 
+Topics and groups may have any name, such as orders.created/eu. The store keeps such a name escaped.
+All verbs show the original and accept both forms.
+
 The exit status is 0 on success, 1 if there are findings or a lookup fails, and 2 if the command is
 wrong or a file could not be read. Findings go to standard error. Each names a file and an offset in
 that file.`,
@@ -90,7 +93,7 @@ that file.`,
 		release = a.guardOutput(cmd, stdout)
 		a.warnOfFutureStart(cmd)
 		a.warnOfEmptyRange(cmd)
-		return a.checkRepeats(cmd, args)
+		return errors.Join(a.checkRepeats(cmd, args), parseNames(cmd))
 	}
 	root.SetFlagErrorFunc(explainNumber)
 	root.SetArgs(args)

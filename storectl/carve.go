@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 )
 
 var errNothingCarved = errors.New("no record found")
@@ -104,7 +105,7 @@ func (c *carving) file(cmd *cobra.Command, name string) error {
 			return err
 		}
 		batch := c.batchOf(&r)
-		if !slices.Contains(c.topics, "") && !slices.Contains(c.topics, string(r.Topic)) {
+		if !slices.Contains(c.topics, "") && !slices.Contains(c.topics, naming.Parse(string(r.Topic))) {
 			continue
 		}
 		if err := c.print(&r, batch); err != nil {

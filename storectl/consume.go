@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -286,6 +287,7 @@ type consumed struct {
 	Body             string            `json:"body,omitempty"`
 	Bytes            []byte            `json:"bytes,omitempty"`
 	PropertiesBase64 []byte            `json:"propertiesBase64,omitempty"`
+	headerFields
 }
 
 // print prints a message and flushes the output.
@@ -293,7 +295,8 @@ func (c *consuming) print(m *message.Received) error {
 	c.seen++
 	c.markPrinted(m)
 	v := consumed{
-		Topic: m.Topic, Broker: m.BrokerName, Queue: m.QueueID, Offset: m.QueueOffset, ID: m.ID(), Stored: clock(m.StoreTimestamp),
+		headerFields: headersOf(m.Properties),
+		Topic:        naming.Show(m.Topic), Broker: m.BrokerName, Queue: m.QueueID, Offset: m.QueueOffset, ID: m.ID(), Stored: clock(m.StoreTimestamp),
 		Tries: m.ReconsumeTimes, Properties: m.Properties.Map(), PropertiesBase64: unlessUTF8([]byte(m.Properties)),
 	}
 	if utf8.Valid(m.Body) {

@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/transfer"
 )
 
@@ -26,7 +27,7 @@ func (a *app) note(v any) {
 
 // writeJSON writes v as one line. It escapes each character from U+007F up unless keep accepts it.
 func (a *app) writeJSON(w io.Writer, v any, keep func(rune) bool) error {
-	escaper := &jsonEscaper{w: w, keep: keep}
+	escaper := &jsonEscaper{w: w, value: v, keep: keep}
 	e := json.NewEncoder(escaper)
 	e.SetEscapeHTML(false)
 	err := e.Encode(v)
@@ -75,15 +76,19 @@ func hasReplacement(text []byte) bool {
 // raw, and terminals act on them.
 type jsonEscaper struct {
 	w        io.Writer
+	value    any
 	keep     func(rune) bool
 	replaced bool // the value had bytes that are not UTF-8
 }
 
 // Write implements io.Writer. The text must consist of whole characters.
 func (e *jsonEscaper) Write(text []byte) (int, error) {
+	size := len(text)
+	text = showNamesInJSON(e.value, text)
 	e.replaced = e.replaced || hasReplacement(text)
 	if !slices.ContainsFunc(text, func(c byte) bool { return c >= unicode.MaxASCII }) {
-		return e.w.Write(text)
+		_, err := e.w.Write(text)
+		return size, err
 	}
 	escaped := make([]byte, 0, len(text))
 	for _, r := range string(text) {
@@ -98,7 +103,7 @@ func (e *jsonEscaper) Write(text []byte) (int, error) {
 	if _, err := e.w.Write(escaped); err != nil {
 		return 0, err
 	}
-	return len(text), nil
+	return size, nil
 }
 
 // table prints rows as JSON lines, or as fixed-width columns under a heading. It does not buffer rows, so a cell that
@@ -114,6 +119,8 @@ type column struct {
 	head  string
 	width int
 }
+
+func (c column) mayHoldNames() bool { return c.head != "BODY" && c.head != "TAG" && c.head != "KEYS" }
 
 func (a *app) table(columns ...column) *table { return &table{app: a, columns: columns} }
 
@@ -138,7 +145,11 @@ func (t *table) row(v any, cells ...any) error {
 func (t *table) print(cells []any) error {
 	var b strings.Builder
 	for i, cell := range cells {
-		text := cellText(fmt.Sprint(cell))
+		text := fmt.Sprint(cell)
+		if t.columns[i].mayHoldNames() {
+			text = naming.ShowAll(text)
+		}
+		text = cellText(text)
 		if i > 0 {
 			b.WriteByte(' ')
 		}
@@ -152,16 +163,19 @@ func (t *table) print(cells []any) error {
 	return err
 }
 
-// cellText is like printable, but always doubles backslashes. A line break then differs from the two characters \n.
+// cellText is like escapeControls, but always doubles backslashes. A line break then differs from the two characters \n.
 func cellText(s string) string {
-	if escaped := printable(s); escaped != s {
+	if escaped := escapeControls(s); escaped != s {
 		return escaped
 	}
 	return strings.ReplaceAll(s, `\`, `\\`)
 }
 
-// printable returns s, escaped as in a Go string if it has characters that a terminal could act on.
-func printable(s string) string {
+// printable prepares a sentence for a terminal, with the original names of topics and groups.
+func printable(s string) string { return escapeControls(naming.ShowAll(s)) }
+
+// escapeControls returns s, escaped as in a Go string if it has characters that a terminal could act on.
+func escapeControls(s string) string {
 	if strings.IndexFunc(s, func(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }) < 0 {
 		return s
 	}

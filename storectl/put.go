@@ -14,6 +14,7 @@ func (a *app) put() *cobra.Command {
 	var w writing
 	var m message.Message
 	var body, key, tag string
+	var headers headerFlag
 	cmd := &cobra.Command{
 		Use:   "put DIR --topic T --body B",
 		Short: "Append one message to a store, creating the store if needed",
@@ -32,6 +33,7 @@ other files is refused. A new store allocates 1 GiB for its log unless --segment
 					return err
 				}
 			}
+			headers.applyTo(&m)
 			r, err := a.putOne(cmd.Context(), args[0], &w.opts, &m)
 			if err != nil {
 				return err
@@ -45,6 +47,7 @@ other files is refused. A new store allocates 1 GiB for its log unless --segment
 		},
 	}
 	w.flags(cmd)
+	headers.add(cmd)
 	f := cmd.Flags()
 	f.StringVar(&m.Topic, "topic", "", "topic of the message")
 	f.Int32Var(&m.QueueID, "queue", 0, "queue id")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -45,6 +46,7 @@ type recordRow struct {
 	InBatch                   bool              `json:"inBatch,omitempty"`
 	Batch                     inspect.Batch     `json:"batch,omitzero"`
 	Note                      *noteRow          `json:"batchNote,omitempty"`
+	headerFields
 
 	// The exact bytes of the fields that are not UTF-8.
 	TopicBase64      []byte `json:"topicBase64,omitempty"`
@@ -80,6 +82,7 @@ func decodeNote(r *inspect.LogRecord) *noteRow {
 	}
 	row := &noteRow{IDs: note.IDs, Window: note.Window}
 	for _, o := range note.Offsets {
+		o.Topic, o.Group = naming.Show(o.Topic), naming.Show(o.Group)
 		row.Offsets = append(row.Offsets, noteOffset(o))
 	}
 	if slices.ContainsFunc(note.IDs, func(id string) bool { return !utf8.ValidString(id) }) {
@@ -163,13 +166,13 @@ func (p *records) json(r *inspect.LogRecord, batch inspect.Batch) recordRow {
 	sum := md5.Sum(r.Body)
 	row := recordRow{
 		File: r.File, PhysicalOffset: r.PhysicalOffset, StoreSize: r.Size, Magic: fmt.Sprintf("%08x", r.Magic),
-		Topic: string(r.Topic), QueueID: r.QueueID, QueueOffset: r.QueueOffset, Flag: r.Flag, SysFlag: int32(r.SysFlag),
+		Topic: naming.Show(string(r.Topic)), QueueID: r.QueueID, QueueOffset: r.QueueOffset, Flag: r.Flag, SysFlag: int32(r.SysFlag),
 		BornTimestamp: r.BornTimestamp, BornHost: r.BornHost.String(), StoreTimestamp: r.StoreTimestamp,
 		StoreHost: r.StoreHost.String(), ReconsumeTimes: r.ReconsumeTimes,
 		PreparedTransactionOffset: r.PreparedTransactionOffset, BodyCRC: r.BodyCRC, BodyLength: len(r.Body),
 		BodyMD5: hex.EncodeToString(sum[:]), MsgID: r.ID(), Properties: p.properties(r), Damaged: r.Damaged,
 		InBatch: r.InBatch, TopicBase64: unlessUTF8(r.Topic), PropertiesBase64: unlessUTF8(r.Properties),
-		Batch: batch, Note: decodeNote(r),
+		Batch: batch, Note: decodeNote(r), headerFields: headersOf(message.Properties(r.Properties)),
 	}
 	if p.body != "" {
 		body := p.bodyOf(r)

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // several is a flag value that keeps each distinct value of a repeated flag.
@@ -64,7 +66,13 @@ func requireOneOf[T any](f *inspect.Filter, values []T, filter func(T) inspect.F
 	}
 }
 
-func ofTopic(topic string) inspect.Filter { return inspect.Filter{Topic: topic} }
+// ofTopic also matches the name as it was typed, which a damaged or foreign record may have.
+func ofTopic(topic string) inspect.Filter {
+	if typed := message.UnescapeName(topic); typed != "" && naming.Parse(typed) == topic && typed != topic {
+		return inspect.Filter{OneOf: [][]inspect.Filter{{{Topic: topic}, {Topic: typed}}}}
+	}
+	return inspect.Filter{Topic: topic}
+}
 
 // queueChoice holds --topic and --queue.
 type queueChoice struct {

@@ -37,7 +37,7 @@ func (s *selection) flags(cmd *cobra.Command) {
 	severalFlag(cmd, &s.keys, "key", "only records with this key: a word of KEYS, or UNIQ_KEY")
 	severalFlag(cmd, &s.tags, "tag", "only records with this tag")
 	severalFlag(cmd, &s.ids, "id", "only records with this message id, the broker's or the client's (UNIQ_KEY)")
-	f.StringArrayVar(&s.properties, "property", nil, "only records with this property: NAME or NAME=VALUE; may be given more than once")
+	f.StringArrayVar(&s.properties, "property", nil, "only records with this property or header: NAME or NAME=VALUE; may be given more than once")
 	timeRangeFlags(cmd, &s.filter)
 	severalFlag(cmd, &s.transactions, "transaction", "only records with this transaction type: none, prepared, commit or rollback")
 	f.Int64Var(&s.limit, "limit", 0, "stop after this many records (0: no limit)")
@@ -63,7 +63,7 @@ func (s *selection) prepare() error {
 	byName := make(map[string][]inspect.Filter)
 	for _, p := range s.properties {
 		name, value, _ := strings.Cut(p, "=")
-		byName[name] = append(byName[name], inspect.Filter{Properties: map[string]string{name: value}})
+		byName[name] = append(byName[name], inspect.Filter{Properties: map[string]string{name: value}}, ofHeader(p))
 	}
 	f.OneOf = slices.AppendSeq(f.OneOf, maps.Values(byName))
 	var c logCursor

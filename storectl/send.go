@@ -52,6 +52,7 @@ func (n *network) options() producer.ClientOptions {
 type sending struct {
 	network
 	topic, key, tag, group, file string
+	headers                      headerFlag
 	delay, count                 int
 	rate                         float64
 	timeout                      time.Duration
@@ -81,6 +82,7 @@ is 2 if any message was not stored.`,
 	}
 	network := &s.network
 	network.flags(cmd)
+	s.headers.add(cmd)
 	f := cmd.Flags()
 	f.StringVarP(&s.topic, "topic", "t", "", "topic of the messages")
 	f.StringVarP(&s.key, "key", "k", "", "message key")
@@ -107,6 +109,7 @@ func (s *sending) message(body string) (*message.Message, error) {
 	if s.key != "" {
 		keys = []string{s.key}
 	}
+	s.headers.applyTo(m)
 	m.SetDelayLevel(s.delay)
 	return m, errors.Join(m.SetTag(s.tag), m.SetKeys(keys...))
 }

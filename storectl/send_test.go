@@ -107,7 +107,7 @@ func TestSendSaysWhatIsWrong(t *testing.T) {
 		"--count must be at least 1": {"send", "-n", brokenServer(t), "-t", "T", "--count", "0", "x"},
 		"required flag(s)":           {"send", "x"},
 		"no name server":             {"send", "-n", brokenServer(t), "-t", "T", "--timeout", "1s", "x"},
-		"may contain only letters":   {"send", "-n", brokenServer(t), "-t", "a b", "x"},
+		"escaping, the limit is 127": {"send", "-n", brokenServer(t), "-t", strings.Repeat("a b", 40), "x"},
 		"no such file":               {"send", "-n", brokenServer(t), "-t", "T", "--file", filepath.Join(golden.TempDir(t), "none")},
 		"missing port":               {"trace", "-n", "x", "ID"},
 		"property's name and valu":   {"send", "-n", brokenServer(t), "-t", "T", "-k", "a b", "x"},

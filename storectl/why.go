@@ -41,6 +41,7 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 			} else if err := placeArgs(args[1:], &q); err != nil {
 				return err
 			}
+			q.Topic = parseTopic(args[0], q.Topic)
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				if q.ID == "" {
 					a.warnOfUnread(d, q.Topic, &q.QueueID)

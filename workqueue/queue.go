@@ -55,10 +55,11 @@ type Queue struct {
 
 // Open starts or continues the work of a group. A new group starts at the oldest message, and the topic need not exist yet.
 // Open refuses a read-only store, and names whose retry topic "%RETRY%" + group + "_" + topic would be too long.
+// Topic and group may have 119 bytes together. In a store of dialect 5.3, every valid topic and group fit.
 func Open(store *rocketstore.Store, topic, group string, o *Options) (*Queue, error) {
 	q, err := open(store, topic, group, cmp.Or(o, &Options{}))
 	if err != nil {
-		return nil, fmt.Errorf("open the work queue of topic %q and group %q: %w", topic, group, err)
+		return nil, fmt.Errorf("open the work queue of topic %q and group %q: %w", message.UnescapeName(topic), message.UnescapeName(group), err)
 	}
 	return q, nil
 }

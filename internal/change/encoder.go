@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/message"
@@ -74,7 +75,7 @@ func (e *Encoder) WithoutTransaction(m *message.Message) *message.Message {
 // Check refuses a message that the store can never hold in its queue.
 func (e *Encoder) Check(m *message.Message) error {
 	if !message.ValidTopic(m.Topic) {
-		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%q: want letters, digits and %%, |, - or _", m.Topic)}
+		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%q: %s", m.Topic, naming.Want)}
 	}
 	switch {
 	case m.Topic == systopic.Batch:

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -74,23 +75,25 @@ func (s *Service) queueOf(k groupKey) *Queue {
 func (s *Service) checkNames(q *Queue) error {
 	k, encoder := q.key, s.store.Encoder()
 	_, from := keyOf(k.topic, k.name)
-	switch {
+	switch err := s.store.Progress().CheckGroup(k.name); {
+	case err != nil:
+		return err
 	case !message.ValidTopic(k.topic) || !message.ValidTopic(k.name) || !message.ValidTopic(systopic.RevivePrefix+q.config.Cluster):
-		return errors.New("invalid topic, group or cluster: want letters, digits and %, |, - or _")
+		return errors.New("invalid topic, group or cluster: " + naming.Want)
 	case strings.ContainsFunc(q.config.Broker, unicode.IsControl) || len(q.config.Broker) > 255:
 		return errors.New("invalid broker name: want at most 255 bytes without control characters")
-	case systopic.ReadByStore(k.topic) || strings.HasPrefix(k.topic, systopic.SystemPrefix) || strings.HasPrefix(k.name, systopic.GroupPrefix):
-		return errors.New("the topic or the group is reserved for the store")
+	case systopic.ReadByStore(k.topic) || strings.HasPrefix(k.topic, systopic.SystemPrefix):
+		return errors.New("the topic is reserved for the store")
 	case from != fromTopic || k.topic == k.deadLetters():
 		return errors.New("a group cannot work on its own retry topic or dead letters; use another group")
 	}
 	for i, topic := range []string{k.topicOf(fromRetry), k.deadLetters(), systopic.RevivePrefix + q.config.Cluster} {
-		limit := encoder.Dialect.MaxTopicLength
+		limit, hint := encoder.Dialect.MaxTopicLength, ""
 		if i == 0 {
-			limit = encoder.Dialect.MaxRetryTopicLength
+			limit, hint = encoder.Dialect.MaxRetryTopicLength, `; in a store of Options.Dialect "5.3", every valid topic and group fit`
 		}
 		if len(topic) > limit {
-			return fmt.Errorf("it needs the topic %s of %d bytes, but the limit is %d; use shorter names", topic, len(topic), limit)
+			return fmt.Errorf("it needs the topic %s of %d bytes, but the limit is %d; use shorter names%s", topic, len(topic), limit, hint)
 		}
 	}
 	return nil

@@ -22,8 +22,8 @@ const module = "github.com/rocketstore/rocketstore"
 var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "timerlog", "redolog", "internal/batchlog", "internal/catalog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
-	// leaves import only other leaves, so every package may import them.
-	leaves  = []string{"advice", "internal/batchbody", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
+	// leaves import only other leaves and message, so every package may import them.
+	leaves  = []string{"advice", "internal/batchbody", "internal/naming", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 
 	services = []string{"internal/keeper", "internal/jobs", "internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
@@ -78,6 +78,7 @@ var table = map[string]layer{
 	"internal/volume":          {},
 	"internal/outlet":          {},
 	"internal/safefile":        {},
+	"internal/naming":          {[]string{"message"}, nil},
 	"internal/systopic":        {},
 	"config":                   {[]string{"internal/fastjson"}, nil},
 	"internal/invariant":       {},
@@ -139,9 +140,9 @@ var table = map[string]layer{
 	"namesrv":                  {network, above},
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
-	"replica":                  {join(network, ".", "internal/protect", "internal/batchlog", "commitlog", "recovery", "mappedfile", "timerlog"), nil},
-	"replicated":               {join(formats, ".", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
-	"broker":                   {join(network, ".", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/unread", "commitlog", "internal/recall", "internal/timer", "internal/timerindex", "timerlog"), join(above, yaml)},
+	"replica":                  {join(network, ".", "internal/progress", "internal/protect", "internal/batchlog", "commitlog", "recovery", "mappedfile", "timerlog"), nil},
+	"replicated":               {join(formats, ".", "internal/progress", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
+	"broker":                   {join(network, ".", "internal/progress", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/unread", "commitlog", "internal/recall", "internal/timer", "internal/timerindex", "timerlog"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/eventlog":        {[]string{"public"}, nil},
 	"examples/workqueue":       {[]string{"public"}, nil},

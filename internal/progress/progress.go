@@ -42,6 +42,8 @@ type Tables struct {
 	overdue atomic.Bool   // the files must be saved before the next put; see SaveOrOwe
 	changed chan struct{} // signalled when unsaved becomes true
 
+	refusal atomic.Pointer[error] // see NoteRefusal
+
 	mu      sync.Mutex // never held while waiting for the disk
 	offsets *config.ConsumerOffsets
 	delayed *config.DelayOffsets

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -35,7 +36,7 @@ type Line struct {
 // NewLine returns the line for the record r, whose exported bytes are encoded.
 func NewLine(r *commitlog.Record, encoded []byte) Line {
 	return Line{
-		Topic: string(r.Topic), QueueID: r.QueueID, QueueOffset: r.QueueOffset, PhysicalOffset: r.PhysicalOffset,
+		Topic: naming.Show(string(r.Topic)), QueueID: r.QueueID, QueueOffset: r.QueueOffset, PhysicalOffset: r.PhysicalOffset,
 		StoreTimestamp: r.StoreTimestamp, Record: encoded,
 		Tags: string(message.Lookup(r.Properties, message.PropertyTags)),
 		Keys: string(message.Lookup(r.Properties, message.PropertyKeys)),
@@ -132,12 +133,15 @@ func (l *editedLine) applyTopic(r *Record) error {
 	if l.Topic == nil || unchanged(*l.Topic, r.Topic) {
 		return nil
 	}
-	topic := strings.TrimSpace(*l.Topic)
+	typed := strings.TrimSpace(*l.Topic)
+	topic := naming.Parse(typed)
 	switch {
-	case topic == string(r.Topic):
+	case topic == string(r.Topic), typed == string(r.Topic):
 		return nil
-	case !message.ValidTopic(topic) || len(topic) > math.MaxInt8:
-		return fmt.Errorf("invalid topic %.140q: use 1 to 127 letters, digits and the characters %%|-_", topic)
+	case topic != "" && !message.ValidTopic(topic):
+		return fmt.Errorf("invalid topic %.140q: only RocketMQ can write to it; choose another topic", topic)
+	case topic == "" || len(topic) > math.MaxInt8:
+		return fmt.Errorf("invalid topic %.140q: want a name that has 1 to 127 bytes after escaping", typed)
 	case systopic.BrokerOnly(topic):
 		return fmt.Errorf("topic %s is reserved for the broker: choose another topic", topic)
 	}

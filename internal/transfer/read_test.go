@@ -112,7 +112,7 @@ func TestBadInputIsRefusedWithItsPlace(t *testing.T) {
 		a + lineOf(t, damaged):               "line 2: body CRC",
 		`{"topic":"T"}`:                      `"record" is missing`,
 		"PK\x03\x04":                         "zip: unpack it",
-		edit(a, `"topic":"../x"`):            "invalid topic",
+		edit(a, `"topic":" "`):               "invalid topic",
 		edit(a, `"topic":7`):                 `"topic" must be text`,
 		edit(a, `"topic":"SELF_TEST_TOPIC"`): "reserved",
 		edit(a, `"storeTimestamp":17e8`):     "must be in ms",
