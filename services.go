@@ -223,7 +223,7 @@ type (
 func (s *Store) createJobs() {
 	s.progressHook = s.setOffset
 	s.jobs, s.jobsHook = jobs.New(jobsStore{serviceStore{s}}, s.ledger, s.opts.Logger, jobs.Options{
-		FS: s.fsys, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, SharedTables: s.path.sharesTables(),
+		FS: s.fsys, Removals: s.keeper, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, SharedTables: s.path.sharesTables(),
 	})
 }
 

@@ -28,7 +28,8 @@ func (s *Store) waitWritten(ctx context.Context) error {
 }
 
 // Trim removes the messages of a queue below a queue offset. Reads and queries no longer find them, and the queue's Min rises.
-// Consumer offsets stay. An offset past the end of the queue returns an [*OffsetError]; one below Min changes nothing.
+// Their jobs end, but consumer offsets and retry copies stay.
+// An offset past the end of the queue returns an [*OffsetError]; one below Min changes nothing.
 //
 // Trim writes a record and waits for the disk, under any sync policy. After an error the messages may or may not be removed:
 // call it again. The bytes stay until a segment and all older ones hold nothing live. The store then deletes it, even without
@@ -53,9 +54,11 @@ func (s *Store) Trim(ctx context.Context, topic string, queueID int32, before in
 // still open. Dead letters belong to their groups and stay.
 func (s *Store) DeleteTopic(ctx context.Context, topic string) error {
 	err := s.remove(ctx, checkPlace(topic, 0, 0), topic, func() error {
-		// A delivery that has passed its test must not land after the deletion.
-		return s.timers.Pause(ctx, func() error {
-			return s.delays.Pause(ctx, func() error { return s.keeper.DeleteTopics(ctx, topic) })
+		// A delivery or a retry that has passed its test must not land after the deletion.
+		return s.jobs.DeleteTopic(ctx, topic, func(topics []string) error {
+			return s.timers.Pause(ctx, func() error {
+				return s.delays.Pause(ctx, func() error { return s.keeper.DeleteTopics(ctx, topics...) })
+			})
 		})
 	})
 	if err != nil {
@@ -81,7 +84,10 @@ func (s *Store) remove(ctx context.Context, invalid error, topic string, write f
 	if err := write(); err != nil {
 		return err
 	}
-	return s.syncLog()
+	if start, end := s.log.Bounds(); end > start { // a removal without effect may rest on one that is not durable yet
+		return s.log.WaitDurable(ctx, end-1)
+	}
+	return nil
 }
 
 // Value returns a copy of the value that [Batch.SetValue] has stored under a key, and whether there is one.

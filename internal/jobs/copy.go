@@ -50,6 +50,9 @@ func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consum
 	if err != nil || from == fromTopic {
 		return err
 	}
+	if u.PhysicalOffset < g.Removals.DeletedAt(g.topic) {
+		return errRemoved
+	}
 	if owner, ok := m.Properties.Get(propertyOwner); ok {
 		name, queue, _ := strings.Cut(owner, " ")
 		if name != g.name {
@@ -63,6 +66,9 @@ func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consum
 
 // readJob reads the message of a job.
 func (g *group) readJob(j *job, m *message.Message) error {
+	if j.removed || g.isRemoved(j) {
+		return errRemoved
+	}
 	if j.physical < 0 {
 		return mappedfile.ErrOutOfRange
 	}
@@ -86,7 +92,7 @@ func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
 
 // reportLoss reports a message that the group passes over because it is damaged or deleted.
 func (g *group) reportLoss(l *lane, at int64, err error) {
-	if errors.Is(err, errForeign) {
+	if errors.Is(err, errForeign) || errors.Is(err, errRemoved) {
 		return
 	}
 	g.logger.Error("a job is skipped, because its message is damaged or deleted", "topic", l.topic, "group", g.name, "queue", l.id, "offset", at, "err", err)

@@ -69,6 +69,7 @@ type lane struct {
 
 	limit   int64 // a mark covers unrecorded jobs before it
 	suspect int64 // a dead process may have worked on the messages before it
+	trimmed int64 // no job is left before it
 	watched bool
 	rewound bool // the offset was set back while the group was closed
 
@@ -112,6 +113,7 @@ type job struct {
 	alone    bool // a process has died during its last attempt
 	unfit    bool // it is too large for a copy
 	adopted  bool // only revive.OrderFile knows its last attempt
+	removed  bool // its message was found to be removed, rather than lost
 	finished bool
 }
 

@@ -33,6 +33,9 @@ func debtOf(groups map[groupKey]*group) (all, fixed debt) {
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for _, j := range l.jobs {
+				if g.isRemoved(j) {
+					continue
+				}
 				u := consumequeue.Unit{PhysicalOffset: j.physical, Size: j.size}
 				if all.jobs = append(all.jobs, u); !g.canMove(j, now) {
 					fixed.jobs = append(fixed.jobs, u)
@@ -55,7 +58,7 @@ func (g *group) unreadCopies(l *lane) unreadCopies {
 	if g.queue == nil {
 		c.from = g.storedOffset(l)
 	}
-	if g.forgotten() {
+	if c.from = max(c.from, g.Removals.Floor(c.queue)); g.forgotten() {
 		c.queue = nil
 	}
 	for at := range l.jobs {

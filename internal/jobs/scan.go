@@ -194,6 +194,9 @@ func (c *scan) addRevive(stored *commitlog.Record, place reviveQueue, at int64) 
 
 func (c *scan) addMarks(body []byte, physical int64) error {
 	k, marks, err := decodeMarks(body)
+	if physical < c.Removals.DeletedAt(k.topic) {
+		return err
+	}
 	for _, m := range marks {
 		g := c.group(k)
 		switch l := g.lane(m.lane); m.kind {
@@ -300,11 +303,8 @@ func (g *group) locateJobs() error {
 		u, err := unitAt(g.store.Reader().Queue(l.topic, l.id), j.offset)
 		j.physical, j.size = max(0, u.PhysicalOffset), u.Size
 		switch {
-		case errors.Is(err, mappedfile.ErrOutOfRange): // it must not hide a later message at its offset
-			if delete(l.jobs, j.offset); len(j.points) > 0 {
-				j.physical = -1
-				g.schedule(j, 0)
-			}
+		case errors.Is(err, mappedfile.ErrOutOfRange), g.isRemoved(j):
+			g.abandon(j)
 		case err != nil && !reader.IsGone(err):
 			return err
 		case j.recorded:

@@ -41,7 +41,8 @@ type Store interface {
 
 // Options configure a [Service].
 type Options struct {
-	FS mappedfile.FS
+	FS       mappedfile.FS
+	Removals Removals
 	// Hold forbids writes for groups that are not open.
 	Hold bool
 	// SharedTables reports that others write the tables of topics and groups until the store closes.
@@ -288,7 +289,9 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for _, j := range l.jobs {
-				n, oldest = n+1, min(oldest, j.since)
+				if !g.isRemoved(j) {
+					n, oldest = n+1, min(oldest, j.since)
+				}
 			}
 		}
 		g.mu.Unlock()

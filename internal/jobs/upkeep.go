@@ -77,6 +77,7 @@ func (g *group) poll(ctx context.Context) (err error) {
 	if g.queue == nil {
 		err = g.followResets(ctx)
 	}
+	g.dropTrimmed()
 	for now, n := g.store.Now(), 0; n < 64 && err == nil && g.hasDue(now); n++ { // a flood must not delay the ticks
 		err = g.expire(ctx, now)
 	}
@@ -129,7 +130,7 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 // if the offset is not the group's to move.
 func (g *group) advance(l *lane) (floor int64, ok bool) {
 	floor = l.floor()
-	if !l.isRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved {
+	if !l.isRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && g.isDeleted(l) {
 		return floor, false
 	}
 	if floor > l.saved && !l.restsOnRecords(floor) { // without a mark, a lower offset would look like a reset

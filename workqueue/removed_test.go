@@ -1,0 +1,110 @@
+package workqueue_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+// inEveryState leaves a retry copy, a job that waits for its retry, one in flight and an unread message.
+func (r *rig) inEveryState() (inFlight *workqueue.Job) {
+	r.start("waits")
+	r.ok(r.expect("waits", 1).Retry(r.ctx, time.Hour))
+	r.put(1, "in flight")
+	inFlight = r.expect("in flight", 1)
+	r.put(2, "copy")
+	r.ok(r.expect("copy", 1).Retry(r.ctx, 0))
+	r.put(0, "unread")
+	return inFlight
+}
+
+func TestDeleteTopicEndsItsJobs(t *testing.T) {
+	for name, then := range map[string]func(*rig){"open": func(*rig) {}, "kill": (*rig).kill, "restart": (*rig).restart} {
+		t.Run(name, func(t *testing.T) {
+			inBothOrders(t, func(r *rig) {
+				job := r.inEveryState()
+				time.Sleep(time.Second)
+				r.ok(r.store.DeleteTopic(r.ctx, topic))
+				require.ErrorIs(r, job.Retry(r.ctx, 0), workqueue.ErrExpired)
+				require.Zero(r, r.store.Stats().Jobs)
+				then(r)
+				require.Empty(r, r.drain())
+				time.Sleep(time.Second)
+				require.Empty(r, r.store.ConsumedTopics(group))
+				require.Empty(r, r.bodies(retryTopic))
+				r.put(0, "new")
+				r.ok(r.expect("new", 1).Retry(r.ctx, 0))
+				r.ok(r.commit(r.resultOf(r.expect("new", 2))))
+				r.kill()
+				r.finished()
+				require.NotContains(r, r.logged(), "ERROR")
+			})
+		})
+	}
+}
+
+func TestDeleteTopicSparesTheCopiesOfAGroupWithTheSameRetryTopic(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.openStore()
+		for _, names := range [][2]string{{"b_c", "a"}, {"c", "a_b"}} {
+			r.openQueue(names[0], names[1])
+			r.send(&message.Message{Topic: names[0], Body: []byte(names[0])})
+			r.ok(r.expect(names[0], 1).Retry(r.ctx, 0))
+			r.ok(r.queue.Close(r.ctx))
+		}
+		r.ok(r.store.DeleteTopic(r.ctx, "c"))
+		r.openQueue("c", "a_b")
+		require.Empty(r, r.drain())
+		r.openQueue("b_c", "a")
+		require.Equal(r, []string{"b_c"}, r.drain())
+	})
+}
+
+func TestTrimEndsTheJobsOfItsMessages(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.start("waits", "trimmed", "stays")
+		r.ok(r.expect("waits", 1).Retry(r.ctx, time.Hour))
+		r.ok(r.store.Trim(r.ctx, topic, 0, 2))
+		require.Zero(r, r.store.Stats().Jobs)
+		require.Equal(r, []string{"stays"}, r.drain())
+		r.finished()
+		require.NotContains(r, r.logged(), "ERROR")
+	})
+}
+
+func TestTopicAgeSparesJobs(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.options.Retention.TopicAge = func(string) time.Duration { return time.Second }
+		r.inEveryState()
+		r.ok(r.queue.Close(r.ctx))
+		time.Sleep(2 * time.Minute)
+		r.jump(time.Hour)
+		r.restart()
+		require.Subset(r, r.drain(), []string{"waits", "in flight", "copy"})
+		time.Sleep(2 * time.Minute)
+		require.Empty(r, append(r.bodies(topic), r.bodies(retryTopic)...))
+	})
+}
+
+func TestFinishedCopiesDoNotKeepATrimmedLog(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.inEveryState()
+		r.expire() // parks the jobs
+		_, end := r.store.Bounds()
+		reclaim := func() int64 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment-1000)})
+			r.ok(r.store.DeleteTopic(r.ctx, "Filler"))
+			time.Sleep(3 * time.Second)
+			start, _ := r.store.Bounds()
+			return start
+		}
+		require.Less(r, reclaim(), end)
+		r.jump(time.Hour)
+		require.ElementsMatch(r, []string{"waits", "in flight", "copy"}, r.drain())
+		require.Greater(r, reclaim(), end)
+	})
+}
