@@ -58,6 +58,10 @@ func (s *opener) identify() error {
 	} else if err != nil {
 		return err
 	}
+	if note.FormatVersion > catalog.FormatVersion {
+		return fmt.Errorf("%s: the store has format version %d, but this release knows only those up to %d; use a newer release",
+			config.MarkerFile, note.FormatVersion, catalog.FormatVersion)
+	}
 	if err := s.chooseDialect(id, note); err != nil {
 		return err
 	}

@@ -23,6 +23,9 @@ const (
 	CacheFile = BaseFile + ".cache"
 )
 
+// FormatVersion is the format version of a store that has a catalog.
+const FormatVersion = 6
+
 const (
 	maxFile = 1 << 30
 	crcSize = 4

@@ -1,8 +1,11 @@
 package storetest
 
 import (
+	"errors"
+	"fmt"
 	"math"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -292,4 +296,25 @@ func TestTrimWorksWhilePutsAreRefused(t *testing.T) {
 		o.Retention.RefuseRatio = 0.9
 		o.Retention.Usage = func() (mappedfile.Usage, error) { return mappedfile.Usage{Used: used.Load(), Total: 100}, nil }
 	})
+}
+
+func BenchmarkGetAfterTrim(b *testing.B) {
+	for _, floor := range []int64{0, 1} {
+		b.Run(fmt.Sprintf("floor=%d", floor), func(b *testing.B) {
+			o, ctx := small(), b.Context()
+			o.FS = memfs.New()
+			s, err := rocketstore.Open("", o)
+			require.NoError(b, err)
+			_, err = s.PutBatch(ctx, slices.Repeat([]*message.Message{msg("T", 0, "body", "", "")}, 33))
+			require.NoError(b, errors.Join(err, s.Trim(ctx, "T", 0, floor)))
+			b.ReportAllocs()
+			for b.Loop() {
+				res, err := s.Get(ctx, rocketstore.GetRequest{Topic: "T", Offset: 1})
+				if res.Release(); err != nil || res.Next != 33 {
+					b.Fatal(res, err)
+				}
+			}
+			require.NoError(b, s.Close(ctx))
+		})
+	}
 }

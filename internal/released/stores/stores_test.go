@@ -6,12 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
@@ -47,6 +49,38 @@ func TestStoresOfEarlierReleasesOpenWholeAndGoOn(t *testing.T) {
 			require.NoError(t, s.Close(t.Context()))
 			requireHealthy(t, dir)
 			requireDelivery(t, dir)
+		})
+	}
+}
+
+func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
+	for _, name := range golden.Releases() {
+		t.Run(name, func(t *testing.T) {
+			dir, o := golden.Unpack(t, name), &rocketstore.Options{HoldDelayed: true}
+			noteFile := filepath.Join(dir, config.MarkerFile)
+			noteAfterClose := func(s *rocketstore.Store) string {
+				require.NoError(t, s.Close(t.Context()))
+				note, err := os.ReadFile(noteFile)
+				require.NoError(t, err)
+				return string(note)
+			}
+			require.NotContains(t, noteAfterClose(open(t, dir, o)), "formatVersion")
+
+			s := open(t, dir, o)
+			want, _ := s.Queue(ordersTopic, 0)
+			want.Min++
+			require.NoError(t, s.Trim(t.Context(), ordersTopic, 0, want.Min))
+			require.NoError(t, s.Abandon())
+			s = open(t, dir, o)
+			got, _ := s.Queue(ordersTopic, 0)
+			require.Equal(t, want, got)
+			note := noteAfterClose(s)
+			require.Contains(t, note, `"formatVersion": 6`)
+			requireHealthy(t, dir)
+
+			require.NoError(t, os.WriteFile(noteFile, []byte(strings.Replace(note, `Version": 6`, `Version": 99`, 1)), 0o600))
+			_, err := rocketstore.Open(dir, o)
+			require.ErrorContains(t, err, "format version 99")
 		})
 	}
 }
