@@ -58,6 +58,9 @@ linters:
         - name: error-naming
   exclusions:
     rules:
+      - path: examples/pubsub/driver\.go$ # Go CDK and examples/README.md describe its methods
+        linters: [revive]
+        text: exported method
       - path: _test\.go$
         linters: [funlen]
       - path: _test\.go$|^internal/golden/
