@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/watch"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -74,10 +75,11 @@ type dispatcher struct {
 
 	_       [64]byte     // keeps the fields that change often off the cache line above
 	offset  atomic.Int64 // all records before it are dispatched; the goroutine raises it
+	records atomic.Int64 // dispatched since Open; the goroutine stores it before offset
 	waiters atomic.Int32 // callers inside wait
 	mu      sync.Mutex
 	changed sync.Cond // on mu: offset, failure or done has changed
-	tails   queueWatch
+	tails   *watch.Queues
 	pace    *pacer
 }
 
@@ -86,7 +88,7 @@ func newDispatcher(p *recovery.Parts, live *recovery.Dispatcher, offset int64, l
 	d.idleJobs, d.nudged = make(chan func()), make(chan struct{}, 1)
 	d.changed.L, d.pace = &d.mu, newPacer(p.Log.Queue().Populate)
 	d.gate = batchlog.NewGate(p.Log, offset)
-	d.tails = queueWatch{queues: p.Queues, gate: d.gate, stopped: d.done, signals: make(map[queueKey]*growthSignal)}
+	d.tails = watch.New(p.Queues, d.gate, d.done)
 	d.offset.Store(offset)
 	if live == nil {
 		close(d.done)
@@ -99,6 +101,7 @@ func (d *dispatcher) installHooks(queued func(QueuedUnit)) {
 	d.live.TrustOwn()
 	d.live.SetGate(d.gate)
 	d.live.OnProgress(func(int64) {
+		d.records.Store(d.live.Count())
 		d.offset.Store(d.gate.Settled(d.live.Offset()))
 		d.wake()
 		d.serveJobs()
@@ -123,6 +126,7 @@ func (d *dispatcher) run(ctx context.Context) {
 	for {
 		_, end := d.log.Bounds()
 		err := d.live.CatchUp(ctx)
+		d.records.Store(d.live.Count())
 		d.offset.Store(d.gate.Settled(d.live.Offset()))
 		if end = min(end, d.live.LastLimit()); err == nil && end > d.live.Offset() {
 			d.tornEnd.Store(end)
@@ -241,7 +245,7 @@ func (d *dispatcher) wake() {
 	if d.waiters.Load() > 0 {
 		d.broadcast()
 	}
-	d.tails.notify()
+	d.tails.Notify()
 }
 
 func (d *dispatcher) broadcast() {

@@ -110,14 +110,19 @@ func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
 	if s.closed.Load() {
 		return GetResult{}, ErrClosed
 	}
+	s.feed.cuts.RLock()
+	defer s.feed.cuts.RUnlock()
+	return s.get(ctx, req)
+}
+
+// get is Get for a caller that holds feed.cuts for reading.
+func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	if req.Max <= 0 {
 		req.Max = 32
 	}
 	if req.MaxBytes <= 0 {
 		req.MaxBytes = 256 << 10
 	}
-	s.feed.cuts.RLock()
-	defer s.feed.cuts.RUnlock()
 	q := s.queues.Lookup(req.Topic, req.QueueID)
 	if _, end := s.visible(q); req.Offset >= end && !s.opts.ReadOnly {
 		if err := s.waitReadable(ctx); err != nil {

@@ -3,12 +3,34 @@ package rocketstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
+
+// Message returns the record at one offset of a queue, as a copy that stays valid. It sees every earlier put, and does not
+// wait for later ones.
+//
+// The error matches [ErrNotFound] if the queue has no message there. If the offset is outside the queue, it also matches an
+// [*OffsetError] with the bounds. A queue that does not exist is empty. Other errors are those of [Store.Get].
+func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset int64) (r commitlog.Record, err error) {
+	res, err := s.Get(ctx, GetRequest{Topic: topic, QueueID: queueID, Offset: offset, Max: 1})
+	defer res.Release()
+	switch {
+	case len(res.Offsets) > 0 && res.Offsets[0] == offset:
+		err = mappedfile.Guard(res.views[0].File(), func() error { r = res.Records[0].Clone(); return nil })
+		r.QueueOffset = offset // a light queue has offsets of its own
+		return r, err
+	case err != nil && res.Next-1 <= max(offset, 0): // otherwise it concerns a record after a gap
+		return r, err
+	case offset < res.Min || offset >= res.Max:
+		return r, fmt.Errorf("%w: %w", ErrNotFound, &OffsetError{QueueInfo{topic, queueID, res.Min, res.Max}, offset})
+	}
+	return r, fmt.Errorf("%w: topic %q, queue %d: the message at offset %d is deleted or lost", ErrNotFound, topic, queueID, offset)
+}
 
 // Messages yields the records of a queue, from a queue offset to the current end. They are copies that stay valid;
 // [Store.Get] lends records without copying. An unknown queue is empty, and deleted records are skipped. A damaged record

@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/statetx"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timer"
+	"github.com/rocketstore/rocketstore/internal/watch"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -74,7 +75,7 @@ func (s serviceStore) WaitDispatched(ctx context.Context, upTo int64) error {
 }
 
 func (s serviceStore) WaitQueue(ctx context.Context, topic string, id int32, at int64) {
-	s.store.dispatch.tails.wait(ctx, queueKey{topic, id}, at)
+	s.store.dispatch.tails.Wait(ctx, watch.Place{Topic: topic, QueueID: id, Offset: at})
 }
 
 func (s serviceStore) Apply(ctx context.Context, c *change.Change) error {

@@ -60,6 +60,7 @@ type Store struct {
 	progress    *progress.Tables
 	retention   *retainer
 	feed        feed
+	census      census
 
 	// The services. Some also take part in puts.
 	services services

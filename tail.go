@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"sync"
-	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/watch"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -97,7 +95,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			if s.opts.ReadOnly {
 				return fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
 			}
-			s.dispatch.tails.wait(ctx, t.queue, at)
+			t.sleep(ctx, at)
 			continue
 		}
 		if at >= first {
@@ -127,6 +125,16 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 		at = first
 	}
 	return err
+}
+
+// sleep blocks until the queue may hold a queue offset, or something else needs the reader's attention.
+func (t *tailer) sleep(ctx context.Context, at int64) {
+	s, k := t.store, t.queue
+	sleeper := s.dispatch.tails.Add(1, func(int) watch.Place { return watch.Place{Topic: k.topic, QueueID: k.id, Offset: at} })
+	defer sleeper.Remove()
+	if _, end := s.visible(s.queues.Lookup(k.topic, k.id)); end <= at && s.Truncations() == t.cuts {
+		sleeper.Sleep(ctx)
+	}
 }
 
 // passedCut reports whether a truncation since the last call has ended the queue before a queue offset.
@@ -172,6 +180,11 @@ func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
 	if err := s.waitReadable(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
 		return QueueInfo{}, err
 	}
+	return s.dispatchedInfo(k)
+}
+
+// dispatchedInfo is queueInfo without waiting for dispatch.
+func (s *Store) dispatchedInfo(k queueKey) (QueueInfo, error) {
 	q := s.queues.Lookup(k.topic, k.id)
 	if q == nil {
 		if err := consumequeue.CheckName(k.topic, k.id); err != nil && message.ValidTopic(k.topic) {
@@ -196,75 +209,4 @@ func (s *Store) nextOffset(k queueKey) (next int64) {
 		s.log.Hold(func() { next = q.NextOffset() })
 	}
 	return next
-}
-
-// queueWatch lets readers sleep until their own queue grows.
-type queueWatch struct {
-	queues  *consumequeue.Table
-	gate    *batchlog.Gate
-	stopped <-chan struct{} // closed when dispatch has ended
-	waiting atomic.Int32    // readers inside wait; while it is 0, dispatch does not take mu
-
-	mu      sync.Mutex
-	signals map[queueKey]*growthSignal
-}
-
-// growthSignal is shared by all readers that wait for one queue.
-type growthSignal struct {
-	end     int64 // end of the queue when the first reader began to wait
-	readers int
-	grown   chan struct{}
-}
-
-// wait blocks until the queue may hold the offset, ctx ends or the store closes. The caller checks which.
-func (w *queueWatch) wait(ctx context.Context, k queueKey, offset int64) {
-	w.waiting.Add(1) // before the bounds are read, so that notify cannot miss this reader
-	defer w.waiting.Add(-1)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	_, end := w.gate.Bounds(w.queues.Lookup(k.topic, k.id))
-	if end > offset {
-		return
-	}
-	signal := w.signals[k]
-	if signal == nil {
-		signal = &growthSignal{end: end, grown: make(chan struct{})}
-		w.signals[k] = signal
-	}
-	signal.readers++
-	w.mu.Unlock()
-	select {
-	case <-signal.grown:
-	case <-w.stopped:
-	case <-ctx.Done():
-	}
-	w.mu.Lock()
-	if signal.readers--; signal.readers == 0 && w.signals[k] == signal {
-		delete(w.signals, k)
-	}
-}
-
-// wakeAll wakes every reader after a truncation.
-func (w *queueWatch) wakeAll() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, signal := range w.signals {
-		close(signal.grown)
-	}
-	clear(w.signals)
-}
-
-// notify wakes the readers of queues that have grown. Dispatch calls it after each batch of records.
-func (w *queueWatch) notify() {
-	if w.waiting.Load() == 0 {
-		return
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for k, signal := range w.signals {
-		if _, end := w.gate.Bounds(w.queues.Lookup(k.topic, k.id)); end > signal.end {
-			close(signal.grown)
-			delete(w.signals, k)
-		}
-	}
 }

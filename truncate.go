@@ -163,7 +163,7 @@ func (c *cut) apply(ctx context.Context) error {
 			c.log.Queue().Fail(err) // no checkpoint may vouch for the files now
 		}
 		c.feed.cuts.list = append(c.feed.cuts.list, c.ends)
-		c.dispatch.tails.wakeAll()
+		c.dispatch.tails.WakeAll()
 		return err
 	})
 	if !c.begun {

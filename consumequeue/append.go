@@ -56,6 +56,7 @@ func (q *Queue) AppendAfterGap(index int64, filler, u Unit) error {
 		return q.fail(index, err)
 	}
 	q.max.Store(index + 1)
+	q.markGrown()
 	q.markDirty()
 	return nil
 }
@@ -95,6 +96,7 @@ func (q *Queue) appendUnits(index int64, b []byte) error {
 		b = b[n:]
 		index += n / UnitSize
 		q.max.Store(index)
+		q.markGrown()
 		q.markDirty() // after the bytes are written, because a sync before that would remove the mark
 	}
 	return nil

@@ -34,6 +34,7 @@ type Queue struct {
 	edges atomic.Pointer[edges]
 	// untidy is true if other bytes than zeros follow the end that was found.
 	untidy atomic.Bool
+	grown  atomic.Bool // the queue is in the table's list of grown queues
 
 	holes atomic.Int64 // units filled because their queue offsets were skipped
 	dirty atomic.Bool  // the queue is in the table's list of queues to sync

@@ -47,6 +47,7 @@ func (q *Queue) Resume(index int64) error {
 	q.min.Store(index)
 	q.max.Store(index)
 	q.loaded.Store(true)
+	q.markGrown()
 	q.next = index
 	return nil
 }

@@ -48,6 +48,7 @@ type Table struct {
 	dirty   []*Queue // queues written since their last sync; guarded by dirtyMu
 	spare   []*Queue // guarded by syncMu
 
+	grown   grownQueues
 	holes   atomic.Int64
 	buffers sync.Pool // of *searchBuffer; see BenchmarkScale in package bench
 }

@@ -69,6 +69,7 @@ var (
 // table has every package of the module. Test files may import any package of it: the compiler refuses cycles.
 var table = map[string]layer{
 	"message":                  {[]string{"internal/crc"}, nil},
+	"internal/watch":           {[]string{"consumequeue", "internal/batchlog"}, nil},
 	"internal/crc":             {nil, []string{xsys}},
 	"dialect":                  {},
 	"advice":                   {},
@@ -125,7 +126,7 @@ var table = map[string]layer{
 	"internal/delay":           {forServices, nil},
 	"internal/timerindex":      {[]string{"timerlog", "commitlog", "mappedfile", "message"}, []string{xxhash}},
 	"internal/timer":           {join(forServices, "timerlog", "internal/timerindex", "internal/ledger", "internal/moved", "dialect"), nil},
-	".":                        {join(slices.Concat(formats, services), "recovery", "internal/service", "internal/reader", "internal/logdirs", "internal/change", "internal/progress", "internal/mend", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
+	".":                        {join(slices.Concat(formats, services), "recovery", "internal/service", "internal/reader", "internal/logdirs", "internal/watch", "internal/change", "internal/progress", "internal/mend", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
 	"internal/dledger":         {[]string{"mappedfile"}, nil},
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
 	"internal/transfer":        {join(formats, "internal/timerindex", ".", "internal/derive", "message"), above},

@@ -101,6 +101,7 @@ func TestWaitDurableOnAHungDisk(t *testing.T) {
 		assert.Equal(t, context.DeadlineExceeded, s.WaitDurable(ctx, putUnawaited(t, s)))
 		assert.NoError(t, s.WaitDurable(ctx, old.PhysicalOffset))
 
+		before := s.Stats().Syncs
 		var waiters sync.WaitGroup
 		for range 50 {
 			at := putUnawaited(t, s)
@@ -108,6 +109,15 @@ func TestWaitDurableOnAHungDisk(t *testing.T) {
 		}
 		synctest.Wait()
 		close(disk.back)
+		waiters.Wait()
+		require.Equal(t, before+1, s.Stats().Syncs, "all waiters share one sync")
+
+		at := putUnawaited(t, s)
+		waiters.Go(func() {
+			if err := s.WaitDurable(t.Context(), at); err != nil {
+				assert.ErrorIs(t, err, rocketstore.ErrClosed)
+			}
+		})
 		require.NoError(t, s.Close(t.Context()))
 		waiters.Wait()
 		require.ErrorIs(t, s.WaitDurable(t.Context(), 0), rocketstore.ErrClosed)
