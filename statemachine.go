@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -80,7 +81,20 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 	if err != nil {
 		return nil, err
 	}
-	return &StateMachine{s, path}, nil
+	m := &StateMachine{s, path}
+	if g, ok := group.(mend.CatalogGroup); ok {
+		g.AttachCatalog(&mend.Catalog{Share: s.keeper.Share, Adopt: m.adoptCatalog, Mend: s.keeper.Restore})
+	}
+	return m, nil
+}
+
+func (m *StateMachine) adoptCatalog(shared []byte) error {
+	s := m.store
+	s.retention.mu.Lock()
+	defer s.retention.mu.Unlock()
+	s.checkpoints.mu.Lock()
+	defer s.checkpoints.mu.Unlock()
+	return s.keeper.Adopt(shared)
 }
 
 // Store returns the store. The caller closes it.
@@ -186,6 +200,9 @@ func (m *StateMachine) SetDelay(d DelayProgress) {
 
 // Expire deletes the segments before a physical offset that the group has agreed on, and the files that depend on them.
 func (m *StateMachine) Expire(ctx context.Context, before int64) error {
+	if err := m.store.keeper.Restore(); err != nil { // the last chance for a damaged record of the catalog
+		return err
+	}
 	r := m.store.retention
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -37,7 +37,7 @@ func (s *Store) waitWritten(ctx context.Context) error {
 func (s *Store) Trim(ctx context.Context, topic string, queueID int32, before int64) error {
 	err := s.remove(ctx, checkPlace(topic, queueID, before), topic, func() error {
 		if info, _ := s.Queue(topic, queueID); s.pastEnd(info, before) {
-			return &OffsetError{info, before}
+			return cmp.Or[error](s.keeper.Trim(ctx), &OffsetError{info, before}) // only a leader knows the end
 		}
 		return s.keeper.Trim(ctx, catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: queueID, Before: before})
 	})

@@ -32,3 +32,6 @@ func appendNoted(list []rocketstore.ConsumerProgress, r *commitlog.Record) ([]ro
 	mark := rocketstore.ConsumerProgress{Topic: systopic.Batch, Group: systopic.BatchGroup, QueueID: r.QueueID, Offset: r.QueueOffset + 1}
 	return append(list, mark), err
 }
+
+// isRemoval reports whether a note removes an offset, as the deletion of a topic does.
+func isRemoval(p rocketstore.ConsumerProgress) bool { return p.Offset < 0 }

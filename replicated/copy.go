@@ -51,6 +51,9 @@ func (m *Member) copyLog(s *state) error {
 		if err == nil && c.wrong >= 0 {
 			err = c.cutWrong()
 		}
+		if start, end := c.Store().Bounds(); err == nil && start == end { // the copy may begin after deleted records
+			err = c.withFiles(wantCatalog)
+		}
 		if err == nil {
 			err = c.handleBreak(source.Addr, c.follow(&source))
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -162,6 +163,9 @@ func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*s
 		if systopic.OfTimers(topic) {
 			s.useKind(kindTimers)
 		}
+	}
+	if own.Next[systopic.Catalog] != nil || exists(filepath.Join(m.opts.Dir, catalog.BaseFile)) {
+		s.useKind(kindCatalog)
 	}
 	for _, d := range own.Delays {
 		s.Delays[d.Level] = d

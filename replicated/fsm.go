@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -69,7 +70,7 @@ func (f fsm) editStore(machine *rocketstore.StateMachine, e *edit) {
 	}
 	switch {
 	case f.term.Load() != nil: // the leader's store has newer offsets
-	case len(e.Dropped) > 0:
+	case len(e.Dropped) > 0, slices.ContainsFunc(e.Offsets, isRemoval):
 		machine.SetOffsets(f.state.Offsets.list())
 	default:
 		for _, p := range e.Offsets {
@@ -146,6 +147,9 @@ func (f fsm) Restore(r io.ReadCloser) error {
 	}
 	if err == nil {
 		err = f.copyLog(s)
+	}
+	if err == nil {
+		err = f.copyCatalog(s)
 	}
 	if err == nil {
 		err = f.install(s)

@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,13 +20,14 @@ import (
 //   - From then on, such entries and all snapshots have formatWithKinds. A member that goes back to an older release
 //     stops there.
 
-// knownKinds returns the kinds that this release can apply. The changes of the first release have no kind.
-func knownKinds() []string { return []string{kindBatches, kindTimers} }
+// knownKinds returns the kinds that this release can apply, oldest first. A member that knows one knows the earlier ones.
+// The changes of the first release have no kind.
+func knownKinds() []string { return []string{kindBatches, kindTimers, kindCatalog} }
 
 // kindTimers is the kind of timers and of the records of work queues. A leader that did not know them would deliver nothing.
 const kindTimers = "timers and work queues"
 
-// kindOf returns the kind of a change, which may be nil, and reports whether the change is an atomic batch.
+// kindOf returns the newest kind in a change, which may be nil, and reports whether the change is an atomic batch.
 func kindOf(c *rocketstore.Change) (kind string, batch bool) {
 	if c == nil {
 		return "", false
@@ -35,9 +37,11 @@ func kindOf(c *rocketstore.Change) (kind string, batch bool) {
 		switch r, err := commitlog.Decode(c.Records[from:to]); {
 		case err != nil || !bytes.HasPrefix(r.Topic, []byte(systopic.SystemPrefix)):
 		case string(r.Topic) == systopic.Batch:
-			kind, batch = kindBatches, true
+			kind, batch = cmp.Or(kind, kindBatches), true
+		case string(r.Topic) == systopic.Catalog:
+			return kindCatalog, batch
 		case systopic.OfTimers(string(r.Topic)):
-			return kindTimers, batch
+			kind = kindTimers
 		}
 		from = to
 	}
@@ -59,8 +63,8 @@ func (t *Term) withKind(e *edit, kind string) *edit {
 
 // useKind notes that the group has used a kind.
 func (s *state) useKind(kind string) {
-	if kind == kindTimers {
-		s.useKind(kindBatches) // every member that knows timers knows batches
+	if i := slices.Index(knownKinds(), kind); i > 0 {
+		s.useKind(knownKinds()[i-1])
 	}
 	if kind != "" && !slices.Contains(s.Kinds, kind) {
 		s.Format, s.Kinds = formatWithKinds, append(slices.Clip(s.Kinds), kind)

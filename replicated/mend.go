@@ -24,6 +24,7 @@ const (
 type mending struct {
 	online  bool // the member runs, so it can ask its peers
 	store   atomic.Pointer[mend.Store]
+	catalog atomic.Pointer[mend.Catalog]
 	count   atomic.Int64
 	reads   sync.Map   // by physical offset, the func() error that readers wait for
 	whole   sync.Mutex // held while a reader has a whole segment compared
@@ -131,17 +132,22 @@ func (m *Member) scrub() {
 		}
 		return 0, fmt.Errorf("%s: %w", l.FileOf(seg.Start), err)
 	}
-	for rest := scrubAfter * m.opts.ElectionTimeout; sleep(m.ctx, rest); {
+	for rest, begins := scrubAfter*m.opts.ElectionTimeout, true; sleep(m.ctx, rest); {
 		store, rest = m.mending.store.Load(), time.Second
 		end := m.current().End
 		if _, stored := store.Segments.Bounds(); end == 0 || end > stored { // empty, or cut for a copy
 			continue
 		}
+		if begins {
+			if err := m.mending.catalog.Load().Mend(); err != nil {
+				m.opts.Logger.Warn("the catalog is not mended; the next pass tries again", "err", err)
+			}
+		}
 		done, err := s.Step(store, end, scrubRate)
 		if err != nil {
 			m.opts.Logger.Warn("a segment is not checked or not mended; the next pass tries again", "err", err)
 		}
-		if done {
+		if begins = done; done {
 			rest = max(rest, scrubRest*m.opts.ElectionTimeout)
 		}
 	}

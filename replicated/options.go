@@ -55,7 +55,7 @@ type Options struct {
 	patience   time.Duration
 	beforeWork func(name string)
 
-	kinds []string // of change that the member can apply; tests add their own
+	kinds []string // of change that the member can apply; tests set their own
 }
 
 const minElectionTimeout = 10 * time.Millisecond
@@ -65,7 +65,9 @@ func (o *Options) withDefaults() (Options, error) {
 	if o != nil {
 		c = *o
 	}
-	c.kinds = append(knownKinds(), c.kinds...)
+	if c.kinds == nil {
+		c.kinds = knownKinds()
+	}
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, 750*time.Millisecond)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Store.Logger = cmp.Or(c.Store.Logger, c.Logger)

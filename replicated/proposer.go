@@ -57,7 +57,7 @@ func (r replicator) propose(c *rocketstore.Change, e *edit) error {
 	if t == nil || !t.serving.Load() {
 		return ErrNotLeader
 	}
-	if err := t.noRoom.Load(); err != nil && c != nil {
+	if err := t.noRoom.Load(); err != nil && c != nil && !onlyRemoves(c) {
 		return *err
 	}
 	kind, batch := kindOf(c)

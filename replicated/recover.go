@@ -119,6 +119,9 @@ func (m *Member) salvage() (Recovered, error) {
 		"Messages that the group acknowledged after this member's last one are missing, and their queue offsets will be used again.",
 		"Empty the directories of all other members before they start again, or they may continue as a second group.",
 	}}
+	if m.wantsCatalog() {
+		out.Warnings = append(out.Warnings, "This member had not copied the group's catalog yet, so values may be missing or out of date.")
+	}
 	_, before := m.Store().Bounds()
 	if err := m.replayAll(&out); errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, errNewer) || m.ctx.Err() != nil {
 		return out, cmp.Or(err, context.Cause(m.ctx))

@@ -56,7 +56,7 @@ func (m *Member) serve(raw net.Conn) {
 	if !protected && m.guard.state() == ProtectionSwitching {
 		conn = closeAfter(m.guard.lenient, conn)
 	}
-	switch m.answer(conn, protected) {
+	switch req := m.answer(conn, protected); req.Verb {
 	case verbRaft:
 		select {
 		case m.incoming <- conn:
@@ -65,17 +65,19 @@ func (m *Member) serve(raw net.Conn) {
 		}
 	case verbCompare:
 		m.serveCompare(conn)
+	case verbCatalog:
+		m.serveCatalog(conn, req.LogStart)
 	case verbLog:
 		_ = replica.Feed(m.ctx, m.Store(), conn, nil) // the other side logs a break
 	}
 	_ = conn.Close()
 }
 
-// answer handles the first request of a connection. It returns the verb, or "" after a failure.
-func (m *Member) answer(conn net.Conn, protected bool) string {
+// answer handles the first request of a connection. It returns the request, or an empty one after a failure.
+func (m *Member) answer(conn net.Conn, protected bool) request {
 	var req request
 	if errors.Join(conn.SetDeadline(time.Now().Add(callTimeout)), readFrame(conn, &req)) != nil {
-		return ""
+		return request{}
 	}
 	var resp response
 	err := m.checkAllowed(conn, protected, req.Verb)
@@ -87,9 +89,9 @@ func (m *Member) answer(conn net.Conn, protected bool) string {
 		resp = response{Error: err.Error(), Final: !errors.Is(err, ErrNotLeader)}
 	}
 	if errors.Join(err, writeFrame(conn, resp), conn.SetDeadline(time.Time{})) != nil {
-		return ""
+		return request{}
 	}
-	return req.Verb
+	return req
 }
 
 // logRefusal logs err if it is about the caller's credentials or address.
@@ -114,7 +116,7 @@ func (m *Member) handle(req request) (Status, error) {
 	switch req.Verb {
 	case verbStatus:
 		return m.Status(), nil
-	case verbRaft, verbLog:
+	case verbRaft, verbLog, verbCatalog:
 		if m.raft.Load() == nil || req.ID != m.identity.ID {
 			return Status{}, errors.New("the member is still starting, or has been replaced")
 		}

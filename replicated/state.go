@@ -81,7 +81,13 @@ func (s *state) advance(b []byte, segmentSize int64) error {
 		}
 		b, s.End = b[size:], s.End+int64(size)
 	}
-	s.Offsets.setAll(s.noted)
+	for i, p := range s.noted {
+		if isRemoval(p) {
+			s.Offsets.drop(p)
+		} else {
+			s.Offsets.setAll(s.noted[i : i+1])
+		}
+	}
 	return nil
 }
 
@@ -100,10 +106,7 @@ func (s *state) edit(e *edit) {
 	}
 	s.Offsets.setAll(e.Offsets)
 	for _, p := range e.Dropped {
-		key := offsetKey(p)
-		if delete(s.Offsets[key], p.QueueID); len(s.Offsets[key]) == 0 {
-			delete(s.Offsets, key)
-		}
+		s.Offsets.drop(p)
 	}
 	maps.Copy(s.Tables, e.Tables)
 	if e.Start > s.Start {
@@ -161,6 +164,13 @@ func (o queueOffsets) setAll(list []rocketstore.ConsumerProgress) {
 			o[key] = map[int32]int64{}
 		}
 		o[key][p.QueueID] = p.Offset
+	}
+}
+
+func (o queueOffsets) drop(p rocketstore.ConsumerProgress) {
+	key := offsetKey(p)
+	if delete(o[key], p.QueueID); len(o[key]) == 0 {
+		delete(o, key)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -34,7 +35,7 @@ func (m *Member) openStore() error {
 		if err == nil {
 			_ = machine.Store().Abandon() // what it wrote is removed next
 		}
-		if err := errors.Join(m.removeDerived(), m.removeDamagedTables(), m.forSegments(m.extendSegment)); err != nil {
+		if err := errors.Join(m.removeDerived(), m.removeDamagedTables(), m.withFiles(m.dropDamagedCatalog), m.forSegments(m.extendSegment)); err != nil {
 			return err
 		}
 		if err := m.withFiles(m.mendClosed); err != nil {
@@ -60,7 +61,9 @@ func checkNoGaps(s *rocketstore.Store, advice string) error {
 // removeDerived removes the files that follow from the log and the group's state.
 func (m *Member) removeDerived() error {
 	var errs []error
-	for _, name := range []string{recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, config.IdleQueuesFile} {
+	for _, name := range []string{
+		recovery.CheckpointFile, recovery.QueueDir, recovery.IndexDir, txstate.Dir, redolog.Dir, config.IdleQueuesFile, catalog.CacheFile,
+	} {
 		errs = append(errs, volume.RemoveAll(filepath.Join(m.opts.Dir, name)))
 	}
 	return errors.Join(errs...)

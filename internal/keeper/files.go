@@ -20,18 +20,24 @@ func (k *Keeper) load() (*catalog.Table, error) {
 		return nil, err
 	}
 	if k.cached = table.Last; !cached && !k.opts.ReadOnly { // a cache of cut records would pass for valid once retention has passed it
-		if err = k.opts.FS.Remove(catalog.CacheFile); err == nil {
-			err = k.opts.FS.SyncDir(path.Dir(catalog.CacheFile))
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
+		err = k.removeCache()
 	}
 	if k.unsaved && table.Last.At < start {
 		table = k.base.Clone()
 		table.Rewind(start)
 	}
 	return table, err
+}
+
+func (k *Keeper) removeCache() error {
+	err := k.opts.FS.Remove(catalog.CacheFile)
+	if err == nil {
+		err = k.opts.FS.SyncDir(path.Dir(catalog.CacheFile))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // snapshot returns a copy of the table, and reports whether it rests on all records.

@@ -1,0 +1,147 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/mend"
+	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Values and the names of deleted topics outlive their records. So a member that has not seen the log from its first byte
+// copies the catalog of another member. Snapshots leave the catalog out, because it may be far larger than they are.
+const (
+	// kindCatalog is the kind of the catalog's records. A leader that did not know them would serve removed messages.
+	kindCatalog = "trims, deleted topics and values"
+	// verbCatalog requests the catalog. It follows the response in the form of catalog.BaseFile, until the connection ends.
+	verbCatalog = "catalog"
+	// catalogWanted is an empty file that exists until the member has its copy.
+	catalogWanted = raftDir + "/catalog-wanted"
+
+	maxCatalog = 1 << 30 // bytes
+)
+
+// AttachCatalog implements mend.CatalogGroup.
+func (r replicator) AttachCatalog(c *mend.Catalog) { r.member.mending.catalog.Store(c) }
+
+// onlyRemoves reports whether a change is empty, or only trims queues and deletes topics. A full group needs those to get room.
+func onlyRemoves(c *rocketstore.Change) bool {
+	from, removes := 0, len(c.Ends) == 0
+	for _, to := range c.Ends {
+		r, err := commitlog.Decode(c.Records[from:to])
+		if from = to; err == nil && string(r.Topic) == systopic.Batch {
+			continue
+		}
+		if err != nil || !catalog.Is(&r) {
+			return false
+		}
+		decoded, err := catalog.Decode(&r)
+		if err != nil || slices.ContainsFunc(decoded.Entries, isValue) {
+			return false
+		}
+		removes = true
+	}
+	return removes
+}
+
+func isValue(e catalog.Entry) bool { return e.Kind != catalog.Trim && e.Kind != catalog.DeleteTopic }
+
+func (m *Member) wantsCatalog() bool { return exists(filepath.Join(m.opts.Dir, catalogWanted)) }
+
+func wantCatalog(fsys mappedfile.FS) error {
+	return safefile.Replace(fsys, catalogWanted, nil, filePerm)
+}
+
+// dropDamagedCatalog removes an unreadable catalog.BaseFile of a closed store, if other members can replace it.
+func (m *Member) dropDamagedCatalog(fsys mappedfile.FS) error {
+	if _, err := catalog.Read(fsys, catalog.BaseFile); !m.mending.online || !errors.Is(err, mappedfile.ErrCorrupt) {
+		return nil
+	}
+	if err := wantCatalog(fsys); err != nil {
+		return err
+	}
+	name := filepath.Join(m.opts.Dir, catalog.BaseFile)
+	return os.Rename(name, name+".damaged")
+}
+
+// copyCatalog follows copyLog. It waits for another member's catalog, if this member needs one.
+func (m *Member) copyCatalog(target *state) error {
+	for m.wantsCatalog() {
+		done, err := m.askForCatalog(target)
+		if err != nil {
+			return err
+		}
+		if done {
+			return m.withFiles(func(fsys mappedfile.FS) error { return errors.Join(fsys.Remove(catalogWanted), fsys.SyncDir(raftDir)) })
+		}
+		m.setWaiting("a member with the group's values and deleted topics; if none is left, remove " + catalogWanted +
+			" to go on with those in the log")
+		if !sleep(m.ctx, m.pollEvery()) {
+			return context.Cause(m.ctx)
+		}
+	}
+	return nil
+}
+
+// askForCatalog tries each member once.
+func (m *Member) askForCatalog(target *state) (done bool, _ error) {
+	start, _ := m.Store().Bounds()
+	used := slices.Contains(target.Kinds, kindCatalog)
+	if !used && start <= target.End { // the log will have every record
+		return true, nil
+	}
+	for addr, s := range m.survey(m.ctx, slices.Concat(target.Peers, m.opts.Peers)) {
+		if addr == m.opts.Self || s.Group != m.identity.Group || !s.Role.takesEntries() || s.LogEnd < start {
+			continue
+		}
+		if !used && !slices.Contains(s.Kinds, kindCatalog) { // it would have stopped at such a record
+			return true, nil
+		}
+		shared, err := m.fetchCatalog(&s, start)
+		if err == nil {
+			if err = m.mending.catalog.Load().Adopt(shared); !errors.Is(err, catalog.ErrInvalid) {
+				return true, err
+			}
+		}
+		m.warnOnce(fmt.Errorf("copy the catalog of %s: %w", addr, err))
+	}
+	return false, nil
+}
+
+func (m *Member) fetchCatalog(source *Status, logStart int64) ([]byte, error) {
+	conn, _, err := connect(m.ctx, m.from, source.Addr, request{Verb: verbCatalog, ID: source.ID, LogStart: logStart})
+	if err != nil {
+		return nil, err
+	}
+	conn = compareConn{m.own(conn), callTimeout}
+	defer func() { _ = conn.Close() }() // the catalog has a checksum
+	return io.ReadAll(io.LimitReader(conn, maxCatalog))
+}
+
+// serveCatalog sends the catalog, or nothing if it is incomplete. The other member reports a break.
+func (m *Member) serveCatalog(conn net.Conn, logStart int64) {
+	c := m.mending.catalog.Load()
+	if _, end := m.Store().Bounds(); end < logStart || m.wantsCatalog() {
+		return
+	}
+	shared, err := c.Share(m.ctx, logStart)
+	if err != nil {
+		m.opts.Logger.Warn("the catalog was not sent to another member", "err", err)
+	}
+	for part := range slices.Chunk(shared, maxFrame) {
+		if _, err := (compareConn{conn, callTimeout}).Write(part); err != nil {
+			return
+		}
+	}
+}
