@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/dledger"
+	"github.com/rocketstore/rocketstore/internal/sparse"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -253,3 +254,6 @@ func asNotExist(name string, err error) error {
 	}
 	return err
 }
+
+// nextByte returns the position of the first non-zero byte in [pos, size), or size.
+func nextByte(f *file, pos, size int64) (int64, error) { return sparse.NextByte(f.ReaderAt, pos, size) }

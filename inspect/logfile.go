@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/dledger"
+	"github.com/rocketstore/rocketstore/internal/sparse"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -88,7 +89,7 @@ func (l *logFile) resume() bool {
 	if l.s.Ending() != commitlog.EndZeros || l.s.ledger != nil {
 		return l.s.Resume()
 	}
-	data, known := nextData(l.f, l.pos())
+	data, known := sparse.NextData(l.f.ReaderAt, l.pos())
 	if known { // the rest of the last written page counts as data
 		var err error
 		data, err = nextByte(l.f, data, l.seg.Length)

@@ -9,59 +9,63 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
+	"github.com/rocketstore/rocketstore/internal/snapshot"
 )
 
 // errDatabaseChanged means that RocksDB flushed or compacted while its files were being opened.
 var errDatabaseChanged = errors.New("the RocksDB database keeps changing; try again, or stop the broker")
 
-func isDatabaseFile(e entry) bool { return e.info.Mode().IsRegular() && rocksdb.Owns(e.name) }
+func isDatabaseFile(e snapshot.Entry) bool { return e.Info.Mode().IsRegular() && rocksdb.Owns(e.Name) }
 
-// copyDatabase copies the files of the RocksDB database in dir as they are at one moment.
-func (s *snapshotter) copyDatabase(dir string) error {
+// copyDatabase copies the files of a RocksDB database in dir as they are at one moment. It returns the other entries.
+func (s *snapshotter) copyDatabase(dir string, entries []snapshot.Entry, copyFile func(string, *snapshot.File) error) ([]snapshot.Entry, error) {
+	if !slices.ContainsFunc(entries, func(e snapshot.Entry) bool { return isRocksDB([]entry{{e.Name, e.Info}}) }) {
+		return entries, nil
+	}
 	if _, err := s.dir.openDatabase(dir); err != nil && s.out.Clean {
 		s.report(Finding{Kind: NotRead, Severity: Warning, File: dir, Text: "the RocksDB database is copied, but cannot be read: " + err.Error()})
 	}
 	const attempts = 10
 	for range attempts {
-		if err := s.tryCopyDatabase(dir); !errors.Is(err, errDatabaseChanged) {
-			return err
+		if err := s.tryCopyDatabase(dir, copyFile); !errors.Is(err, errDatabaseChanged) {
+			return slices.DeleteFunc(entries, isDatabaseFile), err
 		}
 	}
-	return fmt.Errorf("%s: %w", dir, errDatabaseChanged)
+	return nil, fmt.Errorf("%s: %w", dir, errDatabaseChanged)
 }
 
 // tryCopyDatabase opens all files before it copies any, because an open file survives its deletion.
-func (s *snapshotter) tryCopyDatabase(dir string) error {
-	before, err := s.dir.list(dir)
+func (s *snapshotter) tryCopyDatabase(dir string, copyFile func(string, *snapshot.File) error) error {
+	before, err := s.List(dir)
 	if err != nil {
 		return err
 	}
-	files := make(map[string]*file)
+	files := make(map[string]*snapshot.File)
 	for _, e := range before {
 		if !isDatabaseFile(e) {
 			continue
 		}
-		f, err := s.dir.open(path.Join(dir, e.name))
+		f, err := s.Open(path.Join(dir, e.Name))
 		if errors.Is(err, fs.ErrNotExist) {
 			return errDatabaseChanged
 		}
 		if err != nil {
 			return err
 		}
-		defer f.close()
-		files[path.Join(dir, e.name)] = f
+		defer f.Close()
+		files[path.Join(dir, e.Name)] = f
 	}
-	after, err := s.dir.list(dir)
+	after, err := s.List(dir)
 	if err != nil {
 		return err
 	}
-	if !slices.EqualFunc(before, after, func(a, b entry) bool {
-		return a.name == b.name && (!strings.HasPrefix(a.name, "MANIFEST-") || a.info.Size() == b.info.Size())
+	if !slices.EqualFunc(before, after, func(a, b snapshot.Entry) bool {
+		return a.Name == b.Name && (!strings.HasPrefix(a.Name, "MANIFEST-") || a.Info.Size() == b.Info.Size())
 	}) {
 		return errDatabaseChanged
 	}
 	for name, f := range files {
-		if _, err := s.copyBytes(name, f, f.size, f.size); err != nil {
+		if err := copyFile(name, f); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/snapshot"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -122,7 +123,7 @@ func (t *importDir) publish() error {
 		return err
 	}
 	done := t.path + ".done" // unlike a removal, a rename cannot stop halfway
-	return errors.Join(t.close(), os.Rename(t.path, done), os.RemoveAll(done), syncFolder(t.dir))
+	return errors.Join(t.close(), os.Rename(t.path, done), os.RemoveAll(done), snapshot.SyncFolder(t.dir))
 }
 
 // noteFinalPlace writes the target's path into the store's note. A store that has moved forgets its log directories.
@@ -154,7 +155,7 @@ func moveEntries(entries []fs.DirEntry, from, to string) error {
 			return err
 		}
 	}
-	return errors.Join(syncFolder(to), syncFolder(from))
+	return errors.Join(snapshot.SyncFolder(to), snapshot.SyncFolder(from))
 }
 
 // abandon ends a failed import. It removes what this run created, but never the work of an earlier run.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/snapshot"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -108,5 +109,5 @@ func makeStoreDir(account owner.Account, dir string) error {
 	if err := account.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
-	return syncFolder(filepath.Dir(filepath.Clean(dir)))
+	return snapshot.SyncFolder(filepath.Dir(filepath.Clean(dir)))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/snapshot"
 )
 
 var errSnapshotTo = errors.New("already exists: a snapshot needs a new directory")
@@ -46,7 +47,8 @@ open the backup, use --share clone or --share copy.`,
 					return err
 				}
 				a.reportNotBackedUp(d)
-				s, err := a.backUp(cmd.Context(), d, &snapshotDir{from: args[0], logs: logs, share: share}, to)
+				target := snapshot.Dir{From: snapshot.Home{Dir: args[0], Logs: logs}, Sharing: share}
+				s, err := a.backUp(cmd.Context(), d, &snapshotDir{Dir: target}, to)
 				if err != nil {
 					return fmt.Errorf("snapshot of %s: %w", args[0], err)
 				}
@@ -64,17 +66,23 @@ open the backup, use --share clone or --share copy.`,
 
 // backUp makes or resumes a snapshot. After a failure it removes its files, unless they include an earlier run's work.
 func (a *app) backUp(ctx context.Context, d *inspect.Dir, t *snapshotDir, to string) (_ *inspect.Snapshot, err error) {
-	if t.work, err = openWorkDir(filepath.Clean(to)+".partial", "snapshot of "+absolutePath(t.from)); err != nil {
+	if t.work, err = openWorkDir(filepath.Clean(to)+".partial", "snapshot of "+absolutePath(t.From.Dir)); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, t.work.close()) }()
-	t.to, t.wanted = t.work.file(resultFolder), make(map[string]bool)
+	t.Path = t.work.file(resultFolder)
 	if t.journal, err = loadCopyJournal(t.work.file("copies")); err != nil {
 		return nil, err
 	}
+	if t.work.resumed {
+		t.Withdraw = t.journal.withdraw
+	}
 	s, err := d.Snapshot(ctx, t, a.finding)
 	if err == nil {
-		err = t.finish(to)
+		err = t.save()
+	}
+	if err == nil {
+		err = t.Finish(to)
 	}
 	switch {
 	case errors.Is(err, context.Canceled):

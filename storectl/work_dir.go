@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/snapshot"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -69,7 +70,7 @@ func (w *workDir) claim(job string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.fsys.MkdirAll(resultFolder, 0o750), syncFolder(w.path), syncFolder(filepath.Dir(w.path)))
+	return errors.Join(w.fsys.MkdirAll(resultFolder, 0o750), snapshot.SyncFolder(w.path), snapshot.SyncFolder(filepath.Dir(w.path)))
 }
 
 // file returns the path of a name inside the directory.

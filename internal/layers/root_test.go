@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -38,4 +39,11 @@ func TestOnlyTheWritePathKnowsOfGroups(t *testing.T) {
 	}
 	require.Len(t, seen, len(telling), "a type was renamed")
 	require.Equal(t, map[string]bool{"change.go": true, "statemachine.go": true}, knowing, "put the difference into writePath")
+}
+
+func TestTheRootCompilesOnlyFourOutsideModules(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", module).Output()
+	require.NoError(t, err)
+	modules := slices.Compact(slices.Sorted(strings.FieldsSeq(string(out))))
+	require.ElementsMatch(t, []string{module, mmap, xsys, btree, xxhash}, modules)
 }

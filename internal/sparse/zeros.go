@@ -1,4 +1,5 @@
-package inspect
+// Package sparse finds the data in files that hold mostly zeros.
+package sparse
 
 import (
 	"bytes"
@@ -14,8 +15,8 @@ type zeroBuffer [16 << 10]byte
 // zeroBuffers saves an allocation per queue; see BenchmarkManyQueues.
 var zeroBuffers = sync.Pool{New: func() any { return new(zeroBuffer) }}
 
-// nextByte returns the position of the first non-zero byte in [pos, size), or size. It skips holes of sparse files.
-func nextByte(f *file, pos, size int64) (int64, error) {
+// NextByte returns the position of the first non-zero byte in [pos, size), or size. It skips holes of sparse files.
+func NextByte(f io.ReaderAt, pos, size int64) (int64, error) {
 	buf := zeroBuffers.Get().(*zeroBuffer)
 	defer zeroBuffers.Put(buf)
 	// A hole usually follows the first page. Reading into it would fill the page cache with zeros.
@@ -32,7 +33,7 @@ func nextByte(f *file, pos, size int64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if data, known := nextData(f, pos); known {
+		if data, known := NextData(f, pos); known {
 			pos = data
 		}
 	}

@@ -1,4 +1,4 @@
-package inspect
+package sparse
 
 import (
 	"errors"
@@ -9,10 +9,10 @@ import (
 
 const seekData = 3 // SEEK_DATA of lseek(2)
 
-// nextData returns the first position from pos on that is not in a hole of a sparse file. Known is false if the file
+// NextData returns the first position from pos on that is not in a hole of a sparse file. Known is false if the file
 // system cannot report holes.
-func nextData(f *file, pos int64) (off int64, known bool) {
-	s, ok := f.closer.(interface {
+func NextData(f io.ReaderAt, pos int64) (off int64, known bool) {
+	s, ok := f.(interface {
 		io.Seeker
 		Fd() uintptr // only files of the operating system know SEEK_DATA
 	})

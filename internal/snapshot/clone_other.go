@@ -1,11 +1,11 @@
 //go:build !linux
 
-package main
+package snapshot
 
 import "errors"
 
 // cloneFile has no portable form.
 func cloneFile(string, string) error { return errors.ErrUnsupported }
 
-// syncFolder has no portable form.
-func syncFolder(string) error { return nil }
+// SyncFolder has no portable form.
+func SyncFolder(string) error { return nil }

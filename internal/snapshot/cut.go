@@ -1,4 +1,4 @@
-package inspect
+package snapshot
 
 import (
 	"context"
@@ -9,12 +9,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // cut removes incomplete units and pointers past the log from the copies. It leaves a cleanly stopped store
 // unchanged.
-func (s *snapshotter) cut(ctx context.Context) error {
-	if s.out.Clean {
+func (s *copier) cut(ctx context.Context) error {
+	if s.Clean {
 		return nil
 	}
 	for _, file := range s.units {
@@ -25,8 +26,8 @@ func (s *snapshotter) cut(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, name := range s.index {
-		if err := s.cutIndex(name); err != nil {
+	for _, file := range s.index {
+		if err := s.cutIndex(file.name, file.size); err != nil {
 			return err
 		}
 	}
@@ -35,14 +36,14 @@ func (s *snapshotter) cut(ctx context.Context) error {
 
 // cutUnits clears the units that are incomplete or point past the log, with the fillers before them. RocketMQ queues no
 // new message if the last unit of a queue ends past the log.
-func (s *snapshotter) cutUnits(name string, used int64) (err error) {
+func (s *copier) cutUnits(name string, used int64) (err error) {
 	f, err := s.to.Open(name)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	size := consumequeue.UnitSize
-	if strings.HasPrefix(name, batchQueueDir+"/") {
+	if strings.HasPrefix(name, recovery.BatchQueueDir+"/") {
 		size = consumequeue.BatchUnitSize
 	}
 	buf := make([]byte, 512*size)
@@ -89,21 +90,21 @@ func (s *snapshotter) cutUnits(name string, used int64) (err error) {
 
 // recopy copies a zeroed range between two units again. The broker may have written it just after the first copy
 // passed.
-func (s *snapshotter) recopy(name string, to SnapshotFile, from, end int64) error {
+func (s *copier) recopy(name string, to TargetFile, from, end int64) error {
 	const maxHole = 1 << 20
 	if end-from > maxHole {
 		return nil
 	}
-	f, err := s.dir.open(name)
+	f, err := s.from.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer f.close()
+	defer f.Close()
 	b := make([]byte, end-from)
-	n, err := f.ReadAt(b, from)
+	n, err := f.Reader.ReadAt(b, from)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -112,29 +113,31 @@ func (s *snapshotter) recopy(name string, to SnapshotFile, from, end int64) erro
 }
 
 // cutIndex rewinds each slot to the newest entry that the header counts.
-func (s *snapshotter) cutIndex(name string) (err error) {
+func (s *copier) cutIndex(name string, size int64) (err error) {
 	f, err := s.to.Open(name)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	source, err := s.dir.open(name)
-	if err != nil {
-		return nil //nolint:nilerr // it was removed meanwhile; recovery looks at the copy
+	shape, known, err := index.InferShape(name, f, size)
+	if !known && s.from.IndexShape().Size() == size {
+		shape = s.from.IndexShape()
 	}
-	defer source.close()
-	x, err := newIndexFile(name, &file{ReaderAt: f, closer: f, size: source.size}, s.dir.indexShape, func(Finding) {})
-	if err != nil || x == nil || x.dump == nil {
+	var x *index.Dump
+	if err == nil && shape.Slots > 0 {
+		x, err = index.ScanFile(name, f, size, shape.Slots)
+	}
+	if err != nil || x == nil {
 		return nil //nolint:nilerr // an invalid index file stays as copied
 	}
-	count := max(x.IndexCount, 1)
-	for v, err := range x.dump.Slots() {
+	count := max(x.Header.IndexCount, 1)
+	for v, err := range x.Slots() {
 		if err != nil {
 			break
 		}
 		n := v.Newest
 		for n >= count && n < x.Shape.Entries {
-			e, err := x.entry(n)
+			e, err := readEntry(f, shape, n)
 			if err != nil || e.Previous >= n {
 				n = 0
 				break
@@ -150,4 +153,12 @@ func (s *snapshotter) cutIndex(name string) (err error) {
 		}
 	}
 	return nil
+}
+
+func readEntry(f io.ReaderAt, shape index.Shape, number int32) (index.Entry, error) {
+	var b [index.EntrySize]byte
+	if _, err := f.ReadAt(b[:], index.HeaderSize+int64(shape.Slots)*index.SlotSize+int64(number)*index.EntrySize); err != nil {
+		return index.Entry{}, err
+	}
+	return index.DecodeEntry(b[:])
 }

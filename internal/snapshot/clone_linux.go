@@ -1,4 +1,4 @@
-package main
+package snapshot
 
 import (
 	"errors"
@@ -30,8 +30,8 @@ func cloneFile(from, to string) error {
 	return errors.Join(err, f.Close(), os.Remove(to))
 }
 
-// syncFolder makes the names in a folder durable.
-func syncFolder(name string) error {
+// SyncFolder makes the names in a folder durable.
+func SyncFolder(name string) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
