@@ -50,7 +50,7 @@ type FindOptions struct {
 	// Unpack yields the matching messages inside a batch of 5.x instead of its record; see [Dir.Messages].
 	Unpack bool
 
-	skipTopic func(string) bool // optional; excludes topics from an index lookup in all topics
+	homeTopic string // optional; limits an index lookup to this topic and those that hold copies of its messages
 }
 
 // Find yields the records that match f, in log order. It first tries the physical offset inside an offset message
@@ -63,7 +63,7 @@ func (d *Dir) Find(ctx context.Context, f Filter, o FindOptions, report func(Fin
 		d.newSearch(&f, o, report, yield).run(func(s *search) error {
 			err := s.byOffset()
 			if err == nil && !s.found {
-				err = s.byIndex(ctx, o.skipTopic)
+				err = s.byIndex(ctx, o.homeTopic)
 			}
 			if err == nil && !s.found {
 				err = s.byScan(ctx, o.MaxScan)
@@ -139,7 +139,7 @@ func (s *search) byOffset() error {
 }
 
 // byIndex looks up the filter's key in the index.
-func (s *search) byIndex(ctx context.Context, skipTopic func(string) bool) error {
+func (s *search) byIndex(ctx context.Context, homeTopic string) error {
 	key := cmp.Or(s.filter.Key, s.filter.UniqueKey, s.filter.ID)
 	if key == "" {
 		return nil
@@ -153,8 +153,8 @@ func (s *search) byIndex(ctx context.Context, skipTopic func(string) bool) error
 			}
 		}
 	}
-	if skipTopic != nil {
-		topics = slices.DeleteFunc(topics, skipTopic)
+	if homeTopic != "" {
+		topics = slices.DeleteFunc(topics, func(topic string) bool { return topic != homeTopic && !holdsCopies(topic) })
 	}
 	offsets, err := s.dir.lookUpKey(ctx, key, topics, s.looked, s.report)
 	if len(offsets) > 0 { // without a hit, the scan covers the batches

@@ -188,7 +188,7 @@ func (w *tracer) locate(ctx context.Context) error {
 	o = FindOptions{MaxScan: w.q.MaxScan, Unpack: true}
 	first := w.copies[0]
 	if own := string(first.Topic); !holdsCopies(own) {
-		o.skipTopic = func(topic string) bool { return topic != own && !holdsCopies(topic) }
+		o.homeTopic = own
 	}
 	for r, err := range w.dir.Find(ctx, Filter{UniqueKey: unique}, o, w.report) {
 		if err != nil {

@@ -20,7 +20,7 @@ const batch = 512
 type Log struct {
 	opts  Options
 	dir   string
-	files slots.Files
+	files *slots.Files
 
 	// mu is held for writing by methods that change bytes or the end, and for reading by methods that read units, because
 	// cutting writes zeros over bytes that a reader may be using.
@@ -44,7 +44,7 @@ func Open(fsys mappedfile.FS, dir string, o *Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{opts: opts, dir: dir, files: slots.Files{
+	l := &Log{opts: opts, dir: dir, files: &slots.Files{
 		Queue: q, Size: UnitSize, SegmentSize: opts.SegmentSize, Possible: func(b []byte) bool { return decode(b).possible() },
 	}}
 	if err := l.findEnd(); err != nil {

@@ -25,8 +25,8 @@ type Term struct {
 	machine   *rocketstore.StateMachine
 	number    uint64
 	proposer  *proposer
-	kept      context.Context // ends when the member gives the term up, because its disk hangs
-	abandon   context.CancelFunc
+	kept      context.Context     // ends when the member gives the term up, because its disk hangs
+	abandon   *context.CancelFunc // a pointer keeps Term comparable
 	serving   atomic.Bool
 	reports   atomic.Pointer[map[string]Status] // the members that answered last, by address
 	noRoom    atomic.Pointer[error]             // why records are refused
@@ -115,7 +115,8 @@ func (m *Member) beginTerm(number uint64) (*Term, error) {
 	if err := t.machine.Restore(m.ctx, s.forStore()); err != nil {
 		return nil, err
 	}
-	t.kept, t.abandon = context.WithCancel(context.Background())
+	kept, abandon := context.WithCancel(context.Background())
+	t.kept, t.abandon = kept, &abandon
 	t.offsetsAt.Store(new(time.Now()))
 	t.proposer = newProposer(t, s)
 	m.term.Store(t)

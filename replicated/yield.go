@@ -27,7 +27,7 @@ func (m *Member) yieldWhileStuck() {
 			limit.yield(wait, time.Now())
 		}
 		if t := m.term.Load(); t != nil && t.number <= h.resigned.Load() {
-			t.abandon()
+			(*t.abandon)()
 		}
 	}
 }

@@ -18,7 +18,7 @@ const maxNumber = math.MaxInt64/RecordSize - 1<<32
 // Lock order: mu before any lock of package mappedfile.
 type Table struct {
 	opts  Options
-	files slots.Files
+	files *slots.Files
 
 	// mu is held for writing by methods that change bytes, the end or the set, and for reading by methods that read records,
 	// because records change in place.
@@ -49,7 +49,7 @@ func Open(fsys mappedfile.FS, dir string, o *Options) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Table{opts: opts, files: slots.Files{
+	t := &Table{opts: opts, files: &slots.Files{
 		Queue: q, Size: RecordSize, SegmentSize: opts.SegmentSize, Possible: func(b []byte) bool { return decode(b).possible() },
 	}}
 	t.begun, err = t.FindEnd(false)

@@ -146,6 +146,9 @@ func exported(module string, pkg *types.Package) (lines []string) {
 		case *types.Func:
 			add("func", name, parameters(o.Signature().TypeParams(), text)+text(o.Type()))
 		case *types.TypeName:
+			if types.Comparable(o.Type()) { // even an unexported field can end that
+				add("comparable", name, "yes")
+			}
 			// An alias of an internal type makes the fields and methods of that type public.
 			named, _ := types.Unalias(o.Type()).(*types.Named)
 			if o.IsAlias() && (named == nil || !strings.HasPrefix(named.String(), module+"/internal/")) {

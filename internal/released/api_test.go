@@ -73,6 +73,8 @@ func TestEachKindOfBreakInGoIsFound(t *testing.T) {
 		{"a type that is gone", "Name = string", "name = string", "m type Name is missing"},
 		{"another type behind a name", "type Mode int", "type Mode uint8", "m type Mode was"},
 		{"a type that is no struct any more", "type Source interface { Next() ([]byte, error) }", "type Source struct{}", "m type Source was"},
+		{"a hidden field that cannot be compared", "secret int", "secret func()", "m comparable Store is missing"},
+		{"a slice in an inner struct", "Depth int", "Depth int; path []int", "m comparable Store is missing"},
 		{"a field that is gone", "Dir string", "dir string", "m field Store.Dir is missing"},
 		{"a field of another type", "Dir string", "Dir []string", "m field Store.Dir was"},
 		{"a field of an embedded struct", "Depth int", "depth int", "m field Store.Depth is missing"},
@@ -95,7 +97,7 @@ func TestEachKindOfBreakInGoIsFound(t *testing.T) {
 
 func TestAdditionsAreNoBreak(t *testing.T) {
 	more := strings.NewReplacer(
-		"Dir string", "Dir string; Dirs []string", "secret int", "hidden bool", "Slow Mode = iota; Fast", "Slow Mode = iota; Fast; Faster",
+		"Dir string", "Dir string; Spare string", "secret int", "hidden bool", "Slow Mode = iota; Fast", "Slow Mode = iota; Fast; Faster",
 		"dir string, each", "path string, visit", "Name() string", "Name() string; Size() int",
 	).Replace(small) + `
 const More = 1

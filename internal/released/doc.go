@@ -3,6 +3,7 @@
 //
 // The lists in testdata are text, one promise a line, sorted. A line that is missing today, or reads differently, is a break
 // for somebody; new lines are not. [Compare] finds the breaks. The package is imported by tests only.
+// A type that can be compared with == has a line of its own.
 //
 // # A new release
 //
