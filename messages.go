@@ -17,7 +17,12 @@ import (
 // The error matches [ErrNotFound] if the queue has no message there. If the offset is outside the queue, it also matches an
 // [*OffsetError] with the bounds. A queue that does not exist is empty. Other errors are those of [Store.Get].
 func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset int64) (r commitlog.Record, err error) {
-	res, err := s.Get(ctx, GetRequest{Topic: topic, QueueID: queueID, Offset: offset, Max: 1})
+	req := GetRequest{Topic: topic, QueueID: queueID, Offset: offset, Max: 1}
+	res, err := s.Get(ctx, req)
+	if err == nil && offset >= res.Max && s.opts.Write == mappedfile.Staged {
+		_ = s.waitWritten(ctx) // Get reports a failure
+		res, err = s.Get(ctx, req)
+	}
 	defer res.Release()
 	switch {
 	case len(res.Offsets) > 0 && res.Offsets[0] == offset:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/watch"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -81,7 +82,11 @@ func (p *poller) checkRequests(ctx context.Context) error {
 	if len(p.requests) == 0 {
 		return errors.New("poll: want at least one request")
 	}
-	if err := s.waitReadable(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
+	wait := s.waitReadable
+	if s.opts.Write == mappedfile.Staged && slices.ContainsFunc(p.requests, func(r GetRequest) bool { return r.Offset == FromEnd }) {
+		wait = s.waitWritten
+	}
+	if err := wait(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
 		return err
 	}
 	for i := range p.requests {

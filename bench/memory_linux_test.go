@@ -76,7 +76,7 @@ func BenchmarkWaitingTimers(b *testing.B) {
 		debug.FreeOSMemory()
 		began = time.Now()
 		s = openForTimers(b, dir, nil)
-		require.EqualValues(b, *waitingTimers, s.Stats().Timers)
+		require.EqualValues(b, *waitingTimers, countTimers(s))
 		b.ReportMetric(time.Since(began).Seconds(), "open-s")
 		b.ReportMetric(residentMiB(b, "RssAnon:"), "opened-private-MiB")
 		require.NoError(b, s.Abandon())

@@ -34,13 +34,13 @@ func BenchmarkTimer(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	require.EqualValues(b, b.N, s.Stats().Timers)
+	require.EqualValues(b, b.N, countTimers(s))
 	puts := b.Elapsed()
 	ahead.Store(time.Hour.Milliseconds())
 	m.SetDeliverAt(time.Now().Add(2 * time.Hour))
 	_, err := s.Put(b.Context(), m) // the store looks at the clock again
 	require.NoError(b, err)
-	for s.Stats().Timers > 1 {
+	for countTimers(s) > 1 {
 		time.Sleep(10 * time.Millisecond)
 	}
 	b.ReportMetric(float64(puts)/float64(b.N), "put-ns/op")
@@ -69,4 +69,13 @@ func BenchmarkTimerLateness(b *testing.B) {
 	b.ReportMetric(late[0], "min-ms")
 	b.ReportMetric(late[len(late)*99/100], "p99-ms")
 	b.ReportMetric(late[len(late)-1], "max-ms")
+}
+
+// countTimers waits for a current count, which takes long with millions of timers.
+func countTimers(s *rocketstore.Store) int64 {
+	for {
+		if stats := s.Stats(); !stats.Stale {
+			return stats.Timers
+		}
+	}
 }

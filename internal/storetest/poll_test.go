@@ -191,3 +191,25 @@ func TestPollLosesNoWakeUp(t *testing.T) {
 		readers.Wait()
 	})
 }
+
+func TestReadsAndStatsSeeTrimsAndStagedPuts(t *testing.T) {
+	ctx, o := t.Context(), neverSyncing(memfs.New())
+	o.Write = mappedfile.Staged
+	s := open(t, "", o)
+	putBodies(t, s, "Gone", 0, "x")
+	putBodies(t, s, "T", 0, "a", "b", "c")
+	_, err := s.Message(ctx, "T", 0, 2)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(s.Trim(ctx, "T", 0, 2), s.DeleteTopic(ctx, "Gone")))
+	_, err = s.Message(ctx, "T", 0, 1)
+	require.ErrorIs(t, err, rocketstore.ErrNotFound)
+	stats := s.Stats()
+	require.Equal(t, []int64{1, 1}, []int64{stats.Queues, stats.Messages})
+
+	putBodies(t, s, "Gone", 0, "y")
+	requests := []rocketstore.GetRequest{{Topic: "T"}, {Topic: "Gone"}, {Topic: "Gone", Offset: rocketstore.FromEnd}}
+	var outside *rocketstore.OffsetError
+	require.ErrorAs(t, poll(ctx, s, requests).err, &outside)
+	require.Equal(t, rocketstore.OffsetError{QueueInfo: rocketstore.QueueInfo{Topic: "T", Min: 2, Max: 3}}, *outside)
+	require.Equal(t, polled{records: []string{"0:c", "1:y"}}, poll(ctx, s, requests))
+}
