@@ -22,8 +22,10 @@ func (r *retainer) reclaim(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	run := &expiry{files: r.rules.FilesPerRound, pause: r.rules.Interval, due: func(mappedfile.SegmentInfo, int64) urgency { return notDue }}
-	if !r.addDead(run) {
-		return nil
+	if !r.addDead(run) { // a tool or a full disk may have left values that a new copy of the log would lack
+		start, _ := r.store.log.Bounds()
+		_, err := r.rollValues(ctx, run, start, forced)
+		return err
 	}
 	defer r.applyRefuseRatio()
 	run.sweep = r.sweepDue()

@@ -170,7 +170,7 @@ func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
 			if offset < own && !systopic.ReadByStore(topic) && !w.wasReset(t, queueKey{topic, id}, group, offset) {
 				offset = own
 			}
-			progress.SetUnchecked(w.store, topic, group, id, min(offset, ends[queueKey{topic, id}]))
+			progress.SetUnchecked(w.store, topic, group, id, min(offset, w.endOf(queueKey{topic, id}, ends)))
 		}
 	}
 	// The progress in the notes of batches goes last, so that the store applies newer notes over the snapshot.
@@ -178,6 +178,17 @@ func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
 		next, _ := t.offsets.At(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue)
 		w.store.SetConsumerOffset(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue, min(next, end))
 	}
+}
+
+// endOf returns the end of a queue. That of a deleted topic is not listed, but continues at its old end.
+func (w *tableWriter) endOf(q queueKey, ends map[queueKey]int64) int64 {
+	if end, listed := ends[q]; listed {
+		return end
+	}
+	if info, live := w.store.Queue(q.topic, q.id); !live {
+		return info.Max
+	}
+	return 0 // the queue is newer than the snapshot
 }
 
 // wasReset reports whether an offset fell while the master was running. If it fell with a restart, the master merely

@@ -1,0 +1,85 @@
+package replica_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+func setValue(t *testing.T, s *rocketstore.Store, value string) {
+	b := s.NewBatch()
+	b.SetValue("k", []byte(value))
+	_, err := b.Commit(t.Context())
+	require.NoError(t, err)
+}
+
+// requireSameCatalog compares the values and the queue of topic T.
+func requireSameCatalog(t *testing.T, master, backup *rocketstore.Store) {
+	t.Helper()
+	want, err := master.Values(t.Context(), "")
+	got, err2 := backup.Values(t.Context(), "")
+	require.NoError(t, errors.Join(err, err2))
+	require.Equal(t, want, got)
+	wantQueue, wantLive := master.Queue("T", 0)
+	queue, live := backup.Queue("T", 0)
+	require.Equal(t, wantQueue, queue)
+	require.Equal(t, wantLive, live)
+}
+
+func TestACopyFollowsATopicThroughItsDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, disk := startJavaMaster(t), memfs.New()
+		m.with(func() { m.knowsQueues = true })
+		copiedOffsets := func() map[int32]int64 {
+			require.NoError(t, m.copyTo(disk).Run(t.Context()))
+			s := open(t, "", small(disk))
+			defer func() { require.NoError(t, s.Close(t.Context())) }()
+			requireSameCatalog(t, m.store, s)
+			return s.GroupOffsets("T", "G")
+		}
+		setValue(t, m.store, "v")
+		put(t, m.store, "a", 4)
+		require.NoError(t, m.store.Trim(t.Context(), "T", 0, 2))
+		put(t, m.store, "a", 1)
+		m.store.SetConsumerOffset("T", "G", 0, 3)
+		m.answer(remoting.GetAllConsumerOffset, offsetTable(3))
+		require.Equal(t, map[int32]int64{0: 3}, copiedOffsets())
+
+		require.NoError(t, m.store.DeleteTopic(t.Context(), "T"))
+		require.Empty(t, copiedOffsets(), "the master's table dates from before the deletion")
+
+		m.answer(remoting.GetAllConsumerOffset, `{"offsetTable":{"T@G":{0:5},"`+systopic.Batch+"@"+systopic.BatchGroup+`":{1:1}}}`)
+		require.Equal(t, map[int32]int64{0: 5}, copiedOffsets(), "a group waits for the first new message")
+		put(t, m.store, "b", 2)
+		require.Equal(t, map[int32]int64{0: 5}, copiedOffsets())
+	})
+}
+
+func TestACopyThatBeginsAfterExpiryHasTheValues(t *testing.T) {
+	for name, tool := range map[string]bool{"by the master": false, "by a tool": true} {
+		inBubble(t, name, func(t *testing.T) {
+			o := small(memfs.New())
+			o.HoldDelayed = tool
+			master, backup := open(t, "", o), newStore(t)
+			setValue(t, master, "v")
+			put(t, master, "a", 80)
+			expire(t, master)
+			if o.HoldDelayed = false; tool {
+				require.NoError(t, master.Close(t.Context()))
+				master = open(t, "", o)
+			}
+			require.NoError(t, master.Trim(t.Context(), "T", 0, 50))
+			time.Sleep(2 * time.Minute)
+			require.NoError(t, connect(t, master, backup, nil))
+			requireSameCatalog(t, master, backup)
+		})
+	}
+}
