@@ -34,6 +34,7 @@ func (s *opener) createServices() error {
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
 	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.keeper = keeper.New(store, keeper.Options{FS: s.fsys, Ledger: s.ledger, ReadOnly: s.opts.ReadOnly, Logger: s.opts.Logger})
+	s.keeperHook = s.keeper.Hook()
 	s.dispatch.gate.OnNote, s.dispatch.gate.OnPass = s.ledger.CatchUp, s.keeper.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{

@@ -72,6 +72,7 @@ type Store struct {
 	jobs     *jobs.Service
 	jobsHook
 	progressHook
+	keeperHook
 
 	spares     sync.Pool // of *spare, for the results of Get
 	numbers    numbers

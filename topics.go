@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -110,3 +111,6 @@ func (s *Store) Values(ctx context.Context, prefix string) (values map[string][]
 	})
 	return values, err
 }
+
+// keeperHook gives the embedded field an unexported name.
+type keeperHook = keeper.Hook

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
@@ -62,7 +63,7 @@ func (b *Broker) consumeStates(ctx context.Context, group, topic string, n int32
 			return nil, nil, err
 		}
 		offset, _ := b.store.ConsumerOffset(topic, group, id)
-		offset = min(max(offset, 0), end) // tools subtract it from the end, and a lag is never negative
+		offset = min(max(offset, keeper.Of(b.store).FloorOf(topic, id)), end) // tools subtract it from the end to get the lag
 		q := queueName{topic, id}
 		pulled := min(max(b.flows.pullOffset(group, q), offset), end)
 		queues, states = append(queues, q), append(states, consumeState{end, offset, pulled, b.storeTime(ctx, q, offset-1)})

@@ -76,7 +76,7 @@ func TestTopicsAreMadeChangedAndDeleted(t *testing.T) {
 		require.Equal(t, remoting.TopicNotExist, p.pull(pulling{topic: "T"}).Code)
 		p.admin(remoting.TopicNotExist, remoting.GetTopicStats, "", remoting.String("topic", "T"))
 		p.puts("T", "b") // the new topic continues after the old messages
-		require.Equal(t, []string{"a", "b"}, bodies(t, p.pull(pulling{topic: "T"})))
+		require.Equal(t, []string{"b"}, bodies(t, p.pull(pulling{topic: "T", offset: 1})))
 		p.admin(remoting.Success, remoting.CleanUnusedTopic, "")
 	})
 }

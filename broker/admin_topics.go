@@ -91,28 +91,6 @@ func (b *Broker) topicConfig(_ context.Context, _ *remoting.Conn, req *remoting.
 	return withBody(req, t.AppendJSON(nil))
 }
 
-// deleteTopic serves 215. The messages stay until they expire, and a new topic of the same name continues after them.
-func (b *Broker) deleteTopic(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
-	f := req.Fields.Reader()
-	name := f.Text("topic")
-	if err := f.Err(); err != nil {
-		return nil, err
-	}
-	if b.isSystemTopic(name) || name == "" {
-		return req.Refuse(b.invalidParameter(), "The topic[%s] is conflict with system topic.", name), nil
-	}
-	was, err := b.topics.remove(name)
-	if err != nil {
-		return nil, err
-	}
-	b.flows.forget(func(k flowKey) bool { return k.topic == name })
-	if was {
-		b.audit(c, req, "topic deleted", "topic", name)
-		b.registrar.changed()
-	}
-	return req.Reply(remoting.Success), nil
-}
-
 // allTopics serves 21.
 func (b *Broker) allTopics(_ context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	all := b.topics.registration(permRead|permWrite, b.rules)

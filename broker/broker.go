@@ -33,6 +33,7 @@ type Broker struct {
 	decoded   standbyTables
 	net       *remoting.Server
 	topics    *topics
+	uses      topicUses
 	groups    *groups
 	clients   *clients
 	locks     *locks

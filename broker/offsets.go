@@ -7,12 +7,13 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// queryConsumerOffset serves 14. Without a committed offset, it returns 0 if the whole queue is in memory. Otherwise
-// it returns "not found", and the client uses its configured start. For errors, see [Broker.serveOrDisconnect].
+// queryConsumerOffset serves 14. Without a committed offset, it returns the start if the whole queue is in memory.
+// Otherwise it returns "not found", and the client uses its configured start. For errors, see [Broker.serveOrDisconnect].
 func (b *Broker) queryConsumerOffset(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	group, topic, id := f.Text("consumerGroup"), f.Text("topic"), f.Int32("queueId")
@@ -24,7 +25,10 @@ func (b *Broker) queryConsumerOffset(ctx context.Context, _ *remoting.Conn, req 
 	offset, ok := b.store.ConsumerOffset(topic, group, id)
 	if !ok && !strict {
 		var err error
-		if ok, err = b.wholeQueueInMemory(ctx, topic, id); err != nil {
+		if offset, err = keeper.Of(b.store).Origin(topic, id); err != nil { // RocketMQ restarts a deleted topic at 0
+			return nil, err
+		}
+		if ok, err = b.wholeQueueInMemory(ctx, topic, id, offset); err != nil {
 			return nil, err
 		}
 	}
@@ -34,9 +38,9 @@ func (b *Broker) queryConsumerOffset(ctx context.Context, _ *remoting.Conn, req 
 	return req.Reply(remoting.Success, remoting.Int("offset", offset)), nil
 }
 
-// wholeQueueInMemory reports whether a queue is empty, or starts at 0 with a message that counts as in memory.
-func (b *Broker) wholeQueueInMemory(ctx context.Context, topic string, id int32) (bool, error) {
-	res, err := b.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Max: 1})
+// wholeQueueInMemory reports whether a queue is empty, or starts at its origin with a message that counts as in memory.
+func (b *Broker) wholeQueueInMemory(ctx context.Context, topic string, id int32, origin int64) (bool, error) {
+	res, err := b.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: origin, Max: 1})
 	if errors.Is(err, rocketstore.ErrCorrupt) {
 		return false, nil
 	}
@@ -48,11 +52,11 @@ func (b *Broker) wholeQueueInMemory(ctx context.Context, topic string, id int32)
 	}
 	defer res.Release()
 	switch res.Status {
-	case rocketstore.NoMatchedLogicQueue, rocketstore.NoMessageInQueue:
+	case rocketstore.NoMatchedLogicQueue, rocketstore.NoMessageInQueue, rocketstore.OffsetOverflowOne:
 		return true, nil
 	case rocketstore.Found:
 		_, end := b.store.Bounds()
-		return res.Min == 0 && end-res.Records[0].PhysicalOffset <= b.opts.Memory/100*int64(b.live().MemoryRatio), nil
+		return res.Min == origin && end-res.Records[0].PhysicalOffset <= b.opts.Memory/100*int64(b.live().MemoryRatio), nil
 	}
 	return false, nil
 }
@@ -64,6 +68,7 @@ func (b *Broker) updateConsumerOffset(_ context.Context, _ *remoting.Conn, req *
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
+	defer b.uses.enter(topic).RUnlock()
 	t, ok := b.topics.get(topic)
 	switch {
 	case !ok: // unknown topics would fill the offsets file

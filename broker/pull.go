@@ -76,6 +76,9 @@ func (b *Broker) readPull(req *remoting.Command) (*pullRequest, error) {
 	if err != nil {
 		return nil, err
 	}
+	if flags&pullCommits != 0 {
+		defer b.uses.enter(p.topic).RUnlock()
+	}
 	t, exists := b.topics.get(p.topic)
 	switch {
 	case !known:

@@ -5,7 +5,9 @@ import (
 	"errors"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -84,7 +86,7 @@ func (b *Broker) viewMessage(_ context.Context, _ *remoting.Conn, req *remoting.
 	}
 	raw, err := b.store.RawAt(offset)
 	switch {
-	case errors.Is(err, rocketstore.ErrNotFound), errors.Is(err, rocketstore.ErrCorrupt):
+	case errors.Is(err, rocketstore.ErrNotFound), errors.Is(err, rocketstore.ErrCorrupt), isOfCatalog(raw):
 		return req.Refuse(remoting.SystemError, "can not find message by the offset, %d", offset), nil
 	case err != nil:
 		return nil, err
@@ -92,4 +94,10 @@ func (b *Broker) viewMessage(_ context.Context, _ *remoting.Conn, req *remoting.
 	resp := req.Reply(remoting.Success)
 	resp.Body = raw
 	return resp, nil
+}
+
+// isOfCatalog reports whether a record may hold the values of a program, which are not for clients.
+func isOfCatalog(raw []byte) bool {
+	r, err := commitlog.Decode(raw)
+	return err == nil && string(r.Topic) == systopic.Catalog
 }

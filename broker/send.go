@@ -92,6 +92,7 @@ func (b *Broker) sendChecked(ctx context.Context, c *remoting.Conn, req *remotin
 	if b.moved.Load() {
 		return nil, refused(remoting.ServiceNotAvailable, movedRemark)
 	}
+	defer b.uses.enter(s.topic).RUnlock()
 	t, err := b.topicForSend(s)
 	if err != nil {
 		return nil, err

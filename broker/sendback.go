@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -20,8 +21,9 @@ const firstRetryLevel = 3
 type sentBack struct {
 	offset int64 // physical offset of the failed message
 	group  string
-	level  int32 // delay level; 0: by the number of retries, negative: to the dead letters at once
-	most   int32 // retries; -1: not given
+	topic  string // as the consumer saw it; may be empty
+	level  int32  // delay level; 0: by the number of retries, negative: to the dead letters at once
+	most   int32  // retries; -1: not given
 }
 
 // sendBack serves 36. It schedules a retry of a failed message, or stores a dead letter after too many retries. After
@@ -32,6 +34,7 @@ func (b *Broker) sendBack(ctx context.Context, _ *remoting.Conn, req *remoting.C
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
+	s.topic = req.Fields.Get("originTopic")
 	if req.Version < remoting.Version349 {
 		s.most = -1
 	}
@@ -57,6 +60,7 @@ func (b *Broker) sendBackChecked(ctx context.Context, s *sentBack) error {
 	case g.retryQueues <= 0:
 		return nil // the group has no retries: drop the message
 	}
+	defer b.uses.enter(systopic.RetryPrefix + s.group).RUnlock()
 	t, err := b.ensureTopic(systopic.RetryPrefix+s.group, g.retryQueues)
 	if err != nil {
 		return err
@@ -65,6 +69,9 @@ func (b *Broker) sendBackChecked(ctx context.Context, s *sentBack) error {
 		return refused(remoting.NoPermission, "the topic[%s] sending message is forbidden", systopic.RetryPrefix+s.group)
 	}
 	m, err := b.consumed(s.offset)
+	if err != nil && b.wasRemoved(s) {
+		return nil // after an error, the client would store its own copy
+	}
 	if err != nil {
 		return err
 	}
@@ -84,6 +91,12 @@ func (b *Broker) sendBackChecked(ctx context.Context, s *sentBack) error {
 	}
 	b.flows.of(flowKey{topic: from, group: s.group, back: true}).add(1, 0)
 	return nil
+}
+
+// wasRemoved reports whether a message is known to be trimmed, or deleted with its topic.
+func (b *Broker) wasRemoved(s *sentBack) bool {
+	k := keeper.Of(b.store)
+	return k.HidesAt(s.offset) || s.offset >= 0 && s.offset < k.DeletedAt(s.topic)
 }
 
 // storeRetry stores a message for the next try. The error matches [rocketstore.ErrMessageIllegal] if there is no room for the

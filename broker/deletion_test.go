@@ -1,0 +1,180 @@
+package broker_test
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/testport"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+func deletionOfT() *remoting.Command { return with(remoting.DeleteTopicInBroker, "topic", "T") }
+
+func commitInT() *remoting.Command {
+	return with(remoting.UpdateConsumerOffset, "topic", "T", "consumerGroup", "CG", "queueId", "0", "commitOffset", "1")
+}
+
+// offsetInT returns the offset with which a request about queue 0 of T is answered.
+func (p *peer) offsetInT(code int32) string {
+	return p.send(with(code, "topic", "T", "queueId", "0", "consumerGroup", "CG", "timestamp", "1")).Fields.Get("offset")
+}
+
+func TestNoRequestFindsARemovedMessage(t *testing.T) {
+	for name, remove := range map[string]func(p *peer){
+		"trim":   func(p *peer) { require.NoError(p.w.t, p.w.broker.Store().Trim(p.w.t.Context(), "T", 0, 2)) },
+		"delete": func(p *peer) { p.call(remoting.Success, remoting.DeleteTopicInBroker, "topic", "T") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, small("5.3"), func(t *testing.T, w *world) {
+				p := w.peer()
+				p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "*"))
+				p.puts("T", "old")
+				p.put(outgoing{topic: "T", body: "old", properties: "KEYS\x01k\x02"})
+				old, held := p.offsetOf("T"), make(chan *remoting.Command)
+				go func() { held <- p.pull(pulling{topic: "T", offset: 2, flags: subscribes | 2, wait: time.Minute}) }()
+				synctest.Wait()
+				remove(p)
+				p.puts("T", "new")
+				require.Equal(t, []string{"new"}, bodies(t, <-held))
+
+				moved := p.pull(pulling{topic: "T"})
+				require.Equal(t, remoting.PullOffsetMoved, moved.Code)
+				require.Equal(t, "2", moved.Fields.Get("nextBeginOffset"))
+				require.Equal(t, "2", p.offsetInT(remoting.GetMinOffset))
+				require.Equal(t, "3", p.offsetInT(remoting.GetMaxOffset))
+				require.Equal(t, "2", p.offsetInT(remoting.SearchOffsetByTimestamp))
+				require.Contains(t, p.call(remoting.Success, remoting.GetTopicStats, "topic", "T"), `"maxOffset":3,"minOffset":2`)
+				require.Contains(t, p.call(remoting.Success, remoting.GetConsumeStats, "topic", "T", "consumerGroup", "CG"), `"brokerOffset":3,"consumerOffset":2`)
+				p.call(remoting.QueryNotFound, remoting.QueryMessage, "topic", "T", "key", "k", "maxNum", "9", "beginTimestamp", "0", "endTimestamp", "9999999999999")
+				p.call(remoting.SystemError, remoting.ViewMessageByID, "offset", strconv.FormatInt(old, 10))
+				require.Equal(t, remoting.Success, p.send(back(old, "CG", -1)).Code)
+				require.Zero(t, p.countOf("%DLQ%CG"))
+
+				require.Equal(t, remoting.TopicNotExist, p.pull(pulling{topic: systopic.Catalog}).Code)
+				require.Equal(t, remoting.NoPermission, p.put(outgoing{topic: systopic.Catalog, body: "x"}).Code)
+				require.Equal(t, remoting.SystemError, p.send(back(p.offsetOf(systopic.Catalog), "CG", 0)).Code)
+				p.call(remoting.SystemError, remoting.ViewMessageByID, "offset", strconv.FormatInt(p.offsetOf(systopic.Catalog), 10))
+				require.NotContains(t, p.call(remoting.Success, remoting.GetAllTopicConfig), systopic.Catalog)
+			})
+		})
+	}
+}
+
+func TestATopicThatIsMadeAgainHasNothingOfTheOldOne(t *testing.T) {
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a", "b")
+		p.send(commitInT())
+		p.put(outgoing{topic: "T", body: "delayed", properties: "DELAY\x013\x02"})
+		p.put(outgoing{topic: "T", body: "timed", properties: "TIMER_DELAY_SEC\x0110\x02"})
+		handle := p.put(outgoing{topic: "T", body: "x", properties: "UNIQ_KEY\x01A\x02TIMER_DELAY_SEC\x0110\x02"}).Fields.Get("recallHandle")
+		require.Equal(t, remoting.Success, p.send(deletionOfT()).Code)
+		w.kill()
+		p = w.peer()
+		p.call(remoting.TopicNotExist, remoting.RecallMessage, "topic", "T", "recallHandle", handle)
+		require.Equal(t, "2", p.offsetInT(remoting.QueryConsumerOffset))
+		p.puts("T", "new")
+		require.Equal(t, "2", p.offsetInT(remoting.QueryConsumerOffset), "without an offset, a client would skip the new message")
+		p.call(remoting.Success, remoting.RecallMessage, "topic", "T", "recallHandle", handle)
+		time.Sleep(time.Minute)
+		require.Equal(t, []string{"new"}, bodies(t, p.pull(pulling{topic: "T", offset: 2})))
+	})
+}
+
+func TestADeletionLeavesNothingOfConcurrentSendsAndCommits(t *testing.T) {
+	o := small("4.9")
+	o.NoAutoTopics = true
+	inWorld(t, o, func(t *testing.T, w *world) {
+		admin, producer, consumer := w.peer(), w.peer(), w.peer()
+		for range 30 {
+			admin.admin(remoting.Success, remoting.CreateTopic, "", topicFields("T", 1, 1, 6)...)
+			var clients sync.WaitGroup
+			for p, req := range map[*peer]*remoting.Command{producer: outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2), consumer: commitInT()} {
+				clients.Go(func() {
+					for code := remoting.Success; code == remoting.Success; {
+						code = p.send(req).Code
+					}
+				})
+			}
+			admin.puts("T", "x")
+			require.Equal(t, remoting.Success, admin.send(deletionOfT()).Code)
+			clients.Wait()
+			_, exists := w.broker.Store().Queue("T", 0)
+			require.False(t, exists)
+			require.Empty(t, w.broker.Store().ConsumerGroups("T"))
+		}
+	})
+}
+
+func TestAPowerCutNeverLeavesMessagesOfAnUnlistedTopic(t *testing.T) {
+	for step, deleted := 1, false; !deleted; step++ {
+		o, disk := small("4.9"), crashfs.New(memfs.New())
+		o.Store.FS, o.Store.SegmentSize, o.Store.MaxMessageSize = disk, 64<<10, 4<<10
+		inWorld(t, o, func(t *testing.T, w *world) {
+			p := w.peer()
+			p.puts("T", "a")
+			require.NoError(t, w.broker.Store().Sync())
+			disk.CrashAfter(disk.Steps() + step)
+			deleted = p.send(deletionOfT()).Code == remoting.Success
+			var topics config.Topics
+			o.Store.FS, o.Store.Tables = disk.Image(uint64(step)), []config.Table{&topics}
+			w.stopped, _ = true, w.broker.Shutdown(t.Context()) // it fails with the disk
+			s, err := rocketstore.Open("", &o.Store)
+			require.NoError(t, err)
+			_, stored := s.Queue("T", 0)
+			_, listed := topics.Table.Get("T")
+			require.NoError(t, s.Abandon())
+			require.False(t, stored && !listed || deleted && listed, "step %d", step)
+		})
+	}
+}
+
+// To its leader, a silent member may be one of an older release.
+func TestAGroupThatCannotRemoveMessagesStillDeletesATopic(t *testing.T) {
+	t.Parallel()
+	peers, c := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}, newClient(t)
+	start := func(self, dir string) *broker.Member {
+		o := &broker.Options{Name: "shop", Dir: dir, Store: small("4.9").Store, Peers: peers, Self: self, ElectionTimeout: 200 * time.Millisecond}
+		o.Store.FS = nil
+		m, err := broker.StartMember(t.Context(), o)
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, m.Shutdown(t.Context())) })
+		return m
+	}
+	dir := t.TempDir()
+	first, second, third := start(peers[0], t.TempDir()), start(peers[1], t.TempDir()), start(peers[2], dir)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	await := func(code int32, req *remoting.Command) (resp *remoting.Command) {
+		require.Eventually(t, func() bool {
+			resp, _ = c.Call(ctx, first.Status().Leader, req)
+			return resp != nil && resp.Code == code
+		}, time.Minute, 10*time.Millisecond)
+		return resp
+	}
+	require.Eventually(t, func() bool { return second.Status().Voter && third.Status().Voter }, time.Minute, 10*time.Millisecond)
+	await(remoting.Success, outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2))
+	require.NoError(t, third.Shutdown(ctx))
+	require.Regexp(t, "messages and offsets stay.*"+peers[2], await(remoting.Success, deletionOfT()).Remark)
+	await(remoting.TopicNotExist, commitInT())
+	oldest := with(remoting.GetMinOffset, "topic", "T", "queueId", "0")
+	require.Equal(t, "0", await(remoting.Success, oldest).Fields.Get("offset"))
+
+	start(peers[2], dir)
+	for await(remoting.Success, deletionOfT()).Remark != "" {
+		time.Sleep(10 * time.Millisecond)
+	}
+	require.NotEqual(t, "0", await(remoting.Success, oldest).Fields.Get("offset"))
+}
