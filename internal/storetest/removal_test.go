@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // fill puts n messages of about 1 KiB with the key "key", and returns their results.
@@ -195,6 +196,18 @@ func TestDeleteTopicTakesMessagesKeysOffsetsAndTimers(t *testing.T) {
 			require.Equal(t, []string{"again"}, s.ConsumerGroups("T"))
 		})
 		require.Equal(t, "new", s.after(2*time.Hour))
+	})
+}
+
+func TestCloseAfterADeletionWritesTheTimerFiles(t *testing.T) {
+	withAlarms(t, func(t *testing.T, s alarms) {
+		s.put(s.timed("old", time.Hour))
+		require.NoError(t, s.DeleteTopic(t.Context(), "T"))
+		s.offline(func() {
+			c, err := timerlog.ReadCheckpoint(s.disk)
+			require.NoError(t, err)
+			require.EqualValues(t, 1, c.QueueOffset, "RocketMQ would deliver the timer")
+		})
 	})
 }
 

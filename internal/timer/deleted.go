@@ -50,7 +50,7 @@ func (s *Service) dropDeleted(ctx context.Context) (err error) {
 				}
 				if r != nil && s.index.Waits(from) && s.store.Removed(r) {
 					s.index.End(from)
-					s.unnoted.Done, s.exported = append(s.unnoted.Done, from), exportMark{}
+					s.dropped, s.exported = append(s.dropped, from), exportMark{}
 				}
 			}
 			s.swept = last

@@ -192,6 +192,7 @@ func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid
 
 // noteEnded writes notes for what has ended without one.
 func (s *Service) noteEnded(ctx context.Context) (err error) {
+	s.unnoted.Done, s.dropped = append(s.unnoted.Done, s.dropped...), nil
 	for err == nil && s.hasUnnoted() {
 		err = s.runPass(ctx, func(*pass) error { return nil })
 	}

@@ -61,6 +61,7 @@ type Service struct {
 	rolled   int64           // the same for the last pass that rolled timers
 	swept    int64           // physical offset of the last deletion of a topic whose timers have ended
 	unnoted  timerindex.Note // what has ended, but no note says so yet
+	dropped  []int64         // the same for deleted topics; an export need not wait for their note
 	exported exportMark
 	logged   time.Time // of the last failure of one message
 	takeover
@@ -136,7 +137,7 @@ func (s *Service) Restore() error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
 	s.index, s.written, s.rolled, s.swept = nil, 0, 0, 0
-	s.unnoted, s.exported, s.takeover = timerindex.Note{}, exportMark{}, takeover{}
+	s.unnoted, s.dropped, s.exported, s.takeover = timerindex.Note{}, nil, exportMark{}, takeover{}
 	s.restored.Store(true)
 	return nil
 }
