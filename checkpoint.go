@@ -190,7 +190,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(),
 	}
-	if s.queues.Lookup(systopic.Catalog, 0) != nil {
+	if _, end := bounds(s.queues.Lookup(systopic.Catalog, 0)); end > 0 { // a refused change leaves an empty queue
 		m.FormatVersion = catalog.FormatVersion
 	}
 	if s.tx != nil {

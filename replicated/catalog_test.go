@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -152,7 +153,7 @@ func TestAnOlderMemberAndAFollowerRefuseRemovalsAndValues(t *testing.T) {
 	}
 	g.requireAcked(g.members[0].Store())
 	require.NoError(t, g.members[0].Close(t.Context()))
-	require.NoDirExists(t, filepath.Join(g.opts[0].Dir, "consumequeue", systopic.Catalog), "the older release must still open the store")
+	require.NotContains(t, string(fileContent(t, filepath.Join(g.opts[0].Dir, config.MarkerFile))), "formatVersion")
 }
 
 func TestMembersThatMissedExpiredRecordsGetTheCatalog(t *testing.T) {
