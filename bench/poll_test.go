@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -72,8 +71,9 @@ func BenchmarkPoll(b *testing.B) {
 		b.Run(fmt.Sprintf("queues=%d/ready=none", queues), func(b *testing.B) {
 			for b.Loop() {
 				go func() {
-					_, err := s.Put(b.Context(), m)
-					assert.NoError(b, err)
+					if _, err := s.Put(b.Context(), m); err != nil {
+						b.Error(err)
+					}
 				}()
 				pollOnce(b, s, requests)
 			}

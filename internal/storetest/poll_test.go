@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -181,9 +180,13 @@ func TestPollLosesNoWakeUp(t *testing.T) {
 		for id := range int32(4) {
 			readers.Go(func() {
 				requests := []rocketstore.GetRequest{{Topic: "A", QueueID: id}, {Topic: "B", QueueID: id}, {Topic: "Idle"}}
-				for i := 0; i < 500 && assert.Len(t, poll(ctx, s, requests).records, 1); i++ {
+				for i := range 500 {
+					got := poll(ctx, s, requests)
 					_, err := s.Put(ctx, &message.Message{Topic: requests[i%2].Topic, QueueID: (id + 1) % 4})
-					assert.NoError(t, err)
+					if err != nil || len(got.records) != 1 {
+						t.Errorf("round %d: polled %v, put: %v", i, got, err)
+						return
+					}
 				}
 			})
 		}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -33,7 +34,7 @@ func (j *journal) write(ctx context.Context, batches int) error {
 	for range batches {
 		n, b := j.n.Load(), j.NewBatch()
 		b.Put(msg("T", 0, fmt.Sprintf("%300d", n), "tag", fmt.Sprint("key", n)))
-		b.SetValue(fmt.Sprint(n), nil)
+		b.SetValue(strconv.FormatInt(n, 10), nil)
 		b.SetOffset("T", fmt.Sprint("G", n/20), 0, n)
 		if _, err := b.Commit(ctx); err != nil {
 			return err
@@ -51,7 +52,7 @@ func checkJournal(t *testing.T, dir string, least int64) {
 	require.GreaterOrEqual(t, q.Max, least)
 	values, err := s.Values(ctx, "")
 	require.NoError(t, err)
-	require.EqualValues(t, q.Max, len(values))
+	require.Len(t, values, int(q.Max))
 	for n := int64(0); n < q.Max; n += 20 {
 		offset, _ := s.ConsumerOffset("T", fmt.Sprint("G", n/20), 0)
 		require.Equal(t, min(n+19, q.Max-1), offset)

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -67,12 +66,12 @@ func TestStatsAndErrAnswerOnAHungDisk(t *testing.T) {
 		require.ErrorIs(t, err, rocketstore.ErrSyncTimeout)
 		for range 3 {
 			stats := s.Stats()
-			assert.True(t, stats.Stale)
-			assert.EqualValues(t, 1, stats.Messages)
-			assert.EqualValues(t, res.Size, stats.Unsynced)
-			assert.NoError(t, s.Err())
+			require.True(t, stats.Stale)
+			require.EqualValues(t, 1, stats.Messages)
+			require.EqualValues(t, res.Size, stats.Unsynced)
+			require.NoError(t, s.Err())
 		}
-		assert.EqualValues(t, 1, stuck.Load(), "goroutines do not pile up")
+		require.EqualValues(t, 1, stuck.Load(), "goroutines do not pile up")
 		close(disk.back)
 		require.NoError(t, s.WaitDurable(t.Context(), res.PhysicalOffset))
 		require.EqualValues(t, 2, s.Stats().Messages)

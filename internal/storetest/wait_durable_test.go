@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -98,14 +98,18 @@ func TestWaitDurableOnAHungDisk(t *testing.T) {
 		disk.hangs.Store(true)
 		ctx, cancel := context.WithTimeout(t.Context(), 7*time.Second)
 		defer cancel()
-		assert.Equal(t, context.DeadlineExceeded, s.WaitDurable(ctx, putUnawaited(t, s)))
-		assert.NoError(t, s.WaitDurable(ctx, old.PhysicalOffset))
+		require.Equal(t, context.DeadlineExceeded, s.WaitDurable(ctx, putUnawaited(t, s)))
+		require.NoError(t, s.WaitDurable(ctx, old.PhysicalOffset))
 
 		before := s.Stats().Syncs
 		var waiters sync.WaitGroup
 		for range 50 {
 			at := putUnawaited(t, s)
-			waiters.Go(func() { assert.NoError(t, s.WaitDurable(t.Context(), at)) })
+			waiters.Go(func() {
+				if err := s.WaitDurable(t.Context(), at); err != nil {
+					t.Error(err)
+				}
+			})
 		}
 		synctest.Wait()
 		close(disk.back)
@@ -114,8 +118,8 @@ func TestWaitDurableOnAHungDisk(t *testing.T) {
 
 		at := putUnawaited(t, s)
 		waiters.Go(func() {
-			if err := s.WaitDurable(t.Context(), at); err != nil {
-				assert.ErrorIs(t, err, rocketstore.ErrClosed)
+			if err := s.WaitDurable(t.Context(), at); err != nil && !errors.Is(err, rocketstore.ErrClosed) {
+				t.Error(err)
 			}
 		})
 		require.NoError(t, s.Close(t.Context()))
