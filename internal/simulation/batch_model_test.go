@@ -8,17 +8,19 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // batchGroup is a group that only batches move. So the log alone decides its offsets.
 const batchGroup = "mover"
 
-// batch is an atomic batch that was given to the store, or one that it has written for timers or jobs.
+// batch is an atomic batch that was given to the store, or one that it has written for timers, jobs or the catalog.
 type batch struct {
 	messages []*sent
 	offsets  []batchlog.Offset
 	ids      []string
+	values   []entry
 	ifEnd    *place         // or nil
 	job      *workqueue.Job // that it finishes, or nil
 	tight    bool           // the store may refuse it as illegal
@@ -35,14 +37,18 @@ func (b *batch) hasNote() bool { return len(b.offsets)+len(b.ids) > 0 }
 func (b *batch) last() *record { return b.records[len(b.records)-1] }
 
 func (b *batch) String() string {
-	text := fmt.Sprintf("batch of %v, offsets %v, ids %q, end %v", b.messages, b.offsets, b.ids, b.ifEnd)
+	text := fmt.Sprintf("batch of %v, offsets %v, ids %q, end %v, %q", b.messages, b.offsets, b.ids, b.ifEnd, b.values)
 	return strings.ReplaceAll(text, "xxx", "") // shortens the long topic
 }
 
 // matches reports whether the records after a head are exactly those of the batch.
 func (b *batch) matches(records []*record) bool {
+	if !slices.Equal(entriesOf(records...), b.values) {
+		return false
+	}
+	records = slices.DeleteFunc(slices.Clone(records), catalog.Is)
 	if b.job != nil {
-		records = slices.DeleteFunc(slices.Clone(records), isJobRecord)
+		records = slices.DeleteFunc(records, isJobRecord)
 	}
 	if b.hasNote() && len(records) > 0 {
 		last := records[len(records)-1]
@@ -64,7 +70,8 @@ func (m *model) acceptBatch(records []*record) bool {
 	whole := len(records) > span.Records
 	records = records[:min(len(records), span.Records+1)]
 	for _, r := range records[1:] {
-		if s := m.sent[r.Flag]; r.StoreTimestamp != span.StoreTime || !batchlog.IsNote(r) && !isTimer(r) && !isDoneNote(r) && !isJobRecord(r) && (s == nil || s.batch == nil && s.kind != timed) {
+		own := batchlog.IsNote(r) || isTimer(r) || isDoneNote(r) || isJobRecord(r) || catalog.Is(r)
+		if s := m.sent[r.Flag]; r.StoreTimestamp != span.StoreTime || !own && (s == nil || s.batch == nil && s.kind != timed) {
 			fail("the record at %d interrupts the batch at %d", r.PhysicalOffset, span.Start)
 		}
 	}
@@ -74,6 +81,9 @@ func (m *model) acceptBatch(records []*record) bool {
 	i := slices.IndexFunc(m.pending, func(b *batch) bool { return b.matches(records[1:]) })
 	if isDoneNote(records[len(records)-1]) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
 		i, m.pending = len(m.pending), append(m.pending, &batch{})
+	}
+	if b := catalogBatch(records[1:]); i < 0 && b != nil {
+		i, m.pending = len(m.pending), append(m.pending, b)
 	}
 	if i < 0 {
 		fail("the records %v are not a batch that the store has accepted", numbers(records))

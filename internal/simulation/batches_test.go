@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -37,6 +38,7 @@ func (w *world) drawBatch() *batch {
 		}
 		b.offsets = append(b.offsets, o)
 	}
+	b.values = w.drawValues(pick(w, 0, 0, 0, 0, 0, 0, 0, 2))
 	return b
 }
 
@@ -48,6 +50,13 @@ func (w *world) commit(s *rocketstore.Store, b *batch) ([]rocketstore.PutResult,
 	}
 	for _, o := range b.offsets {
 		draft.SetOffset(o.Topic, o.Group, o.QueueID, o.Offset)
+	}
+	for _, e := range b.values {
+		if e.Kind == catalog.SetValue {
+			draft.SetValue(e.Name, []byte(e.Value))
+		} else {
+			draft.DeleteValue(e.Name)
+		}
 	}
 	for _, id := range b.ids {
 		draft.IfNew(id)
@@ -85,13 +94,13 @@ func (w *world) answeredBatch(b *batch, results []rocketstore.PutResult, err err
 }
 
 func (w *world) waitsForBatch(b *batch) bool {
-	return w.opts.Sync == rocketstore.SyncGroup && b.hasNote() || slices.ContainsFunc(b.messages, w.waits)
+	return w.opts.Sync == rocketstore.SyncGroup && (b.hasNote() || b.values != nil) || slices.ContainsFunc(b.messages, w.waits)
 }
 
-// checkNote checks that the offsets and ids of an acknowledged batch are as safe as a put.
+// checkNote checks that the offsets, ids and values of an acknowledged batch are as safe as a put.
 func (w *world) checkNote(b *batch) {
 	switch w.settle(); {
-	case !b.hasNote():
+	case !b.hasNote() && b.values == nil:
 	case b.records == nil && (w.waitsForBatch(b) || w.opts.Write != mappedfile.Staged):
 		fail("the log lacks the acknowledged %v", b)
 	case w.waitsForBatch(b):
@@ -232,12 +241,13 @@ func (w *world) limitBatch() {
 	}
 }
 
-// readWhole reads the queues and offsets of a store whose log goes on after the model's.
+// readWhole reads the queues, values and offsets of a store whose log goes on after the model's.
 func (w *world) readWhole(s *rocketstore.Store, m *model) {
 	r, all := reading{w, s, m}, m.queued()
-	for _, q := range slices.Compact(slices.Clone(queues)) {
+	for _, q := range distinctQueues {
 		r.queue(q, all[q])
 	}
+	r.values()
 	if r.keys(); w.healthy() {
 		m.checkBatchOffsets(s)
 	}

@@ -3,9 +3,11 @@ package simulation
 import (
 	"bytes"
 	"errors"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -26,7 +28,10 @@ func (m *model) view(end int64) *model {
 		}
 	}
 	log := slices.DeleteFunc(slices.Clone(m.log), func(r *record) bool { return endOf(r) > end })
-	return &model{shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure}
+	return &model{
+		shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure,
+		removals: entriesBefore(m.removals, end), values: entriesBefore(m.values, end),
+	}
 }
 
 // second opens another store, reads it, and closes it.
@@ -44,6 +49,7 @@ func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*
 		w.checkIDs(s, m)
 	}
 	w.checkTimerStats(s, m)
+	w.checkBounds(s, m)
 	if check(s.Close(w.ctx)); !o.ReadOnly {
 		w.promote(what, o, m)
 	}
@@ -70,6 +76,7 @@ func (w *world) feedReplica() {
 	o.FS, o.NoIndex = memfs.New(), w.shape.NoIndex
 	m := w.model.view(w.model.end)
 	m.batches = slices.DeleteFunc(m.batches, func(b *batch) bool { return !slices.Contains(m.live(), b.last()) })
+	m.values = slices.DeleteFunc(m.values, func(e entry) bool { return e.At < m.start })
 	w.second("the replica", o, m, func(s *rocketstore.Store) {
 		at := w.model.start
 		for piece := range slices.Chunk(log, 1+w.rng.IntN(5000)) {
@@ -119,10 +126,31 @@ func (w *world) snapshot() {
 		return
 	}
 	b := &backup{memfs.New(), w.disk, map[string]mappedfile.File{}, map[string][]byte{}, w.model.view(w.model.end)}
+	if w.oneIn(8) {
+		w.snapshotRunning(b)
+		return
+	}
 	_, err := must(inspect.Open(copyFiles(w.disk.power))).Snapshot(w.ctx, b, func(f inspect.Finding) { fail("the snapshot reports %v", f) })
 	if err != nil {
 		fail("the snapshot fails: %v", err)
 	}
+	w.backup = b
+}
+
+// snapshotRunning lets the store back itself up. That needs a real directory, which is slow.
+func (w *world) snapshotRunning(b *backup) {
+	parent := must(os.MkdirTemp("", "simulation"))
+	defer os.RemoveAll(parent)
+	dir := filepath.Join(parent, "backup")
+	if !w.ok("Snapshot", w.store.Snapshot(w.ctx, dir)) {
+		return
+	}
+	check(fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		return b.WriteFile(name, must(fs.ReadFile(os.DirFS(dir), name)))
+	}))
 	w.backup = b
 }
 
@@ -150,7 +178,7 @@ func (w *world) truncate() {
 		return
 	}
 	if w.oneIn(2) {
-		w.commitBatch()
+		pick(w, w.commitBatch, w.commitBatch, w.setValues, w.trimAny, w.deleteAny)()
 	}
 	w.sync()
 	w.sleep(2 * time.Second) // retention ends its run
@@ -188,6 +216,7 @@ func (w *world) truncate() {
 		fail("after Truncate at %d the log ends at %d", at, end)
 	}
 	if w.oneIn(2) {
+		w.readWhole(w.store, w.model)
 		w.checkIDs(w.store, w.model)
 		w.checkTimerStats(w.store, w.model)
 	}
@@ -198,6 +227,7 @@ func (w *world) truncate() {
 func (m *model) undo(from int64, reopens bool) {
 	m.undoTimers(from)
 	m.undoJobs(from)
+	m.undoDeletions(from)
 	first := map[int32]int64{}
 	for _, r := range m.log {
 		number := m.numberOf(r)

@@ -214,7 +214,7 @@ func (w *world) damageMember() {
 	pick(w, func() {}, w.expire, w.wait, func() { g.resign(); g.lead() }, func() { w.arm(pick(w, alive, killed, powerCut)) })()
 	if w.settle(); w.disk.state().death == alive {
 		w.read(w.store, w.model) // a filter may pass over the damage
-		if _, err := w.store.RawAt(r.PhysicalOffset); r.PhysicalOffset >= w.model.start {
+		if _, err := w.store.RawAt(r.PhysicalOffset); r.PhysicalOffset >= w.model.start && (!w.model.hides(r) || !errors.Is(err, rocketstore.ErrNotFound)) {
 			w.ok("RawAt", err)
 		}
 	}

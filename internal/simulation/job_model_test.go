@@ -87,7 +87,7 @@ func (m *model) jobsOf(c *crew) (list []*job) {
 		if twin := seen[r.Flag]; twin != nil { // a worker cannot tell two deliveries of a delayed message apart
 			twin.excused, j.excused = true, true
 		}
-		j.dropped = j.dropped || j.handouts == 0 && r.PhysicalOffset < m.start
+		j.dropped = j.dropped || j.handouts == 0 && (r.PhysicalOffset < m.start || m.hides(r))
 		seen[r.Flag], list = j, append(list, j)
 	}
 	return list
@@ -120,7 +120,9 @@ func (m *model) jobFor(c *crew, number int32, body []byte, properties message.Pr
 }
 
 // isJobCopy reports whether a record is a retry or a dead letter of a work queue.
-func isJobCopy(r *record) bool { return r.Topic[0] == '%' && !bytes.HasSuffix(r.Topic, []byte("x")) }
+func isJobCopy(r *record) bool {
+	return r.Topic[0] == '%' && string(r.Topic) != rareTopic && !bytes.HasSuffix(r.Topic, []byte("x"))
+}
 
 // isJobRecord reports whether a work queue has written a record.
 func isJobRecord(r *record) bool {
@@ -138,6 +140,8 @@ func (m *model) acceptJobCopy(r *record) {
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
 	switch dead := string(r.Topic) == systopic.DeadLetterPrefix+c.name; {
 	case j.excused:
+	case j.PhysicalOffset < m.deletedAt(jobTopic):
+		fail("the job #%d is copied to %s after the deletion of its topic", r.Flag, r.Topic)
 	case !j.touched() && !c.receiving || j.finished():
 		fail("the job #%d is copied to %s, although it is not open", r.Flag, r.Topic)
 	case dead && !j.mayBeRejected && j.handouts < c.MaxAttempts:

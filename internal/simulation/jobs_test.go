@@ -110,6 +110,9 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		j := w.model.jobFor(c, m.Flag, m.Body, m.Properties)
 		w.say("%s gets #%d, attempt %d", c.name, m.Flag, handed.Attempt)
 		if j.handouts++; !j.excused {
+			if w.model.isRemoved(c, j, end) {
+				fail("%s gets the removed job #%d", c.name, j.Flag)
+			}
 			w.checkHandout(c, j, handed, now)
 		}
 		if j.taken == 0 || j.mayBeAcked {
@@ -161,7 +164,7 @@ func (w *world) dueJob(c *crew, now, before int64) *job {
 	blocked := map[int32]bool{}
 	for _, j := range c.jobs {
 		if c.Ordered && (j.excused || !j.finished()) && j.dueAt() > now {
-			if blocked[j.QueueID] = true; j.excused || w.model.deletes {
+			if blocked[j.QueueID] = true; j.excused || w.model.deletes || len(w.model.removals) > 0 {
 				return nil // a job that retention has moved blocks all queues
 			}
 		}
@@ -260,7 +263,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 
 // ackIn finishes a job in a batch, which its condition may refuse.
 func (w *world) ackIn(h *receipt) error {
-	b, result := w.drawBatch(), w.newMessage(plain, queue{"Rare", 2})
+	b, result := w.drawBatch(), w.newMessage(plain, queue{rareTopic, 2})
 	if result.batch, b.messages, b.job = b, append(b.messages, result), h.Job; w.oneIn(4) {
 		b.ids = []string{pick(w, batchIDs...)}
 	}
@@ -285,7 +288,7 @@ func (w *world) countJobs() {
 		}
 		if j.excused {
 			most += math.MaxInt32
-		} else if j.touched() && !j.finished() {
+		} else if j.touched() && !j.finished() && j.PhysicalOffset >= w.model.deletedAt(jobTopic) {
 			most++
 		}
 	})

@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -31,6 +33,7 @@ type sent struct {
 	level    int
 	troubles int    // model.troubles at its put
 	batch    *batch // or nil
+	headers  map[string]string
 
 	due, delay int64 // of a timer, ms; delay is 0 if the message names a time
 	target     *sent // of a recall, or nil
@@ -46,7 +49,11 @@ type sent struct {
 // commits reports whether the producer commits the transaction with this message.
 func commits(number int32) bool { return number%3 != 0 }
 
-var queues = []queue{{"Orders", 0}, {"Orders", 0}, {"Orders", 0}, {"Orders", 1}, {"Rare", 2}, {"%DLQ%" + strings.Repeat("x", 90), 0}}
+var rareTopic = message.EscapeName("rare.eu")
+
+var queues = []queue{{"Orders", 0}, {"Orders", 0}, {"Orders", 0}, {"Orders", 1}, {rareTopic, 2}, {"%DLQ%" + strings.Repeat("x", 90), 0}}
+
+var distinctQueues = slices.Compact(slices.Clone(queues))
 
 func (w *world) newMessage(k kind, q queue) *sent {
 	m := &sent{Message: &message.Message{Topic: q.topic, QueueID: q.id, Flag: int32(len(w.model.sent) + 1)}, kind: k, troubles: w.model.troubles}
@@ -57,7 +64,7 @@ func (w *world) newMessage(k kind, q queue) *sent {
 // drawMessage returns a new message that is legal, but unkind to the store.
 func (w *world) drawMessage(k kind) *sent {
 	q := pick(w, queues...)
-	if k == prepared && q.topic[0] == '%' { // dead letters begin no transactions
+	if k == prepared && strings.HasPrefix(q.topic, systopic.DeadLetterPrefix) { // dead letters begin no transactions
 		q.topic = q.topic[1:]
 	}
 	m := w.newMessage(k, q)
@@ -71,6 +78,11 @@ func (w *world) drawMessage(k kind) *sent {
 	}
 	if w.oneIn(5) {
 		m.set(message.PropertyWait, "false")
+	}
+	if w.oneIn(5) {
+		name := pick(w, message.PropertyDelay, message.PropertyKeys, message.PropertyRealTopic, message.PropertyTimerDelayMillis, "", "\x01")
+		m.headers = map[string]string{name: pick(w, "", "1", "all", "\x00\x01\x02\xff")}
+		m.SetHeader(name, []byte(m.headers[name]))
 	}
 	switch k {
 	case delayed:

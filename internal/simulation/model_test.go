@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -11,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -37,7 +40,8 @@ type place struct {
 type removedSegment struct {
 	bytes  []byte
 	forced bool // the store was allowed to delete what it owed
-	stuck  bool // and it could not roll timers
+	ruled  bool // a rule or a call may have selected it
+	rolls  bool // the store was able to write timers and values again
 }
 
 // model says what the log may and must hold. It reads the log from the disk, accepts each record only with a reason, and
@@ -64,6 +68,11 @@ type model struct {
 	unsure  bool                  // a repair may have left offsets of batches that are gone
 	// hidesKeys is set for a read-only store that cannot rule out a power cut. Its searches may omit whole batches.
 	hidesKeys bool
+
+	removals []entry // the trims and deletions in log
+	values   []entry // the changes of values in log
+	asked    []entry // the removals that may still appear
+	ages     bool    // TopicAge has been set
 
 	removed  map[int64]removedSegment
 	deletes  bool        // a rule or a call has allowed the store to delete segments
@@ -150,31 +159,38 @@ func (m *model) observe(fsys mappedfile.FS, start, end int64) {
 
 // deleted checks that the store was allowed to delete the log before start.
 func (m *model) deleted(start int64) {
-	if !m.deletes {
+	if !m.deletes && len(m.removals) == 0 {
 		fail("the log before %d was deleted without a rule", start)
 	}
+	m.checkValuesRolled(start)
 	for _, r := range m.log {
 		at := r.PhysicalOffset
 		if at < m.start || at >= start {
 			continue
 		}
-		forced := m.removed[at-at%m.shape.SegmentSize].forced
+		if !m.segmentAt(at).ruled && isMessage(r) && !m.hides(r) {
+			fail("the live #%d at %d was deleted without a rule", r.Flag, at)
+		}
+		forced := m.segmentAt(at).forced
 		if m.dropJobs(r, forced); forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
 			m.sent[r.Flag].excused = true
 		}
 	}
 	for _, b := range m.batches {
-		if at := b.last().PhysicalOffset; at >= m.start && at < start && m.removed[at-at%m.shape.SegmentSize].forced {
+		if at := b.last().PhysicalOffset; at >= m.start && at < start && m.segmentAt(at).forced {
 			b.excused = true
 		}
 	}
 	for _, t := range m.waitingTimers() {
 		at := t.newest().PhysicalOffset
-		t.excused = at < start && m.removed[at-at%m.shape.SegmentSize].stuck
+		t.excused = at < start && m.segmentAt(at).forced && !m.segmentAt(at).rolls
 	}
 	m.start = start
 	m.checkPaid(start)
 }
+
+// segmentAt returns the removed segment that had a physical offset.
+func (m *model) segmentAt(at int64) removedSegment { return m.removed[at-at%m.shape.SegmentSize] }
 
 // recovered checks the log that an opening has found.
 func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
@@ -186,7 +202,7 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 	if m.observe(fsys, start, end); m.partial {
 		fail("opening has kept the unfinished batch at %d", m.end)
 	}
-	m.pending = nil
+	m.pending, m.asked = nil, nil
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)
 	m.checkPaid(start)
@@ -214,6 +230,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 func (m *model) cut(end int64) {
 	m.cutBatches(end)
 	m.forgetJobs(end)
+	m.removals, m.values = entriesBefore(m.removals, end), entriesBefore(m.values, end)
 	m.log = slices.DeleteFunc(m.log, func(r *record) bool { return r.PhysicalOffset >= end })
 	m.end, m.keptEnd, m.durableEnd = min(m.end, end), min(m.keptEnd, end), min(m.durableEnd, end)
 }
@@ -233,6 +250,13 @@ func numbers(records []*record) (list []string) {
 		list = append(list, "#"+strconv.Itoa(int(r.Flag))+"@"+strconv.FormatInt(r.PhysicalOffset, 10))
 	}
 	return list
+}
+
+// print lists the records of the log.
+func (m *model) print(to io.Writer) {
+	for _, r := range m.log {
+		fmt.Fprintf(to, "%8d #%d %.30s/%d offset %d %q\n", r.PhysicalOffset, r.Flag, r.Topic, r.QueueID, r.QueueOffset, entriesOf(r))
+	}
 }
 
 // storeProperties are those that the store may add, change or remove.
@@ -260,6 +284,11 @@ func (m *model) sentAs(r *record) *sent {
 	if !maps.Equal(got, want) || !bytes.Equal(r.Body, s.Body) && r.SysFlag.Transaction() != message.FlagRollback {
 		fail("the record at %d differs from the message %v", r.PhysicalOffset, s)
 	}
+	for name, value := range s.headers {
+		if got, ok := message.Properties(r.Properties).Header(name); !ok || string(got) != value {
+			fail("the header %q of %v is %q, want %q", name, s, got, value)
+		}
+	}
 	return s
 }
 
@@ -274,6 +303,10 @@ func (m *model) accept(r *record) {
 		return // checkPaid judges what it ends
 	}
 	if string(r.Topic) == systopic.Batch && m.batchOf(r) != nil {
+		return
+	}
+	if catalog.Is(r) && m.batchOf(r) != nil {
+		m.acceptEntries(r, m.batchOf(r))
 		return
 	}
 	if isJobRecord(r) && m.batchOf(r) != nil {
@@ -308,6 +341,8 @@ func (m *model) accept(r *record) {
 	switch {
 	case queueOf(r) != queue{s.Topic, s.QueueID}:
 		fail("%v arrived in %v", s, queueOf(r))
+	case s.kind == delayed && len(earlier) > 0 && waits(earlier[0]) && m.hides(earlier[0]):
+		fail("%v arrived after the deletion of its topic", s)
 	case s.excused:
 	case repeats && (!atLeastOnce || s.troubles == m.troubles):
 		fail("%v arrived twice", s)
@@ -399,7 +434,7 @@ func (m *model) checkPaid(before int64) {
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(owed)) {
-		if r := owed[number]; r.PhysicalOffset < before && !m.sent[number].excused {
+		if r := owed[number]; r.PhysicalOffset < before && !m.sent[number].excused && !m.hides(r) {
 			fail("a message that was owed is lost: %v waited at %d in %s", m.sent[number], r.PhysicalOffset, r.Topic)
 		}
 	}

@@ -47,6 +47,15 @@ func operations() []operation {
 		{"commit from many goroutines", 1, (*world).raceBatches},
 		{"ask for ids", 2, func(w *world) { w.checkIDs(w.store, w.model) }},
 		{"limit dispatch inside a batch", 1, (*world).limitBatch},
+		{"trim", 3, (*world).trimAny},
+		{"delete a topic", 2, (*world).deleteAny},
+		{"remove into a fault", 1, func(w *world) { w.arm(pick(w, alive, alive, killed, powerCut)); pick(w, w.trimAny, w.deleteAny)() }},
+		{"remove all messages", 1, (*world).removeAll},
+		{"set values", 3, (*world).setValues},
+		{"roll values", 1, (*world).rollValues},
+		{"wait until durable", 2, (*world).waitDurable},
+		{"poll", 1, (*world).poll},
+		{"count messages", 2, (*world).countMessages},
 		{"fill segments", 2, (*world).flood},
 		{"read", 6, func(w *world) { w.read(w.store, w.model) }},
 		{"consume", 3, (*world).consume},
@@ -81,7 +90,7 @@ func operations() []operation {
 func (w *world) put(m *sent) {
 	way := w.rng.IntN(4)
 	w.say("%s %v", [...]string{"Put", "Put", "PutAgain", "PutLoose"}[way], m)
-	m.waited = w.waits(m) && (way != 3 || m.kind != plain)
+	m.waited = w.waits(m) && way != 3
 	put := [...]func(context.Context, *message.Message) (rocketstore.PutResult, error){w.store.Put, w.store.Put, w.store.PutAgain, w.store.PutLoose}[way]
 	res, err := put(w.ctx, m.Message)
 	w.answered(m, res, err)
@@ -128,7 +137,7 @@ func (w *world) putCopy() {
 	}
 	m := w.drawMessage(plain)
 	m.Properties = message.Properties(pick(w, received...).Properties).Delete(message.PropertyUniqueKey)
-	m.tight, m.waited = true, w.waits(m)
+	m.tight, m.waited, m.headers = true, w.waits(m), nil
 	w.say("PutNow %v", m)
 	res, err := w.store.PutNow(w.ctx, m.Message)
 	w.answered(m, res, err)
@@ -271,15 +280,24 @@ func (w *world) expire() {
 		w.model.deletes = true
 		defer w.model.forcing.Store(w.model.forcing.Swap(o.Force || w.model.forcing.Load()))
 	}
-	_, err := w.store.Expire(w.ctx, o)
-	w.ok("Expire", err)
+	w.observe()
+	end, now := w.model.end, w.now()
+	w.expiring = o
+	w.keepUnconsumed(func() {
+		_, err := w.store.Expire(w.ctx, o)
+		w.ok("Expire", err)
+		w.observe()
+	})
+	if w.expiring = (rocketstore.ExpireOptions{}); !o.DryRun {
+		w.checkTrimmedByAge(end, now)
+	}
 }
 
 // sleep lets time pass. The background sync must make earlier puts durable meanwhile.
 func (w *world) sleep(d time.Duration) {
 	end := w.model.written()
-	time.Sleep(d)
-	if w.settle(); d > w.opts.FlushEvery && w.healthy() && !w.faulty {
+	w.keepUnconsumed(func() { time.Sleep(d); w.settle() })
+	if d > w.opts.FlushEvery && w.healthy() && !w.faulty {
 		w.model.synced(end)
 	}
 	if w.checkPunctual(d); d >= time.Second {

@@ -61,6 +61,7 @@ func (w *world) drawOptions() rocketstore.Options {
 		o.HoldDelayed, o.Retention, o.Checks = false, rocketstore.Retention{}, rocketstore.Checks{}
 	}
 	w.model.deletes = w.model.deletes || o.Retention.Every > 0
+	w.model.ages = w.model.ages || o.Retention.TopicAge != nil
 	o.Tables = []config.Table{new(config.Topics)}
 	o.Queued = func(u rocketstore.QueuedUnit) {
 		at := place{queue{string(u.Topic), u.QueueID}, u.QueueOffset}
@@ -72,6 +73,9 @@ func (w *world) drawOptions() rocketstore.Options {
 	r := &o.Retention
 	w.say("options: sync %d, write %d, flush %v, mapped %d, crc %t, hold %t, checks %t; retention %v %d B, ratios %v %v %v; window %v", o.Sync, o.Write, o.FlushEvery,
 		o.MaxMapped, o.RecordCRC, o.HoldDelayed, o.Checks.Checker != nil, r.MaxAge, r.MaxBytes, r.DiskRatio, r.ForceRatio, r.RefuseRatio, o.DedupWindow)
+	if r.TopicAge != nil || r.KeepUnconsumed {
+		w.say("ages of topics %t, keep unconsumed %t", r.TopicAge != nil, r.KeepUnconsumed)
+	}
 	return o
 }
 
@@ -80,6 +84,12 @@ func (w *world) drawRetention() rocketstore.Retention {
 		MaxAge: pick(w, 0, 5*time.Second), Hours: rocketstore.EveryHour(), Location: time.UTC, MaxBytes: pick[int64](w, 0, 1, 3) * w.shape.SegmentSize,
 		DiskRatio: pick(w, 0, 0.5), ForceRatio: pick(w, 0, 0, 0.8), RefuseRatio: pick(w, 0, 0, 0.9), Every: pick(w, time.Second, 10*time.Second),
 		FilesPerRound: pick(w, 0, 0, 0, 2), Interval: pick(w, 0, 0, 0, time.Millisecond), KeepQueues: w.oneIn(3), OnDelete: func([]string) {},
+	}
+	if r.KeepUnconsumed = w.oneIn(3); r.KeepUnconsumed && !w.oneIn(3) {
+		r.MaxBytes, r.DiskRatio, r.ForceRatio = 0, 0, 0 // they would override it
+	}
+	if w.oneIn(3) {
+		r.TopicAge = topicAge
 	}
 	r.Usage = func() (mappedfile.Usage, error) {
 		used := w.used.Load()

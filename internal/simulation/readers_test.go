@@ -18,7 +18,7 @@ import (
 // queued returns the messages of each queue.
 func (m *model) queued() map[queue][]*record {
 	all := map[queue][]*record{}
-	for _, r := range m.live() {
+	for _, r := range m.readable() {
 		if r.SysFlag.Queued() {
 			all[queueOf(r)] = append(all[queueOf(r)], r)
 		}
@@ -50,6 +50,7 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 	}
 	r.keys()
 	r.log()
+	r.values()
 	if r.transactions(); w.healthy() {
 		m.checkBatchOffsets(s)
 	}
@@ -75,7 +76,7 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 }
 
 func (r reading) queue(q queue, want []*record) {
-	switch r.rng.IntN(4) {
+	switch r.rng.IntN(5) {
 	case 0:
 		r.expect("Messages", q, r.store.Messages(q.topic, q.id, rocketstore.FromOldest), want)
 		r.expect("Messages from the end", q, r.store.Messages(q.topic, q.id, rocketstore.FromEnd), nil)
@@ -85,6 +86,8 @@ func (r reading) queue(q queue, want []*record) {
 		r.expect("Get", q, r.get(q, nil), want)
 		r.offsetAt(q, want)
 	case 3:
+		r.expect("Message", q, r.oneByOne(q), want)
+	case 4:
 		if len(want) == 0 || !waits(want[0]) {
 			r.expect("Get with a filter", q, r.get(q, func(code int64) bool { return code == 'a' }), withProperty(want, message.PropertyTags, "a"))
 		}
@@ -144,8 +147,12 @@ func (r reading) tail(q queue) iter.Seq2[record, error] {
 	}
 }
 
+func inTimeOrder(records []*record) bool {
+	return slices.IsSortedFunc(records, func(a, b *record) int { return int(a.StoreTimestamp - b.StoreTimestamp) })
+}
+
 func (r reading) offsetAt(q queue, want []*record) {
-	if len(want) == 0 || !slices.IsSortedFunc(want, func(a, b *record) int { return int(a.StoreTimestamp - b.StoreTimestamp) }) {
+	if len(want) == 0 || !inTimeOrder(slices.DeleteFunc(slices.Clone(r.model.live()), func(rec *record) bool { return queueOf(rec) != q })) {
 		return // the clock has gone back
 	}
 	when := pick(r.world, want...).StoreTimestamp
@@ -161,7 +168,7 @@ func (r reading) keys() {
 		return
 	}
 	key := pick(r.world, "all", "key1", "key2")
-	want := slices.DeleteFunc(withProperty(r.model.live(), message.PropertyKeys, key), func(rec *record) bool {
+	want := slices.DeleteFunc(withProperty(r.model.readable(), message.PropertyKeys, key), func(rec *record) bool {
 		tx := rec.SysFlag.Transaction()
 		return string(rec.Topic) != "Orders" || tx == message.FlagRollback || tx == message.FlagCommit && !r.store.Dialect().IndexesCommits
 	})
@@ -196,6 +203,12 @@ func (r reading) log() {
 			}
 		}
 	}, live)
+	if r.model.hides(first) {
+		if _, err := r.store.MessageAt(first.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotFound) && r.ok("MessageAt", err) && r.healthy() {
+			fail("MessageAt %d returns a removed message", first.PhysicalOffset)
+		}
+		return
+	}
 	if raw, err := r.store.RawAt(first.PhysicalOffset); r.ok("RawAt", err) && !bytes.Equal(raw, first.AppendTo(nil)) {
 		fail("RawAt %d returns other bytes", first.PhysicalOffset)
 	}

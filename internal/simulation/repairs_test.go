@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -56,7 +57,9 @@ func (w *world) damageAndRepair() {
 		return
 	}
 	r := pick(w, live[1:len(live)-1]...)
-	w.damage(r)
+	if w.damage(r); catalog.Is(r) {
+		w.remove(catalog.CacheFile) // with it, the lost entries would last for an unknown time
+	}
 	m.troubles, m.repaired, w.whole = m.troubles+1, true, false
 	if m.offsets.forget(); m.holdsJobState(r) {
 		m.excuseJobs()
@@ -104,6 +107,7 @@ func (w *world) damage(r *record) {
 func (m *model) lose(r *record) {
 	m.skipped = true
 	m.loseTimerEnd(r)
+	m.loseEntries(r)
 	m.eachJob(func(j *job) { j.excused = j.excused || j.record == r })
 	if b := m.batchOf(r); b != nil && b.last() == r {
 		b.excused = true
@@ -186,7 +190,7 @@ func (w *world) rebuild() {
 	}
 	if w.oneIn(2) {
 		r := pick(w, live...)
-		folders := []string{recovery.IndexDir, recovery.CheckpointFile, "transaction", timerindex.CacheFile}
+		folders := []string{recovery.IndexDir, recovery.CheckpointFile, "transaction", timerindex.CacheFile, catalog.CacheFile}
 		if r.SysFlag.Queued() {
 			folders = append(folders, path.Join(recovery.QueueDir, string(r.Topic), strconv.Itoa(int(r.QueueID))))
 		}

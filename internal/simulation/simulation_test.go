@@ -76,6 +76,9 @@ func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string
 			default:
 				found = &violation{"panic", fmt.Sprintf("panic: %v\n%s", v, debug.Stack())}
 			}
+			if found != nil && log != nil {
+				w.model.print(log)
+			}
 			w.disk.die(killed)
 			w.abandon()
 			trace = w.trace

@@ -3,6 +3,7 @@ package simulation
 import (
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 )
@@ -11,7 +12,7 @@ import (
 type timer struct {
 	*sent
 	records []*record // its first record, and the rolled copies
-	end     *record   // its delivery, its recall or the note of its cancellation; nil while it waits
+	end     *record   // its delivery, its recall, the note of its cancellation or the deletion of its topic; nil while it waits
 }
 
 func (t *timer) newest() *record { return t.records[len(t.records)-1] }
@@ -42,6 +43,14 @@ func (m *model) timers() (list []*timer) {
 		case isDoneNote(r):
 			for _, at := range doneBy(r) {
 				end(byOffset[at], r)
+			}
+		case catalog.Is(r):
+			for _, e := range m.removals {
+				for i := 0; e.At == r.PhysicalOffset && i < len(list); i++ {
+					if removes(e, list[i].newest()) {
+						end(list[i], r)
+					}
+				}
 			}
 		case s != nil && s.kind == recall:
 			end(bySent[s.target], r)

@@ -44,9 +44,12 @@ func (w *world) drawTime(m *sent) {
 // putTimer puts a timed message. Sometimes it cancels the message before the store has had time for anything else.
 func (w *world) putTimer() {
 	m := w.drawMessage(timed)
-	m.waited = w.waits(m)
+	put := w.store.PutLoose
+	if w.oneIn(2) {
+		put, m.waited = w.store.Put, w.waits(m)
+	}
 	w.say("%v, due in %d ms", m, m.due-w.now())
-	res, err := pick(w, w.store.Put, w.store.PutLoose)(w.ctx, m.Message)
+	res, err := put(w.ctx, m.Message)
 	if err != nil || !w.oneIn(8) {
 		w.answered(m, res, err)
 		return

@@ -46,10 +46,12 @@ type world struct {
 // life is the time from one Open to the next.
 type life struct {
 	opts     rocketstore.Options
-	store    *rocketstore.Store // nil while it is stopped
-	group    *group             // nil for a lone store
-	refusing bool               // the disk has been above RefuseRatio
-	faulty   bool               // a call has failed
+	store    *rocketstore.Store        // nil while it is stopped
+	group    *group                    // nil for a lone store
+	refusing bool                      // the disk has been above RefuseRatio
+	faulty   bool                      // a call has failed
+	expiring rocketstore.ExpireOptions // of the call that is under way
+	deleting time.Time                 // when a segment was last removed
 }
 
 func newWorld(seed uint64, log io.Writer) *world {
@@ -60,7 +62,12 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w.disk = &disk{power: crashfs.New(memfs.New()), boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
 		forced := w.model.forcing.Load()
-		w.later(func() { w.model.removed[start] = removedSegment{b, forced, forced && !w.delivers()} })
+		now := time.Now()
+		w.later(func() {
+			// After a fault, the store may finish the deletion of an earlier call.
+			ruled := w.limitsSize() || w.opts.Retention.MaxAge > 0 || w.expiring.OlderThan > 0 || w.model.deletes && !w.unharmed()
+			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, w.delivers()}, now
+		})
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)
 	return w
@@ -303,6 +310,7 @@ func (w *world) finish() {
 	w.read(w.store, w.model)
 	w.model.checkPaid(w.model.end)
 	w.countTimers()
+	w.countMessages()
 	w.drainJobs()
 	w.stop(alive)
 	w.checkFiles()
