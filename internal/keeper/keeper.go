@@ -123,12 +123,12 @@ func (k *Keeper) IsDeleted(q *consumequeue.Queue) bool {
 	return at > 0 && first == end && q.MaxPhysical() <= at
 }
 
-// isBack reports whether a deleted topic has had messages since.
-func (k *Keeper) isBack(deletion catalog.Entry) bool {
+// isBack reports whether each queue of a deleted topic has had messages since.
+func (k *Keeper) isBack(deletion catalog.Entry) (back bool) {
 	for q := range k.store.Reader().Queues(deletion.Name) {
-		if q.MaxPhysical() > deletion.At {
-			return true
+		if back = q.MaxPhysical() > deletion.At; !back {
+			break
 		}
 	}
-	return false
+	return back
 }

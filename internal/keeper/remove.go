@@ -57,7 +57,7 @@ func (k *Keeper) isKnown(topic string) bool {
 			return true
 		}
 	}
-	return len(k.store.Progress().Groups(topic)) > 0
+	return len(k.store.Progress().Removable(topic)) > 0
 }
 
 // recordRoom returns the size in bytes at which a record is full. RocketMQ 3.1 cannot recover one of more than 512 KiB.
@@ -92,7 +92,7 @@ func (k *Keeper) commit(ctx context.Context, d *ledger.Draft) error {
 		return err
 	}
 	d.ShowOffsets(ctx, err != nil)
-	if cmp.Or(err, k.store.Reader().Unstage(d.End()-1), k.store.WaitReadable(ctx)) != nil {
+	if err = cmp.Or(err, k.store.Reader().Unstage(d.End()-1)); cmp.Or(err, k.store.WaitReadable(ctx)) != nil {
 		return cmp.Or(err, k.readAhead())
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
@@ -86,8 +85,8 @@ func (d *Draft) IfEnd(e change.End) { d.change.Ends = append(d.change.Ends, e) }
 func (d *Draft) RemoveOffsets(topics []string, noteSize int64) error {
 	const overhead = 32 // bytes of an offset besides its names
 	size := int64(0)
-	for _, o := range d.ledger.store.Progress().List() {
-		if !slices.Contains(topics, o.Topic) || o.QueueID < 0 {
+	for _, o := range d.ledger.store.Progress().Removable(topics...) {
+		if o.QueueID < 0 {
 			continue
 		}
 		if size >= noteSize {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -47,6 +48,8 @@ type Tables struct {
 	mu      sync.Mutex // never held while waiting for the disk
 	offsets *config.ConsumerOffsets
 	delayed *config.DelayOffsets
+	// forgotten holds the offsets that Forget has removed since the last save.
+	forgotten []Offset
 }
 
 // New returns empty tables in the format of a line of RocketMQ.
@@ -71,7 +74,7 @@ func (p *Tables) Save(fsys mappedfile.FS, log *commitlog.Log) error {
 	defer p.saveMu.Unlock()
 	p.mu.Lock()
 	p.unsaved.Store(false)
-	tables := p.Files()
+	tables, forgotten := p.Files(), len(p.forgotten)
 	for i, t := range tables {
 		tables[i] = config.Freeze(t)
 	}
@@ -82,10 +85,13 @@ func (p *Tables) Save(fsys mappedfile.FS, log *commitlog.Log) error {
 	}
 	if err != nil {
 		p.MarkUnsaved()
-	} else {
-		p.overdue.Store(false)
+		return err
 	}
-	return err
+	p.overdue.Store(false)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forgotten = slices.Clone(p.forgotten[forgotten:])
+	return nil
 }
 
 // SaveChanges calls save one interval after a group's offset has changed, until ctx ends.
@@ -192,7 +198,10 @@ func (p *Tables) GroupOffsets(topic, group string) map[int32]int64 {
 func (p *Tables) List() []Offset {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var all []Offset
+	return p.list()
+}
+
+func (p *Tables) list() (all []Offset) {
 	for key, offsets := range p.offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		for id, offset := range offsets.All() {
@@ -200,6 +209,13 @@ func (p *Tables) List() []Offset {
 		}
 	}
 	return all
+}
+
+// Removable returns the offsets in some topics, including the forgotten ones that a crash would bring back.
+func (p *Tables) Removable(topics ...string) []Offset {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(append(p.list(), p.forgotten...), func(o Offset) bool { return !slices.Contains(topics, o.Topic) })
 }
 
 // Replace replaces the offsets of all groups.
@@ -217,11 +233,16 @@ func (p *Tables) Replace(all []Offset) {
 func (p *Tables) Forget(match func(topic, group string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	gone := p.offsets.Table.DeleteFunc(func(key string) bool {
-		topic, group := config.SplitKey(key)
-		return !systopic.StoreGroup(group) && match(topic, group)
-	})
-	if gone > 0 {
+	gone := map[string]bool{}
+	for key, offsets := range p.offsets.Table.All() {
+		if topic, group := config.SplitKey(key); !systopic.StoreGroup(group) && match(topic, group) {
+			gone[key] = true
+			for id, offset := range offsets.All() {
+				p.forgotten = append(p.forgotten, Offset{topic, group, id, offset})
+			}
+		}
+	}
+	if p.offsets.Table.DeleteFunc(func(key string) bool { return gone[key] }) > 0 {
 		p.MarkUnsaved()
 	}
 }

@@ -1,0 +1,50 @@
+package storetest
+
+import (
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+func TestTrimReportsAFailedWriteOfItsStagedRecord(t *testing.T) {
+	disk := crashfs.New(memfs.New())
+	withAlarms(t, func(t *testing.T, s alarms) {
+		s.fill("T", 0, 2)
+		s.trim("T", 0, 1)
+		disk.Fail(crashfs.OpWrite, "", syscall.EIO)
+		require.ErrorIs(t, s.Trim(t.Context(), "T", 0, 2), syscall.EIO)
+		_ = s.Abandon() // the log has failed
+	}, func(o *rocketstore.Options) { o.FS, o.Write = disk, mappedfile.Staged })
+}
+
+func TestDeletedQueueStaysDeletedWhenAnotherIsBack(t *testing.T) {
+	withAlarms(t, func(t *testing.T, s alarms) {
+		s.fill("T", 1, 1)
+		require.NoError(t, s.DeleteTopic(t.Context(), "T"))
+		s.fill("T", 0, 100)
+		s.trim("T", 0, 99)
+		time.Sleep(2 * time.Second)
+		require.Positive(t, s.logStart())
+		s.offline(func() {})
+		_, ok := s.Queue("T", 1)
+		require.False(t, ok)
+	})
+}
+
+func TestCrashBringsBackNoForgottenOffsetOfADeletedTopic(t *testing.T) {
+	withAlarms(t, func(t *testing.T, s alarms) {
+		s.SetConsumerOffset("T", "g", 0, 0)
+		require.NoError(t, s.SaveConsumerOffsets())
+		s.ForgetConsumerOffsets(func(string, string) bool { return true })
+		require.NoError(t, s.DeleteTopic(t.Context(), "T"))
+		s.kill()
+		require.Empty(t, s.ConsumerGroups("T"))
+	})
+}
