@@ -231,4 +231,6 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	WrongTimer:       by("RocketMQ 5 delivers timed messages at a wrong time, twice or never", remedy.Rebuild),
 	NoTimerProgress:  by("timed messages that were delivered may arrive again", remedy.Rebuild),
 	BadTimerNote:     byHand("timed messages that were delivered or cancelled may arrive again", "if a later release wrote the store, use that release; otherwise expect the repeats"),
+	BadCatalogRecord: byHand("removed messages may be served again, and values may be out of date", "if a later release wrote the store, use that release; otherwise repeat the removals and set the values again"),
+	BadCatalogFile:   byHand("the store may refuse to open, and values whose records have expired may be lost", "stop the store and restore the file from a backup, or remove it; then look at the result with the verb values"),
 }

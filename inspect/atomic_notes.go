@@ -74,6 +74,7 @@ func (d *Dir) unsavedNotesFrom(next int64) (from int64, ok bool, err error) {
 // unfinished batch, which need no units and no index entries.
 func (c *checker) checkBatch(r *LogRecord) (unfinished bool, err error) {
 	c.checkTimerNote(r)
+	c.checkCatalogRecord(r)
 	b, err := c.batches.ofWalk(r)
 	if err != nil || string(r.Topic) != systopic.Batch {
 		return b.State == BatchUnfinished, err

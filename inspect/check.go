@@ -156,7 +156,11 @@ func (c *checker) run(ctx context.Context) error {
 	if err := c.out.handleError(ctx, checkCheckpoint(c.dir, c.out, c.log, c.rules)); err != nil {
 		return err
 	}
-	if err := newCheckConfig(c.dir, c.out).run(ctx, c.queues.spans(), c.queues.samples); err != nil {
+	spans := c.queues.spans()
+	if err := c.out.handleError(ctx, c.checkCatalog(ctx, spans)); err != nil {
+		return err
+	}
+	if err := newCheckConfig(c.dir, c.out).run(ctx, spans, c.queues.samples); err != nil {
 		return err
 	}
 	if err := c.out.handleError(ctx, checkTimers(ctx, c.dir, c.out.report)); err != nil {

@@ -23,19 +23,20 @@ type queueKey struct {
 type queueSpan struct {
 	first, end int64
 	next       int64 // where the queue continues according to the store's note, or 0
+	floor      int64 // the messages below it are removed
 	hasFiles   bool
 	logged     bool // the log holds records of the queue
 }
 
 // unreadFrom reports whether a reader at the given offset still has messages to read.
-func (s queueSpan) unreadFrom(offset int64) bool { return s.logged && offset < s.end }
+func (s queueSpan) unreadFrom(offset int64) bool { return s.logged && max(offset, s.floor) < s.end }
 
 // checkOffset compares a stored offset with the queue. It returns an incomplete finding and whether to report it.
 func (s queueSpan) checkOffset(offset int64) (Finding, bool) {
 	switch {
 	case offset < -1: // -1 means that nothing was read yet
 		return Finding{Kind: OffsetBeyond, Severity: Warning, Expected: "an offset", Found: decimal(offset)}, true
-	case !s.hasFiles && s.end == 0:
+	case !s.hasFiles && s.end == 0 && s.next == 0:
 		return Finding{Kind: OffsetBeyond, Severity: Info, Expected: "a queue", Found: "none"}, offset > 0
 	case offset > max(s.end, s.next):
 		return Finding{Kind: OffsetBeyond, Severity: Warning, Expected: fmt.Sprintf("at most %d", max(s.end, s.next)), Found: decimal(offset)}, true

@@ -43,6 +43,12 @@ func (c *checkQueues) spans() map[queueKey]queueSpan {
 		}
 	}
 	noted, _, _ := config.LoadIdleQueues[mappedfile.File](c.dir.mapped()) // the config check reports a damaged file
+	for topic, ids := range noted.ByTopic() {
+		for id, next := range ids {
+			key := queueKey{topic, id}
+			spans[key] = queueSpan{end: spans[key].end, next: next}
+		}
+	}
 	for topic, ids := range c.byTopic {
 		for id, q := range ids {
 			key := queueKey{topic, id}

@@ -113,6 +113,9 @@ func Diff(ctx context.Context, a, b *Dir, o DiffOptions, report func(Finding)) (
 		if err := d.compare(ctx, messages(d.damageReporter)); err != nil {
 			return nil, err
 		}
+		if err := d.values(ctx); err != nil {
+			return nil, err
+		}
 		var err error
 		if places, err = d.samePlaces(); err != nil {
 			return nil, err

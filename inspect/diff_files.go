@@ -11,7 +11,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -221,4 +224,24 @@ func checkpointValues(p recovery.Checkpoint) map[string]string {
 		"log": timeText(p.Physic), "queues": timeText(p.Logics), "index": timeText(p.Index),
 		"masterFlushed": decimal(p.MasterFlushed), "confirmOffset": decimal(p.ConfirmOffset),
 	}
+}
+
+// values compares the values of two stores. Their records may have left the log.
+func (d *differ) values(ctx context.Context) error {
+	var sides [2]map[string]string
+	for i, dir := range []*Dir{d.a, d.b} {
+		c, err := dir.Catalog(ctx, d.damageReporter(dir))
+		if err != nil {
+			return err
+		}
+		sides[i] = map[string]string{}
+		for e := range c.Values("") {
+			sides[i]["value "+e.Name] = fmt.Sprintf("%d bytes, xxh64 %016x", len(e.Value), xxhash.Sum64String(e.Value))
+		}
+	}
+	out := FileDiff{File: catalog.BaseFile}
+	if out.compare(sides[0], sides[1]); out.Count > 0 {
+		d.addFile(Finding{Kind: ConfigDiffers, Severity: Warning, File: out.File, Text: out.text()}, out)
+	}
+	return nil
 }

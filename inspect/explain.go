@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -135,6 +136,8 @@ func (x *explainer) explain() error {
 		return x.timerCheckpoint()
 	case x.File == timerindex.CacheFile:
 		return x.timerCache()
+	case x.File == catalog.BaseFile, x.File == catalog.CacheFile:
+		return x.catalogFile()
 	case dir == configDir:
 		return x.text()
 	}

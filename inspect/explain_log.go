@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -32,6 +33,7 @@ func (x *explainer) log(seg Segment) error {
 				return x.between(from, pos, damage)
 			}
 			if x.Offset < pos+size {
+				x.noteRemoval(l.s.Record())
 				return errors.Join(x.noteBatch(l.s.Record()), x.record(pos, size))
 			}
 			from = pos + size
@@ -77,7 +79,7 @@ func (x *explainer) noteBatch(r *commitlog.Record) error {
 	if batch != (Batch{}) {
 		x.Notes = append(x.Notes, "part of the "+batch.String())
 	}
-	if text := cmp.Or(batchlog.Describe(r), timerindex.Describe(r)); text != "" {
+	if text := cmp.Or(batchlog.Describe(r), timerindex.Describe(r), catalog.Describe(r)); text != "" {
 		x.Notes = append(x.Notes, text)
 	}
 	return err

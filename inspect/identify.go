@@ -71,9 +71,11 @@ type QueueSummary struct {
 	Records int64 `json:"records"`
 	Batch   bool  `json:"batch,omitempty"` // true for a batch queue
 	Units   int64 `json:"units"`           // on disk, without fillers
-	// The queue offsets on disk are [Min, Max).
+	// The queue offsets on disk are [Min, Max), without those below [Catalog.Floors].
 	Min int64 `json:"min"`
 	Max int64 `json:"max"`
+	// Deleted is true if the queue has had no message since its topic was deleted.
+	Deleted bool `json:"deleted,omitempty"`
 }
 
 // IndexSummary summarizes the index files.
@@ -97,7 +99,7 @@ type TransactionSummary struct {
 // become findings in the result. Identify fails only if ctx ends or the directory cannot be listed.
 func (d *Dir) Identify(ctx context.Context) (*Identity, error) {
 	s := &survey{dir: d, id: &Identity{Recognised: []Recognised{}, Other: []string{}, Findings: []Finding{}}, queues: make(map[string]map[int32]*QueueSummary), seen: make(map[Finding]bool)}
-	if err := runSteps(ctx, s.root, s.log, s.units, s.index, s.transactions, s.line); err != nil {
+	if err := runSteps(ctx, s.root, s.log, s.units, s.removals, s.index, s.transactions, s.line); err != nil {
 		return nil, err
 	}
 	s.sort()
@@ -249,6 +251,24 @@ func (s *survey) unit(u *QueueUnit) {
 	}
 	q.Units++
 	q.Max = end
+}
+
+// removals takes the removed messages out of the queues' bounds.
+func (s *survey) removals(ctx context.Context) error {
+	c, err := s.dir.Catalog(ctx, s.report)
+	for topic, ids := range s.queues {
+		for id, q := range ids {
+			q.Min = max(q.Min, min(q.Max, c.Floors(topic)[id]))
+			if at := c.DeletedAt(topic); at > 0 && q.Min == q.Max {
+				last, ok, _ := s.dir.UnitAt(topic, id, q.Max-1)
+				q.Deleted = ok && last.PhysicalOffset < at
+			}
+		}
+	}
+	if err != nil {
+		return s.handleError(ctx, commitLogDir, err)
+	}
+	return nil
 }
 
 // index reads the headers of the index files.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"path"
 
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -31,12 +33,16 @@ func rootNames() map[string]string {
 	}
 }
 
-// configNames maps the known names under config that Identify does not read to a description.
+// configNames maps the known names under config that Identify does not summarize to a description.
 func configNames() map[string]string {
 	return map[string]string{
 		"timercheck":               "checkpoint of the timer wheel",
 		"timermetrics":             "counters of the timer wheel",
 		"tieredStoreMetadata.json": "metadata of tiered storage",
+
+		path.Base(timerindex.CacheFile): "cache of the waiting timers",
+		path.Base(catalog.BaseFile):     "values and deleted topics from expired segments",
+		path.Base(catalog.CacheFile):    "cache of the trims, deleted topics and values",
 	}
 }
 

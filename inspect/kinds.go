@@ -83,6 +83,10 @@ const (
 	NoTimerProgress Kind = "timer progress lost"
 	// BadTimerNote: a note of finished timers cannot be decoded.
 	BadTimerNote Kind = "invalid note of finished timers"
+	// BadCatalogRecord: a record of trims, deleted topics or values cannot be decoded.
+	BadCatalogRecord Kind = "invalid record of the catalog"
+	// BadCatalogFile: the file with the values of deleted segments is damaged.
+	BadCatalogFile Kind = "catalog file damaged"
 	// WrongState: a 3.1 state record does not match the prepared message that it points to.
 	WrongState Kind = "state record does not match its message"
 	// StateBehind: the state table and the log disagree about a transaction's outcome.

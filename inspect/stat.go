@@ -7,12 +7,9 @@ import (
 	"math/bits"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -46,6 +43,8 @@ type LogUse struct {
 	Zeros   int64 `json:"zeros"`   // zeroed ranges between records
 	Slack   int64 `json:"slack"`   // unused space after the last record
 	Missing int64 `json:"missing"` // gaps between segments
+	// Removed is the part of Records that holds trimmed messages and those of deleted topics.
+	Removed int64 `json:"removed,omitempty"`
 }
 
 // QueueUse summarizes the consume queue files.
@@ -79,7 +78,7 @@ type GroupLag struct {
 	QueueID int32  `json:"queueId"`
 	Offset  int64  `json:"offset"` // the stored offset: the next message to read
 	End     int64  `json:"end"`    // the queue's next offset according to the log
-	Lag     int64  `json:"lag"`    // never negative; 0 if Offset is past End
+	Lag     int64  `json:"lag"`    // without removed messages; 0 if Offset is past End
 }
 
 // Stat describes what uses the space in a store. Topics, ByQueue and Tags are sorted by bytes, largest first.
@@ -127,6 +126,10 @@ func (d *Dir) Stat(ctx context.Context, o StatOptions, report func(Finding)) (*S
 	if err := s.handleError(ctx, ".", unread); err != nil {
 		return nil, err
 	}
+	s.removals, unread = d.Catalog(ctx, report)
+	if err := s.handleError(ctx, commitLogDir, unread); err != nil {
+		return nil, err
+	}
 	if err := runSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags); err != nil {
 		return nil, err
 	}
@@ -139,16 +142,17 @@ type statCounter struct {
 	batches *BatchFinder
 	batch   Batch // of the current record
 
-	dir    *Dir
-	o      StatOptions
-	report func(Finding)
-	out    *Stat
-	topics map[string]*topicShare
-	queues int
-	hours  map[int64]*Share
-	tags   map[string]*Share
-	sizes  [33]Share
-	seen   map[Finding]bool // read errors already reported, at most maxFindings
+	dir      *Dir
+	o        StatOptions
+	report   func(Finding)
+	out      *Stat
+	removals *Catalog
+	topics   map[string]*topicShare
+	queues   int
+	hours    map[int64]*Share
+	tags     map[string]*Share
+	sizes    [33]Share
+	seen     map[Finding]bool // read errors already reported, at most maxFindings
 }
 
 // handleError reports each distinct read error once. It returns only the error of ctx.
@@ -176,6 +180,7 @@ type topicShare struct {
 type queueShare struct {
 	Share
 	count, first, end int64
+	floor             int64 // after the last removed record, which may have no unit yet
 }
 
 func (s *Share) add(r *LogRecord) {
@@ -229,10 +234,7 @@ func (s *statCounter) countLog(ctx context.Context) error {
 		if r.Damaged != "" {
 			continue
 		}
-		use.Records += int64(r.Size)
-		if s.dir.Match(&s.o.Filter, &r) {
-			s.countRecord(&r)
-		}
+		s.countRecord(&r)
 	}
 	for _, f := range lost {
 		n := max(0, min(f.To, use.End)-f.From)
@@ -255,10 +257,18 @@ func (s *statCounter) countLog(ctx context.Context) error {
 	return nil
 }
 
-// countRecord counts a record.
+// countRecord counts an intact record.
 func (s *statCounter) countRecord(r *LogRecord) {
+	s.out.Log.Records += int64(r.Size)
+	_, removed := s.removals.RemovalOf(&r.Record)
+	if removed {
+		s.out.Log.Removed += int64(r.Size)
+	}
+	if !s.dir.Match(&s.o.Filter, r) {
+		return
+	}
 	s.out.Records++
-	s.countTopic(r)
+	s.countTopic(r, removed)
 	hour := r.StoreTimestamp / time.Hour.Milliseconds()
 	h := s.hours[hour]
 	if h == nil {
@@ -301,7 +311,7 @@ func (s *statCounter) countTag(r *LogRecord) {
 }
 
 // countTopic counts a record for its topic and queue.
-func (s *statCounter) countTopic(r *LogRecord) {
+func (s *statCounter) countTopic(r *LogRecord, removed bool) {
 	t := s.topics[string(r.Topic)]
 	if t == nil {
 		name := string(r.Topic)
@@ -328,7 +338,9 @@ func (s *statCounter) countTopic(r *LogRecord) {
 		if r.SysFlag.Has(message.FlagInnerBatch) {
 			n = int64(batchOf(r, 0).BatchSize)
 		}
-		q.count += n
+		if q.count += n; removed {
+			q.floor = r.QueueOffset + n
+		}
 		q.first, q.end = min(q.first, r.QueueOffset), max(q.end, r.QueueOffset+n)
 	}
 }
@@ -412,41 +424,6 @@ func (s *statCounter) countIndex(ctx context.Context) error {
 		s.out.Index = append(s.out.Index, use)
 	}
 	return ctx.Err()
-}
-
-// computeLags compares the stored offsets of the groups with the queues.
-func (s *statCounter) computeLags(ctx context.Context) error {
-	offsets := &config.ConsumerOffsets{}
-	if err := s.handleError(ctx, offsets.File(), s.dir.loadTable(offsets, s.report)); err != nil {
-		return err
-	}
-	if err := s.handleError(ctx, commitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
-		return err
-	}
-	for key, table := range offsets.Table.All() {
-		topic, group := config.SplitKey(key)
-		if !s.o.Filter.allowsTopic(topic) || group == systopic.BatchGroup {
-			continue
-		}
-		for queue, offset := range table.All() {
-			l := GroupLag{Group: group, Topic: topic, QueueID: queue, Offset: offset, End: offset}
-			if t := s.topics[topic]; t != nil && t.queues[queue] != nil {
-				l.End = t.queues[queue].end
-			} else if strings.HasPrefix(topic, systopic.LightQueuePrefix) { // its records carry another topic
-				end, err := s.dir.queueEnd(ctx, topic, queue)
-				if err := s.handleError(ctx, queueDir, err); err != nil {
-					return err
-				}
-				l.End = end
-			}
-			if next := max(l.Offset, 0); next < l.End {
-				l.Lag = l.End - next
-			}
-			s.out.Lags = append(s.out.Lags, l)
-		}
-	}
-	slices.SortStableFunc(s.out.Lags, func(a, b GroupLag) int { return cmp.Compare(b.Lag, a.Lag) })
-	return nil
 }
 
 // sort puts the shares into the result.

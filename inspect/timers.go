@@ -138,6 +138,7 @@ type timers struct {
 	progress      timerindex.Progress // of RocketMQ
 	inferred      bool                // the progress comes from the delivered copies
 	inRocksDB     bool
+	deleted       []int64 // queue offsets of the timers that endDeleted has ended
 }
 
 // withTimers works out which timers wait, and calls use. Locate prepares the source.
@@ -154,6 +155,9 @@ func (d *Dir) withTimers(ctx context.Context, locate func(*timerSource) error, u
 		return err
 	}
 	if err := t.adopt(ctx); err != nil {
+		return err
+	}
+	if err := t.endDeleted(ctx); err != nil {
 		return err
 	}
 	return use(t)
@@ -247,13 +251,16 @@ func (t *timers) eachWaiting(ctx context.Context, kind timerindex.Kind, visit fu
 
 // FinishedTimers reads the log from a physical offset to its end. The returned function reports whether a record of that
 // range is in the timer topic and does not wait: it was delivered, cancelled or written again, or it is a recall.
+// The deletion of its topic does not finish a timer; see [Dir.Catalog] for that.
 func (d *Dir) FinishedTimers(ctx context.Context, from int64) (finished func(*commitlog.Record) bool, err error) {
 	err = d.withTimers(ctx, func(s *timerSource) error { return s.useLog(ctx, from) }, func(t *timers) error {
 		index, end := t.index, t.end
+		waited, err := t.waitedAtDeletion(ctx)
 		finished = func(r *commitlog.Record) bool {
-			return string(r.Topic) == systopic.Timer && from <= r.PhysicalOffset && r.PhysicalOffset < end && !index.Waits(r.QueueOffset)
+			_, deleted := slices.BinarySearch(waited, r.QueueOffset)
+			return string(r.Topic) == systopic.Timer && from <= r.PhysicalOffset && r.PhysicalOffset < end && !index.Waits(r.QueueOffset) && !deleted
 		}
-		return nil
+		return err
 	})
 	return finished, err
 }

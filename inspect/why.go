@@ -66,7 +66,7 @@ type WhyRequest struct {
 // maxCopies limits the records kept for one message.
 const maxCopies = 256
 
-// Why traces a message from its record to its consumers. The steps are batch, transaction, delay, record, queue unit, tags
+// Why traces a message from its record to its consumers. The steps are batch, transaction, removal, delay, record, queue unit, tags
 // code, topic and group settings, group offset and retries. Why reports any damage that it meets. It returns an
 // error and no result if something could not be read.
 func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why, error) {
@@ -93,6 +93,9 @@ func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why
 	if err := d.ApplyBatchOffsets(ctx, &w.offsets); err != nil {
 		return nil, err
 	}
+	if w.removals, err = d.Catalog(ctx, report); err != nil {
+		return nil, err
+	}
 	if err := w.follow(ctx); err != nil && !errors.Is(err, errStop) {
 		return nil, err
 	}
@@ -104,12 +107,13 @@ func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why
 
 // tracer is one run of Why.
 type tracer struct {
-	dir     *Dir
-	q       WhyRequest
-	why     *Why
-	report  func(Finding)
-	deriver *derive.Deriver
-	copies  []LogRecord // the records of the message, in log order
+	dir      *Dir
+	q        WhyRequest
+	why      *Why
+	report   func(Finding)
+	deriver  *derive.Deriver
+	removals *Catalog
+	copies   []LogRecord // the records of the message, in log order
 
 	settings
 }
@@ -134,7 +138,7 @@ func (w *tracer) stepAt(r *LogRecord, what string, state StepState, format strin
 
 // follow runs all steps in order.
 func (w *tracer) follow(ctx context.Context) error {
-	if err := runSteps(ctx, w.locate, w.followBatch, w.followPrepared, w.followHalf, w.followDelay); err != nil {
+	if err := runSteps(ctx, w.locate, w.followBatch, w.followPrepared, w.followHalf, w.checkRemoval, w.followDelay); err != nil {
 		return err
 	}
 	r := w.target()
@@ -216,6 +220,9 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *Looked) error {
 	}
 	if w.q.ID != "" {
 		return w.step("record", StepBroken, "", 0, "no record has that id (%s): it was never stored here, or was removed", looked)
+	}
+	if err := w.checkRemovedPlace(); err != nil {
+		return err
 	}
 	first, end, err := w.dir.messageBounds(ctx, w.q.Topic, w.q.QueueID)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
@@ -38,6 +39,7 @@ type recordRow struct {
 	StoreTimestamp int64
 	Damaged        string
 	Batch          inspect.Batch
+	Removed        bool
 }
 
 // recordList is the content of the list.
@@ -57,6 +59,7 @@ func (s *Server) records(r *http.Request) (string, *view, error) {
 	}
 	list := recordList{From: from, Topic: r.URL.Query().Get("topic")}
 	begun := int64(-1)
+	removals := s.removals(r)
 	batches := s.dir.BatchFinder()
 	defer batches.Close()
 	for rec, err := range s.dir.Log(r.Context(), inspect.LogRange{From: from}, func(inspect.Finding) {}) {
@@ -76,12 +79,19 @@ func (s *Server) records(r *http.Request) (string, *view, error) {
 			if err != nil {
 				return "", nil, err
 			}
+			_, removed := removals.RemovalOf(&rec.Record)
 			list.Rows = append(list.Rows, recordRow{
-				rec.PhysicalOffset, rec.Size, printable(string(rec.Topic)), rec.QueueID, rec.QueueOffset, rec.StoreTimestamp, rec.Damaged, batch,
+				rec.PhysicalOffset, rec.Size, printable(string(rec.Topic)), rec.QueueID, rec.QueueOffset, rec.StoreTimestamp, rec.Damaged, batch, removed,
 			})
 		}
 	}
 	return "records", newView("Records", true, list), nil
+}
+
+// removals returns what can be read of the catalog. The summary page reports the rest.
+func (s *Server) removals(r *http.Request) *inspect.Catalog {
+	c, _ := s.dir.Catalog(r.Context(), func(inspect.Finding) {})
+	return c
 }
 
 // named is a name and its value.
@@ -142,7 +152,10 @@ func (s *Server) record(r *http.Request) (string, *view, error) {
 	} else if batch != (inspect.Batch{}) {
 		add("Part of", batch, "/records?from="+strconv.FormatInt(batch.Start, 10))
 	}
-	if text := cmp.Or(batchlog.Describe(&rec.Record), timerindex.Describe(&rec.Record)); text != "" {
+	if e, removed := s.removals(r).RemovalOf(&rec.Record); removed {
+		add("Removed", naming.ShowAll(e.String()), "/record?offset="+strconv.FormatInt(e.At, 10))
+	}
+	if text := cmp.Or(batchlog.Describe(&rec.Record), timerindex.Describe(&rec.Record), catalog.Describe(&rec.Record)); text != "" {
 		add("Content", text[:min(len(text), pageBody)], "")
 	}
 	for name, value := range rec.Headers() {
@@ -217,6 +230,7 @@ type unitList struct {
 	Topic string
 	Queue int32
 	Rows  []inspect.QueueUnit
+	Floor int64 // the messages below it are removed
 	Next  int64
 }
 
@@ -231,6 +245,7 @@ func (s *Server) queue(r *http.Request) (string, *view, error) {
 		return "", nil, err
 	}
 	list := unitList{Topic: r.URL.Query().Get("topic"), Queue: int32(id)}
+	list.Floor = s.removals(r).Floors(list.Topic)[list.Queue]
 	for at := from; len(list.Rows) < pageRows; at++ {
 		u, ok, err := s.dir.UnitAt(list.Topic, list.Queue, at)
 		if err != nil {

@@ -1,0 +1,42 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+)
+
+// noteRemoval adds a note if a record is removed.
+func (x *explainer) noteRemoval(r *commitlog.Record) {
+	removals, err := x.dir.Catalog(context.Background(), func(Finding) {})
+	if text := removals.DescribeRemoval(r); text != "" {
+		x.Notes = append(x.Notes, text)
+	} else if err != nil {
+		x.Notes = append(x.Notes, "the record may be removed; the catalog is unreadable: "+err.Error())
+	}
+}
+
+func (x *explainer) catalogFile() error {
+	x.What = configNames()[path.Base(x.File)]
+	if err := x.read(0, x.f.size); err != nil {
+		return err
+	}
+	x.number("version", 1, nil)
+	x.add("entries", x.f.size-x.at-crc32.Size, "")
+	x.number("checksum", crc32.Size, hexText)
+	t, err := catalog.Read(x.dir.mapped(), x.File)
+	if f, damaged := corruption(err, BadCatalogFile); damaged {
+		x.Notes = append(x.Notes, f.Text)
+		return nil
+	}
+	if err == nil {
+		x.Notes = append(x.Notes, fmt.Sprintf("%s and %s, as of the record at %d", countText(int64(len(t.Removals())), "removal", "removals"),
+			countText(int64(len(slices.Collect(t.Values("")))), "value", "values"), t.Last.At))
+	}
+	return err
+}
