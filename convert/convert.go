@@ -123,7 +123,7 @@ func (c *conversion) write(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeFS(c.target)) }()
-	for _, step := range []func(context.Context) error{c.writeMessages, c.writeSettings, c.copyState, c.writeTimers, c.compare} {
+	for _, step := range []func(context.Context) error{c.writeMessages, c.writeSettings, c.copyState, c.writeTimers, c.compare, c.compareCatalogs} {
 		if err := step(ctx); err != nil {
 			return err
 		}

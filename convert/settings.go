@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -50,7 +51,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: c.opts.DelayLevels, Clean: &c.clean,
 	}
 	if old, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS())); err == nil {
-		marker.DelayLevels = cmp.Or(marker.DelayLevels, old.DelayLevels)
+		marker.DelayLevels, marker.FormatVersion = cmp.Or(marker.DelayLevels, old.DelayLevels), old.FormatVersion
 	}
 	return config.SaveMarker[mappedfile.File](c.target, marker)
 }
@@ -62,6 +63,7 @@ func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) e
 	case slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool { return db.Path == name }):
 	case name == moved.File && c.report.Moved:
 		c.lostf("the offset message ids from before the previous conversion")
+	case name == catalog.CacheFile && c.report.Moved:
 	case isDir:
 		c.lostf("%s: unknown folder of settings", name)
 	default:

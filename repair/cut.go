@@ -126,6 +126,7 @@ type plan struct {
 
 	lost         []Lost
 	lostPrepared []int64
+	takenBack    []string
 	incomplete   []batchlog.Span // atomic batches that lack records; only Skip fills it
 }
 

@@ -83,6 +83,8 @@ type Journal struct {
 	Lost []Lost `json:"lost,omitempty"`
 	// LostPrepared lists the physical offsets of the prepared messages of 3.1 that were lost while their transactions were open.
 	LostPrepared []int64 `json:"lostPrepared,omitempty"`
+	// TakenBack describes the trims, deletions of topics and changes of values whose records the repair gave up.
+	TakenBack []string `json:"takenBack,omitempty"`
 	// After is a hash of the store right after the repair, or "" if unknown.
 	After string `json:"after,omitempty"`
 	// Next tells the operator what to do next. In its commands, DIR stands for the store and NEW for a new directory.

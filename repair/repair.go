@@ -135,7 +135,7 @@ func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
 	if err := checkObstacles(r.fsys, steps); err != nil {
 		return nil, err
 	}
-	j := &Journal{Number: number, Kind: kind, Steps: steps, Lost: p.lost, LostPrepared: p.lostPrepared, Next: next}
+	j := &Journal{Number: number, Kind: kind, Steps: steps, Lost: p.lost, LostPrepared: p.lostPrepared, TakenBack: p.takenBack, Next: next}
 	j.keepDir = derive.KeepDir(r.fsys)
 	if r.DryRun || r.dry {
 		return j, nil

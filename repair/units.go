@@ -91,6 +91,9 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 	}
 	slices.Reverse(e.cuts) // an interruption then leaves no zeros between units
 	p.steps = append(p.steps, e.cuts...)
+	if err := p.findTakenBack(ctx, l, e.log.Start); err != nil {
+		return err
+	}
 	return p.findLostPrepared(ctx, l)
 }
 
@@ -190,6 +193,9 @@ func (e *queueEditor) endQueue() {
 		}
 		if e.loss.keepsOffsets && len(e.gap) > 0 {
 			e.next[config.IdleKey(u.Topic, u.QueueID)] = end
+		} else if len(e.gap) > 0 && e.before == (consumequeue.Unit{}) && e.listed < len(e.lost) && e.lost[e.listed].From > e.gap[0].index {
+			// Only the leading fillers show where the queue began, and they are cleared too.
+			e.next[config.IdleKey(u.Topic, u.QueueID)] = e.lost[e.listed].From
 		}
 	}
 	if e.stale {
