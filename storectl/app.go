@@ -52,7 +52,7 @@ type group struct {
 func (a *app) groups() []group {
 	return []group{
 		{"look", "Inspect a store without changing it:", []*cobra.Command{
-			a.identify(), a.check(), a.explain(), a.stat(), a.top(), a.diff(), a.queues(), a.index(), a.tx(), a.plan(), a.report(), a.serve(),
+			a.identify(), a.check(), a.explain(), a.stat(), a.top(), a.diff(), a.queues(), a.index(), a.tx(), a.values(), a.plan(), a.report(), a.serve(),
 		}},
 		{"find", "Find messages:", []*cobra.Command{a.cat(), a.get(), a.why(), a.trace(), a.tail()}},
 		{"take", "Export, import and back up:", []*cobra.Command{a.export(), a.importRecords(), a.carve(), a.snapshot(), a.followMaster(), a.convert()}},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/transfer"
 )
@@ -23,6 +24,7 @@ func (a *app) export() *cobra.Command {
 	var r reading
 	s := selection{messagesOnly: true}
 	var body, format string
+	var removed bool
 	cmd := &cobra.Command{
 		Use:   "export DIR",
 		Short: "Write records in a lossless format that import reads",
@@ -31,6 +33,9 @@ record in base64. It also shows the topic, queue, offsets, store time, tags and 
 fields. --format raw writes only the records' bytes. Damaged records are skipped and reported as
 findings. Of an atomic batch, only the messages are written, and none if it is unfinished.
 The line of a delivered or cancelled timer has "timer":"finished", so that import leaves it out.
+
+Trimmed messages and those of deleted topics are left out, unless you add --removed. Values and
+removals travel as records of the topic rmq_sys_CATALOG.
 
 --body plain decompresses bodies. --body redacted replaces each body with "redacted: SIZE bytes,
 xxh64 HASH", except for the broker's own marks that end transactions. Both update the lengths and
@@ -51,21 +56,8 @@ the last line's physicalOffset plus 1.`,
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				began := time.Now()
-				var timerState func(*commitlog.Record) transfer.TimerState
-				err := s.each(cmd.Context(), a, d, func(rec *inspect.LogRecord, _ inspect.Batch) error {
-					if rec.Damaged != "" {
-						return nil
-					}
-					if format == "raw" || string(rec.Topic) != systopic.Timer {
-						return a.exportRecord(rec, body, format, "")
-					}
-					if timerState == nil {
-						if timerState = a.timerStates(cmd.Context(), d, rec.PhysicalOffset); cmd.Context().Err() != nil {
-							return s.cursor.resumable(cmd.Context().Err())
-						}
-					}
-					return a.exportRecord(rec, body, format, timerState(&rec.Record))
-				})
+				x := exporter{app: a, dir: d, chosen: &s, body: body, format: format, withRemoved: removed}
+				err := x.run(cmd.Context())
 				a.seen(d, began)
 				return err
 			})
@@ -75,6 +67,7 @@ the last line's physicalOffset plus 1.`,
 	s.flags(cmd)
 	cmd.Flags().StringVar(&body, "body", "stored", "form of the bodies: stored, plain (decompressed) or redacted (size and hash)")
 	cmd.Flags().StringVar(&format, "format", "lines", "lines (JSON) or raw (the records' bytes)")
+	cmd.Flags().BoolVar(&removed, "removed", false, "also write trimmed messages and those of deleted topics, while the log has them")
 	return cmd
 }
 
@@ -97,7 +90,7 @@ func (a *app) timerStates(ctx context.Context, d *inspect.Dir, from int64) func(
 
 // isBookkeeping reports whether a record is a head, a note or a mark of work queues. Those hold offsets, which are wrong in another store.
 func isBookkeeping(r *inspect.LogRecord) bool {
-	return systopic.Added(string(r.Topic))
+	return systopic.Added(string(r.Topic)) && !catalog.Is(&r.Record)
 }
 
 // exportRecord writes one record, unless it is a head or a note. Only a line can mark a timer as finished.
@@ -119,11 +112,16 @@ func (a *app) exportRecord(r *inspect.LogRecord, body, format string, timer tran
 			b = inspect.WithPlainBody(&r.Record, inspect.RedactedBody(r.Body))
 		}
 	}
+	return a.exportBytes(&r.Record, b, format, timer)
+}
+
+// exportBytes writes b, the exported form of r.
+func (a *app) exportBytes(r *commitlog.Record, b []byte, format string, timer transfer.TimerState) error {
 	if format == "raw" {
 		_, err := a.out.Write(b)
 		return err
 	}
-	line := transfer.NewLine(&r.Record, b)
+	line := transfer.NewLine(r, b)
 	line.Timer = timer
 	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
 	return a.writeJSON(a.out, line, func(rune) bool { return false })

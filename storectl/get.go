@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 )
 
 var (
@@ -46,6 +47,7 @@ match, it searches the last --scan bytes of the log and reports that range on st
 is the broker's id (store host and physical offset) or the client's id (UNIQ_KEY).
 
 A message inside a batch of 5.x is printed by itself, with the offset and size of the batch.
+Trimmed messages and those of deleted topics do not match.
 
 The exit status is 1 if no record matches, or none for one of several keys, ids or offsets.`,
 		Args: cobra.ExactArgs(1),
@@ -61,7 +63,7 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 				}
 				g.find.Looked, g.find.Unpack = &inspect.Looked{}, true
 				began := time.Now()
-				err = a.print(cmd.Context(), p, a.search(a.lookups(cmd.Context(), d, &g, what), g.find.Looked), &g)
+				err = a.print(cmd.Context(), p, a.search(a.lookups(cmd.Context(), d, &g, what), g.find.Looked, p.removals), &g)
 				a.reportOmittedMatches(cmd, d, &g, what)
 				if !a.json || !g.find.Looked.Scanned() { // the report of a scan already has the time
 					a.seen(d, began)
@@ -167,14 +169,14 @@ func (a *app) lookups(ctx context.Context, d *inspect.Dir, g *getFlags, by strin
 
 // search yields the matches of all lookups, each once. Among several lookups, it names those without a match.
 // Each search overwrites looked, so search leaves the last scan there.
-func (a *app) search(lookups []lookup, looked *inspect.Looked) iter.Seq2[inspect.LogRecord, error] {
+func (a *app) search(lookups []lookup, looked *inspect.Looked, removals *catalog.Table) iter.Seq2[inspect.LogRecord, error] {
 	return func(yield func(inspect.LogRecord, error) bool) {
 		seen := make(map[[2]int64]bool)
 		for _, l := range lookups {
 			empty := true
 			for _, search := range l.searches {
 				before := *looked
-				for r, err := range search {
+				for r, err := range a.withoutRemoved(search, removals) {
 					empty = false
 					if at := [2]int64{r.PhysicalOffset, r.QueueOffset}; err == nil && len(lookups) > 1 {
 						if seen[at] {
@@ -192,6 +194,23 @@ func (a *app) search(lookups []lookup, looked *inspect.Looked) iter.Seq2[inspect
 			}
 			if empty && len(lookups) > 1 {
 				a.missing(fmt.Errorf("%s: %w", l.name, errNoRecord))
+			}
+		}
+	}
+}
+
+// withoutRemoved leaves out the matches that a store no longer serves, and names the first of them.
+func (a *app) withoutRemoved(found iter.Seq2[inspect.LogRecord, error], removals *catalog.Table) iter.Seq2[inspect.LogRecord, error] {
+	return func(yield func(inspect.LogRecord, error) bool) {
+		named := false
+		for r, err := range found {
+			if _, removed := removals.RemovalOf(&r.Record); !removed {
+				if !yield(r, err) {
+					return
+				}
+			} else if !named {
+				named = true
+				a.remark(fmt.Sprintf("the match at %d was %s; cat lists removed messages", r.PhysicalOffset, removals.DescribeRemoval(&r.Record)))
 			}
 		}
 	}

@@ -84,8 +84,12 @@ func (a *app) identity(id *inspect.Identity) {
 	for _, name := range id.Other {
 		say("unknown", "%s", name)
 	}
-	t := a.table(column{"TOPIC", 32}, column{"QUEUE", -5}, column{"RECORDS", -10}, column{"UNITS", -10}, column{"MIN", -10}, column{"MAX", -10})
+	t := a.table(column{"TOPIC", 32}, column{"QUEUE", -5}, column{"RECORDS", -10}, column{"UNITS", -10}, column{"MIN", -10}, column{"MAX", -10}, column{"", 0})
 	for _, q := range id.Queues {
-		_ = t.row(nil, q.Topic, q.QueueID, q.Records, q.Units, q.Min, q.Max) // Flush reports write errors
+		state := ""
+		if q.Deleted {
+			state = "deleted"
+		}
+		_ = t.row(nil, q.Topic, q.QueueID, q.Records, q.Units, q.Min, q.Max, state) // Flush reports write errors
 	}
 }

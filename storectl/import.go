@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -120,7 +122,7 @@ func (a *app) newStore(ctx context.Context, dir string, o *rocketstore.Options, 
 	if done.ResumedAt > 0 {
 		a.remark(fmt.Sprintf("resumed an interrupted import at offset %d", done.ResumedAt))
 	}
-	a.reportDuplicates(records)
+	a.reportSkipped(records)
 	return a.printImported(done, o)
 }
 
@@ -153,9 +155,12 @@ func (a *app) printImported(done transfer.Result, o *rocketstore.Options) error 
 	if done.Delayed > 0 && o.Recovery.DelayLevels == "" {
 		a.remark("delayed messages got the default delays; if the source broker had its own messageDelayLevel, import again with --delay-levels")
 	}
-	if done.Readable < done.Records {
+	if done.Catalog > 0 {
+		a.remark(fmt.Sprintf("records with values, trims or deleted topics: %d", done.Catalog))
+	}
+	if done.Readable+done.Catalog < done.Records {
 		a.remark(fmt.Sprintf("consumers can read %d of the %d records; %d serve transactions and delays",
-			done.Readable, done.Records, done.Records-done.Readable-done.Batches))
+			done.Readable, done.Records, done.Records-done.Readable-done.Batches-done.Catalog))
 	}
 	return a.table(column{"RECORDS", -10}, column{"END", -12}).row(struct {
 		Records int64 `json:"records"`
@@ -179,23 +184,37 @@ func (a *app) fillStore(ctx context.Context, t *importDir, o *rocketstore.Option
 	if err = errors.Join(err, closeStore()); err != nil {
 		return done, err
 	}
-	return done, clampCheckpoint(t.file(resultFolder), done.Latest)
+	return done, finishImport(t.file(resultFolder), done)
 }
 
-func (a *app) reportDuplicates(records *transfer.Spool) {
+func (a *app) reportSkipped(records *transfer.Spool) {
 	if records.Duplicates > 0 {
 		a.remark(fmt.Sprintf("repeated records that were skipped: %d", records.Duplicates))
 	}
+	if records.Removed > 0 {
+		a.remark(fmt.Sprintf("messages that the input trims or deletes later: %d (to keep them, remove those lines of %s)", records.Removed, systopic.Catalog))
+	}
+	if records.IgnoredRemovals > 0 {
+		a.remark(fmt.Sprintf("trims and deletions that were not applied, because the input mixes stores: %d", records.IgnoredRemovals))
+	}
 }
 
-// clampCheckpoint limits the checkpoint's times to the latest store time. Imported records were stored in the past, and
-// a later checkpoint would make recovery start too late.
-func clampCheckpoint(dir string, latest int64) error {
+// finishImport completes the files of the closed store.
+func finishImport(dir string, done transfer.Result) error {
 	fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{})
 	if err != nil {
 		return err
 	}
-	defer func() { _ = fsys.(io.Closer).Close() }() // the checkpoint is synced by then
+	defer func() { _ = fsys.(io.Closer).Close() }() // the files are synced by then
+	if len(done.Emptied) > 0 {
+		err = config.SaveIdleQueues[mappedfile.File](fsys, done.Emptied)
+	}
+	return errors.Join(err, clampCheckpoint(fsys, done.Latest))
+}
+
+// clampCheckpoint limits the checkpoint's times to the latest store time. Imported records were stored in the past, and
+// a later checkpoint would make recovery start too late.
+func clampCheckpoint(fsys mappedfile.FS, latest int64) error {
 	c, damaged, err := recovery.ReadCheckpoint(fsys)
 	if err = errors.Join(err, damaged); err != nil {
 		return err

@@ -108,7 +108,7 @@ func (a *app) toBrokers(ctx context.Context, s *importSend, in io.Reader) (err e
 		if err := i.done.matchSorted(spool); err != nil {
 			return err
 		}
-		a.reportDuplicates(spool)
+		a.reportSkipped(spool)
 		records = spool.All()
 	}
 	i.p, err = producer.New(&producer.Options{
@@ -311,6 +311,7 @@ func (i *brokerImport) printTotals() error {
 // The reasons for skipping a record. They are keys in the JSON output.
 const (
 	ofSystem   = "a topic of the broker's own"
+	ofCatalog  = "values, trims or deleted topics, which only import DIR keeps"
 	ofPrepared = "a transaction that is not committed"
 	ofReply    = "replies"
 	ofBatch    = "batches of 5.x"
@@ -345,6 +346,8 @@ func (i *brokerImport) message(r *transfer.Record) (m *message.Message, queue in
 		m.Topic, queue = string(timer.Topic), timer.QueueID
 	}
 	switch {
+	case m.Topic == systopic.Catalog:
+		return m, queue, ofCatalog
 	case systopic.BrokerOnly(m.Topic), m.Topic == systopic.AutoCreate, strings.HasPrefix(m.Topic, systopic.SystemPrefix):
 		return m, queue, ofSystem
 	case !r.SysFlag.Queued():

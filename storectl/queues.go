@@ -40,6 +40,11 @@ type extRow struct {
 	Bitmap    string `json:"bitmap"` // hex
 }
 
+type removedRow struct {
+	unitRow
+	Removed bool `json:"removed"`
+}
+
 type fillerRow struct {
 	unitRow
 	Filler bool `json:"filler"`
@@ -54,7 +59,8 @@ func (a *app) queues() *cobra.Command {
 		Short: "List the units of the consume queues as they are on disk",
 		Long: `List the units of the consume queues and batch queues as they are on disk, by topic and queue id.
 The list includes fillers, which stand for no message, and units that point past the end of the log.
-Zeroed units are skipped; they are a finding if other units follow them.
+Zeroed units are skipped; they are a finding if other units follow them. The units of trimmed
+messages and deleted topics are marked "removed".
 
 --ext lists the units of consumequeue_ext instead. A queue unit refers to one of them with the tags
 code -9223372036854775808 + extOffset.`,
@@ -79,7 +85,7 @@ code -9223372036854775808 + extOffset.`,
 
 func (a *app) units(cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
 	t := a.table(column{"TOPIC", 28}, column{"QUEUE", -5}, column{"INDEX", -9}, column{"OFFSET", -14}, column{"SIZE", -10}, column{"TAGSCODE", -20}, column{"", 0})
-	empty := true
+	empty, removals := true, a.catalog(cmd.Context(), d)
 	for u, err := range inPlaces(cmd.Context(), d.Queues, places, a.finding) {
 		empty = false
 		if err != nil {
@@ -87,13 +93,17 @@ func (a *app) units(cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFi
 			continue
 		}
 		plain := unitRow{u.Topic, u.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode}
+		removed := !u.IsFiller() && u.Index < removals.Floors(u.Topic)[u.QueueID]
 		var row any = plain
-		if b := u.Batch; b != nil {
+		switch b := u.Batch; {
+		case b != nil:
 			row = batchRow{plain, b.StoreTime, b.BaseOffset, b.BatchSize}
-		} else if u.IsFiller() {
+		case removed:
+			row = removedRow{plain, true}
+		case u.IsFiller():
 			row = fillerRow{plain, true}
 		}
-		if err := t.row(row, u.Topic, u.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode, describeUnit(&u)); err != nil {
+		if err := t.row(row, u.Topic, u.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode, describeUnit(&u, removed)); err != nil {
 			return err
 		}
 	}
@@ -104,8 +114,10 @@ func (a *app) units(cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFi
 }
 
 // describeUnit returns the table's note for a special unit.
-func describeUnit(u *inspect.QueueUnit) string {
+func describeUnit(u *inspect.QueueUnit, removed bool) string {
 	switch {
+	case removed:
+		return "removed"
 	case u.Batch != nil:
 		return "base " + itoa(u.Batch.BaseOffset) + ", " + itoa(int64(u.Batch.BatchSize)) + " messages, stored " + clock(u.Batch.StoreTime)
 	case u.IsFiller():

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
@@ -46,6 +47,8 @@ type recordRow struct {
 	InBatch                   bool              `json:"inBatch,omitempty"`
 	Batch                     inspect.Batch     `json:"batch,omitzero"`
 	Note                      *noteRow          `json:"batchNote,omitempty"`
+	Catalog                   string            `json:"catalog,omitempty"`   // the content of a record of the catalog
+	RemovedAt                 int64             `json:"removedAt,omitempty"` // physical offset of the trim or deletion
 	headerFields
 
 	// The exact bytes of the fields that are not UTF-8.
@@ -105,8 +108,9 @@ func (a *app) batchOf(batches *inspect.BatchFinder, r *inspect.LogRecord) inspec
 // records prints records of the commit log.
 type records struct {
 	*table
-	dir  *inspect.Dir
-	body string // the value of --body; empty omits bodies
+	dir      *inspect.Dir
+	removals *catalog.Table
+	body     string // the value of --body; empty omits bodies
 }
 
 var errBody = errors.New(`--body must be "text", "base64", "plain", "plain-base64" or "redacted"`)
@@ -125,7 +129,11 @@ func (a *app) records(d *inspect.Dir, body string) (*records, error) {
 	default:
 		return nil, errBody
 	}
-	return &records{a.table(columns...), d, body}, nil
+	removals := catalog.NewTable()
+	if d != nil {
+		removals = a.catalog(a.verb.Context(), d).Table
+	}
+	return &records{a.table(columns...), d, removals, body}, nil
 }
 
 func (p *records) print(r *inspect.LogRecord, batch inspect.Batch) error {
@@ -150,7 +158,10 @@ func (p *records) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
 	if keys == "" {
 		keys = properties[message.PropertyUniqueKey]
 	}
-	states := slices.DeleteFunc([]string{state(r), batch.String(), batchlog.Describe(&r.Record), timerindex.Describe(&r.Record)}, func(s string) bool { return s == "" })
+	states := slices.DeleteFunc([]string{
+		state(r), p.removals.DescribeRemoval(&r.Record), batch.String(),
+		batchlog.Describe(&r.Record), timerindex.Describe(&r.Record), catalog.Describe(&r.Record),
+	}, func(s string) bool { return s == "" })
 	cells := []any{
 		r.PhysicalOffset, r.Size, string(r.Topic), r.QueueID, r.QueueOffset, clock(r.StoreTimestamp),
 		properties[message.PropertyTags], keys, strings.Join(states, "; "),
@@ -172,7 +183,10 @@ func (p *records) json(r *inspect.LogRecord, batch inspect.Batch) recordRow {
 		PreparedTransactionOffset: r.PreparedTransactionOffset, BodyCRC: r.BodyCRC, BodyLength: len(r.Body),
 		BodyMD5: hex.EncodeToString(sum[:]), MsgID: r.ID(), Properties: p.properties(r), Damaged: r.Damaged,
 		InBatch: r.InBatch, TopicBase64: unlessUTF8(r.Topic), PropertiesBase64: unlessUTF8(r.Properties),
-		Batch: batch, Note: decodeNote(r), headerFields: headersOf(message.Properties(r.Properties)),
+		Batch: batch, Note: decodeNote(r), Catalog: naming.ShowAll(catalog.Describe(&r.Record)), headerFields: headersOf(message.Properties(r.Properties)),
+	}
+	if e, removed := p.removals.RemovalOf(&r.Record); removed {
+		row.RemovedAt = e.At
 	}
 	if p.body != "" {
 		body := p.bodyOf(r)

@@ -34,7 +34,8 @@ func (a *app) repair() *cobra.Command {
 
 Everything that a repair removes or overwrites is first saved in a journal, lost+found/repair.<number>.
 --undo restores it, --finish completes an interrupted repair, and --dry-run only prints the steps.
-The output ends with the messages that are lost, by topic, queue and queue offset.
+The output ends with the messages that are lost, by topic, queue and queue offset. It also lists the trims,
+deletions of topics and values that the repair takes back.
 
 Undo comes before recover: once the store was opened for writing, --undo needs --force, and queues, index
 and transactions must then be rebuilt.`,
@@ -229,6 +230,9 @@ func (a *app) printGivenUp(label string, j *repair.Journal) {
 	}
 	for _, at := range j.LostPrepared {
 		a.recoveryLine(label, "the prepared message at %d, whose transaction was open", at)
+	}
+	for _, text := range j.TakenBack {
+		a.recoveryLine("takes back", "%s", text)
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -23,7 +25,7 @@ type selection struct {
 	properties      []string
 	limit           int64
 	cursor          cursorFile
-	messagesOnly    bool // leaves out heads, notes and an unfinished batch
+	messagesOnly    bool // leaves out heads, notes and an unfinished batch; passes all records of the catalog
 }
 
 func (s *selection) flags(cmd *cobra.Command) {
@@ -109,11 +111,13 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 			a.remark("stopped before the " + batch.String())
 			break
 		}
-		if d.Match(&s.filter, &r) && (!s.messagesOnly || !isBookkeeping(&r)) {
-			if failed = f(&r, batch); failed != nil {
+		if s.selects(d, &r) {
+			if err := f(&r, batch); err == nil {
+				n++
+			} else if !errors.Is(err, errLeftOut) {
+				failed = err
 				break
 			}
-			n++
 		}
 		if next = r.PhysicalOffset + int64(r.Size); s.limit > 0 && n == s.limit {
 			break
@@ -127,6 +131,13 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 		failed = joinOnce(failed, err)
 	}
 	return failed
+}
+
+func (s *selection) selects(d *inspect.Dir, r *inspect.LogRecord) bool {
+	if s.messagesOnly && systopic.Added(string(r.Topic)) {
+		return !isBookkeeping(r)
+	}
+	return d.Match(&s.filter, r)
 }
 
 func transactionFlag(s string) (*message.SysFlag, error) {

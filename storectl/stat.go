@@ -77,6 +77,9 @@ func (a *app) statText(s *inspect.Stat) error {
 	say("store", "line %s, %s", s.Line, stopped)
 	say("commit log", "%d files, %d bytes, offsets %d to %d; %d records counted", l.Files, l.Bytes, l.Start, l.End, s.Records)
 	say("", "%d bytes records, %d blanks, %d slack, %d zeros, %d damaged, %d missing between files", l.Records, l.Blanks, l.Slack, l.Zeros, l.Damaged, l.Missing)
+	if l.Removed > 0 {
+		say("", "%d bytes of the records are trimmed or deleted; the tables of space include them", l.Removed)
+	}
 	say("queues", "%d queues, %d files, %d bytes; %d units, %d fillers, %d bytes slack, %d holes", q.Queues, q.Files, q.Bytes, q.Units, q.Fillers, q.Slack, q.Holes)
 	for _, x := range s.Index {
 		say("index", "%s: %d of %d keys (%.0f%%), %d of %d slots, longest chain %d", x.File, x.Keys, x.Room, 100*x.Fill, x.UsedSlots, x.Slots, x.LongestChain)

@@ -9,7 +9,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -30,6 +32,9 @@ type Result struct {
 	End        int64 // physical offset after the last record
 	Latest     int64 // the latest store time, ms
 	ResumedAt  int64 // physical offset up to which the store already had the records
+	Catalog    int64 // records with values or removals
+	// Emptied holds the next offsets of the queues whose messages are all removed. The caller saves them in the closed store.
+	Emptied config.IdleQueues
 }
 
 // ErrOtherInput means that a store's log does not match the start of the input.
@@ -45,7 +50,7 @@ const batchSize = 1 << 20
 // returns [ErrOtherInput] if they differ.
 func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, records *Spool) (Result, error) {
 	b := &builder{
-		store: store, segmentSize: segmentSize, first: records.first,
+		store: store, segmentSize: segmentSize, first: records.first, topics: make(map[string]bool),
 		queues: make(map[queueKey]*queueEnd), prepared: make(map[int64]preparedPlace),
 	}
 	var start int64
@@ -69,6 +74,7 @@ func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, rec
 	if b.End < b.ResumedAt {
 		return b.Result, fmt.Errorf("%w: it ends at offset %d, but %d bytes were already imported", ErrOtherInput, b.End, b.ResumedAt)
 	}
+	b.Emptied = b.emptied()
 	return b.Result, b.flush(ctx)
 }
 
@@ -79,6 +85,7 @@ type builder struct {
 	batch       []byte // not yet appended; it ends at End
 	first       map[queueKey]int64
 	queues      map[queueKey]*queueEnd
+	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
 }
 
@@ -92,7 +99,12 @@ type preparedPlace struct {
 type queueEnd struct{ offset, physical int64 }
 
 func (b *builder) add(ctx context.Context, r *Record) error {
-	if systopic.Added(string(r.Topic)) {
+	if catalog.Is(&r.Record) {
+		if !b.keepEntries(r) {
+			return nil
+		}
+		b.Catalog++
+	} else if systopic.Added(string(r.Topic)) {
 		b.Marks++
 		return nil
 	}
@@ -153,7 +165,7 @@ func (b *builder) assignQueueOffset(r *Record) error {
 		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
 		b.queues[key] = end
 	}
-	if key.topic == systopic.Timer {
+	if b.noteTopic(r); key.topic == systopic.Timer || key.topic == systopic.Catalog {
 		r.QueueOffset = end.offset // no consumer knows the old one
 	}
 	usable := r.keepsOffset() && r.QueueOffset > end.offset && derive.HoleFits(r.QueueOffset-end.offset, end.physical, r.PhysicalOffset)

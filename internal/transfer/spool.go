@@ -15,6 +15,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
@@ -26,6 +27,10 @@ import (
 type Spool struct {
 	// Duplicates counts the repeated records that the last iteration skipped.
 	Duplicates int64
+	// Removed counts the messages that the last iteration skipped, because a later record trims them or deletes their topic.
+	Removed int64
+	// IgnoredRemovals counts the trims and deletions in an input from several stores, where their messages are unknown.
+	IgnoredRemovals int
 
 	file   *os.File
 	runs   []run
@@ -34,6 +39,9 @@ type Spool struct {
 
 	hasTimers      bool           // that the export has not marked as finished
 	finishedTimers map[int64]bool // by Number
+
+	hasCatalog bool
+	removals   *catalog.Table
 }
 
 const (
@@ -51,7 +59,7 @@ func queueOf(r *Record) queueKey { return queueKey{string(r.Topic), r.QueueID} }
 
 // keepsOffset reports whether the record brings a usable queue offset.
 func (r *Record) keepsOffset() bool {
-	renumbered := string(r.Topic) == systopic.Timer || string(r.Topic) == systopic.TimerDone // finished timers leave no gaps
+	renumbered := string(r.Topic) == systopic.Timer || string(r.Topic) == systopic.TimerDone || catalog.Is(&r.Record) // they leave no gaps
 	return r.SysFlag.Queued() && !r.moved && !renumbered && derive.InRange(r.QueueOffset)
 }
 
@@ -74,6 +82,9 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 	}
 	if err == nil && s.hasTimers {
 		err = s.findFinishedTimers(ctx)
+	}
+	if err == nil && s.hasCatalog {
+		err = s.findRemovals(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -125,11 +136,16 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 		}
 		end, physical = end+int64(len(b)), r.PhysicalOffset
 		s.runs[len(s.runs)-1].to = end
-		if first, ok := s.first[queueOf(r)]; r.keepsOffset() && (!ok || r.QueueOffset < first) {
-			s.first[queueOf(r)] = r.QueueOffset
-		}
+		s.hasCatalog = s.hasCatalog || catalog.Is(&r.Record)
+		s.noteFirst(r)
 	}
 	return cmp.Or(ctx.Err(), w.Flush()) // Ctrl-C also ends the writer of a pipe, which looks like the end of the input
+}
+
+func (s *Spool) noteFirst(r *Record) {
+	if first, ok := s.first[queueOf(r)]; r.keepsOffset() && (!ok || r.QueueOffset < first) {
+		s.first[queueOf(r)] = r.QueueOffset
+	}
 }
 
 // mixesStores reports whether the records cannot come from one log. In one log, no two records share a physical offset,
@@ -157,7 +173,7 @@ func (s *Spool) mixesStores(ctx context.Context) (bool, error) {
 // Each record is valid until the next.
 func (s *Spool) All() iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		s.Duplicates = 0
+		s.Duplicates, s.Removed = 0, 0
 		runs := &runHeap{runs: slices.Clone(s.runs), byTime: s.byTime}
 		heap.Init(runs)
 		var r Record
@@ -178,9 +194,12 @@ func (s *Spool) All() iter.Seq2[*Record, error] {
 			if top.from += headerSize + int64(len(b)); top.from == top.to {
 				heap.Pop(runs)
 			}
-			if bytes.Equal(b, previous) {
+			switch {
+			case bytes.Equal(b, previous):
 				s.Duplicates++
-			} else if !yield(&r, nil) {
+			case r.isRemovedBy(s.removals) && !RollBack(&r.Record):
+				s.Removed++
+			case !yield(&r, nil):
 				return
 			}
 			b, previous = previous, b
