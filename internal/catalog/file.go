@@ -32,14 +32,14 @@ const (
 )
 
 // AppendTo appends the content of a file to b: the byte 1, the three numbers of Last, the log's start at the last pruning, the
-// entries, each after its physical offset, and a big-endian CRC-32 of all that.
+// entries, each after its physical offset, and a big-endian CRC-32 of all that. The entries of [Table.KeepEarlier] come last.
 func (t *Table) AppendTo(b []byte) []byte {
 	from := len(b)
 	b = append(b, version)
 	for _, n := range [...]int64{t.Last.At, t.Last.Next, t.Last.Sum, t.prunedTo} {
 		b = binary.AppendVarint(b, n)
 	}
-	for _, e := range slices.AppendSeq(t.Removals(), t.Values("")) {
+	for _, e := range append(slices.AppendSeq(t.Removals(), t.Values("")), t.earlier...) {
 		b = e.appendTo(binary.AppendVarint(b, e.At))
 	}
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[from:]))
@@ -57,7 +57,11 @@ func DecodeTable(b []byte) (*Table, error) {
 		*n = d.number(-1, math.MaxInt64)
 	}
 	for d.more() {
-		t.add(d.entry(d.number(-1, math.MaxInt64)))
+		if e := d.entry(d.number(-1, math.MaxInt64)); e.Before > 0 && !e.IsRemoval() {
+			t.earlier = append(t.earlier, e)
+		} else {
+			t.add(e)
+		}
 	}
 	return t, d.err()
 }
@@ -86,9 +90,43 @@ func Read(fsys mappedfile.FS, name string) (*Table, error) {
 	return t, nil
 }
 
+// KeepEarlier lets Rewind return to the values of old, until the log before a physical offset is deleted. A crash may prevent
+// that deletion, and a cut may then take the records that have changed the values.
+func (t *Table) KeepEarlier(old *Table, before int64) {
+	t.earlier = nil
+	for _, key := range t.ChangedValues(old) {
+		e := old.stateOf(key)
+		e.Before = before
+		t.earlier = append(t.earlier, e)
+	}
+}
+
+// Revert gives the keys that a record changes their values in old.
+func (t *Table) Revert(r Record, old *Table) {
+	for _, e := range r.Entries {
+		if !e.IsRemoval() {
+			t.add(old.stateOf(e.Name))
+		}
+	}
+}
+
+// stateOf returns the entry that sets a key to its present value, or deletes it.
+func (t *Table) stateOf(key string) Entry {
+	if e, ok := t.Value(key); ok {
+		return e
+	}
+	return Entry{Kind: DeleteValue, Name: key}
+}
+
 // Rewind lets the table read the whole log again. BaseFile is written before its segments go, so it may be ahead of the log's start.
 func (t *Table) Rewind(logStart int64) {
 	t.Last.At, t.prunedTo = min(t.Last.At, logStart-1), min(t.prunedTo, logStart)
+	for _, e := range t.earlier {
+		if logStart < e.Before {
+			t.add(e)
+		}
+	}
+	t.earlier = nil
 	clear(t.trims)
 	maps.DeleteFunc(t.deleted, func(_ string, e Entry) bool { return e.At >= logStart })
 }

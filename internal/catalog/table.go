@@ -24,6 +24,8 @@ type Table struct {
 	deleted    map[string]Entry
 	values     *btree.BTreeG[Entry]
 	valueBytes int64
+	// earlier holds the values that count instead, while the log starts before the physical offset in their field Before.
+	earlier []Entry
 }
 
 type queueKey struct {
@@ -66,6 +68,7 @@ func (t *Table) add(e Entry) {
 	case DeleteTopic:
 		t.deleted[e.Name] = e
 	case SetValue:
+		e.Before = 0 // in a file it marks an earlier value
 		old, had = t.values.ReplaceOrInsert(e)
 		t.valueBytes += e.Size()
 	case DeleteValue:

@@ -90,8 +90,21 @@ func (k *Keeper) loadBase(present *catalog.Table) error {
 	}
 	start, _ := k.store.Reader().Bounds()
 	first, _ := k.store.Reader().QueueBounds(systopic.Catalog, 0)
-	if k.base = base; err != nil || base.Last.Next < first || base.Last.At < k.cached.At && k.cached.At < start {
+	switch {
+	case err != nil:
 		k.base, k.unsaved = present, true
+	case base.Last.Next < first || base.Last.At < k.cached.At && k.cached.At < start:
+		// A cut may still take the records in the log, so their values stay out.
+		renewed := present.Clone()
+		base.Rewind(start)
+		if err := k.read(&progress{}, present.Last.At+1, k.store.Reader().ReadUnit, func(r catalog.Record) { renewed.Revert(r, base) }); err != nil {
+			return err
+		}
+		renewed.Rewind(start)
+		renewed.Last.Next = first
+		k.base, k.unsaved = renewed, true
+	default:
+		k.base = base
 	}
 	return nil
 }
@@ -119,12 +132,15 @@ func (k *Keeper) Outlive(before int64, drop func() error) error {
 	start, _ := k.store.Reader().Bounds()
 	base := k.base.Clone()
 	base.Rewind(start)
+	old := base.Clone()
 	p, err := k.advance(base, before, k.store.Reader().ReadUnit)
 	if err != nil {
 		return err
 	}
 	if len(p.damaged) > 0 { // they may have been readable when the present table was made
 		base = present
+	} else {
+		base.KeepEarlier(old, before)
 	}
 	if base.Last.At >= start {
 		base.Prune(before, k.isBack)

@@ -103,7 +103,8 @@ func (m *model) acceptEntries(r *record, b *batch) {
 		m.removals = append(m.removals, e)
 		for _, c := range m.crews {
 			for _, j := range m.jobsOf(c) {
-				j.dropped = j.dropped || m.isRemoved(c, j, endOf(r))
+				// A parked copy counts only with its check point, which a crash may have taken while the message stays.
+				j.dropped = j.dropped || removes(e, j.record) && (m.isRemoved(c, j, endOf(r)) || j.PhysicalOffset >= m.start && !m.hasRetryCopy(c, j, 0))
 			}
 		}
 	}
@@ -129,7 +130,7 @@ func (m *model) checkAged(e entry, now int64) {
 	}
 	for _, c := range m.crews {
 		for _, r := range taken {
-			if j := c.jobs[r]; j != nil && j.taken != 0 && j.owed() && !m.hasRetryCopy(c, j) {
+			if j := c.jobs[r]; j != nil && j.taken != 0 && j.owed() && !m.hasRetryCopy(c, j, parkingQueue) {
 				fail("TopicAge trims the open job #%d of %s", r.Flag, c.name)
 			}
 		}
@@ -139,13 +140,17 @@ func (m *model) checkAged(e entry, now int64) {
 // isRemoved reports whether an entry before a physical offset has ended a job. A retry copy outlives a trim.
 func (m *model) isRemoved(c *crew, j *job, before int64) bool {
 	return slices.ContainsFunc(m.removals, func(e entry) bool {
-		return e.At < before && removes(e, j.record) && (e.Kind == catalog.DeleteTopic || !j.touched() || !m.hasRetryCopy(c, j))
+		return e.At < before && removes(e, j.record) && (e.Kind == catalog.DeleteTopic || !j.touched() || !m.hasRetryCopy(c, j, parkingQueue))
 	})
 }
 
-func (m *model) hasRetryCopy(c *crew, j *job) bool {
+// parkingQueue is the queue of a retry topic to which retention moves the jobs in flight.
+const parkingQueue = 1
+
+// hasRetryCopy reports whether a job has a copy in the retry queues up to an id.
+func (m *model) hasRetryCopy(c *crew, j *job, upTo int32) bool {
 	return slices.ContainsFunc(m.log, func(r *record) bool {
-		return r.Flag == j.Flag && strings.HasPrefix(string(r.Topic), systopic.RetryPrefix+c.name)
+		return r.Flag == j.Flag && r.QueueID <= upTo && strings.HasPrefix(string(r.Topic), systopic.RetryPrefix+c.name)
 	})
 }
 

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 )
 
 // trimAny trims a queue anywhere, or tries that past its end.
@@ -196,6 +198,9 @@ func (w *world) rollValues() {
 	w.setValues()
 	if w.flood(); w.oneIn(2) {
 		w.arm(pick(w, alive, killed, powerCut))
+	} else if w.oneIn(3) { // between the base file and the segment
+		f := fault{ops: []crashfs.Op{crashfs.OpRemove}, folder: "commitlog", skip: w.rng.IntN(2), err: syscall.EIO, death: pick(w, alive, killed, powerCut)}
+		w.disk.locked(func() { w.disk.fault = &f })
 	}
 	w.expire()
 }

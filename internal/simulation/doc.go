@@ -14,6 +14,9 @@
 // The model of timers is exact, because the log alone says what waits. The model of work queues knows only what workers have
 // seen, and from which point of the log the store must remember that.
 //
+// The log also says which messages are removed and which values hold. Each trim, each rolled value and each deleted segment
+// needs a call or a rule as its reason.
+//
 // # A new feature
 //
 // Add its operations to the table in operations_test.go, its options to options_test.go, and its promises to the model.

@@ -89,7 +89,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	list, err := c.queue.Receive(ctx, n)
 	now := w.now()
 	for _, j := range w.model.jobsOf(c) {
-		j.mayBeReserved = j.mayBeReserved || !w.healthy()
+		j.mayBeReserved = j.mayBeReserved || !w.healthy() || w.faulty && j.PhysicalOffset < w.model.start // a fault may leave its unit
 	}
 	if ctx.Err() != nil && err != nil {
 		if w.settle(); due != nil && w.unharmed() {

@@ -48,3 +48,33 @@ func TestCrashBringsBackNoForgottenOffsetOfADeletedTopic(t *testing.T) {
 		require.Empty(t, s.ConsumerGroups("T"))
 	})
 }
+
+func TestCutTakesValuesBackAfterAnUnfinishedDeletion(t *testing.T) {
+	disk := crashfs.New(memfs.New())
+	s := newBatcher(t, func(o *rocketstore.Options) { o.FS = disk })
+	s.set("a", "1", "b", "1")
+	alarms{s}.expireAll()
+	_, end := s.Bounds()
+	s.set("a", "2", "b", "-", "c", "2")
+	s.fill("T", 0, 30)
+	disk.Fail(crashfs.OpRemove, "commitlog/"+mappedfile.SegmentName(s.logStart()), syscall.EIO)
+	_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.ErrorIs(t, err, syscall.EIO)
+	s.kill()
+	s.requireValues("", "a:2 c:2")
+	require.NoError(t, s.Truncate(t.Context(), end))
+	s.requireValues("", "a:1 b:1")
+}
+
+func TestCutTakesValuesBackAfterTheBaseFileWasRenewed(t *testing.T) {
+	s := newBatcher(t)
+	s.set("a", "1")
+	s.fill("T", 0, 30)
+	_, end := s.Bounds()
+	s.set("c", "2")
+	s.offline(func() { s.removeAll("commitlog/" + mappedfile.SegmentName(0)) })
+	require.NoError(t, s.Checkpoint(t.Context()))
+	require.NoError(t, s.Truncate(t.Context(), end))
+	s.kill()
+	s.requireValues("", "a:1")
+}
