@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -28,9 +29,13 @@ func (m *model) view(end int64) *model {
 		}
 	}
 	log := slices.DeleteFunc(slices.Clone(m.log), func(r *record) bool { return endOf(r) > end })
+	whole := end
+	if len(log) < len(m.log) {
+		whole = min(end, m.log[len(log)].PhysicalOffset)
+	}
 	return &model{
 		shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure,
-		removals: entriesBefore(m.removals, end), values: entriesBefore(m.values, end),
+		removals: entriesBefore(m.removals, whole), values: entriesBefore(m.values, whole),
 	}
 }
 
@@ -90,6 +95,13 @@ func (w *world) feedReplica() {
 		}
 		for level, offset := range w.store.DelayOffsets() {
 			check(s.SetDelayOffset(level, offset))
+		}
+		if w.oneIn(2) { // a new member of a group also gets the values that the log lacks
+			if shared, err := keeper.Of(w.store).Share(w.ctx, m.start); w.ok("Share", err) && w.healthy() {
+				w.catchUp()
+				check(keeper.Of(s).Adopt(shared))
+				m.values = w.model.values
+			}
 		}
 	})
 }

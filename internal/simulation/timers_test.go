@@ -189,18 +189,23 @@ func (w *world) checkTimerStats(s *rocketstore.Store, m *model) {
 	}
 }
 
-// promote lets a closed copy of the store take over, years later. Exactly the waiting timers must arrive.
+// promote lets a closed copy of the store take over, years later. Exactly the waiting timers must arrive. It must have the
+// values, and bring no removed message back.
 func (w *world) promote(what string, o rocketstore.Options, m *model) {
-	if !slices.ContainsFunc(m.live(), isTimer) {
+	if !slices.ContainsFunc(m.live(), isTimer) && len(m.removals)+len(m.values) == 0 {
 		return
 	}
 	o.HoldDelayed, o.Now = false, func() int64 { return w.now() + afterAllTimers.Milliseconds() }
 	s := must(rocketstore.Open("", &o))
 	defer func() { _ = s.Abandon() }() // nothing needs it any more
 	w.catchUp()
+	reading{w, s, m}.values()
 	var got, want []int32
 	_, end := s.Bounds()
 	for _, r := range m.scan(o.FS, s.Report().LogEnd, end) {
+		if m.sent[r.Flag] != nil && !isJobCopy(r) && slices.ContainsFunc(m.log, func(e *record) bool { return e.Flag == r.Flag && waits(e) && m.hides(e) }) {
+			fail(what+" delivers #%d after the deletion of its topic", r.Flag)
+		}
 		if sent := m.sent[r.Flag]; sent != nil && sent.kind == timed && !sent.excused && !isJobCopy(r) {
 			got = append(got, m.sentAs(r).Flag)
 		}
