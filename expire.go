@@ -123,6 +123,7 @@ type expiry struct {
 	asked  bool                                                // by Store.Expire: trim and count completely
 	dry    bool                                                // change nothing
 	agreed bool                                                // the group has already agreed on the deletion
+	forced bool                                                // the present segment goes by force
 	rolls  bool                                                // timers and jobs may be written again at the end of the log
 	rolled int64                                               // bytes that this has taken
 
@@ -190,6 +191,7 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 			if ok, err := r.rollValues(ctx, run, end, due); !ok {
 				return err
 			}
+			run.forced = due == forced
 			if err := yield(f, owed); err != nil {
 				return err
 			}
@@ -239,7 +241,7 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 			return err
 		}
 		var names []string
-		err = r.store.keeper.Outlive(end, func() (err error) {
+		err = r.store.keeper.Outlive(end, run.forced || run.agreed, func() (err error) {
 			names, err = r.store.log.DeleteBefore(end)
 			return err
 		})

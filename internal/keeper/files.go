@@ -2,8 +2,10 @@ package keeper
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/catalog"
@@ -118,8 +120,8 @@ func (k *Keeper) saveBase() (err error) {
 }
 
 // Outlive saves the result of the records before a physical offset, and then lets drop delete them. On a full disk the file
-// has to wait for the room that drop makes.
-func (k *Keeper) Outlive(before int64, drop func() error) error {
+// has to wait for the room that drop makes. Unless forced is set, that needs another copy of the values.
+func (k *Keeper) Outlive(before int64, forced bool, drop func() error) error {
 	if k.queue() == nil {
 		return drop()
 	}
@@ -142,12 +144,18 @@ func (k *Keeper) Outlive(before int64, drop func() error) error {
 	} else {
 		base.KeepEarlier(old, before)
 	}
+	hasCopy := k.cached.At >= base.Last.At || !slices.ContainsFunc(base.ChangedValues(old), func(key string) bool {
+		e, _ := present.Value(key)
+		return e.At < before
+	})
 	if base.Last.At >= start {
 		base.Prune(before, k.isBack)
 		k.base, k.unsaved = base, true
 	}
 	if err := k.saveBase(); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return err
+	} else if err != nil && !hasCopy && !forced {
+		return fmt.Errorf("the oldest segment has the only copy of a value; make room for %s, or delete by force: %w", catalog.BaseFile, err)
 	}
 	err = drop()
 	_ = k.saveBase() // the next deletion or checkpoint tries again

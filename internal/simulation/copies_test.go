@@ -81,6 +81,9 @@ func (w *world) feedReplica() {
 	o.FS, o.NoIndex = memfs.New(), w.shape.NoIndex
 	m := w.model.view(w.model.end)
 	m.batches = slices.DeleteFunc(m.batches, func(b *batch) bool { return !slices.Contains(m.live(), b.last()) })
+	for _, b := range m.batches { // a deletion lists only the offsets that the master had, and a lost note may have removed some
+		b.unsure = b.unsure || w.model.skipped && len(b.offsets) > 0 && b.offsets[0].Offset < 0
+	}
 	m.values = slices.DeleteFunc(m.values, func(e entry) bool { return e.At < m.start })
 	w.second("the replica", o, m, func(s *rocketstore.Store) {
 		at := w.model.start

@@ -41,6 +41,7 @@ type removedSegment struct {
 	bytes  []byte
 	forced bool // the store was allowed to delete what it owed
 	ruled  bool // a rule or a call may have selected it
+	full   bool // the disk had refused a write since the store was opened
 	rolls  bool // the store was able to write timers and values again
 }
 
@@ -163,6 +164,7 @@ func (m *model) deleted(start int64) {
 		fail("the log before %d was deleted without a rule", start)
 	}
 	m.checkValuesRolled(start)
+	m.doubtForcedValues(start)
 	for _, r := range m.log {
 		at := r.PhysicalOffset
 		if at < m.start || at >= start {

@@ -7,8 +7,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing/synctest"
 	"time"
 
@@ -50,6 +52,7 @@ type life struct {
 	group    *group                    // nil for a lone store
 	refusing bool                      // the disk has been above RefuseRatio
 	faulty   bool                      // a call has failed
+	full     bool                      // for lack of room
 	expiring rocketstore.ExpireOptions // of the call that is under way
 	deleting time.Time                 // when a segment was last removed
 }
@@ -66,7 +69,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 		w.later(func() {
 			// After a fault, the store may finish the deletion of an earlier call.
 			ruled := w.limitsSize() || w.opts.Retention.MaxAge > 0 || w.expiring.OlderThan > 0 || w.model.deletes && !w.unharmed()
-			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, w.delivers()}, now
+			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, w.full, w.delivers()}, now
 		})
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)
@@ -165,6 +168,7 @@ func (w *world) catchUp() {
 	for _, f := range fired {
 		w.say("FAULT %s", f)
 		w.model.troubles++
+		w.full = w.full || strings.HasSuffix(f, syscall.ENOSPC.Error())
 	}
 	var notes []func()
 	w.mu.Lock()

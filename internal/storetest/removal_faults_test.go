@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"errors"
 	"syscall"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -77,4 +79,26 @@ func TestCutTakesValuesBackAfterTheBaseFileWasRenewed(t *testing.T) {
 	require.NoError(t, s.Truncate(t.Context(), end))
 	s.kill()
 	s.requireValues("", "a:1")
+}
+
+func TestFullDiskKeepsTheOnlyCopyOfAValue(t *testing.T) {
+	for _, way := range []string{"only copy", "cached", "forced"} {
+		t.Run(way, func(t *testing.T) {
+			disk := crashfs.New(memfs.New())
+			s := newBatcher(t, func(o *rocketstore.Options) { o.FS, o.CheckpointEvery = disk, time.Hour })
+			s.set("a", "1")
+			if s.fill("T", 0, 30); way == "cached" {
+				require.NoError(t, s.Checkpoint(t.Context()))
+			}
+			disk.Fail(crashfs.OpCreate, catalog.BaseFile+".tmp", syscall.ENOSPC)
+			_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: way == "forced"})
+			require.Equal(t, way == "only copy", errors.Is(err, rocketstore.ErrDiskFull))
+			require.Equal(t, way == "only copy", s.logStart() == 0)
+			if disk.Fail(crashfs.OpCreate, catalog.BaseFile+".tmp", nil); way == "forced" {
+				require.NoError(t, s.Checkpoint(t.Context()))
+			}
+			s.kill()
+			s.requireValues("", "a:1")
+		})
+	}
 }
