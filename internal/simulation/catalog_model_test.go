@@ -92,7 +92,7 @@ func (m *model) acceptEntries(r *record, b *batch) {
 			slices.Contains(m.asked, entry{Kind: e.Kind, Name: jobTopic})
 		if e.At = r.PhysicalOffset; e.Kind == catalog.SetValue || e.Kind == catalog.DeleteValue {
 			if old := m.lastValues()[e.Name]; b.values == nil && old.Kind != unknownValue && (old.Kind != e.Kind || old.Value != e.Value) {
-				fail("the store has rolled %v at %d, but the last change is %v at %d", e, e.At, old, old.At)
+				fail("the store has rolled %q at %d, but the last change is %q at %d", e, e.At, old, old.At)
 			}
 			m.values = append(m.values, e)
 			continue
@@ -171,7 +171,7 @@ func (m *model) checkValuesRolled(start int64) {
 	last := m.lastValues()
 	for _, key := range slices.Sorted(maps.Keys(last)) {
 		if e := last[key]; e.Kind == catalog.SetValue && e.At >= m.start && e.At < start && m.segmentAt(e.At).rolls {
-			fail("the only record of %v is deleted, at %d", e, e.At)
+			fail("the only record of %q is deleted, at %d", e, e.At)
 		}
 	}
 }

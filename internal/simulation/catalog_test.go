@@ -116,6 +116,16 @@ func isMessage(r *record) bool {
 	return r.SysFlag.Queued() && !systopic.OfStore(string(r.Topic)) && !strings.HasPrefix(string(r.Topic), systopic.RetryPrefix)
 }
 
+// growOld makes the rules for topics and for consumption meet old messages, of which a group has read some.
+func (w *world) growOld() {
+	if r := &w.opts.Retention; r.KeepUnconsumed || r.TopicAge != nil {
+		w.flood()
+		w.consume()
+		w.sleep(pick(w, time.Second, topicAge(jobTopic)))
+		w.expireWith(rocketstore.ExpireOptions{OlderThan: time.Second})
+	}
+}
+
 // limitsSize reports whether a rule or a call may delete messages of any age.
 func (w *world) limitsSize() bool {
 	r := &w.opts.Retention
@@ -186,7 +196,7 @@ func (w *world) setValues() {
 	results, err := w.commit(w.store, b)
 	e := b.values[len(b.values)-1]
 	if got, ok, failed := w.store.Value(w.ctx, e.Name); err == nil && w.ok("Value", failed) && w.healthy() && !isValue(e, got, ok) {
-		fail("right after the commit of %v it has %d bytes, found %t", e, len(got), ok)
+		fail("right after the commit of %q it has %d bytes, found %t", e, len(got), ok)
 	}
 	if w.answeredBatch(b, results, err); err == nil {
 		w.checkNote(b)
@@ -221,7 +231,7 @@ func (r reading) values() {
 			delete(want, key)
 		}
 		if got, ok := all[key]; !isValue(want[key], got, ok) {
-			fail("the value %q has %d bytes, found %t; want %v at %d", key, len(got), ok, want[key], want[key].At)
+			fail("the value %q has %d bytes, found %t; want %q at %d", key, len(got), ok, want[key], want[key].At)
 		}
 	}
 }

@@ -51,6 +51,7 @@ func operations() []operation {
 		{"delete a topic", 2, (*world).deleteAny},
 		{"remove into a fault", 1, func(w *world) { w.arm(pick(w, alive, alive, killed, powerCut)); pick(w, w.trimAny, w.deleteAny)() }},
 		{"remove all messages", 1, (*world).removeAll},
+		{"messages grow old", 3, (*world).growOld},
 		{"set values", 3, (*world).setValues},
 		{"roll values", 1, (*world).rollValues},
 		{"wait until durable", 2, (*world).waitDurable},
@@ -271,10 +272,13 @@ func (w *world) checkpoint() {
 }
 
 func (w *world) expire() {
-	o := rocketstore.ExpireOptions{
+	w.expireWith(rocketstore.ExpireOptions{
 		OlderThan: pick(w, 0, time.Second), MaxBytes: pick[int64](w, 0, 1, 1, 3) * w.shape.SegmentSize, Files: pick(w, 0, 0, 1),
 		DryRun: w.oneIn(5), Force: w.oneIn(6),
-	}
+	})
+}
+
+func (w *world) expireWith(o rocketstore.ExpireOptions) {
 	w.say("%+v", o)
 	if !o.DryRun {
 		w.model.deletes = true
