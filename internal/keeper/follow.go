@@ -27,7 +27,10 @@ type readUnit func(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commi
 
 // Open reads the files and the log after recovery. It returns a text for each kind of loss that it has found.
 func (k *Keeper) Open() (warnings []string, err error) {
-	k.upTo = k.store.Reader().Dispatched()
+	_, end := k.store.Reader().Bounds()
+	if k.upTo = k.store.Reader().Dispatched(); k.opts.ReadOnly {
+		k.upTo = end // the queues also serve what follows damage
+	}
 	missed, err := k.reload()
 	if missed > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d records were deleted before %s had them, so values may be out of date", missed, catalog.BaseFile))
@@ -35,7 +38,7 @@ func (k *Keeper) Open() (warnings []string, err error) {
 	if len(k.damaged) > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d records are damaged, from queue offset %d on; %s", len(k.damaged), k.damaged[0], effectOfDamage))
 	}
-	if _, end := k.store.Reader().Bounds(); err == nil && k.upTo < end {
+	if err == nil && k.upTo < end {
 		err = k.readAhead()
 	}
 	return warnings, err
