@@ -161,10 +161,15 @@ func (k *Keeper) CatchUp(upTo int64) error {
 	k.following.Lock()
 	defer k.following.Unlock()
 	var records []catalog.Record
-	p := k.progress
+	p, ahead := k.progress, k.upTo < k.lastRemoval.Load()
 	err := k.read(&p, upTo, k.store.Reader().ReadUnit, func(r catalog.Record) { records = append(records, r) })
 	if err == nil && len(records) > 0 {
 		err = k.apply(records)
+	}
+	if err == nil && ahead { // a postponed replay adds units that the table has removed already
+		k.mu.Lock()
+		err = k.raiseFloors(k.table.Removals())
+		k.mu.Unlock()
 	}
 	if err == nil {
 		k.progress = p

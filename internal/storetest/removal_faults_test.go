@@ -102,3 +102,20 @@ func TestFullDiskKeepsTheOnlyCopyOfAValue(t *testing.T) {
 		})
 	}
 }
+
+func TestTrimHoldsInAQueueThatIsRebuiltAfterAFullDisk(t *testing.T) {
+	withAlarms(t, func(t *testing.T, s alarms) {
+		s.fill("T", 0, 3)
+		s.trim("T", 0, 2)
+		var disk *crashfs.FS
+		s.offline(func() {
+			s.removeAll("consumequeue/T")
+			disk = crashfs.New(s.disk)
+			disk.Fail(crashfs.OpMkdir, "consumequeue/T/0", syscall.ENOSPC)
+			s.opts.FS = disk
+		})
+		disk.Fail(crashfs.OpMkdir, "consumequeue/T/0", nil)
+		pass(time.Second)
+		s.requireServes("T", 2, 3)
+	})
+}
