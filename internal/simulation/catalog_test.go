@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -89,10 +90,11 @@ func (w *world) removeMessages(e entry, call func() error) {
 
 // removeAll removes every message. The store must then delete the old segments by itself, unless it owes something.
 func (w *world) removeAll() {
+	w.flood()
 	w.sync()
 	m := w.model
-	end := m.end
-	keeps := w.owesIDs() || slices.ContainsFunc(m.live(), func(r *record) bool { return waits(r) || isJobRecord(r) })
+	start, end := m.start, m.end
+	owesIDs := w.owesIDs()
 	for _, q := range distinctQueues {
 		if w.oneIn(2) {
 			w.trim(q, m.nextOffset(q))
@@ -104,10 +106,18 @@ func (w *world) removeAll() {
 		w.arm(pick(w, alive, killed, powerCut))
 	}
 	w.sleep(3 * time.Second)
-	keeps = keeps || w.opts.Retention.FilesPerRound > 0 || slices.ContainsFunc(m.readable(), isMessage) ||
-		slices.ContainsFunc(m.values, func(e entry) bool { return e.At >= m.start && e.At < end }) // rolls are paced
-	if n := len(m.removals); !keeps && w.unharmed() && n > 0 && m.removals[n-1].At >= end && m.start+w.shape.SegmentSize < end {
-		fail("the log still starts at %d, although nothing before %d is live", m.start, end)
+	if n := len(m.removals); n == 0 || m.removals[n-1].At < end || w.opts.Retention.FilesPerRound > 0 || !w.unharmed() {
+		return
+	}
+	next := m.start + w.shape.SegmentSize
+	// A debt that has ended meanwhile counts too, because the store looks again only in its next round.
+	keeps := func(r *record) bool {
+		hasValue := slices.ContainsFunc(m.values, func(e entry) bool { return e.At == r.PhysicalOffset }) // rolls are paced
+		return r.PhysicalOffset >= start && r.PhysicalOffset < next &&
+			(isMessage(r) && !m.hides(r) || waits(r) || isJobRecord(r) || hasValue || owesIDs && batchlog.IsNote(r))
+	}
+	if next < end && !slices.ContainsFunc(m.log, keeps) {
+		fail("the log still starts at %d, although that segment has nothing live", m.start)
 	}
 }
 

@@ -64,6 +64,13 @@ func (g *group) lead() {
 		g.halt()
 		return
 	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for topic, ids := range g.next { // Restore has waited for a deletion, which may have rolled values
+		for id, next := range ids {
+			raise(queue{topic, id}, next)
+		}
+	}
 	ctx, cancel := context.WithCancel(w.ctx)
 	done := make(chan struct{})
 	g.next, g.stop = state.Next, func() { cancel(); <-done }
