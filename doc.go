@@ -17,18 +17,43 @@
 //		fmt.Printf("%s\n", record.Body)
 //	}
 //
-// [Open] takes the writer's lock, recovers from a crash if needed, and starts the background work. [Store.Report]
-// describes the recovery. [Store.Close] leaves a directory that real RocketMQ opens as cleanly stopped.
+// [Open] takes the writer's lock, recovers from a crash if needed, and starts the background work.
+// docs/embedding.md shows how to build a broker on the store.
 //
-// # Reading
+// # Ten methods to begin with
 //
-// [Store.Messages] reads a queue up to its end, and [Store.Tail] then waits for more. A [Cursor] remembers where a
-// consumer group stopped. [Store.Get] lends batches of records without copying them, and [Store.Query] searches by key.
+//   - [Store.Put] stores a message.
+//   - [Store.WaitDurable] waits until it is on the disk.
+//   - [Store.NewBatch] stores messages, offsets and values all or none, so that each message is handled exactly once.
+//   - [Store.Messages] reads a queue up to its end.
+//   - [Store.Tail] then waits for more.
+//   - [Store.Poll] waits on many queues, and lends batches of records without copying them.
+//   - [Store.Cursor] remembers where a consumer group stopped. Package workqueue acknowledges messages singly.
+//   - [Store.Queue] returns the bounds of a queue.
+//   - [Store.DeleteTopic] removes a topic.
+//   - [Store.Close] leaves a directory that real RocketMQ opens as cleanly stopped.
 //
-// # All or none
+// # The other methods
 //
-// A [Batch] stores messages for several queues together with consumer offsets. With it, a program that reads one queue
-// and writes others handles each message exactly once.
+//   - Other puts: [Store.PutBatch], [Store.PutLoose], [Store.PutNow], [Store.PutAgain].
+//   - Other reads: [Store.Get], [Store.Message], [Store.Queues].
+//   - Finding by key, id, time or physical offset: [Store.Query], [Store.Lookup], [Store.OffsetAt], [Store.MessageAt].
+//   - The program's own state: [Store.Value], [Store.Values].
+//   - Removing: [Store.Trim], [Store.Expire].
+//   - Progress of groups: [Store.ConsumerOffset], [Store.SetConsumerOffset], [Store.SaveConsumerOffsets],
+//     [Store.ForgetConsumerOffsets], [Store.ConsumerOffsets], [Store.GroupOffsets], [Store.ConsumerGroups],
+//     [Store.ConsumedTopics].
+//   - Timers and delay levels: [Store.CancelTimer], [Store.DelayLevels], [Store.DelayOffsets], [Store.SetDelayOffset].
+//   - Transactions: [Store.EndTransaction], [Store.OpenTransactions], [Store.CheckStats], [Store.StateTableInfo].
+//   - Syncing and waiting: [Store.Sync], [Store.Checkpoint], [Store.WaitAppended], [Store.WaitDispatched].
+//   - Health: [Store.Err], [Store.Stats], [Store.Report], [Store.Backlog], [Store.DiskSpace], [Store.DiskUse],
+//     [Store.IndexEnd].
+//   - Backups: [Store.Snapshot].
+//   - Settings: [Store.Layout], [Store.Dialect], [Store.SaveTable].
+//   - The log itself: [Store.Bounds], [Store.Records], [Store.LastRecord], [Store.RawAt], [Store.ReadRaw].
+//   - Writing a replica: [Store.AppendRaw], [Store.LimitDispatch], [Store.Truncate], [Store.Truncations],
+//     [Store.DropQueue], [Store.State].
+//   - A crash, for tests: [Store.Abandon].
 //
 // # A small store
 //
@@ -53,7 +78,7 @@
 // # Durability
 //
 // By default an acknowledged message survives a killed process, and reaches the disk within about a second. With
-// [SyncGroup] it also survives a power cut. Nothing is deleted unless you set a [Retention] or call [Store.Expire].
+// [SyncGroup] it also survives a power cut. Nothing is deleted unless you set a [Retention] or remove it yourself.
 //
 // The packages below the store can be used alone: commitlog, consumequeue, index, recovery and mappedfile.
 package rocketstore

@@ -2,12 +2,14 @@ package broker_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -141,6 +143,24 @@ func TestCapturedQuestionsOfRealClients(t *testing.T) {
 				req.Flag = 0
 				require.Contains(t, allowed, p.send(req).Code, "%d %v", code, req.Fields)
 			}
+		}
+	})
+}
+
+func TestOffsetsNeedAValidOrAnExistingGroup(t *testing.T) {
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a")
+		progress.SetUnchecked(w.broker.Store(), "T", "old.name", 0, 0)
+		for group, want := range map[string]string{
+			"old.name": "", strings.Repeat("g", 120): "",
+			"new.name": "invalid group", strings.Repeat("g", 121): "the limit is 120", "CID_RMQ_SYS_TRANS": "reserved",
+		} {
+			resp := p.ask(remoting.UpdateConsumerOffset, remoting.String("consumerGroup", group), remoting.String("topic", "T"),
+				remoting.Int("queueId", 0), remoting.Int("commitOffset", 1))
+			require.Contains(t, resp.Remark, want)
+			at, _ := w.broker.Store().ConsumerOffset("T", group, 0)
+			require.Equal(t, want == "", at == 1, group)
 		}
 	})
 }

@@ -91,7 +91,7 @@ func ExampleMessage_SetHeader() {
 	m.SetHeader("TTL", []byte{0, 1, 2})
 	m.SetHeader("empty", nil)
 	for name, value := range m.Headers() {
-		fmt.Println(name, value)
+		fmt.Printf("%s %v\n", name, value)
 	}
 	// Output:
 	// TTL [0 1 2]

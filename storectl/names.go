@@ -83,7 +83,11 @@ type headerFields struct {
 	HeadersBase64 map[string][]byte `json:"headersBase64,omitempty"` // the values that are not UTF-8
 }
 
+// headersOf returns all headers if one may be escaped. Otherwise the properties already show them.
 func headersOf(p message.Properties) headerFields {
+	if !p.Mentions("%%") {
+		return headerFields{}
+	}
 	h := headerFields{map[string]string{}, map[string][]byte{}}
 	for name, value := range p.Headers() {
 		if !utf8.ValidString(name) {

@@ -1,6 +1,7 @@
 package layers_test
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -30,4 +31,21 @@ func TestRecoveryDocNamesEveryKind(t *testing.T) {
 		}
 	}
 	require.Greater(t, named, 25)
+}
+
+func TestCodeInTheManualIsCodeThatRuns(t *testing.T) {
+	root := filepath.Join("..", "..")
+	source, err := os.ReadFile(filepath.Join(root, "examples", "embedding", "tasks.go"))
+	require.NoError(t, err)
+	for _, page := range []string{"embedding.md", "transactions.md"} {
+		text, err := os.ReadFile(filepath.Join(root, "docs", page))
+		require.NoError(t, err)
+		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(text, -1)
+		require.NotEmpty(t, blocks, page)
+		for _, block := range blocks {
+			if !bytes.Contains(source, block[1]) {
+				t.Errorf("docs/%s has code that examples/embedding/tasks.go lacks:\n%s", page, block[1])
+			}
+		}
+	}
 }

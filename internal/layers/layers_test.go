@@ -147,6 +147,7 @@ var table = map[string]layer{
 	"replicated":               {join(formats, ".", "internal/progress", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
 	"broker":                   {join(network, ".", "internal/progress", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/unread", "commitlog", "internal/keeper", "internal/recall", "internal/timer", "internal/timerindex", "timerlog"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
+	"examples/embedding":       {[]string{"public"}, nil},
 	"examples/eventlog":        {[]string{"public"}, nil},
 	"examples/workqueue":       {[]string{"public"}, nil},
 	"internal/storetest":       {nil, below},

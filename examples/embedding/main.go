@@ -1,0 +1,58 @@
+// Embedding runs the code of docs/embedding.md and docs/transactions.md on a temporary store.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+func main() {
+	dir, err := os.MkdirTemp("", "embedding")
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	err = errors.Join(run(ctx, dir), os.RemoveAll(dir))
+	cancel()
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, dir string) error {
+	store, err := open(filepath.Join(dir, "store"))
+	if err != nil {
+		return err
+	}
+	orders, clients, group := message.EscapeName("orders.created"), message.EscapeName("clients.connected"), message.EscapeName("audit/eu")
+	q, err := workqueue.Open(store, orders, "kitchen", nil)
+	if err != nil {
+		return errors.Join(err, store.Close(ctx))
+	}
+	cook := func(m *message.Message) error {
+		_, err := fmt.Printf("making %s\n", m.Body)
+		return err
+	}
+	return errors.Join(
+		publish(ctx, store, newMessage("orders.created", map[string][]byte{"TTL": {0, 1}}, "coffee"), newMessage("orders.created", nil, "tea")),
+		connect(ctx, store, "till-1", []byte("qos=1")),
+		listSessions(ctx, store),
+		deliver(ctx, store, group, subscribe(store, group, orders, clients)),
+		work(ctx, q, cook),
+		transact(ctx, store, "paid", func() error { return nil }),
+		showNewest(ctx, store, "Payments"),
+		keepNewest(ctx, store, orders, 1),
+		store.DeleteTopic(ctx, clients),
+		health(store),
+		backUp(ctx, store, dir),
+		store.Close(ctx),
+	)
+}

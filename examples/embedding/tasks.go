@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+func open(dir string) (*rocketstore.Store, error) {
+	return rocketstore.Open(dir, &rocketstore.Options{
+		Dialect:     "5.3",    // has room for the longest names in work queues
+		SegmentSize: 16 << 20, // the unit in which the disk is taken and freed
+		NoIndex:     true,     // unless you search by key
+		Logger:      slog.Default(),
+		Retention:   rocketstore.Retention{MaxAge: 72 * time.Hour, MaxBytes: 10 << 30, KeepUnconsumed: true},
+	})
+}
+
+func newMessage(subject string, headers map[string][]byte, body string) *message.Message {
+	m := &message.Message{Topic: message.EscapeName(subject), Body: []byte(body)}
+	for name, value := range headers {
+		m.SetHeader(name, value)
+	}
+	return m
+}
+
+func show(r *commitlog.Record) {
+	fmt.Printf("%s %d: %s\n", message.UnescapeName(string(r.Topic)), r.QueueOffset, r.Body)
+	for name, value := range r.Headers() {
+		fmt.Printf("  %s=%q\n", name, value)
+	}
+}
+
+func publish(ctx context.Context, store *rocketstore.Store, messages ...*message.Message) error {
+	var last int64
+	for _, m := range messages {
+		result, err := store.Put(ctx, m)
+		if err != nil {
+			return err
+		}
+		last = result.PhysicalOffset
+	}
+	return store.WaitDurable(ctx, last) // covers all earlier records
+}
+
+func connect(ctx context.Context, store *rocketstore.Store, client string, session []byte) error {
+	b := store.NewBatch()
+	b.SetValue("session/"+client, session)
+	b.Put(newMessage("clients.connected", nil, client))
+	_, err := b.Commit(ctx)
+	return err
+}
+
+func listSessions(ctx context.Context, store *rocketstore.Store) error {
+	sessions, err := store.Values(ctx, "session/")
+	for key, session := range sessions {
+		fmt.Printf("%s: %s\n", key, session)
+	}
+	return err
+}
+
+func subscribe(store *rocketstore.Store, group string, topics ...string) (requests []rocketstore.GetRequest) {
+	for _, topic := range topics {
+		requests = append(requests, rocketstore.GetRequest{Topic: topic, Offset: store.Cursor(topic, group, 0).Offset()})
+	}
+	return requests
+}
+
+func deliver(ctx context.Context, store *rocketstore.Store, group string, requests []rocketstore.GetRequest) error {
+	results, err := store.Poll(ctx, requests) // moves each request past what it returns
+	for _, result := range results {
+		for i := range result.Records {
+			show(&result.Records[i])
+		}
+		result.Release()
+		r := requests[result.Index]
+		store.SetConsumerOffset(r.Topic, group, r.QueueID, r.Offset)
+		err = errors.Join(err, result.Err) // concerns only this queue
+	}
+	return err
+}
+
+func showNewest(ctx context.Context, store *rocketstore.Store, topic string) error {
+	info, ok := store.Queue(topic, 0)
+	if !ok || info.Min == info.Max {
+		return nil
+	}
+	r, err := store.Message(ctx, topic, 0, info.Max-1)
+	if err == nil {
+		show(&r)
+	}
+	return err
+}
+
+func work(ctx context.Context, q *workqueue.Queue, handle func(*message.Message) error) error {
+	jobs, err := q.Receive(ctx, 32)
+	for _, job := range jobs {
+		if handle(job.Message) == nil {
+			err = errors.Join(err, job.Ack(ctx))
+		} else {
+			err = errors.Join(err, job.Retry(ctx, 10*time.Second))
+		}
+	}
+	return err
+}
+
+func keepNewest(ctx context.Context, store *rocketstore.Store, topic string, n int64) error {
+	info, _ := store.Queue(topic, 0)
+	return store.Trim(ctx, topic, 0, max(0, info.Max-n))
+}
+
+func health(store *rocketstore.Store) error {
+	stats := store.Stats()
+	fmt.Println("queues:", stats.Queues, "messages:", stats.Messages, "jobs:", stats.Jobs)
+	return store.Err()
+}
+
+func backUp(ctx context.Context, store *rocketstore.Store, backups string) error {
+	return store.Snapshot(ctx, filepath.Join(backups, time.Now().UTC().Format("20060102-150405")))
+}
+
+func transact(ctx context.Context, store *rocketstore.Store, body string, local func() error) error {
+	p, err := message.NewProperties(message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "shop")
+	if err != nil {
+		return err
+	}
+	prepared, err := store.Put(ctx, &message.Message{Topic: "Payments", Body: []byte(body), Properties: p})
+	if err != nil {
+		return err
+	}
+	if err := store.WaitDurable(ctx, prepared.PhysicalOffset); err != nil {
+		return err
+	}
+	failure := local() // consumers do not see the message yet
+	_, err = store.EndTransaction(ctx, rocketstore.TransactionEnd{
+		ProducerGroup: "shop", PreparedOffset: prepared.PhysicalOffset, Number: prepared.QueueOffset, Commit: failure == nil,
+	})
+	return errors.Join(failure, err)
+}
