@@ -2,8 +2,8 @@ package simulation
 
 import (
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -189,7 +189,7 @@ func (w *world) drawValues(n int) (list []entry) {
 	for range n {
 		e := entry{Kind: catalog.DeleteValue, Name: pick(w, valueKeys...)}
 		if !w.oneIn(4) {
-			e.Kind, e.Value = catalog.SetValue, pick(w, "", fmt.Sprint(w.rng.Uint32()), w.drawText(900, func(s string) string { return s }))
+			e.Kind, e.Value = catalog.SetValue, pick(w, "", strconv.Itoa(int(w.rng.Uint32())), w.drawText(900, func(s string) string { return s }))
 		}
 		list = append(list, e)
 	}

@@ -155,7 +155,7 @@ func (w *world) snapshot() {
 // snapshotRunning lets the store back itself up. That needs a real directory, which is slow.
 func (w *world) snapshotRunning(b *backup) {
 	parent := must(os.MkdirTemp("", "simulation"))
-	defer os.RemoveAll(parent)
+	defer func() { check(os.RemoveAll(parent)) }()
 	dir := filepath.Join(parent, "backup")
 	if !w.ok("Snapshot", w.store.Snapshot(w.ctx, dir)) {
 		return
