@@ -120,7 +120,10 @@ type column struct {
 	width int
 }
 
-func (c column) mayHoldNames() bool { return c.head != "BODY" && c.head != "TAG" && c.head != "KEYS" }
+// mayHoldNames reports false for users' data, which is printed as it is.
+func (c column) mayHoldNames() bool {
+	return !slices.Contains([]string{"BODY", "TAG", "KEYS", "KEY", "VALUE"}, c.head)
+}
 
 func (a *app) table(columns ...column) *table { return &table{app: a, columns: columns} }
 
