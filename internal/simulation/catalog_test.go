@@ -168,7 +168,7 @@ func (w *world) keepUnconsumed(f func()) {
 // checkTrimmedByAge checks that TopicAge has taken the messages before a physical offset that were too old at a time.
 func (w *world) checkTrimmedByAge(before, now int64) {
 	rules := &w.opts.Retention
-	if rules.TopicAge == nil || !w.unharmed() || !inTimeOrder(w.model.live()) {
+	if rules.TopicAge == nil || !w.unharmed() || !inTimeOrder(w.model.log) {
 		return
 	}
 	hasJobs := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.jobs != nil })
