@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
-	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -180,6 +179,7 @@ const (
 	defaultSince       = 30 * time.Minute
 	defaultTimeout     = 15 * time.Minute
 	maxBatch           = 1 << 16
+	maxGroup           = 255
 )
 
 // withDefaults returns a validated copy with defaults applied.
@@ -259,13 +259,17 @@ func (o *Options) check() (errs []error) {
 	return errs
 }
 
-// checkGroup validates a group name.
+// checkGroup validates a group name. It leaves the limit for new groups to the broker, because RocketMQ 4 allows longer names.
 func checkGroup(group string) error {
 	switch {
 	case group == "":
 		return errors.New("no group: Group is required")
+	case len(group) > maxGroup:
+		return fmt.Errorf("the group has %d characters, at most %d are allowed", len(group), maxGroup)
+	case !message.ValidTopic(group):
+		return fmt.Errorf("the group %q may contain only letters, digits, %%, |, - and _; message.EscapeName makes any name valid", group)
 	case strings.EqualFold(group, "DEFAULT_CONSUMER"):
 		return fmt.Errorf("the group %s is reserved; choose another name", group)
 	}
-	return naming.CheckGroup(group)
+	return nil
 }
