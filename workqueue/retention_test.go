@@ -174,3 +174,19 @@ func TestTheCheckPointsOfFinishedJobsKeepNoSegment(t *testing.T) {
 		r.finished()
 	})
 }
+
+func TestRetentionLetsNoOrderedJobOvertake(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Ordered = true
+		r.start("first", "second")
+		r.ok(r.expect("first", 1).Ack(r.ctx))
+		r.ok(r.expect("second", 1).Retry(r.ctx, 0))
+		r.kill() // loses the acknowledgement
+		r.expect("first", 1)
+		r.ok(r.queue.Close(r.ctx))
+		r.expire()
+		r.jump(time.Hour)
+		r.openQueue(topic, group)
+		require.Equal(r, []string{"first", "second"}, r.drain())
+	})
+}

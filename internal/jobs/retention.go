@@ -153,9 +153,17 @@ func (s *Service) rollPays(d debt, before int64) bool {
 }
 
 // canMove reports whether retention may move a job. An ordered job stays while its group is open or its time runs, because
-// the messages behind it wait for it.
+// the messages behind it wait for it. After a crash, some of those may be jobs too.
 func (g *group) canMove(j *job, now int64) bool {
-	return !g.staysInPlace(j) || g.queue == nil && !j.waits(now)
+	if !g.staysInPlace(j) || g.queue != nil {
+		return !g.staysInPlace(j)
+	}
+	for at, earlier := range j.lane.jobs {
+		if at <= j.offset && g.staysInPlace(earlier) && earlier.waits(now) {
+			return false
+		}
+	}
+	return true
 }
 
 func (j *job) waits(now int64) bool { return j.index >= 0 && j.deadline > now }

@@ -30,9 +30,9 @@ var (
 // defaultHistories keeps the run short. The race detector makes a history ten times slower.
 func defaultHistories() uint64 {
 	if invariant.Enabled {
-		return 15
+		return 20
 	}
-	return 150
+	return 200
 }
 
 // step is one entry of a history. Its seed draws its arguments, so it does the same when other steps are left out.
