@@ -2,6 +2,7 @@ package workqueue_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -179,6 +180,7 @@ func TestRetentionLetsNoOrderedJobOvertake(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.rules.Ordered = true
 		r.start("first", "second")
+		synctest.Wait() // for the first save of the offset
 		r.ok(r.expect("first", 1).Ack(r.ctx))
 		r.ok(r.expect("second", 1).Retry(r.ctx, 0))
 		r.kill() // loses the acknowledgement
