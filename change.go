@@ -28,6 +28,8 @@ type writePath interface {
 	waitDurable(ctx context.Context, offset int64) error
 	// saveTable replaces a file of config/.
 	saveTable(t config.Table) error
+	// shareOffsets returns nil once any later leader would have the present consumer offsets.
+	shareOffsets() error
 	// sharesTables reports whether others than the store may write the tables of config/.
 	sharesTables() bool
 	// allowExpiry returns nil once the log before a physical offset may be deleted.
@@ -244,6 +246,7 @@ func (p lonePath) saveTable(t config.Table) error {
 	return config.SaveChanges[mappedfile.File](p.store.fsys, t)
 }
 
+func (p lonePath) shareOffsets() error     { return nil }
 func (p lonePath) sharesTables() bool      { return len(p.store.opts.Tables) > 0 }
 func (p lonePath) allowExpiry(int64) error { return nil }
 func (p lonePath) paceFeed(ctx context.Context) {
@@ -338,6 +341,13 @@ func (p *groupPath) sharesTables() bool             { return true }
 func (p *groupPath) allowExpiry(before int64) error { return p.group.Expire(before) }
 func (p *groupPath) leads() bool                    { return p.leading.Load() }
 func (p *groupPath) checkDir() error                { return nil }
+
+func (p *groupPath) shareOffsets() error {
+	if group, ok := p.group.(interface{ ShareOffsets() error }); ok {
+		return group.ShareOffsets()
+	}
+	return nil
+}
 
 func (p *groupPath) limits() (run, batch int64) {
 	return min(p.store.shape.segment-commitlog.BlankSize, maxReplicatedRun), maxReplicatedRun

@@ -65,7 +65,7 @@ type ExpiredFile struct {
 
 // Expire deletes the oldest commit log segments, at any hour, and stops at the first segment that is not due or has
 // [Owed] messages. Then it deletes the queue, index and transaction files that refer only to deleted records, and removes
-// empty queues. A segment without a live message is always due, and [Retention].TopicAge and KeepUnconsumed apply.
+// empty queues. A segment that removals have emptied is always due, and [Retention].TopicAge and KeepUnconsumed apply.
 // Waiting timers, open jobs and values are first written again at the end of the log, unless the store has [Options].HoldDelayed.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until

@@ -76,6 +76,8 @@ func (s *Store) DelayOffsets() map[int32]int64 { return s.progress.DelayOffsets(
 
 // SaveConsumerOffsets makes the offsets of all groups durable in config/consumerOffset.json. If
 // [Store.SetConsumerOffset] has refused a group since the last call, it saves the others and returns that error.
+//
+// With [Retention].KeepUnconsumed, a member of package replicated also waits for its group, and fails unless it leads.
 func (s *Store) SaveConsumerOffsets() error {
 	if err := s.checkWritable(); err != nil {
 		return err
@@ -83,7 +85,10 @@ func (s *Store) SaveConsumerOffsets() error {
 	if err := s.saveProgress(); err != nil {
 		return err
 	}
-	return s.progress.TakeRefusal()
+	if err := s.progress.TakeRefusal(); err != nil || !s.opts.Retention.KeepUnconsumed {
+		return err
+	}
+	return s.path.shareOffsets()
 }
 
 // SaveTable writes one of [Options.Tables] if it has changed. No other goroutine may change or save that table meanwhile.

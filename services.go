@@ -243,6 +243,16 @@ func (s jobsStore) NextOffset(topic string, id int32) int64 {
 	return max(end, s.store.nextOffset(queueKey{topic, id}))
 }
 
+func (s jobsStore) Subscribe(topic, group string) error {
+	if !s.store.opts.Retention.KeepUnconsumed {
+		return nil
+	}
+	if len(s.store.GroupOffsets(topic, group)) == 0 {
+		s.store.progress.SetOffset(topic, group, 0, 0)
+	}
+	return errors.Join(s.SaveOffsets(), s.store.path.shareOffsets())
+}
+
 func (s jobsStore) EachRevive(ctx context.Context, visit func(*commitlog.Record) error) error {
 	return s.store.timers.EachRevive(ctx, visit)
 }

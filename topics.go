@@ -11,7 +11,7 @@ import (
 )
 
 // Queue returns the bounds of a queue, including every earlier put. It reports false if the queue has never had a message, if it
-// has had none since [Store.DeleteTopic], or if the store is closed. A deleted queue will continue at Max.
+// has had none since [Store.DeleteTopic], or if the store is closed. A deleted queue keeps its Max.
 func (s *Store) Queue(topic string, queueID int32) (QueueInfo, bool) {
 	info := QueueInfo{Topic: topic, QueueID: queueID}
 	if _ = s.waitWritten(context.Background()); s.closed.Load() { // a stalled store has bounds too

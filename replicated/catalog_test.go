@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // change runs f at the leader. The first change of a kind is refused while a member is slow to answer.
@@ -282,4 +283,25 @@ func TestADamagedRecordOfTheCatalogIsMended(t *testing.T) {
 		})
 	})
 	g.onAll(g.holds("v"))
+}
+
+func TestANewLeaderKnowsTheSubscribersThatRetentionWaitsFor(t *testing.T) {
+	g := newTimedGroup(t)
+	for _, o := range g.opts {
+		o.Store.Retention.KeepUnconsumed = true
+	}
+	g.startAll()
+	g.change(func(s *rocketstore.Store) error {
+		s.SetConsumerOffset("T", "readers", 0, 0)
+		if err := s.SaveConsumerOffsets(); err != nil {
+			return err
+		}
+		_, err := workqueue.Open(s, "T", "workers", nil)
+		return err
+	})
+	old := g.leader()
+	require.ErrorIs(t, g.members[(old+1)%3].Store().SaveConsumerOffsets(), ErrNotLeader)
+	g.kill(old)
+	g.put("T", 1)
+	require.Equal(t, []string{"readers", "workers"}, g.members[g.leader()].Store().ConsumerGroups("T"))
 }

@@ -35,6 +35,19 @@ func (r replicator) Append(c *rocketstore.Change) error {
 
 func (r replicator) Expire(before int64) error { return r.propose(nil, &edit{Start: before}) }
 
+// ShareOffsets replicates the consumer offsets now.
+func (r replicator) ShareOffsets() error {
+	t := r.member.term.Load()
+	if t == nil {
+		return ErrNotLeader
+	}
+	err := t.replicateOffsets()
+	if err == nil && r.member.term.Load() != t { // the end of the term may have taken the offsets back first
+		return ErrNotLeader
+	}
+	return err
+}
+
 func (r replicator) SaveTable(t config.Table) error {
 	text, err := config.Text(t)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -106,5 +107,18 @@ func TestFinishedCopiesDoNotKeepATrimmedLog(t *testing.T) {
 		r.jump(time.Hour)
 		require.ElementsMatch(r, []string{"waits", "in flight", "copy"}, r.drain())
 		require.Greater(r, reclaim(), end)
+	})
+}
+
+func TestKeepUnconsumedKnowsAGroupFromItsOpening(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Retention = rocketstore.Retention{KeepUnconsumed: true, TopicAge: func(string) time.Duration { return time.Second }}
+		r.start()
+		r.ok(r.store.Abandon())
+		r.openStore()
+		r.put(2, "unread")
+		time.Sleep(2 * time.Minute)
+		r.openQueue(topic, group)
+		require.Equal(r, []string{"unread"}, r.drain())
 	})
 }

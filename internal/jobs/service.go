@@ -35,6 +35,8 @@ type Store interface {
 	Commit(ctx context.Context, d *ledger.Draft) error
 	// SaveOffsets makes the offsets of groups durable.
 	SaveOffsets() error
+	// Subscribe makes a group known to a retention that keeps unconsumed messages.
+	Subscribe(topic, group string) error
 	// Refusal returns an error if the store is closed or read-only.
 	Refusal() error
 }
