@@ -19,6 +19,8 @@ type Options struct {
 	Pages []int
 	// Wide adds more body sizes and writers.
 	Wide bool
+	// Workload is the path of a workload file, as "storectl bench --save-workload" writes it. Default: built-in traffic.
+	Workload string
 }
 
 func (o *Options) withDefaults() Options {

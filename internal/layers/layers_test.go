@@ -87,6 +87,7 @@ var table = map[string]layer{
 	"internal/invariant":       {},
 	"internal/batchbody":       {},
 	"internal/recall":          {},
+	"internal/workload":        {[]string{"message", "inspect", "commitlog", "config", "mappedfile", "internal/properties"}, nil},
 	"internal/prefetch":        {},
 	"internal/fastjson":        {},
 	"internal/filter":          {[]string{"message", "internal/properties"}, nil},
@@ -153,7 +154,7 @@ var table = map[string]layer{
 	"internal/storetest":       {nil, below},
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
-	"bench":                    {join(formats, ".", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
+	"bench":                    {join(formats, ".", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
 	"storectl":                 {[]string{"public", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},

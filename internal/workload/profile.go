@@ -1,0 +1,72 @@
+// Package workload describes the traffic of a store in numbers, and makes messages that look like it. A [Profile] comes
+// from a store or from a small text file. It holds no content and no names.
+package workload
+
+// Profile describes traffic.
+type Profile struct {
+	Rate   float64 // mean messages a second; 0 if unknown
+	Burst  int     // messages that arrive together; 1 is steady
+	Topics []Topic
+	Groups []Group
+}
+
+// Topic describes the messages of one topic.
+type Topic struct {
+	Name       string
+	Share      float64 // of all messages, relative to the other topics
+	Queues     int
+	Bodies     []Size
+	Keys       float64 // mean index entries of a message
+	Properties int     // bytes of a message's properties; more if the keys need it
+}
+
+// Size is a body length and its share of a topic's messages, relative to the other lengths.
+type Size struct {
+	Bytes int
+	Share float64
+}
+
+// Group is a consumer group that reads all queues of one topic.
+type Group struct {
+	Name  string
+	Topic string
+	Lag   int64 // messages that it has not read yet
+}
+
+// Default returns steady traffic of 1 KiB messages with a key each, in 64 queues, and two groups that lag.
+func Default() *Profile {
+	return &Profile{
+		Burst:  1,
+		Topics: []Topic{{Name: "t1", Share: 100, Queues: 64, Bodies: []Size{{1 << 10, 100}}, Keys: 1}},
+		Groups: []Group{{"g1", "t1", 100_000}, {"g2", "t1", 50_000}},
+	}
+}
+
+// MeanBody returns the mean length of a body in bytes.
+func (p *Profile) MeanBody() float64 {
+	var sum, shares float64
+	for i := range p.Topics {
+		t := &p.Topics[i]
+		sum, shares = sum+t.Share*t.meanBody(), shares+t.Share
+	}
+	return sum / shares
+}
+
+func (t *Topic) meanBody() float64 {
+	var sum, shares float64
+	for _, s := range t.Bodies {
+		sum, shares = sum+s.Share*float64(s.Bytes), shares+s.Share
+	}
+	return sum / shares
+}
+
+// MaxBody returns the length of the longest body in bytes.
+func (p *Profile) MaxBody() int {
+	longest := 0
+	for _, t := range p.Topics {
+		for _, s := range t.Bodies {
+			longest = max(longest, s.Bytes)
+		}
+	}
+	return longest
+}
