@@ -42,7 +42,7 @@ With --json the lines are {"result":{…}}, {"advice":{…}} and {"host":{…}}.
 	cmd.Flags().BoolVar(&f.options.Wide, "wide", false, "more body sizes, writers and queues")
 	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
 	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the progress bar")
-	return cmd
+	return a.withWorkload(cmd, &f.options)
 }
 
 func (f *benchFlags) validate(dir string) error {

@@ -87,7 +87,7 @@ var table = map[string]layer{
 	"internal/invariant":       {},
 	"internal/batchbody":       {},
 	"internal/recall":          {},
-	"internal/workload":        {[]string{"message", "inspect", "commitlog", "config", "mappedfile", "internal/properties"}, nil},
+	"internal/workload":        {[]string{"message", "inspect", "commitlog", "consumequeue", "config", "mappedfile", "internal/properties"}, nil},
 	"internal/prefetch":        {},
 	"internal/fastjson":        {},
 	"internal/filter":          {[]string{"message", "internal/properties"}, nil},
@@ -155,7 +155,7 @@ var table = map[string]layer{
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},

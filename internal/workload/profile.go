@@ -2,6 +2,8 @@
 // from a store or from a small text file. It holds no content and no names.
 package workload
 
+import "fmt"
+
 // Profile describes traffic.
 type Profile struct {
 	Rate   float64 // mean messages a second; 0 if unknown
@@ -69,4 +71,23 @@ func (p *Profile) MaxBody() int {
 		}
 	}
 	return longest
+}
+
+// Fits returns an error if the longest record may not fit into a segment of the given length.
+func (p *Profile) Fits(segmentSize int64) error {
+	const overhead = 32 << 10 // header, topic and properties
+	if need := int64(p.MaxBody() + overhead); need > segmentSize {
+		return fmt.Errorf("the workload has bodies of %d bytes: raise the segment size from %d to at least %d", p.MaxBody(), segmentSize, (need+4095)&^4095)
+	}
+	return nil
+}
+
+// String summarizes the profile in one line.
+func (p *Profile) String() string {
+	queues := 0
+	for _, t := range p.Topics {
+		queues += t.Queues
+	}
+	return fmt.Sprintf("topics %d, queues %d, groups %d, mean body %.0f bytes, burst %d, rate %s/s",
+		len(p.Topics), queues, len(p.Groups), p.MeanBody(), p.Burst, decimal(p.Rate))
 }

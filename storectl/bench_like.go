@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/workload"
+)
+
+// trafficFlags choose the traffic of a benchmark.
+type trafficFlags struct {
+	like, save string
+	reading    reading
+	options    *bench.Options
+}
+
+// withWorkload adds the workload flags to the bench command, and prepares o.Workload before the command runs.
+func (a *app) withWorkload(cmd *cobra.Command, o *bench.Options) *cobra.Command {
+	f, measure := &trafficFlags{options: o}, cmd.RunE
+	cmd.Flags().StringVar(&f.like, "like", "", "imitate the traffic of this store; it is only read, and no content is taken")
+	cmd.Flags().StringVar(&o.Workload, "workload", "", "take the traffic from this workload file")
+	cmd.Flags().StringVar(&f.save, "save-workload", "", "write the workload to this new file for editing, and measure nothing")
+	cmd.Flags().StringSliceVar(&f.reading.logDirs, "commitlog", nil, "commit log directories outside the store of --like, separated by commas")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := f.validate(cmd, args[0]); err != nil {
+			return err
+		}
+		if f.like == "" && f.save == "" && o.Workload == "" {
+			return measure(cmd, args)
+		}
+		return a.runWorkload(cmd.Context(), f, args[0], func() error { return measure(cmd, args) })
+	}
+	return cmd
+}
+
+func (f *trafficFlags) validate(cmd *cobra.Command, dir string) error {
+	for _, name := range []string{"like", "workload", "save-workload"} {
+		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
+			return fmt.Errorf("--%s is empty: give a path", name)
+		}
+	}
+	switch _, err := os.Lstat(f.save); {
+	case err == nil:
+		return fmt.Errorf("--save-workload: %s exists: remove it or choose another name", f.save)
+	case f.like != "" && f.options.Workload != "":
+		return errors.New("--like and --workload both describe the traffic: give only one")
+	case f.like == "" && len(f.reading.logDirs) > 0:
+		return errors.New("--commitlog names the log of the store to imitate: add --like STORE")
+	case f.like != "" && f.save == "" && liesIn(dir, f.like):
+		return fmt.Errorf("the benchmark writes to %s, which is in the store of --like: name another directory on that disk", dir)
+	}
+	return nil
+}
+
+// liesIn reports whether an existing directory is root or lies below it.
+func liesIn(dir, root string) bool {
+	paths := []string{root, dir}
+	for i, path := range paths {
+		absolute, err := filepath.Abs(path)
+		if err == nil {
+			paths[i], err = filepath.EvalSymlinks(absolute)
+		}
+		if err != nil {
+			return false
+		}
+	}
+	relative, err := filepath.Rel(paths[0], paths[1])
+	return err == nil && filepath.IsLocal(relative)
+}
+
+// runWorkload saves the workload, or measures with it.
+func (a *app) runWorkload(ctx context.Context, f *trafficFlags, dir string, measure func() error) (err error) {
+	p, notes, err := a.readWorkload(ctx, f)
+	if err != nil {
+		return err
+	}
+	for _, note := range append(notes, p.String()) {
+		if a.json {
+			a.note(map[string]string{"workload": note})
+		} else {
+			fmt.Fprintln(a.errOut, "workload:", note)
+		}
+	}
+	if f.save != "" {
+		return p.Save(f.save)
+	}
+	if err := errors.Join(p.Fits(f.options.SegmentSize), a.unused(dir, nil)); err != nil {
+		return err
+	}
+	// The cases read a copy, because the user's file may be a pipe or may be edited during the run.
+	scratch, err := os.MkdirTemp(dir, "storectl-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	f.options.Workload = filepath.Join(scratch, "workload")
+	if err := p.Save(f.options.Workload); err != nil {
+		return err
+	}
+	return measure()
+}
+
+func (a *app) readWorkload(ctx context.Context, f *trafficFlags) (p *workload.Profile, notes []string, err error) {
+	if f.like == "" {
+		p, err = workload.Load(f.options.Workload)
+		return p, nil, err
+	}
+	err = a.withDir(&f.reading, f.like, func(d *inspect.Dir) (err error) {
+		if missing, ok := d.MissingLog(ctx); ok {
+			return fmt.Errorf("--like %s: %s", f.like, missing.Text)
+		}
+		if p, notes, err = workload.Sample(ctx, d); err != nil {
+			return fmt.Errorf("--like %s: %w", f.like, err)
+		}
+		return nil
+	})
+	return p, notes, err
+}
