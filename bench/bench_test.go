@@ -1,6 +1,9 @@
 package bench_test
 
 import (
+	"errors"
+	"flag"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -11,13 +14,14 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
 // The names of cases are of keys and values, and none comes twice.
 func TestCasesHaveNames(t *testing.T) {
 	for _, wide := range []bool{false, true} {
 		seen := make(map[string]bool)
-		for _, c := range bench.Cases(&bench.Options{Wide: wide}) {
+		for _, c := range bench.Cases(&bench.Options{All: true, Wide: wide, Workload: "file"}) {
 			require.False(t, seen[c.Name], c.Name)
 			seen[c.Name] = true
 			for _, part := range strings.Split(c.Name, "/")[1:] {
@@ -30,10 +34,17 @@ func TestCasesHaveNames(t *testing.T) {
 
 // Each case of the matrix runs.
 func TestCasesRun(t *testing.T) {
-	groups := make(map[string]bool)
-	for _, c := range bench.Cases(&bench.Options{SegmentSize: 1 << 20, Pages: []int{1, 3}}) {
-		groups[c.Group()] = true
-		run, err := c.Open(t.Context(), t.TempDir())
+	var groups []string
+	// Tests run before the benchmarks, and must not use up their time.
+	all := flag.Lookup("test.bench").Value.String() == ""
+	for _, c := range bench.Cases(&bench.Options{All: all, SegmentSize: 1 << 20, Pages: []int{1, 3}}) {
+		groups = append(groups, c.Group())
+		dir := golden.TempDir(t)
+		run, err := c.Open(t.Context(), dir)
+		if errors.Is(err, errors.ErrUnsupported) {
+			require.ErrorContains(t, err, "O_DIRECT")
+			continue
+		}
 		require.NoError(t, err, c.Name)
 		res, err := c.Drive(run, func(begun int64) bool { return begun < 3 })
 		require.NoError(t, err, c.Name)
@@ -41,8 +52,13 @@ func TestCasesRun(t *testing.T) {
 		require.Equal(t, 3*c.Ops, res.Ops, c.Name)
 		require.Positive(t, res.Rate, c.Name)
 		require.LessOrEqual(t, res.P50, res.P999, c.Name)
+		require.NoError(t, os.RemoveAll(dir))
 	}
-	require.Len(t, groups, 10)
+	want := []string{"append", "sync", "read", "recovery", "device", "store"}
+	if all {
+		want = append(want, "roll", "codec", "queue", "index", "tx")
+	}
+	require.Equal(t, want, slices.Compact(groups))
 }
 
 // A percentile is the one of the sorted times, to 3 %.

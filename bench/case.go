@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,9 @@ type Options struct {
 	// Pages are the numbers of pages of 4096 bytes that the cases of ranged syncs write at a time. Default 1, 4, 16, 64,
 	// 256.
 	Pages []int
-	// Wide adds more body sizes and writers.
+	// All adds the cases that measure this library rather than the disk, and lets each case take its time to set up.
+	All bool
+	// Wide adds more body sizes and writers. It implies All.
 	Wide bool
 	// Workload is the path of a workload file, as "storectl bench --save-workload" writes it. Default: built-in traffic.
 	Workload string
@@ -34,7 +37,17 @@ func (o *Options) withDefaults() Options {
 	if len(c.Pages) == 0 {
 		c.Pages = []int{1, 4, 16, 64, 256}
 	}
+	c.All = c.All || c.Wide
 	return c
+}
+
+// setUpTime limits how long a case writes its data, unless [Options].All is set. A slow disk gets less data.
+const setUpTime = 250 * time.Millisecond
+
+// setUpTimer returns a function that reports whether a case may write more data.
+func (o *Options) setUpTimer() func() bool {
+	start := time.Now()
+	return func() bool { return o.All || time.Since(start) < setUpTime }
 }
 
 // Case is one measurement.
@@ -56,9 +69,11 @@ type Run struct {
 	Syncs func() int64
 	// Close releases all resources. The files stay.
 	Close func() error
+
+	bytes int64 // in one operation, if only the set-up can tell
 }
 
-// Open sets up a case in an empty directory.
+// Open sets up a case in an empty directory. The error matches [errors.ErrUnsupported] if the case cannot run there.
 func (c *Case) Open(ctx context.Context, dir string) (*Run, error) {
 	r, err := c.open(ctx, dir)
 	if err != nil {
@@ -82,6 +97,8 @@ type Result struct {
 	P999    time.Duration `json:"p999"`
 	Syncs   float64       `json:"syncsPerOp"`
 	Stalled float64       `json:"stalled"` // share of the time in steps longer than 200 µs
+	// Refused says why the case cannot run on this platform or file system. All figures are 0 then.
+	Refused string `json:"refused,omitempty"`
 }
 
 // stall is the limit of [Result].Stalled.
@@ -124,7 +141,7 @@ func (c *Case) Drive(r *Run, more func(begun int64) bool) (Result, error) {
 	res.Stalled = sum.Above(stall)
 	if took > 0 {
 		res.Rate = float64(res.Ops) / took
-		res.Bytes = res.Rate * float64(c.Bytes)
+		res.Bytes = res.Rate * float64(cmp.Or(r.bytes, c.Bytes))
 	}
 	if r.Syncs != nil && res.Ops > 0 {
 		res.Syncs = float64(r.Syncs()-syncs) / float64(res.Ops)
@@ -135,6 +152,9 @@ func (c *Case) Drive(r *Run, more func(begun int64) bool) (Result, error) {
 // Measure opens a case in an empty directory, runs it for a time and closes it.
 func (c *Case) Measure(ctx context.Context, dir string, long time.Duration) (res Result, err error) {
 	r, err := c.Open(ctx, dir)
+	if errors.Is(err, errNoDirect) {
+		return Result{Name: c.Name, Refused: errNoDirect.Error()}, nil
+	}
 	if err != nil {
 		return Result{}, err
 	}

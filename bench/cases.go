@@ -13,13 +13,15 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Cases returns all cases, group by group.
+// Cases returns the cases that the options select: appends, syncs, reads, recovery, the device, and then the rest.
 func Cases(o *Options) []Case {
 	opts := o.withDefaults()
+	groups := []func(*Options) []Case{appendCases, syncCases, readCases, recoveryCases, deviceCases, directCases, trafficCases, putCases}
+	if opts.All {
+		groups = append(groups, storeCases, rollCases, codecCases, queueCases, indexCases, txCases)
+	}
 	var all []Case
-	for _, group := range []func(*Options) []Case{
-		deviceCases, appendCases, syncCases, rollCases, readCases, codecCases, queueCases, indexCases, txCases, storeCases,
-	} {
+	for _, group := range groups {
 		all = append(all, group(&opts)...)
 	}
 	return all
@@ -98,11 +100,14 @@ func openLog(ctx context.Context, dir string, o *Options, mode mappedfile.WriteM
 	}, nil
 }
 
-// storeCases use the whole store: a put counts when its message is in the queue and in the index.
-func storeCases(o *Options) []Case {
+// putCases use the whole store: a put counts when its message is in the queue and in the index.
+func putCases(o *Options) []Case {
 	var cases []Case
 	for _, p := range policies()[1:] {
 		for _, body := range bodies(&Options{Wide: true})[:3] {
+			if !o.All && body != 1<<10 {
+				continue
+			}
 			for _, n := range slices.Compact(slices.Sorted(slices.Values(append(writers(o, p), 4)))) {
 				cases = append(cases, Case{
 					Name: fmt.Sprintf("store/op=put/sync=%s/body=%d/writers=%d", p.name, body, n), Ops: 1, Bytes: int64(body), Writers: n,
@@ -111,6 +116,12 @@ func storeCases(o *Options) []Case {
 			}
 		}
 	}
+	return cases
+}
+
+// storeCases read from the whole store, and commit transactions.
+func storeCases(o *Options) []Case {
+	var cases []Case
 	filled := int64(20_000)
 	if o.Wide {
 		filled = 1_000_000

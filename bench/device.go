@@ -21,7 +21,7 @@ func deviceCases(o *Options) []Case {
 				cases = append(cases, Case{
 					Name: fmt.Sprintf("device/how=%s/blocks=%s/size=%d", how, blocks, size), Ops: 1, Bytes: size,
 					open: func(_ context.Context, dir string) (*Run, error) {
-						return openDevice(dir, how, blocks, size, o.SegmentSize)
+						return openDevice(dir, how, blocks, size, o)
 					},
 				})
 			}
@@ -30,41 +30,49 @@ func deviceCases(o *Options) []Case {
 	return cases
 }
 
-// makeFile creates a file of the given size. Blocks says how its blocks are reserved.
-func makeFile(fsys mappedfile.FS, name, blocks string, size int64) (mappedfile.File, error) {
+// makeFile creates a file of a segment's size, and returns how many of its bytes are ready. Blocks says how they are reserved.
+func makeFile(fsys mappedfile.FS, name, blocks string, o *Options) (mappedfile.File, int64, error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
+	size := o.SegmentSize
 	err = f.Truncate(size)
 	if err == nil && blocks != "sparse" {
 		err = f.Allocate(0, size)
 	}
-	if err == nil && blocks == "zeroed" {
-		err = writeAll(f, make([]byte, 1<<20), size)
+	switch {
+	case err != nil:
+	case blocks == "zeroed":
+		size, err = fillFile(f, make([]byte, 1<<20), o)
+	case blocks == "random":
+		size, err = fillFile(f, (&Workload{Body: 1 << 20}).BodyOf(), o)
 	}
 	if err = errors.Join(err, f.Sync()); err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, 0, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return f, size, nil
 }
 
-// writeAll fills the first size bytes of a file with copies of b.
-func writeAll(f mappedfile.File, b []byte, size int64) error {
-	for at := int64(0); at < size; at += int64(len(b)) {
-		if _, err := f.WriteAt(b[:min(int64(len(b)), size-at)], at); err != nil {
-			return err
+// fillFile writes copies of b until the file has a segment's size or the time to set up is over.
+func fillFile(f mappedfile.File, b []byte, o *Options) (size int64, err error) {
+	for inTime := o.setUpTimer(); err == nil && size < o.SegmentSize && (size == 0 || inTime()); {
+		var n int
+		n, err = f.WriteAt(b[:min(int64(len(b)), o.SegmentSize-size)], size)
+		// A sync at each power of two keeps the page cache from hiding a slow disk.
+		if size += int64(n); err == nil && size&(size-1) == 0 {
+			err = f.Sync()
 		}
 	}
-	return nil
+	return size, err
 }
 
-func openDevice(dir, how, blocks string, block, size int64) (*Run, error) {
+func openDevice(dir, how, blocks string, block int64, o *Options) (*Run, error) {
 	fsys, err := mappedfile.OpenDir(dir, nil)
 	if err != nil {
 		return nil, err
 	}
-	f, err := makeFile(fsys, "device", blocks, size)
+	f, size, err := makeFile(fsys, "device", blocks, o)
 	if err != nil {
 		return nil, err
 	}

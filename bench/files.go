@@ -96,7 +96,7 @@ func readCases(o *Options) []Case {
 				cases = append(cases, Case{
 					Name: fmt.Sprintf("read/how=%s/order=%s/cache=%s", how, order, map[bool]string{false: "hot", true: "cold"}[cold]), Ops: 1, Bytes: piece,
 					open: func(_ context.Context, dir string) (*Run, error) {
-						return openReader(dir, how, order, cold, piece, o.SegmentSize)
+						return openReader(dir, how, order, cold, piece, o)
 					},
 				})
 			}
@@ -105,20 +105,14 @@ func readCases(o *Options) []Case {
 	return cases
 }
 
-func openReader(dir, how, order string, cold bool, piece, size int64) (*Run, error) {
+func openReader(dir, how, order string, cold bool, piece int64, o *Options) (*Run, error) {
 	fsys, err := mappedfile.OpenDir(dir, nil)
 	if err != nil {
 		return nil, err
 	}
-	f, err := makeFile(fsys, "read", "zeroed", size)
+	f, size, err := makeFile(fsys, "read", "random", o)
 	if err != nil {
 		return nil, err
-	}
-	if err := writeAll(f, (&Workload{Body: 1 << 20}).BodyOf(), size); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	if err := f.Sync(); err != nil {
-		return nil, errors.Join(err, f.Close())
 	}
 	m, err := f.Map(size, mappedfile.ReadOnly)
 	if err != nil {

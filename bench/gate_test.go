@@ -2,9 +2,13 @@ package bench_test
 
 import (
 	"flag"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // onlyWideOrNamed skips a benchmark unless -bench.wide is set or the -bench pattern names it.
@@ -16,7 +20,7 @@ func onlyWideOrNamed(b *testing.B) {
 }
 
 func wideOrNamed() bool {
-	return flag.Lookup("bench.wide").Value.String() == "true" || selects(flag.Lookup("test.bench").Value.String())
+	return *wide || selects(flag.Lookup("test.bench").Value.String())
 }
 
 // selects reports whether a -bench pattern chooses among the benchmarks. "." and "Benchmark" do not.
@@ -31,4 +35,30 @@ func selects(pattern string) bool {
 		}
 	}
 	return false
+}
+
+func TestPatternsThatNameBenchmarks(t *testing.T) {
+	for _, pattern := range []string{".", ".*", "^.+$", "Benchmark", "^Bench", "./."} {
+		require.False(t, selects(pattern), pattern)
+	}
+	for _, pattern := range []string{"Codec", "Append|Sync", "^BenchmarkTx$", "Benchmark[A-Z]", "./op=put", "/body=128"} {
+		require.True(t, selects(pattern), pattern)
+	}
+}
+
+func TestOnlyTheFirstQuestionsRunUnasked(t *testing.T) {
+	files, err := filepath.Glob("*_test.go")
+	require.NoError(t, err)
+	start := regexp.MustCompile(`(?m)^func Benchmark(\w*)\(.*?\) +\{\s*(onlyWideOrNamed\()?`)
+	var ungated []string
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, m := range start.FindAllStringSubmatch(string(text), -1) {
+			if m[2] == "" && m[1] != "Tune" {
+				ungated = append(ungated, m[1])
+			}
+		}
+	}
+	require.Equal(t, []string{"Append", "Sync", "Read", "Recovery", "Device", "Store"}, ungated, "begin a new benchmark with onlyWideOrNamed(b)")
 }

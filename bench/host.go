@@ -13,6 +13,8 @@ type Host struct {
 	Device     string `json:"device"`
 	Kind       string `json:"deviceKind"`
 	Go         string `json:"go"`
+	// UnsafeMount is the mount option that keeps syncs from reaching the medium, such as "nobarrier".
+	UnsafeMount string `json:"unsafeMount,omitempty"`
 }
 
 // HostOf describes the machine and the file system of a directory.

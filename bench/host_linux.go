@@ -22,6 +22,11 @@ func dropCache(f *os.File) error {
 	return nil
 }
 
+// openDirect opens a file for reads and writes that bypass the page cache.
+func openDirect(name string) (*os.File, error) {
+	return os.OpenFile(name, os.O_RDWR|syscall.O_DIRECT, 0)
+}
+
 // describe adds what Linux reports about the machine and the directory.
 func (h *Host) describe(dir string) {
 	if b, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
@@ -35,7 +40,7 @@ func (h *Host) describe(dir string) {
 			}
 		}
 	}
-	h.FileSystem, h.Device = mountOf(dir)
+	h.FileSystem, h.Device, h.UnsafeMount = mountOf(dir)
 	var stat syscall.Stat_t
 	if syscall.Stat(dir, &stat) != nil {
 		return
@@ -51,25 +56,25 @@ func (h *Host) describe(dir string) {
 }
 
 // mountOf finds the mount that holds a directory: the longest mount point that is a part of its path.
-func mountOf(dir string) (fileSystem, device string) {
+func mountOf(dir string) (fileSystem, device, unsafe string) {
 	path, err := filepath.EvalSymlinks(dir)
 	if err == nil {
 		path, err = filepath.Abs(path)
 	}
 	f, openErr := os.Open("/proc/self/mounts")
 	if err != nil || openErr != nil {
-		return "", ""
+		return "", "", ""
 	}
 	defer func() { _ = f.Close() }() // opened for reading only
 	best := ""
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
-		if len(fields) < 3 || len(fields[1]) < len(best) {
+		if len(fields) < 4 || len(fields[1]) < len(best) {
 			continue
 		}
 		if point := fields[1]; point == "/" || path == point || strings.HasPrefix(path, point+"/") {
-			best, device, fileSystem = point, fields[0], fields[2]
+			best, device, fileSystem, unsafe = point, fields[0], fields[2], unsafeOption(fields[3])
 		}
 	}
-	return fileSystem, device
+	return fileSystem, device, unsafe
 }

@@ -12,4 +12,6 @@ const canDrop = false
 
 func dropCache(*os.File) error { return errors.ErrUnsupported }
 
+func openDirect(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
 func (h *Host) describe(string) {}

@@ -1,20 +1,28 @@
 package bench_test
 
 import (
+	"cmp"
+	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/workload"
 )
 
 var (
-	wide    = flag.Bool("bench.wide", false, "more body sizes, writers and queues; takes half an hour")
+	wide    = flag.Bool("bench.wide", false, "all benchmarks, with more body sizes, writers and queues; takes half an hour")
 	dir     = flag.String("bench.dir", "", "directory on the disk to measure; default: the one for temporary files")
 	segment = flag.Int64("bench.seg", 64<<20, "length of the files in bytes")
+	traffic = flag.String("bench.workload", "", "workload file from storectl bench --save-workload; a relative path starts in the package's directory")
 	pages   = flag.String("bench.pages", "", "pages of 4096 bytes that a ranged sync covers, with commas between; default 1,4,16,64,256")
 )
 
@@ -22,17 +30,38 @@ var (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if f := flag.Lookup("test.bench"); f != nil && f.Value.String() != "" {
-		at := *dir
-		if at == "" {
-			at = os.TempDir()
+		if err := checkFlags(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(2)
 		}
-		h := bench.HostOf(at)
+		h := measuredHost()
 		for _, l := range h.Lines() {
 			fmt.Printf("%s: %s\n", l[0], l[1])
 		}
 		fmt.Printf("segment: %d\n", *segment)
+		if !wideOrNamed() {
+			fmt.Println("These are the benchmarks for tuning a disk. The others need -bench.wide or their name; -list Benchmark shows the names.")
+		}
 	}
 	os.Exit(m.Run())
+}
+
+func measuredHost() bench.Host { return bench.HostOf(cmp.Or(*dir, os.TempDir())) }
+
+// checkFlags refuses a bad workload before anything is measured.
+func checkFlags() error {
+	if *traffic == "" {
+		return nil
+	}
+	p, err := workload.Load(*traffic)
+	if errors.Is(err, os.ErrNotExist) && !filepath.IsAbs(*traffic) {
+		return fmt.Errorf("%w; go test runs in the package's directory, so give an absolute path", err)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Println("workload:", p)
+	return p.Fits(*segment)
 }
 
 // newDir is an empty directory on the disk to measure.
@@ -51,7 +80,7 @@ func newDir(b *testing.B) string {
 
 func options(b *testing.B) *bench.Options {
 	b.Helper()
-	o := &bench.Options{SegmentSize: *segment, Wide: *wide}
+	o := &bench.Options{SegmentSize: *segment, Wide: *wide, All: wideOrNamed(), Workload: *traffic}
 	for text := range strings.SplitSeq(*pages, ",") {
 		if text == "" {
 			continue
@@ -65,33 +94,58 @@ func options(b *testing.B) *bench.Options {
 	return o
 }
 
-// group runs the cases of one group. ns/op and B/op are of one step; of the cases whose steps are many
-// operations, ns/each is of one of them.
-func group(b *testing.B, name string) {
-	for _, c := range bench.Cases(options(b)) {
-		if c.Group() != name {
-			continue
+// group runs the cases of one group and returns their results. ns/op and B/op are of one step; of the cases whose steps
+// are many operations, ns/each is of one of them.
+func group(b *testing.B, name string) (results []bench.Result) {
+	cases := slices.DeleteFunc(bench.Cases(options(b)), func(c bench.Case) bool {
+		return c.Group() != name || name == "store" && !wideOrNamed() && !strings.Contains(c.Name, "=workload")
+	})
+	plan := planGroup(b, name)
+	for i, c := range cases {
+		long, ok := plan.timeFor(time.Now(), i, len(cases))
+		if !ok {
+			fmt.Printf("Out of time, so %d cases are left out; -bench %s runs them.\n", len(cases)-i, b.Name())
+			break
 		}
+		var last bench.Result
 		b.Run(strings.TrimPrefix(c.Name, name+"/"), func(b *testing.B) {
 			run, err := c.Open(b.Context(), newDir(b))
+			if errors.Is(err, errors.ErrUnsupported) {
+				fmt.Println("Left out", err)
+				b.SkipNow()
+			}
 			if err != nil {
 				b.Fatal(err)
 			}
-			drive(b, &c, run)
+			last = driveFor(b, &c, run, long)
 		})
+		results = append(results, last)
 	}
+	return results
 }
 
 // drive runs b.N steps, reports their figures and closes the run.
 func drive(b *testing.B, c *bench.Case, run *bench.Run) {
 	b.Helper()
-	b.SetBytes(c.Bytes * c.Ops)
+	driveFor(b, c, run, 0)
+}
+
+// driveFor is like drive, but runs for a time unless that is 0.
+func driveFor(b *testing.B, c *bench.Case, run *bench.Run, long time.Duration) bench.Result {
+	b.Helper()
 	b.ReportAllocs()
 	b.ResetTimer()
-	res, err := c.Drive(run, func(begun int64) bool { return begun < int64(b.N) })
+	start := time.Now()
+	res, err := c.Drive(run, func(begun int64) bool { return begun < int64(b.N) || long > 0 && time.Since(start) < long })
 	b.StopTimer()
 	if err != nil {
-		b.Fatal(err)
+		b.Fatal(errors.Join(err, run.Close()))
+	}
+	if long > 0 {
+		b.N = int(res.Ops / c.Ops) //nolint:staticcheck // the case ran once, and package testing divides by b.N
+	}
+	if res.Rate > 0 {
+		b.SetBytes(int64(math.Round(res.Bytes/res.Rate)) * c.Ops)
 	}
 	b.ReportMetric(float64(res.P50.Nanoseconds()), "p50-ns")
 	b.ReportMetric(float64(res.P99.Nanoseconds()), "p99-ns")
@@ -106,15 +160,30 @@ func drive(b *testing.B, c *bench.Case, run *bench.Run) {
 	if err := run.Close(); err != nil {
 		b.Fatal(err)
 	}
+	return res
 }
 
-func BenchmarkDevice(b *testing.B) { group(b, "device") }
-func BenchmarkAppend(b *testing.B) { group(b, "append") }
-func BenchmarkSync(b *testing.B)   { group(b, "sync") }
-func BenchmarkRoll(b *testing.B)   { group(b, "roll") }
-func BenchmarkRead(b *testing.B)   { group(b, "read") }
-func BenchmarkCodec(b *testing.B)  { group(b, "codec") }
-func BenchmarkQueue(b *testing.B)  { group(b, "queue") }
-func BenchmarkIndex(b *testing.B)  { group(b, "index") }
-func BenchmarkTx(b *testing.B)     { group(b, "tx") }
-func BenchmarkStore(b *testing.B)  { group(b, "store") }
+func BenchmarkRoll(b *testing.B) {
+	onlyWideOrNamed(b)
+	group(b, "roll")
+}
+
+func BenchmarkCodec(b *testing.B) {
+	onlyWideOrNamed(b)
+	group(b, "codec")
+}
+
+func BenchmarkQueue(b *testing.B) {
+	onlyWideOrNamed(b)
+	group(b, "queue")
+}
+
+func BenchmarkIndex(b *testing.B) {
+	onlyWideOrNamed(b)
+	group(b, "index")
+}
+
+func BenchmarkTx(b *testing.B) {
+	onlyWideOrNamed(b)
+	group(b, "tx")
+}

@@ -22,6 +22,7 @@ var growTo = flag.Int64("bench.grow", 50<<20, "bytes of log that BenchmarkMemory
 // BenchmarkMemory fills a store with messages of 1 KiB. It reports the private and the mapped memory of the process
 // after a fiftieth of them and at the end. Run it alone, with -benchtime 1x.
 func BenchmarkMemory(b *testing.B) {
+	onlyWideOrNamed(b)
 	for b.Loop() {
 		s, err := rocketstore.Open(newDir(b), &rocketstore.Options{SegmentSize: *segment})
 		require.NoError(b, err)
@@ -58,6 +59,7 @@ var waitingTimers = flag.Int("bench.timers", 50_000, "timers that BenchmarkWaiti
 // BenchmarkWaitingTimers puts timers that are spread over a year. It reports the highest private memory meanwhile, the time of
 // Close, and the time from Open until the store has loaded them all. Run it alone, with -benchtime 1x.
 func BenchmarkWaitingTimers(b *testing.B) {
+	onlyWideOrNamed(b)
 	for b.Loop() {
 		dir, start, most := newDir(b), time.Now().Add(time.Hour), 0.0
 		s := openForTimers(b, dir, nil)

@@ -22,6 +22,7 @@ func openWithSmallQueues(b *testing.B, policy rocketstore.SyncPolicy) *rocketsto
 
 // BenchmarkWaitDurable puts a window of messages without waiting, and then waits for each. One op is one message.
 func BenchmarkWaitDurable(b *testing.B) {
+	onlyWideOrNamed(b)
 	for policy, name := range []string{rocketstore.SyncInterval: "interval", rocketstore.SyncGroup: "group"} {
 		for _, window := range []int{1, 256} {
 			b.Run(fmt.Sprintf("sync=%v/window=%d", name, window), func(b *testing.B) {
@@ -47,6 +48,7 @@ func BenchmarkWaitDurable(b *testing.B) {
 
 // BenchmarkPoll has 32 messages in each queue. One op is one call, which finds all of them, or waits for one new message.
 func BenchmarkPoll(b *testing.B) {
+	onlyWideOrNamed(b)
 	for _, queues := range []int{1, 100, 2000} {
 		s, m := openWithSmallQueues(b, rocketstore.SyncInterval), &message.Message{Topic: "Bench", Body: make([]byte, 128)}
 		requests := make([]rocketstore.GetRequest, queues)

@@ -39,12 +39,12 @@ var gone = map[string][]string{
 	"clean":        nil,
 }
 
-// BenchmarkRecovery opens a store: killed when a checkpoint had covered all, killed before its first checkpoint, the same with
+// recoverLongLog opens a store: killed when a checkpoint had covered all, killed before its first checkpoint, the same with
 // queues and index gone, and stopped.
-func BenchmarkRecovery(b *testing.B) {
+func recoverLongLog(b *testing.B) {
 	for _, kind := range []string{"checkpointed", "unclean", "rebuild", "clean"} {
 		b.Run("stop="+kind, func(b *testing.B) {
-			dir := b.TempDir()
+			dir := newDir(b)
 			b.SetBytes(fill(b, dir, *recovered))
 			if kind == "clean" {
 				reopen(b, dir, true)

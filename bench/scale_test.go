@@ -31,6 +31,7 @@ var (
 
 // BenchmarkScale generates a store with many queues and reports the time of each phase of its life.
 func BenchmarkScale(b *testing.B) {
+	onlyWideOrNamed(b)
 	forQueueCounts(b, func(b *testing.B, queues int) {
 		s := &largeStore{b: b, queues: queues, totals: map[string]float64{}}
 		for b.Loop() {

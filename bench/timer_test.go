@@ -23,6 +23,7 @@ func openForTimers(b *testing.B, dir string, now func() int64) *rocketstore.Stor
 
 // BenchmarkTimer puts timed messages of 128 bytes, and then lets all of them be due at once. ns/op covers both parts.
 func BenchmarkTimer(b *testing.B) {
+	onlyWideOrNamed(b)
 	var ahead atomic.Int64
 	s := openForTimers(b, newDir(b), func() int64 { return time.Now().UnixMilli() + ahead.Load() })
 	m := &message.Message{Topic: "Bench", Body: make([]byte, 128)}
@@ -49,6 +50,7 @@ func BenchmarkTimer(b *testing.B) {
 
 // BenchmarkTimerLateness reports how long after their times a reader gets timers that are 7 ms apart.
 func BenchmarkTimerLateness(b *testing.B) {
+	onlyWideOrNamed(b)
 	s, start := openForTimers(b, newDir(b), nil), time.Now().Add(100*time.Millisecond)
 	for i := range b.N {
 		m := &message.Message{Topic: "Bench"}

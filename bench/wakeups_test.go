@@ -14,6 +14,7 @@ import (
 
 // BenchmarkLoneSyncedPut shows what a writer gains by doing the sync itself, which needs [rocketstore.NoTimeout].
 func BenchmarkLoneSyncedPut(b *testing.B) {
+	onlyWideOrNamed(b)
 	for _, timeout := range []time.Duration{0, rocketstore.NoTimeout} {
 		b.Run(fmt.Sprintf("timeout=%t", timeout == 0), func(b *testing.B) {
 			put := openForPuts(b, &rocketstore.Options{Sync: rocketstore.SyncGroup, SyncTimeout: timeout})
@@ -26,6 +27,7 @@ func BenchmarkLoneSyncedPut(b *testing.B) {
 
 // BenchmarkSteadyPuts puts a message after every 50 µs of other work. With a follower, each put wakes dispatch.
 func BenchmarkSteadyPuts(b *testing.B) {
+	onlyWideOrNamed(b)
 	for _, queued := range []func(rocketstore.QueuedUnit){nil, func(rocketstore.QueuedUnit) {}} {
 		b.Run(fmt.Sprintf("followed=%t", queued != nil), func(b *testing.B) {
 			put, inPuts := openForPuts(b, &rocketstore.Options{Queued: queued}), time.Duration(0)

@@ -1,0 +1,112 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/workload"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// trafficCases put and get the messages of the workload file, as fast as the store allows.
+func trafficCases(o *Options) []Case {
+	if o.Workload == "" {
+		return nil
+	}
+	var cases []Case
+	for _, p := range policies()[1:] {
+		for _, n := range writers(o, p) {
+			cases = append(cases, Case{
+				Name: fmt.Sprintf("store/op=put/sync=%s/body=workload/writers=%d", p.name, n), Ops: 1, Writers: n,
+				open: func(ctx context.Context, dir string) (*Run, error) { return openTrafficPuts(ctx, dir, o, p, n) },
+			})
+		}
+	}
+	return append(cases, Case{
+		Name: "store/op=get/batch=32/body=workload", Ops: 32,
+		open: func(ctx context.Context, dir string) (*Run, error) { return openTrafficGets(ctx, dir, o) },
+	})
+}
+
+func openTraffic(dir string, o *Options, with rocketstore.Options) (*rocketstore.Store, *workload.Profile, error) {
+	p, err := workload.Load(o.Workload)
+	if err == nil {
+		err = p.Fits(o.SegmentSize)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	s, err := openStore(dir, o, with)
+	return s, p, err
+}
+
+func openTrafficPuts(ctx context.Context, dir string, o *Options, how policy, n int) (*Run, error) {
+	s, p, err := openTraffic(dir, o, rocketstore.Options{Sync: how.sync})
+	if err != nil {
+		return nil, err
+	}
+	if err := createQueues(ctx, s, p); err != nil {
+		return nil, errors.Join(err, s.Abandon())
+	}
+	sources := make([]*workload.Source, n)
+	for i := range sources {
+		sources[i] = p.Source(uint64(i))
+	}
+	step := func(writer int) error {
+		_, err := s.Put(ctx, sources[writer].Next())
+		return err
+	}
+	return &Run{Step: step, Finish: dispatched(ctx, s), Close: s.Abandon, bytes: int64(p.MeanBody())}, nil
+}
+
+// createQueues puts a message into each queue, so that a short run does not measure the creation of files.
+func createQueues(ctx context.Context, s *rocketstore.Store, p *workload.Profile) error {
+	var m message.Message
+	m.SetWait(false)
+	for _, t := range p.Topics {
+		for id := range int32(t.Queues) {
+			m.Topic, m.QueueID = t.Name, id
+			if _, err := s.Put(ctx, &m); err != nil {
+				return err
+			}
+		}
+	}
+	return dispatched(ctx, s)()
+}
+
+// openTrafficGets reads all queues in turn from the page cache, 32 messages in each step.
+func openTrafficGets(ctx context.Context, dir string, o *Options) (*Run, error) {
+	s, p, err := openTraffic(dir, o, rocketstore.Options{})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := fillSegment(ctx, s, p, o); err != nil {
+		return nil, errors.Join(err, s.Abandon())
+	}
+	var queues []rocketstore.GetRequest
+	for _, t := range p.Topics {
+		for id := range int32(t.Queues) {
+			queues = append(queues, rocketstore.GetRequest{Topic: t.Name, QueueID: id})
+		}
+	}
+	at, req := 0, queues[0]
+	step := func(int) error {
+		for left := 32; left > 0; {
+			req.Max = left
+			res, err := s.Get(ctx, req)
+			if err != nil {
+				return err
+			}
+			left, req.Offset = left-len(res.Records), res.Next
+			if len(res.Records) == 0 {
+				at = (at + 1) % len(queues)
+				req = queues[at]
+			}
+			res.Release()
+		}
+		return nil
+	}
+	return &Run{Step: step, Close: s.Abandon, bytes: int64(p.MeanBody())}, nil
+}
