@@ -61,14 +61,12 @@ type groupPlan struct {
 	repeats int // of each case, by -count and -cpu
 }
 
+func byWallTime() bool { return !wideOrNamed() && !flagGiven("test.benchtime") }
+
 func planGroup(b *testing.B, name string) groupPlan {
-	if wideOrNamed() || flagGiven("test.benchtime") {
+	if !byWallTime() {
 		return groupPlan{}
 	}
-	// Package testing would set up each case several times to find b.N.
-	benchtime := flag.Lookup("test.benchtime")
-	require.NoError(b, benchtime.Value.Set("1x"))
-	b.Cleanup(func() { require.NoError(b, benchtime.Value.Set(benchtime.DefValue)) })
 	count, err := strconv.Atoi(flag.Lookup("test.count").Value.String())
 	require.NoError(b, err)
 	repeats := count * (1 + strings.Count(flag.Lookup("test.cpu").Value.String(), ","))

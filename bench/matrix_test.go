@@ -34,6 +34,9 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(2)
 		}
+		if byWallTime() { // or package testing sets up each case several times to find b.N
+			_ = flag.Lookup("test.benchtime").Value.Set("1ns") // a valid value
+		}
 		h := measuredHost()
 		for _, l := range h.Lines() {
 			fmt.Printf("%s: %s\n", l[0], l[1])
