@@ -14,4 +14,7 @@
 //	index    the key index
 //	tx       state table and redo log
 //	store    messages through the whole store, from put to get
+//
+// After the cases, [Runner.Tune] compares settings of the store and finds the highest rate that meets a [Goal].
+// docs/tuning.md explains its output.
 package bench

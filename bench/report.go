@@ -10,6 +10,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/tune"
 )
 
 // Report holds the results of a run.
@@ -18,41 +20,76 @@ type Report struct {
 	Began   string   `json:"began"` // RFC 3339, UTC
 	Segment int64    `json:"segmentSize"`
 	Results []Result `json:"results"`
-	Advice  []Advice `json:"advice"`
+	Advice  []Advice `json:"advice"` // empty if the figures cannot carry any
+	// Tuning is nil if the run ended early.
+	Tuning *Tuning `json:"tuning,omitempty"`
+	// Warnings say which figures not to trust, and why.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Runner runs cases one after the other. Each gets a directory of its own, which is removed afterwards.
 type Runner struct {
 	Dir  string        // on the disk to measure; it must exist
 	Each time.Duration // how long each case runs
+	Goal Goal          // what to tune for
 	// Before and After are called around each case. They may be nil.
 	Before func(c *Case)
 	After  func(r *Result)
+	// Progress is called before each run of the tuning. It may be nil.
+	Progress func(what string)
 }
 
-// Run runs all cases. If ctx ends, it returns the results so far together with the context's error.
+// Run runs all cases, and then tunes as [Runner.Tune] does. On a very slow disk it skips cases, with a warning. If ctx ends,
+// it returns the results so far together with the context's error.
 func (r *Runner) Run(ctx context.Context, o *Options) (*Report, error) {
+	return r.run(ctx, o, Cases(o))
+}
+
+func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, error) {
 	opts := o.withDefaults()
 	rep := &Report{Host: HostOf(r.Dir), Began: time.Now().UTC().Format(time.RFC3339), Segment: opts.SegmentSize}
-	var err error
-	for _, c := range Cases(o) {
-		if err = ctx.Err(); err != nil {
+	config, err := r.config(&opts)
+	if err != nil {
+		return rep, err
+	}
+	err = r.measure(ctx, rep, cases, opts.Wide)
+	rep.Warnings = append(rep.Warnings, warnings(rep.Results, rep.Host)...)
+	if err != nil {
+		return rep, err
+	}
+	tuning, err := tune.Run(ctx, config)
+	if err == nil {
+		rep.addTuning(tuning)
+	}
+	return rep, err
+}
+
+// setupTime is what all cases together may take beyond their own time, except in a wide run.
+const setupTime = 30 * time.Second
+
+func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, wide bool) error {
+	start, limit := time.Now(), time.Duration(len(cases))*r.Each*5/4+setupTime
+	for i, c := range cases {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if !wide && time.Since(start) > limit {
+			rep.Warnings = append(rep.Warnings, fmt.Sprintf("the last %d cases were skipped after %v: the disk is slow or busy", len(cases)-i, tune.Rounded(limit)))
 			break
 		}
 		if r.Before != nil {
 			r.Before(&c)
 		}
-		var res Result
-		if res, err = r.one(ctx, &c); err != nil {
-			break
+		res, err := r.one(ctx, &c)
+		if err != nil {
+			return err
 		}
 		rep.Results = append(rep.Results, res)
 		if r.After != nil {
 			r.After(&res)
 		}
 	}
-	rep.Advice = Advise(rep.Results)
-	return rep, err
+	return nil
 }
 
 func (r *Runner) one(ctx context.Context, c *Case) (res Result, err error) {
@@ -83,14 +120,14 @@ type plot struct {
 
 func (b bar) Rates() string {
 	if b.Bytes > 0 {
-		return fmt.Sprintf("%s, %.0f MB/s", perSecond(b.Rate), b.Bytes/1e6)
+		return fmt.Sprintf("%s, %.0f MB/s", tune.PerSecond(b.Rate), b.Bytes/1e6)
 	}
-	return perSecond(b.Rate)
+	return tune.PerSecond(b.Rate)
 }
 
 // Times returns the percentiles as text.
 func (b bar) Times() string {
-	return fmt.Sprintf("%v / %v / %v", rounded(b.P50), rounded(b.P99), rounded(b.P999))
+	return fmt.Sprintf("%v / %v / %v", tune.Rounded(b.P50), tune.Rounded(b.P99), tune.Rounded(b.P999))
 }
 
 // Row returns the position of a bar in its plot, in pixels.
@@ -133,9 +170,14 @@ func (r *Report) WriteHTML(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	var view *tune.View
+	if r.Tuning != nil {
+		view = tune.NewView(r.Tuning)
+	}
 	return t.Execute(w, struct {
 		*Report
+		View  *tune.View
 		Plots []plot
 		Lines [][2]string
-	}{r, r.plots(), append([][2]string{{"cpu", r.Host.CPU}}, r.Host.Lines()...)})
+	}{r, view, r.plots(), append([][2]string{{"cpu", r.Host.CPU}}, r.Host.Lines()...)})
 }

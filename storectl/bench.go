@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,14 +12,18 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/bench"
 )
 
 type benchFlags struct {
-	options bench.Options
-	each    time.Duration
-	html    string
-	quiet   bool
+	options  bench.Options
+	each     time.Duration
+	html     string
+	quiet    bool
+	goal     bench.Goal
+	sync     string
+	tuneOnly bool
 }
 
 func (a *app) bench() *cobra.Command {
@@ -26,23 +31,57 @@ func (a *app) bench() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench DIR [--each 300ms] [--html FILE]",
 		Short: "Measure a disk and recommend settings for it",
-		Long: `Measure this machine and the disk that holds DIR, and recommend settings.
+		Long: `Measure this machine and the disk that holds DIR, and recommend settings. It takes about a minute.
+
+After the basic cases it compares settings, and finds the highest rate at which puts keep --p99
+while consumers catch up from the disk. It ends with a rocketstore.Options literal and lines for
+broker.conf. The advice never changes the durability that --sync asks for.
 
 DIR must exist. The benchmark writes to temporary folders in DIR and removes them afterwards. It
 needs about 2 GB, or more with a longer --each. Other load on the machine affects the figures; a
 longer --each makes them steadier.
 
-With --json the lines are {"result":{…}}, {"advice":{…}} and {"host":{…}}. Times are in ns.`,
+With --json the lines are {"host":{…}}, {"result":{…}}, {"warning":"…"}, {"advice":{…}} and, last,
+{"tuning":{…}}. Times are in ns.`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.runBench(cmd.Context(), args[0], &f) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.readGoal(cmd.Flags().Changed("consumers")); err != nil {
+				return err
+			}
+			return a.runBench(cmd.Context(), args[0], &f)
+		},
 	}
-	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "how long each case runs")
+	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "how long each case runs; tuning takes up to 135 times as long")
 	cmd.Flags().Int64Var(&f.options.SegmentSize, "segment-size", 64<<20, "segment size in bytes")
 	cmd.Flags().IntSliceVar(&f.options.Pages, "pages", nil, "pages of 4096 bytes that a ranged sync covers (default 1,4,16,64,256)")
 	cmd.Flags().BoolVar(&f.options.Wide, "wide", false, "more body sizes, writers and queues")
 	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
 	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the progress bar")
+	cmd.Flags().StringVar(&f.sync, "sync", "interval", "durability to tune for: interval, or group to wait for the disk")
+	cmd.Flags().DurationVar(&f.goal.Limit, "p99", 5*time.Millisecond, "limit for the 99th percentile of a put's latency")
+	cmd.Flags().IntVar(&f.goal.Consumers, "consumers", 0, "consumers that catch up from the disk (default: the workload's lagging groups, or 2)")
+	cmd.Flags().IntVar(&f.goal.Writers, "writers", 0, "puts that may be under way (default 1, or 64 with --sync group)")
+	cmd.Flags().Float64Var(&f.goal.Rate, "rate", 0, "measure this many messages a second instead of searching")
+	cmd.Flags().BoolVar(&f.tuneOnly, "tune-only", false, "skip the basic cases")
 	return a.withWorkload(cmd, &f.options)
+}
+
+func (f *benchFlags) readGoal(consumersGiven bool) error {
+	switch {
+	case f.sync != "interval" && f.sync != "group":
+		return fmt.Errorf("--sync is %q: it must be interval or group", f.sync)
+	case f.goal.Limit <= 0:
+		return fmt.Errorf("--p99 is %v: it must be positive", f.goal.Limit)
+	case f.goal.Consumers < 0:
+		return fmt.Errorf("--consumers is %d: it must be 0 or more", f.goal.Consumers)
+	}
+	if f.sync == "group" {
+		f.goal.Sync = rocketstore.SyncGroup
+	}
+	if consumersGiven && f.goal.Consumers == 0 {
+		f.goal.Consumers = -1
+	}
+	return nil
 }
 
 func (f *benchFlags) validate(dir string) error {
@@ -68,15 +107,28 @@ func (a *app) runBench(ctx context.Context, dir string, f *benchFlags) error {
 	if f.quiet || a.json {
 		progress = io.Discard
 	}
-	bar := progressbar.NewOptions(len(bench.Cases(&f.options)), progressbar.OptionSetWriter(progress), progressbar.OptionSetWidth(20),
-		progressbar.OptionShowCount(), progressbar.OptionClearOnFinish(), progressbar.OptionSetPredictTime(true))
-	r := bench.Runner{
-		Dir: dir, Each: f.each,
-		Before: func(c *bench.Case) { bar.Describe(fmt.Sprintf("%-60.60s", c.Name)) },
-		After:  func(*bench.Result) { _ = bar.Add(1) }, // a drawing error does not matter
+	bar := progressbar.NewOptions(-1, progressbar.OptionSetWriter(progress), progressbar.OptionClearOnFinish(), progressbar.OptionSetSpinnerChangeInterval(0))
+	show := func(what string) {
+		bar.Describe(fmt.Sprintf("%-66.66s", what))
+		_ = bar.Add(1) // a drawing error does not matter
 	}
-	report, err := r.Run(ctx, &f.options)
+	begun, cases := 0, len(bench.Cases(&f.options))
+	r := &bench.Runner{
+		Dir: dir, Each: f.each, Goal: f.goal, Progress: show,
+		Before: func(c *bench.Case) {
+			begun++
+			show(fmt.Sprintf("%d/%d %s", begun, cases, c.Name))
+		},
+	}
+	measure := r.Run
+	if f.tuneOnly {
+		measure = r.Tune
+	}
+	report, err := measure(ctx, &f.options)
 	_ = bar.Finish()
+	if err != nil && len(report.Results) == 0 {
+		return err
+	}
 	if err == nil && f.html != "" {
 		err = writePage(f.html, report)
 	}
@@ -111,17 +163,18 @@ func (a *app) benchReport(r *bench.Report) error {
 			return err
 		}
 	}
-	if !a.json && len(r.Advice) > 0 {
-		fmt.Fprintln(a.out, "\nadvice")
+	if !a.json {
+		return r.WriteAdvice(a.out)
+	}
+	var errs []error
+	for _, w := range r.Warnings {
+		errs = append(errs, a.line(map[string]any{"warning": w}))
 	}
 	for _, x := range r.Advice {
-		if a.json {
-			if err := a.line(map[string]any{"advice": x}); err != nil {
-				return err
-			}
-			continue
-		}
-		fmt.Fprintf(a.out, "  %s: %s\n    %s\n", x.Setting, x.Value, x.Why)
+		errs = append(errs, a.line(map[string]any{"advice": x}))
 	}
-	return nil
+	if r.Tuning != nil {
+		errs = append(errs, a.line(map[string]any{"tuning": r.Tuning}))
+	}
+	return cmp.Or(errs...)
 }

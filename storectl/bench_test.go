@@ -21,36 +21,52 @@ func TestBenchMeasuresAndAdvises(t *testing.T) {
 	args := []string{"bench", dir, "--each", "1us", "--segment-size", "1048576", "--pages", "1,2", "--html", page}
 	require.Equal(t, statusFine, run(t.Context(), append(args, "--json"), &out, &errOut), errOut.String())
 	require.Empty(t, errOut.String())
-	results, advice := 0, 0
+	results, warnings := 0, ""
+	var tuning *bench.Tuning
 	for line := range strings.Lines(out.String()) {
 		var row struct {
-			Host   *bench.Host
-			Result *bench.Result
-			Advice *bench.Advice
+			Host    *bench.Host
+			Result  *bench.Result
+			Advice  *bench.Advice
+			Warning string
+			Tuning  *bench.Tuning
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &row), line)
+		require.Nil(t, tuning, "the last line")
+		require.Nil(t, row.Advice, "from runs this short")
 		switch {
 		case row.Result != nil:
 			results++
 			require.Positive(t, row.Result.Ops)
-		case row.Advice != nil:
-			advice++
-			require.NotEmpty(t, row.Advice.Value)
-			require.NotEmpty(t, row.Advice.Why)
+		case row.Warning != "":
+			warnings += row.Warning
+		case row.Tuning != nil:
+			tuning = row.Tuning
 		default:
 			require.NotEmpty(t, row.Host.Kernel)
 		}
 	}
 	require.Equal(t, len(bench.Cases(&bench.Options{Pages: []int{1, 2}})), results)
-	require.Equal(t, 5, advice)
+	require.Contains(t, warnings, "no advice, because")
+	require.NotEmpty(t, tuning.Points)
+	require.Zero(t, tuning.MaxRate)
+	require.Equal(t, 2, tuning.Consumers)
 	html, err := os.ReadFile(page)
 	require.NoError(t, err)
-	require.Contains(t, string(html), "<svg")
+	require.Contains(t, string(html), "latency against rate")
+	require.Contains(t, string(html), tuning.Apply.Options)
 	require.NotContains(t, string(html), "<script")
 	require.NotContains(t, string(html), "http")
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left)
+}
+
+func TestBenchEndsWithSettingsToPaste(t *testing.T) {
+	var out, errOut bytes.Buffer
+	args := append(strings.Fields("bench --tune-only --each 1ms --segment-size 1048576 --sync group --writers 3 --consumers 0 --rate 1234 --p99 7ms"), golden.TempDir(t))
+	require.Equal(t, statusFine, run(t.Context(), args, &out, &errOut), errOut.String())
+	require.Regexp(t, `(?s)writers: 3.*limit 7ms.*1\.2 k/s.*\nrocketstore.Options\{.*SyncGroup,.*storectl broker.*RocketMQ.*\nflushDiskType=SYNC_FLUSH\n$`, out.String())
 }
 
 func TestBenchRefuses(t *testing.T) {
@@ -60,6 +76,14 @@ func TestBenchRefuses(t *testing.T) {
 		{"bench", golden.TempDir(t), "--each", "0s"},
 		{"bench", golden.TempDir(t), "--segment-size", "4096"},
 		{"bench", golden.TempDir(t), "--pages", "0"},
+		{"bench", golden.TempDir(t), "--sync", "none"},
+		{"bench", golden.TempDir(t), "--p99", "0s"},
+		{"bench", golden.TempDir(t), "--p99", "1h"},
+		{"bench", golden.TempDir(t), "--consumers", "-1"},
+		{"bench", golden.TempDir(t), "--consumers", "65"},
+		{"bench", golden.TempDir(t), "--writers", "-1"},
+		{"bench", golden.TempDir(t), "--rate", "NaN"},
+		{"bench", golden.TempDir(t), "--rate", "1e12"},
 	} {
 		var out, errOut bytes.Buffer
 		require.Equal(t, statusTrouble, run(t.Context(), args, &out, &errOut), args)

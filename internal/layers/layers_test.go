@@ -101,6 +101,9 @@ var table = map[string]layer{
 	"index":                    {[]string{"message", "dialect", "mappedfile", "internal/invariant"}, below},
 	"internal/batchlog":        {[]string{"commitlog", "consumequeue", "mappedfile"}, nil},
 	"internal/ledger":          {join(formats, "internal/service", "internal/change", "mappedfile", "message"), nil},
+	"internal/histogram":       {},
+	"internal/paced":           {[]string{"internal/histogram"}, []string{xsys}},
+	"internal/tune":            {[]string{".", "internal/paced", "internal/workload", "mappedfile", "message"}, []string{xsys}},
 	"internal/stall":           {},
 	"internal/slots":           {[]string{"mappedfile"}, nil},
 	"consumequeue":             {[]string{"dialect", "mappedfile", "internal/invariant"}, below},
@@ -154,7 +157,7 @@ var table = map[string]layer{
 	"internal/storetest":       {nil, below},
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
-	"bench":                    {join(formats, ".", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
+	"bench":                    {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
 	"storectl":                 {[]string{"public", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},

@@ -1,0 +1,78 @@
+package bench
+
+import (
+	"context"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/tune"
+	"github.com/rocketstore/rocketstore/internal/workload"
+)
+
+// Goal is what settings are tuned for. The zero value asks how many messages a second the disk takes with p99 under 5 ms,
+// while two consumers catch up.
+type Goal struct {
+	// Sync is the durability that you need. Advice never changes it. Default rocketstore.SyncInterval.
+	Sync rocketstore.SyncPolicy
+	// Limit bounds the 99th percentile of a put's latency, counted from when it was due. Default 5 ms, at most 1 s.
+	Limit time.Duration
+	// Consumers read old messages from the disk meanwhile; negative means none. Default: the workload's lagging groups, or 2.
+	Consumers int
+	// Writers is how many puts may be under way. Default 1, or 64 under SyncGroup.
+	Writers int
+	// Rate is the only rate to measure, in messages a second. Default: search for the highest.
+	Rate float64
+}
+
+// Tuning holds the comparison of settings, the advice as text to paste (Apply), the latencies at fixed rates (Points) and
+// the highest rate that met the goal (MaxRate). docs/tuning.md lists its fields.
+type Tuning = tune.Result
+
+// Tune is [Runner.Run] without the cases. It compares settings in runs that alternate, and then measures latency at fixed
+// rates with the advised ones. That takes up to 135 times Each, and 2 GB of the disk.
+func (r *Runner) Tune(ctx context.Context, o *Options) (*Report, error) { return r.run(ctx, o, nil) }
+
+func (r *Runner) config(o *Options) (c tune.Config, err error) {
+	c = tune.Config{Goal: tune.Goal(r.Goal), Dir: r.Dir, Profile: workload.Default(), SegmentSize: o.SegmentSize, Unit: r.Each, Progress: r.Progress}
+	if err = c.Check(); err == nil && o.Workload != "" {
+		c.Profile, err = workload.Load(o.Workload)
+	}
+	return c, err
+}
+
+func (r *Report) addTuning(t *Tuning) {
+	r.Tuning, r.Warnings = t, append(r.Warnings, t.Warnings...)
+	if !t.Judged {
+		return
+	}
+	_, cost := costOfWaiting(r.Results)
+	why := "Durability is your choice, by --sync (-bench.sync): here " + t.Policy.Price + ". " + cost
+	r.Advice = []Advice{{Setting: t.Policy.Field, Value: t.Policy.Value, Why: strings.TrimSpace(why)}}
+	if s := t.Advised; s.Field != "" {
+		r.Advice = append(r.Advice, Advice{Setting: s.Field, Value: s.Value, Why: t.Verdict})
+	}
+}
+
+// WriteAdvice writes the plot and the tables of the tuning, the warnings, the answer and the advice. It ends with the
+// settings to paste. benchstat skips all its lines.
+func (r *Report) WriteAdvice(w io.Writer) error {
+	var b strings.Builder
+	t := r.Tuning
+	if t != nil {
+		b.WriteString(tune.NewView(t).Figures())
+	}
+	for _, warning := range r.Warnings {
+		b.WriteString(tune.Paragraph("Warning", warning))
+	}
+	if t != nil {
+		if len(r.Advice) > 0 {
+			b.WriteString(tune.Paragraph(r.Advice[0].Setting, r.Advice[0].Why))
+		}
+		b.WriteString(tune.Paragraph("Answer", t.Answer))
+		b.WriteString(strings.Join([]string{tune.Paragraph("Advice", t.Verdict), t.Apply.Options, t.Apply.Broker, t.Apply.RocketMQ}, "\n"))
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}

@@ -1,0 +1,78 @@
+// Package histogram counts durations, for their percentiles.
+package histogram
+
+import (
+	"math/bits"
+	"time"
+)
+
+// Each power of two of nanoseconds is divided into 32 buckets, so a time is known to within 3 %.
+const (
+	subBits = 5
+	buckets = (64 - subBits) << subBits
+)
+
+// Times counts durations. Its memory does not depend on how many it counts. It belongs to one goroutine.
+type Times struct {
+	counts [buckets]int64
+	total  int64
+}
+
+func bucketOf(ns uint64) int {
+	if ns < 1<<subBits {
+		return int(ns)
+	}
+	shift := bits.Len64(ns) - 1 - subBits
+	return (shift+1)<<subBits + int(ns>>shift) - 1<<subBits
+}
+
+// least returns the smallest time in a bucket.
+func least(bucket int) uint64 {
+	if bucket < 1<<subBits {
+		return uint64(bucket)
+	}
+	shift := bucket>>subBits - 1
+	return uint64(bucket&(1<<subBits-1)+1<<subBits) << shift
+}
+
+// Add counts one duration.
+func (t *Times) Add(d time.Duration) {
+	t.counts[min(bucketOf(uint64(max(d, 0))), buckets-1)]++
+	t.total++
+}
+
+// Merge adds the counts of o.
+func (t *Times) Merge(o *Times) {
+	for i, n := range o.counts {
+		t.counts[i] += n
+	}
+	t.total += o.total
+}
+
+// Count returns how many durations were counted.
+func (t *Times) Count() int64 { return t.total }
+
+// At returns the duration at quantile q, 0.5 for the median. It returns 0 if nothing was counted.
+func (t *Times) At(q float64) time.Duration {
+	want := int64(q * float64(t.total))
+	seen := int64(0)
+	for i, n := range t.counts {
+		if seen += n; n > 0 && seen > want || seen == t.total && seen > 0 {
+			return time.Duration(least(i))
+		}
+	}
+	return 0
+}
+
+// Above returns the share of all counted time that was spent in durations longer than limit, from 0 to 1.
+func (t *Times) Above(limit time.Duration) float64 {
+	var all, long float64
+	for i, n := range t.counts {
+		spent := float64(n) * float64(least(i))
+		all += spent
+		if time.Duration(least(i)) > limit {
+			long += spent
+		}
+	}
+	return long / max(all, 1)
+}
