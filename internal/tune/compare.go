@@ -31,11 +31,9 @@ func (t *tuner) trialLength() time.Duration { return t.unit * 7 / 3 }
 
 // compare tries all candidates, and then checks the best one in fresh runs: the runs that chose it would flatter it.
 func (t *tuner) compare(ctx context.Context) error {
-	first, err := t.run(ctx, "finding the peak rate", plan{flatOut: t.unit})
-	if err != nil {
+	if err := t.findTrialRate(ctx); err != nil {
 		return err
 	}
-	t.TrialRate = cmp.Or(t.Rate, roundRate(first.peak/4))
 	t.Tried = []Trial{{}}
 	for _, s := range t.candidates() {
 		t.Tried = append(t.Tried, Trial{Setting: s})
@@ -49,6 +47,24 @@ func (t *tuner) compare(ctx context.Context) error {
 	best := slices.MaxFunc(t.Tried[1:], func(a, b Trial) int { return cmp.Compare(t.promise(a), t.promise(b)) })
 	t.Checked = []Trial{{}, {Setting: best.Setting}}
 	return t.rounds(ctx, "checking", t.Checked, checkRounds, 0)
+}
+
+// findTrialRate starts from a quarter of the peak, and goes down while p99 is far above the limit. Settings must be compared
+// near the rate at which they will be used.
+func (t *tuner) findTrialRate(ctx context.Context) error {
+	if t.TrialRate = t.Rate; t.Rate > 0 {
+		return nil
+	}
+	f, err := t.run(ctx, "finding the peak rate", plan{flatOut: t.unit})
+	t.TrialRate = roundRate(f.peak / 4)
+	for n := 0; n < 2 && err == nil && t.TrialRate*t.trialLength().Seconds() > 8*MinSamples; n++ {
+		f, err = t.run(ctx, "finding a rate to compare at", plan{rate: t.TrialRate, fixed: t.trialLength()})
+		if f.P99 < 2*t.Limit {
+			break
+		}
+		t.TrialRate = roundRate(t.TrialRate / 3)
+	}
+	return err
 }
 
 // rounds runs the trials in turns, every other round backwards, so that a drift favours none. It leaves time for spare runs.
@@ -75,10 +91,16 @@ func (t *tuner) gains(base, x Trial) (peak, latency float64) {
 	return median(x.Peak) / median(base.Peak), float64(max(median(base.P99), floor)) / float64(max(median(x.P99), floor))
 }
 
+// late reports whether a trial misses the limit. If the defaults do, a lower p99 is worth a lower peak rate.
+func (t *tuner) late(x Trial) bool { return median(x.P99) >= t.Limit }
+
 // promise ranks a candidate. A loss weighs more than a gain, because it will rule the candidate out.
 func (t *tuner) promise(x Trial) float64 {
 	peak, latency := t.gains(t.Tried[0], x)
 	a, b := math.Log(peak)/math.Log(leastPeakGain), math.Log(latency)/math.Log(leastLatencyGain)
+	if t.late(t.Tried[0]) {
+		a = min(max(a, 0), 1)
+	}
 	return a + b + 2*min(a, b, 0)
 }
 
@@ -94,7 +116,8 @@ func (t *tuner) judge(diskBusy float64) {
 	peak, latency := t.gains(base, x)
 	better := peak >= leastPeakGain && above(x.Peak, base.Peak) || latency >= leastLatencyGain && above(base.P99, x.P99)
 	// A loss needs less proof than a gain: a median beyond all runs of the defaults.
-	worse := 1/peak >= leastPeakGain && median(x.Peak) < slices.Min(base.Peak) || 1/latency >= leastLatencyGain && median(x.P99) > slices.Max(base.P99)
+	worse := !t.late(base) && 1/peak >= leastPeakGain && median(x.Peak) < slices.Min(base.Peak) ||
+		1/latency >= leastLatencyGain && median(x.P99) > slices.Max(base.P99)
 	change := fmt.Sprintf("changes the peak rate by %+.0f %% and p99 from %v to %v", 100*(peak-1), Rounded(median(base.P99)), Rounded(median(x.P99)))
 	switch {
 	case worse:
@@ -107,7 +130,7 @@ func (t *tuner) judge(diskBusy float64) {
 		}
 		t.Verdict = fmt.Sprintf("Set %v. It %s. Each of %d runs with it had a better %s than every run without.", x.Setting, change, len(x.Peak), which)
 	default:
-		t.Verdict = fmt.Sprintf("Keep the defaults. The best candidate, %v, %s, which is within the noise.", x.Setting, change)
+		t.Verdict = fmt.Sprintf("Keep the defaults. The best candidate, %v, %s. Any gain is within the noise.", x.Setting, change)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Plot places latency against rate. The rate is linear from 0, latency is logarithmic, and y grows downwards.
+// Plot places latency against rate. Both axes are logarithmic, and y grows downwards.
 type Plot struct {
 	Rates, Times []Tick
 	Limit        int // y
@@ -40,27 +40,28 @@ func logTime(d time.Duration) float64 { return math.Log10(float64(max(d, time.Mi
 
 // Plot returns coordinates from 0 to width and height, inclusive.
 func (v *View) Plot(width, height int) Plot {
-	const parts = 4
-	top := float64(parts)
-	for _, p := range v.Points {
-		top = max(top, p.Rate)
+	left, right := int(math.Log10(v.Points[0].Rate)), int(math.Log10(v.Points[len(v.Points)-1].Rate))+1
+	x := func(rate float64) int {
+		return int(math.Round(float64(width) * (math.Log10(rate) - float64(left)) / float64(right-left)))
 	}
-	digit := math.Pow10(int(math.Log10(top / parts)))
-	top = math.Ceil(2*top/parts/digit) / 2 * digit * parts
 	low, high := v.decades()
 	y := func(d time.Duration) int {
 		return int(math.Round(float64(height) * (float64(high) - logTime(d)) / float64(high-low)))
 	}
 	plot := Plot{Limit: y(v.Limit)}
-	for i := range parts + 1 {
-		plot.Rates = append(plot.Rates, Tick{width * i / parts, PerSecond(top * float64(i) / parts)})
+	for e := left; e <= right; e++ {
+		for _, times := range []float64{1, 3} {
+			if rate := times * math.Pow10(e); times == 1 || e < right && right-left <= 3 {
+				plot.Rates = append(plot.Rates, Tick{x(rate), strings.NewReplacer(".00", "", ".0", "").Replace(PerSecond(rate))})
+			}
+		}
 	}
 	for e := low; e <= high; e++ {
 		d := time.Duration(math.Pow10(e))
 		plot.Times = append(plot.Times, Tick{y(d), d.String()})
 	}
 	for _, p := range v.Points {
-		plot.Dots = append(plot.Dots, Dot{int(math.Round(float64(width) * p.Rate / top)), y(p.P50), y(p.P99), p.Missed == ""})
+		plot.Dots = append(plot.Dots, Dot{x(p.Rate), y(p.P50), y(p.P99), p.Missed == ""})
 	}
 	return plot
 }

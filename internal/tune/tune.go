@@ -148,6 +148,9 @@ func Run(ctx context.Context, c Config) (res *Result, err error) {
 	if err := t.tune(ctx); err != nil {
 		return nil, err
 	}
+	if c.Profile.Rate >= 1 {
+		t.Answer += " The workload's mean rate is " + PerSecond(c.Profile.Rate) + "."
+	}
 	return &t.Result, nil
 }
 

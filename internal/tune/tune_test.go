@@ -85,6 +85,16 @@ func TestAdviceFollowsFreshRuns(t *testing.T) {
 	}
 }
 
+func TestPeakRateIsTradedOnlyIfTheDefaultsMissTheLimit(t *testing.T) {
+	m := fake{change: func(p plan, f *figures) {
+		if p.setting.Field == "FlushEvery" {
+			f.peak, f.P99 = 200_000, ms
+		}
+	}}
+	require.Empty(t, m.tune(t, Goal{}).Advised.Field)
+	require.Contains(t, m.tune(t, Goal{Limit: 2 * ms}).Verdict, "Set FlushEvery: 100 * time.Millisecond. It changes the peak rate by -50 %")
+}
+
 func TestNoiseAndDriftAreNotAdvised(t *testing.T) {
 	random, advised := rand.New(rand.NewPCG(1, 2)), 0
 	for range 300 {
