@@ -35,7 +35,7 @@ func BenchmarkStore(b *testing.B) {
 	if *traffic == "" {
 		onlyWideOrNamed(b)
 	}
-	group(b, "store")
+	warn(group(b, "store"))
 }
 
 func warn(results []bench.Result) {

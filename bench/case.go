@@ -71,6 +71,7 @@ type Run struct {
 	Close func() error
 
 	bytes int64 // in one operation, if only the set-up can tell
+	note  string
 }
 
 // Open sets up a case in an empty directory. The error matches [errors.ErrUnsupported] if the case cannot run there.
@@ -99,6 +100,8 @@ type Result struct {
 	Stalled float64       `json:"stalled"` // share of the time in steps longer than 200 µs
 	// Refused says why the case cannot run on this platform or file system. All figures are 0 then.
 	Refused string `json:"refused,omitempty"`
+	// Note says how the case was reduced to end in time.
+	Note string `json:"note,omitempty"`
 }
 
 // stall is the limit of [Result].Stalled.
@@ -138,7 +141,7 @@ func (c *Case) Drive(r *Run, more func(begun int64) bool) (Result, error) {
 		sum.Merge(&times[w+1])
 	}
 	res := Result{Name: c.Name, Ops: sum.Count() * c.Ops, Seconds: took, P50: sum.At(0.5), P99: sum.At(0.99), P999: sum.At(0.999)}
-	res.Stalled = sum.Above(stall)
+	res.Stalled, res.Note = sum.Above(stall), r.note
 	if took > 0 {
 		res.Rate = float64(res.Ops) / took
 		res.Bytes = res.Rate * float64(cmp.Or(r.bytes, c.Bytes))

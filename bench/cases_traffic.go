@@ -47,7 +47,8 @@ func openTrafficPuts(ctx context.Context, dir string, o *Options, how policy, n 
 	if err != nil {
 		return nil, err
 	}
-	if err := createQueues(ctx, s, p); err != nil {
+	note, err := createQueues(ctx, s, p, o.setUpTimer())
+	if err != nil {
 		return nil, errors.Join(err, s.Abandon())
 	}
 	sources := make([]*workload.Source, n)
@@ -58,22 +59,37 @@ func openTrafficPuts(ctx context.Context, dir string, o *Options, how policy, n 
 		_, err := s.Put(ctx, sources[writer].Next())
 		return err
 	}
-	return &Run{Step: step, Finish: dispatched(ctx, s), Close: s.Abandon, bytes: int64(p.MeanBody())}, nil
+	return &Run{Step: step, Finish: dispatched(ctx, s), Close: s.Abandon, bytes: int64(p.MeanBody()), note: note}, nil
 }
 
-// createQueues puts a message into each queue, so that a short run does not measure the creation of files.
-func createQueues(ctx context.Context, s *rocketstore.Store, p *workload.Profile) error {
+// createQueues puts a message into each queue, so that a short run does not measure the creation of files. If time runs
+// out, it reduces the profile to the queues that exist, at least one for each topic, and returns a note.
+func createQueues(ctx context.Context, s *rocketstore.Store, p *workload.Profile, inTime func() bool) (note string, err error) {
 	var m message.Message
 	m.SetWait(false)
+	wanted, created, rounds := 0, 0, 0
 	for _, t := range p.Topics {
-		for id := range int32(t.Queues) {
-			m.Topic, m.QueueID = t.Name, id
-			if _, err := s.Put(ctx, &m); err != nil {
-				return err
+		wanted += t.Queues
+	}
+	for ; created < wanted && (rounds == 0 || inTime()); rounds++ {
+		for _, t := range p.Topics {
+			if rounds < t.Queues && err == nil {
+				m.Topic, m.QueueID = t.Name, int32(rounds)
+				_, err = s.Put(ctx, &m)
+				created++
 			}
 		}
+		if err := errors.Join(err, dispatched(ctx, s)()); err != nil {
+			return "", err
+		}
 	}
-	return dispatched(ctx, s)()
+	for i := range p.Topics {
+		p.Topics[i].Queues = min(p.Topics[i].Queues, rounds)
+	}
+	if created < wanted {
+		note = fmt.Sprintf("had time to create %d of %d queues; --wide or -bench Store creates all", created, wanted)
+	}
+	return note, nil
 }
 
 // openTrafficGets reads all queues in turn from the page cache, 32 messages in each step.
@@ -82,13 +98,17 @@ func openTrafficGets(ctx context.Context, dir string, o *Options) (*Run, error) 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := fillSegment(ctx, s, p, o); err != nil {
+	note, err := createQueues(ctx, s, p, o.setUpTimer())
+	if err == nil {
+		_, err = fillSegment(ctx, s, p, o)
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.Abandon())
 	}
 	var queues []rocketstore.GetRequest
 	for _, t := range p.Topics {
 		for id := range int32(t.Queues) {
-			queues = append(queues, rocketstore.GetRequest{Topic: t.Name, QueueID: id})
+			queues = append(queues, rocketstore.GetRequest{Topic: t.Name, QueueID: id, Offset: 1}) // after the message of createQueues
 		}
 	}
 	at, req := 0, queues[0]
@@ -108,5 +128,5 @@ func openTrafficGets(ctx context.Context, dir string, o *Options) (*Run, error) 
 		}
 		return nil
 	}
-	return &Run{Step: step, Close: s.Abandon, bytes: int64(p.MeanBody())}, nil
+	return &Run{Step: step, Close: s.Abandon, bytes: int64(p.MeanBody()), note: note}, nil
 }

@@ -90,8 +90,17 @@ func TestASlowDiskGetsAShorterFile(t *testing.T) {
 	})
 }
 
+func TestQueuesThatTakeTooLongAreLeftOutWithANote(t *testing.T) {
+	s, p, err := openTraffic(golden.TempDir(t), &Options{SegmentSize: 1 << 20}, rocketstore.Options{})
+	require.NoError(t, err)
+	note, err := createQueues(t.Context(), s, p, func() bool { return false })
+	require.NoError(t, errors.Join(err, s.Abandon()))
+	require.Contains(t, warnings([]Result{{Note: note}}, Host{})[0], "1 of 64 queues")
+	require.Equal(t, 1, p.Topics[0].Queues)
+}
+
 func TestStoreCasesUseTheWorkload(t *testing.T) {
-	o := &Options{SegmentSize: 1 << 20, Workload: filepath.Join(golden.TempDir(t), "workload")}
+	o := &Options{All: true, SegmentSize: 1 << 20, Workload: filepath.Join(golden.TempDir(t), "workload")}
 	p := workload.Profile{Burst: 1, Topics: []workload.Topic{
 		{Name: "rare", Share: 0.00001, Queues: 2, Bodies: []workload.Size{{Bytes: 777, Share: 1}}},
 		{Name: "mine", Share: 100, Queues: 3, Bodies: []workload.Size{{Bytes: 777, Share: 1}}},

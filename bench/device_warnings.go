@@ -13,13 +13,16 @@ const (
 	slowSeek = 2 * time.Millisecond
 )
 
-// warnings returns the reason to doubt that a sync on this disk is durable, and names the cases that were refused.
+// warnings returns the reason to doubt that a sync on this disk is durable, and names the cases that were refused or reduced.
 func warnings(all []Result, h Host) []string {
 	var texts []string
 	if doubt := doubtSync(all, h); doubt != "" {
 		texts = append(texts, "syncs are too fast to be real: "+doubt)
 	}
 	for _, r := range all {
+		if r.Note != "" {
+			texts = append(texts, r.Name+" "+r.Note)
+		}
 		if r.Refused != "" {
 			texts = append(texts, r.Name+" was not measured: "+r.Refused)
 		}

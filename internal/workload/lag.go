@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"strconv"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -28,10 +29,16 @@ func (s *sampler) listQueues() {
 	if err != nil {
 		s.notef("some consume queues cannot be listed, so queues and lags may be too low")
 	}
+	idle := 0
 	for _, files := range all {
 		if t := s.topics[files.Topic]; t != nil {
 			t.queue(files.QueueID).segments = files.Segments
+		} else if !systopic.Added(files.Topic) {
+			idle++
 		}
+	}
+	if idle > 0 {
+		s.notef("left out %d queues and their groups, because their topics have no message in the sample", idle)
 	}
 }
 
@@ -44,7 +51,7 @@ func (s *sampler) groups(ctx context.Context) []Group {
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		t := s.topics[topic]
-		if t == nil || systopic.StoreGroup(group) {
+		if t == nil || systopic.StoreGroup(group) || strings.HasPrefix(group, systopic.GroupPrefix) {
 			continue
 		}
 		g, floors := Group{Topic: t.alias}, removals.Floors(topic)
