@@ -52,7 +52,7 @@ func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, er
 	if err != nil {
 		return rep, err
 	}
-	err = r.measure(ctx, rep, cases, opts.Wide)
+	err = r.measure(ctx, rep, cases, opts.All)
 	rep.Warnings = append(rep.Warnings, warnings(rep.Results, rep.Host)...)
 	if err != nil {
 		return rep, err
@@ -64,16 +64,16 @@ func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, er
 	return rep, err
 }
 
-// setupTime is what all cases together may take beyond their own time, except in a wide run.
+// setupTime is what all cases together may take beyond their own time, unless [Options].All is set.
 const setupTime = 30 * time.Second
 
-func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, wide bool) error {
+func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, all bool) error {
 	start, limit := time.Now(), time.Duration(len(cases))*r.Each*5/4+setupTime
 	for i, c := range cases {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if !wide && time.Since(start) > limit {
+		if !all && time.Since(start) > limit {
 			rep.Warnings = append(rep.Warnings, fmt.Sprintf("the last %d cases were skipped after %v: the disk is slow or busy", len(cases)-i, tune.Rounded(limit)))
 			break
 		}
@@ -138,6 +138,9 @@ const rowHeight = 22
 func (r *Report) plots() []plot {
 	var all []plot
 	for _, x := range r.Results {
+		if x.Refused != "" {
+			continue
+		}
 		group, label, _ := strings.Cut(x.Name, "/")
 		if len(all) == 0 || all[len(all)-1].Group != group {
 			all = append(all, plot{Group: group})

@@ -27,11 +27,12 @@ type Goal struct {
 }
 
 // Tuning holds the comparison of settings, the advice as text to paste (Apply), the latencies at fixed rates (Points) and
-// the highest rate that met the goal (MaxRate). docs/tuning.md lists its fields.
+// the highest rate that met the goal (MaxRate).
 type Tuning = tune.Result
 
 // Tune is [Runner.Run] without the cases. It compares settings in runs that alternate, and then measures latency at fixed
-// rates with the advised ones. That takes up to 135 times Each, and 2 GB of the disk.
+// rates with the advised ones. That takes 2 GB of the disk and about 135 times Each, or up to thrice that with
+// thousands of queues.
 func (r *Runner) Tune(ctx context.Context, o *Options) (*Report, error) { return r.run(ctx, o, nil) }
 
 func (r *Runner) config(o *Options) (c tune.Config, err error) {

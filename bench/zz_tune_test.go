@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	tuneEach      = flag.Duration("bench.each", 0, "BenchmarkTune takes up to 135 times as long; default 300ms, or 10ms if -benchtime is a count")
+	tuneEach      = flag.Duration("bench.each", 0, "BenchmarkTune takes about 135 times as long; default 300ms, or 10ms if -benchtime is a count")
 	tuneSync      = flag.String("bench.sync", "interval", "durability to tune for: interval or group")
 	tuneLimit     = flag.Duration("bench.p99", 5*time.Millisecond, "limit for the 99th percentile of a put's latency")
 	tuneConsumers = flag.Int("bench.consumers", -1, "consumers that catch up from the disk; -1: the workload's lagging groups, or 2")

@@ -51,9 +51,10 @@ With --json the lines are {"host":{…}}, {"result":{…}}, {"warning":"…"}, {
 			return a.runBench(cmd.Context(), args[0], &f)
 		},
 	}
-	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "how long each case runs; tuning takes up to 135 times as long")
+	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "how long each case runs; tuning takes about 135 times as long")
 	cmd.Flags().Int64Var(&f.options.SegmentSize, "segment-size", 64<<20, "segment size in bytes")
 	cmd.Flags().IntSliceVar(&f.options.Pages, "pages", nil, "pages of 4096 bytes that a ranged sync covers (default 1,4,16,64,256)")
+	cmd.Flags().BoolVar(&f.options.All, "all", false, "add the cases that measure this library rather than the disk")
 	cmd.Flags().BoolVar(&f.options.Wide, "wide", false, "more body sizes, writers and queues")
 	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
 	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the progress bar")
@@ -135,6 +136,17 @@ func (a *app) runBench(ctx context.Context, dir string, f *benchFlags) error {
 	return errors.Join(err, a.benchReport(report))
 }
 
+// shortTime drops the digits that would not fit a column.
+func shortTime(d time.Duration) time.Duration {
+	switch {
+	case d >= time.Second:
+		return d.Round(time.Millisecond)
+	case d >= time.Millisecond:
+		return d.Round(time.Microsecond)
+	}
+	return d
+}
+
 func writePage(name string, r *bench.Report) error {
 	f, err := os.Create(name)
 	if err != nil {
@@ -158,7 +170,11 @@ func (a *app) benchReport(r *bench.Report) error {
 	}
 	t := a.table(column{"case", 60}, column{"ops/s", -12}, column{"MB/s", -8}, column{"p50", -10}, column{"p99", -10}, column{"p999", -10}, column{"syncs/op", -8})
 	for _, x := range r.Results {
-		err := t.row(map[string]any{"result": x}, x.Name, fmt.Sprintf("%.0f", x.Rate), fmt.Sprintf("%.1f", x.Bytes/1e6), x.P50, x.P99, x.P999, fmt.Sprintf("%.3g", x.Syncs))
+		if x.Refused != "" && !a.json {
+			continue // a warning names it
+		}
+		err := t.row(map[string]any{"result": x}, x.Name, fmt.Sprintf("%.0f", x.Rate), fmt.Sprintf("%.1f", x.Bytes/1e6),
+			shortTime(x.P50), shortTime(x.P99), shortTime(x.P999), fmt.Sprintf("%.3g", x.Syncs))
 		if err != nil {
 			return err
 		}

@@ -26,6 +26,7 @@ type consumer struct {
 	share float64 // of the topic in all messages
 
 	// The present run.
+	ready           func() // called after each get
 	start           time.Time
 	pace            float64 // messages a second
 	messages, bytes int64
@@ -97,15 +98,18 @@ func (r *rig) fill(ctx context.Context, c *consumer) error {
 	}
 }
 
-// startConsumers returns a function that stops them and notes what they got.
+// startConsumers waits until all are reading. The function that it returns stops them and notes what they got.
 func (r *rig) startConsumers(ctx context.Context, rate float64) (stop func(*Point) error) {
 	ctx, cancel := context.WithCancel(ctx)
-	var all sync.WaitGroup
+	var all, opening sync.WaitGroup
+	began := time.Now()
 	errs := make([]error, len(r.consumers))
 	for i, c := range r.consumers {
-		c.start, c.messages, c.bytes = time.Now(), 0, 0
+		opening.Add(1)
+		c.ready, c.messages, c.bytes = sync.OnceFunc(func() { c.start = time.Now(); opening.Done() }), 0, 0
 		c.pace = c.share * max(catchUp*rate, leastPace/(r.Profile.MeanBody()+recordOverhead))
 		all.Go(func() {
+			defer c.ready()
 			for ctx.Err() == nil && errs[i] == nil {
 				if err := c.pass(ctx); ctx.Err() == nil {
 					errs[i] = err
@@ -113,13 +117,14 @@ func (r *rig) startConsumers(ctx context.Context, rate float64) (stop func(*Poin
 			}
 		})
 	}
+	opening.Wait()
 	return func(p *Point) error {
+		end := time.Now()
 		cancel()
 		all.Wait()
 		for _, c := range r.consumers {
-			seconds := time.Since(c.start).Seconds()
-			p.Consumed += float64(c.bytes) / seconds
-			p.LagGrew = p.LagGrew || float64(c.messages) < c.share*rate*seconds
+			p.Consumed += float64(c.bytes) / time.Since(began).Seconds()
+			p.LagGrew = p.LagGrew || float64(c.messages) < c.share*rate*end.Sub(c.start).Seconds()
 		}
 		return cmp.Or(errs...)
 	}
@@ -146,6 +151,7 @@ func (c *consumer) pass(ctx context.Context) (err error) {
 				offsets[q], more = res.Next, true
 			}
 			res.Release()
+			c.ready()
 			c.rest(ctx)
 		}
 	}

@@ -154,7 +154,7 @@ func (r *rig) run(ctx context.Context, p plan) (f figures, err error) {
 // makeQueues creates the files of the queues, which a store in use already has.
 func (r *rig) makeQueues(ctx context.Context, s *rocketstore.Store) error {
 	const together = 64
-	start, limit := time.Now(), max(20*r.Unit, time.Second)
+	start, limit := time.Now(), max(20*r.Unit, 5*time.Second)
 	for _, t := range r.Profile.Topics {
 		for first := 0; first < t.Queues; first += together {
 			if time.Since(start) > limit {

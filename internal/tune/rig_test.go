@@ -49,6 +49,7 @@ func TestEveryPassOfAConsumerReadsFromTheDisk(t *testing.T) {
 		t.Skip("this system or file system cannot evict")
 	}
 	require.NoError(t, evict(segment))
+	c.ready = func() {}
 	for range 3 {
 		before, c.bytes, c.pace = readCounters(r.home).read, 0, math.Inf(1)
 		require.NoError(t, c.pass(t.Context()))

@@ -93,7 +93,7 @@ func (t *tuner) nextRate(ending bool) float64 {
 	}
 	// Three rates are always tried, so that the plot has a shape and one hiccup cannot send the search down.
 	lowest := roundRate(min(1.25*MinSamples/t.stepLength().Seconds(), t.TrialRate))
-	if first := []float64{1, 2, 0.25}; len(t.Points) < len(first) {
+	if first := []float64{1, 0.25, 2}; len(t.Points) < len(first) {
 		return max(roundRate(t.TrialRate*first[len(t.Points)]), lowest)
 	}
 	good, bad := t.bracket()
@@ -148,6 +148,9 @@ func (t *tuner) answer() {
 	}
 	if slices.ContainsFunc(t.Points, func(p Point) bool { return p.Rate < good && p.Missed != "" }) {
 		t.warn("a rate below %s missed the limit, so latency is unsteady here; %s", PerSecond(good), longer)
+	}
+	if t.Rate == 0 && (good == 0 || bad > 2*good) && t.nextRate(false) != 0 {
+		t.warn("the time ran out before the search came close to an answer; %s", longer)
 	}
 	if others := median(t.others); others > busyShare {
 		t.warn("other programs took %.0f %% of the processors at the fixed rates, so a quiet machine may take more", 100*others)

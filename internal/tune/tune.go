@@ -128,6 +128,7 @@ type tuner struct {
 	unit     time.Duration
 	progress func(string)
 	start    time.Time
+	extra    float64       // further time, as a share of the usual
 	lastRun  time.Duration // how long it took
 	others   []float64     // of each run of the present phase
 }
@@ -139,6 +140,10 @@ func Run(ctx context.Context, c Config) (res *Result, err error) {
 	}
 	c.Goal, c.Unit = c.withDefaults(len(lagging(c.Profile))), max(c.Unit, time.Millisecond)
 	t := tuner{Result: Result{Goal: c.Goal}, unit: c.Unit, progress: c.Progress, start: time.Now()}
+	for _, topic := range c.Profile.Topics { // each run creates and deletes all queues
+		t.extra += float64(topic.Queues) / 1000
+	}
+	t.extra = min(max(t.extra-0.1, 0), 2)
 	r := &rig{Config: c}
 	defer func() { err = errors.Join(err, r.close()) }()
 	if err := r.open(ctx); err != nil {
@@ -196,7 +201,7 @@ func (t *tuner) run(ctx context.Context, what string, p plan) (figures, error) {
 
 // fits reports whether so many more runs are likely to end within so many units from the start.
 func (t *tuner) fits(runs, units int) bool {
-	return time.Since(t.start)+time.Duration(runs)*t.lastRun <= time.Duration(units)*t.unit
+	return time.Since(t.start)+time.Duration(runs)*t.lastRun <= time.Duration(float64(units)*(1+t.extra))*t.unit
 }
 
 // tooShort reports whether a run of that length says nothing about the disk.

@@ -170,6 +170,9 @@ func TestAnswersSayWhatWasMeasured(t *testing.T) {
 	require.Contains(t, new(fake).tune(t, Goal{Rate: 300_000}).Answer, "does not take 300000")
 	require.Contains(t, new(fake).tune(t, Goal{Rate: 4}).Answer, "None")
 
+	r = (&fake{change: func(plan, *figures) { time.Sleep(7 * time.Second) }}).tune(t, Goal{Limit: ms})
+	require.Contains(t, r.Warnings[1], "the time ran out before the search")
+
 	r = (&fake{change: func(_ plan, f *figures) { f.FromDisk = 0 }}).tune(t, Goal{})
 	require.Contains(t, r.Answer, "catch up from memory")
 	require.Contains(t, r.Warnings[0], "tmpfs")
