@@ -37,11 +37,12 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 }
 
 func TestBadFilesAreRefused(t *testing.T) {
-	many := func(line string) (text string) {
+	many := func(line string) string {
+		var text []byte
 		for i := range 300 {
-			text += fmt.Sprintf(line, i)
+			text = fmt.Appendf(text, line, i)
 		}
-		return text
+		return string(text)
 	}
 	file := filepath.Join(t.TempDir(), "traffic")
 	for _, tt := range [][2]string{
