@@ -56,7 +56,7 @@ func (t *tuner) findTrialRate(ctx context.Context) error {
 		return nil
 	}
 	f, err := t.run(ctx, "finding the peak rate", plan{flatOut: t.unit})
-	t.TrialRate = roundRate(f.peak / 4)
+	t.TrialRate = roundRate(min(max(f.peak/4, 1.25*MinSamples/t.trialLength().Seconds()), f.peak/2))
 	for n := 0; n < 2 && err == nil && t.TrialRate*t.trialLength().Seconds() > 8*MinSamples; n++ {
 		f, err = t.run(ctx, "finding a rate to compare at", plan{rate: t.TrialRate, fixed: t.trialLength()})
 		if f.P99 < 2*t.Limit {

@@ -98,9 +98,12 @@ func (t *tuner) nextRate(ending bool) float64 {
 	}
 	good, bad := t.bracket()
 	_, goodRuns := t.tally(good)
-	switch met, runs := t.tally(bad); {
-	case met == 1 && runs == 2:
-		return bad
+	for _, p := range t.Points {
+		if met, runs := t.tally(p.Rate); p.Rate > good && 2*met == runs {
+			return p.Rate // break the tie
+		}
+	}
+	switch {
 	case good == 0 && bad > lowest:
 		return max(roundRate(bad/4), lowest)
 	case good == 0:

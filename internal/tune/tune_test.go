@@ -160,6 +160,11 @@ func TestOneLuckyRunIsNotTheAnswer(t *testing.T) {
 	require.InDelta(t, 140_000, r.MaxRate, 10_000)
 }
 
+func TestATieGetsAThirdRunEvenAboveRatesThatMissed(t *testing.T) {
+	x := tuner{unit: unit, Result: Result{Points: []Point{{Rate: 210, Missed: "late"}, {Rate: 560}, {Rate: 560, Missed: "late"}}}}
+	require.InDelta(t, 560, x.nextRate(false), 0)
+}
+
 func TestAnswersSayWhatWasMeasured(t *testing.T) {
 	r := (&fake{late: ms}).tune(t, Goal{Limit: ms})
 	require.Contains(t, r.Answer, "No rate that was tried keeps p99 under 1ms")
