@@ -68,20 +68,21 @@ func TestWaitDurableSurvivesAPowerCut(t *testing.T) {
 				o := neverSyncing(disk)
 				o.Sync, o.Write = policy, mode
 				s := open(t, "", o)
+				require.NoError(t, s.WaitDurable(t.Context(), putUnawaited(t, s))) // a new segment is also synced in the background
 				at := putUnawaited(t, s)
-				require.Zero(t, keptByPowerCut(t, disk), "the put has not waited")
+				require.Equal(t, 1, keptByPowerCut(t, disk), "the put has not waited")
 				require.NoError(t, s.WaitDurable(t.Context(), at))
-				require.Equal(t, 1, keptByPowerCut(t, disk))
+				require.Equal(t, 2, keptByPowerCut(t, disk))
 				require.NoError(t, s.WaitDurable(t.Context(), commitUnawaited(t, s, 3)))
-				require.Equal(t, 4, keptByPowerCut(t, disk))
+				require.Equal(t, 5, keptByPowerCut(t, disk))
 				at = commitUnawaited(t, s, 30)
 				require.NoError(t, s.WaitDurable(t.Context(), at))
-				require.Equal(t, 34, keptByPowerCut(t, disk))
+				require.Equal(t, 35, keptByPowerCut(t, disk))
 
 				require.NoError(t, s.Truncate(t.Context(), at))
 				require.ErrorIs(t, s.WaitDurable(t.Context(), at), mappedfile.ErrOutOfRange)
 				require.NoError(t, s.WaitDurable(t.Context(), putUnawaited(t, s)))
-				require.Equal(t, 5, keptByPowerCut(t, disk), "an offset that is used again needs a new sync")
+				require.Equal(t, 6, keptByPowerCut(t, disk), "an offset that is used again needs a new sync")
 			})
 		}
 	}
