@@ -3,6 +3,7 @@ package rocketstore
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -226,7 +227,7 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 			continue
 		}
 		if len(res.Offsets) == len(res.Records) {
-			s.readAhead(c, i, req, res)
+			s.readAhead(q, c, i, req, res)
 		}
 		err := s.verifyNext(q, at, &units[i], req.Trust, res)
 		switch {
@@ -286,7 +287,7 @@ func (s *Store) verifyNext(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 }
 
 // readAhead reads the wanted records, starting at unit i, until the result is full or a record is unreadable.
-func (s *Store) readAhead(c *selection, i int, req *GetRequest, res *GetResult) {
+func (s *Store) readAhead(q *consumequeue.Queue, c *selection, i int, req *GetRequest, res *GetResult) {
 	n, size := 0, res.size
 	for ; i < len(c.units) && len(res.Records)+n < req.Max && size < req.MaxBytes; i++ {
 		u := &c.units[i]
@@ -299,6 +300,9 @@ func (s *Store) readAhead(c *selection, i int, req *GetRequest, res *GetResult) 
 		c.places[n] = commitlog.Place{Offset: u.PhysicalOffset, Size: u.Size}
 		n++
 		size += int(u.Size)
+	}
+	if n > 0 && s.reader.Cold(c.places[n-1]) {
+		s.reader.ReadAhead(q, res.Next, c.wantedTags())
 	}
 	res.Records, res.views = s.log.ReadMany(c.places[:n], req.Trust, res.Records, res.views)
 }
@@ -321,6 +325,7 @@ func (r *GetResult) dropAhead() {
 type selection struct {
 	room   [unitBatch]consumequeue.Unit
 	places [unitBatch]commitlog.Place
+	tags   [unitBatch]int64
 	units  []consumequeue.Unit // in room
 	filter func(tagsCode int64) bool
 	asked  int    // units that the filter has seen; it sees each once
@@ -339,6 +344,20 @@ func (c *selection) wants(i int) bool {
 		}
 	}
 	return c.wanted>>i&1 != 0
+}
+
+// wantedTags returns the tags codes that have passed the filter, or nil if there is no filter.
+func (c *selection) wantedTags() []int64 {
+	if c.filter == nil {
+		return nil
+	}
+	tags := c.tags[:0]
+	for i, u := range c.units[:c.asked] {
+		if c.wants(i) && !slices.Contains(tags, u.TagsCode) {
+			tags = append(tags, u.TagsCode)
+		}
+	}
+	return tags
 }
 
 // handleDeleted turns the error for a unit that retention has just deleted into OffsetTooSmall.

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/reader"
@@ -47,15 +46,15 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			req.End = math.MaxInt64
 		}
 		given, seen, horizon := 0, make(map[int64]bool), s.dispatch.gate.Horizon()
-		for hit, err := range s.indexHits(&req) {
-			if err == nil && (seen[hit.PhysicalOffset] || s.dispatch.gate.Hides(horizon, hit.PhysicalOffset)) {
+		for at, err := range s.indexHits(&req) {
+			if err == nil && (seen[at] || s.dispatch.gate.Hides(horizon, at)) {
 				continue
 			}
-			seen[hit.PhysicalOffset] = true
+			seen[at] = true
 			var r commitlog.Record
 			var v mappedfile.View
 			if err == nil {
-				r, v, err = s.readInLog(hit.PhysicalOffset, req.hasKey)
+				r, v, err = s.readInLog(at, req.hasKey)
 				if errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace) {
 					continue // no record starts there any more; recovery has reported why
 				}
@@ -78,14 +77,22 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 	}
 }
 
-// indexHits yields the index entries for a request. It starts again after a truncation, which replaces index files.
-func (s *Store) indexHits(req *QueryRequest) iter.Seq2[index.Hit, error] {
-	return func(yield func(index.Hit, error) bool) {
+// indexHits yields the physical offsets that the index has for a request. It starts again after a truncation, which
+// replaces index files.
+func (s *Store) indexHits(req *QueryRequest) iter.Seq2[int64, error] {
+	return func(yield func(int64, error) bool) {
+		var hits reader.Hits
 		for before, now := -1, s.Truncations(); before != now; before, now = now, s.Truncations() {
 			for hit, err := range s.index.Query(req.Topic, req.Key, req.Begin, req.End) {
-				if !yield(hit, err) {
+				if err == nil && !hits.Add(s.reader, hit.PhysicalOffset, yield) {
 					return
 				}
+				if err != nil && (!hits.Flush(s.reader, yield) || !yield(-1, err)) {
+					return
+				}
+			}
+			if !hits.Flush(s.reader, yield) {
+				return
 			}
 		}
 	}

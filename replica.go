@@ -208,6 +208,9 @@ func (s *Store) Layout() Options {
 	}
 }
 
+// maxRawLoad is how many bytes ReadRaw reads from the disk in advance. More might leave the cache before they are used.
+const maxRawLoad = 8 << 20
+
 // ReadRaw calls use with up to limit unchecked bytes of the log, starting at a physical offset. The bytes stay within one
 // segment, are empty at the end of the log, and are valid only during the call. An offset outside the log returns
 // [mappedfile.ErrOutOfRange].
@@ -227,6 +230,7 @@ func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error
 		return err
 	}
 	defer v.Release()
+	v.Load(0, min(limit, maxRawLoad), nil)
 	b := v.Bytes()
 	return mappedfile.Guard(v.File(), func() error { return use(b[:min(limit, len(b))]) })
 }

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/pagecache"
 	"github.com/rocketstore/rocketstore/internal/prefetch"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -73,21 +74,21 @@ func (l *Log) ReadMany(places []Place, trust Trust, records []Record, views []ma
 	return records[:before+good], views[:first+good]
 }
 
-// viewMany appends a view for each place and stops at the first failure. Places in one segment share a reference.
+// viewMany appends a loaded view for each place and stops at the first failure. Places in one segment share a reference.
 func (l *Log) viewMany(places []Place, views []mappedfile.View) []mappedfile.View {
 	var run mappedfile.View
 	start := int64(0) // offset of run
+	announce := func() { l.announce(places) }
 	for _, p := range places {
 		if at := p.Offset - start; at >= 0 && at < int64(len(run.Bytes())) {
 			views = append(views, run.From(int(at)))
-			continue
-		}
-		v, err := l.queue.ViewFrom(p.Offset)
-		if err != nil {
+		} else if v, err := l.queue.ViewFrom(p.Offset); err == nil {
+			views = append(views, v)
+			run, start = v, p.Offset
+		} else {
 			break
 		}
-		views = append(views, v)
-		run, start = v, p.Offset
+		run.Load(int(p.Offset-start), int(min(p.Size, pagecache.MaxRecord)), announce)
 	}
 	return views
 }
@@ -163,6 +164,7 @@ func fetch(b []byte, size int32, body bool) int {
 
 func (l *Log) decode(v mappedfile.View, offset int64) (r Record, err error) {
 	fault := mappedfile.Guard(v.File(), func() error {
+		load(v, 0)
 		err = l.verify(&r, v.Bytes(), offset, !l.opts.TrustCRC)
 		return nil
 	})
@@ -212,6 +214,7 @@ func (l *Log) Peek(offset int64) (Header, error) {
 		return Header{}, err
 	}
 	defer v.Release()
+	v.Load(0, longestHeader, nil)
 	var h Header
 	var bad bool
 	err = mappedfile.Guard(v.File(), func() error {
@@ -245,13 +248,14 @@ func (l *Log) Peek(offset int64) (Header, error) {
 // Reader reads a log forward across segments, while appends continue. It is not safe for concurrent use. Call Close when
 // done.
 type Reader struct {
-	log  *Log
-	scan Scanner
-	view mappedfile.View
-	at   int64 // where the next record starts
-	end  int64 // end of the bytes in view
-	held bool
-	one  [1]Record // buffer for Next
+	log   *Log
+	scan  Scanner
+	view  mappedfile.View
+	at    int64 // where the next record starts
+	end   int64 // end of the bytes in view
+	held  bool
+	loads bool      // Next waits for the disk outside of page faults; dispatch and recovery have no need
+	one   [1]Record // buffer for Next
 	// TrustCRC skips the body's CRC check, for records that were checked before.
 	TrustCRC bool
 	// TrustOwn skips the CRC check for records that this process appended, unless [Log.AppendRaw] was ever called.
@@ -294,6 +298,9 @@ func (r *Reader) Read(dst []Record) (n int, err error) {
 			}
 		}
 		fault := r.Guard(func() error {
+			if r.loads {
+				load(r.view, int(r.scan.next-r.scan.winAt))
+			}
 			for n < len(dst) && r.scan.nextInto(&dst[n]) {
 				n++
 			}
@@ -416,7 +423,7 @@ func (r *Reader) Close() { r.drop() }
 // an error and stops. Use a [Reader] to avoid the copies.
 func (l *Log) Records(offset int64) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		r := l.NewReader(offset)
+		r := &Reader{log: l, at: offset, loads: true}
 		defer r.Close()
 		for {
 			rec, err := r.Next()

@@ -126,6 +126,7 @@ func (q *Queue) unit(index int64) (Unit, error) {
 		return Unit{}, q.fail(index, err)
 	}
 	defer v.Release()
+	v.Load(0, UnitSize, nil)
 	var u Unit
 	err = mappedfile.Guard(v.File(), func() error {
 		u = decode(v.Bytes())
@@ -190,6 +191,7 @@ func (q *Queue) readSegment(from int64, dst []Unit) (int, error) {
 	if n == 0 {
 		return 0, q.outOfRange(from)
 	}
+	v.Load(0, n*UnitSize, nil)
 	err = mappedfile.Guard(v.File(), func() error {
 		b := v.Bytes()
 		for i := range dst[:n] {

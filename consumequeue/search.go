@@ -200,6 +200,7 @@ func (q *Queue) withUnits(from int64, f func(b []byte) error) error {
 		return q.fail(from, err)
 	}
 	defer v.Release()
+	v.Load(0, UnitSize, nil)
 	return mappedfile.Guard(v.File(), func() error { return f(v.Bytes()) })
 }
 

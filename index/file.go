@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/rocketstore/rocketstore/internal/pagecache"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -24,6 +25,7 @@ type file struct {
 	h     mappedfile.File
 	m     mappedfile.Mapping // nil if the index is read-only
 	b     []byte             // the bytes of m
+	pages *pagecache.Map     // of b; may be nil
 
 	// head is the file's header, with an IndexCount of at least 1. While writing, head is updated first and the file
 	// follows.
@@ -90,7 +92,9 @@ func (f *file) mapAll() (err error) {
 	if f.m, err = f.h.Map(f.shape.Size(), mappedfile.ReadWrite); err != nil {
 		return fmt.Errorf("map %s: %w", f.path, err)
 	}
-	f.b = f.m.Bytes()
+	if f.b = f.m.Bytes(); pagecache.Supports(f.h) {
+		f.pages = pagecache.New(f.b, f.h, true, nil)
+	}
 	return nil
 }
 
@@ -204,6 +208,7 @@ func (f *file) close() error {
 	f.gone, f.b = true, nil
 	var err error
 	if f.m != nil {
+		f.pages.Close()
 		err = f.m.Unmap()
 	}
 	return errors.Join(err, f.h.Close())

@@ -20,9 +20,12 @@ type Hit struct {
 }
 
 const (
-	// batchSteps and batchHits limit how long a query may delay a put.
+	// batchSteps and batchHits limit how long a query may delay a put. So does one wait for the disk.
 	batchSteps = 256
 	batchHits  = 64
+	// A chain whose entries are at most shortStep bytes apart is read from the disk chainAhead bytes at a time.
+	shortStep  = 8 << 10
+	chainAhead = 128 << 10
 )
 
 // Hide makes later queries omit the records for which hidden returns true. It changes no file.
@@ -86,6 +89,7 @@ type search struct {
 	damaged error  // of f
 	started bool
 	next    int32 // number of the next entry, 0: none
+	last    int   // position of the entry before
 	hits    []Hit
 	buf     [HeaderSize]byte
 }
@@ -116,6 +120,7 @@ func (q *search) batch() (more bool, err error) {
 func (q *search) start() error {
 	q.started = true
 	pos := q.f.shape.slotPos(q.slot)
+	q.f.pages.Load(int(pos), SlotSize, 0)
 	b, err := q.f.at(pos, SlotSize, q.buf[:])
 	if err != nil {
 		return err
@@ -145,6 +150,7 @@ func (q *search) start() error {
 func (q *search) walk() error {
 	for range batchSteps {
 		number, pos := q.next, q.f.shape.entryPos(q.next)
+		waited := q.load(int(pos))
 		b, err := q.f.at(pos, EntrySize, q.buf[:])
 		q.next = 0
 		if err != nil {
@@ -159,9 +165,18 @@ func (q *search) walk() error {
 				q.hits = append(q.hits, Hit{q.f.path, number, e})
 			}
 		}
-		if q.next = e.Previous; q.next == 0 || len(q.hits) >= batchHits {
+		if q.next = e.Previous; q.next == 0 || len(q.hits) >= batchHits || waited {
 			return nil
 		}
 	}
 	return nil
+}
+
+// load brings the entry at pos into the page cache, and reports whether it waited for the disk.
+func (q *search) load(pos int) (waited bool) {
+	if step := q.last - pos; step > 0 && step <= shortStep && q.f.pages.Missing(pos, EntrySize) {
+		q.f.pages.Announce(max(pos-chainAhead, 0), min(pos, chainAhead), 0)
+	}
+	q.last = pos
+	return q.f.pages.Load(pos, EntrySize, 0)
 }

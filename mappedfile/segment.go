@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/invariant"
+	"github.com/rocketstore/rocketstore/internal/pagecache"
 )
 
 // segment is one file of a queue.
@@ -44,6 +45,7 @@ type handle struct {
 	file  File
 	m     Mapping
 	bytes []byte
+	pages *pagecache.Map // may be nil
 	// shared is set if the file has another hard link and is therefore open read-only. See acquireToWrite.
 	shared bool
 	// unstaged makes Staged write at once. On a copy-on-write file system a later commit could find the disk full.
@@ -89,6 +91,7 @@ func (h *handle) release() {
 
 func (h *handle) end() {
 	s := h.seg
+	h.pages.Close()
 	if err := errors.Join(h.m.Unmap(), h.file.Close()); err != nil {
 		s.q.opts.Logger.Warn("unmapping a segment", "file", s.name, "err", err)
 	}
@@ -143,6 +146,9 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 	h.unstaged = s.q.opts.Mode == Staged && copiesOnWrite(f)
 	h.limitReadAhead()
 	h.chooseBudget()
+	if pagecache.Supports(f) {
+		h.watchPages(access)
+	}
 	h.refs.Store(2) // the segment's and the caller's
 	s.handles.Add(1)
 	s.q.mapped.Add(1)

@@ -36,6 +36,11 @@ func (g *group) readBulk(list []Delivery) (n int) {
 		}
 	}
 	rd := g.store.Reader()
+	for i, p := range b.places {
+		if d := &list[i]; (i == 0 || d.unread != list[i-1].unread) && rd.Cold(p) {
+			rd.ReadAhead(d.unread, d.offset, nil)
+		}
+	}
 	b.records, b.views = rd.ReadMany(b.places, commitlog.TrustNothing, b.records[:0], b.views[:0])
 	err := mappedfile.Guard("commitlog", func() error {
 		for ; n < len(b.records); n++ {

@@ -188,6 +188,10 @@ func (rd *Reader) ReadUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 	if !u.Valid() {
 		return commitlog.Record{}, mappedfile.View{}, rd.wrongUnit(q, at, "invalid physical offset %d or size %d", u.PhysicalOffset, u.Size)
 	}
+	if p := placeOf(u); rd.Cold(p) {
+		rd.ReadAhead(q, at, nil)
+		rd.announce(p)
+	}
 	r, v, err := rd.log.Read(u.PhysicalOffset)
 	if _, end := rd.log.Bounds(); err != nil && u.PhysicalOffset >= end {
 		return r, v, rd.wrongUnit(q, at, "points to %d, but the log ends at %d", u.PhysicalOffset, end)

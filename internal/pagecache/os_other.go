@@ -1,0 +1,18 @@
+//go:build !linux
+
+package pagecache
+
+// supported is false, so nobody makes a Map, and nothing below is called.
+const supported = false
+
+func resident([]byte) uint32 { return allPages }
+
+func allCached(uintptr, int, int) bool { return false }
+
+func hidesCache(uintptr) bool { return false }
+
+func willNeed([]byte) {}
+
+func dontNeed([]byte, uintptr, int64) {}
+
+func discard(uintptr, int64, int) bool { return false }
