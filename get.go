@@ -301,8 +301,8 @@ func (s *Store) readAhead(q *consumequeue.Queue, c *selection, i int, req *GetRe
 		n++
 		size += int(u.Size)
 	}
-	if n > 0 && s.reader.Cold(c.places[n-1]) {
-		s.reader.ReadAhead(q, res.Next, c.wantedTags())
+	if cold := s.reader.LastCold(c.places[:n]); cold >= 0 {
+		s.reader.ReadAhead(q, res.Next, cold, c.wantedTags())
 	}
 	res.Records, res.views = s.log.ReadMany(c.places[:n], req.Trust, res.Records, res.views)
 }

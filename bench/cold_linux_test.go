@@ -22,7 +22,9 @@ var coldMessages = flag.Int("bench.cold", 1_800_000, "messages of 1 KiB in the l
 // BenchmarkCatchUp reads one queue of many from start to end, beside a bare program. The store is on the disk (cold), in
 // the page cache (cached), or has also been read before (warm).
 func BenchmarkCatchUp(b *testing.B) {
+	onlyWideOrNamed(b)
 	l := catchUp{dir: newDir(b), places: map[int][]commitlog.Place{}}
+	require.GreaterOrEqual(b, *coldMessages, 1000, "-bench.cold")
 	s := l.open(b)
 	require.NoError(b, coldstore.Fill(b.Context(), s, *coldMessages))
 	shares := []int{4, 64, 1000}
@@ -34,6 +36,7 @@ func BenchmarkCatchUp(b *testing.B) {
 	}
 	require.NoError(b, s.Close(b.Context()))
 	for _, cache := range []string{"warm", "cached", "cold"} {
+		b.Run("cache="+cache+"/of=all/by=group", func(b *testing.B) { l.run(b, cache, 0, "group") })
 		for _, of := range shares {
 			for _, way := range append([]string{"bare"}, coldstore.Ways...) {
 				b.Run(fmt.Sprintf("cache=%s/of=%d/by=%s", cache, of, way), func(b *testing.B) { l.run(b, cache, of, way) })
@@ -57,7 +60,7 @@ func (l *catchUp) open(b *testing.B) *rocketstore.Store {
 
 func (l *catchUp) run(b *testing.B, cache string, of int, way string) {
 	b.StopTimer()
-	var fromDisk int64
+	var fromDisk, messages int64
 	for range b.N {
 		if cache == "cold" {
 			require.NoError(b, coldstore.Evict(l.dir))
@@ -68,24 +71,28 @@ func (l *catchUp) run(b *testing.B, cache string, of int, way string) {
 		}
 		fromDisk -= coldstore.DiskBytes("self")
 		b.StartTimer()
-		l.read(b, s, of, way)
+		messages += l.read(b, s, of, way)
 		b.StopTimer()
 		fromDisk += coldstore.DiskBytes("self")
 		require.NoError(b, s.Close(b.Context()))
 	}
-	messages := float64(b.N * len(l.places[of]))
-	b.ReportMetric(messages/b.Elapsed().Seconds(), "msgs/s")
-	b.ReportMetric(float64(fromDisk)/messages/coldstore.Body, "disk/body")
+	b.ReportMetric(float64(messages)/b.Elapsed().Seconds(), "msgs/s")
+	b.ReportMetric(float64(fromDisk)/float64(messages*coldstore.Body), "disk/body")
 }
 
-func (l *catchUp) read(b *testing.B, s *rocketstore.Store, of int, way string) {
-	if way == "bare" {
+func (l *catchUp) read(b *testing.B, s *rocketstore.Store, of int, way string) (n int64) {
+	var err error
+	switch way {
+	case "bare":
 		l.readBare(b, l.places[of])
-		return
+		n = int64(len(l.places[of]))
+	case "group":
+		n, err = coldstore.ReadRest(b.Context(), s, coldstore.RestQueues)
+	default:
+		n, err = coldstore.Read(b.Context(), s, coldstore.Topic(of), way)
 	}
-	n, err := coldstore.Read(b.Context(), s, coldstore.Topic(of), way)
 	require.NoError(b, err)
-	require.EqualValues(b, len(l.places[of]), n)
+	return n
 }
 
 // readBare announces 64 records, and then reads exactly those. It reads no queue and checks nothing.

@@ -24,7 +24,13 @@ const Body = 1024
 // Topic names the topic whose queue 0 has one of every 4, 64 or 1,000 messages. It is also their key and their tag.
 func Topic(of int) string { return fmt.Sprint("OneOf", of) }
 
-// Fill puts n messages. Each body starts with the message's queue offset.
+// Rest is the topic of the other messages, which go to its RestQueues queues in turn.
+const (
+	Rest       = "Rest"
+	RestQueues = 64
+)
+
+// Fill puts n messages. Each body starts with the message's number in its topic.
 func Fill(ctx context.Context, s *rocketstore.Store, n int) error {
 	next := map[int]uint64{}
 	m := message.Message{Body: make([]byte, Body)}
@@ -35,7 +41,8 @@ func Fill(ctx context.Context, s *rocketstore.Store, n int) error {
 				of = every
 			}
 		}
-		if m.Topic, m.Properties = Topic(of), ""; of > 0 {
+		if m.Topic, m.QueueID, m.Properties = Rest, int32(next[0]%RestQueues), ""; of > 0 {
+			m.Topic, m.QueueID = Topic(of), 0
 			m.Properties = message.Properties("KEYS\x01" + m.Topic + "\x02TAGS\x01" + m.Topic + "\x02")
 		}
 		binary.BigEndian.PutUint64(m.Body, next[of])
@@ -75,6 +82,25 @@ func Read(ctx context.Context, s *rocketstore.Store, topic, way string) (n int64
 			return n, err
 		}
 	}
+}
+
+// ReadRest reads the first queues of [Rest] in turns, like a consumer group, and returns the number of messages.
+func ReadRest(ctx context.Context, s *rocketstore.Store, queues int) (n int64, _ error) {
+	next := make([]int64, queues)
+	for before := int64(-1); before != n; {
+		before = n
+		for id := range next {
+			res, err := s.Get(ctx, rocketstore.GetRequest{Topic: Rest, QueueID: int32(id), Offset: next[id]})
+			for i := 0; i < len(res.Records) && err == nil; i++ {
+				err = check(&res.Records[i], next[id]*RestQueues+int64(id))
+				n, next[id] = n+1, next[id]+1
+			}
+			if res.Release(); err != nil {
+				return n, err
+			}
+		}
+	}
+	return n, nil
 }
 
 func count(records iter.Seq2[commitlog.Record, error], first, step int64) (n int64, _ error) {

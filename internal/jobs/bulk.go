@@ -38,7 +38,7 @@ func (g *group) readBulk(list []Delivery) (n int) {
 	rd := g.store.Reader()
 	for i, p := range b.places {
 		if d := &list[i]; (i == 0 || d.unread != list[i-1].unread) && rd.Cold(p) {
-			rd.ReadAhead(d.unread, d.offset, nil)
+			rd.ReadAhead(d.unread, d.offset, p.Offset, nil)
 		}
 	}
 	b.records, b.views = rd.ReadMany(b.places, commitlog.TrustNothing, b.records[:0], b.views[:0])

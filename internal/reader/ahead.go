@@ -18,6 +18,13 @@ const (
 	aheadUnits  = 16 << 10
 )
 
+const (
+	// tightRanges replaces aheadRanges where more would leave the cache before they are read.
+	tightRanges = 32
+	// maxStride is the most bytes of the log that one get of a crowd's leader has read whole.
+	maxStride = 64 << 20
+)
+
 // Cold reports whether a record is neither cached nor on its way from the disk.
 func (rd *Reader) Cold(p commitlog.Place) bool { return rd.log.Queue().Cold(p.Offset, int(p.Size)) }
 
@@ -25,15 +32,39 @@ func placeOf(u *consumequeue.Unit) commitlog.Place {
 	return commitlog.Place{Offset: u.PhysicalOffset, Size: u.Size}
 }
 
-// ReadAhead announces the records of a queue from an offset on, if the reader seems to go through the queue. A reader with
-// a filter passes the tags codes that it wants.
-func (rd *Reader) ReadAhead(q *consumequeue.Queue, at int64, tags []int64) {
-	if before, err := q.Get(at - 1); tags == nil && (err != nil || rd.Cold(placeOf(&before))) {
+// LastCold returns the physical offset of the last cold record at places, or -1. Past the records that have been read ahead
+// it tests only the last place, because there the cache is hardly ever in pieces.
+func (rd *Reader) LastCold(places []commitlog.Place) int64 {
+	for _, p := range slices.Backward(places) {
+		if rd.Cold(p) {
+			return p.Offset
+		}
+		if p.Offset >= rd.aheadEnd.Load() {
+			break
+		}
+	}
+	return -1
+}
+
+// ReadAhead announces the records of a queue from an offset on, for a reader that needs the one at the physical offset cold.
+// It does nothing unless the reader seems to go through the queue. A reader with a filter passes the tags codes that it wants.
+func (rd *Reader) ReadAhead(q *consumequeue.Queue, at, cold int64, tags []int64) {
+	log := rd.log.Queue()
+	before, err := q.Get(at - 1)
+	if tags == nil && (err != nil || rd.Cold(placeOf(&before))) {
+		return
+	}
+	if err == nil && cold-before.PhysicalOffset < maxStride && rd.crowds.follow(cold) {
+		log.Announce(before.PhysicalOffset, int(max(cold-before.PhysicalOffset, 0))+aheadBytes)
 		return
 	}
 	p := plans.Get().(*plan)
-	p.log, p.ranges = rd.log.Queue(), p.ranges[:0]
-	p.fill(q, at, tags)
+	p.log, p.ranges = log, p.ranges[:0]
+	s := p.fill(q, at, tags)
+	if s.cold = cold; rd.crowds.join(s, func(offset int64) bool { return log.Cold(offset, 1) }) {
+		p.ranges = p.ranges[:min(len(p.ranges), tightRanges)]
+	}
+	rd.aheadEnd.Store(max(rd.aheadEnd.Load(), s.to))
 	if len(p.ranges) <= ownRanges {
 		p.users.Store(1)
 		p.run(p.ranges)
@@ -72,20 +103,26 @@ func (p *plan) run(ranges []commitlog.Place) {
 	}
 }
 
-func (p *plan) fill(q *consumequeue.Queue, at int64, tags []int64) {
+// fill lists the ranges from a queue offset on, and returns where they are.
+func (p *plan) fill(q *consumequeue.Queue, at int64, tags []int64) spot {
 	var units [64]consumequeue.Unit
 	ranges := pagecache.Ranges{To: p}
-	defer ranges.Flush()
+scan:
 	for end, n := at+aheadUnits, -1; at < end && n != 0; at += int64(n) {
 		n, _ = q.Read(at, units[:]) // the read of that unit reports a failure
 		for _, u := range units[:n] {
 			if u.Valid() && !u.IsFiller() && (tags == nil || slices.Contains(tags, u.TagsCode)) {
 				if ranges.Add(u.PhysicalOffset, u.Size); ranges.Count >= aheadRanges || ranges.Bytes >= aheadBytes {
-					return
+					break scan
 				}
 			}
 		}
 	}
+	if ranges.Flush(); ranges.Count == 0 {
+		return spot{}
+	}
+	from, to := p.ranges[0].Offset, p.ranges[ranges.Count-1].Offset
+	return spot{from: from, to: to, queue: q, share: float64(ranges.Bytes) / float64(max(to-from, 1))}
 }
 
 // announce starts to read records, which are given newest first.
@@ -95,43 +132,4 @@ func (rd *Reader) announce(places ...commitlog.Place) {
 		ranges.Add(p.Offset, p.Size)
 	}
 	ranges.Flush()
-}
-
-// Hits passes on the physical offsets that a key query finds, newest first. From a cold one on it holds some back, so that
-// the disk reads their records together. It holds twice as many each time, because the caller may want only the first.
-type Hits struct {
-	held []commitlog.Place
-	most int   // to hold
-	size int32 // of a recent record, because the index has no sizes
-}
-
-// Add passes an offset to yield, now or later. It returns false once yield has.
-func (h *Hits) Add(rd *Reader, offset int64, yield func(int64, error) bool) bool {
-	p := commitlog.Place{Offset: offset, Size: max(h.size, 1)}
-	if len(h.held) == 0 && !rd.Cold(p) {
-		return yield(offset, nil)
-	}
-	h.held = append(h.held, p)
-	return len(h.held) < h.most || h.Flush(rd, yield)
-}
-
-// Flush passes on the offsets that are held back. It returns false once yield has.
-func (h *Hits) Flush(rd *Reader, yield func(int64, error) bool) bool {
-	places := h.held
-	if len(places) == 0 {
-		return true
-	}
-	rd.announce(places...)
-	for _, p := range places {
-		if !yield(p.Offset, nil) {
-			return false
-		}
-	}
-	h.size = aheadBytes
-	for _, p := range places[:min(len(places), 4)] { // the least of a few, so that one large record does not count for all
-		header, _ := rd.log.Peek(p.Offset) // a wrong size only costs time
-		h.size = max(min(h.size, header.Size), 1)
-	}
-	h.held, h.most = places[:0], min(2*len(places), aheadRanges, aheadBytes/int(h.size))
-	return true
 }

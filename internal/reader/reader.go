@@ -44,6 +44,8 @@ type Reader struct {
 	deriver    *derive.Deriver
 	dispatched *atomic.Int64
 	mender     *mender // nil without other copies
+	crowds     crowds
+	aheadEnd   atomic.Int64 // about the last physical offset that was read ahead
 }
 
 // New returns a reader for a store's files. All records before the physical offset in dispatched are in their queues.
@@ -189,7 +191,7 @@ func (rd *Reader) ReadUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 		return commitlog.Record{}, mappedfile.View{}, rd.wrongUnit(q, at, "invalid physical offset %d or size %d", u.PhysicalOffset, u.Size)
 	}
 	if p := placeOf(u); rd.Cold(p) {
-		rd.ReadAhead(q, at, nil)
+		rd.ReadAhead(q, at, p.Offset, nil)
 		rd.announce(p)
 	}
 	r, v, err := rd.log.Read(u.PhysicalOffset)

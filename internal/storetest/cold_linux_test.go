@@ -40,7 +40,7 @@ func (d coldDir) open(t *testing.T, readOnly bool) *rocketstore.Store {
 }
 
 // read requires that f waits in no page fault, and returns the bytes that it reads from the disk. It tries up to three
-// times, because the test's own code may have to come from the disk.
+// times, because the kernel may take pages back at any time.
 func (d coldDir) read(t *testing.T, readOnly bool, f func(s *rocketstore.Store)) (bytes int64) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -79,6 +79,14 @@ func TestColdReadsTakeFewBytesAndWaitInNoPageFault(t *testing.T) {
 				require.LessOrEqual(t, bytes, int64(10*coldMessages/of*coldstore.Body))
 			})
 		}
+	}
+	for _, queues := range []int{2, coldstore.RestQueues} {
+		var n int64
+		bytes := d.read(t, false, func(s *rocketstore.Store) {
+			n, err = coldstore.ReadRest(t.Context(), s, queues)
+			require.NoError(t, err)
+		})
+		require.Less(t, bytes, 10*n*coldstore.Body, queues)
 	}
 	require.Less(t, d.read(t, false, func(s *rocketstore.Store) {
 		_, err := s.Message(t.Context(), coldstore.Topic(64), 0, 100)
