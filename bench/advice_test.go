@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/golden"
 )
 
 func TestAdviceFollowsTheFigures(t *testing.T) {
@@ -26,7 +27,7 @@ func TestAdviceFollowsTheFigures(t *testing.T) {
 }
 
 func TestBenchstatSkipsTheAdvice(t *testing.T) {
-	report, err := (&bench.Runner{Dir: t.TempDir()}).Tune(t.Context(), &bench.Options{SegmentSize: 1 << 20})
+	report, err := (&bench.Runner{Dir: golden.TempDir(t)}).Tune(t.Context(), &bench.Options{SegmentSize: 1 << 20})
 	require.NoError(t, err)
 	var out strings.Builder
 	require.NoError(t, report.WriteAdvice(&out))

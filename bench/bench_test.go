@@ -21,7 +21,7 @@ import (
 func TestCasesHaveNames(t *testing.T) {
 	for _, wide := range []bool{false, true} {
 		seen := make(map[string]bool)
-		for _, c := range bench.Cases(&bench.Options{All: true, Wide: wide, Workload: "file"}) {
+		for _, c := range bench.Cases(&bench.Options{Wide: wide, Workload: "file"}) {
 			require.False(t, seen[c.Name], c.Name)
 			seen[c.Name] = true
 			for _, part := range strings.Split(c.Name, "/")[1:] {
@@ -37,7 +37,7 @@ func TestCasesRun(t *testing.T) {
 	var groups []string
 	// Tests run before the benchmarks, and must not use up their time.
 	all := flag.Lookup("test.bench").Value.String() == ""
-	for _, c := range bench.Cases(&bench.Options{All: all, SegmentSize: 1 << 20, Pages: []int{1, 3}}) {
+	for _, c := range bench.Cases(&bench.Options{Quick: !all, SegmentSize: 1 << 20, Pages: []int{1, 3}}) {
 		groups = append(groups, c.Group())
 		dir := golden.TempDir(t)
 		run, err := c.Open(t.Context(), dir)

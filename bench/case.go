@@ -18,9 +18,9 @@ type Options struct {
 	// Pages are the numbers of pages of 4096 bytes that the cases of ranged syncs write at a time. Default 1, 4, 16, 64,
 	// 256.
 	Pages []int
-	// All adds the cases that measure this library rather than the disk, and lets each case take its time to set up.
-	All bool
-	// Wide adds more body sizes and writers. It implies All.
+	// Quick leaves out the cases that measure this library rather than the disk, and limits the time to set up the others.
+	Quick bool
+	// Wide adds more body sizes and writers. It overrides Quick.
 	Wide bool
 	// Workload is the path of a workload file, as "storectl bench --save-workload" writes it. Default: built-in traffic.
 	Workload string
@@ -37,17 +37,17 @@ func (o *Options) withDefaults() Options {
 	if len(c.Pages) == 0 {
 		c.Pages = []int{1, 4, 16, 64, 256}
 	}
-	c.All = c.All || c.Wide
+	c.Quick = c.Quick && !c.Wide
 	return c
 }
 
-// setUpTime limits how long a case writes its data, unless [Options].All is set. A slow disk gets less data.
+// setUpTime limits how long a case writes its data, under [Options].Quick. A slow disk gets less data.
 const setUpTime = 250 * time.Millisecond
 
 // setUpTimer returns a function that reports whether a case may write more data.
 func (o *Options) setUpTimer() func() bool {
 	start := time.Now()
-	return func() bool { return o.All || time.Since(start) < setUpTime }
+	return func() bool { return !o.Quick || time.Since(start) < setUpTime }
 }
 
 // Case is one measurement.

@@ -17,7 +17,7 @@ import (
 func Cases(o *Options) []Case {
 	opts := o.withDefaults()
 	groups := []func(*Options) []Case{appendCases, syncCases, readCases, recoveryCases, deviceCases, directCases, trafficCases, putCases}
-	if opts.All {
+	if !opts.Quick {
 		groups = append(groups, storeCases, rollCases, codecCases, queueCases, indexCases, txCases)
 	}
 	var all []Case
@@ -105,7 +105,7 @@ func putCases(o *Options) []Case {
 	var cases []Case
 	for _, p := range policies()[1:] {
 		for _, body := range bodies(&Options{Wide: true})[:3] {
-			if !o.All && body != 1<<10 {
+			if o.Quick && body != 1<<10 {
 				continue
 			}
 			for _, n := range slices.Compact(slices.Sorted(slices.Values(append(writers(o, p), 4)))) {

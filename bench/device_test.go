@@ -83,7 +83,7 @@ func (f *slowFile) Sync() error {
 func TestASlowDiskGetsAShorterFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for all, want := range map[bool]int64{false: 4 << 20, true: 64 << 20} {
-			size, err := fillFile(&slowFile{}, make([]byte, 1<<20), &Options{SegmentSize: 64 << 20, All: all})
+			size, err := fillFile(&slowFile{}, make([]byte, 1<<20), &Options{SegmentSize: 64 << 20, Quick: !all})
 			require.NoError(t, err)
 			require.Equal(t, want, size)
 		}
@@ -100,7 +100,7 @@ func TestQueuesThatTakeTooLongAreLeftOutWithANote(t *testing.T) {
 }
 
 func TestStoreCasesUseTheWorkload(t *testing.T) {
-	o := &Options{All: true, SegmentSize: 1 << 20, Workload: filepath.Join(golden.TempDir(t), "workload")}
+	o := &Options{SegmentSize: 1 << 20, Workload: filepath.Join(golden.TempDir(t), "workload")}
 	p := workload.Profile{Burst: 1, Topics: []workload.Topic{
 		{Name: "rare", Share: 0.00001, Queues: 2, Bodies: []workload.Size{{Bytes: 777, Share: 1}}},
 		{Name: "mine", Share: 100, Queues: 3, Bodies: []workload.Size{{Bytes: 777, Share: 1}}},

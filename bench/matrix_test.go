@@ -83,7 +83,7 @@ func newDir(b *testing.B) string {
 
 func options(b *testing.B) *bench.Options {
 	b.Helper()
-	o := &bench.Options{SegmentSize: *segment, Wide: *wide, All: wideOrNamed(), Workload: *traffic}
+	o := &bench.Options{SegmentSize: *segment, Wide: *wide, Quick: !wideOrNamed(), Workload: *traffic}
 	for text := range strings.SplitSeq(*pages, ",") {
 		if text == "" {
 			continue

@@ -52,7 +52,7 @@ func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, er
 	if err != nil {
 		return rep, err
 	}
-	err = r.measure(ctx, rep, cases, opts.All)
+	err = r.measure(ctx, rep, cases, !opts.Quick)
 	rep.Warnings = append(rep.Warnings, warnings(rep.Results, rep.Host)...)
 	if err != nil {
 		return rep, err
@@ -64,7 +64,7 @@ func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, er
 	return rep, err
 }
 
-// setupTime is what all cases together may take beyond their own time, unless [Options].All is set.
+// setupTime is what all cases together may take beyond their own time, under [Options].Quick.
 const setupTime = 30 * time.Second
 
 func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, all bool) error {

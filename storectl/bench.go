@@ -17,6 +17,7 @@ import (
 )
 
 type benchFlags struct {
+	all      bool
 	options  bench.Options
 	each     time.Duration
 	html     string
@@ -54,7 +55,7 @@ With --json the lines are {"host":{…}}, {"result":{…}}, {"warning":"…"}, {
 	cmd.Flags().DurationVar(&f.each, "each", 300*time.Millisecond, "how long each case runs; tuning takes about 135 times as long")
 	cmd.Flags().Int64Var(&f.options.SegmentSize, "segment-size", 64<<20, "segment size in bytes")
 	cmd.Flags().IntSliceVar(&f.options.Pages, "pages", nil, "pages of 4096 bytes that a ranged sync covers (default 1,4,16,64,256)")
-	cmd.Flags().BoolVar(&f.options.All, "all", false, "add the cases that measure this library rather than the disk")
+	cmd.Flags().BoolVar(&f.all, "all", false, "add the cases that measure this library rather than the disk")
 	cmd.Flags().BoolVar(&f.options.Wide, "wide", false, "more body sizes, writers and queues")
 	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
 	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the progress bar")
@@ -101,6 +102,7 @@ func (f *benchFlags) validate(dir string) error {
 }
 
 func (a *app) runBench(ctx context.Context, dir string, f *benchFlags) error {
+	f.options.Quick = !f.all
 	if err := errors.Join(f.validate(dir), a.unused(dir, nil)); err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func TestBenchMeasuresAndAdvises(t *testing.T) {
 			require.NotEmpty(t, row.Host.Kernel)
 		}
 	}
-	require.Equal(t, len(bench.Cases(&bench.Options{Pages: []int{1, 2}})), results)
+	require.Equal(t, len(bench.Cases(&bench.Options{Quick: true, Pages: []int{1, 2}})), results)
 	require.Contains(t, warnings, "no advice, because")
 	require.NotEmpty(t, tuning.Points)
 	require.Zero(t, tuning.MaxRate)
