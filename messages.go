@@ -100,6 +100,7 @@ func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record,
 	if err != nil || u.IsFiller() {
 		return r, false, err
 	}
+	s.reader.Prefetch(q, at)
 	r, v, err := s.reader.RecordOf(q, at, &u)
 	if err == nil {
 		r, err = detach(&r, v)

@@ -12,7 +12,7 @@ const (
 	// third of the processor time.
 	leastStream = 1 << 20
 	// kernelLead is how many bytes the kernel is expected to read ahead at most.
-	kernelLead = 16 << 20
+	kernelLead = 32 << 20
 	// maxAhead is the most bytes that Load reads ahead.
 	maxAhead = 4 << 20
 	// leastRun is how many cached pages just before a missing one show that a file is being read in order.
@@ -28,6 +28,9 @@ func (m *Map) Announce(off, n, end int) {
 		return
 	}
 	stream := n >= leastStream
+	if f, ok := m.file.(descriptor); ok && stream {
+		readInOrder(f.Fd())
+	}
 	for p := pagesOf(off, min(n+kernelLead, end-off)); stream && p.from < p.to; {
 		i, mask := p.next()
 		m.unclaimed(i).Or(m.missing(i, mask, 0))

@@ -41,6 +41,9 @@ func hidesCache(fd uintptr) bool {
 	return resident(b) != 0
 }
 
+// readInOrder doubles the kernel's read-ahead for a file.
+func readInOrder(fd uintptr) { _ = unix.Fadvise(int(fd), 0, 0, unix.FADV_SEQUENTIAL) }
+
 func willNeed(b []byte) { _ = unix.Madvise(b, unix.MADV_WILLNEED) }
 
 // dontNeed drops b, which maps a file at off, from the page tables and then from the cache.

@@ -11,6 +11,8 @@ func allCached(uintptr, int, int) bool { return false }
 
 func hidesCache(uintptr) bool { return false }
 
+func readInOrder(uintptr) {}
+
 func willNeed([]byte) {}
 
 func dontNeed([]byte, uintptr, int64) {}

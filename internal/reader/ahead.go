@@ -2,26 +2,26 @@ package reader
 
 import (
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/pagecache"
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/prefetch"
 )
 
 // Reading ahead ends at the first of these limits.
 const (
-	aheadRanges = 192     // separate reads from the disk
+	aheadRanges = 128     // separate reads from the disk
 	aheadBytes  = 4 << 20 // of the log
 	aheadUnits  = 16 << 10
 )
 
 const (
-	// tightRanges replaces aheadRanges where more would leave the cache before they are read.
+	// steadyRanges replaces aheadRanges for a reader that has read half as many records.
+	steadyRanges = 512
+	// tightRanges replaces it where more would leave the cache before they are read.
 	tightRanges = 32
-	// maxStride is the most bytes of the log that one get of a crowd's leader has read whole.
+	// maxStride is the most bytes of the log that are read whole for one get in a crowd.
 	maxStride = 64 << 20
 )
 
@@ -49,80 +49,32 @@ func (rd *Reader) LastCold(places []commitlog.Place) int64 {
 // ReadAhead announces the records of a queue from an offset on, for a reader that needs the one at the physical offset cold.
 // It does nothing unless the reader seems to go through the queue. A reader with a filter passes the tags codes that it wants.
 func (rd *Reader) ReadAhead(q *consumequeue.Queue, at, cold int64, tags []int64) {
-	log := rd.log.Queue()
-	before, err := q.Get(at - 1)
-	if tags == nil && (err != nil || rd.Cold(placeOf(&before))) {
-		return
-	}
-	if err == nil && cold-before.PhysicalOffset < maxStride && rd.crowds.follow(cold) {
-		log.Announce(before.PhysicalOffset, int(max(cold-before.PhysicalOffset, 0))+aheadBytes)
+	before, goesOn := rd.cachedAt(q, at-1)
+	if !goesOn && tags == nil {
 		return
 	}
 	p := plans.Get().(*plan)
-	p.log, p.ranges = log, p.ranges[:0]
-	s := p.fill(q, at, tags)
-	if s.cold = cold; rd.crowds.join(s, func(offset int64) bool { return log.Cold(offset, 1) }) {
+	p.log, p.ranges = rd.log.Queue(), p.ranges[:0]
+	defer p.start()
+	if stride := cold - before; stride > 0 && stride < maxStride && rd.crowds.follow(cold) {
+		p.Announce(before, int(stride)+aheadBytes)
+		return
+	}
+	most := aheadRanges
+	if _, steady := rd.cachedAt(q, at-steadyRanges/2); steady {
+		most = steadyRanges
+	}
+	s := p.fill(q, at, tags, most)
+	if s.cold = cold; rd.crowds.join(s, func(offset int64) bool { return p.log.Cold(offset, 1) }) {
 		p.ranges = p.ranges[:min(len(p.ranges), tightRanges)]
 	}
 	rd.aheadEnd.Store(max(rd.aheadEnd.Load(), s.to))
-	if len(p.ranges) <= ownRanges {
-		p.users.Store(1)
-		p.run(p.ranges)
-		return
-	}
-	p.users.Store(2)
-	go p.run(p.ranges[ownRanges:])
-	p.run(p.ranges[:ownRanges])
 }
 
-// ownRanges is how many ranges a reader announces itself. Announcing takes twice as long as reading, so another goroutine
-// does the rest meanwhile. A reader that overtakes it finds cold records, and announces them.
-const ownRanges = aheadRanges / 3
-
-// plan lists the ranges of the log that a reader needs next.
-type plan struct {
-	log    *mappedfile.Queue
-	ranges []commitlog.Place
-	users  atomic.Int32 // the last one returns the plan to the pool
-}
-
-var plans = sync.Pool{New: func() any { return new(plan) }}
-
-// Announce adds a range.
-func (p *plan) Announce(off int64, n int) {
-	p.ranges = append(p.ranges, commitlog.Place{Offset: off, Size: int32(n)})
-}
-
-func (p *plan) run(ranges []commitlog.Place) {
-	for _, r := range ranges {
-		p.log.Announce(r.Offset, int(r.Size))
-	}
-	if p.users.Add(-1) == 0 {
-		p.log = nil
-		plans.Put(p)
-	}
-}
-
-// fill lists the ranges from a queue offset on, and returns where they are.
-func (p *plan) fill(q *consumequeue.Queue, at int64, tags []int64) spot {
-	var units [64]consumequeue.Unit
-	ranges := pagecache.Ranges{To: p}
-scan:
-	for end, n := at+aheadUnits, -1; at < end && n != 0; at += int64(n) {
-		n, _ = q.Read(at, units[:]) // the read of that unit reports a failure
-		for _, u := range units[:n] {
-			if u.Valid() && !u.IsFiller() && (tags == nil || slices.Contains(tags, u.TagsCode)) {
-				if ranges.Add(u.PhysicalOffset, u.Size); ranges.Count >= aheadRanges || ranges.Bytes >= aheadBytes {
-					break scan
-				}
-			}
-		}
-	}
-	if ranges.Flush(); ranges.Count == 0 {
-		return spot{}
-	}
-	from, to := p.ranges[0].Offset, p.ranges[ranges.Count-1].Offset
-	return spot{from: from, to: to, queue: q, share: float64(ranges.Bytes) / float64(max(to-from, 1))}
+// cachedAt returns the physical offset of the record at a queue offset, and whether it exists and is not cold.
+func (rd *Reader) cachedAt(q *consumequeue.Queue, at int64) (int64, bool) {
+	u, err := q.Get(at)
+	return u.PhysicalOffset, err == nil && !rd.Cold(placeOf(&u))
 }
 
 // announce starts to read records, which are given newest first.
@@ -132,4 +84,22 @@ func (rd *Reader) announce(places ...commitlog.Place) {
 		ranges.Add(p.Offset, p.Size)
 	}
 	ranges.Flush()
+}
+
+// Prefetch lets the processor fetch the next few records of a queue together, for a reader that takes them one by one and
+// calls it for each. It never touches them, so it does not wait for the disk.
+func (rd *Reader) Prefetch(q *consumequeue.Queue, at int64) {
+	const records, each = 8, 2 << 10
+	if at%records != 0 {
+		return
+	}
+	var units [records]consumequeue.Unit
+	n, _ := q.Read(at, units[:]) // the read reports a failure, here and below
+	v, _ := rd.log.Queue().ViewFrom(units[0].PhysicalOffset)
+	defer v.Release()
+	for _, u := range units[:n] {
+		if b, from := v.Bytes(), u.PhysicalOffset-units[0].PhysicalOffset; u.Valid() && from >= 0 && from < int64(len(b))-each {
+			prefetch.Bytes(b[from:][:min(u.Size, each)])
+		}
+	}
 }
