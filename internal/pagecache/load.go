@@ -39,7 +39,7 @@ func (m *Map) Announce(off, n, end int) {
 	for p := pagesOf(off, n); p.from < p.to; {
 		i, mask := p.next()
 		if mask = m.missing(i, mask, 0); mask != 0 {
-			m.block(i).reading.Store(longestRead)
+			m.beginReading(i, end)
 			m.learn(i, uint64(mask)<<wordPages)
 		}
 		for ; mask != 0; mask &= mask - 1 {

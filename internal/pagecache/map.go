@@ -53,6 +53,7 @@ type block struct {
 	// has loaded them. Otherwise they would seem to have been cached all along, and never enter the window.
 	unclaimed []atomic.Uint32
 	full      atomic.Int32 // how many words were found to be cached whole
+	empty     atomic.Bool  // none of its pages was cached when reading began
 	reading   atomic.Int32 // above 0 while announced pages may still be on their way; forget counts it down
 }
 
@@ -122,7 +123,7 @@ func (m *Map) missing(i int, mask, others uint32) uint32 {
 // ask returns the pages of a mask that the kernel has, and remembers them.
 func (m *Map) ask(i int, mask uint32) uint32 {
 	unclaimed := m.unclaimed(i).Load()
-	if m.blind || mask&^unclaimed == 0 {
+	if m.blind || mask&^unclaimed == 0 || m.block(i).empty.Load() {
 		return 0
 	}
 	p := span(i, mask)
@@ -137,11 +138,22 @@ func (m *Map) ask(i int, mask uint32) uint32 {
 // askWhole asks for the block that starts with word i. That answer counts the pages that are still being read.
 func (m *Map) askWhole(i int) {
 	b, p := m.block(i), pages{i * wordPages, (i + blockWords) * wordPages}
-	if f, ok := m.file.(descriptor); ok && allCached(f.Fd(), p.from<<pageShift, len(m.slice(p))) && b.reading.Load() <= 0 {
+	n := len(m.slice(p))
+	if f, ok := m.file.(descriptor); ok && cachedPages(f.Fd(), p.from<<pageShift, n)<<pageShift >= n && b.reading.Load() <= 0 {
 		for k := range b.words {
 			b.words[k].Store(uint64(^b.unclaimed[k].Load()))
 		}
 		m.learn(i, 0)
+	}
+}
+
+// beginReading notes that pages of word i are about to be read. If its block is empty and ends before end, so that nobody
+// appends to it, the kernel need not be asked for each record.
+func (m *Map) beginReading(i, end int) {
+	b, size := m.block(i), blockWords*wordPages<<pageShift
+	off := i / blockWords * size
+	if f, ok := m.file.(descriptor); b.reading.Swap(longestRead) <= 0 && ok && off+size <= end {
+		b.empty.Store(cachedPages(f.Fd(), off, size) == 0)
 	}
 }
 
@@ -184,6 +196,7 @@ func (m *Map) forget() {
 				b.words[k].Store(0)
 			}
 			b.full.Store(0)
+			b.empty.Store(false)
 			b.reading.Add(-1)
 		}
 	}

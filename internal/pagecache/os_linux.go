@@ -23,11 +23,14 @@ func resident(b []byte) (mask uint32) {
 	return mask
 }
 
-// allCached reports whether n bytes of a file are cached or being read. It is far quicker than resident, and needs Linux 6.5.
-func allCached(fd uintptr, off, n int) bool {
+// cachedPages counts the pages in n bytes of a file that are cached or being read. It is far quicker than resident, and
+// returns -1 before Linux 6.5.
+func cachedPages(fd uintptr, off, n int) int {
 	var stat unix.Cachestat_t
-	err := unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &stat, 0)
-	return err == nil && stat.Cache<<pageShift >= uint64(n)
+	if unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &stat, 0) != nil {
+		return -1
+	}
+	return int(stat.Cache)
 }
 
 // hidesCache reports whether the kernel calls every page of a file cached, even one far past its end. It does so to a

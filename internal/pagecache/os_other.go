@@ -7,7 +7,7 @@ const supported = false
 
 func resident([]byte) uint32 { return allPages }
 
-func allCached(uintptr, int, int) bool { return false }
+func cachedPages(uintptr, int, int) int { return -1 }
 
 func hidesCache(uintptr) bool { return false }
 

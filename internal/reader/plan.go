@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -41,8 +42,11 @@ func (p *plan) start() {
 }
 
 func (p *plan) run(ranges []commitlog.Place) {
-	for _, r := range ranges {
+	for i, r := range ranges {
 		p.log.Announce(r.Offset, int(r.Size))
+		if i%32 == 31 {
+			runtime.Gosched() // with two processors, puts would wait for the whole plan
+		}
 	}
 	if p.users.Add(-1) == 0 {
 		p.log = nil
