@@ -21,10 +21,11 @@ func (l *Log) announce(places []Place) {
 
 // load waits until the record that starts at a position of a view is cached. The caller guards against faults.
 func load(v mappedfile.View, at int) {
-	v.Load(at, BlankSize, nil)
+	loaded := v.Load(at, BlankSize, nil)
 	if b := v.Bytes(); len(b)-at >= BlankSize {
-		if magic := binary.BigEndian.Uint32(b[at+posMagic:]); magic == MagicV1 || magic == MagicV2 {
-			v.Load(at, int(min(binary.BigEndian.Uint32(b[at:]), pagecache.MaxRecord)), nil)
+		size := int(min(binary.BigEndian.Uint32(b[at:]), pagecache.MaxRecord))
+		if magic := binary.BigEndian.Uint32(b[at+posMagic:]); size > loaded && (magic == MagicV1 || magic == MagicV2) {
+			v.Load(at, size, nil)
 		}
 	}
 }

@@ -77,18 +77,21 @@ func (l *Log) ReadMany(places []Place, trust Trust, records []Record, views []ma
 // viewMany appends a loaded view for each place and stops at the first failure. Places in one segment share a reference.
 func (l *Log) viewMany(places []Place, views []mappedfile.View) []mappedfile.View {
 	var run mappedfile.View
-	start := int64(0) // offset of run
+	start := int64(0)  // offset of run
+	var from, to int64 // loaded bytes of run
 	announce := func() { l.announce(places) }
 	for _, p := range places {
 		if at := p.Offset - start; at >= 0 && at < int64(len(run.Bytes())) {
 			views = append(views, run.From(int(at)))
 		} else if v, err := l.queue.ViewFrom(p.Offset); err == nil {
 			views = append(views, v)
-			run, start = v, p.Offset
+			run, start, to = v, p.Offset, 0
 		} else {
 			break
 		}
-		run.Load(int(p.Offset-start), int(min(p.Size, pagecache.MaxRecord)), announce)
+		if p.Offset < from || p.Offset+int64(p.Size) > to {
+			from, to = p.Offset, p.Offset+int64(run.Load(int(p.Offset-start), int(min(p.Size, pagecache.MaxRecord)), announce))
+		}
 	}
 	return views
 }

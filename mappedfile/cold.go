@@ -8,23 +8,27 @@ import (
 
 // Load waits until n bytes of the view, from at on, are in the page cache. Touching them then does not wait for the disk
 // in a page fault, which would hold up the garbage collector and so the whole process. If the bytes are [Queue.Cold], Load
-// first calls announce, unless it is nil.
+// first calls announce, unless it is nil. It returns how many bytes need no further call, which may be more than n.
 //
 // Load, Cold and Announce are advice. They ignore bytes that do not exist, and work only with the files of Linux.
-func (v View) Load(at, n int, announce func()) {
+func (v View) Load(at, n int, announce func()) int {
 	h := v.h
 	if h == nil || at < 0 {
-		return
+		return n
 	}
 	n = min(n, len(v.b)-at)
 	at += int(uintptr(unsafe.Pointer(unsafe.SliceData(v.b))) - uintptr(unsafe.Pointer(unsafe.SliceData(h.bytes))))
-	if h.pages.Cached(at, n) || h.seg.q.justWritten(h.seg.start+int64(at)) {
-		return
+	if cached := h.pages.Cached(at, n); cached >= n {
+		return cached
+	}
+	if h.seg.q.justWritten(h.seg.start + int64(at)) {
+		return n
 	}
 	if announce != nil && h.pages.Missing(at, n) {
 		announce()
 	}
 	h.pages.Load(at, n, int(min(h.seg.q.committed.Load()-h.seg.start, int64(len(h.bytes)))))
+	return n
 }
 
 // Cold reports whether some of n bytes at off are neither in the page cache nor announced. It stops at the segment's end.
@@ -34,7 +38,7 @@ func (q *Queue) Cold(off int64, n int) bool {
 		return false
 	}
 	at := int(off - s.start)
-	if h := s.h.Load(); h != nil && h.pages.Cached(at, min(n, len(h.bytes)-at)) || q.justWritten(off) {
+	if h := s.h.Load(); h != nil && h.pages.Cached(at, min(n, len(h.bytes)-at)) >= n || q.justWritten(off) {
 		return false
 	}
 	v, _ := q.ViewFrom(off) // the read reports a failure

@@ -65,7 +65,7 @@ func (m *Map) request(p pages, stream bool) {
 // Load returns when a range is cached, and reports whether it had to wait. If nobody has announced the range, and the file
 // seems to be read in order, it also reads ahead, but not past end.
 func (m *Map) Load(off, n, end int) (waited bool) {
-	if m.Cached(off, n) {
+	if m.Cached(off, n) >= n {
 		return false
 	}
 	for p := pagesOf(off, n); p.from < p.to; {

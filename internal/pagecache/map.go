@@ -88,17 +88,18 @@ func (m *Map) Close() {
 	m.closed = true
 }
 
-// Cached reports whether a range is known to be cached. It does not ask the kernel.
-func (m *Map) Cached(off, n int) bool {
-	if m == nil {
-		return true
+// Cached returns how many bytes from off on are known to be cached. It counts a little past n, and does not ask the kernel.
+func (m *Map) Cached(off, n int) int {
+	if m == nil || n <= 0 {
+		return n
 	}
-	for p := pagesOf(off, n); p.from < p.to; {
-		if i, mask := p.next(); uint32(m.known(i))&mask != mask {
-			return false
+	for page := uint(off) >> (pageShift & 63); ; {
+		run := uint(bits.TrailingZeros32(^(uint32(m.known(int(page/wordPages))) >> (page % wordPages))))
+		page += run
+		if cached := int(page<<(pageShift&63)) - off; cached >= n || run == 0 {
+			return max(cached, 0)
 		}
 	}
-	return true
 }
 
 // Missing reports whether a part of a range is neither cached nor announced.

@@ -99,7 +99,7 @@ func TestAMapNoticesThatTheKernelTookPagesBack(t *testing.T) {
 		for range 3 {
 			require.True(t, m.Load(5000, 100, mib))
 			dontNeed(m.bytes, f.Fd(), 0)
-			require.True(t, m.Cached(5000, 100))
+			require.GreaterOrEqual(t, m.Cached(5000, 100), 100)
 			time.Sleep(2 * trustFor)
 		}
 	})
