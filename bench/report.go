@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -81,7 +82,7 @@ func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, all boo
 			r.Before(&c)
 		}
 		res, err := r.one(ctx, &c)
-		if err != nil {
+		if err = cmp.Or(err, ctx.Err()); err != nil { // an interrupted case has no figures
 			return err
 		}
 		rep.Results = append(rep.Results, res)

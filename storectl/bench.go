@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -90,6 +91,9 @@ func (f *benchFlags) validate(dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return errors.Join(fmt.Errorf("%s is not a directory", dir), err)
 	}
+	if _, err := os.Stat(filepath.Dir(f.html)); f.html != "" && err != nil {
+		return fmt.Errorf("--html needs an existing directory: %w", err)
+	}
 	if f.each <= 0 || f.options.SegmentSize < 1<<20 {
 		return fmt.Errorf("--each is %v and --segment-size is %d: they must be positive and at least %d, respectively", f.each, f.options.SegmentSize, 1<<20)
 	}
@@ -107,7 +111,7 @@ func (a *app) runBench(ctx context.Context, dir string, f *benchFlags) error {
 		return err
 	}
 	progress := a.errOut
-	if f.quiet || a.json {
+	if f.quiet || a.json || !a.terminal {
 		progress = io.Discard
 	}
 	bar := progressbar.NewOptions(-1, progressbar.OptionSetWriter(progress), progressbar.OptionClearOnFinish(), progressbar.OptionSetSpinnerChangeInterval(0))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -46,6 +47,7 @@ func (f *trafficFlags) validate(cmd *cobra.Command, dir string) error {
 			return fmt.Errorf("--%s is empty: give a path", name)
 		}
 	}
+	storeDirs := append([]string{f.like, filepath.Join(f.like, "commitlog")}, f.reading.logDirs...)
 	switch _, err := os.Lstat(f.save); {
 	case err == nil:
 		return fmt.Errorf("--save-workload: %s exists: remove it or choose another name", f.save)
@@ -53,7 +55,7 @@ func (f *trafficFlags) validate(cmd *cobra.Command, dir string) error {
 		return errors.New("--like and --workload both describe the traffic: give only one")
 	case f.like == "" && len(f.reading.logDirs) > 0:
 		return errors.New("--commitlog names the log of the store to imitate: add --like STORE")
-	case f.like != "" && f.save == "" && liesIn(dir, f.like):
+	case f.like != "" && f.save == "" && slices.ContainsFunc(storeDirs, func(root string) bool { return liesIn(dir, root) }):
 		return fmt.Errorf("the benchmark writes to %s, which is in the store of --like: name another directory on that disk", dir)
 	}
 	return nil

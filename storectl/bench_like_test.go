@@ -51,6 +51,8 @@ func TestBenchRefusesBadTraffic(t *testing.T) {
 		"add --like":             {dir, "--commitlog", dir},
 		"choose another name":    {dir, "--save-workload", file},
 		"name another directory": {filepath.Join(store, "commitlog"), "--like", store},
+		"which is in the store":  {dir, "--like", store, "--commitlog", dir},
+		"--html needs":           {dir, "--html", filepath.Join(dir, "no", "page.html")},
 		"raise the segment size": {dir, "--workload", file, "--segment-size", "1048576"},
 	} {
 		var out bytes.Buffer
