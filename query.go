@@ -32,6 +32,7 @@ type QueryRequest struct {
 
 // Query yields the records of a topic that have a key, newest first. It filters out hash collisions and duplicates.
 // The records are copies that stay valid. Damage yields a [*mappedfile.CorruptError], and the rest follows.
+// A damaged index entry hides the older entries of its key in that file.
 // A record with a damaged magic number or position is left out, because it looks like a stale index entry.
 // While a full disk keeps messages out of the index, [ErrDiskFull] comes first, and the older records follow.
 func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {

@@ -19,6 +19,8 @@ const (
 const (
 	// steadyRanges replaces aheadRanges for a reader that has read half as many records.
 	steadyRanges = 512
+	// firstRanges replaces it until a reader has read that many.
+	firstRanges = 8
 	// tightRanges replaces it where more would leave the cache before they are read.
 	tightRanges = 32
 	// maxStride is the most bytes of the log that are read whole for one get in a crowd.
@@ -63,6 +65,8 @@ func (rd *Reader) ReadAhead(q *consumequeue.Queue, at, cold int64, tags []int64)
 	most := aheadRanges
 	if _, steady := rd.cachedAt(q, at-steadyRanges/2); steady {
 		most = steadyRanges
+	} else if _, begun := rd.cachedAt(q, at-firstRanges); !begun && tags == nil {
+		most = firstRanges
 	}
 	s := p.fill(q, at, tags, most)
 	if s.cold = cold; rd.crowds.join(s, func(offset int64) bool { return p.log.Cold(offset, 1) }) {

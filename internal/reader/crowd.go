@@ -2,6 +2,7 @@ package reader
 
 import (
 	"sync"
+	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 )
@@ -12,6 +13,8 @@ const (
 	// crowdReach is how many bytes are then read whole. Those who follow find nothing cold, so nobody sees them leave, and
 	// they must be counted again.
 	crowdReach = 256 << 20
+	// crowdPause is how long a crowd may stand still before it is counted again.
+	crowdPause = time.Second
 )
 
 // crowds notices when the readers of many sparse queues go through the same part of the log, as a consumer group does.
@@ -29,7 +32,8 @@ type spot struct {
 	queue    *consumequeue.Queue // of the last reader
 	share    float64             // of its bytes, wanted by all readers
 	crowded  bool
-	tight    bool // its pages have left the cache between two readers
+	moved    time.Time // when the crowd last went on
+	tight    bool      // its pages have left the cache between two readers
 }
 
 // follow reports whether a cold record is just ahead of a crowd, and moves the crowd there.
@@ -37,10 +41,15 @@ func (c *crowds) follow(cold int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.find(cold, true)
-	if s != nil {
-		s.from = cold
+	if s == nil {
+		return false
 	}
-	return s != nil
+	if time.Since(s.moved) > crowdPause {
+		*s = spot{}
+		return false
+	}
+	s.from, s.moved = cold, time.Now()
+	return true
 }
 
 // join counts a reader that will announce records. It reports whether the cache has too little room for all readers there.
@@ -59,7 +68,7 @@ func (c *crowds) join(reader spot, isCold func(offset int64) bool) (tight bool) 
 		*s = reader
 		s.tight = true
 	case s.share+reader.share >= crowdShare:
-		*s = spot{from: s.from, to: reader.from + crowdReach, crowded: true}
+		*s = spot{from: s.from, to: reader.from + crowdReach, crowded: true, moved: time.Now()}
 	default:
 		s.queue, s.share = reader.queue, s.share+reader.share
 	}

@@ -2,13 +2,17 @@ package reader
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 )
 
-func TestOnlyManyReadersOfOnePlaceAreACrowd(t *testing.T) {
+func TestOnlyManyReadersOfOnePlaceAreACrowd(t *testing.T) { synctest.Test(t, testCrowds) }
+
+func testCrowds(t *testing.T) {
 	const span = 16 << 20
 	for name, c := range map[string]struct {
 		readers, queues int
@@ -31,5 +35,7 @@ func TestOnlyManyReadersOfOnePlaceAreACrowd(t *testing.T) {
 		require.Equal(t, c.crowd, all.follow(2*span), name)
 		require.False(t, all.follow(span), "%s: a reader that has fallen behind is alone", name)
 		require.False(t, all.follow(crowdReach), "%s: the readers are counted again", name)
+		time.Sleep(2 * crowdPause)
+		require.False(t, all.follow(3*span), "%s: the crowd has left", name)
 	}
 }

@@ -89,9 +89,11 @@ func TestColdReadsTakeFewBytesAndWaitInNoPageFault(t *testing.T) {
 		require.Less(t, bytes, 10*n*coldstore.Body, queues)
 	}
 	require.Less(t, d.read(t, false, func(s *rocketstore.Store) {
-		_, err := s.Message(t.Context(), coldstore.Topic(64), 0, 100)
-		require.NoError(t, err)
-	}), int64(32<<10), "a single message starts no read-ahead")
+		for at := range int64(2) {
+			_, err := s.Message(t.Context(), coldstore.Topic(64), 0, 100+at)
+			require.NoError(t, err)
+		}
+	}), int64(100<<10), "two messages start little read-ahead")
 	d.read(t, false, func(s *rocketstore.Store) {
 		_, err := s.OffsetAt(t.Context(), coldstore.Topic(4), 0, 1)
 		require.NoError(t, err)
