@@ -303,8 +303,10 @@ func TestDamagedDelayedAndPreparedMessagesArrive(t *testing.T) {
 			require.Zero(t, g.queueEnd("D"), "it is not due yet")
 			g.flipLog(delayed.PhysicalOffset+inBody, leader)
 			g.flipLog(open.PhysicalOffset+5, leader)
-			now.Add(5000)
-			g.await("the delivery and the check", func() bool { return g.queueEnd("D") > 0 && asked.Load() > 0 })
+			g.await("the delivery and the check", func() bool {
+				now.Add(5000) // a delivery that met the second damage while it mended the first is tried again later
+				return g.queueEnd("D") > 0 && asked.Load() > 0
+			})
 		})
 	}
 }
