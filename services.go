@@ -51,6 +51,9 @@ func (s *opener) createServices() error {
 	s.createJobs()
 	s.services = services{s.keeper, s.delays, s.engine, s.ledger, s.timers, s.jobs}
 	warnings, err := s.keeper.Open()
+	if err == nil && !s.opts.ReadOnly { // if another program has deleted segments, save their values before a batch replaces them
+		s.keeper.Checkpoint(s.syncLog)
+	}
 	for _, text := range warnings {
 		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindDamagedTable, File: path.Join(recovery.QueueDir, systopic.Catalog), Text: text})
 	}
