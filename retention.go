@@ -448,8 +448,8 @@ func (r *retainer) armSizeWatch(works bool) {
 
 // shrink deletes what exceeds MaxBytes.
 func (r *retainer) shrink(ctx context.Context) error {
-	if !r.tooLong() || !r.store.path.leads() {
-		r.armSizeWatch(false)
+	if leads := r.store.path.leads(); !leads || !r.tooLong() {
+		r.armSizeWatch(leads) // puts may have passed the limit by now, which is no failure of deletion
 		return nil
 	}
 	// Only dispatched segments can be deleted. A stalled dispatch must not prevent making room.
