@@ -137,6 +137,7 @@ var table = map[string]layer{
 	"internal/dledger":         {[]string{"mappedfile"}, nil},
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
 	"internal/transfer":        {join(formats, "config", "internal/timerindex", ".", "internal/derive", "message"), above},
+	"internal/pending":         {join(formats, "inspect", "config", "recovery", "mappedfile", "message", "internal/derive", "internal/jobs", "internal/revive", "internal/timerindex"), nil},
 	"convert":                  {join(formats, "internal/timerindex", "inspect", "recovery", "internal/derive", "internal/unread", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
 	"inspect":                  {join(formats, "internal/progress", "internal/timerindex", "internal/snapshot", "internal/sparse", "internal/dledger", "internal/revive", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
 	"repair":                   {join(formats, "internal/progress", "internal/timerindex", "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},

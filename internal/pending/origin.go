@@ -1,0 +1,138 @@
+package pending
+
+import (
+	"bytes"
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// The properties of a copy in a retry topic of POP.
+const (
+	PropertyFirstPop    = "1ST_POP_TIME"
+	PropertyOriginGroup = "ORIGIN_GROUP"
+	PropertyOwner       = "POP_OWNER" // of work queues: the group, a space and the first queue id
+)
+
+// Tables holds the settings that tell whose a retry topic is.
+type Tables struct {
+	Offsets config.ConsumerOffsets
+	Topics  config.Topics
+	Groups  config.SubscriptionGroups
+}
+
+// LoadTables reads the tables of a store. It reports one that cannot be read, and leaves it empty.
+func LoadTables(d *inspect.Dir, report func(inspect.Finding)) *Tables {
+	t := &Tables{}
+	loadTable(d, &t.Offsets, report)
+	loadTable(d, &t.Topics, report)
+	loadTable(d, &t.Groups, report)
+	return t
+}
+
+func loadTable(d *inspect.Dir, t config.Table, report func(inspect.Finding)) {
+	notice, err := config.Load[mappedfile.File](mappedfile.IOFS(d.FS()), t)
+	if notice != nil {
+		report(inspect.Finding{Kind: inspect.BackupInUse, Severity: inspect.Warning, File: notice.File, Text: notice.Text})
+	}
+	if err != nil {
+		report(unreadable(t.File(), "finished messages may be listed", err))
+	}
+}
+
+func unreadable(file, effect string, err error) inspect.Finding {
+	return inspect.Finding{Kind: inspect.Unreadable, Severity: inspect.Error, File: file, Text: effect + ": " + err.Error()}
+}
+
+// OfGroup reports whether a topic holds the retries or the dead letters of a group.
+func OfGroup(topic []byte) bool {
+	return bytes.HasPrefix(topic, []byte(systopic.RetryPrefix)) || bytes.HasPrefix(topic, []byte(systopic.DeadLetterPrefix))
+}
+
+// Origin returns an item with the real topic and queue of a record. A retry or a dead letter also gets its kind and group.
+func (t *Tables) Origin(r *inspect.LogRecord) Item {
+	it := Item{Topic: string(r.Topic), QueueID: r.QueueID}
+	switch it.Topic {
+	case systopic.Schedule, systopic.Timer, systopic.Half, systopic.RocksDBHalf:
+		it.Topic, it.QueueID = cmp.Or(property(r, message.PropertyRealTopic), it.Topic), queueID(property(r, message.PropertyRealQueueID))
+	}
+	first := property(r, message.PropertyRetryTopic)
+	if group, ok := strings.CutPrefix(it.Topic, systopic.DeadLetterPrefix); ok {
+		it.Kind, it.Group = Dead, group
+	} else if name, ok := strings.CutPrefix(it.Topic, systopic.RetryPrefix); ok {
+		if it.Kind, it.Group = Retry, t.retryGroup(it.Topic, r); it.Group != name {
+			first = it.Topic
+		}
+	} else {
+		return it
+	}
+	if _, id, ok := strings.Cut(property(r, PropertyOwner), " "); ok {
+		it.QueueID = queueID(id)
+	}
+	// A dead letter of POP can name the retry topic as its first one.
+	it.Topic = cmp.Or(poppedTopic(first, it.Group), first, it.Topic)
+	return it
+}
+
+// queueID returns 0 for an invalid text.
+func queueID(text string) int32 {
+	if id, err := strconv.ParseUint(text, 10, 31); err == nil {
+		return int32(id)
+	}
+	return 0
+}
+
+// poppedTopic returns the TOPIC in %RETRY%GROUP_TOPIC or %RETRY%GROUP+TOPIC, or "".
+func poppedTopic(retryTopic, group string) string {
+	if rest, ok := strings.CutPrefix(retryTopic, systopic.RetryPrefix+group); ok && group != "" && rest != "" && (rest[0] == '_' || rest[0] == '+') {
+		return rest[1:]
+	}
+	return ""
+}
+
+// retryGroup returns the group that reads r from a retry topic. Groups and topics may contain "_", so the tables decide where
+// the name is split.
+func (t *Tables) retryGroup(topic string, r *inspect.LogRecord) string {
+	name := topic[len(systopic.RetryPrefix):]
+	owner, _, _ := strings.Cut(property(r, PropertyOwner), " ")
+	beforePlus, _, _ := strings.Cut(name, "+")
+	for _, group := range [...]string{owner, beforePlus, property(r, PropertyOriginGroup)} {
+		if poppedTopic(topic, group) != "" {
+			return group
+		}
+	}
+	popped := property(r, PropertyFirstPop) != ""
+	if first := property(r, message.PropertyRetryTopic); first != "" && (!popped || t.reads(name, topic)) {
+		return name
+	}
+	best, most := name, 0
+	for i := 1; i < len(name)-1; i++ {
+		if name[i] != '_' {
+			continue
+		}
+		group, read := name[:i], name[i+1:]
+		_, isGroup := t.Groups.Table.Get(group)
+		_, isTopic := t.Topics.Table.Get(read)
+		signs := 0
+		for _, sign := range [...]bool{t.reads(group, topic), t.reads(group, read), popped && isGroup, popped && isTopic} {
+			if sign {
+				signs++
+			}
+		}
+		if signs > most {
+			best, most = group, signs
+		}
+	}
+	return best
+}
+
+func (t *Tables) reads(group, topic string) bool {
+	_, ok := t.Offsets.Table.Get(topic + "@" + group)
+	return ok
+}

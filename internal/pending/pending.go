@@ -1,0 +1,184 @@
+// Package pending lists the messages of a store that are not finished.
+//
+// The answer comes from the commit log and the saved progress, so lost or lagging queues hide nothing. A first pass works out
+// the state of timers, POP and transactions. A second pass yields the messages. Memory grows with that state, but not with
+// the number of delayed messages, retries or dead letters.
+package pending
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// The kinds of items.
+const (
+	Timer          = "timer"
+	Delay          = "delay"
+	Unacknowledged = "unacknowledged"
+	Retry          = "retry"
+	Dead           = "dead"
+	Transaction    = "transaction"
+)
+
+// Kinds returns all kinds of items.
+func Kinds() []string { return []string{Timer, Delay, Unacknowledged, Retry, Dead, Transaction} }
+
+// Item is one unfinished message. Names are in their stored form.
+type Item struct {
+	Kind string
+	// Topic is the topic that the producer named. If the store does not tell, it is the retry or dead-letter topic.
+	Topic string
+	// QueueID is the queue in Topic. Most retries and dead letters do not record it, and have their own queue here.
+	QueueID int32
+	// Group is the consumer group, or the producer group of a transaction. Timers and delayed messages have none.
+	Group string
+	Keys  []string
+	Tag   string
+	// Due is when the message is delivered or comes back, in ms. It is 0 for dead letters and transactions.
+	Due            int64
+	PhysicalOffset int64
+	// Record is the message as stored. Its slices are valid until the next step of the iteration.
+	Record inspect.LogRecord
+}
+
+// Query selects items. The zero value selects all.
+type Query struct {
+	// Filter sees the Topic and QueueID of the item, unless it names the topic that holds the record.
+	Filter        inspect.Filter
+	Groups, Kinds []string
+	// Range bounds the physical offsets of the items.
+	Range inspect.LogRange
+}
+
+func (q *Query) wants(kinds ...string) bool {
+	return len(q.Kinds) == 0 || slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(q.Kinds, k) })
+}
+
+func (q *Query) wantsGroup(group string) bool {
+	return len(q.Groups) == 0 || slices.Contains(q.Groups, group)
+}
+
+// errStopped ends a walk whose caller wants no more items.
+var errStopped = errors.New("stopped")
+
+// List yields the unfinished messages in log order, and those of light queues last. A message appears once for each group that
+// has it open. List reports damage and state that it cannot read, and continues. An error ends the list.
+func List(ctx context.Context, d *inspect.Dir, q Query, report func(inspect.Finding)) iter.Seq2[Item, error] {
+	return func(yield func(Item, error) bool) {
+		l := &lister{dir: d, query: q, report: report, yield: yield}
+		if err := l.run(ctx); err != nil && !errors.Is(err, errStopped) {
+			yield(Item{}, cmp.Or(ctx.Err(), err))
+		}
+	}
+}
+
+// lister is one run of List.
+type lister struct {
+	dir    *inspect.Dir
+	query  Query
+	report func(inspect.Finding)
+	yield  func(Item, error) bool
+	view   inspect.LogRecord // what the filter sees
+	state
+}
+
+func (l *lister) run(ctx context.Context) error {
+	for _, kind := range l.query.Kinds {
+		if !slices.Contains(Kinds(), kind) {
+			return fmt.Errorf("unknown kind %q: use one of %s", kind, strings.Join(Kinds(), ", "))
+		}
+	}
+	if err := l.readState(ctx); err != nil {
+		return err
+	}
+	if l.delayed && l.query.wants(Delay, Retry) {
+		deriver, release, err := l.dir.Deriver("", l.report)
+		if err != nil {
+			return err
+		}
+		defer release()
+		l.deriver = deriver
+	}
+	if l.span.To > 0 {
+		if err := Walk(ctx, l.dir, l.span, ignore, l.visit); err != nil {
+			return err
+		}
+	}
+	return l.visitUnseenPops()
+}
+
+func ignore(inspect.Finding) {}
+
+// Walk visits the intact records of a range until visit fails. It stops before an unfinished atomic batch.
+func Walk(ctx context.Context, d *inspect.Dir, span inspect.LogRange, report func(inspect.Finding), visit func(*inspect.LogRecord) error) error {
+	batches := d.BatchFinder()
+	defer batches.Close()
+	var r inspect.LogRecord // declared here, so that it is allocated once
+	var err error
+	for r, err = range d.Log(ctx, span, report) {
+		if err != nil {
+			return err
+		}
+		batch, err := batches.Of(&r)
+		if err != nil || batch.State == inspect.BatchUnfinished {
+			return err
+		}
+		if r.Damaged != "" {
+			continue
+		}
+		if err := visit(&r); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// emit completes an item and yields it, if the query selects it.
+func (l *lister) emit(it Item, r *inspect.LogRecord) error {
+	q := &l.query
+	if !q.wants(it.Kind) || !q.wantsGroup(it.Group) || r.PhysicalOffset < q.Range.From || q.Range.To > 0 && r.PhysicalOffset >= q.Range.To {
+		return nil
+	}
+	if removed, err := l.isRemoved(&it, r); removed || err != nil {
+		return err
+	}
+	if l.view = *r; !NamesTopic(&q.Filter, r.Topic) {
+		l.view.Topic, l.view.QueueID = []byte(it.Topic), it.QueueID
+	}
+	if it.Kind == Transaction {
+		l.view.SysFlag = r.SysFlag.WithTransaction(message.FlagPrepared)
+	}
+	if !l.dir.Match(&q.Filter, &l.view) {
+		return nil
+	}
+	it.Keys = slices.AppendSeq([]string{}, message.Keys(property(r, message.PropertyKeys)))
+	it.Tag, it.PhysicalOffset, it.Record = property(r, message.PropertyTags), r.PhysicalOffset, *r
+	if !l.yield(it, nil) {
+		return errStopped
+	}
+	return nil
+}
+
+// NamesTopic reports whether a filter asks for a topic by its name.
+func NamesTopic(f *inspect.Filter, topic []byte) bool {
+	for _, list := range f.OneOf {
+		for i := range list {
+			if NamesTopic(&list[i], topic) {
+				return true
+			}
+		}
+	}
+	return f.Topic == string(topic)
+}
+
+func property(r *inspect.LogRecord, name string) string {
+	return string(message.Lookup(r.Properties, name))
+}
