@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"maps"
 	"strings"
+	"sync"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -29,6 +31,9 @@ type Filter struct {
 	Transaction *message.SysFlag
 	// OneOf holds lists of alternatives, such as one filter for each of several topics. One filter of each list must match.
 	OneOf [][]Filter
+	// Where is called for the messages that match the other fields, and must return true. It receives each message of a
+	// batch of 5.x, and the batch itself only if that cannot be unpacked. It must not keep or change the record.
+	Where func(*commitlog.Record) bool
 }
 
 // Match reports whether the record r of d matches f. It uses the fields of a damaged record as they are. A batch of 5.x
@@ -58,6 +63,24 @@ func (f *Filter) eachListHas(ok func(*Filter) bool) bool {
 
 // matchOne is Match without a look inside a batch.
 func (d *Dir) matchOne(f *Filter, r *LogRecord) bool {
+	return d.matchFields(f, r) && (f.Where == nil || r.unpack() == nil && callWhere(f.Where, &r.Record))
+}
+
+// lentRecords holds the copies that callWhere passes on. BenchmarkMatchWhere shows the saved allocation.
+var lentRecords = sync.Pool{New: func() any { return new(commitlog.Record) }}
+
+// callWhere passes a copy of r. Passing r itself would move each record of every walk to the heap.
+func callWhere(where func(*commitlog.Record) bool, r *commitlog.Record) bool {
+	lent, _ := lentRecords.Get().(*commitlog.Record)
+	*lent = *r
+	ok := where(lent)
+	*lent = commitlog.Record{}
+	lentRecords.Put(lent)
+	return ok
+}
+
+// matchFields is matchOne without Where.
+func (d *Dir) matchFields(f *Filter, r *LogRecord) bool {
 	switch {
 	case f.Topic != "" && f.Topic != string(r.Topic),
 		f.Queue != nil && *f.Queue != r.QueueID,

@@ -117,6 +117,7 @@ that file.`,
 	if err = joinOnce(err, a.out.Flush()); err != nil {
 		a.trouble(err)
 	}
+	a.warnOfSkipped()
 	return a.status
 }
 

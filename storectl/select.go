@@ -19,6 +19,7 @@ import (
 type selection struct {
 	queueChoice
 	filter          inspect.Filter
+	where           condition
 	limits          inspect.LogRange
 	keys, tags, ids several[string]
 	transactions    several[string]
@@ -40,6 +41,7 @@ func (s *selection) flags(cmd *cobra.Command) {
 	severalFlag(cmd, &s.tags, "tag", "only records with this tag")
 	severalFlag(cmd, &s.ids, "id", "only records with this message id, the broker's or the client's (UNIQ_KEY)")
 	f.StringArrayVar(&s.properties, "property", nil, "only records with this property or header: NAME or NAME=VALUE; may be given more than once")
+	s.where.flags(cmd)
 	timeRangeFlags(cmd, &s.filter)
 	severalFlag(cmd, &s.transactions, "transaction", "only records with this transaction type: none, prepared, commit or rollback")
 	f.Int64Var(&s.limit, "limit", 0, "stop after this many records (0: no limit)")
@@ -49,6 +51,9 @@ func (s *selection) flags(cmd *cobra.Command) {
 // prepare builds the filter from the flags and reads the cursor.
 func (s *selection) prepare() error {
 	f := &s.filter
+	if err := s.where.prepare(f); err != nil {
+		return err
+	}
 	s.narrow(f)
 	var types []*message.SysFlag
 	for _, name := range s.transactions {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/internal/outlet"
+	"github.com/rocketstore/rocketstore/internal/where"
 )
 
 // handleSignals returns a context that ends with SIGINT, SIGTERM or SIGHUP. SIGQUIT prints all stacks and stops nothing,
@@ -79,7 +80,7 @@ func (a *app) queueOutput(cmd *cobra.Command, stdout io.Writer) (release func())
 	out.Resumed, errOut.Resumed = report, report
 	a.out.Reset(out)
 	a.errOut, a.outlets = errOut, []*outlet.Queue{out, errOut}
-	if err := checkTimeZone(); err != nil {
+	if err := where.CheckTimeZone(); err != nil {
 		log.Warn("log times and the hours of deleteWhen are in UTC", "err", err)
 	}
 	return func() {

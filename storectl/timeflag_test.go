@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/where"
 )
 
 func TestTimesAreReadAsPeopleWriteThem(t *testing.T) {
@@ -15,16 +17,16 @@ func TestTimesAreReadAsPeopleWriteThem(t *testing.T) {
 		"2026-11-29 20:35", " 2026-11-29 20:35:00,000 ", "2026-11-29T20:35", "2026-11-29 12:35:00 +0000",
 		"48h ago", "2 days ago", "1d 23h 60min ago",
 	} {
-		got, err := parseTime(text, now)
+		got, err := where.ParseTime(text, now)
 		require.NoError(t, err, text)
 		require.Equal(t, want.UnixMilli(), got.UnixMilli(), text)
 	}
 	for _, text := range []string{"20261129", "202611292035", "3600", "-1", "1999-12-31", "20000d ago"} {
-		_, err := parseTime(text, now)
+		_, err := where.ParseTime(text, now)
 		require.ErrorContains(t, err, "before the year 2000", text)
 	}
 	for _, text := range []string{"", "01/02/2026", "2026-13-01", "ago", "-2h ago", "NaN", "1e30d ago", "2 months ago"} {
-		_, err := parseTime(text, now)
+		_, err := where.ParseTime(text, now)
 		require.ErrorContains(t, err, timeForms, text)
 	}
 }

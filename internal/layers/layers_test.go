@@ -102,6 +102,8 @@ var table = map[string]layer{
 	"index":                    {[]string{"internal/pagecache", "message", "dialect", "mappedfile", "internal/invariant"}, below},
 	"internal/batchlog":        {[]string{"commitlog", "consumequeue", "mappedfile"}, nil},
 	"internal/ledger":          {join(formats, "internal/service", "internal/change", "mappedfile", "message"), nil},
+	"internal/body":            {[]string{"commitlog"}, []string{compress, lz4, "golang.org/x/text", "google.golang.org/protobuf"}},
+	"internal/where":           {[]string{"internal/body", "commitlog", "message"}, []string{"github.com/expr-lang/expr"}},
 	"internal/histogram":       {},
 	"internal/paced":           {[]string{"internal/histogram"}, []string{xsys}},
 	"internal/tune":            {[]string{".", "internal/paced", "internal/workload", "mappedfile", "message"}, []string{xsys}},
@@ -160,7 +162,7 @@ var table = map[string]layer{
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/body", "internal/where", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},
