@@ -19,6 +19,8 @@ type StatOptions struct {
 	Filter Filter
 	// LogOnly skips the queue files and the index.
 	LogOnly bool
+	// Producers and Keys ask for those fields of [Stat].
+	Producers, Keys bool
 	// Progress, if not nil, is called periodically with the read and total bytes of the commit log.
 	Progress func(done, total int64)
 }
@@ -96,6 +98,12 @@ type Stat struct {
 	Tags    []Share    `json:"tags"`
 	Index   []IndexUse `json:"index"`
 	Lags    []GroupLag `json:"lags"` // largest first
+	// Producers has the senders' addresses without their ports. Keys counts a message for each of its keys. Both are sorted by
+	// bytes, and keep only the largest shares if there are more than 65536.
+	Producers []Share `json:"producers,omitempty"`
+	Keys      []Share `json:"keys,omitempty"`
+	// Uncounted is the most bytes that a share of Producers or Keys can lack, or an unlisted one can have. 0 means exact.
+	Uncounted int64 `json:"uncounted,omitempty"`
 }
 
 // maxShares limits the names counted separately in each category. The rest count as Others.
@@ -112,7 +120,7 @@ const (
 // ([Unreadable]) as findings and counts the rest. It fails only if ctx ends.
 //
 // Stat needs a few hundred bytes for each of up to 65536 topics, queues, hours and tags, and 4 bytes per slot of one
-// countIndex file.
+// index file.
 func (d *Dir) Stat(ctx context.Context, o StatOptions, report func(Finding)) (*Stat, error) {
 	id, unread := d.lineBestEffort()
 	s := &statCounter{
@@ -153,6 +161,9 @@ type statCounter struct {
 	tags     map[string]*Share
 	sizes    [33]Share
 	seen     map[Finding]bool // read errors already reported, at most maxFindings
+
+	producers, keys ranking
+	keyed           int64 // messages counted in keys
 }
 
 // handleError reports each distinct read error once. It returns only the error of ctx.
@@ -264,7 +275,7 @@ func (s *statCounter) countRecord(r *LogRecord) {
 	if removed {
 		s.out.Log.Removed += int64(r.Size)
 	}
-	if !s.dir.Match(&s.o.Filter, r) {
+	if !s.rank(r) {
 		return
 	}
 	s.out.Records++
@@ -381,7 +392,7 @@ func (s *statCounter) countUnits(ctx context.Context) error {
 	use.Slack = use.Bytes - used
 	for _, t := range s.topics {
 		for _, q := range t.queues {
-			if n := q.end - q.first - q.count; n > 0 && s.o.Filter.Since == 0 && s.o.Filter.Until == 0 {
+			if n := q.end - q.first - q.count; n > 0 && s.o.Filter.Since == 0 && s.o.Filter.Until == 0 && s.o.Filter.Where == nil {
 				use.Holes += n
 			}
 		}
@@ -447,7 +458,7 @@ func (s *statCounter) sort() {
 	for _, t := range s.tags {
 		s.out.Tags = append(s.out.Tags, *t)
 	}
-	byBytes := func(a, b Share) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name)) }
+	s.out.Producers, s.out.Keys, s.out.Uncounted = s.producers.sorted(), s.keys.sorted(), max(s.producers.floor, s.keys.floor)
 	for _, shares := range [][]Share{s.out.Topics, s.out.ByQueue, s.out.Tags} {
 		slices.SortFunc(shares, byBytes)
 	}

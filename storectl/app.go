@@ -33,13 +33,14 @@ type app struct {
 	verb   *cobra.Command // the running command
 	shown  map[inspect.Finding]bool
 
-	notUTF8  sync.Once       // guards the remark about bytes that JSON cannot hold
-	terminal bool            // standard error is a terminal
-	outlets  []*outlet.Queue // the streams of a server
+	notUTF8     sync.Once       // guards the remark about bytes that JSON cannot hold
+	terminal    bool            // standard error is a terminal
+	outTerminal bool            // standard output is one
+	outlets     []*outlet.Queue // the streams of a server
 }
 
 func newApp(stdout, stderr io.Writer) *app {
-	return &app{out: bufio.NewWriterSize(stdout, 64<<10), errOut: stderr, terminal: isTerminal(stderr)}
+	return &app{out: bufio.NewWriterSize(stdout, 64<<10), errOut: stderr, terminal: isTerminal(stderr), outTerminal: isTerminal(stdout)}
 }
 
 // group is a section of verbs in the help.

@@ -47,6 +47,7 @@ The exit status is 1 if no record was found, or if some were damaged.`,
 			if err != nil {
 				return err
 			}
+			defer p.warn()
 			p.columns = append([]column{{"AT", -12}}, p.columns...)
 			c := &carving{app: a, table: p, o: o, topics: topics.orZero(), export: export}
 			for _, name := range args {

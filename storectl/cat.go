@@ -11,7 +11,7 @@ import (
 func (a *app) cat() *cobra.Command {
 	var r reading
 	var s selection
-	var body string
+	var body, format string
 	cmd := &cobra.Command{
 		Use:   "cat DIR",
 		Short: "List the records of the commit log in log order",
@@ -23,19 +23,23 @@ damage is reported as a finding. Records after damage may be leftovers from befo
 The records of an atomic batch show "batch at OFFSET", the physical offset of its head.
 
 With --cursor FILE, the next call continues where this one stopped, and lists only new records. If a
-broker may be running on the store, standard error shows when the store was read.`,
+broker may be running on the store, standard error shows when the store was read.
+
+` + whereHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.prepare(); err != nil {
 				return err
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
-				p, err := a.records(d, body)
+				p, err := a.formatted(d, format, body, &s.where.decoding)
 				if err != nil {
 					return err
 				}
+				defer p.warn()
+				s.printer = p
 				began := time.Now()
-				err = s.each(cmd.Context(), a, d, p.print)
+				err = s.each(cmd.Context(), a, d, s.print)
 				a.seen(d, began)
 				return err
 			})
@@ -44,5 +48,6 @@ broker may be running on the store, standard error shows when the store was read
 	r.flags(cmd)
 	s.flags(cmd)
 	bodyFlag(cmd, &body)
+	formatFlag(cmd, &format)
 	return cmd
 }

@@ -15,7 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -29,12 +31,15 @@ type consuming struct {
 	group    string
 	tags     several[string]
 	from     string
+	where    condition
+	format   string
 	count    int
 	lagEvery time.Duration
 	logLevel string
 	options  consumer.Options // built from the flags
 	seen     int
 	rows     *table
+	printer  *records // decodes bodies, and prints the formats csv and body
 	recent   throttle
 
 	mu      sync.Mutex      // guards printed
@@ -67,6 +72,9 @@ func (a *app) consume() *cobra.Command {
 Without --group, consume reads all queues and stores no offsets. With --group, it joins that group,
 receives its share of the queues, and marks printed messages as consumed.
 
+--where filters in this process, and --count counts the matches. With --group, the messages that do not
+match are consumed too: the group never receives them again. To only look, leave out --group.
+
 --from sets the start: last, first, or a time such as "2h ago". A group with a stored offset
 continues there. Brokers may start a new group at the first message of a queue from which nothing
 has been deleted, regardless of --from.
@@ -80,6 +88,8 @@ queues of the topic.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context()) },
 	}
 	c.network.flags(cmd)
+	c.where.flags(cmd)
+	formatFlag(cmd, &c.format)
 	f := cmd.Flags()
 	f.VarP(&c.topics, "topic", "t", "the topic; may be repeated")
 	f.StringVarP(&c.group, "group", "g", "", "consume as a member of this group")
@@ -99,6 +109,7 @@ func (c *consuming) run(ctx context.Context) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
+	defer c.printer.warn()
 	c.rows = c.table(column{"queue", 24}, column{"offset", -8}, column{"stored", 24}, column{"tag", 10}, column{"key", 16}, column{"body", 0})
 	consume := c.consumeInGroup
 	if c.group == "" {
@@ -128,6 +139,15 @@ func (c *consuming) prepare() (err error) {
 	o.Group, o.Topics = c.group, make(map[string]string)
 	for _, topic := range c.topics {
 		o.Topics[topic] = c.expression()
+	}
+	if err := c.where.prepare(&inspect.Filter{}); err != nil {
+		return err
+	}
+	if c.printer, err = c.formatted(nil, c.format, "", &c.where.decoding); err != nil {
+		return err
+	}
+	if c.where.given && c.group != "" {
+		c.remark("the group " + c.group + " also consumes the messages that --where hides; leave out --group to only look")
 	}
 	return nil
 }
@@ -192,7 +212,7 @@ func (c *consuming) consumeInGroup(ctx context.Context) (err error) {
 		if err := c.print(m); err != nil {
 			return err
 		}
-		if c.seen == c.count {
+		if c.count > 0 && c.seen == c.count {
 			cancel() // the loop must continue once more to acknowledge this message
 		}
 	}
@@ -249,7 +269,7 @@ func (c *consuming) poll(ctx context.Context, p *consumer.Puller) error {
 			if err := c.print(m); err != nil {
 				return err
 			}
-			if c.seen == c.count {
+			if c.count > 0 && c.seen == c.count {
 				break
 			}
 		}
@@ -290,22 +310,42 @@ type consumed struct {
 	headerFields
 }
 
-// print prints a message and flushes the output.
+// recordOf returns a received message as a record. The consumer has already undone the client's compression.
+func recordOf(m *message.Received) *inspect.LogRecord {
+	return &inspect.LogRecord{Record: commitlog.Record{
+		Size: m.StoreSize, QueueID: m.QueueID, Flag: m.Flag, QueueOffset: m.QueueOffset, PhysicalOffset: m.PhysicalOffset,
+		SysFlag: m.SysFlag.Transaction(), ReconsumeTimes: m.ReconsumeTimes,
+		BornTimestamp: m.BornTimestamp, BornHost: m.BornHost, StoreTimestamp: m.StoreTimestamp, StoreHost: m.StoreHost,
+		Body: m.Body, Topic: []byte(m.Topic), Properties: []byte(m.Properties),
+	}}
+}
+
+// print prints a message if it matches, and flushes the output.
 func (c *consuming) print(m *message.Received) error {
-	c.seen++
 	c.markPrinted(m)
+	r, body := recordOf(m), m.Body
+	if c.where.expr != nil && !c.where.expr.Match(&r.Record) {
+		return nil
+	}
+	c.seen++
+	if listsMessages(c.format) {
+		return joinOnce(c.printer.print(r, inspect.Batch{}), c.out.Flush())
+	}
+	if c.printer.body != "" {
+		body = c.printer.bodyBytes(r)
+	}
 	v := consumed{
 		headerFields: headersOf(m.Properties),
 		Topic:        naming.Show(m.Topic), Broker: m.BrokerName, Queue: m.QueueID, Offset: m.QueueOffset, ID: m.ID(), Stored: clock(m.StoreTimestamp),
 		Tries: m.ReconsumeTimes, Properties: m.Properties.Map(), PropertiesBase64: unlessUTF8([]byte(m.Properties)),
 	}
-	if utf8.Valid(m.Body) {
-		v.Body = string(m.Body)
+	if utf8.Valid(body) {
+		v.Body = string(body)
 	} else {
-		v.Bytes = m.Body
+		v.Bytes = body
 	}
 	keys, _ := m.Properties.Get(message.PropertyKeys)
-	err := c.rows.row(v, fmt.Sprintf("%s/%s/%d", m.Topic, m.BrokerName, m.QueueID), m.QueueOffset, clock(m.StoreTimestamp), m.Tag(), keys, string(m.Body))
+	err := c.rows.row(v, fmt.Sprintf("%s/%s/%d", m.Topic, m.BrokerName, m.QueueID), m.QueueOffset, clock(m.StoreTimestamp), m.Tag(), keys, string(body))
 	return errors.Join(err, c.out.Flush())
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,7 @@ import (
 
 var (
 	errExportBody   = errors.New("--body must be stored, plain or redacted")
-	errExportFormat = errors.New("--format must be lines or raw")
+	errExportFormat = errors.New("--format must be lines, raw, csv or body")
 )
 
 func (a *app) export() *cobra.Command {
@@ -41,6 +42,8 @@ removals travel as records of the topic rmq_sys_CATALOG.
 xxh64 HASH", except for the broker's own marks that end transactions. Both update the lengths and
 CRCs and keep the properties.
 
+--format csv and --format body decode the bodies for people and other tools. import cannot read them.
+
 To resume after an interruption, pass the same --cursor FILE each time. Alternatively, set --from to
 the last line's physicalOffset plus 1.`,
 		Args: cobra.ExactArgs(1),
@@ -48,7 +51,7 @@ the last line's physicalOffset plus 1.`,
 			if err := s.prepare(); err != nil {
 				return err
 			}
-			if format != "lines" && format != "raw" {
+			if format != "lines" && format != "raw" && !listsMessages(format) {
 				return errExportFormat
 			}
 			if body != "stored" && body != "plain" && body != "redacted" {
@@ -57,18 +60,45 @@ the last line's physicalOffset plus 1.`,
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				began := time.Now()
 				x := exporter{app: a, dir: d, chosen: &s, body: body, format: format, withRemoved: removed}
-				err := x.run(cmd.Context())
-				a.seen(d, began)
-				return err
+				defer a.seen(d, began)
+				if listsMessages(format) {
+					return x.list(cmd.Context(), cmd.Flags().Changed("body"))
+				}
+				return x.run(cmd.Context())
 			})
 		},
 	}
 	r.flags(cmd)
 	s.flags(cmd)
 	cmd.Flags().StringVar(&body, "body", "stored", "form of the bodies: stored, plain (decompressed) or redacted (size and hash)")
-	cmd.Flags().StringVar(&format, "format", "lines", "lines (JSON) or raw (the records' bytes)")
+	cmd.Flags().StringVar(&format, "format", "lines", "lines (JSON) or raw (the records' bytes) for import; csv (for a spreadsheet) or body (the decoded bodies alone)")
 	cmd.Flags().BoolVar(&removed, "removed", false, "also write trimmed messages and those of deleted topics, while the log has them")
 	return cmd
+}
+
+// list writes the messages as CSV or as bare bodies.
+func (x *exporter) list(ctx context.Context, hasBodyFlag bool) error {
+	form := ""
+	if hasBodyFlag {
+		form = strings.Replace(x.body, "stored", "text", 1)
+	}
+	p, err := x.formatted(x.dir, x.format, form, &x.chosen.where.decoding)
+	if err != nil {
+		return err
+	}
+	defer p.warn()
+	defer x.reportRemoved()
+	x.chosen.printer = p
+	return x.chosen.each(ctx, x.app, x.dir, func(r *inspect.LogRecord, batch inspect.Batch) error {
+		if r.Damaged != "" {
+			return errLeftOut
+		}
+		if _, removed := p.removals.RemovalOf(&r.Record); removed && !x.withRemoved {
+			x.leftOut++
+			return errLeftOut
+		}
+		return x.chosen.print(r, batch)
+	})
 }
 
 // timerStates reads the log from a physical offset on, to tell the waiting timers from the finished ones.

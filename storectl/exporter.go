@@ -159,10 +159,14 @@ func (x *exporter) writeOutlived(ctx context.Context) error {
 	return nil
 }
 
-func (x *exporter) reportLeftOut() {
+func (x *exporter) reportRemoved() {
 	if x.leftOut > 0 {
 		x.remark(fmt.Sprintf("trimmed or deleted messages that were left out: %d (--removed exports them)", x.leftOut))
 	}
+}
+
+func (x *exporter) reportLeftOut() {
+	x.reportRemoved()
 	var keys []string
 	for e := range x.removals.Values("") {
 		if !x.written[e.Name] && (x.chosen.cursor == "" || e.At >= x.chosen.limits.From) {

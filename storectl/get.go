@@ -25,6 +25,7 @@ const defaultScan = 8 << 30
 // getFlags holds the flags of get.
 type getFlags struct {
 	queueChoice
+	decoding              decoding
 	find                  inspect.FindOptions
 	keys, ids             several[string]
 	offsets, queueOffsets several[int64]
@@ -35,7 +36,7 @@ type getFlags struct {
 func (a *app) get() *cobra.Command {
 	var r reading
 	var g getFlags
-	var body string
+	var body, format string
 	cmd := &cobra.Command{
 		Use:   "get DIR --topic T --key K | --id MSGID | --offset N | --topic T --queue Q --queue-offset N | --time T",
 		Short: "Find records by key, message id, offset or time",
@@ -53,14 +54,18 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			what, err := g.searchFlag(cmd)
+			if err == nil {
+				err = g.decoding.prepare()
+			}
 			if err != nil {
 				return err
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
-				p, err := a.records(d, body)
+				p, err := a.formatted(d, format, body, &g.decoding)
 				if err != nil {
 					return err
 				}
+				defer p.warn()
 				g.find.Looked, g.find.Unpack = &inspect.Looked{}, true
 				began := time.Now()
 				err = a.print(cmd.Context(), p, a.search(a.lookups(cmd.Context(), d, &g, what), g.find.Looked, p.removals), &g)
@@ -84,6 +89,8 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 	f.Int64Var(&g.limit, "limit", 0, "stop after this many records (0: one with --time, otherwise all)")
 	f.Int64Var(&g.find.MaxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
 	bodyFlag(cmd, &body)
+	formatFlag(cmd, &format)
+	g.decoding.flags(cmd)
 	return cmd
 }
 
@@ -247,7 +254,11 @@ func (a *app) print(ctx context.Context, p *records, found iter.Seq2[inspect.Log
 			continue
 		}
 		n++
-		if err := p.print(&r, a.batchOf(batches, &r)); err != nil {
+		messages := []inspect.LogRecord{r}
+		if p.unpacks() {
+			messages = p.dir.Messages(&inspect.Filter{}, &r)
+		}
+		if err := p.printAll(messages, a.batchOf(batches, &r)); err != nil {
 			return err
 		}
 		if n == g.limit {

@@ -14,8 +14,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/body"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/sheet"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -111,20 +114,26 @@ type records struct {
 	dir      *inspect.Dir
 	removals *catalog.Table
 	body     string // the value of --body; empty omits bodies
+	format   string // the value of --format
+	sheet    *sheet.Writer
+	bodies   *body.Reader
+
+	undecoded      int64 // bodies that were printed as bytes
+	firstUndecoded error
 }
 
-var errBody = errors.New(`--body must be "text", "base64", "plain", "plain-base64" or "redacted"`)
+var errBody = errors.New(`--body must be "text", "base64", "plain", "plain-base64", "decoded" or "redacted"`)
 
 // bodyFlag adds --body.
 func bodyFlag(cmd *cobra.Command, body *string) {
-	cmd.Flags().StringVar(body, "body", "", "print bodies: text or base64 (as stored), plain or plain-base64 (decompressed), redacted (size and hash)")
+	cmd.Flags().StringVar(body, "body", "", "print bodies: text or base64 (as stored), plain or plain-base64 (decompressed), decoded (also gzip, charsets and protobuf), redacted (size and hash)")
 }
 
-func (a *app) records(d *inspect.Dir, body string) (*records, error) {
+func (a *app) records(d *inspect.Dir, form string) (*records, error) {
 	columns := []column{{"OFFSET", -12}, {"SIZE", -7}, {"TOPIC", 24}, {"QUEUE", -5}, {"QOFFSET", -9}, {"STORED", 24}, {"TAG", 10}, {"KEYS", 20}, {"STATE", 8}}
-	switch body {
+	switch form {
 	case "":
-	case "text", "base64", "plain", "plain-base64", "redacted":
+	case "text", "base64", "plain", "plain-base64", "decoded", "redacted":
 		columns = append(columns, column{"BODY", 0})
 	default:
 		return nil, errBody
@@ -133,11 +142,16 @@ func (a *app) records(d *inspect.Dir, body string) (*records, error) {
 	if d != nil {
 		removals = a.catalog(a.verb.Context(), d).Table
 	}
-	return &records{a.table(columns...), d, removals, body}, nil
+	return &records{table: a.table(columns...), dir: d, removals: removals, body: form, bodies: new(body.Decoder).NewReader()}, nil
 }
 
 func (p *records) print(r *inspect.LogRecord, batch inspect.Batch) error {
-	if p.app.json {
+	switch {
+	case p.format == "body":
+		return p.printBody(r)
+	case p.format == "csv":
+		return p.printCSV(r, batch)
+	case p.app.json:
 		return p.row(p.json(r, batch))
 	}
 	return p.row(nil, p.cells(r, batch)...)
@@ -158,18 +172,23 @@ func (p *records) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
 	if keys == "" {
 		keys = properties[message.PropertyUniqueKey]
 	}
-	states := slices.DeleteFunc([]string{
-		state(r), p.removals.DescribeRemoval(&r.Record), batch.String(),
-		batchlog.Describe(&r.Record), timerindex.Describe(&r.Record), catalog.Describe(&r.Record),
-	}, func(s string) bool { return s == "" })
 	cells := []any{
 		r.PhysicalOffset, r.Size, string(r.Topic), r.QueueID, r.QueueOffset, clock(r.StoreTimestamp),
-		properties[message.PropertyTags], keys, strings.Join(states, "; "),
+		properties[message.PropertyTags], keys, p.states(r, batch),
 	}
 	if p.body != "" {
 		cells = append(cells, p.bodyOf(r))
 	}
 	return cells
+}
+
+// states returns all that is special about a record.
+func (p *records) states(r *inspect.LogRecord, batch inspect.Batch) string {
+	states := slices.DeleteFunc([]string{
+		state(r), p.removals.DescribeRemoval(&r.Record), batch.String(),
+		batchlog.Describe(&r.Record), timerindex.Describe(&r.Record), catalog.Describe(&r.Record),
+	}, func(s string) bool { return s == "" })
+	return strings.Join(states, "; ")
 }
 
 // json returns a record's JSON row.
@@ -198,11 +217,18 @@ func (p *records) json(r *inspect.LogRecord, batch inspect.Batch) recordRow {
 }
 
 // bodyOf returns a record's body in the form chosen by --body.
-func (p *records) bodyOf(r *inspect.LogRecord) string {
+func (p *records) bodyOf(r *inspect.LogRecord) string { return string(p.bodyBytes(r)) }
+
+// bodyBytes is like bodyOf. The result is valid until the next call.
+func (p *records) bodyBytes(r *inspect.LogRecord) []byte {
 	b := r.Body
 	switch p.body {
 	case "":
-		return ""
+		return nil
+	case "decoded":
+		if !systopic.Added(string(r.Topic)) {
+			b = p.decode(r.Record)
+		}
 	case "plain", "plain-base64":
 		plain, err := inspect.PlainBody(&r.Record)
 		if err == nil {
@@ -214,9 +240,9 @@ func (p *records) bodyOf(r *inspect.LogRecord) string {
 		b = inspect.RedactedBody(b)
 	}
 	if p.body == "base64" || p.body == "plain-base64" {
-		return base64.StdEncoding.EncodeToString(b)
+		return base64.StdEncoding.AppendEncode(nil, b)
 	}
-	return string(b)
+	return b
 }
 
 // state returns a record's STATE column.

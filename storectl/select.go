@@ -27,6 +27,9 @@ type selection struct {
 	limit           int64
 	cursor          cursorFile
 	messagesOnly    bool // leaves out heads, notes and an unfinished batch; passes all records of the catalog
+
+	printer *records            // for print; nil if the verb has its own output
+	inner   []inspect.LogRecord // the selected messages of the current record, if it is a batch that is printed in parts
 }
 
 func (s *selection) flags(cmd *cobra.Command) {
@@ -117,14 +120,15 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 			break
 		}
 		if s.selects(d, &r) {
+			s.trimToLimit(n)
 			if err := f(&r, batch); err == nil {
-				n++
+				n += s.rows()
 			} else if !errors.Is(err, errLeftOut) {
 				failed = err
 				break
 			}
 		}
-		if next = r.PhysicalOffset + int64(r.Size); s.limit > 0 && n == s.limit {
+		if next = r.PhysicalOffset + int64(r.Size); s.limit > 0 && n >= s.limit {
 			break
 		}
 	}
@@ -139,10 +143,38 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 }
 
 func (s *selection) selects(d *inspect.Dir, r *inspect.LogRecord) bool {
+	if p := s.printer; p != nil {
+		s.inner = nil
+		if listsMessages(p.format) && systopic.Added(string(r.Topic)) {
+			return false
+		}
+		if r.SysFlag.Has(message.FlagInnerBatch) && (p.unpacks() || s.where.given) {
+			s.inner = d.Messages(&s.filter, r)
+			return s.inner != nil
+		}
+	}
 	if s.messagesOnly && systopic.Added(string(r.Topic)) {
 		return !isBookkeeping(r)
 	}
 	return d.Match(&s.filter, r)
+}
+
+// print prints the record that selects has just accepted.
+func (s *selection) print(r *inspect.LogRecord, batch inspect.Batch) error {
+	if s.inner != nil {
+		return s.printer.printAll(s.inner, batch)
+	}
+	return s.printer.print(r, batch)
+}
+
+// rows returns the number of rows for the record that selects has just accepted.
+func (s *selection) rows() int64 { return max(1, int64(len(s.inner))) }
+
+// trimToLimit drops the messages of a batch beyond --limit. A cursor cannot stop inside a record, so with one they stay.
+func (s *selection) trimToLimit(printed int64) {
+	if s.limit > 0 && s.cursor == "" && s.rows() > s.limit-printed {
+		s.inner = s.inner[:s.limit-printed]
+	}
 }
 
 func transactionFlag(s string) (*message.SysFlag, error) {

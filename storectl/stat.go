@@ -107,6 +107,9 @@ func bySize(shares []inspect.Share) []inspect.Share {
 	return sorted
 }
 
+// keyShare is a share whose name is a user's key, and never an escaped topic.
+type keyShare inspect.Share
+
 // shares prints the first n shares, or all if n is 0.
 func (a *app) shares(head string, shares []inspect.Share, n int, all int64) error {
 	t := a.table(column{head, 36}, column{"RECORDS", -10}, column{"BYTES", -14}, column{"BODIES", -14}, column{"%", -5})
@@ -115,8 +118,12 @@ func (a *app) shares(head string, shares []inspect.Share, n int, all int64) erro
 			fmt.Fprintf(a.out, "and %d more\n", len(shares)-n)
 			break
 		}
+		var row any = s
+		if head == "KEY" {
+			row = keyShare(s)
+		}
 		part := fmt.Sprintf("%.1f", 100*float64(s.Bytes)/float64(max(all, 1)))
-		if err := t.row(s, s.Name, s.Records, s.Bytes, s.BodyBytes, part); err != nil {
+		if err := t.row(row, s.Name, s.Records, s.Bytes, s.BodyBytes, part); err != nil {
 			return err
 		}
 	}
@@ -141,20 +148,30 @@ func (a *app) lags(lags []inspect.GroupLag, n int) error {
 func (a *app) top() *cobra.Command {
 	var r reading
 	var o inspect.StatOptions
+	var c condition
 	var by string
 	var n int
-	sorts := []string{"topic", "queue", "hour", "size", "tag", "lag", "index"}
+	sorts := []string{"topic", "queue", "hour", "size", "tag", "producer", "key", "lag", "index"}
 	cmd := &cobra.Command{
-		Use:   "top DIR [--by topic|queue|hour|size|tag|lag|index]",
-		Short: "Rank topics, queues, hours or tags by the space they use",
-		Long: `Rank topics, queues, hours, body sizes or tags by the space they use. --by lag ranks consumer groups
-by lag, and --by index shows how full the index files are. top reads the whole log once.`,
+		Use:   "top DIR [--by topic|queue|hour|size|tag|producer|key|lag|index]",
+		Short: "Rank topics, queues, hours, tags, producers or keys by the space they use",
+		Long: `Rank topics, queues, hours, body sizes, tags, producers or keys by the space they use. --by lag ranks
+consumer groups by lag, and --by index shows how full the index files are. top reads the whole log once.
+
+A producer is the sender's address without its port. A message counts for each of its keys. Among more
+than 65536 keys, top keeps the largest, and says how many bytes their figures may lack.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains(sorts, by) {
 				return fmt.Errorf("--by %s: must be one of %s", by, strings.Join(sorts, ", "))
 			}
-			o.LogOnly = by != "index"
+			if c.given && (by == "lag" || by == "index") {
+				return fmt.Errorf("--where selects messages, and --by %s does not count messages: leave one out", by)
+			}
+			if err := c.prepare(&o.Filter); err != nil {
+				return err
+			}
+			o.LogOnly, o.Producers, o.Keys = by != "index", by == "producer", by == "key"
 			return a.readAll(&r, args[0], func(d *inspect.Dir) error {
 				s, err := a.stats(cmd, d, o)
 				if err != nil {
@@ -166,6 +183,7 @@ by lag, and --by index shows how full the index files are. top reads the whole l
 	}
 	r.flags(cmd)
 	statFlags(cmd, &o)
+	c.flags(cmd)
 	cmd.Flags().StringVar(&by, "by", "topic", strings.Join(sorts, ", "))
 	cmd.Flags().IntVarP(&n, "number", "n", 20, "number of rows (0: all)")
 	return cmd
@@ -174,6 +192,9 @@ by lag, and --by index shows how full the index files are. top reads the whole l
 func (a *app) topText(s *inspect.Stat, by string, n int) error {
 	if a.json {
 		n = 0
+	}
+	if s.Uncounted > 0 {
+		a.remark(fmt.Sprintf("too many %ss to count all: a row may lack up to %d bytes, and a %[1]s with less may be left out", by, s.Uncounted))
 	}
 	switch by {
 	case "topic":
@@ -186,6 +207,10 @@ func (a *app) topText(s *inspect.Stat, by string, n int) error {
 		return a.shares("BODY BYTES", bySize(s.Sizes), n, s.Log.Records)
 	case "tag":
 		return a.shares("TAG", s.Tags, n, s.Log.Records)
+	case "producer":
+		return a.shares("PRODUCER", s.Producers, n, s.Log.Records)
+	case "key":
+		return a.shares("KEY", s.Keys, n, s.Log.Records)
 	case "lag":
 		return a.lags(s.Lags, n)
 	}

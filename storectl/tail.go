@@ -16,7 +16,7 @@ var errTailEnd = errors.New("the end of the log")
 func (a *app) tail() *cobra.Command {
 	var r reading
 	var s selection
-	var body string
+	var body, format string
 	var follow bool
 	var last int
 	cmd := &cobra.Command{
@@ -33,16 +33,19 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 				return err
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
-				p, err := a.records(d, body)
+				p, err := a.formatted(d, format, body, &s.where.decoding)
 				if err != nil {
 					return err
 				}
+				defer p.warn()
+				s.printer = p
 				o := inspect.TailOptions{From: s.limits.From}
-				enough := false
+				enough, surplus := false, int64(0)
 				if o.From == 0 {
-					if o.From, enough, err = a.lastRecords(cmd.Context(), d, &s.filter, last); err != nil {
+					if o.From, surplus, err = s.findLast(cmd.Context(), d, int64(last)); err != nil {
 						return err
 					}
+					enough = surplus >= 0
 				}
 				if enough {
 					a.warnOfChosen(d, &s.queueChoice)
@@ -54,7 +57,7 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 					defer a.seen(d, time.Now())
 					o.Wait, o.Patience = func(context.Context) error { return errTailEnd }, 1
 				}
-				return a.printTail(cmd.Context(), d, &s, o, p)
+				return a.printTail(cmd.Context(), d, &s, o, surplus)
 			})
 		},
 	}
@@ -62,44 +65,52 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 	s.flags(cmd)
 	f := cmd.Flags()
 	f.BoolVarP(&follow, "follow", "f", false, "keep printing new records")
-	f.IntVarP(&last, "number", "n", 10, "number of records to start with")
+	f.IntVarP(&last, "number", "n", 10, "number of matching records to start with")
 	bodyFlag(cmd, &body)
+	formatFlag(cmd, &format)
 	return cmd
 }
 
-// lastRecords returns the physical offset where the last n matching records start, and whether the log has that many. It
-// searches from the last segment.
-func (a *app) lastRecords(ctx context.Context, d *inspect.Dir, f *inspect.Filter, n int) (from int64, enough bool, err error) {
+// findLast returns the physical offset where the last n matches start, or -1. The log has n+surplus matches from there on:
+// more if that is a batch, and fewer if it has no others. findLast reads one segment after another, from the last.
+func (s *selection) findLast(ctx context.Context, d *inspect.Dir, n int64) (from, surplus int64, err error) {
 	segs, _, err := d.Segments(func(inspect.Finding) {})
-	if err != nil || n <= 0 || len(segs) == 0 {
-		return -1, n <= 0, err
+	if err != nil || n <= 0 {
+		return -1, 0, err
 	}
-	for i := len(segs) - 1; ; i-- {
-		var starts []int64
-		for r, err := range d.Log(ctx, inspect.LogRange{From: segs[i].Start}, func(inspect.Finding) {}) {
+	type match struct{ physicalOffset, rows int64 }
+	var limits inspect.LogRange
+	var end int64
+	from, surplus = -1, -n
+	for i := len(segs) - 1; i >= 0 && surplus < 0; i-- {
+		var matches []match
+		limits = inspect.LogRange{From: segs[i].Start, To: limits.From}
+		for r, err := range d.Log(ctx, limits, func(inspect.Finding) {}) {
 			if err != nil {
-				return 0, false, err
+				return 0, 0, err
 			}
-			if d.Match(f, &r) {
-				if starts = append(starts, r.PhysicalOffset); len(starts) > n {
-					starts = starts[1:]
-				}
+			if end = max(end, r.PhysicalOffset+1); !s.selects(d, &r) {
+				continue
 			}
-		}
-		if len(starts) == n || i == 0 {
-			if len(starts) == 0 {
-				return -1, false, nil
+			matches, surplus = append(matches, match{r.PhysicalOffset, s.rows()}), surplus+s.rows()
+			for surplus >= matches[0].rows {
+				matches, surplus = matches[1:], surplus-matches[0].rows
 			}
-			return starts[0], len(starts) == n, nil
+			from = matches[0].physicalOffset
 		}
 	}
+	if s.where.expr != nil {
+		s.where.expr.CountFrom = end
+	}
+	return from, surplus, nil
 }
 
 // tailInterval is the pause at the end of the log, and the interval at which the cursor is saved.
 const tailInterval = 200 * time.Millisecond
 
 // printTail prints records until the tail ends. Saving the cursor syncs the disk, so it is not done for every record.
-func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o inspect.TailOptions, p *records) (err error) {
+// It leaves out the first surplus messages of a batch at o.From.
+func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o inspect.TailOptions, surplus int64) (err error) {
 	var printed, saved logCursor
 	var savedAt time.Time
 	save := func() error {
@@ -124,9 +135,13 @@ func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o ins
 			a.trouble(err)
 			continue
 		}
-		if d.Match(&s.filter, &r) {
-			err = p.print(&r, a.batchOf(batches, &r))
-			if n++; err == nil {
+		if s.selects(d, &r) {
+			if r.PhysicalOffset == o.From && 0 < surplus && surplus < s.rows() {
+				s.inner = s.inner[surplus:]
+			}
+			s.trimToLimit(n)
+			err = s.print(&r, a.batchOf(batches, &r))
+			if n += s.rows(); err == nil {
 				err = a.out.Flush()
 			}
 		}
@@ -138,7 +153,7 @@ func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o ins
 		if err != nil {
 			return err
 		}
-		if s.limit > 0 && n == s.limit {
+		if s.limit > 0 && n >= s.limit {
 			return nil
 		}
 	}

@@ -10,6 +10,19 @@ import (
 	"github.com/rocketstore/rocketstore/internal/where"
 )
 
+// whereHelp describes the language of --where.
+const whereHelp = `--where takes a condition in the language of expr-lang.org, with these fields:
+
+  topic, realTopic, tag, id, msgId     text; realTopic sees through retries, delays and transactions
+  producer, bornHost, storeHost        text; producer is bornHost without the port
+  queue, queueOffset, offset, retries, flag, size, bodyLength
+  stored, born                         stored > "2026-11-29 20:35", born < "2h ago"
+  keys, properties                     "order-7" in keys, properties.region == "eu"
+  body, text                           body.amount > 100, any(body.items, .sku == "A1"), text contains "x"
+
+A message that lacks a field does not match, not even with != or not. Ask for that with FIELD == nil.
+Standard error counts the messages that were skipped for a wrong type or a body that cannot be decoded.`
+
 // decoding holds the flags that say how to decode bodies.
 type decoding struct {
 	options body.Options

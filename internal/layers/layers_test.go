@@ -107,6 +107,7 @@ var table = map[string]layer{
 	"internal/histogram":       {},
 	"internal/paced":           {[]string{"internal/histogram"}, []string{xsys}},
 	"internal/tune":            {[]string{".", "internal/paced", "internal/workload", "mappedfile", "message"}, []string{xsys}},
+	"internal/sheet":           {},
 	"internal/stall":           {},
 	"internal/slots":           {[]string{"mappedfile"}, nil},
 	"consumequeue":             {[]string{"dialect", "mappedfile", "internal/invariant"}, below},
@@ -162,7 +163,7 @@ var table = map[string]layer{
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/body", "internal/where", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},

@@ -21,6 +21,8 @@ type Expr struct {
 	// PopTopic, if not nil, returns the topic whose POP retries a topic holds, or "". The name %RETRY%GROUP_TOPIC alone
 	// does not tell if it has several underscores.
 	PopTopic func(retryTopic string) string
+	// CountFrom is the physical offset from which skipped messages are counted. Set it before reading records again.
+	CountFrom int64
 
 	root    term
 	now     time.Time
@@ -96,7 +98,7 @@ func Compile(expr string, d *body.Decoder) (*Expr, error) {
 func (e *Expr) Match(r *commitlog.Record) bool {
 	e.record, e.hasDecoded, e.scratch, e.steps, e.problem = r, false, e.scratch[:0], 0, problem{}
 	v := e.root.eval()
-	if !v.known() && e.problem.reason != fieldMissing && !isBookkeeping(r) {
+	if !v.known() && e.problem.reason != fieldMissing && r.PhysicalOffset >= e.CountFrom && !isBookkeeping(r) {
 		t := &e.skipped[e.problem.reason]
 		if t.count++; t.count == 1 {
 			t.physicalOffset, t.first = r.PhysicalOffset, e.problem
