@@ -55,8 +55,8 @@ func (a *app) groups() []group {
 		{"look", "Inspect a store without changing it:", []*cobra.Command{
 			a.identify(), a.check(), a.explain(), a.stat(), a.top(), a.diff(), a.queues(), a.index(), a.tx(), a.values(), a.plan(), a.report(), a.serve(),
 		}},
-		{"find", "Find messages:", []*cobra.Command{a.cat(), a.get(), a.why(), a.trace(), a.tail()}},
-		{"take", "Export, import and back up:", []*cobra.Command{a.export(), a.importRecords(), a.carve(), a.snapshot(), a.followMaster(), a.convert()}},
+		{"find", "Find messages:", []*cobra.Command{a.cat(), a.get(), a.why(), a.pending(), a.trace(), a.tail()}},
+		{"take", "Export, import and back up:", []*cobra.Command{a.export(), a.importRecords(), a.resend(), a.carve(), a.snapshot(), a.followMaster(), a.convert()}},
 		{"repair", "Repair and clean up:", []*cobra.Command{a.rebuild(), a.swap(), a.repair(), a.recover(), a.expire()}},
 		{"run", "Run and use brokers:", []*cobra.Command{
 			a.dev(), a.namesrv(), a.broker(), a.members(), a.put(), a.send(), a.consume(), a.demo(), a.bench(),

@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/resend"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
@@ -37,19 +37,25 @@ type importSend struct {
 	queues                               int32
 }
 
-func (s *importSend) flags(cmd *cobra.Command) {
+// sendFlags adds the flags that import and resend share.
+func (s *importSend) sendFlags(cmd *cobra.Command) {
 	s.network.flags(cmd)
 	f := cmd.Flags()
 	n := f.Lookup("namesrv")
 	n.Usage, n.DefValue, s.namesrv = "send to the brokers of these name servers, HOST:PORT;…", "", ""
 	f.StringVar(&s.broker, "broker", "", "send to the broker of this name (default: the first one that has the queue)")
+	f.Float64Var(&s.rate, "rate", 0, "maximum messages per second (0: no limit)")
+	f.DurationVar(&s.timeout, "timeout", 3*time.Second, "timeout of one send")
+	f.BoolVar(&s.keepGoing, "keep-going", false, "skip records that no broker accepts")
+}
+
+func (s *importSend) flags(cmd *cobra.Command) {
+	s.sendFlags(cmd)
+	f := cmd.Flags()
 	f.StringVarP(&s.group, "group", "g", "storectl", "the producer group")
 	f.StringVar((*string)(&s.cursor), "cursor", "", "file that records what was sent, so that the next call can resume")
 	f.BoolVar(&s.stream, "stream", false, "send records as they are read, without sorting them in a temporary file")
-	f.Float64Var(&s.rate, "rate", 0, "maximum messages per second (0: no limit)")
-	f.DurationVar(&s.timeout, "timeout", 3*time.Second, "timeout of one send")
 	f.BoolVar(&s.anyQueue, "any-queue", false, "use another queue if the topic lacks a message's queue")
-	f.BoolVar(&s.keepGoing, "keep-going", false, "skip records that no broker accepts")
 	f.BoolVar(&s.delayed, "delayed", false, "also send the records of the schedule topic, restarting their delay")
 	f.Int32Var(&s.queues, "queues", 8, "number of queues for a new topic, up to the broker's limit")
 }
@@ -111,24 +117,28 @@ func (a *app) toBrokers(ctx context.Context, s *importSend, in io.Reader) (err e
 		a.reportSkipped(spool)
 		records = spool.All()
 	}
-	i.p, err = producer.New(&producer.Options{
+	p, stop, err := s.startProducer(ctx)
+	if err != nil {
+		return err
+	}
+	i.p, i.began = p, time.Now()
+	return errors.Join(i.run(ctx, records), i.printTotals(), stop())
+}
+
+// startProducer starts a producer for stored messages. The caller calls stop.
+func (s *importSend) startProducer(ctx context.Context) (p *producer.Producer, stop func() error, err error) {
+	p, err = producer.New(&producer.Options{
 		Group: s.group, ClientOptions: s.options(), SendTimeout: s.timeout, RetrySameQueue: true, KeepBorn: true,
 		MaxMessageSize: transfer.MaxRecord, DefaultTopicQueues: s.queues,
 	})
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	if err := i.p.Start(ctx); err != nil {
-		return err
-	}
-	defer func() {
+	return p, func() error {
 		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout+time.Second)
 		defer cancel()
-		err = errors.Join(err, i.p.Shutdown(end))
-	}()
-	i.began = time.Now()
-	err = i.run(ctx, records)
-	return errors.Join(err, i.printTotals())
+		return p.Shutdown(end)
+	}, p.Start(ctx)
 }
 
 // Records are sent in chunks, limited by count and by bytes. Up to importQueues queues are sent concurrently.
@@ -262,10 +272,10 @@ func (i *brokerImport) sendInOrder(ctx context.Context, queue []*outgoing) error
 }
 
 // selectQueue selects the queue whose id is arg, on the named broker or on the first broker that has it.
-func (i *brokerImport) selectQueue(queues []producer.Queue, m *message.Message, arg any) (producer.Queue, error) {
+func (s *importSend) selectQueue(queues []producer.Queue, m *message.Message, arg any) (producer.Queue, error) {
 	var brokers []producer.Queue
 	for _, q := range queues {
-		if i.broker != "" && q.BrokerName != i.broker {
+		if s.broker != "" && q.BrokerName != s.broker {
 			continue
 		}
 		if q.QueueID == arg.(int32) {
@@ -275,11 +285,17 @@ func (i *brokerImport) selectQueue(queues []producer.Queue, m *message.Message, 
 	}
 	switch {
 	case len(brokers) == 0:
-		return producer.Queue{}, fmt.Errorf("topic %s has no writable queue on broker %s", m.Topic, cmp.Or(i.broker, "(any)"))
-	case i.anyQueue:
+		return producer.Queue{}, fmt.Errorf("topic %s has no writable queue on broker %s", m.Topic, cmp.Or(s.broker, "(any)"))
+	case s.anyQueue:
 		return brokers[int(max(arg.(int32), 0))%len(brokers)], nil
 	}
 	return producer.Queue{}, fmt.Errorf("topic %s has no queue %d, only %d queues: add queues to the topic, or use --any-queue", m.Topic, arg, len(brokers))
+}
+
+func (a *app) reportUnsafe(n int64) {
+	if n > 0 {
+		a.missing(fmt.Errorf("%d messages were stored, but the broker could not confirm their flush or replication in time", n))
+	}
 }
 
 // printTotals prints the totals.
@@ -289,9 +305,7 @@ func (i *brokerImport) printTotals() error {
 	for _, n := range i.skipped {
 		left += n
 	}
-	if n := i.unsafe.Load(); n > 0 {
-		a.missing(fmt.Errorf("%d messages were stored, but the broker could not confirm their flush or replication in time", n))
-	}
+	a.reportUnsafe(i.unsafe.Load())
 	err := a.table(column{"SENT", -9}, column{"FAILED", -7}, column{"LEFT OUT", -9}, column{"SECONDS", -8}).row(struct {
 		Sent    int64            `json:"sent"`
 		Failed  int64            `json:"failed"`
@@ -316,17 +330,6 @@ const (
 	ofReply    = "replies"
 	ofBatch    = "batches of 5.x"
 )
-
-// doneMarks returns the properties that a broker sets itself, or that would make it repeat a delay or a transaction.
-func doneMarks() []string {
-	return []string{
-		message.PropertyDelay, message.PropertyTransactionPrepared, message.PropertyRealTopic, message.PropertyRealQueueID,
-		message.PropertyTimerDelayMillis, message.PropertyTimerDelaySeconds, message.PropertyTimerDeliverMillis,
-		timerindex.PropertyOut, timerindex.PropertyEnqueued, timerindex.PropertyDequeued, timerindex.PropertyRolls, timerindex.PropertyOrigin,
-		message.PropertyCRC32, message.PropertyMultiQueueOffset,
-		message.PropertyTransactionCheckTimes, message.PropertyPreparedQueueOffset,
-	}
-}
 
 // message returns the message, without its body, and the queue for a record. A non-empty why is the reason to skip it.
 func (i *brokerImport) message(r *transfer.Record) (m *message.Message, queue int32, why string) {
@@ -357,9 +360,7 @@ func (i *brokerImport) message(r *transfer.Record) (m *message.Message, queue in
 	case r.SysFlag.Has(message.FlagInnerBatch):
 		return m, queue, ofBatch
 	}
-	for _, name := range doneMarks() {
-		m.Properties = m.Properties.Delete(name)
-	}
+	m.Properties = resend.WithoutWaits(m.Properties)
 	set := func(name, value string) { m.Properties, _ = m.Properties.Set(name, value) } // these values hold no separators
 	if waits {
 		set(message.PropertyTimerDeliverMillis, strconv.FormatInt(timer.Due, 10))

@@ -18,8 +18,12 @@ import (
 // TestManualShowsWhatCommandsPrint runs the commands in docs/storectl.md and compares their output. A comment before a
 // block, <!-- store NAME --> or <!-- case NAME -->, puts a fresh copy of that store at ./store. With -update the test
 // rewrites the output in the page.
-func TestManualShowsWhatCommandsPrint(t *testing.T) {
-	name, err := filepath.Abs(filepath.Join("..", "docs", "storectl.md"))
+func TestManualShowsWhatCommandsPrint(t *testing.T) { require.Greater(t, runPage(t, "storectl.md"), 10) }
+
+// runPage compares one page under docs, and returns the number of its commands.
+func runPage(t *testing.T, page string) int {
+	t.Helper()
+	name, err := filepath.Abs(filepath.Join("..", "docs", page))
 	require.NoError(t, err)
 	text, err := os.ReadFile(name)
 	require.NoError(t, err)
@@ -47,12 +51,12 @@ func TestManualShowsWhatCommandsPrint(t *testing.T) {
 		}
 		got = append(got, lines[i])
 	}
-	require.Greater(t, commands, 10)
 	if *update {
 		require.NoError(t, os.WriteFile(name, []byte(strings.Join(got, "\n")), 0o600))
-		return
+		return commands
 	}
 	require.Equal(t, lines, got)
+	return commands
 }
 
 // fresh puts a copy of a golden store or of a case at ./store.

@@ -68,7 +68,7 @@ func parseTopic(dir, text string) string {
 // showNamesInJSON puts the original names into the JSON text of v.
 func showNamesInJSON(v any, text []byte) []byte {
 	switch v.(type) {
-	case recordRow, carvedRow, consumed, valueRow, keyShare, transfer.Line: // they hold users' data, and their names are already shown
+	case recordRow, pendingRow, carvedRow, consumed, valueRow, keyShare, transfer.Line: // they hold users' data, and their names are already shown
 		return text
 	}
 	return []byte(naming.ReplaceAll(string(text), func(stored string) string {

@@ -27,7 +27,7 @@ func (all Marked) Add(r *commitlog.Record, deletedAt func(topic string) int64) e
 	for _, m := range marks {
 		switch q := (GroupQueue{k.name, k.topicOf(m.lane.source), m.lane.id}); m.kind {
 		case markHeld, markDone:
-			all.set(q, revive.Ordered{Offset: m.offset, Deadline: cmp.Or(m.deadline, m.since), Tries: m.tries, Acked: m.kind == markDone})
+			all.Set(q, revive.Ordered{Offset: m.offset, Deadline: cmp.Or(m.deadline, m.since), Tries: m.tries, Acked: m.kind == markDone})
 		case markPassed:
 			maps.DeleteFunc(all[q], func(at int64, _ revive.Ordered) bool { return at < m.offset })
 		case markReset:
@@ -42,12 +42,13 @@ func (all Marked) Add(r *commitlog.Record, deletedAt func(topic string) int64) e
 func (all Marked) AddOrder(q GroupQueue, o revive.Order) {
 	for _, m := range o.Messages {
 		if old, ok := all[q][m.Offset]; o.AttemptID != ownAttempt && (!ok || !old.Acked && old.Tries < m.Tries) {
-			all.set(q, m)
+			all.Set(q, m)
 		}
 	}
 }
 
-func (all Marked) set(q GroupQueue, m revive.Ordered) {
+// Set replaces what is known about one job.
+func (all Marked) Set(q GroupQueue, m revive.Ordered) {
 	if all[q] == nil {
 		all[q] = map[int64]revive.Ordered{}
 	}

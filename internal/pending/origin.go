@@ -108,7 +108,7 @@ func (t *Tables) retryGroup(topic string, r *inspect.LogRecord) string {
 		}
 	}
 	popped := property(r, PropertyFirstPop) != ""
-	if first := property(r, message.PropertyRetryTopic); first != "" && (!popped || t.reads(name, topic)) {
+	if first := property(r, message.PropertyRetryTopic); first != "" && (!popped || t.Reads(name, topic)) {
 		return name
 	}
 	best, most := name, 0
@@ -120,7 +120,7 @@ func (t *Tables) retryGroup(topic string, r *inspect.LogRecord) string {
 		_, isGroup := t.Groups.Table.Get(group)
 		_, isTopic := t.Topics.Table.Get(read)
 		signs := 0
-		for _, sign := range [...]bool{t.reads(group, topic), t.reads(group, read), popped && isGroup, popped && isTopic} {
+		for _, sign := range [...]bool{t.Reads(group, topic), t.Reads(group, read), popped && isGroup, popped && isTopic} {
 			if sign {
 				signs++
 			}
@@ -132,7 +132,15 @@ func (t *Tables) retryGroup(topic string, r *inspect.LogRecord) string {
 	return best
 }
 
-func (t *Tables) reads(group, topic string) bool {
+// Lacks reports whether a broker has written the table of topics, and a topic is not in it.
+func (t *Tables) Lacks(topic string) bool {
+	_, complete := t.Topics.Table.Get(systopic.SelfTest)
+	_, listed := t.Topics.Table.Get(topic)
+	return complete && !listed
+}
+
+// Reads reports whether a group has an offset in a topic.
+func (t *Tables) Reads(group, topic string) bool {
 	_, ok := t.Offsets.Table.Get(topic + "@" + group)
 	return ok
 }

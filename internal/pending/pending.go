@@ -100,7 +100,10 @@ func (l *lister) run(ctx context.Context) error {
 		return err
 	}
 	if l.delayed && l.query.wants(Delay, Retry) {
-		deriver, release, err := l.dir.Deriver("", l.report)
+		deriver, release, err := l.dir.Deriver("", func(f inspect.Finding) {
+			f.Text = "the queue lacks delivery times, so the due times of this level assume the default messageDelayLevel"
+			l.report(f)
+		})
 		if err != nil {
 			return err
 		}

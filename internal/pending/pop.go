@@ -3,6 +3,7 @@ package pending
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,13 +16,16 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/jobs"
 	"github.com/rocketstore/rocketstore/internal/revive"
+	"github.com/rocketstore/rocketstore/internal/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 const (
 	popDatabase  = "kvStore" // the POP state with popConsumerKVServiceEnable
+	popFamily    = "popState"
 	maxOrderFile = 256 << 20 // bytes
 )
 
@@ -76,16 +80,52 @@ func (l *lister) collectPops(ctx context.Context) {
 			}
 		}
 	}
-	if _, err := fs.Stat(l.dir.FS(), popDatabase); errors.Is(err, fs.ErrNotExist) {
+	if files, err := fs.ReadDir(l.dir.FS(), popDatabase); errors.Is(err, fs.ErrNotExist) || err == nil && len(files) == 0 {
 		return
 	}
-	if w, err := l.dir.Waiting(ctx); err == nil {
-		for m, due := range w.Popped {
-			l.addPop(m.Group, m.Topic, position{m.QueueID, m.QueueOffset}, due)
-		}
-	} else if ctx.Err() == nil {
+	if err := l.readPopDatabase(ctx); err != nil && ctx.Err() == nil {
 		l.report(unreadable(popDatabase, "popped messages are missing from the list", err))
 	}
+}
+
+// readPopDatabase reads the pops in RocksDB. In this mode a group's offset stays at the start of its last pop, so only the
+// deleted keys show which retries of that pop are finished.
+func (l *lister) readPopDatabase(ctx context.Context) error {
+	db, err := rocksdb.Open(mappedfile.IOFS(l.dir.FS()), popDatabase)
+	if err != nil {
+		return err
+	}
+	for p, err := range db.Scan(popFamily, nil, nil) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		m, due, ok := decodePopKey(p.Key)
+		if !ok {
+			return fmt.Errorf("invalid key %.80q", p.Key)
+		}
+		l.addPop(m.Group, m.Topic, position{m.QueueID, m.QueueOffset}, due)
+	}
+	for p, err := range db.Deleted(popFamily) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		m, _, ok := decodePopKey(p.Key)
+		if next, _ := l.Offsets.At(m.Topic, m.Group, m.QueueID); ok && m.QueueOffset >= next {
+			l.marked.Set(jobs.GroupQueue{Group: m.Group, Topic: m.Topic, QueueID: m.QueueID}, revive.Ordered{Offset: m.QueueOffset, Acked: true})
+		}
+	}
+	return nil
+}
+
+// decodePopKey splits a key of popFamily: the due time (8 bytes), "GROUP@TOPIC@", the queue id (4), "@" and the queue offset (8).
+func decodePopKey(key []byte) (m inspect.PoppedMessage, due int64, ok bool) {
+	tail := len(key) - (1 + 4 + 1 + 8)
+	if tail < 8 || key[tail] != '@' || key[tail+5] != '@' {
+		return m, 0, false
+	}
+	m.Group, m.Topic, ok = strings.Cut(string(key[8:tail]), "@")
+	m.QueueID, m.QueueOffset = int32(binary.BigEndian.Uint32(key[tail+1:])), int64(binary.BigEndian.Uint64(key[tail+6:]))
+	return m, int64(binary.BigEndian.Uint64(key)), ok
 }
 
 func (l *lister) readOrders() error {

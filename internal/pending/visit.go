@@ -117,12 +117,11 @@ func (l *lister) queueStart(r *inspect.LogRecord) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	_, listed := l.Topics.Table.Get(k.topic)
 	if ok && u.Valid() && !u.IsFiller() {
 		if first, found, _ := l.dir.RecordAt(u.PhysicalOffset, ignore); found && string(first.Topic) == k.topic && first.QueueOffset == 0 {
 			start = u.PhysicalOffset // a damaged unit must not hide messages
 		}
-	} else if _, complete := l.Topics.Table.Get(systopic.SelfTest); complete && !listed {
+	} else if l.Lacks(k.topic) {
 		files, err := l.dir.QueueFiles(inspect.QueueFilter{Topic: k.topic})
 		if err != nil {
 			return 0, err

@@ -15,12 +15,19 @@ type Pair struct{ Key, Value []byte }
 // Scan yields the pairs of a family whose keys are in [from, to), in key order. A nil bound means no bound. An unknown
 // family has no pairs. An error ends the scan; it matches fs.ErrNotExist if a running broker has removed a table.
 func (db *DB) Scan(family string, from, to []byte) iter.Seq2[Pair, error] {
+	return db.scan(family, from, to, false)
+}
+
+// Deleted yields the deleted keys of a family that no compaction has dropped yet. Their values mean nothing.
+func (db *DB) Deleted(family string) iter.Seq2[Pair, error] { return db.scan(family, nil, nil, true) }
+
+func (db *DB) scan(family string, from, to []byte, hidden bool) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		for _, f := range db.families {
 			if f.name != family {
 				continue
 			}
-			m := &merger{fsys: db.fsys, from: from, to: to, deleted: slices.Clone(f.deleted)}
+			m := &merger{fsys: db.fsys, from: from, to: to, hidden: hidden, deleted: slices.Clone(f.deleted)}
 			if err := m.run(f, yield); err != nil {
 				yield(Pair{}, err)
 			}
@@ -33,6 +40,7 @@ func (db *DB) Scan(family string, from, to []byte) iter.Seq2[Pair, error] {
 type merger struct {
 	fsys     mappedfile.FS
 	from, to []byte
+	hidden   bool     // yield the keys that are not visible instead
 	waiting  []*table // by smallest key
 	cursors  []*cursor
 	deleted  []deletedRange
@@ -51,7 +59,7 @@ func (m *merger) run(f *family, yield func(Pair, error) bool) error {
 		}
 		if first || !bytes.Equal(c.key, previous) {
 			previous = append(previous[:0], c.key...)
-			if m.isVisible(&c.entry) && !yield(Pair{c.key, c.value}, nil) {
+			if m.isVisible(&c.entry) != m.hidden && !yield(Pair{c.key, c.value}, nil) {
 				return nil
 			}
 		}

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/golden"
+)
+
+func TestResendResumesAndRefusesDoubtfulCommands(t *testing.T) {
+	dir, cursor := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(t.TempDir(), "cursor")
+	args := []string{"resend", dir, "--group", "GoldenRetryGroup", "--in-place", "--cursor", cursor, "--json"}
+	before := golden.Snapshot(t, dir)
+	require.Equal(t, 2, strings.Count(succeed(t, append(args, "--dry-run")...), `"to":"GoldenRetry"`))
+	require.Equal(t, before, golden.Snapshot(t, dir))
+	require.NoFileExists(t, cursor)
+	require.Contains(t, succeed(t, append(args, "--limit", "1")...), `"sent":1`)
+	require.Contains(t, succeed(t, args...), `"sent":1`)
+	require.Contains(t, succeed(t, args...), `"sent":0`)
+	require.Equal(t, 2, strings.Count(succeed(t, "cat", dir, "--topic", "GoldenRetry", "--key", "retry3", "--json"), "\n"))
+	requireNoWarning(t, dir)
+	for want, args := range map[string][]string{
+		"another selection":    append(args, "--group", "Other"),
+		"lacks the topic Typo": {"resend", dir, "--in-place", "--key", "tx0", "--to-topic", "Typo"},
+		"nothing is selected":  {"resend", dir, "--in-place"},
+		"--key is empty":       {"resend", dir, "--in-place", "--key", ""},
+		"use either --namesrv": {"resend", dir, "--key", "k"},
+	} {
+		status, _, errOut := call(t, args...)
+		require.Equal(t, statusTrouble, status)
+		require.Contains(t, errOut, want)
+	}
+}
