@@ -82,6 +82,7 @@ func (a *app) withDir(r *reading, name string, f func(*inspect.Dir) error) (err 
 		return err
 	}
 	d.Store = store
+	a.resolveRetriesIn(d)
 	return f(d)
 }
 

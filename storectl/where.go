@@ -2,11 +2,14 @@ package main
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/body"
+	"github.com/rocketstore/rocketstore/internal/pending"
 	"github.com/rocketstore/rocketstore/internal/where"
 )
 
@@ -90,6 +93,14 @@ func (a *app) whereExpr() *where.Expr {
 		}
 	}
 	return nil
+}
+
+// resolveRetriesIn lets --where use the tables of a store to find the real topic of a POP retry.
+func (a *app) resolveRetriesIn(d *inspect.Dir) {
+	if e := a.whereExpr(); e != nil {
+		tables := sync.OnceValue(func() *pending.Tables { return pending.LoadTables(d, a.finding) })
+		e.PopTopic = func(r *commitlog.Record) string { return tables().Origin(&inspect.LogRecord{Record: *r}).Topic }
+	}
 }
 
 // warnOfSkipped reports the messages for which --where could not be computed.

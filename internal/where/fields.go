@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/body"
 	"github.com/rocketstore/rocketstore/internal/naming"
@@ -92,7 +93,7 @@ func (e *Expr) realTopic() value {
 		return shownTopic(topic[bytes.IndexByte(topic, '_')+1:])
 	}
 	if e.PopTopic != nil {
-		if origin := e.PopTopic(string(topic)); origin != "" {
+		if origin := e.PopTopic(e.record); !strings.HasPrefix(origin, systopic.RetryPrefix) {
 			return shownTopic([]byte(origin))
 		}
 	}

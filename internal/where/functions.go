@@ -142,12 +142,38 @@ func (c *compiler) call(n ast.Node, name, code string, args ...term) term {
 				return value{kind: failed}
 			}
 		}
+		if !c.spend(growth(name, values)) {
+			return value{kind: failed}
+		}
 		out, err := machine.Run(program, env)
 		if err != nil {
 			return c.fail(problem{reason: mismatched, err: errors.New(op + ": " + withoutPlace(err))})
 		}
 		return c.fromGo(out)
 	}})
+}
+
+// growth returns the bytes that a function adds to its arguments, for those that the library does not limit.
+func growth(name string, args []any) int {
+	if len(args) < 2 {
+		return 0
+	}
+	s, _ := args[0].(string)
+	part, _ := args[1].(string)
+	var count, each int
+	switch items, _ := args[0].([]any); {
+	case name == "join":
+		count, each = len(items), len(part)
+	case name == "replace" && len(args) > 2:
+		with, _ := args[2].(string)
+		count, each = strings.Count(s, part), len(with)
+	case name == "repeat":
+		count, _ = args[1].(int)
+		each = len(s)
+	case name == "split" || name == "splitAfter":
+		count, each = strings.Count(s, part), itemSteps
+	}
+	return int(max(0, min(float64(count)*float64(each), maxSteps)))
 }
 
 // withoutPlace returns the text of an error in generated code.

@@ -18,9 +18,9 @@ import (
 
 // Expr is a compiled expression. One goroutine at a time may use it.
 type Expr struct {
-	// PopTopic, if not nil, returns the topic whose POP retries a topic holds, or "". The name %RETRY%GROUP_TOPIC alone
+	// PopTopic, if not nil, returns the real topic of a POP retry. The name %RETRY%GROUP_TOPIC alone
 	// does not tell if it has several underscores.
-	PopTopic func(retryTopic string) string
+	PopTopic func(*commitlog.Record) string
 	// CountFrom is the physical offset from which skipped messages are counted. Set it before reading records again.
 	CountFrom int64
 
@@ -76,7 +76,7 @@ type tally struct {
 }
 
 // maxSource limits an expression, in bytes.
-const maxSource = 1 << 20
+const maxSource = 128 << 10
 
 // Compile parses and checks an expression. An error shows the place of the mistake in its further lines.
 // Times without a zone are local.
