@@ -15,7 +15,6 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/network"
-	browserpage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
@@ -116,12 +115,15 @@ func TestPagesInABrowser(t *testing.T) {
 		}
 	})
 	t.Run("a narrow window scrolls no page sideways", func(t *testing.T) {
-		for _, target := range []string{"/", "/records", "/record?offset=0", "/queues", "/hex?file=commitlog/00000000000000000000&offset=0", "/transactions"} {
+		for _, target := range []string{"/", "/messages", "/records", "/record?offset=0", "/queues", "/hex?file=commitlog/00000000000000000000&offset=0", "/transactions"} {
 			var wide int
 			require.NoError(t, chromedp.Run(ctx,
 				chromedp.EmulateViewport(320, 640), chromedp.Navigate(live.URL+target), chromedp.WaitVisible("#main"),
 				chromedp.Evaluate(`document.documentElement.scrollWidth`, &wide)))
 			require.LessOrEqual(t, wide, 320, target)
+		}
+		if *shots == "" {
+			return
 		}
 		require.NoError(t, chromedp.Run(ctx, chromedp.Navigate(live.URL), chromedp.WaitVisible("#main"), shot("narrow"),
 			chromedp.EmulateViewport(1200, 900), shot("live"),
@@ -132,7 +134,7 @@ func TestPagesInABrowser(t *testing.T) {
 		require.NoError(t, chromedp.Run(ctx,
 			chromedp.Navigate(live.URL), chromedp.WaitVisible("#main"), chromedp.KeyEvent(kb.Tab),
 			chromedp.Evaluate(`document.activeElement.textContent`, &first),
-			chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Tab),
+			chromedp.KeyEvent(kb.Tab+kb.Tab+kb.Tab),
 			chromedp.Evaluate(`getComputedStyle(document.activeElement).outlineStyle`, &outline)))
 		t.Log(first, outline)
 		_, err := chromedp.RunResponse(ctx, chromedp.KeyEvent(kb.Enter))
@@ -140,30 +142,15 @@ func TestPagesInABrowser(t *testing.T) {
 		require.NoError(t, chromedp.Run(ctx, chromedp.Title(&title)))
 		require.Equal(t, "Skip to content", first)
 		require.Equal(t, "solid", outline)
-		require.Equal(t, "Records", title)
-		require.NoError(t, chromedp.Run(ctx, chromedp.Focus("tbody a")))
+		require.Equal(t, "Messages", title)
+		require.NoError(t, chromedp.Run(ctx, chromedp.KeyEvent("j")))
 		_, err = chromedp.RunResponse(ctx, chromedp.KeyEvent(kb.Enter))
 		require.NoError(t, err)
 		require.NoError(t, chromedp.Run(ctx, chromedp.Title(&title)))
-		require.Equal(t, "Record at 0", title)
+		require.Contains(t, title, "Record at ")
 	})
-	t.Run("the style is applied under its policy, and no markup of the store is", func(t *testing.T) {
-		var font string
-		var scripts int
-		opened := false
-		chromedp.ListenTarget(ctx, func(event any) {
-			if _, ok := event.(*browserpage.EventJavascriptDialogOpening); ok {
-				opened = true
-			}
-		})
-		for _, target := range []string{"/", "/records", "/record?offset=0"} {
-			require.NoError(t, chromedp.Run(ctx,
-				chromedp.Navigate(bad.URL+target), chromedp.WaitVisible("#main"),
-				chromedp.Evaluate(`document.querySelectorAll("script,main b").length`, &scripts),
-				chromedp.Evaluate(`getComputedStyle(document.body).fontFamily`, &font)))
-			require.Zero(t, scripts)
-			require.Contains(t, font, "system-ui")
-		}
-		require.False(t, opened)
-	})
+	t.Run("text that looks like HTML stays text", func(t *testing.T) { checkMarkup(tab{t, ctx}, bad.URL) })
+	shop := shopStore(t)
+	t.Run("search", func(t *testing.T) { checkSearch(tab{t, ctx}, shop) })
+	t.Run("stopping or closing ends the search", func(t *testing.T) { checkStop(tab{t, ctx}, shop) })
 }

@@ -1,99 +1,24 @@
 package report
 
 import (
-	"crypto/sha256"
 	_ "embed"
-	"encoding/base64"
-	"fmt"
-	"html/template"
 	"io"
-	"net/url"
-	"strconv"
-	"strings"
-	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/page"
 )
 
-// The page and its style are constants from files of their own.
-var (
-	//go:embed page.html
-	pageText string
-	//go:embed style.css
-	styleText string
-)
-
-// pages returns the parsed templates.
-func pages() (*template.Template, error) {
-	return template.New("").Funcs(template.FuncMap{
-		"time": clock, "bytes": bytesText, "percent": percent, "ratio": ratio, "names": naming.ShowAll,
-		"recordlink":  func(off int64) string { return "/record?offset=" + strconv.FormatInt(off, 10) },
-		"recordslink": func(off int64) string { return "/records?from=" + strconv.FormatInt(off, 10) },
-		"hexlink":     hexLink,
-		"queuelink": func(topic string, id int32, from int64) string {
-			return "/queue?" + url.Values{"topic": {topic}, "id": {strconv.Itoa(int(id))}, "from": {strconv.FormatInt(from, 10)}}.Encode()
-		},
-	}).Parse(pageText)
-}
-
-func hexLink(file string, offset int64) string {
-	return "/hex?" + url.Values{"file": {file}, "offset": {strconv.FormatInt(offset, 10)}}.Encode()
-}
-
-// styleHash returns the hash of the one allowed style for the Content-Security-Policy.
-func styleHash() string {
-	sum := sha256.Sum256([]byte(styleText))
-	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
-}
-
-// view is the input of a template.
-type view struct {
-	Title   string
-	Style   template.CSS
-	Live    bool
-	Content any
-}
-
-func newView(title string, live bool, content any) *view {
-	return &view{title, template.CSS(styleText), live, content} //nolint:gosec // it is a file of this package
-}
+//go:embed page.html
+var pageText string
 
 // Write writes the page of a store. The page loads nothing and has no links to other pages.
 func Write(w io.Writer, data *Data) error {
-	t, err := pages()
+	t, err := page.New().Parse(pageText)
 	if err != nil {
 		return err
 	}
-	page, err := render(t, "report", newView(data.Dir, false, newSummary(data, false)))
-	if err == nil {
-		_, err = w.Write(page)
-	}
-	return err
-}
-
-// render executes a template and replaces invisible characters with Go escapes. html/template lets them through, and a
-// right-to-left override can disguise a name. Filtering the finished page covers every field.
-func render(t *template.Template, name string, v *view) ([]byte, error) {
-	var text strings.Builder
-	if err := t.ExecuteTemplate(&text, name, v); err != nil {
-		return nil, err
-	}
-	page := make([]byte, 0, text.Len())
-	for i, r := range text.String() {
-		switch rest := text.String()[i:]; {
-		case r == utf8.RuneError && !strings.HasPrefix(rest, "\ufffd"):
-			page = fmt.Appendf(page, `\x%02x`, rest[0])
-		case unicode.IsGraphic(r) || r == '\n' || r == '\r' || r == '\t':
-			page = utf8.AppendRune(page, r)
-		default:
-			page = append(page, strings.Trim(strconv.QuoteRune(r), "'")...)
-		}
-	}
-	return page, nil
+	return page.Render(w, t, "file", newSummary(data, false))
 }
 
 // summary is the data of the page with values computed for display.
@@ -188,31 +113,3 @@ func shares(all []inspect.Share) []share {
 	}
 	return rows
 }
-
-// clock formats a time in milliseconds, in UTC.
-func clock(ms int64) string {
-	if ms == 0 {
-		return "-"
-	}
-	if ms < 0 || ms > 253402300799999 {
-		return strconv.FormatInt(ms, 10)
-	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000Z")
-}
-
-// bytesText formats a number of bytes for people.
-func bytesText(n int64) string {
-	units := []string{"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, u := float64(n)/(1<<10), 0
-	for f >= 1<<10 && u < len(units)-1 {
-		f, u = f/(1<<10), u+1
-	}
-	return fmt.Sprintf("%.1f %s", f, units[u])
-}
-
-func percent(part, all int64) string { return ratio(float64(part) / float64(max(all, 1))) }
-
-func ratio(f float64) string { return fmt.Sprintf("%.1f%%", 100*f) }

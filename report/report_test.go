@@ -101,14 +101,18 @@ const evil = `<script>alert("x")</script>`
 func evilStore(t testing.TB) string {
 	t.Helper()
 	dir := golden.TempDir(t)
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 64 << 10})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 64 << 10, IndexSlots: 64, IndexEntries: 256})
 	require.NoError(t, err)
 	p, err := message.NewProperties(message.PropertyKeys, evil, message.PropertyTags, evil, evil, evil)
 	require.NoError(t, err)
 	_, err = s.Put(t.Context(), &message.Message{Topic: "Topic", Body: []byte(evil), Properties: p})
 	require.NoError(t, err)
+	for _, topic := range []string{message.EscapeName(evil), "%DLQ%" + message.EscapeName(evil)} {
+		_, err = s.Put(t.Context(), &message.Message{Topic: topic, Body: fmt.Appendf(nil, `{%q:"</pre><b>x"}`, evil), Properties: p})
+		require.NoError(t, err)
+	}
 	require.NoError(t, s.Close(t.Context()))
-	require.NoError(t, os.WriteFile(dir+"/config/consumerOffset.json", []byte(`{"offsetTable":{"`+strings.ReplaceAll(evil, `"`, "'")+`@g":{0:99}}}`), 0o600))
+	require.NoError(t, os.WriteFile(dir+"/config/consumerOffset.json", []byte(`{"offsetTable":{"`+strings.ReplaceAll(evil, `"`, "'")+`@g":{0:99},"Topic@`+message.EscapeName(evil)+`":{0:0}}}`), 0o600))
 	require.NoError(t, os.WriteFile(dir+"/commitlog/<b>bold", nil, 0o600))
 	return dir
 }
@@ -139,30 +143,36 @@ func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
 			s := server(t, dir)
 			before := golden.Snapshot(t, dir)
 			seen, todo := map[string]bool{}, []string{"/"}
-			kinds := map[string]bool{}
-			for len(todo) > 0 && len(seen) < 150 {
+			kinds := map[string]int{}
+			for len(todo) > 0 {
 				link := todo[0]
 				todo = todo[1:]
-				if seen[link] {
+				kind, _, _ := strings.Cut(link, "?")
+				if seen[link] || kinds[kind] == 8 {
 					continue
 				}
 				seen[link] = true
 				code, text, head := get(t, s, link, "127.0.0.1:8810")
-				kind, _, _ := strings.Cut(link, "?")
-				kinds[kind] = true
+				kinds[kind]++
+				if kind == "/body" {
+					require.Equal(t, "application/octet-stream", head.Get("Content-Type"))
+					require.Contains(t, head.Get("Content-Disposition"), "attachment")
+					continue
+				}
 				if code == http.StatusNotFound && strings.HasPrefix(link, "/hex") {
 					continue // past the end of the file
 				}
 				require.Equal(t, http.StatusOK, code, link+"\n"+text)
-				require.NotContains(t, text, "<script")
+				require.Equal(t, 1, strings.Count(text, "<script"), link)
+				require.NotContains(t, text, `role="alert"`, link)
 				require.NotContains(t, text, "<b>")
 				require.Contains(t, head.Get("Content-Security-Policy"), "default-src 'none'")
 				for _, m := range regexp.MustCompile(`href="([^"#]+)"`).FindAllStringSubmatch(text, -1) {
 					todo = append(todo, html.UnescapeString(m[1]))
 				}
 			}
-			for _, kind := range []string{"/", "/records", "/record", "/queues", "/queue", "/transactions", "/hex"} {
-				require.True(t, kinds[kind], kind)
+			for _, kind := range []string{"/", "/records", "/record", "/queues", "/queue", "/transactions", "/hex", "/messages", "/topics", "/groups", "/group", "/pending", "/body"} {
+				require.NotZero(t, kinds[kind], kind)
 			}
 			require.Equal(t, before, golden.Snapshot(t, dir))
 		})
@@ -183,6 +193,12 @@ func TestForeignHostsAndMethodsAreRefused(t *testing.T) {
 	r.Host = "localhost"
 	s.ServeHTTP(w, r)
 	require.Equal(t, http.StatusMethodNotAllowed, w.Code)
+	for dest, want := range map[string]int{"image": 403, "empty": 403, "document": 200} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost/queues", nil)
+		r.Header = http.Header{"Sec-Fetch-Site": {"cross-site"}, "Sec-Fetch-Dest": {dest}}
+		s.ServeHTTP(w, r)
+		require.Equal(t, want, w.Code, dest)
+	}
 }
 
 func TestWrongRequestsSayWhatIsWrong(t *testing.T) {
@@ -190,7 +206,9 @@ func TestWrongRequestsSayWhatIsWrong(t *testing.T) {
 	for target, want := range map[string]int{
 		"/record?offset=x": 400, "/record?offset=-1": 400, "/record?offset=1": 404, "/records?from=99999999999999999999": 400,
 		"/hex?file=../../etc/passwd": 404, "/hex?file=nothing": 404, "/queue?topic=../..&id=0": 200, "/nothing": 404, "/queue?topic=T&id=-1": 400,
-		"/hex?file=checkpoint&offset=5000": 404, "/records?from=900000000": 200,
+		"/hex?file=checkpoint&offset=5000": 404, "/records?from=900000000": 200, "/record?offset=0&item=1": 404, "/body?offset=1": 404,
+		"/messages?q=tag+%3D%3D": 400, "/messages?since=soon": 400, "/messages?since=today&until=yesterday": 400, "/messages?queue=x": 400,
+		"/messages?after=x": 400, "/messages?order=x": 400, "/pending?kind=x": 400, "/group": 400, "/groups?from=999": 200,
 	} {
 		code, _, _ := get(t, s, target, "localhost")
 		require.Equal(t, want, code, target)

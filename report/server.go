@@ -4,46 +4,45 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"html/template"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/netip"
-	"strconv"
-	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/body"
+	"github.com/rocketstore/rocketstore/internal/browser"
 )
 
-// Server shows a store live. It is an http.Handler.
+// Server shows a store live: its report, and a message browser. It is an http.Handler.
 type Server struct {
 	dir   *inspect.Dir
 	name  string
-	pages *template.Template
-	mux   *http.ServeMux
-	style string
-
-	mu   sync.Mutex
-	data *Data     // the last data that was collected
-	at   time.Time // when it was collected
+	pages *browser.Server
+	data  *browser.Cache[Data]
 }
 
 // NewServer returns a server for a store. The page shows name as the store's name.
 func NewServer(d *inspect.Dir, name string) (*Server, error) {
-	t, err := pages()
+	pages, err := browser.New(d, name, pageText)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: d, name: name, pages: t, mux: http.NewServeMux(), style: styleHash()}
-	for path, f := range map[string]func(*http.Request) (string, *view, error){
-		"GET /{$}": s.report, "GET /records": s.records, "GET /record": s.record, "GET /queues": s.queues, "GET /queue": s.queue,
-		"GET /transactions": s.transactions, "GET /hex": s.hex,
-	} {
-		s.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) { s.answer(w, r, f) })
-	}
+	s := &Server{dir: d, name: name, pages: pages, data: browser.NewCache[Data]()}
+	pages.Handle("/{$}", s.report)
+	pages.Handle("/transactions", s.transactions)
 	return s, nil
 }
+
+// BodyOptions tell a [Server] how to read bodies. With the zero value, it guesses.
+type BodyOptions struct {
+	Charset   string // of text that is not UTF-8, such as "gbk"
+	Proto     string // path of a protobuf descriptor set
+	ProtoType string // name of the bodies' message type in that set
+}
+
+// DecodeBodies sets how bodies are shown and searched. Call it before the first request.
+func (s *Server) DecodeBodies(o BodyOptions) error { return s.pages.DecodeBodies(body.Options(o)) }
 
 // Listen opens a port on loopback. addr is host and port, as in 127.0.0.1:0; other addresses are an error.
 func Listen(ctx context.Context, addr string) (net.Listener, error) {
@@ -64,91 +63,38 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	return l, nil
 }
 
+// Timeouts of the server. Writing has none, because reading a large store takes time.
+const (
+	readTimeout = 10 * time.Second
+	idleTimeout = 2 * time.Minute
+)
+
+// HTTPServer returns the server with the limits that it needs.
+func (s *Server) HTTPServer() *http.Server {
+	return &http.Server{Handler: s, ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: 16 << 10}
+}
+
 // ServeHTTP implements http.Handler.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !loopbackHost(r.Host) {
-		http.Error(w, "this server accepts only loopback host names", http.StatusForbidden)
-		return
-	}
-	h := w.Header()
-	h.Set("Content-Security-Policy", "default-src 'none'; style-src "+s.style+"; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Cross-Origin-Opener-Policy", "same-origin")
-	h.Set("Cache-Control", "no-store")
-	s.mux.ServeHTTP(w, r)
-}
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.pages.ServeHTTP(w, r) }
 
-// loopbackHost reports whether a Host header names this machine's loopback: an address or localhost, with any port.
-func loopbackHost(host string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	if host == "localhost" {
-		return true
-	}
-	if n := len(host); n > 2 && host[0] == '[' && host[n-1] == ']' {
-		host = host[1 : n-1]
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsLoopback()
-}
-
-// badRequest is an error in the request.
-type badRequest struct{ text string }
-
-func (b badRequest) Error() string { return b.text }
-
-// answer writes a complete page or an error.
-func (s *Server) answer(w http.ResponseWriter, r *http.Request, f func(*http.Request) (string, *view, error)) {
-	name, v, err := f(r)
-	status := http.StatusOK
-	if err != nil {
-		status = http.StatusInternalServerError
-		if bad := (badRequest{}); errors.As(err, &bad) {
-			status = http.StatusBadRequest
-		} else if errors.Is(err, inspect.ErrNothingThere) || errors.Is(err, fs.ErrNotExist) {
-			status = http.StatusNotFound
+// report shows the page of the store.
+func (s *Server) report(r *http.Request) (*browser.View, error) {
+	return &browser.View{Title: "Report", Doing: "Checking the store", Rest: func(ctx context.Context, out *browser.Stream) error {
+		data, err := s.data.Get(ctx, r.URL.Query().Get("again") != "", func() (*Data, error) { return Collect(ctx, s.dir, s.name) })
+		if err == nil {
+			out.Write("report", newSummary(data, true))
 		}
-		name, v = "wrong", newView(s.name, true, err.Error())
-	}
-	body, err := render(s.pages, name, v)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(status)
-	_, _ = w.Write(body) // the client may have closed the connection
+		return err
+	}}, nil
 }
 
-// fresh is how old the data may be before the next request collects it again.
-const fresh = 30 * time.Second
-
-// report returns the page of the store. It collects the data if there is none, if it is old, or if the request asks for it.
-func (s *Server) report(r *http.Request) (string, *view, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.data == nil || time.Since(s.at) > fresh || r.URL.Query().Get("again") != "" {
-		data, err := Collect(r.Context(), s.dir, s.name)
-		if err != nil {
-			return "", nil, err
+// transactions lists the open transactions.
+func (s *Server) transactions(*http.Request) (*browser.View, error) {
+	return &browser.View{Title: "Open transactions", Doing: "Reading transactions", Rest: func(ctx context.Context, out *browser.Stream) error {
+		data := &Data{Stat: &inspect.Stat{}}
+		if data.collectTransactions(ctx, s.dir); ctx.Err() == nil {
+			out.Write("transactions", newSummary(data, true))
 		}
-		s.data, s.at = data, time.Now()
-	}
-	return "report", newView(s.name, true, newSummary(s.data, true)), nil
-}
-
-// number reads a parameter that must be a number, 0 or more. A missing parameter is 0.
-func number(r *http.Request, name string, bits int) (int64, error) {
-	text := r.URL.Query().Get(name)
-	if text == "" {
-		return 0, nil
-	}
-	n, err := strconv.ParseInt(text, 0, bits)
-	if err != nil || n < 0 {
-		return 0, badRequest{fmt.Sprintf("%s: %q must be a number, 0 or more", name, text)}
-	}
-	return n, nil
+		return ctx.Err()
+	}}, nil
 }

@@ -64,12 +64,14 @@ func (a *app) writePage(to string, data *report.Data) (err error) {
 func (a *app) serve() *cobra.Command {
 	var r reading
 	var addr string
+	var bodies decoding
 	cmd := &cobra.Command{
 		Use:   "serve DIR",
 		Short: "Browse a store in a web browser",
-		Long: `Serve a store's report on a loopback address until Ctrl-C. The report links to records with their
-bodies, queues, open transactions and annotated bytes. A request refreshes it if it is older than 30
-seconds. serve changes nothing and can run beside a broker.`,
+		Long: `Serve a message browser on a loopback address until Ctrl-C. Search by key, id, text or an expression
+as for --where, and follow a message to its consumers. Other pages show topics, groups with their lag,
+pending messages, the store's report, queues and annotated bytes. Every view has its own address.
+serve changes nothing and can run beside a broker.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.readAll(&r, args[0], func(d *inspect.Dir) error {
@@ -77,11 +79,15 @@ seconds. serve changes nothing and can run beside a broker.`,
 				if err != nil {
 					return err
 				}
+				if err := s.DecodeBodies(report.BodyOptions(bodies.options)); err != nil {
+					return err
+				}
 				return a.serving(cmd.Context(), s.HTTPServer(), addr)
 			})
 		},
 	}
 	r.flags(cmd)
+	bodies.flags(cmd)
 	cmd.Flags().StringVar(&addr, "listen", "127.0.0.1:8810", "loopback address to listen on (port 0: any free port)")
 	return cmd
 }

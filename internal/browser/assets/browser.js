@@ -1,0 +1,130 @@
+"use strict";
+// The server streams each page. This script runs first and watches the rest arrive.
+const byId = (id) => document.getElementById(id);
+const all = (selector) => [...document.querySelectorAll(selector)];
+document.documentElement.classList.add("script");
+
+new MutationObserver((changes) => {
+  for (const change of changes) {
+    for (const node of change.addedNodes) {
+      if (node.dataset) arrive(node, node.dataset);
+    }
+  }
+}).observe(document.documentElement, { childList: true, subtree: true });
+
+function arrive(node, data) {
+  if (data.address) history.replaceState(null, "", data.address);
+  if (data.resume) Object.assign(byId("resume"), { href: data.resume, textContent: "Continue" });
+  if (data.total) {
+    Object.assign(document.querySelector("progress"), { max: data.total, value: data.done });
+    byId("amount").textContent = data.text;
+    node.remove();
+  }
+  if (node.id === "done") finish();
+}
+
+// finish moves the parts that are known last to their places.
+function finish() {
+  for (const part of all("[data-slot]")) byId(part.dataset.slot).append(part);
+  if (byId("chart")) enableChart(byId("chart"));
+  const mark = document.querySelector("#mistake mark");
+  if (mark) {
+    const at = mark.previousSibling?.length ?? 0;
+    byId("q").setAttribute("aria-invalid", "true");
+    byId("q").focus();
+    byId("q").setSelectionRange(at, at);
+  }
+}
+
+const isRunning = () => !byId("done") && byId("resume")?.hidden;
+
+function showIncomplete(reason) {
+  byId("doing").textContent = reason + " This page is incomplete.";
+  byId("stop").hidden = document.querySelector("progress").hidden = true;
+  byId("resume").hidden = false;
+}
+
+// halt closes the connection, which ends the work on the server.
+function halt() {
+  if (!isRunning()) return;
+  showIncomplete("Stopped.");
+  byId("resume").focus();
+  window.stop();
+}
+
+document.addEventListener("readystatechange", () => {
+  if (isRunning()) showIncomplete("Interrupted.");
+});
+
+function enableChart(chart) {
+  const bars = all("#chart a");
+  let anchor = null; // the first bar of the selection
+  const clamp = (i) => Math.max(0, Math.min(bars.length - 1, i));
+  const under = (event) => {
+    const box = chart.getBoundingClientRect();
+    return clamp(Math.floor(((event.clientX - box.left) / box.width) * bars.length));
+  };
+  const range = (i) => bars.slice(Math.min(anchor ?? i, i), Math.max(anchor ?? i, i) + 1);
+  const show = (chosen) => bars.forEach((bar) => bar.classList.toggle("chosen", chosen.includes(bar)));
+  const tabStop = (i) => bars.forEach((bar, n) => (bar.tabIndex = n === i ? 0 : -1));
+  const zoom = (chosen) => {
+    const address = new URL(chosen[0].getAttribute("href"), location);
+    address.searchParams.set("until", chosen.at(-1).dataset.until);
+    anchor = null;
+    location.assign(address);
+  };
+  tabStop(0);
+  chart.onpointerdown = (event) => {
+    if (event.button || event.ctrlKey || event.metaKey) return;
+    event.preventDefault();
+    anchor = under(event);
+    chart.setPointerCapture(event.pointerId);
+  };
+  chart.onpointermove = (event) => {
+    if (chart.hasPointerCapture(event.pointerId)) show(range(under(event)));
+  };
+  chart.onpointerup = (event) => {
+    if (chart.hasPointerCapture(event.pointerId)) zoom(range(under(event)));
+  };
+  chart.onpointercancel = () => {
+    anchor = null;
+    show([]);
+  };
+  chart.onkeydown = (event) => {
+    const at = bars.indexOf(event.target);
+    const to = { ArrowLeft: at - 1, ArrowRight: at + 1, Home: 0, End: bars.length, Enter: at }[event.key];
+    if (to === undefined || event.altKey || event.metaKey) return;
+    event.preventDefault();
+    if (event.key === "Enter") return zoom(range(at));
+    anchor = event.shiftKey ? (anchor ?? at) : null;
+    tabStop(clamp(to));
+    bars[clamp(to)].focus();
+    show(range(clamp(to)));
+  };
+}
+
+document.addEventListener("click", ({ target }) => {
+  if (target.id === "stop") halt();
+  if (target.id === "copy") {
+    navigator.clipboard.writeText(byId("body").textContent).then(
+      () => (target.textContent = "Copied"),
+      () => (target.textContent = "Not allowed"),
+    );
+  }
+  if (!target.closest("a") && getSelection().isCollapsed) target.closest("tr")?.querySelector("a.open")?.click();
+});
+
+document.addEventListener("keydown", (event) => {
+  if (event.key === "Escape") halt();
+  if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches("input, select")) return;
+  if (event.key === "/") {
+    event.preventDefault();
+    byId("q").focus();
+    byId("q").select();
+  }
+  const step = { j: 1, k: -1 }[event.key];
+  if (step) {
+    const rows = all("a.open");
+    rows[rows.indexOf(document.activeElement) + step]?.focus();
+  }
+});

@@ -1,0 +1,100 @@
+package browser
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// count formats a number with commas.
+func count(n int64) string {
+	text := strconv.FormatInt(n, 10)
+	for at := len(text) - 3; at > 0 && text[at-1] != '-'; at -= 3 {
+		text = text[:at] + "," + text[at:]
+	}
+	return text
+}
+
+// period formats a number of ms in its largest unit, rounded down.
+func period(ms int64) string {
+	for _, unit := range []struct {
+		ms   int64
+		name string
+	}{{86_400_000, "d"}, {3_600_000, "h"}, {60_000, "min"}, {1000, "s"}} {
+		if ms >= unit.ms {
+			return count(ms/unit.ms) + " " + unit.name
+		}
+	}
+	return count(ms) + " ms"
+}
+
+// relative describes a time in ms as seen from now.
+func relative(ms int64) string {
+	ahead := ms - time.Now().UnixMilli()
+	if ahead > 0 {
+		return "in " + period(ahead)
+	}
+	return period(-ahead) + " ago"
+}
+
+// timeField formats a time for an address or a form. 0 becomes empty.
+func timeField(ms int64) string {
+	if ms == 0 {
+		return ""
+	}
+	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.999Z")
+}
+
+// clip returns about limit bytes of a text. It cuts between characters, and marks the cut.
+func clip(text []byte, limit int) string {
+	if len(text) <= limit {
+		return string(text)
+	}
+	for range utf8.UTFMax - 1 {
+		if !utf8.RuneStart(text[limit]) {
+			limit--
+		}
+	}
+	return string(text[:limit]) + "…"
+}
+
+// token is a piece of a formatted body. Class selects its colour.
+type token struct{ Class, Text string }
+
+// maxIndent keeps deeply nested JSON from growing without bound, as it would with json.Indent.
+const maxIndent = 16
+
+var jsonToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"?|\{\s*\}|\[\s*\]|[{}\[\],:]|[^\s{}\[\],:"]+`)
+
+// formatJSON indents JSON, which may be cut short. It keeps the order of fields and the digits of numbers.
+func formatJSON(text string) []token {
+	var out []token
+	depth := 0
+	newline := func() string { return "\n" + strings.Repeat("  ", max(0, min(depth, maxIndent))) }
+	words := jsonToken.FindAllString(text, -1)
+	for i, word := range words {
+		t := token{Text: word}
+		switch {
+		case word == "{" || word == "[":
+			depth++
+			t.Text += newline()
+		case word == "}" || word == "]":
+			depth--
+			t.Text = newline() + word
+		case word == ",":
+			t.Text += newline()
+		case word == ":":
+			t.Text += " "
+		case i+1 < len(words) && words[i+1] == ":":
+			t.Class = "field"
+		case word[0] == '"':
+			t.Class = "string"
+		default:
+			t.Class = "literal"
+		}
+		out = append(out, t)
+	}
+	return out
+}

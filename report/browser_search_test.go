@@ -1,0 +1,181 @@
+//go:build browser
+
+package report_test
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/report"
+)
+
+// tab drives one tab of the browser.
+type tab struct {
+	*testing.T
+	ctx context.Context
+}
+
+func (t tab) run(actions ...chromedp.Action) {
+	t.Helper()
+	require.NoError(t, chromedp.Run(t.ctx, actions...))
+}
+
+// load runs actions that lead to another page, and waits until that is complete.
+func (t tab) load(actions ...chromedp.Action) {
+	t.Helper()
+	_, err := chromedp.RunResponse(t.ctx, actions...)
+	require.NoError(t, err)
+}
+
+func (t tab) eval(script string) (result string) {
+	t.Helper()
+	t.run(chromedp.Evaluate("String("+script+")", &result))
+	return result
+}
+
+// await waits until a condition holds, on a page that may be loading or about to be replaced.
+func (t tab) await(condition string) {
+	t.Helper()
+	for holds := false; !holds; {
+		require.NoError(t, t.ctx.Err(), condition)
+		_ = chromedp.Run(t.ctx, chromedp.Evaluate("Boolean("+condition+")", &holds)) // it fails between two pages
+	}
+}
+
+func (t tab) text(selector string) string {
+	t.Helper()
+	return t.eval(fmt.Sprintf("document.querySelector(%q)?.textContent", selector))
+}
+
+func click(selector string) chromedp.Action {
+	return chromedp.Evaluate(fmt.Sprintf("document.querySelector(%q).click()", selector), nil)
+}
+
+func (t tab) search(q string) {
+	t.Helper()
+	slash := input.DispatchKeyEvent(input.KeyDown).WithKey("/").WithText("/") // KeyEvent types even if the page prevents it
+	t.load(chromedp.Evaluate("document.activeElement.blur()", nil), slash, input.InsertText(q), chromedp.KeyEvent(kb.Enter))
+}
+
+func checkSearch(t tab, dir string) {
+	s := httptest.NewServer(shopServer(t, dir))
+	defer s.Close()
+	t.run(chromedp.EmulateViewport(1200, 900), chromedp.Navigate(s.URL+"/messages"))
+	require.Equal(t, "true", t.eval(`[...document.querySelectorAll("input,select")].every(e => e.labels.length)`))
+
+	var box struct{ X, Y, Width float64 } // of 120 bars
+	t.run(chromedp.Evaluate(`document.querySelector("#overview #chart").getBoundingClientRect().toJSON()`, &box))
+	mouse := func(event input.MouseType, bar float64) chromedp.Action {
+		return chromedp.MouseEvent(event, box.X+box.Width*(bar+0.5)/120, box.Y+20, chromedp.ButtonLeft, chromedp.ClickCount(1))
+	}
+	t.load(mouse(input.MousePressed, 109), mouse(input.MouseMoved, 10), mouse(input.MouseReleased, 10))
+	require.Equal(t, "100 messages", t.text("#matches"))
+	require.Equal(t, "2027-01-15T08:10:00Z", t.eval(`new URL(location).searchParams.get("since")`))
+	t.load(click("[rel=next]"))
+	require.Equal(t, "order-59", t.text(".key"))
+
+	t.search(`tag == "订单" && amout > 1`)
+	require.Equal(t, "amout", t.text("#mistake mark"))
+	t.search(`body.amount > 100 && tag == "paid"`)
+	require.Equal(t, "4 messages", t.text("#matches"))
+	t.search("order-11")
+	t.load(chromedp.Evaluate(`document.querySelector("#chart a").focus()`, nil),
+		chromedp.KeyEvent(kb.ArrowRight, chromedp.KeyModifiers(input.ModifierShift)), chromedp.KeyEvent(kb.Enter))
+	require.Equal(t, "2027-01-15T08:11:59.999Z", t.eval(`document.querySelector("#until").value`))
+	t.load(click(".preview"))
+	require.Contains(t, t.text("#body"), "\"c11@example.org\",\n  \"city\": \"Köln\"\n}")
+}
+
+func checkMarkup(t tab, address string) {
+	escaped := url.QueryEscape(evil)
+	for target, places := range map[string][]string{
+		"/": nil, "/records": {"tbody"}, "/topics": {"tbody"}, "/groups": {"a.open"}, "/group?name=" + escaped: {"h1", "title"},
+		"/messages?q=" + escaped:       {"td.line", ".badge", ".key", "tr:last-child .preview"},
+		"/messages?q=%22%3E" + escaped: {"#mistake"},
+		"/pending?group=" + escaped:    {"small a", ".key"},
+		"/record?offset=0":             {"#body", "dt:last-of-type", "dd:last-of-type", ".steps"},
+	} {
+		t.run(chromedp.Navigate(address + target))
+		for _, place := range places {
+			require.Contains(t, t.text(place), evil, "%s: %s", target, place)
+		}
+		require.Equal(t, "1", t.eval(`document.querySelectorAll("script,b").length`), target)
+		require.Contains(t, t.eval(`getComputedStyle(document.body).fontFamily`), "system-ui")
+	}
+}
+
+// slowDisk holds the reading of shopStore's third segment until a request ends, and notes whether the search goes on.
+type slowDisk struct {
+	fs.FS
+	ended        <-chan struct{}
+	held, wentOn bool
+}
+
+func (d *slowDisk) Open(name string) (fs.File, error) {
+	d.wentOn = d.wentOn || d.held && name == "commitlog/00000000000000008192"
+	if name == "commitlog/00000000000000016384" {
+		<-d.ended
+		d.held = true
+	}
+	return d.FS.Open(name)
+}
+
+// Stat lets a listing pass.
+func (d *slowDisk) Stat(name string) (fs.FileInfo, error) { return fs.Stat(d.FS, name) }
+
+func checkStop(t tab, dir string) {
+	fast, ended := server(t, dir), make(chan *slowDisk, 2)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/messages" || r.URL.Query().Has("after") {
+			fast.ServeHTTP(w, r)
+			return
+		}
+		disk := &slowDisk{FS: os.DirFS(dir), ended: r.Context().Done()}
+		if d, err := inspect.Open(disk); err == nil {
+			if slow, err := report.NewServer(d, "the store"); err == nil {
+				slow.ServeHTTP(w, r)
+			}
+		}
+		ended <- disk
+	}))
+	defer s.Close()
+	defer s.CloseClientConnections()
+	begin := func(t tab) {
+		t.run(chromedp.Evaluate(fmt.Sprintf("location.assign(%q)", s.URL+"/messages?q=c39@&whole=1"), nil))
+		t.await(`document.querySelector("progress")?.value > 0 && document.querySelectorAll(".key").length == 2`)
+	}
+	end := func() {
+		select {
+		case disk := <-ended:
+			require.True(t, disk.held)
+			require.False(t, disk.wentOn)
+		case <-t.ctx.Done():
+			t.Fatal("the search still runs")
+		}
+	}
+	begin(t)
+	t.run(shot("searching"), click("#stop"), shot("stopped"))
+	end()
+	require.Contains(t, t.text("#doing"), "Stopped.")
+	t.run(click("#resume"))
+	t.await(`document.querySelector("#done")`)
+	require.Equal(t, "order-39", t.text(".key"))
+
+	second, closeTab := chromedp.NewContext(t.ctx)
+	defer closeTab()
+	begin(tab{t.T, second})
+	closeTab()
+	end()
+}
