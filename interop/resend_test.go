@@ -72,7 +72,7 @@ func TestResendReachesTheConsumersOfARealBroker(t *testing.T) {
 		}
 		await(1, 1)
 		for i, group := range []string{"puller", "popper"} {
-			s.must(remoting.ConsumerSendMessageBack, fmt.Sprintf("group=%s offset=%d delayLevel=-1 maxReconsumeTimes=16", group, at))
+			s.must(remoting.ConsumerSendMessageBack, fmt.Sprintf("group=%s offset=%d delayLevel=-1 maxReconsumeTimes=16 originTopic=%s", group, at, timedTopic))
 			storectl("resend", s.masterDir, "-n", s.namesrv, "--timeout", "1m", "--group", group, "--to-group", group)
 			await(2, 1+i)
 		}

@@ -117,7 +117,7 @@ func compareProperties(t *testing.T, w *commitlog.Record, want, got map[string]s
 	if _, ok := want[message.PropertyUniqueKey]; !ok {
 		require.Equal(t, w.ID(), got[message.PropertyUniqueKey], "the old message id")
 	}
-	for _, name := range strings.Fields(`DELAY TRAN_MSG REAL_TOPIC REAL_QID TRANSACTION_CHECK_TIMES TRAN_PREPARED_QUEUE_OFFSET __CRC32#
+	for name := range strings.FieldsSeq(`DELAY TRAN_MSG REAL_TOPIC REAL_QID TRANSACTION_CHECK_TIMES TRAN_PREPARED_QUEUE_OFFSET __CRC32#
 		TIMER_DELAY_MS TIMER_DELAY_SEC TIMER_DELIVER_MS TIMER_OUT_MS TIMER_ENQUEUE_MS TIMER_DEQUEUE_MS TIMER_ROLL_TIMES TIMER_ORIGIN
 		INNER_MULTI_QUEUE_OFFSET`) {
 		require.NotContains(t, got, name)

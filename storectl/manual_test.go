@@ -18,7 +18,9 @@ import (
 // TestManualShowsWhatCommandsPrint runs the commands in docs/storectl.md and compares their output. A comment before a
 // block, <!-- store NAME --> or <!-- case NAME -->, puts a fresh copy of that store at ./store. With -update the test
 // rewrites the output in the page.
-func TestManualShowsWhatCommandsPrint(t *testing.T) { require.Greater(t, runPage(t, "storectl.md"), 10) }
+func TestManualShowsWhatCommandsPrint(t *testing.T) {
+	require.Greater(t, runPage(t, "storectl.md"), 10)
+}
 
 // runPage compares one page under docs, and returns the number of its commands.
 func runPage(t *testing.T, page string) int {
