@@ -83,8 +83,15 @@ func fresh(t *testing.T, kind, name string) {
 func transcript(t *testing.T, command string) (lines []string) {
 	t.Helper()
 	command, filter, piped := strings.Cut(command, " | ")
-	command, file, redirected := strings.Cut(command, " > ")
-	status, out, errOut := call(t, strings.Fields(command)...)
+	args := regexp.MustCompile(`'[^']*'|\S+`).FindAllString(command, -1)
+	file, redirected := args[len(args)-1], slices.Contains(args, ">")
+	if redirected {
+		args = args[:len(args)-2]
+	}
+	for i := range args {
+		args[i] = strings.Trim(args[i], "'")
+	}
+	status, out, errOut := call(t, args...)
 	require.NotEqual(t, statusTrouble, status, errOut)
 	if redirected {
 		require.NoError(t, os.WriteFile(file, []byte(out), 0o600))

@@ -118,9 +118,6 @@ func (e *Expr) Undecoded() int64 { return e.skipped[undecoded].count }
 // Mismatched counts the messages that did not match because a value had the wrong type.
 func (e *Expr) Mismatched() int64 { return e.skipped[mismatched].count }
 
-// ResetCounts forgets the skipped messages. Call it before a second pass over the same records.
-func (e *Expr) ResetCounts() { clear(e.skipped[:]) }
-
 // Warnings returns one sentence for each kind of skipped message, with their number and the first of them.
 func (e *Expr) Warnings() (list []string) {
 	for r, what := range [reasons]string{
