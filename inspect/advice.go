@@ -186,6 +186,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	WrongField:   by("no checksum covers the header, so other fields may be wrong too; the body is intact", remedy.Explain),
 	Linked: byHand("RocketMQ follows the link; opening for writing does not, so that it never writes outside the store",
 		"replace the link with its target, or mount the disk there; only the folder commitlog may link out of the store"),
+	halfErased:       byHand("some copies of the messages keep their text, and the index may not match those", "run the verb erase again with --yes; it needs no expression"),
 	HalfRepaired:     by("files may be missing or half changed, which causes other findings", remedy.FinishRepair),
 	UnfinishedBatch:  by("rocketstore cuts the batch when it opens the store; RocketMQ would serve the part", remedy.Recover),
 	BrokenBatch:      byHand("consumers get a part of a batch, and its offsets and ids may be missing", "list the part with the verb cat, and correct the results in the application"),

@@ -39,6 +39,9 @@ func checkRoot(d *Dir, out *reporter) error {
 		out.report(f)
 	}
 	checkPlaces(d, out.report)
+	if d.exists(derive.EraseJournal) {
+		out.report(Finding{Kind: halfErased, Severity: Error, File: derive.EraseJournal, Text: "an erase was interrupted"})
+	}
 	for _, dir := range derive.UnfinishedRepairs(d.mapped()) {
 		out.report(Finding{Kind: HalfRepaired, Severity: Error, File: dir, Text: "the store is only partly repaired"})
 	}

@@ -9,6 +9,8 @@ const (
 	Linked Kind = "symbolic link"
 	// HalfRepaired: a repair or its undo stopped halfway.
 	HalfRepaired Kind = "unfinished repair"
+	// halfErased: the verb erase stopped halfway.
+	halfErased Kind = "unfinished erase"
 	// UnfinishedBatch: the log ends inside an atomic batch.
 	UnfinishedBatch Kind = "unfinished batch"
 	// BrokenBatch: an atomic batch lacks records, and the rest of it stays in the log.

@@ -5,6 +5,7 @@ package mappedfile
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"syscall"
 )
 
@@ -21,3 +22,9 @@ const notSameDevice = syscall.Errno(17)
 func crossesDevices(err error) bool {
 	return errors.Is(err, syscall.EXDEV) || errors.Is(err, notSameDevice)
 }
+
+// hasHoles returns false, because holes are unknown here.
+func hasHoles(fs.FileInfo) bool { return false }
+
+// copyOwner does nothing, because owners are unknown here.
+func copyOwner(*os.File, fs.FileInfo) error { return nil }

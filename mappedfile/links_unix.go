@@ -5,6 +5,7 @@ package mappedfile
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"syscall"
 )
 
@@ -26,3 +27,22 @@ func device(info fs.FileInfo) uint64 {
 
 // crossesDevices reports whether a file was not renamed because its new name is on another device.
 func crossesDevices(err error) bool { return errors.Is(err, syscall.EXDEV) }
+
+// hasHoles reports whether a file has fewer blocks than its size needs.
+func hasHoles(info fs.FileInfo) bool {
+	s, ok := info.Sys().(*syscall.Stat_t)
+	return ok && s.Blocks*512 < info.Size()
+}
+
+// copyOwner gives f the user and the group of another file.
+func copyOwner(f *os.File, from fs.FileInfo) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	want, ok := from.Sys().(*syscall.Stat_t)
+	if have, known := info.Sys().(*syscall.Stat_t); !ok || known && have.Uid == want.Uid && have.Gid == want.Gid {
+		return nil
+	}
+	return f.Chown(int(want.Uid), int(want.Gid))
+}

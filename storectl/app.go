@@ -57,7 +57,7 @@ func (a *app) groups() []group {
 		}},
 		{"find", "Find messages:", []*cobra.Command{a.cat(), a.get(), a.why(), a.pending(), a.trace(), a.tail()}},
 		{"take", "Export, import and back up:", []*cobra.Command{a.export(), a.importRecords(), a.resend(), a.carve(), a.snapshot(), a.followMaster(), a.convert()}},
-		{"repair", "Repair and clean up:", []*cobra.Command{a.rebuild(), a.swap(), a.repair(), a.recover(), a.expire()}},
+		{"repair", "Repair and clean up:", []*cobra.Command{a.rebuild(), a.swap(), a.repair(), a.recover(), a.expire(), a.erase()}},
 		{"run", "Run and use brokers:", []*cobra.Command{
 			a.dev(), a.namesrv(), a.broker(), a.members(), a.put(), a.send(), a.consume(), a.demo(), a.bench(),
 		}},

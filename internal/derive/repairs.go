@@ -95,3 +95,22 @@ func NoteOpening(fsys mappedfile.FS) {
 
 // TimerSourceFile is a rebuild's copy of the timer checkpoint that it read. It shows a swap whether the timer has run since.
 const TimerSourceFile = "config/timercheck.source"
+
+// EraseJournal exists while the verb erase has blanked only some copies of its messages.
+const EraseJournal = "config/rocketstoreErase"
+
+// SyncErased makes the renames of an interrupted erase durable. A power cut could otherwise bring back an old segment,
+// without the records that were appended since.
+func SyncErased(fsys mappedfile.FS) error {
+	f, err := fsys.OpenFile(EraseJournal, os.O_RDONLY, 0)
+	if err == nil {
+		err = errors.Join(f.Close(), fsys.SyncDir(CommitLogDir))
+	}
+	if err == nil {
+		err = fsys.SyncDir(IndexDir)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -144,6 +144,7 @@ var table = map[string]layer{
 	"internal/pending":         {join(formats, "inspect", "config", "recovery", "mappedfile", "message", "internal/derive", "internal/jobs", "internal/rocksdb", "internal/revive", "internal/timerindex"), nil},
 	"convert":                  {join(formats, "internal/timerindex", "inspect", "recovery", "internal/derive", "internal/unread", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
 	"inspect":                  {join(formats, "internal/progress", "internal/timerindex", "internal/snapshot", "internal/sparse", "internal/dledger", "internal/revive", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
+	"internal/erase":           {join(formats, "inspect", "recovery", "trace", "internal/batchbody", "internal/derive", "internal/sparse", "internal/unread", "mappedfile", "message", "dialect", "config"), below},
 	"repair":                   {join(formats, "internal/progress", "internal/timerindex", "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
 	"report":                   {[]string{"inspect", "internal/body", "internal/browser", "internal/page"}, above},
 	"internal/page":            {},
@@ -167,7 +168,7 @@ var table = map[string]layer{
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/pending", "internal/resend", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/erase", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/unread", "internal/transfer", "internal/pending", "internal/resend", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},

@@ -77,6 +77,7 @@ func operations() []operation {
 		{"kill", 2, func(w *world) { w.stop(killed); w.open() }},
 		{"cut the power", 3, func(w *world) { w.stop(powerCut); w.open() }},
 		{"damage and repair", 1, (*world).damageAndRepair},
+		{"erase", 1, (*world).eraseAny},
 		{"rebuild", 1, (*world).rebuild},
 		{"time passes", 6, (*world).wait},
 		{"the clock jumps", 1, (*world).jumpClock},
