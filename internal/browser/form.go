@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/url"
@@ -12,11 +13,15 @@ import (
 
 	"github.com/expr-lang/expr/file"
 
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/body"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/page"
 	"github.com/rocketstore/rocketstore/internal/search"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/where"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // form holds the parameters of a search as text.
@@ -89,6 +94,9 @@ func (f *form) parse(bodies *body.Decoder, now time.Time) (search.Query, *where.
 			f.check("queue", fmt.Errorf("queue: %q must be a number, 0 or more", f.Queue))
 		}
 	}
+	if strings.HasPrefix(f.Topic, systopic.LightQueuePrefix) {
+		q.Filter = inspect.Filter{Where: inLightQueue(f.Topic)}
+	}
 	q.Filter.Since, q.Filter.Until = f.resolve("since", &f.Since, now), f.resolve("until", &f.Until, now)
 	if q.Filter.Until > 0 && q.Filter.Until < q.Filter.Since {
 		f.check("until", errors.New("until: the range ends before it begins; swap the two times"))
@@ -105,6 +113,18 @@ func (f *form) parse(bodies *body.Decoder, now time.Time) (search.Query, *where.
 	return q, expr
 }
 
+// inLightQueue selects the messages of a light queue, whose records carry another topic.
+func inLightQueue(name string) func(*commitlog.Record) bool {
+	return func(r *commitlog.Record) bool {
+		for queue := range bytes.SplitSeq(message.Lookup(r.Properties, message.PropertyMultiDispatch), []byte(",")) {
+			if string(queue) == name {
+				return true
+			}
+		}
+		return false
+	}
+}
+
 // resolve parses a time and makes its text absolute, so that a shared address shows the same messages later.
 func (f *form) resolve(name string, text *string, now time.Time) int64 {
 	if *text == "" || *text == "0" {
@@ -115,6 +135,9 @@ func (f *form) resolve(name string, text *string, now time.Time) int64 {
 		parse = where.ParseUntil
 	}
 	t, err := parse(*text, now.UTC())
+	if err == nil && (t.UTC().Year() < 2000 || t.UTC().Year() > 9999) {
+		err = fmt.Errorf("%q must be in the years 2000 to 9999", *text)
+	}
 	if err != nil {
 		f.check(name, fmt.Errorf("%s: %w", name, err))
 		return 0

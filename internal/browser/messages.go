@@ -5,9 +5,12 @@ import (
 	"io/fs"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/pending"
 	"github.com/rocketstore/rocketstore/internal/search"
 	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -24,6 +27,10 @@ func (s *Server) messages(r *http.Request) (*View, error) {
 		return v, nil
 	}
 	v.Rest = func(ctx context.Context, out *Stream) error {
+		if expr != nil {
+			tables := sync.OnceValue(func() *pending.Tables { return pending.LoadTables(s.dir, out.damage.add) })
+			expr.PopTopic = func(r *commitlog.Record) string { return tables().Origin(&inspect.LogRecord{Record: *r}).Topic }
+		}
 		result, err := s.writeRows(ctx, out, f, q)
 		if err != nil {
 			return err

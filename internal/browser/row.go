@@ -74,7 +74,7 @@ func (m *rowMaker) row(at search.Place, r *inspect.LogRecord) row {
 		if d.Plain == nil {
 			d.Plain = r.Body
 		}
-		out.Kind, out.Body = "binary", clip(d.Plain, rowBody) // rendering escapes it
+		out.Kind, out.Body = "binary", printable(clip(d.Plain, rowBody))
 	} else {
 		out.Body = clip(d.Text, rowBody)
 	}

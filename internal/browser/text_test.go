@@ -26,6 +26,7 @@ func TestTheSearchBoxTellsTextFromExpressions(t *testing.T) {
 // The address of a valid search stays the same, whenever it is opened.
 func FuzzForm(f *testing.F) {
 	f.Add("q=tag+%3D%3D+'a'&since=yesterday&until=today&after=7.2&queue=1&order=oldest")
+	f.Add("since=999999999999999")
 	f.Add("q=a+>+>&after=-1")
 	f.Fuzz(func(t *testing.T, query string) {
 		parse := func(query string, now int64) *form {
