@@ -117,7 +117,7 @@ func (a *app) runErase(ctx context.Context, dir string, e *erasing) (err error) 
 		return err
 	}
 	if e.yes {
-		if err := a.noOtherWriter(dir, &rocketstore.Options{LogDirs: e.logDirs}); err != nil { // 3.1 ignores the lock
+		if _, err := repair.CheckUnused(dir, e.logDirs...); err != nil { // 3.1 ignores the lock, and may have started since
 			return err
 		}
 		if err := p.Apply(ctx); err != nil {

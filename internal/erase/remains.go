@@ -11,8 +11,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Lengths of clues in bytes.
+// Lengths in bytes.
 const (
+	minTerm = 3
 	minClue = 4
 	maxClue = 32
 )
@@ -24,7 +25,7 @@ func Terms(expression string) (terms []string) {
 		if token == "!" || token == "not" {
 			break
 		}
-		if len(token) < minClue+2 || !strings.ContainsAny(token[:1], "\"'`") || slices.Contains(tokens[max(0, i-1):min(len(tokens), i+2)], "!=") {
+		if len(token) < minTerm+2 || !strings.ContainsAny(token[:1], "\"'`") || slices.Contains(tokens[max(0, i-1):min(len(tokens), i+2)], "!=") {
 			continue
 		}
 		text := token[1 : len(token)-1]
