@@ -57,7 +57,8 @@ func TestRealStoresLoseEveryCopyAndNothingElse(t *testing.T) {
 					require.NotContains(t, string(keysOf(&after[i])), key)
 					stored, computed, _ := commitlog.PropertyCRC(after[i].AppendTo(nil))
 					require.Equal(t, computed, stored)
-					for hit := range x.Query(string(r.Topic), key, 0, 1<<60) {
+					for hit, err := range x.Query(string(r.Topic), key, 0, 1<<60) {
+						require.NoError(t, err)
 						require.NotEqual(t, r.PhysicalOffset, hit.PhysicalOffset)
 					}
 				}
@@ -93,8 +94,11 @@ func TestWhichRecordsAreErased(t *testing.T) {
 		{"only a waiting copy", `topic == "Orders" && queue == 0`, []record{waiting}, []int{0}},
 		{"only a POP retry", `topic == "Orders"`, []record{msg("%RETRY%my_group_Orders", "text", "")}, []int{0}},
 		{"the offset in another queue", first, []record{waiting}, nil},
-		{"the retry of a message that does not match", `topic == "Orders" && storeTimestamp > 1700000000000`,
-			[]record{order("UNIQ_KEY=A"), later(retry("UNIQ_KEY=A"))}, nil},
+		{
+			"the retry of a message that does not match", `topic == "Orders" && storeTimestamp > 1700000000000`,
+			[]record{order("UNIQ_KEY=A"), later(retry("UNIQ_KEY=A"))},
+			nil,
+		},
 		{"an excluded topic", `topic != "Orders"`, []record{waiting, order(held + "UNIQ_KEY=A"), retry("UNIQ_KEY=A")}, nil},
 		{"a rollback of 3.1", `text == "text"`, []record{
 			flagged(order("KEYS=k"), message.FlagPrepared), flagged(msg("Orders", "", "KEYS=k"), message.FlagRollback),

@@ -94,7 +94,7 @@ func logOf(t *testing.T, files fs.FS) (records []record) {
 	require.NoError(t, err)
 	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
 		require.NoError(t, err)
-		records = append(records, r.Record.Clone())
+		records = append(records, r.Clone())
 	}
 	return records
 }

@@ -119,18 +119,18 @@ func (p *Plan) noteOtherStores(parts []*unread.Part) {
 
 // describeLink names the other hard links of a file, as far as they are in the store's neighbours.
 func (p *Plan) describeLink(f *file) string {
-	text := "a hard link to this file, such as a snapshot, keeps the old content"
+	parts := []string{"a hard link to this file, such as a snapshot, keeps the old content"}
 	if dir, err := filepath.Abs(p.opts.Dir); err == nil && p.opts.Dir != "" {
 		neighbours, _ := os.ReadDir(filepath.Dir(dir)) // the inode is named in any case
 		for _, e := range neighbours {
 			other := filepath.Join(filepath.Dir(dir), e.Name())
 			if info, err := os.Stat(filepath.Join(other, f.name)); err == nil && e.IsDir() && other != dir && os.SameFile(info, f.info) {
-				text += "; erase in " + other + " too"
+				parts = append(parts, "erase in "+other+" too")
 			}
 		}
 	}
 	if n := inode(f.info); n != 0 {
-		text += fmt.Sprintf(`; "find MOUNTPOINT -xdev -inum %d" lists all links`, n)
+		parts = append(parts, fmt.Sprintf(`"find MOUNTPOINT -xdev -inum %d" lists all links`, n))
 	}
-	return text
+	return strings.Join(parts, "; ")
 }

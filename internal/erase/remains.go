@@ -98,7 +98,7 @@ func isWord(b []byte, from, to int) bool {
 	letter := func(i int) bool {
 		return i >= 0 && i < len(b) && b[i] < unicode.MaxASCII && (unicode.IsLetter(rune(b[i])) || unicode.IsDigit(rune(b[i])))
 	}
-	return !(letter(from-1) && letter(from) || letter(to-1) && letter(to))
+	return (!letter(from-1) || !letter(from)) && (!letter(to-1) || !letter(to))
 }
 
 // clues holds short parts of the chosen records, by length. A scrap with one of them may be the rest of such a record. The

@@ -269,7 +269,7 @@ public final class BrokerDriver {
     private static String row(MessageExt m) {
         String body = new String(m.getBody(), StandardCharsets.UTF_8);
         int dots = body.indexOf('.');
-        return m.getQueueId() + " " + m.getQueueOffset() + " " + m.getTags() + " " + m.getKeys().trim() + " " + m.getProperty("n") + " "
+        return m.getQueueId() + " " + m.getQueueOffset() + " " + m.getTags() + " " + String.valueOf(m.getKeys()).trim() + " " + m.getProperty("n") + " "
             + body.length() + " " + (dots < 0 ? body : body.substring(0, dots));
     }
 
