@@ -39,7 +39,7 @@ func findWriter(dir string, logs []string) (w writer, sure bool, err error) {
 		case errors.Is(err, fs.ErrPermission):
 			hidden = true
 		case err != nil || !writes: // an error means that the process has exited
-		case pid == os.Getpid():
+		case pid == os.Getpid(), s.onlyInherited(proc):
 			own = true
 		default:
 			name, _ := os.ReadFile(filepath.Join(proc, "comm"))
@@ -152,6 +152,24 @@ func (s *storeFiles) writtenBy(proc string) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// onlyInherited reports whether a process that seemed to write is our own child between fork and exec, where it shares
+// our files.
+func (s *storeFiles) onlyInherited(proc string) bool {
+	const parentField, flagsField, forkedWithoutExec = 1, 6, 0x40
+	stat, _ := os.ReadFile(filepath.Join(proc, "stat")) // waits for an exec that is under way; empty after an exit
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if len(fields) > flagsField && fields[parentField] != "0" { // a process loses its parent as it exits
+		if fields[parentField] != strconv.Itoa(os.Getpid()) {
+			return false
+		}
+		if flags, _ := strconv.ParseUint(fields[flagsField], 10, 64); flags&forkedWithoutExec != 0 {
+			return true
+		}
+	}
+	writes, _ := s.writtenBy(proc) // the exec may have come since the first look
+	return !writes
 }
 
 // openForWriting reports whether the flags in an fdinfo file allow writing.

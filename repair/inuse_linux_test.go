@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -74,7 +75,6 @@ func TestAProcessThatWritesToAStoreIsSeen(t *testing.T) {
 		"a file that is none of a store's": {"write", "output.txt", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			dir := golden.Unpack(t, "rocketmq-3.1.4/clean")
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "output.txt"), nil, 0o600))
 			sure, err := repair.CheckUnused(dir)
@@ -95,6 +95,27 @@ func TestAProcessThatWritesToAStoreIsSeen(t *testing.T) {
 			require.ErrorIs(t, err, mappedfile.ErrLocked)
 			require.ErrorContains(t, err, fmt.Sprintf("process %d ", pid))
 		})
+	}
+}
+
+func TestAChildThatIsStartingIsNoWriter(t *testing.T) {
+	dir := golden.TempDir(t)
+	f, err := os.Create(filepath.Join(dir, "checkpoint"))
+	require.NoError(t, err)
+	defer func() { require.NoError(t, f.Close()) }()
+	var starters sync.WaitGroup
+	t.Cleanup(starters.Wait)
+	for range 8 {
+		starters.Go(func() {
+			for t.Context().Err() == nil {
+				_ = exec.Command("true").Run() // only its start matters
+			}
+		})
+	}
+	for range 30 {
+		pid, err := repair.InUse(dir)
+		require.NoError(t, err)
+		require.Zero(t, pid)
 	}
 }
 
