@@ -85,7 +85,7 @@ func (e *erasing) selection(dir string) (erase.Options, error) {
 		return erase.Options{Dir: dir}, err
 	}
 	probe, err := where.Compile(e.text, e.decoder) // its skipped messages are not reported
-	return erase.Options{Dir: dir, Match: e.expr.Match, Probe: probe.Match, Terms: erase.Terms(e.text)}, err
+	return erase.Options{Dir: dir, Match: e.expr.Match, Probe: probe.Match, Terms: erase.Terms(e.text), Bodies: e.decoder}, err
 }
 
 func (a *app) runErase(ctx context.Context, dir string, e *erasing) (err error) {
@@ -127,6 +127,9 @@ func (a *app) runErase(ctx context.Context, dir string, e *erasing) (err error) 
 		}
 	}
 	bar.clear()
+	if e.expr != nil {
+		p.Skipped = e.expr.Skipped()
+	}
 	return a.printReceipt(&p.Receipt, e.yes)
 }
 
@@ -211,6 +214,9 @@ func (a *app) printNotErased(r *erase.Receipt) {
 	}
 	if more := len(r.Leftovers) - maxSteps; more > 0 {
 		a.recoveryLine("stays", "%d more; --json lists all", more)
+	}
+	if r.Skipped > 0 {
+		a.recoveryLine("skipped", `records that the expression could not judge: %d; search them with text contains "word"`, r.Skipped)
 	}
 	a.recoveryLine("not covered", "backups, exports, slaves, and what consumers have stored")
 }

@@ -25,6 +25,8 @@ func TestEraseChangesNothingUnlessItMay(t *testing.T) {
 	require.Equal(t, statusFine, status)
 	require.Contains(t, out, `"kind":"dead letter"`)
 	require.NotContains(t, out, "retry2")
+	_, out, _ = call(t, "erase", dir, "--where", `topic == "GoldenZip" && body.id == 1`, "--json")
+	require.Contains(t, out, `"skipped":9,`)
 	refused(dir, "want --where")
 	refused(dir, "--where: ", "--where=")
 	require.Equal(t, before, golden.Snapshot(t, dir))

@@ -224,15 +224,46 @@ func TestTheRestOfAnOverwrittenCopyIsFoundWithoutATerm(t *testing.T) {
 	require.Empty(t, grep(t, fsys, "alice"))
 }
 
+func TestAScrapThatOnlyResemblesAChosenMessageStays(t *testing.T) {
+	const usual = `"currency":"EUR","status":"paid","version":1`
+	for name, records := range map[string][]record{
+		"same end":       {msg("Orders", "alice"+usual, ""), msg("Orders", "cyril"+usual, "")},
+		"same beginning": {msg("Orders", usual+"alice", ""), msg("Orders", usual+"cyril", "")},
+		"a part":         {msg("Orders", "paid", ""), msg("Orders", "cyril has paid", "")},
+		"common key":     {msg("Orders", "alice", "KEYS=europe"), msg("Orders", "cyril", "KEYS=europe"), msg("Orders", "david", "KEYS=europe")},
+		"common body":    {msg("Orders", usual, "KEYS=alice"), msg("Orders", usual, "KEYS=cyril"), msg("Orders", usual, "KEYS=david")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rest := encode(records[1])[8:]
+			fsys := storeOf(t, encode(slices.Delete(records, 1, 2)...))
+			write(t, fsys, "lost+found/"+firstSegment+".7", 0, rest)
+			require.Equal(t, []string{firstSegment}, run(t, fsys, selecting(t, "offset == 0")).Files)
+		})
+	}
+}
+
+func TestTextThatGrepCannotSeeIsNamedWhereItStays(t *testing.T) {
+	for name, other := range map[string]record{
+		"compressed":               flagged(msg("Orders", strings.Repeat("谢伟 ", 200), ""), message.FlagCompressed),
+		"GBK that passes as UTF-8": msg("Orders", "{\"customer\":\"\xd0\xbb\xce\xb0\"}", ""),
+	} {
+		fsys := storeOf(t, encode(other, later(msg("Orders", `{"customer":"谢伟"}`, ""))))
+		receipt := run(t, fsys, selecting(t, `body.customer == "谢伟"`))
+		require.Empty(t, grep(t, fsys, "谢伟"), name)
+		require.Equal(t, []Leftover{{firstSegment, 0, 1, 1}}, receipt.Leftovers, name)
+	}
+}
+
 func TestForeignFilesAreNamedAndKept(t *testing.T) {
 	log := encode(msg("Orders", "alice", ""))
 	fsys := storeOf(t, log)
 	write(t, fsys, "backup/"+firstSegment, 0, log)
 	write(t, fsys, "old.tar.gz", 0, []byte("\x1f\x8b\x08"))
+	write(t, fsys, "dump.jsonl", 0, []byte(`{"topic":"Orders","record":"AAAAi9qjIKc5"}`))
 	write(t, fsys, "lost+found/export.txt", 0, []byte("alice bob"))
 	receipt := run(t, fsys, selecting(t, `text == "alice"`))
 	require.Equal(t, []string{firstSegment}, receipt.Files)
-	require.Len(t, receipt.Unreachable, 2)
+	require.Len(t, receipt.Unreachable, 3)
 	require.Equal(t, []Leftover{{"lost+found/export.txt", 0, 1, 1}}, receipt.Leftovers)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/body"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/unread"
@@ -35,6 +36,8 @@ type Options struct {
 	Probe func(*commitlog.Record) bool
 	// Terms are texts that Match looks for; see [Terms]. They select damaged bytes if no valid record keeps them.
 	Terms []string
+	// Bodies decodes the bodies that stay, to find Terms in them. Nil guesses.
+	Bodies *body.Decoder
 	// Dir is the path of the store, if it has one. It helps to name snapshots and tiered storage.
 	Dir string
 	// Progress, if set, receives the bytes that one pass over the files has done.
@@ -47,6 +50,7 @@ type Plan struct {
 
 	fsys      mappedfile.FS
 	opts      Options
+	bodies    *body.Reader
 	journal   *journal
 	files     []*file
 	folders   []string // those whose files may change
@@ -73,6 +77,7 @@ func Prepare(ctx context.Context, fsys mappedfile.FS, o Options) (_ *Plan, err e
 		o.Probe = o.Match
 	}
 	p := &Plan{fsys: fsys, opts: o, topics: map[string]bool{}, compacted: map[string]bool{}, rekeys: map[int64][]rekey{}}
+	p.bodies, p.clues.valid = o.Bodies.NewReader(), map[clue]bool{}
 	p.Receipt = Receipt{Records: []Copy{}, Files: []string{}, Unreachable: []Place{}, Leftovers: []Leftover{}}
 	if p.journal, p.Resumed, err = loadJournal(fsys); err != nil {
 		return nil, err
@@ -87,7 +92,7 @@ func Prepare(ctx context.Context, fsys mappedfile.FS, o Options) (_ *Plan, err e
 	if err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context) error{p.listFiles, p.choose, p.findCopies, p.planChanges, p.planIndex} {
+	for _, step := range []func(context.Context) error{p.listFiles, p.choose, p.findCopies, p.dropCommonClues, p.planChanges, p.planIndex} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -137,7 +142,7 @@ func (p *Plan) findCopies(ctx context.Context) error {
 	for known := -1; known != len(p.chosen.all); {
 		known, p.keysInUse, p.terms = len(p.chosen.all), map[compactionKey]bool{}, nil
 		for _, text := range p.opts.Terms {
-			p.terms = append(p.terms, term{text: []byte(text)})
+			p.terms = append(p.terms, newTerm(text))
 		}
 		for _, f := range p.files {
 			f.chosen, f.remains = nil, nil

@@ -20,6 +20,8 @@ type Receipt struct {
 	Records      []Copy   `json:"records"`
 	IndexEntries int      `json:"indexEntries"`
 	Files        []string `json:"files"`
+	// Skipped counts the records for which the condition had no answer. The caller sets it.
+	Skipped int64 `json:"skipped"`
 	// Unreachable lists what keeps, or may keep, text of these messages.
 	Unreachable []Place    `json:"unreachable"`
 	Leftovers   []Leftover `json:"leftovers"`
@@ -83,8 +85,11 @@ func (p *Plan) noteCopy(f *file, in *piece) {
 	p.Records = append(p.Records, c)
 }
 
-// noteArchive notes a file whose first piece shows gzip, zip, zstd, xz or bzip2.
+// noteArchive notes a file whose first piece shows an export, gzip, zip, zstd, xz or bzip2.
 func (p *Plan) noteArchive(f *file, in *piece) {
+	if in.at == 0 && bytes.Contains(in.raw[:min(len(in.raw), 4096)], []byte(`"record":"`)) {
+		p.cannotReach(f.name, "an export, which is not searched: delete it")
+	}
 	for _, magic := range []string{"\x1f\x8b\x08", "PK\x03\x04", "\x28\xb5\x2f\xfd", "\xfd7zXZ", "BZh9"} {
 		if in.at == 0 && bytes.HasPrefix(in.raw, []byte(magic)) {
 			p.cannotReach(f.name, "a compressed file, which is not searched")

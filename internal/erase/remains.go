@@ -8,15 +8,12 @@ import (
 	"strings"
 	"unicode"
 
+	"golang.org/x/text/encoding/simplifiedchinese"
+
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Lengths in bytes.
-const (
-	minTerm = 3
-	minClue = 4
-	maxClue = 32
-)
+const minTerm = 3 // bytes
 
 // Terms returns the quoted texts that an expression asks for. It leaves out short ones, and those that may be negated.
 func Terms(expression string) (terms []string) {
@@ -42,17 +39,42 @@ func Terms(expression string) (terms []string) {
 // term is one of [Options.Terms].
 type term struct {
 	text   []byte
-	erased bool // a chosen message loses it
-	shared bool // a valid record keeps it as a whole word
+	inGBK  []byte // nil unless it differs; such bytes can be valid UTF-8, and are then not decoded
+	erased bool   // a chosen message loses it
+	shared bool   // a valid record keeps it as a whole word
 	left   []Leftover
+}
+
+func newTerm(text string) term {
+	t := term{text: []byte(text)}
+	if b, err := simplifiedchinese.GBK.NewEncoder().Bytes(t.text); err == nil && !bytes.Equal(b, t.text) {
+		t.inGBK = b
+	}
+	return t
+}
+
+func (t *term) isIn(text []byte) bool {
+	return bytes.Contains(text, t.text) || t.inGBK != nil && bytes.Contains(text, t.inGBK)
+}
+
+// textOf returns the decoded body of a piece, for a search of the terms. It is valid until the next call.
+func (p *Plan) textOf(in *piece) []byte {
+	if len(p.terms) == 0 || in.condition == scrap {
+		return nil
+	}
+	if decoded, err := p.bodies.Decode(&in.rec); err == nil && decoded.Text != nil {
+		return decoded.Text
+	}
+	return plainBody(&in.rec)
 }
 
 // noteLeftovers notes the terms in bytes that stay.
 func (p *Plan) noteLeftovers(f *file, in *piece) {
+	text := p.textOf(in)
 	for i := range p.terms {
 		t := &p.terms[i]
 		at := bytes.Index(in.raw, t.text)
-		if at < 0 {
+		if at < 0 && !t.isIn(text) {
 			continue
 		}
 		t.shared = t.shared || in.condition == sound && in.mentions(t.text)
@@ -61,7 +83,7 @@ func (p *Plan) noteLeftovers(f *file, in *piece) {
 			k--
 		}
 		if k < 0 {
-			k, t.left = len(t.left), append(t.left, Leftover{File: f.name, Offset: int64(in.at + at), Term: i + 1})
+			k, t.left = len(t.left), append(t.left, Leftover{File: f.name, Offset: int64(in.at + max(0, at)), Term: i + 1})
 		}
 		t.left[k].Places++
 	}
@@ -69,9 +91,10 @@ func (p *Plan) noteLeftovers(f *file, in *piece) {
 
 // noteErased notes the terms that a change removes.
 func (p *Plan) noteErased(old, fresh *piece) {
+	text := p.textOf(old)
 	for i := range p.terms {
 		t := &p.terms[i]
-		t.erased = t.erased || bytes.Count(old.raw, t.text) > bytes.Count(fresh.raw, t.text) || bytes.Contains(plainBody(&old.rec), t.text) ||
+		t.erased = t.erased || bytes.Count(old.raw, t.text) > bytes.Count(fresh.raw, t.text) || t.isIn(text) ||
 			bytes.Contains(message.Lookup(old.rec.Properties, message.PropertyTags), t.text)
 	}
 }
@@ -99,44 +122,6 @@ func isWord(b []byte, from, to int) bool {
 		return i >= 0 && i < len(b) && b[i] < unicode.MaxASCII && (unicode.IsLetter(rune(b[i])) || unicode.IsDigit(rune(b[i])))
 	}
 	return (!letter(from-1) || !letter(from)) && (!letter(to-1) || !letter(to))
-}
-
-// clues holds short parts of the chosen records, by length. A scrap with one of them may be the rest of such a record. The
-// value says whether the part must be a whole word.
-type clues [maxClue + 1]map[string]bool
-
-func (c *clues) add(text []byte, word bool) {
-	if len(text) > maxClue {
-		text, word = text[len(text)-maxClue:], false
-	}
-	if len(bytes.Trim(text, "\x00"+string(filler))) < minClue {
-		return
-	}
-	if c[len(text)] == nil {
-		c[len(text)] = map[string]bool{}
-	}
-	c[len(text)][string(text)] = word
-}
-
-// learn adds the clues to the message m.
-func (c *clues) learn(m *record) {
-	c.add(m.Body, false)
-	c.add(m.Body[:min(len(m.Body), maxClue)], false)
-	c.add(message.Lookup(m.Properties, message.PropertyUniqueKey), true)
-	for key := range words(keysOf(m)) {
-		c.add(key, true)
-	}
-}
-
-func (c *clues) foundIn(b []byte) bool {
-	for n, texts := range c {
-		for at := 0; texts != nil && at+n <= len(b); at++ {
-			if word, ok := texts[string(b[at:at+n])]; ok && (!word || isWord(b, at, at+n)) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // chooseRemains selects a damaged record or a scrap, to which no expression can be applied, by what it contains.

@@ -144,7 +144,7 @@ var table = map[string]layer{
 	"internal/pending":         {join(formats, "inspect", "config", "recovery", "mappedfile", "message", "internal/derive", "internal/jobs", "internal/rocksdb", "internal/revive", "internal/timerindex"), nil},
 	"convert":                  {join(formats, "internal/timerindex", "inspect", "recovery", "internal/derive", "internal/unread", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
 	"inspect":                  {join(formats, "internal/progress", "internal/timerindex", "internal/snapshot", "internal/sparse", "internal/dledger", "internal/revive", "internal/rocksdb", "recovery", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config", "trace"), above},
-	"internal/erase":           {join(formats, "inspect", "recovery", "trace", "internal/batchbody", "internal/derive", "internal/sparse", "internal/unread", "mappedfile", "message", "dialect", "config"), below},
+	"internal/erase":           {join(formats, "inspect", "recovery", "trace", "internal/batchbody", "internal/body", "internal/derive", "internal/sparse", "internal/unread", "mappedfile", "message", "dialect", "config"), join(below, "golang.org/x/text")},
 	"repair":                   {join(formats, "internal/progress", "internal/timerindex", "inspect", "recovery", "internal/derive", "mappedfile", "message", "dialect", "config"), above},
 	"report":                   {[]string{"inspect", "internal/body", "internal/browser", "internal/page"}, above},
 	"internal/page":            {},

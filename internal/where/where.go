@@ -118,6 +118,9 @@ func (e *Expr) Undecoded() int64 { return e.skipped[undecoded].count }
 // Mismatched counts the messages that did not match because a value had the wrong type.
 func (e *Expr) Mismatched() int64 { return e.skipped[mismatched].count }
 
+// Skipped counts the messages that [Expr.Warnings] describes.
+func (e *Expr) Skipped() int64 { return e.skipped[plainText].count + e.Mismatched() + e.Undecoded() }
+
 // Warnings returns one sentence for each kind of skipped message, with their number and the first of them.
 func (e *Expr) Warnings() (list []string) {
 	for r, what := range [reasons]string{
