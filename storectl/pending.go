@@ -107,6 +107,14 @@ func (a *app) printPending(ctx context.Context, d *inspect.Dir, q pending.Query,
 	}
 	if n == 0 && !a.json {
 		fmt.Fprintln(a.errOut, "no pending message found")
+		if len(q.Groups) > 0 {
+			a.remark(groupsHint)
+		}
+		if q.Filter.Where != nil {
+			a.remark("--where sees the topic that the producer named; --kind selects retries or dead letters")
+		}
 	}
 	return nil
 }
+
+const groupsHint = `check the spelling of --group: "storectl pending DIR" shows the groups that have pending messages`

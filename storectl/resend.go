@@ -238,6 +238,9 @@ func (a *app) runResend(ctx context.Context, r *resending, dir string, j resend.
 		for _, why := range slices.Sorted(maps.Keys(totals.LeftOut)) {
 			a.remark(fmt.Sprintf("left out: %d of %s", totals.LeftOut[why], why))
 		}
+		if err == nil && totals.Sent+totals.Failed == 0 && len(r.groups) > 0 && c == (resend.Cursor{}) {
+			a.remark("no dead letter matches; " + groupsHint)
+		}
 		if r.dryRun {
 			a.remark(fmt.Sprintf("messages that would be sent: %d", totals.Sent))
 			return err

@@ -108,6 +108,8 @@ func (a *app) warnOfEmptyRange(cmd *cobra.Command) {
 	})
 	if until := times["until"]; until != 0 && times["since"] > until {
 		a.remark("--since is later than --until, so nothing can match")
+	} else if until != 0 && times["since"] == until && until%moment(time.Minute.Milliseconds()) == 0 {
+		a.remark("--since equals --until, so only that millisecond can match; a date means the midnight that begins it")
 	}
 }
 

@@ -90,12 +90,12 @@ func needsGuard(b []byte) bool {
 	const digits = "0123456789"
 	rest := bytes.TrimLeft(b, digits)
 	switch {
-	case len(rest) == len(b):
-		return false
+	case len(rest) == len(b): // accountants write -5 as (5)
+		return bytes.HasPrefix(b, []byte("(")) && string(bytes.TrimLeft(b[1:], digits+".,")) == ")"
 	case len(rest) == 0:
 		return len(b) >= maxDigits || len(b) > 1 && b[0] == '0'
 	case rest[0] == '.':
-		return len(b) > maxDigits && len(bytes.TrimLeft(rest[1:], digits)) == 0
+		return (len(b) > maxDigits || b[len(b)-1] == '0') && len(bytes.TrimLeft(rest[1:], digits)) == 0
 	}
 	return len(bytes.TrimLeft(rest, digits+"eE+-/:")) == 0
 }
