@@ -27,7 +27,9 @@ func (w *world) checkFiles() {
 	if !w.model.clean || len(w.model.live()) == 0 {
 		return
 	}
-	for f, err := range must(inspect.Open(copyFiles(w.disk.power))).Check(w.ctx, inspect.CheckOptions{}) {
+	d := must(inspect.Open(copyFiles(w.disk.power)))
+	w.checkPending(d)
+	for f, err := range d.Check(w.ctx, inspect.CheckOptions{}) {
 		if check(err); f.Severity == inspect.Error {
 			fail("check finds "+string(f.Kind)+": %v", f)
 		}
