@@ -62,7 +62,8 @@ func (q *Queue) writeAtEnd(s *segment, b []byte, off int64, head int) error {
 }
 
 // eraseTorn zeroes the remains of a failed append, which a shorter append would leave after the end. It writes only
-// pages that hold something. The caller holds mu.
+// sectors that hold something, the last one first: after an interruption, zeros before records would look like damage.
+// The caller holds mu.
 func (q *Queue) eraseTorn() error {
 	at := q.Written()
 	if s := q.find(at); s != nil && at < q.tornEnd {
@@ -71,11 +72,13 @@ func (q *Queue) eraseTorn() error {
 			return err
 		}
 		defer h.release()
-		page := make([]byte, PageSize)
-		for pos, end := at-s.start, min(q.tornEnd, s.end())-s.start; pos < end; {
-			b := page[:min(PageSize-pos%PageSize, end-pos)]
+		const sectorSize = 512
+		sector := make([]byte, sectorSize)
+		for from, pos := at-s.start, min(q.tornEnd, s.end())-s.start; pos > from; {
+			b := sector[:min((pos-1)%sectorSize+1, pos-from)]
+			pos -= int64(len(b))
 			if _, err := h.file.ReadAt(b, pos); errors.Is(err, io.EOF) {
-				break // the file was cut short
+				continue // the file was cut short
 			} else if err != nil {
 				return err
 			}
@@ -86,7 +89,6 @@ func (q *Queue) eraseTorn() error {
 				}
 				q.markDirty(s, pos, len(b)) // the remains may have reached the disk
 			}
-			pos += int64(len(b))
 		}
 	}
 	q.tornEnd = 0
