@@ -106,7 +106,7 @@ func (r *resending) prepare(f *pflag.FlagSet) error {
 		return errors.New("use either --namesrv to send through brokers, or --in-place to append to the stopped store; --dry-run needs neither")
 	case r.brokers.rate < 0, r.selection.limit < 0:
 		return errors.New("--rate and --limit must not be negative")
-	case pending.OfGroup([]byte(r.toTopic)), systopic.Is(r.toTopic):
+	case systopic.OfGroup([]byte(r.toTopic)), systopic.Is(r.toTopic):
 		return fmt.Errorf("--to-topic %s belongs to the broker: name an ordinary topic, or use --to-group", r.toTopic)
 	}
 	r.brokers.cursor, r.selection.cursor = r.selection.cursor, ""

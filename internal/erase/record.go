@@ -65,10 +65,7 @@ func destination(r *record) []byte {
 }
 
 // isRetry reports whether a record is or will be a retry or a dead letter.
-func isRetry(r *record) bool {
-	topic := destination(r)
-	return bytes.HasPrefix(topic, []byte(systopic.RetryPrefix)) || bytes.HasPrefix(topic, []byte(systopic.DeadLetterPrefix))
-}
+func isRetry(r *record) bool { return systopic.OfGroup(destination(r)) }
 
 // isBookkeeping reports whether a record holds the state of a broker instead of a message.
 func isBookkeeping(r *record) bool {

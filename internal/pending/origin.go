@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"bytes"
 	"cmp"
 	"strconv"
 	"strings"
@@ -48,11 +47,6 @@ func loadTable(d *inspect.Dir, t config.Table, report func(inspect.Finding)) {
 
 func unreadable(file, effect string, err error) inspect.Finding {
 	return inspect.Finding{Kind: inspect.Unreadable, Severity: inspect.Error, File: file, Text: effect + ": " + err.Error()}
-}
-
-// OfGroup reports whether a topic holds the retries or the dead letters of a group.
-func OfGroup(topic []byte) bool {
-	return bytes.HasPrefix(topic, []byte(systopic.RetryPrefix)) || bytes.HasPrefix(topic, []byte(systopic.DeadLetterPrefix))
 }
 
 // Origin returns an item with the real topic and queue of a record. A retry or a dead letter also gets its kind and group.

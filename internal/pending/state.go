@@ -126,7 +126,7 @@ func (l *lister) survey(ctx context.Context, r *inspect.LogRecord) {
 		if last, ok := l.Offsets.At(string(topic), revive.Group, r.QueueID); !ok || r.QueueOffset > last {
 			l.addRevive(r)
 		}
-	case OfGroup(topic):
+	case systopic.OfGroup(topic):
 		l.include(r.PhysicalOffset)
 	}
 }

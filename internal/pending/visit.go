@@ -28,7 +28,7 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 		if t, ok := timerindex.Parse(&r.Record); ok && l.timerFinished != nil && !l.timerFinished(&r.Record) && !t.Recall && !t.IsRevive() {
 			return l.emitTimed(Timer, t.Due, r)
 		}
-	case OfGroup(r.Topic):
+	case systopic.OfGroup(r.Topic):
 		if it := l.Origin(r); it.Kind == Dead || l.retryWaits(it.Group, r) {
 			if err := l.emitTimed(it.Kind, r.StoreTimestamp, r); err != nil {
 				return err
@@ -87,7 +87,7 @@ func (s *state) retryWaits(group string, r *inspect.LogRecord) bool {
 
 // isRemoved reports whether a trim or the deletion of a topic has ended an item.
 func (l *lister) isRemoved(it *Item, r *inspect.LogRecord) (bool, error) {
-	if _, removed := l.removals.RemovalOf(&r.Record); removed || !OfGroup(r.Topic) && it.Kind != Unacknowledged {
+	if _, removed := l.removals.RemovalOf(&r.Record); removed || !systopic.OfGroup(r.Topic) && it.Kind != Unacknowledged {
 		return removed, nil
 	}
 	if poppedTopic(string(r.Topic), it.Group) != "" && r.PhysicalOffset < l.removals.DeletedAt(it.Topic) {

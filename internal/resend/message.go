@@ -56,7 +56,7 @@ func (r *run) renew(it *pending.Item) (m *message.Message, err error) {
 	switch {
 	case isPacked(from):
 		return nil, errors.New("the batch cannot be unpacked")
-	case r.ToTopic == "" && pending.OfGroup([]byte(it.Topic)):
+	case r.ToTopic == "" && systopic.OfGroup([]byte(it.Topic)):
 		return nil, errors.New("the record does not name its original topic: choose one with --to-topic")
 	}
 	if m.Body, err = inspect.PlainBody(&from.Record); err != nil {

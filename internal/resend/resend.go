@@ -176,7 +176,7 @@ func (r *run) sendSelection(ctx context.Context) error {
 			switch topic := string(m.Topic); {
 			case !m.SysFlag.Queued(), systopic.Is(topic) && topic != systopic.Benchmark:
 				r.LeftOut[OfBroker]++
-			case pending.OfGroup(m.Topic) && !pending.NamesTopic(&r.Filter, m.Topic):
+			case systopic.OfGroup(m.Topic) && !pending.NamesTopic(&r.Filter, m.Topic):
 				r.LeftOut[OfCopies]++
 			default:
 				if err := r.sendOne(ctx, &it); err != nil {

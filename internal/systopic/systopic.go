@@ -1,7 +1,10 @@
 // Package systopic names the topics and groups that RocketMQ reserves for itself.
 package systopic
 
-import "strings"
+import (
+	"bytes"
+	"strings"
+)
 
 // The system topics.
 const (
@@ -102,4 +105,9 @@ func PartialTable[T any](get func(topic string) (T, bool)) bool {
 	_, begun := get(Jobs)
 	_, completed := get(SelfTest)
 	return begun && !completed
+}
+
+// OfGroup reports whether a topic holds the retries or the dead letters of a group.
+func OfGroup(topic []byte) bool {
+	return bytes.HasPrefix(topic, []byte(RetryPrefix)) || bytes.HasPrefix(topic, []byte(DeadLetterPrefix))
 }

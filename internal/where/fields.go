@@ -77,7 +77,7 @@ func (e *Expr) realTopic() value {
 			topic = target.b
 		}
 	}
-	if bytes.HasPrefix(topic, []byte(systopic.RetryPrefix)) || bytes.HasPrefix(topic, []byte(systopic.DeadLetterPrefix)) {
+	if systopic.OfGroup(topic) {
 		if origin := e.storedProperty(message.PropertyRetryTopic); origin.known() {
 			topic = origin.b
 		}
