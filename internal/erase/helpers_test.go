@@ -113,7 +113,7 @@ func findingsOf(t *testing.T, files fs.FS) (kinds []inspect.Kind) {
 // unpackUnread returns a store with compacted topics or tiered storage.
 func unpackUnread(t *testing.T, name string) mappedfile.FS {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("..", "..", "testdata", "unread", name+".tar.gz"))
+	b, err := os.ReadFile(filepath.Join("..", "..", "testdata", "archived", name+".tar.gz"))
 	require.NoError(t, err)
 	z, err := gzip.NewReader(bytes.NewReader(b))
 	require.NoError(t, err)

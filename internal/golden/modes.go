@@ -96,8 +96,8 @@ func LoadMode(tb testing.TB, name string) *Mode {
 	return m
 }
 
-// The stores that keep messages outside the commit log, as names for [Unpack]. The README in testdata/unread describes them.
+// The stores that keep messages outside the commit log, as names for [Unpack]. The README in testdata/archived describes them.
 const (
-	Compacted = "../unread/compaction-5.3.3"
-	Tiered    = "../unread/tiered-5.3.3"
+	Compacted = "../archived/compaction-5.3.3"
+	Tiered    = "../archived/tiered-5.3.3"
 )
