@@ -20,7 +20,7 @@ const module = "github.com/rocketstore/rocketstore"
 
 // Short names of what the table repeats. "." is the root package.
 var (
-	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "timerlog", "redolog", "internal/batchlog", "internal/catalog"}
+	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "timerlog", "compactlog", "redolog", "internal/batchlog", "internal/catalog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves and message, so every package may import them.
 	leaves  = []string{"advice", "internal/batchbody", "internal/naming", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
@@ -69,6 +69,8 @@ var (
 // table has every package of the module. Test files may import any package of it: the compiler refuses cycles.
 var table = map[string]layer{
 	"message":                  {[]string{"internal/crc"}, nil},
+	"compactlog":               {[]string{"commitlog", "config", "mappedfile", "message", "internal/fastjson", "internal/sparse"}, nil},
+	"internal/archive":         {[]string{"commitlog"}, nil},
 	"internal/watch":           {[]string{"consumequeue", "internal/batchlog"}, nil},
 	"internal/sparse":          {[]string{"mappedfile"}, nil},
 	"internal/snapshot":        {join(formats, "internal/sparse", "recovery", "mappedfile", "config"), nil},

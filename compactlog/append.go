@@ -1,0 +1,159 @@
+package compactlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+)
+
+// pending holds the bytes that are appended, but not written yet.
+type pending struct {
+	records, units []byte
+	end            int64 // queue offset
+}
+
+// Append adds a record, whose queue offset must follow the last one. Reads see it after [Log.Flush].
+// After an error of Append, Flush or Sync, flush and continue at the end of [Log.Bounds].
+func (l *Log) Append(raw []byte, tagsCode int64) error {
+	r, err := commitlog.Decode(raw)
+	if err != nil {
+		return err
+	}
+	return l.change(func() error { return l.append(Unit{0, r.Size, tagsCode, r.StoreTimestamp, r.QueueOffset}, raw[:r.Size]) })
+}
+
+func (l *Log) append(u Unit, raw []byte) error {
+	w, p := &l.pending, l.newest()
+	switch end := max(l.end(), w.end); {
+	case u.QueueOffset < end || !isOffset(u.QueueOffset):
+		return fmt.Errorf("%s: cannot append queue offset %d, want %d or more", l.logDir, u.QueueOffset, end)
+	case !l.fits(0, 0, len(raw)):
+		return &commitlog.LimitError{What: "record of a compacted topic", Size: int64(u.Size), Limit: l.dir.sizes.MaxRecord()}
+	case p == nil || p.closed || !l.fits(p.Bytes+int64(len(w.records)), p.Records+len(w.units)/UnitSize, len(raw)):
+		if err := l.roll(); err != nil {
+			return err
+		}
+		p = l.newest()
+	}
+	at := len(w.records)
+	u.Position = p.Start + p.Bytes + int64(at)
+	w.records = append(w.records, raw...)
+	w.units, w.end = u.AppendTo(w.units), u.QueueOffset+1
+	binary.BigEndian.PutUint64(w.records[at+positionAt:], uint64(u.Position))
+	if len(w.records) < chunk {
+		return nil
+	}
+	return l.flush()
+}
+
+// fits reports whether a pair with some bytes and records has room for one more, and then for its end marks.
+func (l *Log) fits(bytes int64, records, size int) bool {
+	return bytes+int64(size) <= l.dir.sizes.MaxRecord() && records < l.dir.sizes.maxUnits()
+}
+
+// roll begins a new pair. It syncs the old one first, so a power cut can tear only the newest.
+func (l *Log) roll() error {
+	if err := l.sync(); err != nil {
+		return err
+	}
+	sizes, old, p := l.dir.sizes, l.newest(), l.newPair(0)
+	if old != nil {
+		p, old.closed = l.newPair(old.Start+sizes.Log), true
+		if err := errors.Join(
+			unlessMissing(l.files.write(old.Log, commitlog.AppendBlank(nil, int(sizes.Log-old.Bytes)), old.Bytes)),
+			unlessMissing(l.files.write(old.Units, endUnit(), int64(old.Records)*UnitSize)),
+		); err != nil {
+			return err
+		}
+	}
+	if err := l.create(p.Log, nil, sizes.Log); err != nil {
+		return err
+	}
+	if err := l.create(p.Units, nil, sizes.Units); err != nil {
+		return errors.Join(err, l.unlink(p))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pairs = append(l.pairs, p); old != nil {
+		old.Full = true
+	}
+	return l.files.closeAll()
+}
+
+// Flush writes the appended records, without waiting for the disk.
+func (l *Log) Flush() error {
+	return l.change(func() error {
+		err := l.flush()
+		l.pending = pending{} // an idle queue keeps no buffer
+		return err
+	})
+}
+
+func (l *Log) flush() error {
+	w, p := l.pending, l.newest()
+	if len(w.units) == 0 {
+		return nil
+	}
+	l.pending = pending{records: w.records[:0], units: w.units[:0]}
+	err := l.files.write(p.Log, w.records, p.Bytes)
+	if err == nil {
+		err = l.files.write(p.Units, w.units, int64(p.Records)*UnitSize)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil {
+		return errors.Join(err, l.cut(min(l.synced, l.end())))
+	}
+	p.add(w.units)
+	return nil
+}
+
+// Sync makes the appended records durable. A failed write or sync removes the records since the last sync, because the kernel may
+// have dropped their pages.
+func (l *Log) Sync() error { return l.change(l.sync) }
+
+func (l *Log) sync() error {
+	if err := l.flush(); err != nil || l.synced == l.end() {
+		return err
+	}
+	p := l.newest()
+	if err := errors.Join(l.files.sync(p.Log), l.files.sync(p.Units)); err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return errors.Join(err, l.cut(l.synced))
+	}
+	l.synced = l.end()
+	return nil
+}
+
+// Seal syncs the log, and lets the next record begin a new pair of files. [Log.Rewrite] can then replace all present ones.
+func (l *Log) Seal() error {
+	return l.change(func() error {
+		err := l.sync()
+		if p := l.newest(); err == nil && p != nil && p.Records > 0 {
+			p.closed = true
+		}
+		return err
+	})
+}
+
+// Mend overwrites a damaged record with a sound copy of the same queue offset and size.
+func (l *Log) Mend(raw []byte) error {
+	r, err := commitlog.Decode(raw)
+	if err != nil {
+		return err
+	}
+	return l.change(func() error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		p, units, err := l.unitsFrom(r.QueueOffset, make([]byte, blockUnits*UnitSize))
+		u, ok := DecodeUnit(units)
+		if !ok || u.QueueOffset != r.QueueOffset || u.Size != r.Size {
+			return errors.Join(err, fmt.Errorf("%s has no record of %d bytes at queue offset %d", l.logDir, r.Size, r.QueueOffset))
+		}
+		r.PhysicalOffset = u.Position
+		return errors.Join(l.files.write(p.Log, r.AppendTo(nil), u.Position-p.Start), l.files.sync(p.Log))
+	})
+}

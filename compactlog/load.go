@@ -1,0 +1,254 @@
+package compactlog
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// blockUnits is how many units are read together.
+const blockUnits = 64
+
+// block is what memory holds of some units. So a search needs one read, and later damage cannot mislead it.
+type block struct {
+	first    int64 // queue offset
+	lastTime int64
+	sum      uint32
+}
+
+// pair is a log file with its queue file.
+type pair struct {
+	File
+	blocks  []block
+	rebuilt []byte // the units, if the queue file could not be repaired
+	closed  bool   // the next record begins a new pair
+}
+
+// add notes sound units that follow the present ones.
+func (p *pair) add(units []byte) {
+	for len(units) > 0 {
+		n := min(len(units), (blockUnits-p.Records%blockUnits)*UnitSize)
+		first, _ := DecodeUnit(units)
+		last, _ := DecodeUnit(units[n-UnitSize:])
+		if p.Records%blockUnits == 0 {
+			p.blocks = append(p.blocks, block{first: first.QueueOffset})
+		}
+		b := &p.blocks[len(p.blocks)-1]
+		b.lastTime, b.sum = last.StoreTime, crc32.Update(b.sum, crc32.IEEETable, units[:n])
+		p.First, p.End, p.Bytes = p.blocks[0].first, last.QueueOffset+1, last.Position+int64(last.Size)-p.Start
+		p.Records, units = p.Records+n/UnitSize, units[n:]
+	}
+}
+
+// loadTries limits how often a reader starts again, because a writer has replaced the files meanwhile.
+const loadTries = 50
+
+// load reads the files, and repairs them unless the log is read-only. The caller holds both locks.
+func (l *Log) load() error {
+	for try := 1; ; try++ {
+		l.notices, l.pending = nil, pending{}
+		y, err := l.readLayout()
+		if err = cmp.Or(err, l.files.closeAll()); err == nil {
+			err = l.loadLayout(y)
+		}
+		if l.stamp = y.stamp(); !l.dir.readOnly || !l.isStale() {
+			l.failure = err
+			return err
+		}
+		if try == loadTries {
+			l.failure = fmt.Errorf("%s: rounds replace the files faster than they can be read; try again, or stop the store", l.logDir)
+			return l.failure
+		}
+	}
+}
+
+// isStale reports whether another process has replaced files.
+func (l *Log) isStale() bool {
+	y, _ := l.readLayout()
+	return y.stamp() != l.stamp
+}
+
+func (l *Log) notice(file string, loss bool, format string, args ...any) {
+	l.notices = append(l.notices, Notice{file, fmt.Sprintf(format, args...), loss})
+}
+
+func (l *Log) loadLayout(y *layout) (err error) {
+	if y.plan != nil || y.theirs {
+		l.notice(l.logDir, false, "a round was interrupted")
+	}
+	if l.dir.readOnly {
+		_, err = l.dir.loadPositions()
+	} else if y.plan != nil || y.logFiles.output != nil || y.theirs {
+		err = l.settle(y)
+	}
+	if err != nil {
+		return err
+	}
+	if err := l.loadPairs(y); err != nil {
+		return err
+	}
+	if l.covered = l.dir.covered(l.name); y.plan != nil {
+		l.covered = y.plan.Covered
+	}
+	if l.covered = min(l.covered, l.end()); l.dir.readOnly {
+		return nil
+	}
+	if p := l.newest(); p != nil { // clear a torn write, and sync what a killed writer has left
+		err = errors.Join(l.clearRest(p), unlessMissing(l.dir.fsys.SyncDir(l.logDir)), unlessMissing(l.dir.fsys.SyncDir(l.unitDir)))
+	}
+	l.synced = l.end()
+	return errors.Join(err, l.dir.setCovered(l.name, l.covered))
+}
+
+func (l *Log) loadPairs(y *layout) error {
+	all := maps.Clone(y.units)
+	maps.Copy(all, y.logs)
+	var pairs []*pair
+	var units []byte
+	before, starts := new(pair), all.starts()
+	for i, start := range starts {
+		p := l.newPair(start)
+		err := l.loadPair(p, y, i == len(starts)-1, &units)
+		switch {
+		case err != nil:
+			return err
+		case p.Records == 0:
+			continue
+		case p.First < before.End:
+			return &mappedfile.CorruptError{File: p.Log, Err: fmt.Errorf("begins at queue offset %d, but %s reaches %d; move the wrong pair of files away",
+				p.First, before.Log, before.End-1)}
+		case before.Full && start > before.Start+l.dir.sizes.Log && p.First > before.End:
+			l.notice(fileName(l.logDir, before.Start+l.dir.sizes.Log), true, "missing, with the queue offsets %d to %d", before.End, p.First-1)
+		}
+		pairs, before = append(pairs, p), p
+	}
+	l.pairs = pairs
+	return nil
+}
+
+// loadPair fills p. units is its buffer.
+func (l *Log) loadPair(p *pair, y *layout, newest bool, units *[]byte) (err error) {
+	sizes, log, queue := l.dir.sizes, y.logs[p.Start], y.units[p.Start]
+	p.Log, p.Units = cmp.Or(log.path, p.Log), cmp.Or(queue.path, p.Units)
+	sound := queue.length == sizes.Units
+	if *units = (*units)[:0]; queue.path != "" {
+		endsWell, err := l.readUnits(p, units)
+		if sound = sound && endsWell; err != nil {
+			return err
+		}
+	}
+	changed, torn, err := l.completeUnits(p, log.length, sound, units)
+	if err != nil {
+		return err
+	}
+	if p.add(*units); torn && !newest {
+		l.notice(p.Log, true, "unreadable from byte %d on", p.Bytes)
+	}
+	switch {
+	case p.Records == 0 && (l.dir.readOnly || torn && !newest):
+		return nil
+	case p.Records == 0:
+		return l.removePair(p)
+	case log.length != sizes.Log:
+		p.closed = true
+		l.notice(p.Log, true, "has %d bytes, want %d, with the queue offsets %d to %d", log.length, sizes.Log, p.First, p.End-1)
+	}
+	if sound && !changed {
+		return nil
+	}
+	if !y.theirs && (!sound || !newest) { // a record is written before its unit
+		l.notice(p.Units, false, "missing or damaged; its units come from the log file")
+	}
+	if p.Full {
+		*units = append(*units, endUnit()...)
+	}
+	if l.dir.readOnly || errors.Join(l.files.closeAll(), l.create(p.Units, *units, sizes.Units)) != nil { // a full disk must open too
+		p.rebuilt, p.closed = slices.Clone(*units), true
+	}
+	return nil
+}
+
+// readUnits reads a queue file up to the first unit that does not fit, and reports whether the file ends there.
+func (l *Log) readUnits(p *pair, units *[]byte) (endsWell bool, _ error) {
+	position, next, b := p.Start, int64(0), (*units)[:0]
+	for at := 0; ; at += UnitSize {
+		if at == len(b) {
+			n := min(max(at, blockUnits*UnitSize), int(l.dir.sizes.Units)-at)
+			b = slices.Grow(b, n)[:at+n]
+			if err := l.files.read(p.Units, b[at:], int64(at)); err != nil {
+				return false, err
+			}
+		}
+		raw := b[at : at+UnitSize]
+		u, ok := DecodeUnit(raw)
+		if !ok || u.Position != position || u.QueueOffset < next || !l.fits(position-p.Start, at/UnitSize, int(u.Size)) {
+			*units, p.Full = b[:at], bytes.Equal(raw, endUnit())
+			return p.Full || [UnitSize]byte(raw) == [UnitSize]byte{}, nil
+		}
+		position, next = position+int64(u.Size), u.QueueOffset+1
+	}
+}
+
+// completeUnits compares the last unit with the log file, and derives the units of the records after it. It reports whether
+// it has changed the units, and whether unreadable bytes follow them.
+func (l *Log) completeUnits(p *pair, length int64, sound bool, units *[]byte) (changed, torn bool, err error) {
+	if length == 0 {
+		return false, false, nil
+	}
+	kept := max(0, len(*units)-UnitSize)
+	last, hasLast := DecodeUnit((*units)[kept:])
+	before := Unit{Position: p.Start, QueueOffset: -1}
+	if kept > 0 {
+		before, _ = DecodeUnit((*units)[kept-UnitSize:])
+	}
+	var more []byte
+	err = l.files.use(p.Log, func(f mappedfile.File) (err error) {
+		more, torn, err = l.deriveUnits(p, commitlog.NewScanner(p.Log, p.Start, f, length), before, !sound)
+		return err
+	})
+	derived, ok := DecodeUnit(more)
+	agree := len(more) == UnitSize && derived.Size == last.Size && derived.QueueOffset >= last.QueueOffset
+	if !ok || hasLast && agree { // a read reports a damaged last record
+		return false, torn && (!hasLast || !sound), err
+	}
+	if *units = append((*units)[:kept], more...); len(*units)/UnitSize > l.dir.sizes.maxUnits() {
+		err = &mappedfile.CorruptError{File: p.Log, Err: fmt.Errorf("has more records than a queue file of %d bytes holds; move it away", l.dir.sizes.Units)}
+	}
+	return true, torn, err
+}
+
+// deriveUnits returns the units of the records after the unit last. Unreadable bytes between records get one too, so that reads
+// report them.
+func (l *Log) deriveUnits(p *pair, s *commitlog.Scanner, last Unit, pastZeros bool) (units []byte, torn bool, _ error) {
+	at := last.Position + int64(last.Size)
+	s.SeekTo(at)
+	for more := true; more; more = !p.Full && (torn || pastZeros) && s.Resume() {
+		for s.Next() {
+			r := s.Record()
+			gap := r.PhysicalOffset - at
+			if torn = r.QueueOffset <= last.QueueOffset+min(gap, 1) || !isOffset(r.QueueOffset) || Key(r) == nil ||
+				gap > 0 && gap < commitlog.MinRecordSize; torn {
+				continue
+			}
+			if gap > 0 {
+				units = Unit{at, int32(gap), 0, r.StoreTimestamp, r.QueueOffset - 1}.AppendTo(units)
+			}
+			tags := message.TagsCode(string(message.Lookup(r.Properties, message.PropertyTags)))
+			last = Unit{r.PhysicalOffset, r.Size, tags, r.StoreTimestamp, r.QueueOffset}
+			units, at = last.AppendTo(units), r.PhysicalOffset+int64(r.Size)
+		}
+		torn, p.Full = torn || s.Ending() == commitlog.EndDamage, p.Full || s.Ending() == commitlog.EndBlank
+	}
+	if err := s.Err(); !errors.Is(err, mappedfile.ErrCorrupt) {
+		return units, torn, err
+	}
+	return units, torn, nil
+}

@@ -1,0 +1,207 @@
+package compactlog
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+)
+
+// output returns an empty log in the place where a round writes.
+func (l *Log) output() *Log {
+	root := path.Join(l.scratch, "round")
+	return l.dir.newLog(l.name, path.Join(root, "log"), path.Join(root, "units"), root)
+}
+
+// Rewrite replaces the files that have a record below the queue offset before. The new ones hold the records that keep accepts,
+// and covered becomes the result of [Log.Covered]. The newest file needs [Log.Seal] first.
+//
+// Reads and appends go on meanwhile. After an error or a crash the log has either the old files or the new ones.
+func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) error {
+	var last File
+	out := l.output()
+	err := l.change(func() error {
+		for _, p := range l.filled() {
+			if p.First >= before {
+				break
+			}
+			if last = p.File; p == l.newest() && !p.closed {
+				return fmt.Errorf("rewrite %s: the newest file is not sealed", l.logDir)
+			}
+		}
+		return removeAll(l.dir.fsys, out.scratch)
+	})
+	if err != nil || last.Records == 0 {
+		return err
+	}
+	scanErr := l.Scan(0, last.End, 0, func(e *Entry) (stays bool) {
+		if stays, err = keep(e); stays && err == nil {
+			err = out.append(e.Unit, e.Raw)
+		}
+		return err == nil
+	})
+	err = cmp.Or(err, scanErr, out.sync(), out.Close())
+	return l.change(func() error {
+		if err == nil {
+			err = l.swap(out, last, covered)
+		}
+		if l.failure != nil { // the plan may need the new files
+			return err
+		}
+		return errors.Join(err, removeAll(l.dir.fsys, out.scratch))
+	})
+}
+
+// swap puts the files of out in the place of all up to last.
+func (l *Log) swap(out *Log, last File, covered int64) error {
+	if err := l.sync(); err != nil {
+		return err
+	}
+	i, size := slices.IndexFunc(l.pairs, func(p *pair) bool { return p.Start == last.Start && p.End == last.End }), l.dir.sizes.Log
+	p := plan{int64(len(out.pairs)) * size, last.Start + size, covered}
+	if i < 0 || p.NewEnd > p.OldEnd {
+		return fmt.Errorf("rewrite %s: the files have changed meanwhile", l.logDir)
+	}
+	if l.end() == last.End {
+		p.Covered = min(covered, out.end())
+	}
+	text, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var y *layout
+	if l.failure = errors.Join(l.files.closeAll(), l.create(path.Join(l.logDir, planFile), text, int64(len(text)))); l.failure == nil {
+		y, l.failure = l.readLayout()
+	}
+	if l.failure == nil {
+		l.failure = l.settle(y)
+	}
+	if l.failure != nil {
+		return l.failure
+	}
+	for _, moved := range out.pairs {
+		moved.Log, moved.Units = fileName(l.logDir, moved.Start), fileName(l.unitDir, moved.Start)
+	}
+	l.pairs = slices.Concat(out.pairs, l.pairs[i+1:])
+	l.covered, l.synced, l.rewrites = p.Covered, l.end(), l.rewrites+1
+	return nil
+}
+
+// SetCovered sets the result of [Log.Covered]. Below it, each key must have at most one record.
+func (l *Log) SetCovered(end int64) error {
+	return l.change(func() error {
+		if err := l.sync(); err != nil {
+			return err
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.setCovered(min(end, l.end()))
+	})
+}
+
+func (l *Log) setCovered(end int64) error {
+	err := l.dir.setCovered(l.name, end)
+	if err == nil {
+		l.covered = end
+	}
+	return err
+}
+
+// Truncate durably removes the records from a queue offset on. A read-only log only hides them.
+func (l *Log) Truncate(at int64) error {
+	if l.dir.readOnly {
+		return l.exclusively(func() error {
+			l.limit, l.covered = min(l.limit, at), min(l.covered, at)
+			return nil
+		})
+	}
+	return l.change(func() error {
+		if err := l.sync(); err != nil || at >= l.end() {
+			return err
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.rewrites++
+		if err := l.setCovered(min(l.covered, at)); err != nil {
+			return err
+		}
+		if l.failure = l.cut(at); l.failure != nil {
+			return l.failure
+		}
+		return l.setCovered(min(l.covered, l.end()))
+	})
+}
+
+// cut removes the records from a queue offset on, newest first. The caller holds both locks.
+func (l *Log) cut(at int64) error {
+	p := l.newest()
+	for ; p != nil && (p.Records == 0 || p.First >= at); p = l.newest() {
+		l.pairs = l.pairs[:len(l.pairs)-1]
+		if err := l.removePair(p); err != nil {
+			return err
+		}
+	}
+	if p == nil {
+		l.synced = 0
+		return nil
+	}
+	i := p.blockOf(at - 1)
+	units, err := l.readBlock(p, i, make([]byte, blockUnits*UnitSize))
+	if err != nil {
+		l.failure = err
+		return err
+	}
+	p.blocks, p.Records = p.blocks[:i], i*blockUnits
+	p.add(units[:bytesBelow(units, at)])
+	l.synced = l.end()
+	return l.clearRest(p)
+}
+
+// clearRest durably clears all that follows the last record of a pair.
+func (l *Log) clearRest(p *pair) error {
+	p.Full = false
+	return errors.Join(l.files.zeroFrom(p.Units, int64(p.Records)*UnitSize), l.files.zeroFrom(p.Log, p.Bytes))
+}
+
+// removePair closes and removes a pair. The caller holds both locks.
+func (l *Log) removePair(p *pair) error { return errors.Join(l.files.closeAll(), l.unlink(p)) }
+
+// unlink removes the queue file first, because a queue file alone stands for lost records.
+func (l *Log) unlink(p *pair) error {
+	if err := removeDurably(l.dir.fsys, p.Units); err != nil {
+		return err
+	}
+	return removeDurably(l.dir.fsys, p.Log)
+}
+
+// Remove durably removes the files whose records all lie below a queue offset, oldest first. That needs no room on the disk.
+// With the last file go the queue's folders and its position. The log stays usable.
+func (l *Log) Remove(before int64) error {
+	return l.change(func() error {
+		if err := l.flush(); err != nil {
+			return err
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for ; len(l.pairs) > 0; l.pairs = l.pairs[1:] {
+			if l.pairs[0].End > before {
+				return nil
+			}
+			if l.failure = l.removePair(l.pairs[0]); l.failure != nil {
+				return l.failure
+			}
+			l.rewrites++
+		}
+		l.synced, l.hasFolders = 0, false
+		l.failure = l.setCovered(0)
+		for _, root := range []string{OwnRoot, UnitRoot, LogRoot} {
+			l.failure = errors.Join(l.failure, removeAll(l.dir.fsys, path.Join(root, l.name.String())))
+			_ = removeDurably(l.dir.fsys, path.Join(root, l.name.Topic)) // other queues may remain
+		}
+		return l.failure
+	})
+}
