@@ -71,6 +71,7 @@ var table = map[string]layer{
 	"message":                  {[]string{"internal/crc"}, nil},
 	"compactlog":               {[]string{"commitlog", "config", "mappedfile", "message", "internal/fastjson", "internal/sparse"}, nil},
 	"internal/archive":         {[]string{"commitlog"}, nil},
+	"internal/tiered":          {[]string{"internal/archive", "commitlog", "consumequeue", "index", "mappedfile", "message", "internal/fastjson"}, nil},
 	"internal/watch":           {[]string{"consumequeue", "internal/batchlog"}, nil},
 	"internal/sparse":          {[]string{"mappedfile"}, nil},
 	"internal/snapshot":        {join(formats, "internal/sparse", "recovery", "mappedfile", "config"), nil},
