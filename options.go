@@ -26,6 +26,9 @@ type Options struct {
 	// ReadOnlyLogDirs hold older segments. They get no new segments, but retention still deletes from them.
 	// Java: readOnlyCommitLogStorePaths.
 	ReadOnlyLogDirs []string
+	// TieredDir is the folder of RocketMQ's tiered storage, whose messages the store serves. Nothing is uploaded to it or
+	// deleted there. Default: a folder found inside the store. Java: tieredStoreFilePath.
+	TieredDir string
 	// ReadOnly opens the store without the lock. Nothing is created, changed or repaired.
 	ReadOnly bool
 	// Dialect is "3.1", "4.9" or "5.3". Default: the line that wrote the directory, or "4.9" for a new store.

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-const maxJSON = 1 << 30 // bytes
+const maxJSON = 256 << 20 // bytes
 
 // metadata is what RocketMQ remembers about its uploads.
 type metadata struct {
