@@ -26,6 +26,8 @@ type writePath interface {
 	append(ctx context.Context, c *change.Change) error
 	// waitDurable blocks until no power cut can take the record at a physical offset, or a part of its batch.
 	waitDurable(ctx context.Context, offset int64) error
+	// loadTable fills an empty table with what was last saved.
+	loadTable(t config.Table) error
 	// saveTable replaces a file of config/.
 	saveTable(t config.Table) error
 	// shareOffsets returns nil once any later leader would have the present consumer offsets.
@@ -242,6 +244,11 @@ func (p lonePath) copiedEnd(offset int64) (int64, error) {
 	return 0, fmt.Errorf("%w: %w; append the rest first", mappedfile.ErrOutOfRange, errTornFeed)
 }
 
+func (p lonePath) loadTable(t config.Table) error {
+	_, err := config.Load[mappedfile.File](p.store.fsys, t)
+	return err
+}
+
 func (p lonePath) saveTable(t config.Table) error {
 	return config.SaveChanges[mappedfile.File](p.store.fsys, t)
 }
@@ -341,6 +348,13 @@ func (p *groupPath) sharesTables() bool             { return true }
 func (p *groupPath) allowExpiry(before int64) error { return p.group.Expire(before) }
 func (p *groupPath) leads() bool                    { return p.leading.Load() }
 func (p *groupPath) checkDir() error                { return nil }
+
+func (p *groupPath) loadTable(t config.Table) error {
+	if group, ok := p.group.(interface{ LoadTable(t config.Table) error }); ok {
+		return group.LoadTable(t)
+	}
+	return fmt.Errorf("%w: this Replicator does not share compacted topics; use package replicated", errors.ErrUnsupported)
+}
 
 func (p *groupPath) shareOffsets() error {
 	if group, ok := p.group.(interface{ ShareOffsets() error }); ok {

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/snapshot"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -114,6 +115,9 @@ func (c *checkpointer) write(ctx context.Context) error {
 		return err
 	}
 	s.keeper.Checkpoint(s.syncLog)
+	if err := s.compactor.Checkpoint(ctx); err != nil {
+		return err
+	}
 	next := c.last
 	if physic > 0 {
 		next.Physic = physic
@@ -192,6 +196,9 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	}
 	if _, end := bounds(s.queues.Lookup(systopic.Catalog, 0)); end > 0 { // a refused change leaves an empty queue
 		m.FormatVersion = catalog.FormatVersion
+	}
+	if s.encoder.Compacted.Any() {
+		m.FormatVersion = compactor.FormatVersion
 	}
 	if s.tx != nil {
 		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment

@@ -45,7 +45,7 @@ func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
 			yield(commitlog.Record{}, err)
 			return
 		}
-		outside := from != FromOldest && from < info.Min || c.store.pastEnd(info, from)
+		outside := from != FromOldest && c.store.misses(info, from) || c.store.pastEnd(info, from)
 		if outside && !yield(commitlog.Record{}, &OffsetError{info, from}) {
 			return
 		}

@@ -39,6 +39,7 @@
 //   - Other reads: [Store.Get], [Store.Message], [Store.Queues].
 //   - Finding by key, id, time or physical offset: [Store.Query], [Store.Lookup], [Store.OffsetAt], [Store.MessageAt].
 //   - The program's own state: [Store.Value], [Store.Values].
+//   - The last message of each key, kept for good: [Store.SetCompacted], [Store.Last], [Store.Compact].
 //   - Removing: [Store.Trim], [Store.Expire].
 //   - Progress of groups: [Store.ConsumerOffset], [Store.SetConsumerOffset], [Store.SaveConsumerOffsets],
 //     [Store.ForgetConsumerOffsets], [Store.ConsumerOffsets], [Store.GroupOffsets], [Store.ConsumerGroups],
@@ -65,6 +66,7 @@
 //		QueueSegmentSize: 20_000,
 //		IndexSlots:       1_000,
 //		IndexEntries:     4_000,
+//		Compaction:       rocketstore.Compaction{SegmentSize: 1 << 20, QueueSegmentSize: 100_000},
 //	}
 //	store, err := rocketstore.Open(dir, small)
 //

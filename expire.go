@@ -234,6 +234,9 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 			err = r.pause(ctx, run.pause)
 		}
 		end := f.Start + r.store.log.SegmentSize()
+		if err == nil {
+			err = r.store.compactor.Secure(ctx, end)
+		}
 		if err == nil && !run.agreed {
 			err = r.store.path.allowExpiry(end)
 		}
@@ -397,7 +400,7 @@ func (r *retainer) trimQueue(q *consumequeue.Queue, start int64) (names []string
 	if names, err = q.DeleteBefore(start); err == nil {
 		err = q.SetMin(start)
 	}
-	after, _ := q.Bounds()
+	after, _ := r.store.visible(q)
 	return names, max(0, after-before), err
 }
 
@@ -459,7 +462,9 @@ func (r *retainer) previewQueues(run *expiry, out *Expired, add func([]mappedfil
 		if err != nil {
 			return err
 		}
-		out.Messages += max(0, after-before)
+		if !r.store.compactor.Has(q.Topic()) {
+			out.Messages += max(0, after-before)
+		}
 		if run.sweep && r.isIdle(q, out.LogStart) {
 			out.Queues = append(out.Queues, q.Dir())
 			add(q.Segments())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/archive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -61,13 +62,18 @@ type GetResult struct {
 	// Offsets are the queue offsets of Records, valid until Release. They differ from Record.QueueOffset in a light queue.
 	Offsets []int64
 
-	views []mappedfile.View // a later view may be part of an earlier view
+	views []mappedfile.View // a later view may be part of an earlier view; records from an archive have none
 	size  int               // bytes of the records
 	spare *spare            // where the slices go on Release
 }
 
 // Raw returns the stored bytes of record i, valid until Release. Do not write to them.
-func (r *GetResult) Raw(i int) []byte { return r.views[i].Bytes()[:r.Records[i].Size] }
+func (r *GetResult) Raw(i int) []byte {
+	if len(r.views) == 0 {
+		return r.spare.archived.Raw[i]
+	}
+	return r.views[i].Bytes()[:r.Records[i].Size]
+}
 
 // Release returns the borrowed memory and empties the result. Call it once for each result of Get.
 // Slices copied out before, such as a Body, become invalid: reading one may crash the process.
@@ -92,6 +98,7 @@ type spare struct {
 	offsets   []int64
 	views     []mappedfile.View
 	selection selection // used only while records are collected
+	archived  archive.Batch
 }
 
 // maxScan limits how many units one Get scans while a filter or a gap skips them. Java's limit is 16,000 bytes.
@@ -140,12 +147,13 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		}
 		res.Min, res.Max = s.visible(q)
 	}
+	old := s.archiveAt(q, req.Offset)
 	switch {
 	case q == nil:
 		res.Status, res.Next = NoMatchedLogicQueue, 0
 	case res.Max == 0:
 		res.Status, res.Next = NoMessageInQueue, 0
-	case req.Offset < res.Min:
+	case req.Offset < res.Min && old == nil:
 		res.Status, res.Next = OffsetTooSmall, res.Min
 	case req.Offset == res.Max:
 		res.Status = OffsetOverflowOne
@@ -154,7 +162,12 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	default:
 		res.spare = s.spares.Get().(*spare)
 		res.Records, res.Offsets, res.views = res.spare.records, res.spare.offsets, res.spare.views
-		err := s.collect(q, &req, &res)
+		var err error
+		if old != nil {
+			err = res.collectArchived(old, &req)
+		} else {
+			err = s.collect(q, &req, &res)
+		}
 		if len(res.Records) == 0 { // an empty result needs no Release
 			s.spares.Put(res.spare)
 			res.Records, res.Offsets, res.views, res.spare = nil, nil, nil, nil
@@ -164,9 +177,58 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	return res, nil
 }
 
-// visible returns the bounds of a queue without removed messages, and without a batch that is only partly dispatched.
-// The queue may be nil.
+// visible returns the bounds of a queue as consumers see them. The queue may be nil.
 func (s *Store) visible(q *consumequeue.Queue) (first, end int64) {
+	first, end = s.inLog(q)
+	return s.widen(q, first, end)
+}
+
+// archiveOf returns what keeps the messages of a queue beyond the log, or nil. The queue may be nil.
+func (s *Store) archiveOf(q *consumequeue.Queue) archive.Queue {
+	if q != nil && s.encoder.Compacted.Has(q.Topic()) {
+		return s.compactor.Archive(q)
+	}
+	return nil
+}
+
+// archiveAt returns the archive that serves a queue offset, or nil.
+func (s *Store) archiveAt(q *consumequeue.Queue, at int64) archive.Queue {
+	if a := s.archiveOf(q); a != nil && a.Serves(at) {
+		return a
+	}
+	return nil
+}
+
+func (s *Store) widen(q *consumequeue.Queue, first, end int64) (int64, int64) {
+	if a := s.archiveOf(q); a != nil {
+		return a.Widen(first, end)
+	}
+	return first, end
+}
+
+// misses reports whether a reader at a queue offset has missed messages. Those that compaction has dropped do not count.
+func (s *Store) misses(q QueueInfo, at int64) bool {
+	return at < q.Min && s.archiveAt(s.queues.Lookup(q.Topic, q.QueueID), at) == nil
+}
+
+// collectArchived is collect for an archive.
+func (r *GetResult) collectArchived(a archive.Queue, req *GetRequest) (err error) {
+	b := &r.spare.archived
+	b.Reset(req.Max, req.MaxBytes, req.Filter)
+	r.Status = NoMatchedMessage
+	if r.Next, err = a.Read(req.Offset, r.Max, b); len(b.Records) > 0 { // the next Get returns the error
+		r.Status, r.Records, r.Offsets = Found, append(r.Records, b.Records...), append(r.Offsets, b.Offsets...)
+		return nil
+	}
+	if errors.Is(err, ErrCorrupt) {
+		r.Next++
+	}
+	return err
+}
+
+// inLog returns the bounds of a queue without its archive, without removed messages, and without a batch that is only partly
+// dispatched. The queue may be nil.
+func (s *Store) inLog(q *consumequeue.Queue) (first, end int64) {
 	first, end = s.dispatch.gate.Bounds(q)
 	return max(first, min(end, s.keeper.Floor(q))), end
 }

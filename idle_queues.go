@@ -2,6 +2,7 @@ package rocketstore
 
 import (
 	"context"
+	"iter"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -45,7 +46,9 @@ func (s *opener) resumeIdle() error {
 		}
 		s.retention.idle[key] = at
 	}
+	s.idle = nil // continueAfter comes here again
 	s.skipReadOffsets()
+	s.skipArchived()
 	if s.replayPostponed() {
 		return nil // a queue that looks short may only wait for its units
 	}
@@ -74,6 +77,30 @@ func (s *opener) resumeIdle() error {
 		return nil
 	}
 	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
+}
+
+// continueAfter makes queues continue after the ends of their archives, which may have messages that the log has lost.
+func (s *opener) continueAfter(ends iter.Seq2[*consumequeue.Queue, int64]) error {
+	for q, end := range ends {
+		if end > q.NextOffset() {
+			s.archiveEnds = ends
+			return s.path.resume(s)
+		}
+	}
+	return nil
+}
+
+// skipArchived is the part of continueAfter that only a lone store needs.
+func (s *opener) skipArchived() {
+	if s.archiveEnds == nil {
+		return
+	}
+	for q, end := range s.archiveEnds {
+		if end > q.NextOffset() {
+			q.SetNext(end)
+			s.deriver.Next.Raise(q.Topic(), q.ID(), end)
+		}
+	}
 }
 
 // endQueues makes each queue end as RocketMQ needs it: without the fillers that nothing refers to, but with fillers

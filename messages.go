@@ -8,7 +8,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Message returns the record at one offset of a queue, as a copy that stays valid. It sees every earlier put, and does not
@@ -26,7 +28,7 @@ func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset
 	defer res.Release()
 	switch {
 	case len(res.Offsets) > 0 && res.Offsets[0] == offset:
-		err = mappedfile.Guard(res.views[0].File(), func() error { r = res.Records[0].Clone(); return nil })
+		err = mappedfile.Guard(recovery.CommitLogDir, func() error { r = res.Records[0].Clone(); return nil })
 		r.QueueOffset = offset // a light queue has offsets of its own
 		return r, err
 	case err != nil && res.Next-1 <= max(offset, 0): // otherwise it concerns a record after a gap
@@ -74,12 +76,17 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 		if from == FromEnd {
 			first = end
 		}
-		for at := max(from, first); at < end; at++ {
-			r, found, err := s.copyRecord(q, at)
-			if !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
+		var loop compactor.Loop
+		defer loop.End()
+		for at := max(from, first); ; at++ {
+			if end = max(end, loop.Move(s.compactor, q, at)); at >= end {
+				break
+			}
+			e, found, err := s.copyNext(q, at, end)
+			if at = e.offset; !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
 				continue
 			}
-			if !yield(queueEntry{r, at}, err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrNotMended) {
+			if !yield(e, err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrNotMended) {
 				return
 			}
 		}
@@ -89,10 +96,30 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 	}
 }
 
-// copyRecord returns a copy of the record at a queue offset. A filler unit has no record and is not an error.
-func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record, found bool, err error) {
+// copyNext is copyRecord that passes over a gap of an archive, up to the queue offset end. The entry says how far it got.
+func (s *Store) copyNext(q *consumequeue.Queue, at, end int64) (e queueEntry, found bool, err error) {
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
+	a := s.archiveAt(q, at)
+	if e.offset = at; a == nil {
+		e.record, found, err = s.copyRecord(q, at)
+		return e, found, err
+	}
+	spare := s.spares.Get().(*spare)
+	defer s.spares.Put(spare)
+	b := &spare.archived
+	b.Reset(1, 1, nil)
+	if e.offset, err = a.Read(at, end, b); len(b.Records) > 0 {
+		return queueEntry{b.Records[0].Clone(), b.Offsets[0]}, true, nil
+	}
+	if err == nil {
+		e.offset--
+	}
+	return e, false, err
+}
+
+// copyRecord returns a copy of the record at a queue offset. A filler unit has no record and is not an error.
+func (s *Store) copyRecord(q *consumequeue.Queue, at int64) (r commitlog.Record, found bool, err error) {
 	if at < s.keeper.Floor(q) {
 		return r, false, mappedfile.ErrOutOfRange
 	}

@@ -3,11 +3,13 @@ package rocketstore
 import (
 	"context"
 	"errors"
+	"iter"
 	"os"
 	"path"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
@@ -100,9 +102,9 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 // opener is a store that is being opened, with the state that only opening needs.
 type opener struct {
 	*Store
-	warnings  []recovery.Warning // from loading config/
-	idle      config.IdleQueues  // as loaded
-	compacted *unread.Compacted  // nil unless the store has compacted topics
+	warnings    []recovery.Warning                    // from loading config/
+	idle        config.IdleQueues                     // as loaded
+	archiveEnds iter.Seq2[*consumequeue.Queue, int64] // set by continueAfter
 
 	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
 }
@@ -193,6 +195,12 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		}
 	} else {
 		s.delays.LowerProgress()
+		if err := s.continueAfter(s.compactor.Ends()); err != nil {
+			return err
+		}
+	}
+	if err := s.compactor.Checkpoint(ctx); err != nil { // a full disk must still open
+		s.opts.Logger.Warn("compaction logs are not up to date", "err", err)
 	}
 	return s.saveLoweredProgress()
 }
@@ -375,31 +383,25 @@ func (s *opener) loadConfig() error {
 	if t := s.progress.OffsetsFile(); t.Ignored() != "" {
 		s.opts.Logger.Warn("the store has two files of consumer offsets; only one is used", "file", t.File(), "ignored", t.Ignored())
 	}
+	if sizes, _ := s.opts.Compaction.sizes(); sizes.Log > 0 { // refuse wrong sizes before anything changes
+		if _, err := compactlog.Open(s.fsys, compactlog.Options{ReadOnly: true, Sizes: sizes}); err != nil {
+			return err
+		}
+	}
 	if err := s.findUnread(); err != nil {
 		return err
 	}
 	return s.loadIdle()
 }
 
-// findUnread warns of compacted topics and tiered storage, and prepares the refusal of puts to compacted topics.
+// findUnread warns of tiered storage.
 func (s *opener) findUnread() error {
-	version := unread.TopicsVersion(s.fsys)
-	parts, err := unread.Find(s.fsys)
-	if err != nil && !s.opts.ReadOnly {
-		return err
-	}
+	parts, _ := unread.Find(s.fsys) // an error concerns compaction
 	for _, p := range parts {
-		text := p.Describe("")
-		s.tiered = s.tiered || p.Tiered
-		if len(p.Compacted) > 0 {
-			s.compacted = unread.WatchCompacted(s.fsys, p.Compacted, version)
-			text += "; puts to compacted topics are refused"
-			if unclean, _ := recovery.Aborted(s.fsys); unclean { // openParts reports the error
-				text += "; the last stop was not clean, and RocketMQ completes a compaction log only after a crash: " +
-					"create an empty file " + recovery.AbortFile + " in the store before RocketMQ starts on it"
-			}
+		if p.Tiered {
+			s.tiered = true
+			s.warnings = append(s.warnings, recovery.Warning{Kind: recovery.KindNotRead, File: p.Path, Text: p.Describe("")})
 		}
-		s.warnings = append(s.warnings, recovery.Warning{Kind: recovery.KindNotRead, File: p.Path, Text: text})
 	}
 	return nil
 }

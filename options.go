@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -104,12 +105,32 @@ type Options struct {
 
 	// Retention decides when old messages are deleted. The zero value deletes nothing.
 	Retention Retention
+	// Compaction configures the topics of [Store.SetCompacted].
+	Compaction Compaction
 	// Recovery configures recovery, above all what it does about damage.
 	Recovery recovery.Options
 	// Now is the store's clock, ms since 1970 UTC. Default: the system's.
 	Now func() int64
 	// Logger receives the events and failures of background work, never a line per message. Default: discard.
 	Logger *slog.Logger
+}
+
+// Compaction configures compacted topics.
+type Compaction struct {
+	// Every is the time between two rounds, and before the first. Default 15 minutes. Java: compactionScheduleInternal.
+	Every time.Duration
+	// SegmentSize and QueueSegmentSize are about the lengths of the files in bytes; see [compactlog.SizesFor]. A message must fit into
+	// one segment. Default: the sizes of the existing files, or else 100 and 10 MiB. Java: compactionMappedFileSize,
+	// compactionCqMappedFileSize.
+	SegmentSize, QueueSegmentSize int64
+}
+
+// sizes returns zeros if the files decide.
+func (c *Compaction) sizes() (compactlog.Sizes, error) {
+	if c.SegmentSize == 0 && c.QueueSegmentSize == 0 {
+		return compactlog.Sizes{}, nil
+	}
+	return compactlog.SizesFor(c.SegmentSize, c.QueueSegmentSize)
 }
 
 // SyncPolicy decides when a put is acknowledged.
@@ -158,6 +179,9 @@ func (o *Options) withDefaults() (Options, error) {
 	if f := c.ConsumerOffsetsFile; f != "" && f != config.ConsumerOffsetsFile && f != config.LMQOffsetsFile {
 		errs = append(errs, fmt.Errorf("rocketstore: ConsumerOffsetsFile is %q, want %s or %s", f, config.ConsumerOffsetsFile, config.LMQOffsetsFile))
 	}
+	if _, err := c.Compaction.sizes(); err != nil {
+		errs = append(errs, fmt.Errorf("rocketstore: %w", err))
+	}
 	c.Retention, errs = retention, append(errs, c.Checks.validate()...)
 	for _, s := range []struct {
 		name  string
@@ -172,6 +196,7 @@ func (o *Options) withDefaults() (Options, error) {
 		{"MaxMessageSize", int64(c.MaxMessageSize)},
 		{"MaxMapped", int64(c.MaxMapped)},
 		{"DedupWindow", int64(c.DedupWindow)},
+		{"Compaction.Every", int64(c.Compaction.Every)},
 		{"FlushEvery", int64(c.FlushEvery)},
 		{"CheckpointEvery", int64(c.CheckpointEvery)},
 	} {

@@ -157,7 +157,7 @@ func (p *poller) read(ctx context.Context, i int) (more bool) {
 	if errors.Is(err, ErrClosed) && s.closed.Load() {
 		return true // Poll reports it, and Offset stays
 	}
-	if err == nil && (r.Offset < res.Min || res.Status == MessageWasRemoving) {
+	if err == nil && (s.misses(QueueInfo{r.Topic, r.QueueID, res.Min, res.Max}, r.Offset) || res.Status == MessageWasRemoving) {
 		res.Next = max(res.Next, res.Min)
 		err = &OffsetError{QueueInfo{r.Topic, r.QueueID, res.Next, res.Max}, r.Offset}
 	}

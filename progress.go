@@ -92,9 +92,18 @@ func (s *Store) SaveConsumerOffsets() error {
 }
 
 // SaveTable writes one of [Options.Tables] if it has changed. No other goroutine may change or save that table meanwhile.
+// A table of topics decides from then on which topics are compacted.
 func (s *Store) SaveTable(t config.Table) error {
 	if err := s.checkOpenForWriting(); err != nil {
 		return err
 	}
-	return s.path.saveTable(t)
+	return s.saveTable(t)
+}
+
+func (s *Store) saveTable(t config.Table) error {
+	err := s.path.saveTable(t)
+	if topics, ok := t.(*config.Topics); ok && err == nil {
+		return s.compactor.Follow(topics)
+	}
+	return err
 }

@@ -230,6 +230,11 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
 	first, end := s.visible(q)
+	if a := s.archiveOf(q); a != nil {
+		if at, found, err := a.OffsetAt(time); found || err != nil {
+			return max(at, first), err
+		}
+	}
 	at, err := q.OffsetAt(time, s.reader.StoreTime)
 	if at = max(at, first); err == nil && at >= end {
 		at, err = end, stalled
@@ -255,7 +260,7 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 		horizon := s.dispatch.gate.Horizon()
 		for q := range s.queues.All() {
 			first, end := s.dispatch.gate.BoundsAt(q, horizon)
-			if first = max(first, min(end, s.keeper.Floor(q))); first == end && s.keeper.IsDeleted(q) {
+			if first, end = s.widen(q, max(first, min(end, s.keeper.Floor(q))), end); first == end && s.keeper.IsDeleted(q) {
 				continue
 			}
 			if !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {

@@ -172,7 +172,7 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 	r := s.retention
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return s.dispatch.runJob(ctx, func() error {
+	drop := func() error {
 		if _, newer, err := firstUnitFrom(q, before); err != nil || newer {
 			return err
 		}
@@ -187,6 +187,9 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 			delete(r.idle, key)
 			err = config.SaveIdleQueues[mappedfile.File](s.fsys, r.idle)
 		}
+		if err == nil {
+			err = s.compactor.Drop(q)
+		}
 		if err != nil {
 			return err
 		}
@@ -195,7 +198,8 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 		}
 		s.keeper.Restart(q)
 		return q.Resume(0)
-	})
+	}
+	return s.compactor.Pause(ctx, func() error { return s.dispatch.runJob(ctx, drop) })
 }
 
 // Layout returns the options that give a new store the dialect, file sizes and delay levels of this one.

@@ -40,7 +40,7 @@ type Retention struct {
 
 	// TopicAge returns how long a topic keeps its messages, or 0 for no limit of its own. Each round trims older messages as
 	// [Store.Trim] does, at any hour, but not from an open job on. An age above MaxAge has no effect. TopicAge may read
-	// [Store.Value].
+	// [Store.Value]. It is not asked about compacted topics.
 	TopicAge func(topic string) time.Duration
 	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
 	// MaxBytes and the ratios still delete it, and log that.

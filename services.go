@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/halftx"
 	"github.com/rocketstore/rocketstore/internal/jobs"
@@ -33,7 +34,7 @@ func (s *opener) createServices() error {
 	store, checks := serviceStore{s.Store}, s.opts.Checks.options(s.dialect, s.opts.Logger)
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
 	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
-	s.keeper = keeper.New(store, keeper.Options{FS: s.fsys, Ledger: s.ledger, ReadOnly: s.opts.ReadOnly, Logger: s.opts.Logger})
+	s.keeper = keeper.New(store, keeper.Options{FS: s.fsys, Ledger: s.ledger, ReadOnly: s.opts.ReadOnly, Widen: s.widen, Logger: s.opts.Logger})
 	s.keeperHook = s.keeper.Hook()
 	s.dispatch.gate.OnNote, s.dispatch.gate.OnPass = s.ledger.CatchUp, s.keeper.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
@@ -48,8 +49,10 @@ func (s *opener) createServices() error {
 		s.numbers.next = s.tx.States.Next()
 		s.engine = statetx.New(store, checks, s.tx.States, &s.numbers)
 	}
+	s.topicTable = make(turn, 1)
 	s.createJobs()
-	s.services = services{s.keeper, s.delays, s.engine, s.ledger, s.timers, s.jobs}
+	s.createCompactor()
+	s.services = services{s.compactor, s.keeper, s.delays, s.engine, s.ledger, s.timers, s.jobs}
 	warnings, err := s.keeper.Open()
 	if err == nil && !s.opts.ReadOnly { // if another program has deleted segments, save their values before a batch replaces them
 		s.keeper.Checkpoint(s.syncLog)
@@ -57,7 +60,23 @@ func (s *opener) createServices() error {
 	for _, text := range warnings {
 		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindDamagedTable, File: path.Join(recovery.QueueDir, systopic.Catalog), Text: text})
 	}
+	if err != nil {
+		return err
+	}
+	notices, err := s.compactor.Open(s.report.Unclean)
+	for _, n := range notices {
+		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindCompaction, File: n.File, Text: n.Text})
+	}
 	return err
+}
+
+func (s *Store) createCompactor() {
+	sizes, _ := s.opts.Compaction.sizes() // the options are checked
+	s.compactor = compactor.New(serviceStore{s}, compactor.Options{
+		FS: s.fsys, Sizes: sizes, Every: s.opts.Compaction.Every, ReadOnly: s.opts.ReadOnly, Removals: s.keeper, Bounds: s.dispatch.gate.Bounds,
+		Sync: s.syncLog, EditTopics: s.editTopics, SharedTables: s.path.sharesTables(), Logger: s.opts.Logger,
+	})
+	s.compactorHook = s.compactor.Hook()
 }
 
 // serviceStore is a store as its services see it. It keeps these methods out of the API of [Store].
@@ -228,7 +247,7 @@ type (
 func (s *Store) createJobs() {
 	s.progressHook = s.setOffset
 	s.jobs, s.jobsHook = jobs.New(jobsStore{serviceStore{s}}, s.ledger, s.opts.Logger, jobs.Options{
-		FS: s.fsys, Removals: s.keeper, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, SharedTables: s.path.sharesTables(),
+		FS: s.fsys, Removals: s.keeper, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, SharedTables: s.path.sharesTables(),
 	})
 }
 
@@ -239,7 +258,7 @@ func (s jobsStore) Topics() iter.Seq[string] { return s.store.queues.Topics() }
 func (s jobsStore) Refusal() error           { return s.store.checkOpenForWriting() }
 func (s jobsStore) SaveOffsets() error       { return s.store.progress.Save(s.store.fsys, s.store.log) }
 
-func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.visible(q) }
+func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.inLog(q) }
 
 func (s jobsStore) NextOffset(topic string, id int32) int64 {
 	_, end := s.store.reader.QueueBounds(topic, id)

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -58,9 +59,9 @@ func (s *opener) identify() error {
 	} else if err != nil {
 		return err
 	}
-	if note.FormatVersion > catalog.FormatVersion {
+	if note.FormatVersion > compactor.FormatVersion {
 		return fmt.Errorf("%s: the store has format version %d, but this release knows only those up to %d; use a newer release",
-			config.MarkerFile, note.FormatVersion, catalog.FormatVersion)
+			config.MarkerFile, note.FormatVersion, compactor.FormatVersion)
 	}
 	if err := s.chooseDialect(id, note); err != nil {
 		return err
@@ -256,7 +257,7 @@ func (s *opener) chooseEncoding() {
 		s.log.CheckPropertyCRC()
 	}
 	s.encoder = &change.Encoder{
-		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues, Compacted: s.compacted,
+		Dialect: s.dialect, Host: s.opts.StoreHost, Queues: s.queues,
 		RecordCRC: s.shape.recordCRC, StateTable: s.tx != nil,
 	}
 	s.encoder.MaxRun, s.encoder.MaxBatch = s.path.limits()

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/delay"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/jobs"
@@ -63,16 +64,20 @@ type Store struct {
 	census      census
 
 	// The services. Some also take part in puts.
-	services services
-	ledger   *ledger.Ledger
-	keeper   *keeper.Keeper
-	delays   *delay.Service
-	timers   *timer.Service
-	engine   transaction.Engine
-	jobs     *jobs.Service
+	services  services
+	ledger    *ledger.Ledger
+	keeper    *keeper.Keeper
+	delays    *delay.Service
+	timers    *timer.Service
+	engine    transaction.Engine
+	jobs      *jobs.Service
+	compactor *compactor.Service
 	jobsHook
 	progressHook
 	keeperHook
+	compactorHook
+
+	topicTable turn // held while config/topics.json is edited
 
 	spares     sync.Pool // of *spare, for the results of Get
 	numbers    numbers
@@ -164,7 +169,7 @@ func (s *Store) Abandon() error {
 		return nil
 	}
 	s.stopBackground()
-	errs := []error{s.log.Abandon(), s.queues.Abandon()}
+	errs := []error{s.compactor.Close(), s.log.Abandon(), s.queues.Abandon()}
 	if s.index != nil {
 		errs = append(errs, s.index.Abandon())
 	}
@@ -192,6 +197,7 @@ func (s *Store) startBackground() {
 	s.background.Go(func() { s.checkpoints.run(ctx) })
 	s.background.Go(func() { s.watchLog(ctx) })
 	s.path.start(ctx)
+	s.background.Go(func() { s.compactor.Run(ctx) })
 	s.retention.armSizeWatch(true)
 	s.background.Go(func() { s.retention.run(ctx) })
 }
@@ -209,6 +215,9 @@ func (s *Store) stopBackground() {
 // release closes the open files. If the background never started, it also calls unlock.
 func (s *Store) release() error {
 	var errs []error
+	if s.compactor != nil {
+		errs = append(errs, s.compactor.Close())
+	}
 	if s.log != nil {
 		errs = append(errs, s.log.Close())
 	}

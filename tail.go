@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/watch"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -82,11 +83,14 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 	defer leave()
 	at, err := t.startOffset(ctx, from)
 	reportGap := from != FromOldest
+	var loop compactor.Loop
+	defer loop.End()
 	for ; err == nil; err = ctx.Err() {
 		if s.closed.Load() {
 			return ErrClosed
 		}
 		q := s.queues.Lookup(t.queue.topic, t.queue.id)
+		loop.Move(s.compactor, q, at)
 		first, end := s.visible(q)
 		if at >= end {
 			if t.passedCut(at) {
@@ -98,9 +102,9 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			t.sleep(ctx, at)
 			continue
 		}
-		if at >= first {
+		if at >= first || s.archiveAt(q, at) != nil {
 			cuts := t.cuts
-			r, found, err := s.copyRecord(q, at)
+			e, found, err := s.copyNext(q, at, end)
 			if t.passedCut(at) {
 				return ErrTruncated
 			} else if t.cuts != cuts {
@@ -110,11 +114,11 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 				if err != nil && !errors.Is(err, ErrCorrupt) {
 					return err
 				}
-				r.QueueOffset = at // a light queue has offsets of its own
-				if (found || err != nil) && !t.yield(r, err) {
+				e.record.QueueOffset = e.offset // a light queue has offsets of its own
+				if (found || err != nil) && !t.yield(e.record, err) {
 					return nil
 				}
-				at, reportGap = at+1, true
+				at, reportGap = e.offset+1, true
 				continue
 			}
 			first = t.afterDeleted(q, at)
@@ -151,6 +155,10 @@ func (t *tailer) passedCut(at int64) bool {
 // afterDeleted returns the queue offset to try after a deleted record. Retention deletes the log before it raises the
 // minimum of the queue.
 func (t *tailer) afterDeleted(q *consumequeue.Queue, at int64) int64 {
+	if t.store.archiveOf(q) != nil {
+		first, _ := t.store.visible(q)
+		return max(first, at+1)
+	}
 	start, _ := t.store.log.Bounds()
 	if first, err := q.MinFor(start); err == nil && first > at {
 		return first

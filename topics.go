@@ -3,9 +3,15 @@ package rocketstore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
@@ -52,16 +58,17 @@ func (s *Store) Trim(ctx context.Context, topic string, queueID int32, before in
 // delayed messages that wait for it. Deleting an unknown topic is not an error.
 //
 // The next put makes the topic again, and its queues continue at their old offsets. So does the commit of a transaction that is
-// still open. Dead letters belong to their groups and stay.
+// still open. Dead letters belong to their groups and stay. A compacted topic loses its files, and is an ordinary one afterwards.
 func (s *Store) DeleteTopic(ctx context.Context, topic string) error {
-	err := s.remove(ctx, checkPlace(topic, 0, 0), topic, func() error {
+	write := func() error {
 		// A delivery or a retry that has passed its test must not land after the deletion.
 		return s.jobs.DeleteTopic(ctx, topic, func(topics []string) error {
 			return s.timers.Pause(ctx, func() error {
 				return s.delays.Pause(ctx, func() error { return s.keeper.DeleteTopics(ctx, topics...) })
 			})
 		})
-	})
+	}
+	err := s.compactor.Delete(ctx, topic, func() error { return s.remove(ctx, checkPlace(topic, 0, 0), topic, write) })
 	if err != nil {
 		return fmt.Errorf("delete topic %q: %w", topic, err)
 	}
@@ -112,5 +119,79 @@ func (s *Store) Values(ctx context.Context, prefix string) (values map[string][]
 	return values, err
 }
 
-// keeperHook gives the embedded field an unexported name.
-type keeperHook = keeper.Hook
+// SetCompacted makes a topic keep the last message of each key for good, whatever retention deletes. The key is the whole property
+// KEYS, and counts within one queue. An empty body deletes it. Rounds in the background drop the older messages; the others keep
+// their queue offsets. The PhysicalOffset and the ID of such a record may not lead into the commit log.
+//
+// Messages without a key are refused from now on, and so is a topic that has one. The setting is durable, and lasts until
+// [Store.DeleteTopic]. A second call does nothing. docs/compaction.md has the details.
+func (s *Store) SetCompacted(topic string) error {
+	ctx := context.Background()
+	err := cmp.Or(checkPlace(topic, 0, 0), s.checkOpenForWriting())
+	switch {
+	case err != nil || s.compactor.Has(topic):
+	case systopic.Is(topic) || systopic.OfStore(topic) || systopic.OfGroup([]byte(topic)) || strings.HasPrefix(topic, systopic.LightQueuePrefix):
+		err = errors.New("it belongs to the store or to a group")
+	default:
+		if err = s.waitWritten(ctx); err == nil {
+			err = s.compactor.Set(ctx, topic)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("make topic %q compacted: %w", topic, err)
+	}
+	return nil
+}
+
+// Last returns a copy of the newest record of a key in a queue of a compacted topic. It sees every earlier put, and uses an index.
+// It reports false if the key is unknown, deleted or trimmed. If that record is damaged, or one that may be it, the error matches
+// [ErrCorrupt].
+func (s *Store) Last(ctx context.Context, topic string, queueID int32, key string) (r commitlog.Record, ok bool, err error) {
+	if err = cmp.Or(checkPlace(topic, queueID, 0), s.waitWritten(ctx)); err == nil && !s.compactor.Has(topic) {
+		err = compactor.ErrNotCompacted
+	}
+	if q := s.queues.Lookup(topic, queueID); err == nil && q != nil {
+		s.compactor.Prepare(ctx, q)
+		s.feed.cuts.RLock()
+		defer s.feed.cuts.RUnlock()
+		r, ok, err = s.compactor.Last(ctx, q, key)
+	}
+	if err != nil {
+		err = fmt.Errorf("last record of a key in topic %q: %w", topic, err)
+	}
+	return r, ok, err
+}
+
+// Compact runs a round of a compacted topic now, while puts and reads go on. Unlike the rounds in the background, it covers every
+// earlier put. A deletion stays as long as it is the last message of its queue, or a loop over [Store.Messages] or [Store.Tail] has
+// yet to reach it. In a group the call concerns only this member.
+func (s *Store) Compact(ctx context.Context, topic string) error {
+	err := s.checkOpenForWriting()
+	if err == nil {
+		err = cmp.Or(s.waitWritten(ctx), s.compactor.Compact(ctx, topic))
+	}
+	if err != nil {
+		return fmt.Errorf("compact topic %q: %w", topic, err)
+	}
+	return nil
+}
+
+// editTopics lets edit change config/topics.json, unless the program keeps that table.
+func (s *Store) editTopics(edit func(*config.Topics) bool) error {
+	topics := &config.Topics{Header: config.Header{Line: s.dialect.Name}}
+	if slices.ContainsFunc(s.opts.Tables, func(t config.Table) bool { return t.File() == topics.File() }) {
+		return compactor.ErrTableOwned
+	}
+	s.topicTable.Lock()
+	defer s.topicTable.Unlock()
+	if err := s.path.loadTable(topics); err != nil || !edit(topics) {
+		return err
+	}
+	return s.saveTable(topics)
+}
+
+// These give the embedded fields unexported names.
+type (
+	keeperHook    = keeper.Hook
+	compactorHook = compactor.Hook
+)

@@ -27,6 +27,8 @@ var ErrTruncated = errors.New("the log was truncated during the read")
 // A [Batch] goes whole or not at all: the offset of its first message stands for its start, and a later one inside it
 // is refused. Its ids are forgotten, and its groups return to the offsets that they had before it.
 //
+// In a compacted topic the earlier values count again. If a round may have dropped one that has expired, the cut is refused.
+//
 // The store needs [Options].HoldDelayed and no Checker. Do not append or use transactions during the call. Readers may
 // continue: they wait, and borrowed records stay valid. Truncate copies one segment, and rebuilds each index file that
 // has a removed key.
@@ -151,10 +153,14 @@ func (c *cut) findLastRecord(ctx context.Context) error {
 func (c *cut) apply(ctx context.Context) error {
 	c.checkpoints.mu.Lock()
 	defer c.checkpoints.mu.Unlock()
+	return c.compactor.Pause(ctx, func() error { return c.applyAlone(ctx) })
+}
+
+func (c *cut) applyAlone(ctx context.Context) error {
 	c.feed.cuts.Lock()
 	defer c.feed.cuts.Unlock()
 	err := c.dispatch.submit(ctx, c.dispatch.idleJobs, func() error {
-		if err := c.findQueueEnds(); err != nil {
+		if err := errors.Join(c.findQueueEnds(), c.compactor.CheckCut(c.offset)); err != nil {
 			return err
 		}
 		c.begun = true

@@ -1,6 +1,7 @@
 package compactlog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,13 +16,23 @@ type pending struct {
 }
 
 // Append adds a record, whose queue offset must follow the last one. Reads see it after [Log.Flush].
-// After an error of Append, Flush or Sync, flush and continue at the end of [Log.Bounds].
+// After a failed write or sync it fails until the next Flush, so that no gap arises. Then continue at the end of [Log.Bounds].
 func (l *Log) Append(raw []byte, tagsCode int64) error {
 	r, err := commitlog.Decode(raw)
 	if err != nil {
 		return err
 	}
-	return l.change(func() error { return l.append(Unit{0, r.Size, tagsCode, r.StoreTimestamp, r.QueueOffset}, raw[:r.Size]) })
+	return l.change(func() error {
+		if l.dropped != nil {
+			return l.dropped
+		}
+		if len(l.pairs) == 0 { // the position may have outlived its files
+			if err := l.dir.setCovered(l.name, 0); err != nil {
+				return err
+			}
+		}
+		return l.append(Unit{0, r.Size, tagsCode, r.StoreTimestamp, r.QueueOffset}, raw[:r.Size])
+	})
 }
 
 func (l *Log) append(u Unit, raw []byte) error {
@@ -85,8 +96,8 @@ func (l *Log) roll() error {
 // Flush writes the appended records, without waiting for the disk.
 func (l *Log) Flush() error {
 	return l.change(func() error {
-		err := l.flush()
-		l.pending = pending{} // an idle queue keeps no buffer
+		err := cmp.Or(l.dropped, l.flush())
+		l.pending, l.dropped = pending{}, nil // an idle queue keeps no buffer
 		return err
 	})
 }
@@ -104,7 +115,8 @@ func (l *Log) flush() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		return errors.Join(err, l.cut(min(l.synced, l.end())))
+		l.dropped = err
+		return errors.Join(err, l.cut(l.synced))
 	}
 	p.add(w.units)
 	return nil
@@ -122,6 +134,7 @@ func (l *Log) sync() error {
 	if err := errors.Join(l.files.sync(p.Log), l.files.sync(p.Units)); err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		l.dropped = err
 		return errors.Join(err, l.cut(l.synced))
 	}
 	l.synced = l.end()

@@ -24,6 +24,7 @@ type Log struct {
 	pending    pending
 	synced     int64 // queue offset
 	hasFolders bool
+	dropped    error // why appended records are gone, until the appender has heard of it
 
 	mu       sync.RWMutex // whoever changes these fields also holds writing
 	pairs    []*pair      // only the newest may be empty
@@ -50,7 +51,7 @@ func (d *Dir) Open(n Name) (*Log, error) {
 	if n.QueueID < 0 || strings.Trim(n.Topic, ".") == "" || strings.ContainsAny(n.Topic, `/\`) {
 		return nil, fmt.Errorf("%q cannot be the folder of a queue", n)
 	}
-	l := d.newLog(n, path.Join(LogRoot, n.String()), path.Join(UnitRoot, n.String()), path.Join(OwnRoot, n.String(), "new"))
+	l := d.New(n)
 	err := l.load()
 	if err == nil && !d.readOnly {
 		l.hasFolders, err = false, removeAll(d.fsys, l.scratch)
@@ -59,6 +60,11 @@ func (d *Dir) Open(n Name) (*Log, error) {
 		return nil, err
 	}
 	return l, nil
+}
+
+// New is Open for a valid name that has no files. It does not touch the disk.
+func (d *Dir) New(n Name) *Log {
+	return d.newLog(n, path.Join(LogRoot, n.String()), path.Join(UnitRoot, n.String()), path.Join(OwnRoot, n.String(), "new"))
 }
 
 func (d *Dir) newLog(n Name, logDir, unitDir, scratch string) *Log {

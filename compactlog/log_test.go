@@ -285,6 +285,8 @@ func TestAFailedWriteOrSyncIsRepeated(t *testing.T) {
 		require.ErrorIs(t, l.Sync(), syscall.ENOSPC)
 		require.Equal(t, []int64{0, 1}, offsets(t, l))
 		fsys.Fail(op, "", nil)
+		require.ErrorIs(t, l.Append(record(3), 0), syscall.ENOSPC)
+		require.ErrorIs(t, l.Flush(), syscall.ENOSPC)
 		require.NoError(t, l.Append(record(2), 0))
 		require.NoError(t, l.Sync())
 		requireOneOf(t, fsys.Image(0), []int64{0, 1, 2})

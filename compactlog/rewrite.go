@@ -91,7 +91,7 @@ func (l *Log) swap(out *Log, last File, covered int64) error {
 	return nil
 }
 
-// SetCovered sets the result of [Log.Covered]. Below it, each key must have at most one record.
+// SetCovered sets the result of [Log.Covered]. Below it, each key must have at most one record with a body.
 func (l *Log) SetCovered(end int64) error {
 	return l.change(func() error {
 		if err := l.sync(); err != nil {

@@ -93,8 +93,8 @@ func SizesFor(log, units int64) (Sizes, error) {
 	if units == 0 {
 		units = 10 << 20
 	}
-	if units < 2*UnitSize || log < units || log > 1<<30 || units > 1<<28 {
-		return Sizes{}, fmt.Errorf("compaction files of %d and %d bytes: want a queue file of %d bytes to 256 MiB, and a log file from that size to 1 GiB",
+	if units < 2*UnitSize || log < 0 || log > 1<<30 || units > 1<<28 {
+		return Sizes{}, fmt.Errorf("compaction files of %d and %d bytes: want a queue file of %d bytes to 256 MiB, and a log file of up to 1 GiB",
 			log, units, 2*UnitSize)
 	}
 	units -= units % UnitSize

@@ -58,7 +58,8 @@ const (
 	KindDelayLevels   = "delay levels guessed"      // delivery times that were computed with the default levels
 	KindHalfRepaired  = "unfinished repair"         // a repair or its undo stopped halfway
 	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
-	KindNotRead       = "not read"                  // compacted topics or tiered storage hold messages that are not read
+	KindCompaction    = "compaction log"            // the files of a compacted topic were repaired, are damaged, or are left over
+	KindNotRead       = "not read"                  // tiered storage holds messages that are not read
 
 	KindUnfinishedBatch = "unfinished batch" // the log ended inside an atomic batch, which was cut
 )

@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -12,20 +13,19 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Encoder turns messages into the records of one store. Its fields must not change after the first use.
+// Encoder turns messages into the records of one store. Only Compacted may change after the first use.
 type Encoder struct {
 	Dialect    *dialect.Dialect
 	Host       message.Host // for messages without a store host
 	Queues     *consumequeue.Table
-	Compacted  *unread.Compacted // may be nil
-	MaxRun     int64             // the most bytes that a run may have
-	MaxBatch   int64             // the most bytes that the records of a batch may have
-	RecordCRC  bool              // every record ends with the CRC property
-	StateTable bool              // the store keeps its transactions in a state table
+	Compacted  Compacted
+	MaxRun     int64 // the most bytes that a run may have
+	MaxBatch   int64 // the most bytes that the records of a batch may have
+	RecordCRC  bool  // every record ends with the CRC property
+	StateTable bool  // the store keeps its transactions in a state table
 
 	changes sync.Pool
 }
@@ -92,14 +92,8 @@ func (e *Encoder) Check(m *message.Message) error {
 		return &commitlog.LimitError{What: "inner batch", Text: "writing to batch queues is not supported"}
 	case m.SysFlag.Transaction() == message.FlagRollback:
 		return &commitlog.LimitError{What: "transaction", Text: "use EndTransaction to roll back"}
-	}
-	return e.CheckTopic(m.Topic)
-}
-
-// CheckTopic refuses a compacted topic.
-func (e *Encoder) CheckTopic(topic string) error {
-	if e.Compacted.Has(topic) {
-		return &commitlog.LimitError{What: "topic", Text: unread.Refusal(topic)}
+	case e.Compacted.Any():
+		return e.Compacted.Check(m, 0)
 	}
 	return nil
 }
@@ -107,7 +101,7 @@ func (e *Encoder) CheckTopic(topic string) error {
 // CheckDeliverable refuses a message that could wait in a topic of the store, but not be stored in its own topic later.
 // Its record may grow by some bytes meanwhile.
 func (e *Encoder) CheckDeliverable(m *message.Message, growth int) error {
-	if err := e.CheckRoomForCRC(m); err != nil {
+	if err := cmp.Or(e.CheckRoomForCRC(m), e.Compacted.Check(m, growth)); err != nil {
 		return err
 	}
 	c := e.NewChange()
@@ -141,12 +135,12 @@ func endsWithCRC(p message.Properties) bool {
 // EncodesPlainly reports whether a record holds exactly these properties.
 func (e *Encoder) EncodesPlainly(p message.Properties) bool { return !e.needsCRC(p) && !endsWithCRC(p) }
 
+// maxOverhead is the most that a record needs besides topic, body and properties: with IPv6, a long topic, a separator and a checksum.
+const maxOverhead = commitlog.MinRecordSize + 2*12 + 1 + 1 + commitlog.PropertyCRCSize
+
 // CheckRoomForCRC refuses a message that needs the CRC property and leaves no room for it.
 func (e *Encoder) CheckRoomForCRC(m *message.Message) error {
-	const (
-		maxProperties = math.MaxInt16 - commitlog.PropertyCRCSize
-		maxOverhead   = commitlog.MinRecordSize + 2*12 + 1 + 1 + commitlog.PropertyCRCSize // IPv6, a long topic, a separator
-	)
+	const maxProperties = math.MaxInt16 - commitlog.PropertyCRCSize
 	size := int64(maxOverhead + len(m.Topic) + len(m.Body))
 	if len(m.Properties) < maxProperties && size+int64(len(m.Properties)) <= e.MaxRun || !e.needsCRC(m.Properties) {
 		return nil

@@ -216,10 +216,10 @@ func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset, 
 	if !ok {
 		return res, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
 	}
-	if err := e.store.Encoder().CheckTopic(topic); err != nil {
+	m.Topic, m.QueueID = topic, id
+	if err := e.store.Encoder().Compacted.Check(&m, 0); err != nil {
 		return res, err
 	}
-	m.Topic, m.QueueID = topic, id
 	m.SysFlag, m.PreparedTransactionOffset = m.SysFlag.WithTransaction(message.FlagCommit), preparedOffset
 	if e.Timed != nil && strings.Contains(string(m.Properties), "TIMER_DE") {
 		if m, err = e.Timed(m); err != nil {

@@ -87,6 +87,8 @@ func (s *Service) checkNames(q *Queue) error {
 		return errors.New("invalid broker name: want at most 255 bytes without control characters")
 	case systopic.ReadByStore(k.topic) || strings.HasPrefix(k.topic, systopic.SystemPrefix):
 		return errors.New("the topic is reserved for the store")
+	case encoder.Compacted.Has(k.topic):
+		return errors.New("a compacted topic cannot hold jobs, because a round drops messages; read it with a Cursor")
 	case from != fromTopic || k.topic == k.deadLetters():
 		return errors.New("a group cannot work on its own retry topic or dead letters; use another group")
 	}

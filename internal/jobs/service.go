@@ -47,6 +47,8 @@ type Options struct {
 	Removals Removals
 	// Hold forbids writes for groups that are not open.
 	Hold bool
+	// Tables is held while the table of topics is edited.
+	Tables sync.Locker
 	// SharedTables reports that others write the tables of topics and groups until the store closes.
 	SharedTables bool
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/revive"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -83,6 +84,8 @@ func (s *Service) register(g *group) error {
 	if maps.Equal(needed, g.listed) {
 		return nil
 	}
+	s.Tables.Lock()
+	defer s.Tables.Unlock()
 	line := s.store.Encoder().Dialect.Name
 	topics, groups := &config.Topics{Header: config.Header{Line: line}}, &config.SubscriptionGroups{Header: config.Header{Line: line}}
 	for _, t := range []config.Table{topics, groups} {
@@ -90,19 +93,8 @@ func (s *Service) register(g *group) error {
 			return err
 		}
 	}
-	if topics.Table.Len() == 0 { // see systopic.PartialTable
-		t := config.NewTopic(systopic.Jobs)
-		t.ReadQueues, t.WriteQueues, t.Perm = 1, 1, config.PermRead
-		topics.Table.Set(t.Name, t)
-	}
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
-		t, known := topics.Table.Get(name)
-		if !known {
-			t = config.NewTopic(name)
-			t.ReadQueues, t.WriteQueues = 0, needed[name]
-			topics.Table.Set(name, t)
-		}
-		t.ReadQueues = max(t.ReadQueues, needed[name])
+		service.ListTopic(topics, name, needed[name])
 	}
 	if _, known := groups.Table.Get(g.name); !known {
 		entry := config.NewGroup(g.name)

@@ -92,6 +92,7 @@ func (k *Keeper) reload() (missed int64, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.table, k.floors, k.progress, k.stale = table, floors{}, p, false
+	k.archived = map[*consumequeue.Queue]archiveFloor{}
 	for _, last := range []*atomic.Int64{&k.lastRemoval, &k.lastDeletion} {
 		last.Store(min(last.Load(), max(0, table.Last.At)))
 	}
@@ -226,19 +227,19 @@ func (k *Keeper) apply(records []catalog.Record) (err error) {
 
 // raiseFloors computes the floors of the queues that some entries name. The caller holds mu.
 func (k *Keeper) raiseFloors(entries []catalog.Entry) (err error) {
-	raise := func(q *consumequeue.Queue) {
+	raise := func(q *consumequeue.Queue, e *catalog.Entry) {
 		floor, failure := k.table.Floor(q.Topic(), q.ID(), q.MinFor)
-		k.floors[q], err = max(k.floors[q], floor), cmp.Or(err, failure)
+		k.floors[q], err = max(k.floors[q], floor), cmp.Or(err, failure, k.raiseArchiveFloor(q, e))
 	}
 	for _, e := range entries {
 		switch rd := k.store.Reader(); e.Kind {
 		case catalog.Trim:
 			if q := rd.Queue(e.Name, e.QueueID); q != nil {
-				raise(q)
+				raise(q, &e)
 			}
 		case catalog.DeleteTopic:
 			for q := range rd.Queues(e.Name) {
-				raise(q)
+				raise(q, &e)
 			}
 			k.lastDeletion.Store(max(k.lastDeletion.Load(), e.At))
 		default:
@@ -255,6 +256,7 @@ func (k *Keeper) Restart(q *consumequeue.Queue) {
 	defer k.following.Unlock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	delete(k.archived, q)
 	if delete(k.floors, q); q == k.queue() {
 		k.next = 0
 	}

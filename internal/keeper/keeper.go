@@ -24,7 +24,9 @@ type Options struct {
 	FS       mappedfile.FS
 	Ledger   *ledger.Ledger
 	ReadOnly bool
-	Logger   *slog.Logger
+	// Widen adds the archive of a queue to its bounds. It may be nil.
+	Widen  func(q *consumequeue.Queue, first, end int64) (int64, int64)
+	Logger *slog.Logger
 }
 
 // Keeper implements [service.Service]. Lock order: turn, saving, following, mu.
@@ -49,9 +51,10 @@ type Keeper struct {
 	progress
 	stale bool // the log was cut
 
-	mu     sync.RWMutex // a writer also holds following
-	table  *catalog.Table
-	floors floors
+	mu       sync.RWMutex // a writer also holds following
+	table    *catalog.Table
+	floors   floors
+	archived map[*consumequeue.Queue]archiveFloor
 }
 
 // floors holds the queue offsets below which messages are removed.
@@ -119,7 +122,7 @@ func (k *Keeper) DeletedAt(topic string) int64 {
 // IsDeleted reports whether a queue has had no message since its topic was deleted.
 func (k *Keeper) IsDeleted(q *consumequeue.Queue) bool {
 	at := k.DeletedAt(q.Topic())
-	first, end := k.bounds(q)
+	first, end := k.served(q)
 	return at > 0 && first == end && q.MaxPhysical() <= at
 }
 

@@ -103,7 +103,7 @@ func (k *Keeper) TrimAged(ctx context.Context, ageOf func(topic string) time.Dur
 	var trims []catalog.Entry
 	rd, now := k.store.Reader(), k.store.Now()
 	for topic := range k.store.Encoder().Queues.Topics() {
-		if systopic.OfStore(topic) {
+		if systopic.OfStore(topic) || k.store.Encoder().Compacted.Has(topic) {
 			continue
 		}
 		age := ageOf(topic)

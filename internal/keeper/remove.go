@@ -20,7 +20,7 @@ func (k *Keeper) Trim(ctx context.Context, trims ...catalog.Entry) error {
 			if q == nil {
 				return true
 			}
-			first, end := k.bounds(q)
+			first, end := k.served(q)
 			return min(e.Before, end) <= first
 		})
 		d := k.opts.Ledger.NewDraft()

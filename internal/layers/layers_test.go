@@ -26,7 +26,7 @@ var (
 	leaves  = []string{"advice", "internal/batchbody", "internal/naming", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 
-	services = []string{"internal/keeper", "internal/jobs", "internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
+	services = []string{"internal/compactor", "internal/keeper", "internal/jobs", "internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
 	// forServices is what every service may import. The root is not among it.
 	forServices = join(formats, "internal/service", "internal/change", "internal/reader", "internal/progress", "internal/derive", "mappedfile", "message", "config")
 )
@@ -123,10 +123,10 @@ var table = map[string]layer{
 	"recovery":                 {join(formats, "internal/derive", "internal/timerindex", "mappedfile", "dialect", "message"), below},
 	"internal/mend":            {[]string{"commitlog", "recovery", "internal/derive", "mappedfile"}, nil},
 	"internal/progress":        {[]string{"internal/batchlog", "commitlog", "mappedfile", "config"}, nil},
-	"internal/change":          {[]string{"internal/progress", "internal/unread", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},
+	"internal/change":          {[]string{"internal/progress", "compactlog", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},
 	"internal/reader":          {[]string{"internal/pagecache", "internal/prefetch", "internal/mend", "recovery", "internal/derive", "commitlog", "consumequeue", "mappedfile", "message"}, nil},
 	"internal/logdirs":         {[]string{"recovery", "internal/derive", "mappedfile", "config"}, nil},
-	"internal/service":         {[]string{"internal/change", "internal/reader", "internal/progress", "commitlog", "message"}, nil},
+	"internal/service":         {[]string{"internal/change", "internal/reader", "internal/progress", "commitlog", "message", "config"}, nil},
 	"internal/checkback":       {[]string{"commitlog"}, nil},
 	"internal/transaction":     {join(forServices, "internal/checkback"), nil},
 	"internal/halftx":          {join(forServices, "internal/transaction", "internal/checkback"), []string{btree}},
@@ -135,11 +135,13 @@ var table = map[string]layer{
 	"internal/jobs":            {join(forServices, "internal/timerindex", "internal/ledger", "internal/revive"), nil},
 	"workqueue":                {[]string{".", "internal/jobs", "internal/filter", "message"}, nil},
 	"internal/catalog":         {[]string{"internal/timerindex", "commitlog", "mappedfile"}, []string{btree}},
+	"internal/keyindex":        {[]string{"mappedfile"}, nil},
+	"internal/compactor":       {join(forServices, "internal/archive", "internal/keyindex"), nil},
 	"internal/keeper":          {join(forServices, "internal/ledger"), nil},
 	"internal/delay":           {forServices, nil},
 	"internal/timerindex":      {[]string{"timerlog", "commitlog", "mappedfile", "message"}, []string{xxhash}},
 	"internal/timer":           {join(forServices, "timerlog", "internal/timerindex", "internal/ledger", "internal/moved", "dialect"), nil},
-	".":                        {join(slices.Concat(formats, services), "recovery", "internal/service", "internal/reader", "internal/logdirs", "internal/watch", "internal/snapshot", "internal/change", "internal/progress", "internal/mend", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
+	".":                        {join(slices.Concat(formats, services), "internal/archive", "recovery", "internal/service", "internal/reader", "internal/logdirs", "internal/watch", "internal/snapshot", "internal/change", "internal/progress", "internal/mend", "internal/derive", "internal/unread", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
 	"internal/dledger":         {[]string{"mappedfile"}, nil},
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
 	"internal/transfer":        {join(formats, "config", "internal/timerindex", ".", "internal/derive", "message"), above},

@@ -155,16 +155,16 @@ func (e *Engine) appendEnd(ctx context.Context, t transaction.End, r *commitlog.
 	return c.Result(0), err
 }
 
-// queueOf returns the queue for the commit of a prepared record. It allocates only for a new queue.
+// queueOf returns the queue for the commit of a prepared record. It allocates only for a new or a compacted queue.
 func (e *Engine) queueOf(r *commitlog.Record) (q *consumequeue.Queue, err error) {
 	enc := e.store.Encoder()
-	if q = enc.Queues.LookupBytes(r.Topic, r.QueueID); q != nil {
-		return q, enc.CheckTopic(q.Topic())
+	if q = enc.Queues.LookupBytes(r.Topic, r.QueueID); q == nil {
+		q, err = enc.Queue(string(r.Topic), r.QueueID)
 	}
-	if err := enc.CheckTopic(string(r.Topic)); err != nil {
-		return nil, err
+	if err == nil && enc.Compacted.Has(q.Topic()) {
+		err = enc.Compacted.Check(r.Message(), 0)
 	}
-	return enc.Queue(string(r.Topic), r.QueueID)
+	return q, err
 }
 
 // Open yields the open transactions, oldest first.

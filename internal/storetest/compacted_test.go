@@ -34,13 +34,10 @@ func warningsOnOpening(t *testing.T, dir, kind string, readOnly bool) string {
 
 func TestOpeningWarnsOfPartsThatAreNotRead(t *testing.T) {
 	for _, readOnly := range []bool{true, false} {
-		require.Contains(t, warningsOnOpening(t, golden.Unpack(t, golden.Compacted), recovery.KindNotRead, readOnly), "(AmberPrices)")
+		require.Empty(t, warningsOnOpening(t, golden.Unpack(t, golden.Compacted), recovery.KindCompaction, readOnly))
 		require.Contains(t, warningsOnOpening(t, golden.Unpack(t, golden.Tiered), recovery.KindNotRead, readOnly), "(AmberAudit, AmberOrders)")
 		require.Empty(t, warningsOnOpening(t, golden.UnpackMode(t, "default-5.5.0"), recovery.KindNotRead, readOnly))
 	}
-	crashed := golden.Unpack(t, golden.Compacted)
-	planted.New(t, crashed).Write("abort", "")
-	require.Contains(t, warningsOnOpening(t, crashed, recovery.KindNotRead, false), "create an empty file abort")
 }
 
 func TestAReadOnlyOpeningWarnsOfAMissingLog(t *testing.T) {
@@ -49,7 +46,7 @@ func TestAReadOnlyOpeningWarnsOfAMissingLog(t *testing.T) {
 	require.Contains(t, warningsOnOpening(t, dir, recovery.KindEmptyLog, true), "the folder old looks like the log: open with LogDirs DIR/old")
 }
 
-func TestEveryKindOfPutToACompactedTopicIsRefused(t *testing.T) {
+func TestEveryKindOfPutToACompactedTopicNeedsAKey(t *testing.T) {
 	for name, harm := range map[string]func(*planted.Harm){
 		"as RocketMQ left it":   func(*planted.Harm) {},
 		"no compaction log yet": func(h *planted.Harm) { h.Remove("compaction") },
@@ -68,7 +65,7 @@ func TestEveryKindOfPutToACompactedTopicIsRefused(t *testing.T) {
 				require.ErrorIs(t, err, rocketstore.ErrMessageIllegal)
 				require.ErrorContains(t, err, "AmberPrices is a compacted topic")
 			}
-			for _, p := range []message.Properties{"", "KEYS\x01k\x02", "DELAY\x012\x02", "TRAN_MSG\x01true\x02PGROUP\x01G\x02"} {
+			for _, p := range []message.Properties{"", "KEYS\x01 \t\x02", "DELAY\x012\x02", "TRAN_MSG\x01true\x02PGROUP\x01G\x02"} {
 				m := &message.Message{Topic: "AmberPrices", QueueID: 2, Body: []byte("x"), Properties: p}
 				refused(s.Put(ctx, m))
 				refused(s.PutAgain(ctx, m))
@@ -95,7 +92,7 @@ func TestAStoreWithTieredStorageAcceptsPuts(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-func TestMessagesThatWaitForACompactedTopicKeepWaiting(t *testing.T) {
+func TestKeylessMessagesThatWaitForACompactedTopicKeepWaiting(t *testing.T) {
 	for _, engine := range []rocketstore.Engine{rocketstore.HalfTopic, rocketstore.StateTable} {
 		synctest.Test(t, func(t *testing.T) {
 			dir, ctx := t.TempDir(), t.Context()

@@ -99,7 +99,7 @@ func OfTimers(topic string) bool {
 	return topic == Timer || topic == TimerDone || topic == Jobs || strings.HasPrefix(topic, RevivePrefix)
 }
 
-// PartialTable reports whether work queues have begun a table of topics, and no broker has completed it. Such a table says
+// PartialTable reports whether the store has begun a table of topics, and no broker has completed it. Such a table says
 // nothing about the store's other topics. get looks a topic up.
 func PartialTable[T any](get func(topic string) (T, bool)) bool {
 	_, begun := get(Jobs)

@@ -1,0 +1,140 @@
+package compactor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/service"
+)
+
+// tidy frees what removals have emptied, and keeps the indexes up to date.
+func (s *Service) tidy(ctx context.Context) error {
+	return errors.Join(s.listQueues(), s.rewriting.Do(ctx, func() error {
+		return each(s.all(), func(q *queue) error {
+			if err := q.followRemovals(ctx); err != nil || !s.Has(q.name.Topic) {
+				return err
+			}
+			return q.extendIndex(ctx)
+		})
+	}))
+}
+
+// followRemovals leaves the part of a file that a trim has removed to the next round. The caller holds rewriting.
+func (q *queue) followRemovals(ctx context.Context) error {
+	floor, at := q.opts.Removals.ArchiveFloor(q.source())
+	deleted := q.opts.Removals.DeletedAt(q.name.Topic)
+	if start, _ := q.store.Reader().Bounds(); deleted > 0 && deleted >= start && !q.Has(q.name.Topic) {
+		floor = math.MaxInt64 // the commit log has all that came later
+	}
+	return q.remove(ctx, floor, at == deleted)
+}
+
+func (q *queue) hasBelow(floor int64) bool {
+	first, end := q.log.Bounds()
+	return first < min(floor, end)
+}
+
+// remove deletes the files below a queue offset. If exact is set, it also rewrites the one that reaches past it.
+// The caller holds rewriting.
+func (q *queue) remove(ctx context.Context, floor int64, exact bool) error {
+	if files := q.log.Files(); len(files) == 0 || files[0].First >= floor || !exact && files[0].End > floor {
+		return nil
+	}
+	if err := q.opts.Sync(); err != nil { // no power cut may take the removal back
+		return err
+	}
+	err := q.copying.Do(ctx, func() error {
+		if floor >= q.copied() {
+			return q.removeAll(ctx)
+		}
+		err := q.log.Remove(floor)
+		if err == nil && exact && q.hasBelow(floor) && len(q.log.Files()) == 1 {
+			err = q.log.Seal()
+		}
+		return err
+	})
+	if err != nil || !exact {
+		return err
+	}
+	return q.log.Rewrite(floor, q.log.Covered(), func(e *compactlog.Entry) (bool, error) { return e.QueueOffset >= floor, q.stopped(ctx) })
+}
+
+// removeAll removes the queue's folders. The caller holds both turns.
+func (q *queue) removeAll(ctx context.Context) error {
+	if err := q.forgetFrom(ctx, 0); err != nil {
+		return err
+	}
+	return q.log.Remove(math.MaxInt64)
+}
+
+func (q *queue) forgetFrom(ctx context.Context, at int64) error {
+	q.skipped.to = 0
+	return q.changeIndex(ctx, func() error { return q.index.Truncate(at) })
+}
+
+// cut removes the copies from a queue offset on. The caller holds both turns.
+func (q *queue) cut(at int64) error {
+	if err := q.forgetFrom(context.Background(), at); err != nil {
+		return err
+	}
+	return q.log.Truncate(at)
+}
+
+// Drop removes the files of a queue that starts again at 0. Call it within Pause.
+func (s *Service) Drop(of *consumequeue.Queue) error {
+	return each(s.queuesOf(of.Topic()), func(q *queue) error {
+		if q.source() != of {
+			return nil
+		}
+		return q.removeAll(context.Background())
+	})
+}
+
+// cutPoint returns the queue offset from which the copies go if the commit log ends at a physical offset.
+func (q *queue) cutPoint(physical int64) (int64, error) {
+	if q.source() == nil || q.unchecked.Load() {
+		return math.MaxInt64, nil
+	}
+	_, end := q.source().Bounds()
+	start, _ := q.store.Reader().Bounds()
+	first, err := q.source().MinFor(start)
+	at, failure := q.source().MinFor(physical)
+	floor, removal := q.opts.Removals.ArchiveFloor(q.source())
+	undone, covered := removal >= physical, at < min(end, q.log.Covered())
+	switch err = cmp.Or(err, failure); {
+	case err != nil:
+		return 0, err
+	case covered && (first > floor || undone && first > 0):
+		return 0, fmt.Errorf("a round has covered queue offset %d, and the values that it dropped have expired; cut after offset %d, or copy the store anew",
+			at, q.log.Covered()-1)
+	case covered || undone: // the dropped messages come back from the commit log
+		return first, nil
+	case at < end:
+		return at, nil
+	}
+	return math.MaxInt64, nil
+}
+
+// CheckCut refuses a cut of the commit log that would leave a key without its earlier value.
+func (s *Service) CheckCut(physical int64) error {
+	return each(s.all(), func(q *queue) error {
+		_, err := q.cutPoint(physical)
+		return err
+	})
+}
+
+// Undo removes the copies of the records that go. Call it within Pause.
+func (s *Service) Undo(cut service.Cut) error {
+	return each(s.all(), func(q *queue) error {
+		at, err := q.cutPoint(cut.Offset)
+		if err != nil {
+			return err
+		}
+		return q.cut(at)
+	})
+}
