@@ -41,6 +41,8 @@ var ErrNoStore = errors.New("not a store directory: none of commitlog, consumequ
 type Dir struct {
 	// Store, if set, puts real paths into the advice in the text of findings and in reports. Set it before the first call.
 	Store advice.Store
+	// TieredDir is the broker's tieredStoreFilePath, if that lies outside the store. Set it before the first call.
+	TieredDir string
 
 	fsys fs.FS
 

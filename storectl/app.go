@@ -31,6 +31,7 @@ type app struct {
 	json   bool           // print JSON lines
 	status int            // the highest exit status so far
 	verb   *cobra.Command // the running command
+	tiered string         // the value of --tiered
 	shown  map[inspect.Finding]bool
 
 	notUTF8     sync.Once       // guards the remark about bytes that JSON cannot hold
@@ -74,7 +75,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only verbs also accept a
 zip or tar archive of it, except plan and expire --dry-run. If the commit log is elsewhere, name it
-with --commitlog. A store remembers that place once it has been opened for writing.
+with --commitlog. A store remembers that place once it has been opened for writing. Name tiered
+storage outside DIR with --tiered.
 
 Topics and groups may have any name, such as orders.created/eu. The store keeps such a name escaped.
 All verbs show the original and accept both forms.
@@ -105,6 +107,7 @@ that file.`,
 		for _, verb := range g.verbs {
 			verb.GroupID = g.id
 			explainArguments(verb)
+			a.tieredFlag(verb)
 		}
 		root.AddCommand(g.verbs...)
 	}

@@ -27,6 +27,13 @@ func logDirsFlag(cmd *cobra.Command, dirs *[]string) {
 		"commit log directories outside DIR, separated by commas (storePathCommitLog)")
 }
 
+// tieredFlag adds --tiered to a verb that opens an existing store. The broker has its own, which overrides a setting.
+func (a *app) tieredFlag(verb *cobra.Command) {
+	if f := verb.Flags(); f.Lookup("commitlog") != nil && verb.Name() != "broker" && verb.Name() != "import" {
+		f.StringVar(&a.tiered, "tiered", "", "folder of tiered storage, if it is outside DIR (tieredStoreFilePath)")
+	}
+}
+
 func (r *reading) flags(cmd *cobra.Command) {
 	logDirsFlag(cmd, &r.logDirs)
 	f := cmd.Flags()
@@ -81,7 +88,7 @@ func (a *app) withDir(r *reading, name string, f func(*inspect.Dir) error) (err 
 	if err := d.Require(r.sizes); err != nil {
 		return err
 	}
-	d.Store = store
+	d.Store, d.TieredDir = store, a.tiered
 	a.resolveRetriesIn(d)
 	return f(d)
 }
