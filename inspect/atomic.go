@@ -64,6 +64,9 @@ func (f *BatchFinder) Close() { f.log.close() }
 
 // Of returns the batch of a record. It returns no batch if the head is lost or deleted.
 func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
+	if r.Archive != "" {
+		return Batch{}, nil
+	}
 	if f.looksBack && r.PhysicalOffset != f.next && !f.holds(r) && !batchlog.IsHead(&r.Record) {
 		if err := f.lookBack(r); err != nil {
 			return Batch{}, err
@@ -74,7 +77,7 @@ func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
 
 // ofWalk is Of for a caller that leaves out no record after its first.
 func (f *BatchFinder) ofWalk(r *LogRecord) (Batch, error) {
-	if f.next < 0 {
+	if f.next < 0 || r.Archive != "" {
 		return f.Of(r)
 	}
 	return f.ofNext(r)

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"path"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -24,6 +27,7 @@ type Catalog struct {
 	logStart int64
 	idle     map[string]map[int32]int64 // the next offsets of queues without units
 	floors   map[string]map[int32]int64
+	archived map[beyond.Name]archiveFloor
 }
 
 // Catalog reads the catalog as an opening would. It reports the damage that it meets. Even after an error, the result holds
@@ -177,6 +181,66 @@ func (c *Catalog) floorOf(q QueueFiles) (int64, error) {
 	}
 	floor, err := c.Floor(q.Topic, q.QueueID, minFor)
 	return max(floor, expired), err
+}
+
+// RemovalOf returns the entry that has removed a record, if there is one. The record may come from an archive.
+func (c *Catalog) RemovalOf(r *commitlog.Record) (catalog.Entry, bool) {
+	if r.PhysicalOffset >= 0 || c.Last.Next == 0 {
+		return c.Table.RemovalOf(r)
+	}
+	floor, known := c.archived[beyond.Name{Topic: string(r.Topic), QueueID: r.QueueID}] // in this form, the lookup allocates nothing
+	if !known {
+		floor = c.archiveFloor(beyond.Name{Topic: string(r.Topic), QueueID: r.QueueID})
+	}
+	return floor.by, r.QueueOffset < floor.before
+}
+
+// DescribeRemoval describes the result of [Catalog.RemovalOf], or returns "".
+func (c *Catalog) DescribeRemoval(r *commitlog.Record) string {
+	if e, ok := c.RemovalOf(r); ok {
+		return fmt.Sprintf("removed by the record at %d: %v", e.At, e)
+	}
+	return ""
+}
+
+// archiveFloor is the queue offset before which a removal hides archived messages.
+type archiveFloor struct {
+	before int64
+	by     catalog.Entry
+}
+
+// archiveFloor counts only the removals that are still in the log. The store has applied older ones to the archives.
+func (c *Catalog) archiveFloor(q beyond.Name) (floor archiveFloor) {
+	for _, e := range c.Table.RemovalsOf(q.Topic, q.QueueID) {
+		if e.At < c.logStart || !e.IsRemoval() {
+			continue
+		}
+		before := c.offsetAt(q, e.At)
+		if e.Kind == catalog.Trim {
+			before = min(before, e.Before)
+		}
+		if before > floor.before {
+			floor = archiveFloor{before, e}
+		}
+	}
+	if c.archived == nil {
+		c.archived = map[beyond.Name]archiveFloor{}
+	}
+	c.archived[q] = floor
+	return floor
+}
+
+// offsetAt returns the offset that a queue had reached at a physical offset in the log. If that is unknown, it returns the highest.
+func (c *Catalog) offsetAt(q beyond.Name, physical int64) int64 {
+	log := logProbe{records: recordReader{dir: c.dir}}
+	defer log.close()
+	if at, known := log.OffsetAt(q, physical); known || at > 0 {
+		return at
+	}
+	if at, known := c.idle[q.Topic][q.QueueID]; known {
+		return at
+	}
+	return math.MaxInt64
 }
 
 // search returns the queue offset after the last message in [first, end) that lies before a physical offset, or else first.

@@ -191,7 +191,9 @@ func fingerprints(ctx context.Context, d *Dir, s structure) (*prints, error) {
 		f.First, f.End = min(f.First, i.number), max(f.End, i.number+1)
 		f.Sum += i.hash
 		p.buckets[bucketOf(&i)] += i.hash
-		p.last = i
+		if !isArchiveFile(i.file) {
+			p.last = i
+		}
 		return nil
 	})
 }
@@ -356,12 +358,12 @@ func queueOf(r *LogRecord) string {
 // logMessages is the structure that is compared first.
 const logMessages = "messages"
 
-// messages returns the structure of the log's records.
+// messages returns the structure of the records in the log and in the archives.
 func messages(report func(*Dir) func(Finding)) structure {
 	var h xxhash.Digest
 	var head []byte
 	return structure{logMessages, func(ctx context.Context, d *Dir, f func(item) error) error {
-		for r, err := range d.Log(ctx, LogRange{}, report(d)) {
+		for r, err := range d.WithArchived(ctx, d.Log(ctx, LogRange{}, report(d)), ArchiveOptions{}, report(d)) {
 			if err != nil {
 				return err
 			}

@@ -47,6 +47,12 @@ func (f *Filter) allowsTopic(topic string) bool {
 	return (f.Topic == "" || f.Topic == topic) && f.eachListHas(func(other *Filter) bool { return other.allowsTopic(topic) })
 }
 
+// allowsQueue reports whether records of a queue can match f.
+func (f *Filter) allowsQueue(topic string, id int32) bool {
+	return (f.Topic == "" || f.Topic == topic) && (f.Queue == nil || *f.Queue == id) &&
+		f.eachListHas(func(other *Filter) bool { return other.allowsQueue(topic, id) })
+}
+
 // eachListHas reports whether ok accepts a filter in each list of OneOf.
 func (f *Filter) eachListHas(ok func(*Filter) bool) bool {
 	for _, list := range f.OneOf {

@@ -28,6 +28,18 @@ type LogRecord struct {
 	// InBatch marks a message that [Dir.Messages] took out of a batch. Its queue offset, flag, body and properties are its
 	// own. The other fields describe the batch's record.
 	InBatch bool
+	// Archive is "compaction" or "tiered" for a message that [Dir.WithArchived] read there, at FileOffset in File. Its
+	// PhysicalOffset is -1, and it has no offset message id.
+	Archive    string
+	FileOffset int64
+}
+
+// ID returns the offset message id, or "" for an archived message.
+func (r *LogRecord) ID() string {
+	if r.PhysicalOffset < 0 {
+		return ""
+	}
+	return r.Record.ID()
 }
 
 // LogRange bounds a walk over the commit log. The zero value is the whole log.
@@ -64,7 +76,7 @@ func (d *Dir) unused(seg Segment) bool {
 // continues with the next record. A record that fails only its CRC is yielded with Damaged set. Records after damage
 // or zeros are yielded too, although they may be stale data from before a truncation. A log that is gone yields
 // nothing, like a new one; [Dir.MissingLog] tells them apart. Messages that only compacted topics or tiered storage hold are not
-// in the log; [Dir.Check] reports both features.
+// in the log; [Dir.WithArchived] adds them.
 //
 // A walk that reaches the end reports "messages missing" if the store's other files show that the log was longer.
 //

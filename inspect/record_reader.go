@@ -98,6 +98,9 @@ func (r *LogRecord) clone() LogRecord {
 
 // place returns the record's segment and its offset in that file.
 func (r *LogRecord) place() (file string, offset int64) {
+	if r.Archive != "" {
+		return r.File, r.FileOffset
+	}
 	start, _ := mappedfile.ParseSegmentName(path.Base(r.File))
 	return r.File, r.PhysicalOffset - start
 }

@@ -80,24 +80,25 @@ type GroupLag struct {
 	QueueID int32  `json:"queueId"`
 	Offset  int64  `json:"offset"` // the stored offset: the next message to read
 	End     int64  `json:"end"`    // the queue's next offset according to the log
-	Lag     int64  `json:"lag"`    // without removed messages; 0 if Offset is past End
+	Lag     int64  `json:"lag"`    // without removed and compacted messages; 0 if Offset is past End
 }
 
 // Stat describes what uses the space in a store. Topics, ByQueue and Tags are sorted by bytes, largest first.
 type Stat struct {
-	Line    string     `json:"line"`
-	Clean   bool       `json:"clean"`
-	At      int64      `json:"at"`      // time of the inspection in ms
-	Records int64      `json:"records"` // records that matched the filter
-	Log     LogUse     `json:"log"`
-	Queues  QueueUse   `json:"queues"`
-	Topics  []Share    `json:"topics"`
-	ByQueue []Share    `json:"byQueue"`
-	Hours   []Share    `json:"hours"` // by store time in UTC, oldest first
-	Sizes   []Share    `json:"sizes"` // by stored body size, smallest first
-	Tags    []Share    `json:"tags"`
-	Index   []IndexUse `json:"index"`
-	Lags    []GroupLag `json:"lags"` // largest first
+	Line     string     `json:"line"`
+	Clean    bool       `json:"clean"`
+	At       int64      `json:"at"`      // time of the inspection in ms
+	Records  int64      `json:"records"` // records that matched the filter
+	Log      LogUse     `json:"log"`
+	Queues   QueueUse   `json:"queues"`
+	Topics   []Share    `json:"topics"`
+	ByQueue  []Share    `json:"byQueue"`
+	Hours    []Share    `json:"hours"` // by store time in UTC, oldest first
+	Sizes    []Share    `json:"sizes"` // by stored body size, smallest first
+	Tags     []Share    `json:"tags"`
+	Index    []IndexUse `json:"index"`
+	Lags     []GroupLag `json:"lags"` // largest first
+	Archived Archived   `json:"archived,omitzero"`
 	// Producers has the senders' addresses without their ports. Keys counts a message for each of its keys. Both are sorted by
 	// bytes, and keep only the largest shares if there are more than 65536.
 	Producers []Share `json:"producers,omitempty"`
@@ -116,7 +117,7 @@ const (
 	NoTag  = "(no tag)"
 )
 
-// Stat reads the log, the queues and the index once and summarizes them. It reports damage and read errors
+// Stat reads the log, the archives, the queues and the index once and summarizes them. It reports damage and read errors
 // ([Unreadable]) as findings and counts the rest. It fails only if ctx ends.
 //
 // Stat needs a few hundred bytes for each of up to 65536 topics, queues, hours and tags, and 4 bytes per slot of one
@@ -138,7 +139,7 @@ func (d *Dir) Stat(ctx context.Context, o StatOptions, report func(Finding)) (*S
 	if err := s.handleError(ctx, commitLogDir, unread); err != nil {
 		return nil, err
 	}
-	if err := runSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags); err != nil {
+	if err := runSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags, s.countArchives); err != nil {
 		return nil, err
 	}
 	s.sort()
@@ -227,7 +228,7 @@ func (s *statCounter) countLog(ctx context.Context) error {
 	s.batches = s.dir.BatchFinder()
 	defer s.batches.Close()
 	n, done := 0, int64(0)
-	for r, err := range s.dir.Log(ctx, LogRange{}, inLog) {
+	for r, err := range s.dir.WithArchived(ctx, s.dir.Log(ctx, LogRange{}, inLog), ArchiveOptions{Filter: s.o.Filter}, s.report) {
 		if err == nil {
 			s.batch, err = s.batches.ofWalk(&r)
 		}
@@ -237,8 +238,9 @@ func (s *statCounter) countLog(ctx context.Context) error {
 			}
 			continue
 		}
-		use.End = r.PhysicalOffset + int64(r.Size)
-		done += int64(r.Size)
+		if r.Archive == "" {
+			use.End, done = r.PhysicalOffset+int64(r.Size), done+int64(r.Size)
+		}
 		if n++; n%4096 == 0 && s.o.Progress != nil {
 			s.o.Progress(done, use.Bytes)
 		}
@@ -270,15 +272,19 @@ func (s *statCounter) countLog(ctx context.Context) error {
 
 // countRecord counts an intact record.
 func (s *statCounter) countRecord(r *LogRecord) {
-	s.out.Log.Records += int64(r.Size)
 	_, removed := s.removals.RemovalOf(&r.Record)
-	if removed {
-		s.out.Log.Removed += int64(r.Size)
+	if r.Archive == "" {
+		if s.out.Log.Records += int64(r.Size); removed {
+			s.out.Log.Removed += int64(r.Size)
+		}
 	}
 	if !s.rank(r) {
 		return
 	}
-	s.out.Records++
+	if s.out.Records++; r.Archive != "" {
+		s.out.Archived.Records++
+		s.out.Archived.Bytes += int64(r.Size)
+	}
 	s.countTopic(r, removed)
 	hour := r.StoreTimestamp / time.Hour.Milliseconds()
 	h := s.hours[hour]
@@ -340,11 +346,14 @@ func (s *statCounter) countTopic(r *LogRecord, removed bool) {
 		if s.queues++; s.queues > maxShares {
 			return
 		}
-		q = &queueShare{Share: Share{Name: t.Name + "/" + strconv.Itoa(int(r.QueueID))}, first: r.QueueOffset}
+		q = &queueShare{Share: Share{Name: t.Name + "/" + strconv.Itoa(int(r.QueueID))}}
 		t.queues[r.QueueID] = q
 	}
 	q.add(r)
-	if r.SysFlag.Queued() && s.batch.State != BatchUnfinished {
+	if r.SysFlag.Queued() && s.batch.State != BatchUnfinished && r.Archive == "" {
+		if q.count == 0 {
+			q.first = r.QueueOffset
+		}
 		n := int64(1)
 		if r.SysFlag.Has(message.FlagInnerBatch) {
 			n = int64(batchOf(r, 0).BatchSize)
@@ -462,6 +471,7 @@ func (s *statCounter) sort() {
 	for _, shares := range [][]Share{s.out.Topics, s.out.ByQueue, s.out.Tags} {
 		slices.SortFunc(shares, byBytes)
 	}
+	slices.SortStableFunc(s.out.Lags, func(a, b GroupLag) int { return cmp.Compare(b.Lag, a.Lag) })
 	slices.SortFunc(s.out.Hours, func(a, b Share) int { return cmp.Compare(a.Name, b.Name) })
 }
 

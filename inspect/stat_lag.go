@@ -1,9 +1,7 @@
 package inspect
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -42,6 +40,5 @@ func (s *statCounter) computeLags(ctx context.Context) error {
 			s.out.Lags = append(s.out.Lags, l)
 		}
 	}
-	slices.SortStableFunc(s.out.Lags, func(a, b GroupLag) int { return cmp.Compare(b.Lag, a.Lag) })
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -96,6 +97,8 @@ func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why
 	if w.removals, err = d.Catalog(ctx, report); err != nil {
 		return nil, err
 	}
+	w.archives = d.Archives()
+	defer w.archives.Close()
 	if err := w.follow(ctx); err != nil && !errors.Is(err, errStop) {
 		return nil, err
 	}
@@ -113,6 +116,7 @@ type tracer struct {
 	report   func(Finding)
 	deriver  *derive.Deriver
 	removals *Catalog
+	archives *beyond.Set
 	copies   []LogRecord // the records of the message, in log order
 
 	settings
@@ -148,7 +152,7 @@ func (w *tracer) follow(ctx context.Context) error {
 	if err := w.checkRecord(r); err != nil {
 		return err
 	}
-	if err := w.checkUnit(ctx, r); err != nil {
+	if err := w.checkPlace(ctx, r); err != nil {
 		return err
 	}
 	if err := w.checkSettings(r); err != nil {
@@ -159,20 +163,27 @@ func (w *tracer) follow(ctx context.Context) error {
 
 // keep adds a copy of a record to w.copies.
 func (w *tracer) keep(r *LogRecord) {
-	if len(w.copies) == maxCopies || slices.ContainsFunc(w.copies, func(c LogRecord) bool { return c.PhysicalOffset == r.PhysicalOffset }) {
+	if len(w.copies) == maxCopies || slices.ContainsFunc(w.copies, func(c LogRecord) bool {
+		return c.PhysicalOffset == r.PhysicalOffset && c.File == r.File && c.FileOffset == r.FileOffset
+	}) {
 		return
 	}
 	w.copies = append(w.copies, r.clone())
-	slices.SortFunc(w.copies, func(a, b LogRecord) int { return cmp.Compare(a.PhysicalOffset, b.PhysicalOffset) })
+	slices.SortFunc(w.copies, func(a, b LogRecord) int {
+		if a.Archive != "" || b.Archive != "" {
+			return cmp.Compare(a.StoreTimestamp, b.StoreTimestamp)
+		}
+		return cmp.Compare(a.PhysicalOffset, b.PhysicalOffset)
+	})
 }
 
 // locate finds the records of the message.
 func (w *tracer) locate(ctx context.Context) error {
 	looked := &Looked{}
 	o := FindOptions{MaxScan: w.q.MaxScan, Looked: looked, Unpack: true}
-	found := w.dir.ByPlace(ctx, w.q.Topic, w.q.QueueID, w.q.QueueOffset, o, w.report)
+	found := w.dir.Search(ctx, Filter{Topic: w.q.Topic, Queue: &w.q.QueueID, FromQueueOffset: w.q.QueueOffset, ToQueueOffset: w.q.QueueOffset + 1}, o, w.report)
 	if w.q.ID != "" {
-		found = w.dir.Find(ctx, Filter{Topic: w.q.Topic, ID: w.q.ID}, o, w.report)
+		found = w.dir.Search(ctx, Filter{Topic: w.q.Topic, ID: w.q.ID}, o, w.report)
 	}
 	unique := ""
 	for r, err := range found {
@@ -198,7 +209,7 @@ func (w *tracer) locate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !first.isSibling(&r) {
+		if !first.isSibling(&r) && (first.Archive == "" || r.Damaged == "") {
 			w.keep(&r)
 		}
 	}
@@ -224,6 +235,9 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *Looked) error {
 	if err := w.checkRemovedPlace(); err != nil {
 		return err
 	}
+	if err := w.checkCompaction(w.q.Topic, w.q.QueueID, w.q.QueueOffset); err != nil {
+		return err
+	}
 	first, end, err := w.dir.messageBounds(ctx, w.q.Topic, w.q.QueueID)
 	if err != nil {
 		return err
@@ -240,6 +254,8 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *Looked) error {
 		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, and no record of this queue can be read there", u.PhysicalOffset)
 	case first == end:
 		return w.step("record", StepBroken, "", 0, "there is no queue %s/%d (%s)", w.q.Topic, w.q.QueueID, looked)
+	case w.q.QueueOffset < first && w.archives.Queue(w.q.Topic, w.q.QueueID) != nil:
+		return w.step("record", StepBroken, "", 0, "neither the log nor %s has it: the message was removed", w.archives.Describe(w.q.Topic, &w.q.QueueID))
 	case w.q.QueueOffset < first:
 		return w.step("record", StepBroken, "", 0, "the queue begins at %d: the message was removed", first)
 	case w.q.QueueOffset >= end:
@@ -286,7 +302,7 @@ func (w *tracer) isRequested(r *LogRecord) bool {
 
 // checkRecord checks that the record is intact and deliverable.
 func (w *tracer) checkRecord(r *LogRecord) error {
-	name := fmt.Sprintf("%s/%d/%d at %d, %d bytes, stored %s", r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset, r.Size, timeText(r.StoreTimestamp))
+	name := fmt.Sprintf("%s, %d bytes, stored %s", describeRecord(&r.Record), r.Size, timeText(r.StoreTimestamp))
 	if r.Damaged != "" {
 		return w.stepAt(r, "record", StepBroken, "%s: its bytes do not match its CRC, so consumers cannot read it", name)
 	}
@@ -355,6 +371,4 @@ func (w *tracer) checkTags(r *LogRecord, u QueueUnit) error {
 }
 
 // describeRecord formats a record's queue position and physical offset.
-func describeRecord(r *commitlog.Record) string {
-	return fmt.Sprintf("%s/%d/%d at %d", r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset)
-}
+func describeRecord(r *commitlog.Record) string { return beyond.Describe(r) }

@@ -71,7 +71,7 @@ func (w *tracer) checkGroups(ctx context.Context, r *LogRecord) error {
 		case !ok:
 			return w.step(what, StepBroken, w.offsets.File(), 0, "none stored for queue %d: the group does not read this queue or has not finished a message in it", r.QueueID)
 		case next <= r.QueueOffset:
-			err = w.step(what, StepWaiting, w.offsets.File(), 0, "%d: the group has %s to finish before this one", next, countText(r.QueueOffset-max(next, w.removals.Floors(topic)[r.QueueID]), "message", "messages"))
+			err = w.step(what, StepWaiting, w.offsets.File(), 0, "%d: the group has %s to finish before this one", next, countText(w.countBefore(ctx, r, next), "message", "messages"))
 		case next <= r.lastQueueOffset():
 			err = w.step(what, StepWaiting, w.offsets.File(), 0, "%d: the group has finished only a part of the batch", next)
 		case next > end && end > r.QueueOffset:

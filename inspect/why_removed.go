@@ -5,13 +5,18 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 )
 
 // checkRemoval stops at a message that was trimmed, or whose topic was deleted.
 func (w *tracer) checkRemoval(context.Context) error {
 	r := cmp.Or(w.target(), &w.copies[len(w.copies)-1])
-	return w.stepIfRemoved(&r.Record, describeRecord(&r.Record)+", still in the log,")
+	place := "the log"
+	if r.Archive != "" {
+		place = beyond.Title(r.Archive)
+	}
+	return w.stepIfRemoved(&r.Record, describeRecord(&r.Record)+", still in "+place+",")
 }
 
 // checkRemovedPlace is checkRemoval for a requested queue offset whose record has left the log.

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/transfer"
 )
 
 var errNothingCarved = errors.New("no record found")
@@ -137,7 +138,7 @@ func (c *carving) print(r *inspect.Carved, batch inspect.Batch) error {
 	case c.export != "" && r.Damaged != "":
 		return nil
 	case c.export != "":
-		return c.app.exportRecord(&rec, "stored", c.export, "")
+		return c.app.exportRecord(&rec, "stored", c.export, transfer.Marks{})
 	case c.app.json:
 		return c.app.line(carvedRow{r.File, r.Offset, c.table.json(&rec, batch)})
 	}

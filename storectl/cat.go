@@ -20,6 +20,9 @@ func (a *app) cat() *cobra.Command {
 The list continues after damage. A record with a wrong body CRC is marked "damaged":"crc". Other
 damage is reported as a finding. Records after damage may be leftovers from before an earlier cut.
 
+Messages that only a compaction log or tiered storage has come first, queue by queue. They are marked
+"compaction" or "tiered", and have no physical offset. Such a copy also replaces a damaged record.
+
 The records of an atomic batch show "batch at OFFSET", the physical offset of its head.
 
 With --cursor FILE, the next call continues where this one stopped, and lists only new records. If a

@@ -66,7 +66,8 @@ func (f cursorFile) resumable(err error) error {
 
 // logCursor is the cursor of cat, export and tail.
 type logCursor struct {
-	Next int64 `json:"next"` // physical offset of the first unread byte
+	Next     int64                   `json:"next"` // physical offset of the first unread byte
+	Archived inspect.ArchiveProgress `json:"archived,omitempty"`
 }
 
 // checkCursor connects a check to its cursor file.

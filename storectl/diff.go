@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -20,7 +21,8 @@ func (a *app) diff() *cobra.Command {
 diff compares every structure that both stores have: messages, queue units, index entries, and the
 state table and redo log of 3.1. Messages are matched by queue and queue offset. Their physical
 offset, store time and store host are ignored, so an imported store equals its source. In a replica
-or in rebuilt files, the physical offsets must match.
+or in rebuilt files, the physical offsets must match. Messages in compaction logs and tiered storage
+count too. --tiered applies to each store that needs it.
 
 Config files and the checkpoint are compared value by value. Consumer progress, the checkpoint, and
 files that only one store has are shown but do not count as differences.
@@ -30,6 +32,8 @@ Each difference is a finding with a file and an offset, and makes the exit statu
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.readDerived(&first, args[0], func(d1 *inspect.Dir) error {
 				return a.readDerived(&second, args[1], func(d2 *inspect.Dir) error {
+					preferOwnTiered(d1)
+					preferOwnTiered(d2)
 					a.reportNotCompared(args, d1, d2)
 					result, err := inspect.Diff(cmd.Context(), d1, d2, o, a.printDifference)
 					if err != nil {
@@ -49,6 +53,16 @@ Each difference is a finding with a file and an offset, and makes the exit statu
 	logDirsFlag(cmd, &first.logDirs)
 	cmd.Flags().IntVar(&o.Max, "max", 100, "maximum differences printed per kind (-1: all)")
 	return cmd
+}
+
+// preferOwnTiered drops --tiered for a store that has no tiered storage, or has it inside.
+func preferOwnTiered(d *inspect.Dir) {
+	named := d.TieredDir
+	d.TieredDir = ""
+	t, err := d.Tiered()
+	if errors.Join(err, t.Close()) != nil {
+		d.TieredDir = named
+	}
 }
 
 // printDifference prints a finding. Severity info does not change the exit status.

@@ -35,6 +35,8 @@ fields. --format raw writes only the records' bytes. Damaged records are skipped
 findings. Of an atomic batch, only the messages are written, and none if it is unfinished.
 The line of a delivered or cancelled timer has "timer":"finished", so that import leaves it out.
 
+Messages that only a compaction log or tiered storage has come first, with "physicalOffset":-1.
+
 Trimmed messages and those of deleted topics are left out, unless you add --removed. Values and
 removals travel as records of the topic rmq_sys_CATALOG.
 
@@ -124,16 +126,21 @@ func isBookkeeping(r *inspect.LogRecord) bool {
 }
 
 // exportRecord writes one record, unless it is a head or a note. Only a line can mark a timer as finished.
-func (a *app) exportRecord(r *inspect.LogRecord, body, format string, timer transfer.TimerState) error {
+func (a *app) exportRecord(r *inspect.LogRecord, body, format string, marks transfer.Marks) error {
 	if isBookkeeping(r) {
 		return nil
 	}
 	b := r.AppendTo(nil)
+	if marks.Archive = r.Archive; r.Archive != "" {
+		if _, _, signed := commitlog.PropertyCRC(b); signed { // it covers the physical offset
+			b = commitlog.AppendPropertyCRC(b[:len(b)-commitlog.PropertyCRCSize])
+		}
+	}
 	switch body {
 	case "plain":
 		plain, err := inspect.PlainBody(&r.Record)
 		if err != nil {
-			a.missing(fmt.Errorf("record at %d, exported as stored: %w", r.PhysicalOffset, err))
+			a.missing(fmt.Errorf("record at %s, exported as stored: %w", placeOf(&r.Record), err))
 			break
 		}
 		b = inspect.WithPlainBody(&r.Record, plain)
@@ -142,17 +149,17 @@ func (a *app) exportRecord(r *inspect.LogRecord, body, format string, timer tran
 			b = inspect.WithPlainBody(&r.Record, inspect.RedactedBody(r.Body))
 		}
 	}
-	return a.exportBytes(&r.Record, b, format, timer)
+	return a.exportBytes(&r.Record, b, format, marks)
 }
 
 // exportBytes writes b, the exported form of r.
-func (a *app) exportBytes(r *commitlog.Record, b []byte, format string, timer transfer.TimerState) error {
+func (a *app) exportBytes(r *commitlog.Record, b []byte, format string, marks transfer.Marks) error {
 	if format == "raw" {
 		_, err := a.out.Write(b)
 		return err
 	}
 	line := transfer.NewLine(r, b)
-	line.Timer = timer
+	line.Marks = marks
 	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
 	return a.writeJSON(a.out, line, func(rune) bool { return false })
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
@@ -26,6 +27,7 @@ type exporter struct {
 	withRemoved  bool
 
 	removals   *inspect.Catalog
+	archives   *beyond.Set
 	delays     config.DelayOffsets
 	timerState func(*commitlog.Record) transfer.TimerState
 	leftOut    int64           // removed messages
@@ -37,6 +39,8 @@ var errLeftOut = errors.New("the record is left out")
 
 func (x *exporter) run(ctx context.Context) error {
 	x.removals, x.written = x.catalog(ctx, x.dir), map[string]bool{}
+	x.archives = x.dir.Archives()
+	defer x.archives.Close()
 	if x.removals.Last.Next > 0 {
 		_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &x.delays) // without it, the store too delivers them again
 		if err := x.writeOutlived(ctx); err != nil {
@@ -64,7 +68,7 @@ func (x *exporter) write(ctx context.Context, r *inspect.LogRecord) error {
 	if _, removed := x.removals.RemovalOf(&r.Record); removed && !x.withRemoved {
 		x.leftOut++
 		if outcome := r.Record; transfer.RollBack(&outcome) {
-			return x.exportBytes(&outcome, inspect.WithPlainBody(&outcome, nil), x.format, "")
+			return x.exportBytes(&outcome, inspect.WithPlainBody(&outcome, nil), x.format, transfer.Marks{})
 		}
 		return errLeftOut
 	}
@@ -84,7 +88,7 @@ func (x *exporter) write(ctx context.Context, r *inspect.LogRecord) error {
 			return errLeftOut
 		}
 	}
-	return x.exportRecord(r, x.body, x.format, state)
+	return x.exportRecord(r, x.body, x.format, transfer.Marks{Timer: state, Compacted: x.archives.IsCompacted(string(r.Topic))})
 }
 
 // isTargetTrimmed reports whether the queue of a delayed or timed message was trimmed later. Delivering the message once more
@@ -117,7 +121,7 @@ func (x *exporter) writeEntries(r *inspect.LogRecord, entries []catalog.Entry) e
 	if len(kept) == 0 {
 		return errLeftOut
 	}
-	return x.exportBytes(&r.Record, inspect.WithPlainBody(&r.Record, catalog.AppendBody(nil, kept)), x.format, "")
+	return x.exportBytes(&r.Record, inspect.WithPlainBody(&r.Record, catalog.AppendBody(nil, kept)), x.format, transfer.Marks{})
 }
 
 // queueEnds returns trims that tell import where the queues of a deleted topic continue.
@@ -138,6 +142,12 @@ func (x *exporter) writeOutlived(ctx context.Context) error {
 	for r, err := range x.dir.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
 		if err == nil && r.Damaged == "" { // the export itself reports the others
 			first = r
+			break
+		}
+	}
+	for r, err := range x.dir.WithArchived(ctx, nil, inspect.ArchiveOptions{ByTime: true, OlderOnly: true}, func(inspect.Finding) {}) {
+		if err == nil { // import places archived messages by their time, and these entries do not concern them
+			first.StoreTimestamp = min(first.StoreTimestamp, r.StoreTimestamp)
 			break
 		}
 	}

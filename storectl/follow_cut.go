@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/replica"
 )
@@ -83,7 +84,7 @@ func (a *app) exportTail(s *rocketstore.Store, file string, account owner.Accoun
 		if err != nil {
 			return err
 		}
-		if err := to.exportRecord(&inspect.LogRecord{Record: *r}, "stored", "lines", ""); err != nil {
+		if err := to.exportRecord(&inspect.LogRecord{Record: *r}, "stored", "lines", transfer.Marks{}); err != nil {
 			return err
 		}
 	}

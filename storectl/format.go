@@ -95,7 +95,11 @@ func (p *records) printCSV(r *inspect.LogRecord, batch inspect.Batch) error {
 			w.Text([]byte(cell))
 		}
 	}
-	w.Number(r.PhysicalOffset)
+	if r.Archive == "" {
+		w.Number(r.PhysicalOffset)
+	} else {
+		texts("")
+	}
 	texts(naming.Show(string(r.Topic)))
 	w.Number(int64(r.QueueID))
 	w.Number(r.QueueOffset)
@@ -125,7 +129,7 @@ func (p *records) decode(r commitlog.Record) []byte {
 	decoded, err := p.bodies.Decode(&r)
 	if err != nil {
 		if p.undecoded++; p.undecoded == 1 {
-			p.firstUndecoded = fmt.Errorf("first at offset %d: %w", r.PhysicalOffset, err)
+			p.firstUndecoded = fmt.Errorf("first at offset %s: %w", placeOf(&r), err)
 		}
 	}
 	switch {

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/catalog"
 )
 
 var (
@@ -49,6 +48,9 @@ is the broker's id (store host and physical offset) or the client's id (UNIQ_KEY
 
 A message inside a batch of 5.x is printed by itself, with the offset and size of the batch.
 Trimmed messages and those of deleted topics do not match.
+
+get also searches compaction logs and tiered storage, except for --offset and the broker's id, which
+name a place in the commit log.
 
 The exit status is 1 if no record matches, or none for one of several keys, ids or offsets.`,
 		Args: cobra.ExactArgs(1),
@@ -152,40 +154,47 @@ func (a *app) lookups(ctx context.Context, d *inspect.Dir, g *getFlags, by strin
 	}
 	for _, key := range g.keys {
 		add(key, func(p inspect.QueueFilter) found {
-			return d.Find(ctx, inspect.Filter{Topic: p.Topic, Key: key}, g.find, a.finding)
+			return d.Search(ctx, inspect.Filter{Topic: p.Topic, Key: key}, g.find, a.finding)
 		})
 	}
 	for _, id := range g.ids {
 		add(id, func(p inspect.QueueFilter) found {
-			return d.Find(ctx, inspect.Filter{Topic: p.Topic, ID: id}, g.find, a.finding)
+			return d.Search(ctx, inspect.Filter{Topic: p.Topic, ID: id}, g.find, a.finding)
 		})
 	}
 	for _, offset := range g.offsets {
 		add(offset, func(inspect.QueueFilter) found { return a.recordAt(d, offset) })
 	}
 	for _, offset := range g.queueOffsets {
-		add(offset, func(p inspect.QueueFilter) found { return d.ByPlace(ctx, p.Topic, *p.Queue, offset, g.find, a.finding) })
+		add(offset, func(p inspect.QueueFilter) found {
+			return d.Search(ctx, inspect.Filter{Topic: p.Topic, Queue: p.Queue, FromQueueOffset: offset, ToQueueOffset: offset + 1}, g.find, a.finding)
+		})
 	}
 	if by == "time" {
-		var f inspect.Filter
+		f := inspect.Filter{Since: g.time}
 		g.narrow(&f)
-		all = append(all, lookup{searches: []found{d.FromTime(ctx, g.time, f, a.finding)}})
+		later := d.WithArchived(ctx, d.FromTime(ctx, g.time, f, a.finding), inspect.ArchiveOptions{Filter: f, ByTime: true}, a.finding)
+		all = append(all, lookup{searches: []found{later}})
 	}
 	return all
 }
 
 // search yields the matches of all lookups, each once. Among several lookups, it names those without a match.
 // Each search overwrites looked, so search leaves the last scan there.
-func (a *app) search(lookups []lookup, looked *inspect.Looked, removals *catalog.Table) iter.Seq2[inspect.LogRecord, error] {
+func (a *app) search(lookups []lookup, looked *inspect.Looked, removals *inspect.Catalog) iter.Seq2[inspect.LogRecord, error] {
 	return func(yield func(inspect.LogRecord, error) bool) {
-		seen := make(map[[2]int64]bool)
+		type place struct {
+			file                        string
+			physicalOffset, queueOffset int64
+		}
+		seen := make(map[place]bool)
 		for _, l := range lookups {
 			empty := true
 			for _, search := range l.searches {
 				before := *looked
 				for r, err := range a.withoutRemoved(search, removals) {
 					empty = false
-					if at := [2]int64{r.PhysicalOffset, r.QueueOffset}; err == nil && len(lookups) > 1 {
+					if at := (place{r.File, r.PhysicalOffset, r.QueueOffset}); err == nil && len(lookups) > 1 {
 						if seen[at] {
 							continue
 						}
@@ -207,7 +216,7 @@ func (a *app) search(lookups []lookup, looked *inspect.Looked, removals *catalog
 }
 
 // withoutRemoved leaves out the matches that a store no longer serves, and names the first of them.
-func (a *app) withoutRemoved(found iter.Seq2[inspect.LogRecord, error], removals *catalog.Table) iter.Seq2[inspect.LogRecord, error] {
+func (a *app) withoutRemoved(found iter.Seq2[inspect.LogRecord, error], removals *inspect.Catalog) iter.Seq2[inspect.LogRecord, error] {
 	return func(yield func(inspect.LogRecord, error) bool) {
 		named := false
 		for r, err := range found {
@@ -217,7 +226,7 @@ func (a *app) withoutRemoved(found iter.Seq2[inspect.LogRecord, error], removals
 				}
 			} else if !named {
 				named = true
-				a.remark(fmt.Sprintf("the match at %d was %s; cat lists removed messages", r.PhysicalOffset, removals.DescribeRemoval(&r.Record)))
+				a.remark(fmt.Sprintf("the match at %s was %s; cat lists removed messages", placeOf(&r.Record), removals.DescribeRemoval(&r.Record)))
 			}
 		}
 	}

@@ -27,6 +27,7 @@ With --json the result is one object that includes the findings.`,
 				for _, f := range id.Findings {
 					a.found(f)
 				}
+				a.remarkOnArchives(d, &queueChoice{}, "these figures leave out %s; stat has them")
 				if a.json {
 					return a.line(id)
 				}

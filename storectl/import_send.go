@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 	"github.com/rocketstore/rocketstore/internal/resend"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/transfer"
@@ -191,7 +192,7 @@ func (i *brokerImport) run(ctx context.Context, records iter.Seq2[*transfer.Reco
 
 // prepare converts record n to a message. It returns nil for a record that is skipped.
 func (i *brokerImport) prepare(n int64, r *transfer.Record) (o *outgoing, err error) {
-	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s/%d/%d at %d)", r.Number+1, r.Topic, r.QueueID, r.QueueOffset, r.PhysicalOffset)}
+	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s)", r.Number+1, beyond.Describe(&r.Record))}
 	why := ""
 	if o.msg, o.queue, why = i.message(r); why != "" {
 		i.skipped[why]++
@@ -368,7 +369,7 @@ func (i *brokerImport) message(r *transfer.Record) (m *message.Message, queue in
 	if level != "" {
 		set(message.PropertyDelay, level)
 	}
-	if m.Property(message.PropertyUniqueKey) == "" {
+	if m.Property(message.PropertyUniqueKey) == "" && !r.Archived() {
 		set(message.PropertyUniqueKey, r.ID())
 	}
 	if strings.HasPrefix(m.Topic, systopic.RetryPrefix) {

@@ -44,7 +44,7 @@ its number.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.readDerived(&r, args[0], func(d *inspect.Dir) error {
-				a.warnOfUnread(d, "", nil)
+				a.remarkOnArchives(d, &queueChoice{}, "this index leads into the commit log; get --key also searches %s")
 				for x, err := range d.IndexFiles(cmd.Context(), a.finding) {
 					if err != nil {
 						a.trouble(err)

@@ -46,6 +46,7 @@ func (a *app) pending() *cobra.Command {
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				defer a.seen(d, time.Now())
+				a.reportArchivedCopies(d, groups)
 				return a.printPending(cmd.Context(), d, pending.Query{Filter: s.filter, Groups: groups, Kinds: kinds, Range: s.limits}, s.limit)
 			})
 		},
@@ -100,7 +101,7 @@ func (a *app) printPending(ctx context.Context, d *inspect.Dir, q pending.Query,
 		if it.Due != 0 {
 			due = clock(it.Due)
 		}
-		err := t.row(pendingRowOf(&it), it.Kind, due, it.Topic, it.Group, it.PhysicalOffset, strings.Join(it.Keys, " "))
+		err := t.row(pendingRowOf(&it), it.Kind, due, it.Topic, it.Group, offsetCell(&it.Record), strings.Join(it.Keys, " "))
 		if n++; err != nil || n == limit {
 			return err
 		}

@@ -56,6 +56,7 @@ Plan takes no lock. Beside a running writer it shows what opening would do if th
 				return err
 			}
 			bar := a.watch(&w.opts)
+			w.opts.TieredDir = a.tiered
 			d, changes, err := rocketstore.Plan(cmd.Context(), args[0], &w.opts)
 			bar.clear()
 			if err != nil && !refusal(err) {

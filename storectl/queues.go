@@ -68,6 +68,7 @@ code -9223372036854775808 + extOffset.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.readDerived(&r, args[0], func(d *inspect.Dir) error {
 				a.warnOfChosen(d, &chosen)
+				a.remarkOnArchives(d, &chosen, "the units of %s are not listed; stat shows their bounds")
 				if ext {
 					return a.extensions(cmd, d, chosen.places())
 				}

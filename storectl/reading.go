@@ -60,6 +60,9 @@ func (a *app) withDir(r *reading, name string, f func(*inspect.Dir) error) (err 
 	if err != nil {
 		return err
 	}
+	if _, err := os.Stat(a.tiered); a.tiered != "" && err != nil {
+		return fmt.Errorf("--tiered: %w: mount its disk or correct the path", err)
+	}
 	store := a.store()
 	store.Dir, store.LogDirs, store.Archive, store.Reading = name, r.logDirs, info.Mode().IsRegular(), true
 	store.GuessSizes = func() map[string]int64 { return guessSizes(a.verb.Context(), name, r.logDirs) }

@@ -7,13 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 	"github.com/rocketstore/rocketstore/internal/body"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/naming"
@@ -50,8 +53,10 @@ type recordRow struct {
 	InBatch                   bool              `json:"inBatch,omitempty"`
 	Batch                     inspect.Batch     `json:"batch,omitzero"`
 	Note                      *noteRow          `json:"batchNote,omitempty"`
-	Catalog                   string            `json:"catalog,omitempty"`   // the content of a record of the catalog
-	RemovedAt                 int64             `json:"removedAt,omitempty"` // physical offset of the trim or deletion
+	Catalog                   string            `json:"catalog,omitempty"`    // the content of a record of the catalog
+	RemovedAt                 int64             `json:"removedAt,omitempty"`  // physical offset of the trim or deletion
+	Archive                   string            `json:"archive,omitempty"`    // "compaction" or "tiered"; physicalOffset is then -1
+	FileOffset                *int64            `json:"fileOffset,omitempty"` // of an archived record
 	headerFields
 
 	// The exact bytes of the fields that are not UTF-8.
@@ -112,7 +117,7 @@ func (a *app) batchOf(batches *inspect.BatchFinder, r *inspect.LogRecord) inspec
 type records struct {
 	*table
 	dir      *inspect.Dir
-	removals *catalog.Table
+	removals *inspect.Catalog
 	body     string // the value of --body; empty omits bodies
 	format   string // the value of --format
 	sheet    *sheet.Writer
@@ -138,9 +143,9 @@ func (a *app) records(d *inspect.Dir, form string) (*records, error) {
 	default:
 		return nil, errBody
 	}
-	removals := catalog.NewTable()
+	removals := &inspect.Catalog{Table: catalog.NewTable()}
 	if d != nil {
-		removals = a.catalog(a.verb.Context(), d).Table
+		removals = a.catalog(a.verb.Context(), d)
 	}
 	return &records{table: a.table(columns...), dir: d, removals: removals, body: form, bodies: new(body.Decoder).NewReader()}, nil
 }
@@ -173,7 +178,7 @@ func (p *records) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
 		keys = properties[message.PropertyUniqueKey]
 	}
 	cells := []any{
-		r.PhysicalOffset, r.Size, string(r.Topic), r.QueueID, r.QueueOffset, clock(r.StoreTimestamp),
+		offsetCell(r), r.Size, string(r.Topic), r.QueueID, r.QueueOffset, clock(r.StoreTimestamp),
 		properties[message.PropertyTags], keys, p.states(r, batch),
 	}
 	if p.body != "" {
@@ -182,10 +187,26 @@ func (p *records) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
 	return cells
 }
 
+// offsetCell returns a record's physical offset, or a dash if it has none.
+func offsetCell(r *inspect.LogRecord) any {
+	if r.Archive != "" {
+		return "-"
+	}
+	return r.PhysicalOffset
+}
+
+// placeOf names a record in a message: by its physical offset, or else by its place in its queue.
+func placeOf(r *commitlog.Record) string {
+	if r.PhysicalOffset < 0 {
+		return beyond.Describe(r)
+	}
+	return strconv.FormatInt(r.PhysicalOffset, 10)
+}
+
 // states returns all that is special about a record.
 func (p *records) states(r *inspect.LogRecord, batch inspect.Batch) string {
 	states := slices.DeleteFunc([]string{
-		state(r), p.removals.DescribeRemoval(&r.Record), batch.String(),
+		state(r), r.Archive, p.removals.DescribeRemoval(&r.Record), batch.String(),
 		batchlog.Describe(&r.Record), timerindex.Describe(&r.Record), catalog.Describe(&r.Record),
 	}, func(s string) bool { return s == "" })
 	return strings.Join(states, "; ")
@@ -203,6 +224,9 @@ func (p *records) json(r *inspect.LogRecord, batch inspect.Batch) recordRow {
 		BodyMD5: hex.EncodeToString(sum[:]), MsgID: r.ID(), Properties: p.properties(r), Damaged: r.Damaged,
 		InBatch: r.InBatch, TopicBase64: unlessUTF8(r.Topic), PropertiesBase64: unlessUTF8(r.Properties),
 		Batch: batch, Note: decodeNote(r), Catalog: naming.ShowAll(catalog.Describe(&r.Record)), headerFields: headersOf(message.Properties(r.Properties)),
+	}
+	if row.Archive = r.Archive; r.Archive != "" {
+		row.FileOffset = new(r.FileOffset)
 	}
 	if e, removed := p.removals.RemovalOf(&r.Record); removed {
 		row.RemovedAt = e.At
@@ -234,7 +258,7 @@ func (p *records) bodyBytes(r *inspect.LogRecord) []byte {
 		if err == nil {
 			b = plain
 		} else if r.Damaged == "" {
-			p.app.missing(fmt.Errorf("record at %d, its body is printed as stored: %w", r.PhysicalOffset, err))
+			p.app.missing(fmt.Errorf("record at %s, its body is printed as stored: %w", placeOf(&r.Record), err))
 		}
 	case "redacted":
 		b = inspect.RedactedBody(b)

@@ -155,7 +155,7 @@ func (a *app) resendDry(ctx context.Context, r *resending, dir string) error {
 		Send: func(_ context.Context, from *pending.Item, m *message.Message) error {
 			row := pendingRowOf(from)
 			row.To = naming.Show(m.Topic)
-			return t.row(row, row.PhysicalOffset, clock(row.StoreTimestamp), string(from.Record.Topic), m.Topic, strings.Join(row.Keys, " "))
+			return t.row(row, offsetCell(&from.Record), clock(row.StoreTimestamp), string(from.Record.Topic), m.Topic, strings.Join(row.Keys, " "))
 		},
 		Save: func(resend.Cursor) error { return nil },
 	})
@@ -224,12 +224,14 @@ func (a *app) runResend(ctx context.Context, r *resending, dir string, j resend.
 	}
 	if c.Complete {
 		a.remark(fmt.Sprintf("the run of %s is complete: name a new cursor file to begin another", r.brokers.cursor))
-	} else if c != (resend.Cursor{}) && (c.Since != s.filter.Since || c.Until != s.filter.Until) {
+	} else if !c.IsZero() && (c.Since != s.filter.Since || c.Until != s.filter.Until) {
 		a.remark("resuming with the --since and --until of the first call")
 	}
 	return a.read(&r.reading, dir, func(d *inspect.Dir) error {
 		if len(r.groups) == 0 {
 			a.reportOmitted(ctx, d, &s.queueChoice, s.limits.From, s.filter.Since)
+		} else {
+			a.reportArchivedCopies(d, r.groups)
 		}
 		totals, err := resend.Run(ctx, d, j, c)
 		if err != nil && !r.dryRun && (totals.Failed > 0 || ctx.Err() != nil) {
@@ -238,7 +240,7 @@ func (a *app) runResend(ctx context.Context, r *resending, dir string, j resend.
 		for _, why := range slices.Sorted(maps.Keys(totals.LeftOut)) {
 			a.remark(fmt.Sprintf("left out: %d of %s", totals.LeftOut[why], why))
 		}
-		if err == nil && totals.Sent+totals.Failed == 0 && len(r.groups) > 0 && c == (resend.Cursor{}) {
+		if err == nil && totals.Sent+totals.Failed == 0 && len(r.groups) > 0 && c.IsZero() {
 			a.remark("no dead letter matches; " + groupsHint)
 		}
 		if r.dryRun {

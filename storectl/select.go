@@ -26,7 +26,8 @@ type selection struct {
 	properties      []string
 	limit           int64
 	cursor          cursorFile
-	messagesOnly    bool // leaves out heads, notes and an unfinished batch; passes all records of the catalog
+	archived        inspect.ArchiveProgress // of the cursor
+	messagesOnly    bool                    // leaves out heads, notes and an unfinished batch; passes all records of the catalog
 
 	printer *records            // for print; nil if the verb has its own output
 	inner   []inspect.LogRecord // the selected messages of the current record, if it is a batch that is printed in parts
@@ -81,6 +82,8 @@ func (s *selection) prepare() error {
 	if found {
 		s.limits.From = max(s.limits.From, c.Next)
 	}
+	s.archived = inspect.ArchiveProgress{}
+	maps.Copy(s.archived, c.Archived)
 	return err
 }
 
@@ -105,7 +108,7 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 			}
 		}
 	}
-	for r, err := range records {
+	for r, err := range d.WithArchived(ctx, records, inspect.ArchiveOptions{Filter: s.filter, Range: s.limits, Progress: s.archived}, a.finding) {
 		if ctx.Err() != nil {
 			failed = s.cursor.resumable(ctx.Err())
 			break
@@ -128,14 +131,18 @@ func (s *selection) each(ctx context.Context, a *app, d *inspect.Dir, f func(*in
 				break
 			}
 		}
-		if next = r.PhysicalOffset + int64(r.Size); s.limit > 0 && n >= s.limit {
+		if r.Archive == "" {
+			next = r.PhysicalOffset + int64(r.Size)
+		}
+		if s.limit > 0 && n >= s.limit {
+			s.archived.Pass(&r)
 			break
 		}
 	}
 	if (failed == nil || ctx.Err() != nil) && s.cursor != "" {
 		err := a.out.Flush()
 		if err == nil {
-			err = s.cursor.save(logCursor{next})
+			err = s.cursor.save(logCursor{next, s.archived})
 		}
 		failed = joinOnce(failed, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 )
 
 // statFlags adds the flags that stat and top share.
@@ -42,7 +43,9 @@ and hours, and the groups with the most lag. "storectl top" lists each of these 
 the whole log once.
 
 Blanks pad the ends of segments. Slack is the unused space after the last record. Zeros and damaged
-bytes are ranges between records. Lag is based on the groups' stored offsets.`,
+bytes are ranges between records. Lag is based on the groups' stored offsets.
+
+Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of the whole queue.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.readAll(&r, args[0], func(d *inspect.Dir) error {
@@ -75,7 +78,7 @@ func (a *app) statText(s *inspect.Stat) error {
 		stopped = "not stopped cleanly, or running; looked at " + clock(s.At)
 	}
 	say("store", "line %s, %s", s.Line, stopped)
-	say("commit log", "%d files, %d bytes, offsets %d to %d; %d records counted", l.Files, l.Bytes, l.Start, l.End, s.Records)
+	say("commit log", "%d files, %d bytes, offsets %d to %d; %d records counted", l.Files, l.Bytes, l.Start, l.End, s.Records-s.Archived.Records)
 	say("", "%d bytes records, %d blanks, %d slack, %d zeros, %d damaged, %d missing between files", l.Records, l.Blanks, l.Slack, l.Zeros, l.Damaged, l.Missing)
 	if l.Removed > 0 {
 		say("", "%d bytes of the records are trimmed or deleted; the tables of space include them", l.Removed)
@@ -84,18 +87,61 @@ func (a *app) statText(s *inspect.Stat) error {
 	for _, x := range s.Index {
 		say("index", "%s: %d of %d keys (%.0f%%), %d of %d slots, longest chain %d", x.File, x.Keys, x.Room, 100*x.Fill, x.UsedSlots, x.Slots, x.LongestChain)
 	}
+	if err := a.archivesText(&s.Archived, say); err != nil {
+		return err
+	}
 	for _, part := range []struct {
 		head   string
 		shares []inspect.Share
 	}{{"TOPIC", s.Topics}, {"TAG", s.Tags}, {"HOUR", bySize(s.Hours)}, {"BODY BYTES", s.Sizes}} {
 		fmt.Fprintln(a.out)
-		if err := a.shares(part.head, part.shares, statTop, l.Records); err != nil {
+		if err := a.shares(part.head, part.shares, statTop, s.RecordBytes()); err != nil {
 			return err
 		}
 	}
 	if len(s.Lags) > 0 {
 		fmt.Fprintln(a.out)
 		return a.lags(s.Lags, statTop)
+	}
+	return nil
+}
+
+// archivesText prints the totals of the compaction logs and of tiered storage, and their largest queues.
+func (a *app) archivesText(s *inspect.Archived, say func(what, format string, args ...any)) error {
+	if len(s.Queues) == 0 {
+		return nil
+	}
+	for _, kind := range []string{beyond.Compaction, beyond.Tiered} {
+		var sum inspect.ArchiveUse
+		queues := 0
+		for _, q := range s.Queues {
+			if q.Kind == kind {
+				queues, sum.Files, sum.Bytes, sum.Records = queues+1, sum.Files+q.Files, sum.Bytes+q.Bytes, sum.Records+q.Records
+			}
+		}
+		if queues > 0 {
+			say(kind, "%d queues, %d files, %d bytes; %d records", queues, sum.Files, sum.Bytes, sum.Records)
+		}
+	}
+	if s.IndexFiles > 0 {
+		say("", "%d index files, %d bytes", s.IndexFiles, s.IndexBytes)
+	}
+	say("", "%d records with %d bytes are not in the commit log; the tables include them", s.Records, s.Bytes)
+	fmt.Fprintln(a.out)
+	return a.archiveTable(s.Queues, statTop)
+}
+
+// archiveTable prints the n largest archives, or all if n is 0.
+func (a *app) archiveTable(queues []inspect.ArchiveUse, n int) error {
+	t := a.table(column{"ARCHIVE", 10}, column{"TOPIC", 25}, column{"QUEUE", -5}, column{"RECORDS", -10}, column{"BYTES", -14}, column{"MIN", -10}, column{"MAX", -10})
+	for i, q := range slices.SortedStableFunc(slices.Values(queues), func(x, y inspect.ArchiveUse) int { return cmp.Compare(y.Bytes, x.Bytes) }) {
+		if i == n && n > 0 {
+			fmt.Fprintf(a.out, "and %d more\n", len(queues)-n)
+			break
+		}
+		if err := t.row(q, q.Kind, q.Topic, q.QueueID, q.Records, q.Bytes, q.MinOffset, q.MaxOffset); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -151,12 +197,13 @@ func (a *app) top() *cobra.Command {
 	var c condition
 	var by string
 	var n int
-	sorts := []string{"topic", "queue", "hour", "size", "tag", "producer", "key", "lag", "index"}
+	sorts := []string{"topic", "queue", "hour", "size", "tag", "producer", "key", "lag", "index", "archive"}
 	cmd := &cobra.Command{
-		Use:   "top DIR [--by topic|queue|hour|size|tag|producer|key|lag|index]",
+		Use:   "top DIR [--by topic|queue|hour|size|tag|producer|key|lag|index|archive]",
 		Short: "Rank topics, queues, hours, tags, producers or keys by the space they use",
 		Long: `Rank topics, queues, hours, body sizes, tags, producers or keys by the space they use. --by lag ranks
-consumer groups by lag, and --by index shows how full the index files are. top reads the whole log once.
+consumer groups by lag, and --by index shows how full the index files are. --by archive lists the queues
+of compaction logs and tiered storage. top reads the whole log and those archives once.
 
 A producer is the sender's address without its port. A message counts for each of its keys. Among more
 than 65536 keys, top keeps the largest, and says how many bytes their figures may lack.`,
@@ -165,7 +212,7 @@ than 65536 keys, top keeps the largest, and says how many bytes their figures ma
 			if !slices.Contains(sorts, by) {
 				return fmt.Errorf("--by %s: must be one of %s", by, strings.Join(sorts, ", "))
 			}
-			if c.given && (by == "lag" || by == "index") {
+			if c.given && (by == "lag" || by == "index" || by == "archive") {
 				return fmt.Errorf("--where selects messages, and --by %s does not count messages: leave one out", by)
 			}
 			if err := c.prepare(&o.Filter); err != nil {
@@ -198,19 +245,21 @@ func (a *app) topText(s *inspect.Stat, by string, n int) error {
 	}
 	switch by {
 	case "topic":
-		return a.shares("TOPIC", s.Topics, n, s.Log.Records)
+		return a.shares("TOPIC", s.Topics, n, s.RecordBytes())
 	case "queue":
-		return a.shares("QUEUE", s.ByQueue, n, s.Log.Records)
+		return a.shares("QUEUE", s.ByQueue, n, s.RecordBytes())
 	case "hour":
-		return a.shares("HOUR", bySize(s.Hours), n, s.Log.Records)
+		return a.shares("HOUR", bySize(s.Hours), n, s.RecordBytes())
 	case "size":
-		return a.shares("BODY BYTES", bySize(s.Sizes), n, s.Log.Records)
+		return a.shares("BODY BYTES", bySize(s.Sizes), n, s.RecordBytes())
 	case "tag":
-		return a.shares("TAG", s.Tags, n, s.Log.Records)
+		return a.shares("TAG", s.Tags, n, s.RecordBytes())
 	case "producer":
-		return a.shares("PRODUCER", s.Producers, n, s.Log.Records)
+		return a.shares("PRODUCER", s.Producers, n, s.RecordBytes())
 	case "key":
-		return a.shares("KEY", s.Keys, n, s.Log.Records)
+		return a.shares("KEY", s.Keys, n, s.RecordBytes())
+	case "archive":
+		return a.archiveTable(s.Archived.Queues, n)
 	case "lag":
 		return a.lags(s.Lags, n)
 	}

@@ -23,7 +23,8 @@ func (a *app) tail() *cobra.Command {
 		Use:   "tail DIR [-f]",
 		Short: "Print the last records of the log, and follow new ones with -f",
 		Long: `Print the last records of the log. With -f, keep printing new records until Ctrl-C. tail reads the
-files directly, so it needs no consumer group or network.
+files directly, so it needs no consumer group or network. If the log has too few matches, tail begins
+with the newest that only a compaction log or tiered storage has.
 
 tail waits for a partly written record. It reports damage once complete records follow it. --from
 starts at a physical offset, and --cursor starts where the previous call ended.`,
@@ -51,6 +52,11 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 					a.warnOfChosen(d, &s.queueChoice)
 				} else {
 					a.reportOmitted(cmd.Context(), d, &s.queueChoice, s.limits.From, s.filter.Since)
+				}
+				if !enough {
+					if done, err := a.tailArchived(cmd.Context(), d, &s, -surplus); done || err != nil {
+						return err
+					}
 				}
 				o.WholeBatches = follow || s.cursor != ""
 				if !follow {
@@ -105,20 +111,48 @@ func (s *selection) findLast(ctx context.Context, d *inspect.Dir, n int64) (from
 	return from, surplus, nil
 }
 
+// tailArchived prints the last n matches that are older than the log, and reports whether that reaches --limit. With a cursor or
+// --from, it only warns of such matches.
+func (a *app) tailArchived(ctx context.Context, d *inspect.Dir, s *selection, n int64) (done bool, _ error) {
+	o := inspect.ArchiveOptions{Filter: s.filter, Range: s.limits, ByTime: true, OlderOnly: true}
+	if s.cursor != "" || s.limits.From != 0 {
+		if hasOlder(ctx, d, o) {
+			a.remarkOnArchives(d, &s.queueChoice, "with --from or --cursor, tail leaves out the messages that are only in %s; cat lists them")
+			a.incomplete()
+		}
+		return false, nil
+	}
+	var last []inspect.LogRecord
+	for r, err := range d.WithArchived(ctx, nil, o, a.finding) {
+		if err != nil {
+			a.trouble(err)
+		} else if d.Match(&s.filter, &r) {
+			r.Record = r.Clone()
+			last = append(last[max(0, int64(len(last))+1-n):], r)
+		}
+	}
+	if done = s.limit > 0 && s.limit <= int64(len(last)); done {
+		last = last[:s.limit]
+	} else if s.limit > 0 {
+		s.limit -= int64(len(last))
+	}
+	return done, joinOnce(s.printer.printAll(last, inspect.Batch{}), a.out.Flush())
+}
+
 // tailInterval is the pause at the end of the log, and the interval at which the cursor is saved.
 const tailInterval = 200 * time.Millisecond
 
 // printTail prints records until the tail ends. Saving the cursor syncs the disk, so it is not done for every record.
 // It leaves out the first surplus messages of a batch at o.From.
 func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o inspect.TailOptions, surplus int64) (err error) {
-	var printed, saved logCursor
+	var printed, saved int64 // physical offsets
 	var savedAt time.Time
 	save := func() error {
 		if printed == saved {
 			return nil
 		}
 		saved, savedAt = printed, time.Now()
-		return s.cursor.save(printed)
+		return s.cursor.save(logCursor{Next: printed})
 	}
 	defer func() { err = errors.Join(err, save()) }()
 	if o.Wait == nil {
@@ -146,7 +180,7 @@ func (a *app) printTail(ctx context.Context, d *inspect.Dir, s *selection, o ins
 			}
 		}
 		if err == nil {
-			if printed.Next = r.PhysicalOffset + int64(r.Size); time.Since(savedAt) >= tailInterval {
+			if printed = r.PhysicalOffset + int64(r.Size); time.Since(savedAt) >= tailInterval {
 				err = save()
 			}
 		}

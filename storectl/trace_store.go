@@ -12,6 +12,7 @@ import (
 // traceStore prints a message's history from a store directory.
 func (a *app) traceStore(cmd *cobra.Command, r *reading, dir, id, topic string) error {
 	return a.readAll(r, dir, func(d *inspect.Dir) error {
+		a.remarkOnArchives(d, &queueChoice{}, "the trace leaves out the messages that are only in %s; why and get find them")
 		defer a.seen(d, time.Now())
 		events, err := d.Trace(cmd.Context(), id, inspect.TraceOptions{Topic: topic, MaxScan: defaultScan}, a.finding)
 		if err != nil {

@@ -2,14 +2,15 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/unread"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/internal/volume"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -59,22 +60,32 @@ func (a *app) reportMissingLog(d *inspect.Dir, name string) {
 	}
 }
 
-// unreadParts returns the parts of a store that are not read.
-func unreadParts(d *inspect.Dir) []*unread.Part {
-	parts, _ := unread.Find(mappedfile.IOFS(d.FS())) // an error concerns only topics without messages
-	return parts
-}
-
-// warnOfUnread warns of the unread parts that concern a topic and queue, and reports whether they may hold such messages.
-// "" means any topic, and nil any queue.
+// warnOfUnread warns of the unread parts that concern a topic and queue, and reports whether a broker may serve such messages from
+// them. "" means any topic, and nil any queue.
 func (a *app) warnOfUnread(d *inspect.Dir, topic string, queue *int32) (holds bool) {
-	for _, p := range unreadParts(d) {
-		if p.Concerns(topic, queue) {
-			a.warnOfPart(p.Path, p.Describe(topic))
-			holds = holds || p.Holds(topic, queue)
+	set := d.Archives()
+	defer set.Close()
+	for _, p := range set.Unread {
+		if p.Holds(topic, queue) {
+			a.warnOfPart(p.File, p.Text)
+			holds = holds || p.Served
 		}
 	}
 	return holds
+}
+
+// remarkOnArchives names the archives of the chosen queues, for a verb that leaves them out. format has one %s. It reports whether
+// there are any.
+func (a *app) remarkOnArchives(d *inspect.Dir, c *queueChoice, format string) (found bool) {
+	set := d.Archives()
+	defer set.Close()
+	for _, p := range c.places() {
+		if names := set.Describe(p.Topic, p.Queue); names != "" {
+			found = true
+			a.remark(fmt.Sprintf(format, names))
+		}
+	}
+	return found
 }
 
 // warnOfChosen is warnOfUnread for all chosen queues.
@@ -112,37 +123,38 @@ func beginsInLog(ctx context.Context, d *inspect.Dir, from, since int64) bool {
 	return false
 }
 
-// reportNotBackedUp warns of the unread parts in a snapshot. Tiered storage outside the store is not in it.
+// reportNotBackedUp warns that tiered storage outside the store is not in a snapshot.
 func (a *app) reportNotBackedUp(d *inspect.Dir) {
-	for _, p := range unreadParts(d) {
-		if p.Inside(d.FS()) || !p.Holds("", nil) {
-			a.warnOfPart(p.Path, p.Describe("")+"; the backup has these files, unchecked")
-			continue
-		}
-		a.warnOfPart(p.Path, p.Describe("")+"; the backup lacks these files: back up the broker's tieredStoreFilePath too")
+	t, err := d.Tiered()
+	if err != nil || t != nil && !t.Inside() {
+		a.warnOfPart(tiered.MetadataFile, "the backup lacks tiered storage: back up the broker's tieredStoreFilePath too")
 		a.incomplete()
 	}
+	_ = t.Close() // only read
 }
 
-// warnOfRebuild warns of the unread parts that a rebuild leaves out. RocketMQ restarts a queue without files at offset 0, and then
+// warnOfRebuild names the archives that a rebuild leaves out. RocketMQ restarts a queue without files at offset 0, and then
 // does not copy new messages until their offsets pass the old ones.
 func (a *app) warnOfRebuild(d *inspect.Dir, topic string, queue *int32) {
-	for _, p := range unreadParts(d) {
-		if p.Concerns(topic, queue) {
-			a.warnOfPart(p.Path, p.Describe(topic)+"; a queue without messages in the commit log is not rebuilt: keep its old folder for RocketMQ")
-		}
+	c := &queueChoice{topics: several[string]{topic}}
+	if queue != nil {
+		c.queues = several[int32]{*queue}
 	}
+	a.warnOfChosen(d, c)
+	a.remarkOnArchives(d, c, "a queue whose messages are only in %s is not rebuilt: keep its old folder for RocketMQ")
 }
 
 // reportNotCompared warns of the unread parts of two stores. If messages are compared, those parts make the result incomplete.
 func (a *app) reportNotCompared(names []string, dirs ...*inspect.Dir) {
 	for i, d := range dirs {
-		for _, p := range unreadParts(d) {
-			a.warnOfPart(p.Path, names[i]+": "+p.Describe("")+"; they are not compared")
-			if p.Holds("", nil) && !slices.ContainsFunc(dirs, isRebuilt) {
+		set := d.Archives()
+		for _, p := range set.Unread {
+			a.warnOfPart(p.File, names[i]+": "+p.Text)
+			if p.Served && p.Holds("", nil) && !slices.ContainsFunc(dirs, isRebuilt) {
 				a.incomplete()
 			}
 		}
+		set.Close()
 	}
 }
 
@@ -162,4 +174,29 @@ func (a *app) warnOfOpened(r *recovery.Report, readOnly bool) {
 			a.finding(inspect.Finding{Kind: inspect.EmptyLog, Severity: inspect.Error, File: w.File, Text: text})
 		}
 	}
+}
+
+// reportArchivedCopies warns of retries and dead letters that only tiered storage has. No groups means all.
+func (a *app) reportArchivedCopies(d *inspect.Dir, groups []string) {
+	a.warnOfUnread(d, "", nil)
+	set := d.Archives()
+	defer set.Close()
+	for _, q := range set.Queues {
+		ofGroup := func(group string) bool { return strings.Contains(q.Topic, "%"+group) }
+		if !systopic.OfGroup([]byte(q.Topic)) || len(groups) > 0 && !slices.ContainsFunc(groups, ofGroup) {
+			continue
+		}
+		if hasOlder(a.verb.Context(), d, inspect.ArchiveOptions{Filter: inspect.Filter{Topic: q.Topic, Queue: &q.QueueID}}) {
+			a.missing(fmt.Errorf("left out: the messages that are only in %s; cat and resend take them with --topic", set.Describe(q.Topic, &q.QueueID)))
+		}
+	}
+}
+
+// hasOlder reports whether an archive has a selected message that is older than the log.
+func hasOlder(ctx context.Context, d *inspect.Dir, o inspect.ArchiveOptions) bool {
+	o.OlderOnly = true
+	for range d.WithArchived(ctx, nil, o, func(inspect.Finding) {}) {
+		return true
+	}
+	return false
 }

@@ -1,9 +1,6 @@
 package main
 
 import (
-	"archive/zip"
-	"bytes"
-	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,29 +30,6 @@ func onStore(t *testing.T, line, dir string) []string {
 	return args
 }
 
-func TestEveryVerbWarnsOfPartsThatItDoesNotRead(t *testing.T) {
-	for store, topic := range map[string]string{golden.Compacted: "AmberPrices", golden.Tiered: "AmberOrders"} {
-		dir := golden.Unpack(t, store)
-		for line, want := range map[string]int{
-			"cat DIR": 1, "cat DIR --json": 1, "cat DIR --topic T": 1, "cat DIR --queue 1": 1, "cat DIR --from 1": 1, "cat DIR --from 49152": 0,
-			"cat DIR --since 2020-01-01": 1, "export DIR": 1, "export DIR --topic T --format raw": 1,
-			"tail DIR": 0, "tail DIR -n 1000": 1, "tail DIR --from 1": 1,
-			"get DIR --topic T --key k": 1, "get DIR --topic T --queue 0 --queue-offset 3": 1, "get DIR --time 2020-01-01": 1, "get DIR --id none": 1,
-			"why DIR T 0 3": 1, "why DIR none": 1, "queues DIR": 0, "index DIR": 0, "stat DIR": 0, "top DIR": 0, "identify DIR": 0,
-			"check DIR": 1, "report DIR -o NEW": 1, "diff DIR DIR": 1, "convert DIR --to NEW": 1, "convert DIR --to NEW --dialect 4.9": 1,
-			"snapshot DIR --to NEW": 0, "rebuild DIR --to NEW": 0, "expire DIR --dry-run": 0,
-		} {
-			status, out, errOut := call(t, onStore(t, strings.Replace(line, " T", " "+topic, 1), dir)...)
-			require.Equal(t, want, status, "%s: %s", line, errOut)
-			require.Regexp(t, `not read \([^)]*`+topic+`.*RocketMQ 5`, errOut, line)
-			require.NotRegexp(t, `nothing is missing|verdict +(not )?healthy`, out, line)
-		}
-		for _, verb := range []string{"plan", "recover"} {
-			require.Regexp(t, `not read \([^)]*`+topic, mustWork(t, verb, dir))
-		}
-	}
-}
-
 func TestASelectionOfUnaffectedMessagesIsComplete(t *testing.T) {
 	dir := golden.Unpack(t, golden.Compacted)
 	for _, line := range []string{
@@ -80,46 +54,11 @@ func TestAnEmptyCompactionFolderIsQuiet(t *testing.T) {
 	}
 }
 
-func TestUnreadPartsAreFoundWithoutTheirSettings(t *testing.T) {
-	for name, tt := range map[string]struct {
-		store string
-		do    func(*planted.Harm)
-	}{
-		"no topic table":     {golden.Compacted, func(h *planted.Harm) { h.Remove("config") }},
-		"topic not listed":   {golden.Compacted, func(h *planted.Harm) { h.Replace("config/topics.json", "COMPACTION", "DELETE") }},
-		"damaged metadata":   {golden.Tiered, func(h *planted.Harm) { h.Cut("config/tieredStoreMetadata.json", 10) }},
-		"metadata in a .bak": {golden.Tiered, func(h *planted.Harm) { h.Remove("config/tieredStoreMetadata.json") }},
-		"no metadata":        {golden.Tiered, func(h *planted.Harm) { h.Remove("config") }},
-	} {
-		status, _, errOut := call(t, "export", plantedStore(t, tt.store, tt.do))
-		require.Equal(t, statusFindings, status, name)
-		require.Contains(t, errOut, "not read", name)
-	}
-}
-
-func TestAnArchiveWithCompactedTopicsIsIncomplete(t *testing.T) {
-	var b bytes.Buffer
-	w, archive := zip.NewWriter(&b), filepath.Join(golden.TempDir(t), "store.zip")
-	require.NoError(t, errors.Join(w.AddFS(os.DirFS(golden.Unpack(t, golden.Compacted))), w.Close()))
-	require.NoError(t, os.WriteFile(archive, b.Bytes(), 0o600))
-	status, _, errOut := call(t, "cat", archive)
-	require.Equal(t, statusFindings, status)
-	require.Contains(t, errOut, "AmberPrices")
-}
-
 func TestASnapshotWithoutItsTieredStorageIsIncomplete(t *testing.T) {
 	dir := plantedStore(t, golden.Tiered, func(h *planted.Harm) { h.Remove("tiered") })
 	status, _, errOut := call(t, onStore(t, "snapshot DIR --to NEW", dir)...)
 	require.Equal(t, statusFindings, status)
 	require.Contains(t, errOut, "tieredStoreFilePath")
-}
-
-func TestPutRefusesACompactedTopic(t *testing.T) {
-	dir := golden.Unpack(t, golden.Compacted)
-	status, _, errOut := call(t, "put", dir, "--topic", "AmberPrices", "--body", "x")
-	require.Equal(t, statusTrouble, status)
-	require.Contains(t, errOut, "AmberPrices is a compacted topic")
-	mustWork(t, "put", dir, "--topic", "AmberPlain", "--body", "x")
 }
 
 // readingVerbs has a call of each verb that reads a store.

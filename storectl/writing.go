@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,6 +82,7 @@ func (a *app) open(ctx context.Context, dir string, o *rocketstore.Options) (*ro
 			return nil, err
 		}
 	}
+	o.TieredDir = cmp.Or(o.TieredDir, a.tiered)
 	bar := a.watch(o)
 	s, err := rocketstore.OpenContext(ctx, dir, o)
 	bar.clear()

@@ -73,7 +73,7 @@ func (s *Server) topics(r *http.Request) (*View, error) {
 	return listView(s, r, "Topics", func(stat *inspect.Stat, part string) (rows []topicRow) {
 		for _, t := range stat.Topics {
 			if nameHas(t.Name, part) {
-				rows = append(rows, topicRow{t, stat.Log.Records})
+				rows = append(rows, topicRow{t, stat.RecordBytes()})
 			}
 		}
 		return rows
@@ -139,8 +139,11 @@ func (s *Server) group(r *http.Request) (*View, error) {
 		}
 		return rows
 	}, func(ctx context.Context, rows []lagRow) {
-		for i := range rows {
-			if rows[i].Lag > 0 && ctx.Err() == nil {
+		archives := s.dir.Archives()
+		defer archives.Close()
+		for i, l := range rows {
+			hasGaps := archives.IsCompacted(l.Topic) && l.End-l.Lag != l.Offset // the lag then does not lead to the message
+			if l.Lag > 0 && !hasGaps && ctx.Err() == nil {
 				s.findNext(&rows[i])
 			}
 		}

@@ -12,8 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/pending"
 	"github.com/rocketstore/rocketstore/internal/search"
-	"github.com/rocketstore/rocketstore/internal/unread"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // messages searches the store.
@@ -75,11 +73,15 @@ func (s *Server) writeRows(ctx context.Context, out *Stream, f *form, q search.Q
 
 // unreadParts describes the compacted topics and the tiered storage that may hold further matches.
 func (s *Server) unreadParts(f *inspect.Filter) (warnings []string) {
-	parts, _ := unread.Find(mappedfile.IOFS(s.dir.FS())) // an error concerns only topics without messages
-	for _, p := range parts {
-		if p.Holds(f.Topic, f.Queue) {
-			warnings = append(warnings, p.Describe(f.Topic))
+	set := s.dir.Archives()
+	defer set.Close()
+	for _, p := range set.Unread {
+		if p.Served && p.Holds(f.Topic, f.Queue) {
+			warnings = append(warnings, p.Text)
 		}
+	}
+	if names := set.Describe(f.Topic, f.Queue); names != "" {
+		warnings = append(warnings, "This search leaves out the messages that are only in "+names+". storectl cat and get list them.")
 	}
 	return warnings
 }

@@ -31,14 +31,6 @@ func Describe(r *commitlog.Record) string {
 	return strings.Join(texts, ", ")
 }
 
-// DescribeRemoval says how and where a record was removed, or returns "" if it was not.
-func (t *Table) DescribeRemoval(r *commitlog.Record) string {
-	if e, ok := t.RemovalOf(r); ok {
-		return fmt.Sprintf("removed by the record at %d: %v", e.At, e)
-	}
-	return ""
-}
-
 // IsRemoval reports whether the entry removes messages. The other entries concern values.
 func (e *Entry) IsRemoval() bool { return e.Kind == Trim || e.Kind == DeleteTopic }
 

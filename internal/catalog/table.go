@@ -99,6 +99,11 @@ func (t *Table) Prune(logStart int64, isBack func(deletion Entry) bool) {
 // DeletedAt returns the physical offset of a topic's last deletion, or 0.
 func (t *Table) DeletedAt(topic string) int64 { return t.deleted[topic].At }
 
+// RemovalsOf returns the last deletion and the last trim of a queue. A missing one is the zero Entry.
+func (t *Table) RemovalsOf(topic string, id int32) [2]Entry {
+	return [2]Entry{t.deleted[topic], t.trims[queueKey{topic, id}]}
+}
+
 // RemovalOf returns the entry that has removed a record, if there is one. That includes the delayed and timed messages of a
 // deleted topic, but not its open transactions.
 func (t *Table) RemovalOf(r *commitlog.Record) (Entry, bool) {

@@ -115,18 +115,23 @@ func (l *lister) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return l.visitUnseenPops()
+	return l.visitUnseenPops(ctx)
 }
 
 func ignore(inspect.Finding) {}
 
 // Walk visits the intact records of a range until visit fails. It stops before an unfinished atomic batch.
 func Walk(ctx context.Context, d *inspect.Dir, span inspect.LogRange, report func(inspect.Finding), visit func(*inspect.LogRecord) error) error {
+	return WalkOver(ctx, d, d.Log(ctx, span, report), visit)
+}
+
+// WalkOver is [Walk] for the given records of d.
+func WalkOver(ctx context.Context, d *inspect.Dir, records iter.Seq2[inspect.LogRecord, error], visit func(*inspect.LogRecord) error) error {
 	batches := d.BatchFinder()
 	defer batches.Close()
 	var r inspect.LogRecord // declared here, so that it is allocated once
 	var err error
-	for r, err = range d.Log(ctx, span, report) {
+	for r, err = range records {
 		if err != nil {
 			return err
 		}
@@ -147,7 +152,7 @@ func Walk(ctx context.Context, d *inspect.Dir, span inspect.LogRange, report fun
 // emit completes an item and yields it, if the query selects it.
 func (l *lister) emit(it Item, r *inspect.LogRecord) error {
 	q := &l.query
-	if !q.wants(it.Kind) || !q.wantsGroup(it.Group) || r.PhysicalOffset < q.Range.From || q.Range.To > 0 && r.PhysicalOffset >= q.Range.To {
+	if !q.wants(it.Kind) || !q.wantsGroup(it.Group) || max(0, r.PhysicalOffset) < q.Range.From || q.Range.To > 0 && r.PhysicalOffset >= q.Range.To {
 		return nil
 	}
 	if removed, err := l.isRemoved(&it, r); removed || err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -177,7 +178,7 @@ func (l *lister) visitPopped(r *inspect.LogRecord) error {
 	if groups == nil {
 		return nil
 	}
-	if start, err := l.queueStart(r); err != nil || r.PhysicalOffset < start && start != never {
+	if start, err := l.queueStart(r); err != nil || r.PhysicalOffset < start && start != never && r.Archive == "" {
 		return err // a newer message has this queue offset
 	}
 	delete(open, at)
@@ -193,17 +194,40 @@ func (l *lister) visitPopped(r *inspect.LogRecord) error {
 }
 
 // visitUnseenPops handles the pops whose messages the second pass has not met.
-func (l *lister) visitUnseenPops() error {
+func (l *lister) visitUnseenPops(ctx context.Context) error {
 	if !l.query.wants(Unacknowledged) {
 		return nil
 	}
 	for _, topic := range slices.Sorted(maps.Keys(l.popped)) {
+		if err := l.visitArchivedPops(ctx, topic); err != nil {
+			return err
+		}
 		for _, at := range slices.SortedFunc(maps.Keys(l.popped[topic]), func(a, b position) int {
 			return cmp.Or(cmp.Compare(a.queueID, b.queueID), cmp.Compare(a.queueOffset, b.queueOffset))
 		}) {
 			if err := l.visitUnseenPop(topic, at); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// visitArchivedPops finds the messages of a topic that only a compaction log or tiered storage has.
+func (l *lister) visitArchivedPops(ctx context.Context, topic string) error {
+	f := inspect.Filter{Topic: topic, FromQueueOffset: math.MaxInt64}
+	for at := range l.popped[topic] {
+		f.FromQueueOffset, f.ToQueueOffset = min(f.FromQueueOffset, at.queueOffset), max(f.ToQueueOffset, at.queueOffset+1)
+	}
+	if f.ToQueueOffset == 0 {
+		return nil
+	}
+	for r, err := range l.dir.WithArchived(ctx, nil, inspect.ArchiveOptions{Filter: f, OlderOnly: true}, l.report) {
+		if err == nil && r.Damaged == "" {
+			err = l.visitPopped(&r)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -87,7 +87,7 @@ func (s *state) retryWaits(group string, r *inspect.LogRecord) bool {
 
 // isRemoved reports whether a trim or the deletion of a topic has ended an item.
 func (l *lister) isRemoved(it *Item, r *inspect.LogRecord) (bool, error) {
-	if _, removed := l.removals.RemovalOf(&r.Record); removed || !systopic.OfGroup(r.Topic) && it.Kind != Unacknowledged {
+	if _, removed := l.removals.RemovalOf(&r.Record); removed || r.Archive != "" || !systopic.OfGroup(r.Topic) && it.Kind != Unacknowledged {
 		return removed, nil
 	}
 	if poppedTopic(string(r.Topic), it.Group) != "" && r.PhysicalOffset < l.removals.DeletedAt(it.Topic) {

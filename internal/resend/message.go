@@ -65,7 +65,7 @@ func (r *run) renew(it *pending.Item) (m *message.Message, err error) {
 	if m.QueueID = r.firstQueue(it); m.Topic != it.Topic || r.ToGroup != "" {
 		m.Properties = m.Properties.Delete(message.PropertyMultiDispatch)
 	}
-	if m.Property(message.PropertyUniqueKey) == "" && !from.InBatch { // lets consumers recognize a repeat
+	if m.Property(message.PropertyUniqueKey) == "" && !from.InBatch && from.Archive == "" { // lets consumers recognize a repeat
 		err = set(m, message.PropertyUniqueKey, from.ID())
 	}
 	if r.ToGroup != "" {

@@ -8,9 +8,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/beyond"
 	"github.com/rocketstore/rocketstore/internal/pending"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -37,7 +41,12 @@ type Cursor struct {
 	Since    int64 `json:"since,omitempty"`
 	Until    int64 `json:"until,omitempty"`
 	Complete bool  `json:"complete,omitempty"`
+	// Archived is the progress in the queues that have a compaction log or tiered storage.
+	Archived inspect.ArchiveProgress `json:"archived,omitempty"`
 }
+
+// IsZero reports whether the cursor begins a new run.
+func (c *Cursor) IsZero() bool { return reflect.ValueOf(*c).IsZero() }
 
 // Job is one run. All its functions but Skip are required.
 type Job struct {
@@ -73,13 +82,14 @@ type run struct {
 	dir    *inspect.Dir
 	tables *pending.Tables
 	cursor Cursor
+	from   int64 // Range.From as the caller gave it
 }
 
 var errLimit = errors.New("the limit is reached")
 
 // Run sends the selected messages that lie after the cursor.
 func Run(ctx context.Context, d *inspect.Dir, j Job, c Cursor) (Totals, error) {
-	r := &run{Job: j, Totals: Totals{LeftOut: map[string]int64{}}, dir: d, tables: pending.LoadTables(d, j.Report), cursor: c}
+	r := &run{Job: j, Totals: Totals{LeftOut: map[string]int64{}}, dir: d, tables: pending.LoadTables(d, j.Report), cursor: c, from: j.Range.From}
 	if c.Complete {
 		return r.Totals, nil
 	}
@@ -108,7 +118,7 @@ func (r *run) begin(ctx context.Context) error {
 		return err
 	}
 	c := &r.cursor
-	if *c != (Cursor{}) {
+	if !c.IsZero() {
 		return r.checkCursor(segments[0])
 	}
 	*c = Cursor{Last: -1, At: segments[0].Start, Since: r.Filter.Since, Until: r.Filter.Until}
@@ -140,7 +150,7 @@ func (r *run) checkCursor(first inspect.Segment) error {
 	if c.At < first.Start {
 		r.Report(inspect.Finding{
 			Kind: inspect.Gap, Severity: inspect.Warning, File: first.File, From: c.At, To: first.Start,
-			Text: fmt.Sprintf("the log from %d to %d was deleted since the last call, so its messages are not sent", c.At, first.Start),
+			Text: fmt.Sprintf("the log from %d to %d was deleted since the last call, so its messages are not sent unless an archive has them", c.At, first.Start),
 		})
 	}
 	return nil
@@ -166,7 +176,7 @@ func (r *run) sendSelection(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return pending.Walk(ctx, r.dir, r.Range, r.Report, func(stored *inspect.LogRecord) error {
+	return pending.WalkOver(ctx, r.dir, r.records(ctx), func(stored *inspect.LogRecord) error {
 		if _, removed := removals.RemovalOf(&stored.Record); removed || systopic.Added(string(stored.Topic)) {
 			return nil
 		}
@@ -186,6 +196,17 @@ func (r *run) sendSelection(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// records yields the records of the range, wherever they lie.
+func (r *run) records(ctx context.Context) iter.Seq2[inspect.LogRecord, error] {
+	progress := inspect.ArchiveProgress{}
+	maps.Copy(progress, r.cursor.Archived)
+	o := inspect.ArchiveOptions{Filter: r.Filter, Range: r.Range, Progress: progress}
+	if r.cursor.Archived = progress; r.cursor.NextInQueue == 0 { // nothing of the log is handled yet
+		o.Range.From = r.from
+	}
+	return r.dir.WithArchived(ctx, r.dir.Log(ctx, r.Range, r.Report), o, r.Report)
 }
 
 // messages returns the selected messages of a record. The id of a batch selects all its messages.
@@ -220,12 +241,14 @@ func (r *run) sendOne(ctx context.Context, it *pending.Item) error {
 		return ctx.Err()
 	} else {
 		r.Failed++
-		if err = fmt.Errorf("%s/%d/%d at %d: %w", from.Topic, from.QueueID, from.QueueOffset, from.PhysicalOffset, err); r.Skip == nil {
+		if err = fmt.Errorf("%s: %w", beyond.Describe(&from.Record), err); r.Skip == nil {
 			return err
 		}
 		r.Skip(err)
 	}
-	r.cursor.At, r.cursor.NextInQueue = from.PhysicalOffset, from.QueueOffset+1
+	if r.cursor.Archived.Pass(from); from.Archive == "" {
+		r.cursor.At, r.cursor.NextInQueue = from.PhysicalOffset, from.QueueOffset+1
+	}
 	if (r.Sent+r.Failed)%saveEvery == 0 {
 		return r.Save(r.cursor)
 	}

@@ -71,7 +71,11 @@ func (r *Record) isRemovedBy(removals *catalog.Table) bool {
 	if removals == nil || r.moved {
 		return false
 	}
-	_, removed := removals.RemovalOf(&r.Record)
+	placed := r.Record
+	if r.Archived() {
+		placed.PhysicalOffset = max(0, r.before-1)
+	}
+	_, removed := removals.RemovalOf(&placed)
 	return removed
 }
 

@@ -22,15 +22,23 @@ import (
 // Line is one record of an export in JSON. The plain fields repeat parts of Record so that people can select and edit
 // lines. On import they override Record, except for PhysicalOffset.
 type Line struct {
-	Topic          string     `json:"topic"`
-	QueueID        int32      `json:"queueId"`
-	QueueOffset    int64      `json:"queueOffset"`
-	PhysicalOffset int64      `json:"physicalOffset"`
-	StoreTimestamp int64      `json:"storeTimestamp"` // ms
-	Record         []byte     `json:"record"`         // as in the log; base64 in JSON
-	Tags           string     `json:"tags,omitempty"`
-	Keys           string     `json:"keys,omitempty"` // separated by spaces
-	Timer          TimerState `json:"timer,omitempty"`
+	Topic          string `json:"topic"`
+	QueueID        int32  `json:"queueId"`
+	QueueOffset    int64  `json:"queueOffset"`
+	PhysicalOffset int64  `json:"physicalOffset"`
+	StoreTimestamp int64  `json:"storeTimestamp"` // ms
+	Record         []byte `json:"record"`         // as in the log; base64 in JSON
+	Tags           string `json:"tags,omitempty"`
+	Keys           string `json:"keys,omitempty"` // separated by spaces
+	Marks
+}
+
+// Marks is what a line says about its record beyond the record's bytes.
+type Marks struct {
+	Timer TimerState `json:"timer,omitempty"`
+	// Archive is "compaction" or "tiered" for a message that the commit log lacks. PhysicalOffset is then -1.
+	Archive   string `json:"archive,omitempty"`
+	Compacted bool   `json:"compacted,omitempty"` // the topic is compacted
 }
 
 // NewLine returns the line for the record r, whose exported bytes are encoded.
@@ -51,6 +59,7 @@ type editedLine struct {
 	Tags, Keys                           *words
 	Tag, Key                             *words // as the flags of storectl spell them
 	Timer                                TimerState
+	Compacted                            json.RawMessage
 
 	// Export does not write these parts of a message, and import cannot change them.
 	Body, Properties, Flag, SysFlag, BornTimestamp, BornHost, StoreHost, ReconsumeTimes, MsgID json.RawMessage
@@ -117,6 +126,7 @@ func parseLine(object []byte) (Record, error) {
 	if r.timer = l.Timer; !slices.Contains([]TimerState{"", TimerWaiting, TimerFinished}, l.Timer) {
 		return r, fmt.Errorf(`"timer" must be %q or %q, not %.40q`, TimerWaiting, TimerFinished, l.Timer)
 	}
+	r.compacted = strings.EqualFold(strings.Trim(string(l.Compacted), `"`), "true")
 	err = errors.Join(
 		l.refuseOtherEdits(), l.applyTopic(&r), l.applyNumbers(&r),
 		setProperty(&r, message.PropertyTags, cmp.Or(l.Tag, l.Tags)),
@@ -145,7 +155,7 @@ func (l *editedLine) applyTopic(r *Record) error {
 	case systopic.BrokerOnly(topic):
 		return fmt.Errorf("topic %s is reserved for the broker: choose another topic", topic)
 	}
-	r.Topic, r.moved = []byte(topic), true
+	r.Topic, r.moved, r.compacted = []byte(topic), true, false // the other topic may need all its messages
 	return nil
 }
 

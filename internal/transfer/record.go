@@ -23,7 +23,9 @@ type Record struct {
 	moved  bool // an edit changed the topic or queue, so QueueOffset means nothing
 	hasCRC bool // the last property is the CRC of the whole record (5.x)
 
-	timer TimerState
+	timer     TimerState
+	compacted bool  // its line says so of its topic
+	before    int64 // of an archived record: the physical offset of the next record of the log
 }
 
 // AppendTo appends the record's bytes to b. It recomputes the CRC of the whole record if the record has one.

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"os"
 	"slices"
 
@@ -36,6 +37,9 @@ type Spool struct {
 	runs   []run
 	byTime bool               // the records come from several stores, so their physical offsets are not comparable
 	first  map[queueKey]int64 // the lowest queue offset in each queue, ignoring moved records
+
+	archived  map[queueKey][]run // of records without a physical offset; their queue offsets ascend
+	compacted map[string]bool    // the topics that the input marks as compacted
 
 	hasTimers      bool           // that the export has not marked as finished
 	finishedTimers map[int64]bool // by Number
@@ -65,8 +69,9 @@ func (r *Record) keepsOffset() bool {
 
 // run is a range of the spool file, with the sort keys of its first record.
 type run struct {
-	from, to            int64
-	physical, storeTime int64
+	from, to  int64
+	order     int64 // the physical offset, or the queue offset of an archived record
+	storeTime int64
 }
 
 // NewSpool reads a whole export into a temporary file in dir. An empty dir means the system's temporary directory.
@@ -76,7 +81,7 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 		return nil, err
 	}
 	_ = os.Remove(file.Name()) // so that a kill leaves nothing behind; on Windows, Close removes the file
-	s := &Spool{file: file, first: make(map[queueKey]int64)}
+	s := &Spool{file: file, first: make(map[queueKey]int64), archived: map[queueKey][]run{}, compacted: map[string]bool{}}
 	if err = s.fill(ctx, in); err == nil && len(s.runs) > 1 {
 		s.byTime, err = s.mixesStores(ctx)
 	}
@@ -108,7 +113,7 @@ func (s *Spool) Close() error { return errors.Join(s.file.Close(), os.RemoveAll(
 func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 	w := bufio.NewWriterSize(s.file, bufferSize)
 	var b []byte
-	var end, physical int64
+	var end, physical, queueOffset int64
 	for r, err := range Read(in) {
 		select {
 		case <-ctx.Done():
@@ -131,11 +136,19 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 		if _, err := w.Write(b); err != nil {
 			return err
 		}
-		if end == 0 || r.PhysicalOffset <= physical {
-			s.runs = append(s.runs, run{from: end, physical: r.PhysicalOffset, storeTime: r.StoreTimestamp})
+		to := end + int64(len(b))
+		switch {
+		case r.Archived():
+			s.noteArchived(r, end, to, queueOffset)
+		case end == 0 || physical < 0 || r.PhysicalOffset <= physical:
+			s.runs = append(s.runs, run{end, to, r.PhysicalOffset, r.StoreTimestamp})
+		default:
+			s.runs[len(s.runs)-1].to = to
 		}
-		end, physical = end+int64(len(b)), r.PhysicalOffset
-		s.runs[len(s.runs)-1].to = end
+		end, physical, queueOffset = to, r.PhysicalOffset, r.QueueOffset
+		if r.compacted && !s.compacted[string(r.Topic)] {
+			s.compacted[string(r.Topic)] = true
+		}
 		s.hasCatalog = s.hasCatalog || catalog.Is(&r.Record)
 		s.noteFirst(r)
 	}
@@ -153,7 +166,7 @@ func (s *Spool) noteFirst(r *Record) {
 func (s *Spool) mixesStores(ctx context.Context) (bool, error) {
 	last := make(map[queueKey]int64)
 	physical := int64(-1)
-	for r, err := range s.All() {
+	for r, err := range s.ofLog() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return false, err
 		}
@@ -174,6 +187,33 @@ func (s *Spool) mixesStores(ctx context.Context) (bool, error) {
 func (s *Spool) All() iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		s.Duplicates, s.Removed = 0, 0
+		unlessRemoved := func(r *Record, err error) bool {
+			if err == nil && r.isRemovedBy(s.removals) && !RollBack(&r.Record) {
+				s.Removed++
+				return true
+			}
+			return yield(r, err)
+		}
+		archived := s.newArchiveMerge(unlessRemoved)
+		for r, err := range s.ofLog() {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if !archived.upTo(r) || !unlessRemoved(r, nil) {
+				return
+			}
+		}
+		archived.upTo(nil)
+	}
+}
+
+// Compacted returns the topics that were compacted in the source, sorted.
+func (s *Spool) Compacted() []string { return slices.Sorted(maps.Keys(s.compacted)) }
+
+// ofLog yields each record that has a physical offset once, in order.
+func (s *Spool) ofLog() iter.Seq2[*Record, error] {
+	return func(yield func(*Record, error) bool) {
 		runs := &runHeap{runs: slices.Clone(s.runs), byTime: s.byTime}
 		heap.Init(runs)
 		var r Record
@@ -187,7 +227,7 @@ func (s *Spool) All() iter.Seq2[*Record, error] {
 			}
 			// A run's keys are updated only here, when its next record has been read. Another run may then come first.
 			from := top.from
-			top.physical, top.storeTime = r.PhysicalOffset, r.StoreTimestamp
+			top.order, top.storeTime = r.PhysicalOffset, r.StoreTimestamp
 			if heap.Fix(runs, 0); top.from != from {
 				continue
 			}
@@ -197,8 +237,6 @@ func (s *Spool) All() iter.Seq2[*Record, error] {
 			switch {
 			case bytes.Equal(b, previous):
 				s.Duplicates++
-			case r.isRemovedBy(s.removals) && !RollBack(&r.Record):
-				s.Removed++
 			case !yield(&r, nil):
 				return
 			}
@@ -248,5 +286,5 @@ func (h *runHeap) Less(i, j int) bool {
 	if h.byTime && a.storeTime != b.storeTime {
 		return a.storeTime < b.storeTime
 	}
-	return cmp.Or(cmp.Compare(a.physical, b.physical), cmp.Compare(a.from, b.from)) < 0
+	return cmp.Or(cmp.Compare(a.order, b.order), cmp.Compare(a.from, b.from)) < 0
 }

@@ -36,11 +36,11 @@ func (e *Expr) fields() map[string]term {
 	add(text, e.realTopic, "realTopic")
 	add(number, func() value { return intValue(int64(e.record.QueueID)) }, "queue", "queueId")
 	add(number, func() value { return intValue(e.record.QueueOffset) }, "queueOffset")
-	add(number, func() value { return intValue(e.record.PhysicalOffset) }, "offset", "physicalOffset")
+	add(number, func() value { return e.ifInLog(intValue(e.record.PhysicalOffset)) }, "offset", "physicalOffset")
 	add(text, func() value { return e.storedProperty(message.PropertyTags) }, "tag")
 	add(list, e.keyList, "keys")
 	add(text, func() value { return e.storedProperty(message.PropertyUniqueKey) }, "id")
-	add(text, func() value { return textValue([]byte(e.record.ID())) }, "msgId")
+	add(text, func() value { return e.ifInLog(textValue([]byte(e.record.ID()))) }, "msgId")
 	add(object, e.allProperties, "properties")
 	add(instant, func() value { return value{kind: instant, n: e.record.StoreTimestamp * 1000} }, "stored", "storeTime")
 	add(instant, func() value { return value{kind: instant, n: e.record.BornTimestamp * 1000} }, "born", "bornTime")
@@ -56,6 +56,14 @@ func (e *Expr) fields() map[string]term {
 	add(missing, e.body, "body")
 	add(text, e.bodyText, "text")
 	return all
+}
+
+// ifInLog returns v, unless the message comes from an archive and so has no place in the commit log.
+func (e *Expr) ifInLog(v value) value {
+	if e.record.PhysicalOffset < 0 {
+		return value{}
+	}
+	return v
 }
 
 // escapeMark is part of every escaped name and header.

@@ -71,8 +71,9 @@ func (p problem) String() string {
 
 // tally counts the messages that were skipped for one reason.
 type tally struct {
-	count, physicalOffset int64
-	first                 problem
+	count int64
+	place string
+	first problem
 }
 
 // maxSource limits an expression, in bytes.
@@ -98,10 +99,12 @@ func Compile(expr string, d *body.Decoder) (*Expr, error) {
 func (e *Expr) Match(r *commitlog.Record) bool {
 	e.record, e.hasDecoded, e.scratch, e.steps, e.problem = r, false, e.scratch[:0], 0, problem{}
 	v := e.root.eval()
-	if !v.known() && e.problem.reason != fieldMissing && r.PhysicalOffset >= e.CountFrom && !isBookkeeping(r) {
+	if !v.known() && e.problem.reason != fieldMissing && (r.PhysicalOffset >= e.CountFrom || r.PhysicalOffset < 0) && !isBookkeeping(r) {
 		t := &e.skipped[e.problem.reason]
 		if t.count++; t.count == 1 {
-			t.physicalOffset, t.first = r.PhysicalOffset, e.problem
+			if t.place, t.first = fmt.Sprint("offset ", r.PhysicalOffset), e.problem; r.PhysicalOffset < 0 {
+				t.place = fmt.Sprintf("%s/%d/%d", r.Topic, r.QueueID, r.QueueOffset)
+			}
 		}
 	}
 	return v.is(true)
@@ -131,7 +134,7 @@ func (e *Expr) Warnings() (list []string) {
 			if t.count == 1 {
 				noun = "message"
 			}
-			list = append(list, fmt.Sprintf("skipped %d %s %s; first at offset %d: %s", t.count, noun, what, t.physicalOffset, t.first))
+			list = append(list, fmt.Sprintf("skipped %d %s %s; first at %s: %s", t.count, noun, what, t.place, t.first))
 		}
 	}
 	return list
