@@ -57,3 +57,31 @@ func ExampleBatch_SetValue() {
 	fmt.Printf("%s\n", sessions)
 	// Output: map[session/till-7:open]
 }
+
+func ExampleStore_Last() {
+	ctx := context.Background()
+	store, err := rocketstore.Open("", &rocketstore.Options{
+		FS: memfs.New(), SegmentSize: 1 << 20, QueueSegmentSize: 20_000, NoIndex: true,
+		Compaction: rocketstore.Compaction{SegmentSize: 1 << 20, QueueSegmentSize: 100_000},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := store.SetCompacted("Prices"); err != nil {
+		log.Fatal(err)
+	}
+	for _, price := range []string{"1.08", "1.09", ""} {
+		if _, err := store.Put(ctx, &message.Message{Topic: "Prices", Body: []byte(price), Properties: "KEYS\x01EUR\x02"}); err != nil {
+			log.Fatal(err)
+		}
+		record, ok, err := store.Last(ctx, "Prices", 0, "EUR")
+		fmt.Printf("%q %v %v\n", record.Body, ok, err)
+	}
+	if err := store.Close(ctx); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// "1.08" true <nil>
+	// "1.09" true <nil>
+	// "" false <nil>
+}
