@@ -137,7 +137,9 @@ func (y *layout) followTheirs() {
 		clear(y.units)
 	case len(logs.old) > 0:
 		last := slices.Max(logs.old.starts())
-		maps.DeleteFunc(y.logs, func(start int64, _ found) bool { return start < last && len(logs.output) > 0 && y.units[start].path == "" })
+		maps.DeleteFunc(y.logs, func(start int64, _ found) bool {
+			return start < last && len(logs.output) > 0 && y.units[start].path == ""
+		})
 		for start, f := range logs.old {
 			if len(logs.output) > 0 || y.logs[start].path == "" && y.units[start].path != "" {
 				y.logs[start] = f

@@ -5,8 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path"
+	"runtime"
 	"slices"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // output returns an empty log in the place where a round writes.
@@ -43,6 +47,7 @@ func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) er
 		return err == nil
 	})
 	err = cmp.Or(err, scanErr, out.sync(), out.Close())
+	defer l.holdOpen(last.Start)()
 	return l.change(func() error {
 		if err == nil {
 			err = l.swap(out, last, covered)
@@ -52,6 +57,26 @@ func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) er
 		}
 		return errors.Join(err, removeAll(l.dir.fsys, out.scratch))
 	})
+}
+
+// holdOpen keeps the files up to a position open until release. Freeing their blocks is slow, and would prolong the swap.
+func (l *Log) holdOpen(upTo int64) (release func()) {
+	var held []mappedfile.File
+	for _, p := range l.Files() {
+		if p.Start > upTo || len(held) >= maxOpen || runtime.GOOS == "windows" { // it cannot replace an open file
+			break
+		}
+		for _, name := range []string{p.Log, p.Units} {
+			if f, err := l.dir.fsys.OpenFile(name, os.O_RDONLY, 0); err == nil {
+				held = append(held, f)
+			}
+		}
+	}
+	return func() {
+		for _, f := range held {
+			_ = f.Close() // nothing was written
+		}
+	}
 }
 
 // swap puts the files of out in the place of all up to last.
