@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -34,6 +35,8 @@ type writePath interface {
 	shareOffsets() error
 	// sharesTables reports whether others than the store may write the tables of config/.
 	sharesTables() bool
+	// membership returns nil unless a group decides which topics are compacted.
+	membership() *compactor.Membership
 	// allowExpiry returns nil once the log before a physical offset may be deleted.
 	allowExpiry(before int64) error
 	// paceFeed is called before bytes of another log are appended.
@@ -253,6 +256,8 @@ func (p lonePath) saveTable(t config.Table) error {
 	return config.SaveChanges[mappedfile.File](p.store.fsys, t)
 }
 
+func (p lonePath) membership() *compactor.Membership { return nil }
+
 func (p lonePath) shareOffsets() error     { return nil }
 func (p lonePath) sharesTables() bool      { return len(p.store.opts.Tables) > 0 }
 func (p lonePath) allowExpiry(int64) error { return nil }
@@ -345,9 +350,22 @@ func (p *groupPath) waitDurable(_ context.Context, offset int64) error {
 
 func (p *groupPath) saveTable(t config.Table) error { return p.group.SaveTable(t) }
 func (p *groupPath) sharesTables() bool             { return true }
-func (p *groupPath) allowExpiry(before int64) error { return p.group.Expire(before) }
 func (p *groupPath) leads() bool                    { return p.leading.Load() }
 func (p *groupPath) checkDir() error                { return nil }
+
+func (p *groupPath) allowExpiry(before int64) error {
+	if err := p.group.Expire(before); err != nil {
+		return err
+	}
+	return p.store.compactor.Secure(context.Background(), before) // the group may have agreed on a compacted topic first
+}
+
+func (p *groupPath) membership() *compactor.Membership {
+	if group, ok := p.group.(compactor.Group); ok {
+		return group.Membership()
+	}
+	return nil
+}
 
 func (p *groupPath) loadTable(t config.Table) error {
 	if group, ok := p.group.(interface{ LoadTable(t config.Table) error }); ok {

@@ -146,6 +146,7 @@ func TestAnOlderMemberAndAFollowerRefuseRemovalsAndValues(t *testing.T) {
 		require.ErrorIs(t, err, errors.ErrUnsupported)
 		require.ErrorContains(t, err, kindCatalog)
 	}
+	require.ErrorContains(t, g.try(func(t *Term) error { return t.Store().SetCompacted("K") }), kindCompaction)
 	g.requireEqual(0, 1, 2)
 	g.kill(1, 2)
 	g.await("the end of the term", func() bool { return g.members[0].term.Load() == nil })

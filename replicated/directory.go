@@ -121,15 +121,20 @@ func (m *Member) examineDirectory() (err error) {
 	return err
 }
 
-// brokerTables returns the tables that a group keeps.
+// brokerTables returns the tables that a group keeps, the topics first.
 func brokerTables() []config.Table {
 	return []config.Table{new(config.Topics), new(config.SubscriptionGroups), new(config.QueueLocks)}
 }
 
 // writeTables brings the files of config/ up to date. The member never reads them; tools and plain brokers do.
 func (m *Member) writeTables() error {
+	m.writing.Lock()
+	defer m.writing.Unlock()
 	m.mu.Lock()
 	tables := maps.Clone(m.state.Tables)
+	if p := m.policy.Load(); p != nil && p.Index > m.state.Index { // the file is newer
+		delete(tables, topicsFile())
+	}
 	m.mu.Unlock()
 	for _, t := range brokerTables() {
 		if name := t.File(); tables[name] != nil && !bytes.Equal(tables[name], m.written[name]) {

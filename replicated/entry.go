@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/compactlog"
 )
 
 // entry is one command in raft's log. Integers are big-endian.
@@ -45,6 +46,7 @@ type edit struct {
 	Tables  map[string][]byte              `json:"tables,omitempty"`
 	Start   int64                          `json:"start,omitempty"` // retention deletes the log before it
 	Peers   []string                       `json:"peers,omitempty"`
+	Sizes   compactlog.Sizes               `json:"sizes,omitzero" kind:"compacted topics"`
 }
 
 func (e *entry) encode() []byte {

@@ -180,6 +180,9 @@ func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*s
 			return nil, err
 		}
 	}
+	if err := m.foundPolicy(s, store, tables[0].(*config.Topics)); err != nil {
+		return nil, err
+	}
 	sums, err := sumsOf(store)
 	s.Sums, s.Time = sums, lastStoreTime(m.ctx, store)
 	return s, err

@@ -49,6 +49,9 @@ func (f fsm) apply(l *raft.Log) error {
 	if err := f.writeLog(e.place, e.log); err != nil {
 		return err
 	}
+	if err := f.applyPolicy(e.edit, l.Index); err != nil {
+		return err
+	}
 	machine := f.machine.Load()
 	f.appliedBytes.Add(int64(len(l.Data)))
 	f.mu.Lock()
@@ -163,6 +166,9 @@ func (f fsm) Restore(r io.ReadCloser) error {
 // install makes a snapshot the member's state.
 func (f fsm) install(s *state) error {
 	if err := f.checkKind(s.Kinds...); err != nil {
+		return err
+	}
+	if err := f.followPolicy(s.Compaction, s.Index, s.Tables); err != nil {
 		return err
 	}
 	if err := f.machine.Load().Restore(f.ctx, s.forStore()); err != nil {

@@ -22,7 +22,7 @@ import (
 
 // knownKinds returns the kinds that this release can apply, oldest first. A member that knows one knows the earlier ones.
 // The changes of the first release have no kind.
-func knownKinds() []string { return []string{kindBatches, kindTimers, kindCatalog} }
+func knownKinds() []string { return []string{kindBatches, kindTimers, kindCatalog, kindCompaction} }
 
 // kindTimers is the kind of timers and of the records of work queues. A leader that did not know them would deliver nothing.
 const kindTimers = "timers and work queues"

@@ -36,8 +36,11 @@ type Member struct {
 	files   *raftFiles                               // set before raft
 	newest  atomic.Pointer[position]                 // of all members; see findGoal
 
-	appliedBytes atomic.Int64      // size of the entries since the last snapshot
-	written      map[string][]byte // content of the tables' files; only writeTables uses it
+	appliedBytes atomic.Int64 // size of the entries since the last snapshot
+
+	writing sync.Mutex                  // held while the tables' files change; taken before mu
+	written map[string][]byte           // their content
+	policy  atomic.Pointer[savedPolicy] // nil until a topic is compacted
 
 	health  health
 	mending mending
@@ -243,7 +246,7 @@ func (m *Member) current() state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state
-	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers, Kinds: s.Kinds}
+	return state{Index: s.Index, Start: s.Start, End: s.End, Peers: s.Peers, Kinds: s.Kinds, Compaction: s.Compaction}
 }
 
 // setWaiting records and logs what the member waits for.

@@ -62,7 +62,11 @@ func (r replicator) SaveTable(t config.Table) error {
 	if t := r.member.term.Load(); bytes.Equal(text, agreed) && t != nil && !t.proposer.failed.Load() {
 		return nil
 	}
-	return r.propose(nil, &edit{Tables: map[string][]byte{t.File(): text}})
+	e := &edit{Tables: map[string][]byte{t.File(): text}}
+	if err := r.member.markCompaction(e); err != nil {
+		return err
+	}
+	return r.propose(nil, e)
 }
 
 func (r replicator) propose(c *rocketstore.Change, e *edit) error {

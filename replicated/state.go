@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -31,6 +32,8 @@ type state struct {
 	Tables  map[string][]byte                 `json:"tables"`          // by file name
 	Kinds   []string                          `json:"kinds,omitempty"` // that the group has used
 
+	Compaction compactor.Policy `json:"compaction,omitzero"`
+
 	noted []rocketstore.ConsumerProgress // by the batches of the last entry
 }
 
@@ -46,6 +49,9 @@ func readState(r io.Reader) (*state, error) {
 	err := json.NewDecoder(r).Decode(s)
 	if err == nil {
 		err = checkFormat(s.Format)
+	}
+	if err == nil && !slices.Contains(s.Kinds, kindCompaction) { // earlier releases kept the attribute without following it
+		s.Compaction, _, err = withTopics(s.Compaction, s.Tables[topicsFile()], 0)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raft's snapshot: %w", err)

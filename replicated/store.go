@@ -24,6 +24,9 @@ import (
 // built again, since recovery would reserve the offsets of the lost messages.
 func (m *Member) openStore() error {
 	o, err := m.identity.Layout.fill(m.opts.Store)
+	if err == nil {
+		err = m.loadPolicy(&o.Compaction)
+	}
 	if err != nil {
 		return err
 	}

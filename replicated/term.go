@@ -51,13 +51,7 @@ func (t *Term) Verify() error {
 }
 
 // LoadTable fills an empty table with what a leader last passed to [rocketstore.Store.SaveTable].
-func (t *Term) LoadTable(table config.Table) error {
-	text := t.member.Table(table.File())
-	if text == nil {
-		return nil
-	}
-	return config.Decode(text, table)
-}
+func (t *Term) LoadTable(table config.Table) error { return replicator{t.member}.LoadTable(table) }
 
 // lead runs one term.
 func (m *Member) lead(number uint64) error {

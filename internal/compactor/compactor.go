@@ -49,15 +49,17 @@ type Options struct {
 	EditTopics func(edit func(*config.Topics) bool) error
 	// SharedTables reports that others write that table too.
 	SharedTables bool
-	Logger       *slog.Logger
+	// Member is nil unless the store belongs to a [Group].
+	Member *Membership
+	Logger *slog.Logger
 }
 
 // Service implements [service.Service]. Lock order: rewriting, copying, a queue's keys, mu.
 type Service struct {
 	service.Passive
-	store service.Store
-	opts  Options
-	dir   *compactlog.Dir
+	store  service.Store
+	opts   Options
+	policy atomic.Pointer[Policy] // of a member
 
 	rewriting service.Turn // held while files are replaced or removed, or an index changes
 	copying   service.Turn // held while messages are appended
@@ -66,6 +68,7 @@ type Service struct {
 	closed    atomic.Bool
 
 	mu     sync.RWMutex
+	dir    *compactlog.Dir
 	queues map[compactlog.Name]*queue // also those of topics that are no longer compacted
 }
 

@@ -21,14 +21,9 @@ import (
 
 // Open reads the policies and the files after recovery, and makes the copies agree with the commit log.
 func (s *Service) Open(unclean bool) (notices []compactlog.Notice, err error) {
-	topics, err := compactlog.Topics(s.opts.FS)
-	if err != nil {
+	if err := s.openDir(); err != nil {
 		return nil, err
 	}
-	if s.dir, err = compactlog.Open(s.opts.FS, compactlog.Options{ReadOnly: s.opts.ReadOnly, Sizes: s.opts.Sizes}); err != nil {
-		return nil, err
-	}
-	s.setTopics(topics)
 	notices = s.dir.Notices()
 	for _, name := range s.dir.Queues() {
 		log, err := s.dir.Open(name)
@@ -54,7 +49,7 @@ func (q *queue) open(unclean bool) (string, error) {
 	if err := q.index.Load(func(s keyindex.Span) bool { return s.To <= q.copied() && s.Witness == q.witness(s.To) }); err != nil {
 		return "", err
 	}
-	if !q.Has(q.name.Topic) {
+	if !q.Has(q.name.Topic) && q.opts.Member == nil { // the files of a member may be ahead of its policy
 		q.orphan = q.source() == nil
 		if q.unchecked.Store(true); q.copied() <= q.floor() {
 			return "", nil

@@ -22,6 +22,9 @@ var (
 
 // Follow takes the policies from a table that was just saved. It waits only if a topic has files left over.
 func (s *Service) Follow(table *config.Topics) error {
+	if s.opts.Member != nil { // the group has called Agree
+		return nil
+	}
 	var topics []string
 	for name, t := range table.Table.All() {
 		if compactlog.IsCompacted(t) {
@@ -41,7 +44,7 @@ func (s *Service) Follow(table *config.Topics) error {
 }
 
 func (s *Service) setTopics(topics []string) {
-	if s.store.Encoder().Compacted.Set(topics, s.dir.Sizes().MaxRecord()); len(topics) > 0 {
+	if s.store.Encoder().Compacted.Set(topics, s.Sizes().MaxRecord()); len(topics) > 0 {
 		s.use()
 	}
 }

@@ -22,6 +22,7 @@ import (
 type queue struct {
 	*Service
 	name  compactlog.Name
+	dir   *compactlog.Dir
 	log   *compactlog.Log
 	index *keyindex.Index
 	loops loops
@@ -42,7 +43,7 @@ type queue struct {
 
 func (s *Service) newQueue(name compactlog.Name, log *compactlog.Log) *queue {
 	index := keyindex.New(s.opts.FS, path.Join(compactlog.OwnRoot, name.String(), "keys"), s.opts.ReadOnly)
-	return &queue{Service: s, name: name, log: log, index: index, keys: service.NewTurn(), loops: loops{at: map[*atomic.Int64]bool{}}}
+	return &queue{Service: s, name: name, dir: s.dir, log: log, index: index, keys: service.NewTurn(), loops: loops{at: map[*atomic.Int64]bool{}}}
 }
 
 func (q *queue) wrap(err error) error {
@@ -61,7 +62,10 @@ func (q *queue) source() *consumequeue.Queue {
 }
 
 // logged returns the queue offsets that the commit log has.
-func (q *queue) logged() (first, end int64) { return q.opts.Bounds(q.source()) }
+func (q *queue) logged() (first, end int64) {
+	first, end = q.opts.Bounds(q.source())
+	return max(first, min(end, q.agreedFirst())), end
+}
 
 func (q *queue) floor() int64 {
 	floor, _ := q.opts.Removals.ArchiveFloor(q.source())

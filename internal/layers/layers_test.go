@@ -164,7 +164,7 @@ var table = map[string]layer{
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
 	"replica":                  {join(network, ".", "internal/progress", "internal/protect", "internal/batchlog", "commitlog", "recovery", "mappedfile", "timerlog"), nil},
-	"replicated":               {join(formats, ".", "internal/progress", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
+	"replicated":               {join(formats, ".", "internal/compactor", "internal/progress", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
 	"broker":                   {join(network, ".", "internal/progress", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/unread", "commitlog", "internal/keeper", "internal/recall", "internal/timer", "internal/timerindex", "timerlog"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/embedding":       {[]string{"public"}, nil},

@@ -1,0 +1,119 @@
+package compactor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+)
+
+// Group is a group that tells its members which topics are compacted. Their config/topics.json does not count, because it lags.
+type Group interface {
+	// Membership is called for each store that is opened for the group.
+	Membership() *Membership
+}
+
+// Membership is what the service of a group's member starts with.
+type Membership struct {
+	// Policy is the last one that was passed to [Service.Agree], or nil.
+	Policy *Policy
+	// Sizes apply until the member has files, or the group has sizes.
+	Sizes compactlog.Sizes
+}
+
+// Policy is what a group has agreed on. Its map never changes.
+type Policy struct {
+	// Topics holds the physical offset at which the group's log started when each topic became compacted. Older messages are
+	// not copied, because other members may have deleted them.
+	Topics map[string]int64 `json:"topics,omitempty"`
+	// Sizes are the same for all members, because they limit a message.
+	Sizes compactlog.Sizes `json:"sizes,omitzero"`
+}
+
+// Equal reports whether two policies are the same.
+func (p Policy) Equal(other Policy) bool {
+	return p.Sizes == other.Sizes && maps.Equal(p.Topics, other.Topics)
+}
+
+// Agree replaces [Service.Follow] for a member.
+func (s *Service) Agree(ctx context.Context, p Policy) error {
+	if p.Sizes.Log > 0 && p.Sizes != s.Sizes() {
+		if err := s.Pause(ctx, func() error { return s.resize(p.Sizes) }); err != nil {
+			return err
+		}
+	}
+	s.policy.Store(&p)
+	s.setTopics(slices.Collect(maps.Keys(p.Topics)))
+	return nil
+}
+
+// Sizes returns the sizes of the files.
+func (s *Service) Sizes() compactlog.Sizes {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.dir.Sizes()
+}
+
+// resize fails if there are files. The caller holds both turns.
+func (s *Service) resize(sizes compactlog.Sizes) error {
+	dir, err := compactlog.Open(s.opts.FS, compactlog.Options{Sizes: sizes})
+	if err != nil || len(dir.Queues()) > 0 {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dir = dir
+	clear(s.queues)
+	return nil
+}
+
+// openDir opens the folder, and sets the compacted topics.
+func (s *Service) openDir() (err error) {
+	m := s.opts.Member
+	if s.dir, err = compactlog.Open(s.opts.FS, compactlog.Options{ReadOnly: s.opts.ReadOnly, Sizes: s.opts.Sizes}); err != nil {
+		return err
+	}
+	if m != nil && m.Sizes.Log > 0 && len(s.dir.Queues()) == 0 {
+		if err := s.resize(m.Sizes); err != nil {
+			return err
+		}
+	}
+	if m != nil && m.Policy != nil {
+		return s.Agree(context.Background(), *m.Policy)
+	}
+	topics, err := compactlog.Topics(s.opts.FS)
+	s.setTopics(topics)
+	return err
+}
+
+// agreedFirst returns the first queue offset that a member may copy, or 0 if it has no older messages.
+func (q *queue) agreedFirst() (first int64) {
+	if p := q.policy.Load(); p != nil && q.source() != nil {
+		if start, _ := q.store.Reader().Bounds(); start < p.Topics[q.name.Topic] {
+			first, _ = q.source().MinFor(p.Topics[q.name.Topic]) // reading the queue reports a failure
+		}
+	}
+	return first
+}
+
+// Found prepares the table of a lone store that founds a group, and reports whether it has changed it. Left-over files are refused:
+// a member takes all its files for those of the group, but these may belong to an earlier topic of their name.
+func (s *Service) Found(ctx context.Context, table *config.Topics) (changed bool, _ error) {
+	for _, topic := range slices.Sorted(s.store.Encoder().Compacted.All()) {
+		if t, ok := table.Table.Get(topic); !ok || !compactlog.IsCompacted(t) { // the table was lost
+			changed = s.enter(table, topic) || changed
+		}
+	}
+	return changed, s.rewriting.Do(ctx, func() error {
+		return each(s.all(), func(q *queue) error {
+			if err := q.followRemovals(ctx); err != nil || s.Has(q.name.Topic) || q.copied() == 0 {
+				return err
+			}
+			return fmt.Errorf("a group cannot begin with the files of a topic that lacks %s: restore config/topics.json, "+
+				"or move the topic's folders out of %s and %s", compactlog.PolicyAttribute, compactlog.LogRoot, compactlog.UnitRoot)
+		})
+	})
+}
