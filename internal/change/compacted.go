@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -47,14 +48,25 @@ func (c *Compacted) All() iter.Seq[string] { return maps.Keys(c.load()) }
 
 // Check refuses a message that the compaction log of its topic could not take, once it has grown by some bytes.
 func (c *Compacted) Check(m *message.Message, growth int) error {
-	limit := c.load()[m.Topic]
-	if limit == 0 {
+	if !c.Has(m.Topic) {
 		return nil
 	}
-	if key, _ := m.Properties.Get(message.PropertyKeys); strings.TrimFunc(key, compactlog.IsBlank) == "" {
+	if key, _ := m.Properties.Get(message.PropertyKeys); strings.TrimFunc(key, compactlog.IsBlank) == "" && !isRecall(m.Properties) {
 		return &commitlog.LimitError{What: "key", Text: m.Topic + " is a compacted topic, so each message needs the property " + message.PropertyKeys}
 	}
-	if size := int64(maxOverhead + len(m.Topic) + len(m.Body) + len(m.Properties) + growth); size > limit {
+	return c.CheckSize(m.Topic, len(m.Body)+len(m.Properties)+growth)
+}
+
+// isRecall reports whether a message only ends a timer, and so never reaches its topic.
+func isRecall(p message.Properties) bool {
+	_, recalls := p.Get(timerindex.PropertyRecall)
+	_, timed := p.Get(message.PropertyTimerDeliverMillis)
+	return recalls && timed
+}
+
+// CheckSize refuses a body and properties of that many bytes, if the compaction log of a topic could not take them.
+func (c *Compacted) CheckSize(topic string, bytes int) error {
+	if size, limit := int64(maxOverhead+len(topic)+bytes), c.load()[topic]; limit > 0 && size > limit {
 		return &commitlog.LimitError{What: "record of a compacted topic", Size: size, Limit: limit}
 	}
 	return nil

@@ -74,6 +74,14 @@ func (e *Encoder) WithoutTransaction(m *message.Message) *message.Message {
 
 // Check refuses a message that the store can never hold in its queue.
 func (e *Encoder) Check(m *message.Message) error {
+	if err := e.CheckHeader(m); err != nil || !e.Compacted.Any() {
+		return err
+	}
+	return e.Compacted.Check(m, 0)
+}
+
+// CheckHeader is the part of Check that needs neither the body nor the properties.
+func (e *Encoder) CheckHeader(m *message.Message) error {
 	if !message.ValidTopic(m.Topic) {
 		return &commitlog.LimitError{What: "topic", Text: fmt.Sprintf("%q: %s", m.Topic, naming.Want)}
 	}
@@ -92,8 +100,6 @@ func (e *Encoder) Check(m *message.Message) error {
 		return &commitlog.LimitError{What: "inner batch", Text: "writing to batch queues is not supported"}
 	case m.SysFlag.Transaction() == message.FlagRollback:
 		return &commitlog.LimitError{What: "transaction", Text: "use EndTransaction to roll back"}
-	case e.Compacted.Any():
-		return e.Compacted.Check(m, 0)
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ var table = map[string]layer{
 	"recovery":                 {join(formats, "internal/derive", "internal/timerindex", "mappedfile", "dialect", "message"), below},
 	"internal/mend":            {[]string{"commitlog", "recovery", "internal/derive", "mappedfile"}, nil},
 	"internal/progress":        {[]string{"internal/batchlog", "commitlog", "mappedfile", "config"}, nil},
-	"internal/change":          {[]string{"internal/progress", "compactlog", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},
+	"internal/change":          {[]string{"internal/progress", "internal/timerindex", "compactlog", "commitlog", "consumequeue", "mappedfile", "message", "dialect"}, nil},
 	"internal/reader":          {[]string{"internal/pagecache", "internal/prefetch", "internal/mend", "recovery", "internal/derive", "commitlog", "consumequeue", "mappedfile", "message"}, nil},
 	"internal/logdirs":         {[]string{"recovery", "internal/derive", "mappedfile", "config"}, nil},
 	"internal/service":         {[]string{"internal/change", "internal/reader", "internal/progress", "commitlog", "message", "config"}, nil},

@@ -184,7 +184,10 @@ func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid
 			return service.QueueError(err)
 		}
 	}
-	if err := e.Check(&message.Message{Topic: q.Topic(), SysFlag: r.SysFlag}); err != nil {
+	if err := e.CheckHeader(&message.Message{Topic: q.Topic(), SysFlag: r.SysFlag}); err != nil {
+		return err
+	}
+	if err := e.Compacted.CheckSize(q.Topic(), len(r.Body)+len(p.properties)); err != nil {
 		return err
 	}
 	return p.replaceByCopy(at, r, q.Topic(), t.QueueID, plain)

@@ -1,0 +1,26 @@
+package storetest
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/stretchr/testify/require"
+)
+
+func TestTimersOfACompactedTopicArriveOrAreRecalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPrices(t, func(o *rocketstore.Options) { o.Now, o.HoldDelayed = nil, false })
+		for _, properties := range []message.Properties{"KEYS\x01a\x02", "KEYS\x01b\x02UNIQ_KEY\x01U\x02", "TIMER_DEL_UNIQKEY\x01Prices+U\x02"} {
+			m := &message.Message{Topic: "Prices", Body: []byte("1"), Properties: properties}
+			m.SetDeliverAt(time.Now().Add(2 * time.Second))
+			_, err := p.Put(t.Context(), m)
+			require.NoError(t, err)
+		}
+		time.Sleep(4 * time.Second)
+		p.want["a"] = "1"
+		p.check()
+	})
+}
