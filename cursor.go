@@ -45,6 +45,7 @@ func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
 			yield(commitlog.Record{}, err)
 			return
 		}
+		info.Min = c.store.firstFor(c.store.queues.Lookup(info.Topic, info.QueueID), from, info.Min)
 		outside := from != FromOldest && c.store.misses(info, from) || c.store.pastEnd(info, from)
 		if outside && !yield(commitlog.Record{}, &OffsetError{info, from}) {
 			return

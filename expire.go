@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -168,8 +167,10 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		if run.files > 0 && n >= run.files || due == notDue {
 			break
 		}
-		if r.store.tiered && due != forced && !run.agreed {
-			return errTiered
+		if due != forced && !run.agreed && !r.rules.IgnoreUploads {
+			if err := r.store.tiered.CheckUploaded(f.Start + r.store.log.SegmentSize()); err != nil {
+				return err
+			}
 		}
 		if debts == nil {
 			defer r.store.jobs.Unfence()
@@ -208,11 +209,6 @@ func (r *retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 	return nil
 }
 
-// errTiered stops deletion, because the store cannot tell which messages are uploaded. RocketMQ destroys the tiered copy of
-// a queue whose next message is gone.
-var errTiered = errors.New("old segments stay, because RocketMQ may not have uploaded them to tiered storage yet: delete them by force, " +
-	"or remove " + unread.TieredMetadata + ", its .bak and " + unread.TieredIndexDir + " if you have given tiered storage up")
-
 // errStopDeleting ends dueFiles early.
 var errStopDeleting = errors.New("no more segments can be deleted")
 
@@ -235,7 +231,7 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 		}
 		end := f.Start + r.store.log.SegmentSize()
 		if err == nil {
-			err = r.store.compactor.Secure(ctx, end)
+			err = errors.Join(r.store.compactor.Secure(ctx, end), r.store.tiered.SaveFloors())
 		}
 		if err == nil && !run.agreed {
 			err = r.store.path.allowExpiry(end)
@@ -251,6 +247,7 @@ func (r *retainer) deleteLog(ctx context.Context, run *expiry) error {
 		r.recordDeleted(run, names, f.Length)
 		if len(names) > 0 {
 			run.Dropped.add(owed)
+			err = errors.Join(err, r.store.tiered.SaveFloors()) // a full disk has room now
 			if r.store.progress.Overdue() {
 				err = errors.Join(err, r.saveNotedOffsets())
 			}
@@ -396,12 +393,12 @@ func (r *retainer) trimDerived(ctx context.Context, run *expiry) error {
 // trimQueue deletes a queue's files before the start of the log and raises its minimum. It returns the file names and
 // the number of queue offsets removed.
 func (r *retainer) trimQueue(q *consumequeue.Queue, start int64) (names []string, gone int64, err error) {
-	before, _ := r.store.visible(q)
+	before, _ := r.store.inLog(q)
 	if names, err = q.DeleteBefore(start); err == nil {
 		err = q.SetMin(start)
 	}
-	after, _ := r.store.visible(q)
-	return names, max(0, after-before), err
+	after, _ := q.Bounds()
+	return names, r.unarchived(q, before, after), err
 }
 
 func (r *retainer) indexLength() int64 {
@@ -457,14 +454,12 @@ func (r *retainer) preview(ctx context.Context, run *expiry, out *Expired) error
 
 func (r *retainer) previewQueues(run *expiry, out *Expired, add func([]mappedfile.SegmentInfo)) error {
 	for q := range r.store.queues.All() {
-		before, _ := r.store.visible(q)
+		before, _ := r.store.inLog(q)
 		after, err := q.MinFor(out.LogStart)
 		if err != nil {
 			return err
 		}
-		if !r.store.compactor.Has(q.Topic()) {
-			out.Messages += max(0, after-before)
-		}
+		out.Messages += r.unarchived(q, before, after)
 		if run.sweep && r.isIdle(q, out.LogStart) {
 			out.Queues = append(out.Queues, q.Dir())
 			add(q.Segments())

@@ -147,6 +147,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		}
 		res.Min, res.Max = s.visible(q)
 	}
+	res.Min = s.firstFor(q, req.Offset, res.Min)
 	old := s.archiveAt(q, req.Offset)
 	switch {
 	case q == nil:
@@ -165,8 +166,9 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		var err error
 		if old != nil {
 			err = res.collectArchived(old, &req)
-		} else {
-			err = s.collect(q, &req, &res)
+		} else if err = s.collect(q, &req, &res); s.inTiered(q, req.Offset) { // retention has overtaken the read
+			res.Release()
+			return s.get(ctx, req)
 		}
 		if len(res.Records) == 0 { // an empty result needs no Release
 			s.spares.Put(res.spare)
@@ -188,7 +190,24 @@ func (s *Store) archiveOf(q *consumequeue.Queue) archive.Queue {
 	if q != nil && s.encoder.Compacted.Has(q.Topic()) {
 		return s.compactor.Archive(q)
 	}
-	return nil
+	return s.tiered.Archive(q)
+}
+
+// inTiered reports whether tiered storage serves a queue offset.
+func (s *Store) inTiered(q *consumequeue.Queue, at int64) bool {
+	a := s.tiered.Archive(q)
+	return a != nil && s.archiveAt(q, at) == a
+}
+
+// firstFor returns the minimum of a queue for a reader at a queue offset. That is first, unless the reader is in a hole between
+// tiered storage and the log.
+func (s *Store) firstFor(q *consumequeue.Queue, at, first int64) int64 {
+	if _, end := s.tiered.Bounds(q); end > 0 && at >= end && !s.encoder.Compacted.Has(q.Topic()) {
+		if local, _ := s.inLog(q); at < local {
+			return local
+		}
+	}
+	return first
 }
 
 // archiveAt returns the archive that serves a queue offset, or nil.

@@ -193,7 +193,7 @@ func (r *retainer) forgetIdle() error {
 func (r *retainer) isIdle(q *consumequeue.Queue, start int64) bool {
 	end := q.MaxPhysical()
 	return end >= 0 && end <= start && len(q.Segments()) > 0 &&
-		!systopic.ReadByStore(q.Topic()) && q.Topic() != systopic.Timer && !r.store.tiered && !r.store.encoder.Compacted.Has(q.Topic())
+		!systopic.ReadByStore(q.Topic()) && q.Topic() != systopic.Timer && r.store.tiered == nil && !r.store.encoder.Compacted.Has(q.Topic())
 }
 
 // endsIdle reports whether a queue is known to continue at an offset that its files do not show.

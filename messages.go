@@ -79,6 +79,7 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 		var loop compactor.Loop
 		defer loop.End()
 		for at := max(from, first); ; at++ {
+			at = s.firstFor(q, at, at)
 			if end = max(end, loop.Move(s.compactor, q, at)); at >= end {
 				break
 			}
@@ -102,8 +103,10 @@ func (s *Store) copyNext(q *consumequeue.Queue, at, end int64) (e queueEntry, fo
 	defer s.feed.cuts.RUnlock()
 	a := s.archiveAt(q, at)
 	if e.offset = at; a == nil {
-		e.record, found, err = s.copyRecord(q, at)
-		return e, found, err
+		if e.record, found, err = s.copyRecord(q, at); found || !s.inTiered(q, at) {
+			return e, found, err
+		}
+		a = s.tiered.Archive(q) // retention has overtaken the read
 	}
 	spare := s.spares.Get().(*spare)
 	defer s.spares.Put(spare)

@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/internal/unread"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -195,7 +195,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		}
 	} else {
 		s.delays.LowerProgress()
-		if err := s.continueAfter(s.compactor.Ends()); err != nil {
+		if err := errors.Join(s.continueAfter(s.compactor.Ends()), s.continueAfter(s.tiered.Ends())); err != nil {
 			return err
 		}
 	}
@@ -388,20 +388,22 @@ func (s *opener) loadConfig() error {
 			return err
 		}
 	}
-	if err := s.findUnread(); err != nil {
+	var err error
+	if s.tiered, err = tiered.Load(s.fsys, s.opts.TieredDir); err != nil {
 		return err
 	}
 	return s.loadIdle()
 }
 
-// findUnread warns of tiered storage.
-func (s *opener) findUnread() error {
-	parts, _ := unread.Find(s.fsys) // an error concerns compaction
-	for _, p := range parts {
-		if p.Tiered {
-			s.tiered = true
-			s.warnings = append(s.warnings, recovery.Warning{Kind: recovery.KindNotRead, File: p.Path, Text: p.Describe("")})
+// attachTiered adds the queues of tiered storage, before the keeper applies removals to them.
+func (s *opener) attachTiered() error {
+	notices, err := s.tiered.Attach(tiered.Store{Log: s.log, Queues: s.queues, Removals: s.keeper, Now: s.now})
+	for _, n := range notices {
+		w := recovery.Warning{Kind: recovery.KindTiered, File: n.File, Text: n.Text}
+		if n.Loss {
+			w.Kind = recovery.KindNotRead
 		}
+		s.report.Warnings = append(s.report.Warnings, w)
 	}
-	return nil
+	return err
 }

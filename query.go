@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/moved"
 	"github.com/rocketstore/rocketstore/internal/reader"
@@ -32,6 +33,7 @@ type QueryRequest struct {
 
 // Query yields the records of a topic that have a key, newest first. It filters out hash collisions and duplicates.
 // The records are copies that stay valid. Damage yields a [*mappedfile.CorruptError], and the rest follows.
+// Records that only tiered storage has come last; their PhysicalOffset is no place in the commit log.
 // A damaged index entry hides the older entries of its key in that file.
 // A record with a damaged magic number or position is left out, because it looks like a stale index entry.
 // While a full disk keeps messages out of the index, [ErrDiskFull] comes first, and the older records follow.
@@ -66,6 +68,8 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			switch {
 			case errors.Is(err, mappedfile.ErrOutOfRange), err == nil && (!req.matches(&r) || s.keeper.Hides(&r)):
 				continue
+			case err == nil && s.inTiered(s.queues.Lookup(req.Topic, r.QueueID), r.QueueOffset):
+				continue
 			case err == nil:
 				given++
 			default:
@@ -74,6 +78,9 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			if !yield(r, err) || req.Max > 0 && given >= req.Max {
 				return
 			}
+		}
+		if !s.encoder.Compacted.Has(req.Topic) {
+			s.tiered.Query(req.Topic, req.Key, req.Begin, req.End, max(0, req.Max-given), yield)
 		}
 	}
 }
@@ -230,14 +237,23 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
 	first, end := s.visible(q)
+	at, err := s.offsetAt(q, time)
+	if at = max(at, first); err == nil && at >= end {
+		at, err = end, stalled
+	}
+	return at, err
+}
+
+// offsetAt searches the archive of a queue, and then the queue.
+func (s *Store) offsetAt(q *consumequeue.Queue, time int64) (int64, error) {
 	if a := s.archiveOf(q); a != nil {
 		if at, found, err := a.OffsetAt(time); found || err != nil {
-			return max(at, first), err
+			return at, err
 		}
 	}
 	at, err := q.OffsetAt(time, s.reader.StoreTime)
-	if at = max(at, first); err == nil && at >= end {
-		at, err = end, stalled
+	if _, end := s.tiered.Bounds(q); s.inTiered(q, at) { // the log has lost the last uploaded messages
+		at = end
 	}
 	return at, err
 }

@@ -45,6 +45,9 @@ type Retention struct {
 	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
 	// MaxBytes and the ratios still delete it, and log that.
 	KeepUnconsumed bool
+	// IgnoreUploads lets the rules delete messages that RocketMQ has yet to upload to tiered storage. Set it once RocketMQ will
+	// not return: it destroys the tiered copy of a queue whose next message is gone.
+	IgnoreUploads bool
 
 	// The ratios are the used share of the log's file system, from 0 to 1. A ratio acts only when it is set, and 1 means
 	// never. Those that are set must be in ascending order. They have no effect where disk use is unknown, as outside Linux.

@@ -126,3 +126,12 @@ func (r *retainer) rollValues(ctx context.Context, run *expiry, before int64, du
 	}
 	return err == nil, err
 }
+
+// unarchived counts the offsets in a range of a queue that become unreadable when the log loses them.
+func (r *retainer) unarchived(q *consumequeue.Queue, from, to int64) int64 {
+	if r.store.compactor.Has(q.Topic()) {
+		return 0
+	}
+	first, end := r.store.tiered.Bounds(q)
+	return max(0, to-from) - max(0, min(to, end)-max(from, first))
+}

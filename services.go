@@ -34,7 +34,9 @@ func (s *opener) createServices() error {
 	store, checks := serviceStore{s.Store}, s.opts.Checks.options(s.dialect, s.opts.Logger)
 	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
 	s.ledger = ledger.New(store, s.opts.DedupWindow, s.opts.Logger)
-	s.keeper = keeper.New(store, keeper.Options{FS: s.fsys, Ledger: s.ledger, ReadOnly: s.opts.ReadOnly, Widen: s.widen, Logger: s.opts.Logger})
+	s.keeper = keeper.New(store, keeper.Options{
+		FS: s.fsys, Ledger: s.ledger, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
+	})
 	s.keeperHook = s.keeper.Hook()
 	s.dispatch.gate.OnNote, s.dispatch.gate.OnPass = s.ledger.CatchUp, s.keeper.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
@@ -53,6 +55,9 @@ func (s *opener) createServices() error {
 	s.createJobs()
 	s.createCompactor()
 	s.services = services{s.compactor, s.keeper, s.delays, s.engine, s.ledger, s.timers, s.jobs}
+	if err := s.attachTiered(); err != nil {
+		return err
+	}
 	warnings, err := s.keeper.Open()
 	if err == nil && !s.opts.ReadOnly { // if another program has deleted segments, save their values before a batch replaces them
 		s.keeper.Checkpoint(s.syncLog)
@@ -248,6 +253,7 @@ func (s *Store) createJobs() {
 	s.progressHook = s.setOffset
 	s.jobs, s.jobsHook = jobs.New(jobsStore{serviceStore{s}}, s.ledger, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.keeper, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, SharedTables: s.path.sharesTables(),
+		CheckInLog: s.tiered.CheckInLog,
 	})
 }
 

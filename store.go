@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/internal/timer"
 	"github.com/rocketstore/rocketstore/internal/transaction"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -39,7 +40,7 @@ type Store struct {
 	shape   shape
 	report  *recovery.Report
 	deriver *derive.Deriver
-	tiered  bool // RocketMQ uploads the store's messages to tiered storage
+	tiered  *tiered.Storage // nil without tiered storage
 
 	// The files.
 	dir    string
@@ -214,7 +215,7 @@ func (s *Store) stopBackground() {
 
 // release closes the open files. If the background never started, it also calls unlock.
 func (s *Store) release() error {
-	var errs []error
+	errs := []error{s.tiered.Close()}
 	if s.compactor != nil {
 		errs = append(errs, s.compactor.Close())
 	}

@@ -102,7 +102,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			t.sleep(ctx, at)
 			continue
 		}
-		if at >= first || s.archiveAt(q, at) != nil {
+		if first = s.firstFor(q, at, first); at >= first || s.archiveAt(q, at) != nil {
 			cuts := t.cuts
 			e, found, err := s.copyNext(q, at, end)
 			if t.passedCut(at) {

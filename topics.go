@@ -43,7 +43,11 @@ func (s *Store) waitWritten(ctx context.Context) error {
 // a [Retention]. RocketMQ ignores the record, and serves the messages until then.
 func (s *Store) Trim(ctx context.Context, topic string, queueID int32, before int64) error {
 	err := s.remove(ctx, checkPlace(topic, queueID, before), topic, func() error {
-		if info, _ := s.Queue(topic, queueID); s.pastEnd(info, before) {
+		info, _ := s.Queue(topic, queueID)
+		if err := s.tiered.CheckFound(topic, queueID); err != nil && before <= info.Min { // the trim would pass for done
+			return err
+		}
+		if s.pastEnd(info, before) {
 			return cmp.Or[error](s.keeper.Trim(ctx), &OffsetError{info, before}) // only a leader knows the end
 		}
 		return s.keeper.Trim(ctx, catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: queueID, Before: before})
@@ -93,9 +97,11 @@ func (s *Store) remove(ctx context.Context, invalid error, topic string, write f
 		return err
 	}
 	if start, end := s.log.Bounds(); end > start { // a removal without effect may rest on one that is not durable yet
-		return s.log.WaitDurable(ctx, end-1)
+		if err := s.log.WaitDurable(ctx, end-1); err != nil {
+			return err
+		}
 	}
-	return nil
+	return s.tiered.SaveFloors()
 }
 
 // Value returns a copy of the value that [Batch.SetValue] has stored under a key, and whether there is one.
@@ -133,7 +139,9 @@ func (s *Store) SetCompacted(topic string) error {
 	case systopic.Is(topic) || systopic.OfStore(topic) || systopic.OfGroup([]byte(topic)) || strings.HasPrefix(topic, systopic.LightQueuePrefix):
 		err = errors.New("it belongs to the store or to a group")
 	default:
-		if err = s.waitWritten(ctx); err == nil {
+		if err = s.tiered.CheckInLog(topic, nil); err != nil {
+			err = fmt.Errorf("%w, which compaction does not read; trim the queue there, or use a new topic", err)
+		} else if err = s.waitWritten(ctx); err == nil {
 			err = s.compactor.Set(ctx, topic)
 		}
 	}

@@ -135,6 +135,7 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 // storeOptions returns the store's options with this broker's tables and callbacks.
 func (b *Broker) storeOptions() *rocketstore.Options {
 	store := b.opts.Store
+	store.TieredDir = b.opts.tieredDir()
 	b.opts.disk.apply(&store.Retention)
 	store.Queued = b.held.queued
 	if hook := b.opts.Hooks.Queued; hook != nil {

@@ -13,7 +13,6 @@ import (
 func TestTheLogNamesCompactedTopicsAndTieredStorage(t *testing.T) {
 	logOf := func(dir string) string { return openingLog(t, broker.Options{Name: "broker-a", Dir: dir}) }
 	require.Regexp(t, `WARN.*compacted topics are not read \(AmberPrices\)`, logOf(golden.Unpack(t, golden.Compacted)))
-	require.Regexp(t, `WARN.*tiered storage is not read \(AmberAudit, AmberOrders\)`, logOf(golden.Unpack(t, golden.Tiered)))
 	require.NotContains(t, logOf(golden.UnpackMode(t, "default-5.5.0")), "compact")
 }
 

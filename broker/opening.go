@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -51,13 +52,14 @@ func withDir(fsys mappedfile.FS, dir string, f func(mappedfile.FS) error) error 
 
 func (b *Broker) logUnreadFiles(fsys mappedfile.FS) error {
 	var names []string
+	uploads := b.logTiered(fsys)
 	for _, dir := range []string{".", "config"} {
 		entries, err := fsys.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		for _, e := range entries {
-			if name := path.Join(dir, e.Name()); !isKnownFile(name) {
+			if name := path.Join(dir, e.Name()); !isKnownFile(name) && name != uploads {
 				names = append(names, name)
 			}
 		}
@@ -74,7 +76,7 @@ func isKnownFile(name string) bool {
 	case logFolder, recovery.QueueDir, recovery.IndexDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile,
 		"transaction", "config", "config/topics.json", "config/subscriptionGroup.json",
 		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json",
-		timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile:
+		timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile, tiered.MetadataFile, tiered.IndexDir:
 		return true
 	case unread.CompactionDir: // every 5.x store has it, and the store warns if a topic uses it
 		return true

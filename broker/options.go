@@ -68,8 +68,9 @@ type Options struct {
 	ConfigFile string
 
 	// Dir is the store directory. Java: storePathRootDir.
-	Dir      string
-	dirNamed bool // Dir came from storePathRootDir, not from the log's path
+	Dir          string
+	dirNamed     bool // Dir came from storePathRootDir, not from the log's path
+	tieredPlugIn bool // messageStorePlugIn asks for uploads
 	// Store holds the store's options. The broker sets Queued, Tables, StoreHost and the unset fields of Checks.
 	Store rocketstore.Options
 

@@ -27,7 +27,7 @@ const (
 
 // supportedSettings returns the properties, under RocketMQ's names where it has one.
 func supportedSettings() []setting {
-	return slices.Concat(identitySettings(), serviceSettings(), timerSettings(), storeSettings(), memberSettings(), homeSettings())
+	return slices.Concat(identitySettings(), serviceSettings(), timerSettings(), storeSettings(), memberSettings(), tieredSettings(), homeSettings())
 }
 
 // memberSettings returns the settings of replication that the client port neither shows nor changes.

@@ -65,14 +65,7 @@ func (b *Broker) queryRecords(ctx context.Context, q rocketstore.QueryRequest, a
 		if len(body) > 0 && len(body)+int(r.Size) > maxQueriedBytes {
 			break
 		}
-		raw, err := b.store.RawAt(r.PhysicalOffset)
-		if errors.Is(err, rocketstore.ErrNotMended) {
-			return nil, err
-		}
-		if err != nil {
-			continue // expired in the meantime
-		}
-		body = append(body, raw...)
+		body = r.AppendTo(body)
 	}
 	return body, nil
 }

@@ -288,6 +288,14 @@ func (t *Table) Ensure(topic string, id int32) (*Queue, error) {
 	if t.opts.ReadOnly {
 		return nil, fmt.Errorf("make queue %s/%d: %w", topic, id, mappedfile.ErrReadOnly)
 	}
+	return t.Declare(topic, id)
+}
+
+// Declare is [Table.Ensure] that also works on a read-only table, where a new queue stays empty.
+func (t *Table) Declare(topic string, id int32) (*Queue, error) {
+	if err := CheckName(topic, id); err != nil {
+		return nil, err
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if q := t.topics[topic][id]; q != nil {

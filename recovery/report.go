@@ -59,7 +59,8 @@ const (
 	KindHalfRepaired  = "unfinished repair"         // a repair or its undo stopped halfway
 	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
 	KindCompaction    = "compaction log"            // the files of a compacted topic were repaired, are damaged, or are left over
-	KindNotRead       = "not read"                  // tiered storage holds messages that are not read
+	KindNotRead       = "not read"                  // tiered storage is not found, or some of its messages cannot be served
+	KindTiered        = "tiered storage"            // its files are unusual, but no message is missing
 
 	KindUnfinishedBatch = "unfinished batch" // the log ended inside an atomic batch, which was cut
 )

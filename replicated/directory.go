@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -111,6 +112,9 @@ func (m *Member) examineDirectory() (err error) {
 	switch id := &m.identity; {
 	case errors.Is(err, fs.ErrNotExist):
 		return m.withFiles(func(fsys mappedfile.FS) error {
+			if err := tiered.CheckUnused(fsys, o.Store.TieredDir); err != nil {
+				return fmt.Errorf("a group cannot share tiered storage: %w; export the store and import it into a new one, or trim those messages", err)
+			}
 			found, err := recovery.Identify(fsys)
 			m.hasData = err == nil && !found.Empty || exists(filepath.Join(o.Dir, new(config.Topics).File()))
 			return err

@@ -27,6 +27,7 @@ type brokerFlags struct {
 	dir, dialect, http  string
 	delayLevels         string
 	logDirs             []string
+	tiered              string
 	peers               peerList
 	protection          broker.Protection
 	self                string
@@ -69,6 +70,7 @@ until recovery is complete, and for a member that lags, is stuck, or lacks a lea
 	flags.BoolVarP(&f.print, "print", "p", false, "print all settings and exit")
 	flags.StringVar(&f.dir, "store", "", "the store directory (storePathRootDir)")
 	logDirsFlag(cmd, &f.logDirs)
+	flags.StringVar(&f.tiered, "tiered", "", "also serve the tiered storage in this folder (tieredStoreFilePath)")
 	flags.StringVar(&f.dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: the store's dialect, or 4.9 for a new store)")
 	flags.StringVar(&f.delayLevels, "delay-levels", "", "the delays of new delayed messages (messageDelayLevel; default: the store's current levels)")
 	flags.StringVar(&f.name, "name", "", "the broker's name (default: the host name)")
@@ -152,6 +154,7 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 	if len(f.logDirs) > 0 {
 		o.Store.LogDirs = f.logDirs
 	}
+	o.Store.TieredDir = cmp.Or(f.tiered, o.Store.TieredDir)
 	o.Store.Dialect = cmp.Or(f.dialect, o.Store.Dialect)
 	o.Store.DelayLevels = cmp.Or(f.delayLevels, o.Store.DelayLevels)
 	o.Name = cmp.Or(f.name, o.Name)

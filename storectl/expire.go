@@ -87,6 +87,7 @@ old offset, but RocketMQ restarts it at 0.`,
 	f.Int64Var(&o.MaxBytes, "max-bytes", 0, "delete segments until the commit log has at most this many bytes")
 	f.BoolVar(&o.DryRun, "dry-run", false, "list the files without deleting them")
 	f.BoolVar(&o.Force, "force", false, "also delete waiting delayed messages, open transactions and remembered ids")
+	f.BoolVar(&w.opts.Retention.IgnoreUploads, "ignore-uploads", false, "also delete what RocketMQ has yet to upload to tiered storage")
 	f.BoolVar(&queues, "queues", false, "remove queues that have no message left")
 	return cmd
 }

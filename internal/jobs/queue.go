@@ -45,7 +45,7 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: groupKey{topic, name}, config: c, woken: make(chan struct{}, 1)}
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
-		if err := cmp.Or(s.store.Refusal(), s.checkNames(q), s.checkTakeover(q)); err != nil {
+		if err := cmp.Or(s.store.Refusal(), s.checkNames(q), s.checkTakeover(q), s.checkInLog(q.key)); err != nil {
 			return err
 		}
 		if s.queueOf(q.key) != nil {
@@ -67,6 +67,19 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 		return nil, err
 	}
 	return q, nil
+}
+
+// checkInLog refuses a group that would skip messages, because jobs are read from the commit log.
+func (s *Service) checkInLog(k groupKey) error {
+	if s.CheckInLog == nil {
+		return nil
+	}
+	for _, topic := range []string{k.topic, k.topicOf(fromRetry), k.topicOf(fromRetryV2)} {
+		if err := s.CheckInLog(topic, s.store.Progress().GroupOffsets(topic, k.name)); err != nil {
+			return fmt.Errorf("topic %s: %w, which a work queue does not read; read them with a Cursor, or set the group's offset there", topic, err)
+		}
+	}
+	return nil
 }
 
 func (s *Service) queueOf(k groupKey) *Queue {

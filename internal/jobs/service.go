@@ -47,6 +47,8 @@ type Options struct {
 	Removals Removals
 	// Hold forbids writes for groups that are not open.
 	Hold bool
+	// CheckInLog returns an error if only tiered storage has messages from a group's offsets on. It may be nil.
+	CheckInLog func(topic string, from map[int32]int64) error
 	// Tables is held while the table of topics is edited.
 	Tables sync.Locker
 	// SharedTables reports that others write the tables of topics and groups until the store closes.

@@ -25,8 +25,10 @@ type Options struct {
 	Ledger   *ledger.Ledger
 	ReadOnly bool
 	// Widen adds the archive of a queue to its bounds. It may be nil.
-	Widen  func(q *consumequeue.Queue, first, end int64) (int64, int64)
-	Logger *slog.Logger
+	Widen func(q *consumequeue.Queue, first, end int64) (int64, int64)
+	// OffsetAt finds a store time in a queue with its archive.
+	OffsetAt func(q *consumequeue.Queue, time int64) (int64, error)
+	Logger   *slog.Logger
 }
 
 // Keeper implements [service.Service]. Lock order: turn, saving, following, mu.

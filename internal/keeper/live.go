@@ -111,8 +111,8 @@ func (k *Keeper) TrimAged(ctx context.Context, ageOf func(topic string) time.Dur
 			continue
 		}
 		for q := range rd.Queues(topic) {
-			before, failure := q.OffsetAt(now-age.Milliseconds()+1, rd.StoreTime)
-			first, _ := k.bounds(q)
+			before, failure := k.opts.OffsetAt(q, now-age.Milliseconds()+1)
+			first, _ := k.served(q)
 			if err = cmp.Or(err, failure); before > first {
 				before = min(before, limit(q))
 			}

@@ -35,7 +35,6 @@ func warningsOnOpening(t *testing.T, dir, kind string, readOnly bool) string {
 func TestOpeningWarnsOfPartsThatAreNotRead(t *testing.T) {
 	for _, readOnly := range []bool{true, false} {
 		require.Empty(t, warningsOnOpening(t, golden.Unpack(t, golden.Compacted), recovery.KindCompaction, readOnly))
-		require.Contains(t, warningsOnOpening(t, golden.Unpack(t, golden.Tiered), recovery.KindNotRead, readOnly), "(AmberAudit, AmberOrders)")
 		require.Empty(t, warningsOnOpening(t, golden.UnpackMode(t, "default-5.5.0"), recovery.KindNotRead, readOnly))
 	}
 }
@@ -81,15 +80,6 @@ func TestEveryKindOfPutToACompactedTopicNeedsAKey(t *testing.T) {
 			require.NoError(t, s.Close(ctx))
 		})
 	}
-}
-
-// RocketMQ serves the newest messages from the commit log, and uploads them later.
-func TestAStoreWithTieredStorageAcceptsPuts(t *testing.T) {
-	s, err := rocketstore.Open(golden.Unpack(t, golden.Tiered), nil)
-	require.NoError(t, err)
-	_, err = s.Put(t.Context(), &message.Message{Topic: "AmberOrders", Body: []byte("x")})
-	require.NoError(t, err)
-	require.NoError(t, s.Close(t.Context()))
 }
 
 func TestKeylessMessagesThatWaitForACompactedTopicKeepWaiting(t *testing.T) {
@@ -141,19 +131,9 @@ func TestKeylessMessagesThatWaitForACompactedTopicKeepWaiting(t *testing.T) {
 }
 
 func TestExpireLeavesWhatRocketMQStillNeeds(t *testing.T) {
-	s, err := rocketstore.Open(golden.Unpack(t, golden.Tiered), &rocketstore.Options{HoldDelayed: true})
+	s, err := rocketstore.Open(golden.Unpack(t, golden.Compacted), &rocketstore.Options{HoldDelayed: true})
 	require.NoError(t, err)
-	_, err = s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
-	require.ErrorContains(t, err, "may not have uploaded them to tiered storage")
-	done, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
-	require.NoError(t, err)
-	require.NotEmpty(t, done.Files)
-	require.Empty(t, done.Queues)
-	require.NoError(t, s.Close(t.Context()))
-
-	s, err = rocketstore.Open(golden.Unpack(t, golden.Compacted), &rocketstore.Options{HoldDelayed: true})
-	require.NoError(t, err)
-	done, err = s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	done, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(done.Queues, " "), "AmberPrices")
 	require.NoError(t, s.Close(t.Context()))

@@ -7,5 +7,7 @@
 // Units lead to records, because the log repeats records after a killed upload. Where units are missing or damaged, the reader
 // walks the records instead. docs/tiered.md describes the files.
 //
+// Tools use a [Dir]. An open store uses a [Storage], which also keeps [FloorsFile] in the store.
+//
 // A [Dir] and its queues may be used from many goroutines. A queue shows the files as they were when it was first opened.
 package tiered

@@ -17,6 +17,8 @@ import (
 type NotFoundError struct {
 	Reason string
 	Queues []Name // those with uploaded messages, or nil if that is unknown too
+
+	ends map[Name]int64 // queue offsets, from the metadata
 }
 
 func (e *NotFoundError) Error() string {
@@ -41,11 +43,16 @@ func (e *NotFoundError) Holds(topic string, queue *int32) bool {
 }
 
 // HasSigns reports whether RocketMQ has run on a store with tiered storage switched on.
-func HasSigns(store mappedfile.FS) bool {
-	return slices.ContainsFunc([]string{MetadataFile, MetadataFile + ".bak", IndexDir}, func(name string) bool {
-		entries, _ := store.ReadDir(path.Dir(name))
-		return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == path.Base(name) })
-	})
+func HasSigns(store mappedfile.FS) bool { return HasMetadata(store) || exists(store, IndexDir) }
+
+// HasMetadata reports whether a store has [MetadataFile] or its backup.
+func HasMetadata(store mappedfile.FS) bool {
+	return exists(store, MetadataFile) || exists(store, MetadataFile+".bak")
+}
+
+func exists(fsys mappedfile.FS, name string) bool {
+	entries, _ := fsys.ReadDir(path.Dir(name))
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == path.Base(name) })
 }
 
 // subfolders lists folders and links, which may lead to folders.
@@ -150,9 +157,12 @@ func (d *Dir) compare(root string, l listing) likeness {
 // choose sets root and listed. It leaves root empty if nothing was uploaded.
 func (d *Dir) choose(candidates []string, m metadata) error {
 	var uploaded []Name
+	ends := map[Name]int64{}
 	brokers := slices.Sorted(maps.Keys(m.brokers))
 	for _, broker := range brokers {
-		uploaded = append(uploaded, m.brokers[broker].queues()...)
+		for _, n := range m.brokers[broker].queues() {
+			uploaded, ends[n] = append(uploaded, n), m.brokers[broker].end(folder{n, Units})/unitSize
+		}
 	}
 	fitting := candidates
 	if len(brokers) > 0 {
@@ -175,7 +185,7 @@ func (d *Dir) choose(candidates []string, m metadata) error {
 	if !d.current {
 		uploaded = nil
 	}
-	return &NotFoundError{reason, uploaded}
+	return &NotFoundError{reason, uploaded, ends}
 }
 
 // bestOf returns the folders that fit the metadata best, and sets listed for one of them.

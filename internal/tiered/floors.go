@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -20,8 +22,9 @@ type floor struct {
 
 // floors is the content of [FloorsFile], by "TOPIC/QUEUE".
 type floors struct {
-	mu    sync.Mutex
-	saved map[string]floor
+	mu      sync.Mutex
+	saved   map[string]floor
+	changed bool // the file lacks a part of saved
 }
 
 func (f *floors) load(store mappedfile.FS) error {
@@ -40,4 +43,35 @@ func (f *floors) of(n Name) floor {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.saved[n.String()]
+}
+
+// raise sets a floor unless the one in effect is as high. That is current, or the saved one if current is nil.
+func (f *floors) raise(n Name, to floor, current *atomic.Int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	old := f.saved[n.String()].Offset
+	if current != nil {
+		old = current.Load()
+		current.Store(max(old, to.Offset))
+	}
+	if f.saved == nil {
+		f.saved = map[string]floor{}
+	}
+	if to.Offset > old {
+		f.saved[n.String()], f.changed = to, true
+	}
+}
+
+func (f *floors) save(store mappedfile.FS) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.changed {
+		return nil
+	}
+	b, err := json.MarshalIndent(f.saved, "", "\t")
+	if err == nil {
+		err = safefile.Replace[mappedfile.File](store, FloorsFile, b, 0o640)
+	}
+	f.changed = err != nil
+	return err
 }

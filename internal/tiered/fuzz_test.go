@@ -51,6 +51,7 @@ func FuzzMetadata(f *testing.F) {
 
 func FuzzIndex(f *testing.F) {
 	f.Add(realStore(f)[keys(7012)], false)
+	f.Add(localIndex(f), true)
 	f.Fuzz(func(t *testing.T, b []byte, local bool) {
 		r := bytes.NewReader(b)
 		x, err := tiered.ReadIndex("index", r, r.Size(), local)

@@ -20,6 +20,7 @@ type Queue struct {
 	name           Name
 	records, units []File
 	first, end     int64
+	firstTime      int64        // store time of the first message
 	floor          atomic.Int64 // only rises
 	notices        []Notice
 
@@ -50,10 +51,11 @@ func openQueue(d *Dir, n Name) (*Queue, error) {
 	if l := d.listed[folder{n, Units}]; len(l) > 0 { // units and records expire separately
 		q.first = min(max(q.first, l[0].start/unitSize), q.end)
 	}
-	if f := d.floors.of(n); f.Offset > 0 {
-		if e := c.firstValid(q.first, q.end); e == nil || e.Record.StoreTimestamp <= f.Time {
-			q.floor.Store(f.Offset)
-		}
+	if e := c.firstValid(q.first, q.end); e != nil {
+		q.firstTime = e.Record.StoreTimestamp
+	}
+	if f := d.floors.of(n); q.firstTime <= f.Time {
+		q.floor.Store(f.Offset)
 	}
 	return q, c.err
 }
@@ -147,9 +149,13 @@ func (q *Queue) note(f File, format string, args ...any) {
 
 // OffsetAt returns the queue offset of the first message within [Queue.Bounds] that was stored at or after a time in ms.
 func (q *Queue) OffsetAt(time int64) (at int64, found bool, err error) {
+	first, end := q.Bounds()
+	return q.offsetIn(first, end, time)
+}
+
+func (q *Queue) offsetIn(first, end, time int64) (at int64, found bool, err error) {
 	c := q.cursor()
 	defer c.release()
-	first, end := q.Bounds()
 	at = search(first, end, func(at int64) bool {
 		e := c.firstValid(at, end)
 		return e == nil || e.Record.StoreTimestamp >= time

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -213,4 +214,46 @@ func TestRealIndexesAreDecoded(t *testing.T) {
 		require.NoError(t, x.With(func(r mappedfile.File) error { return x.Scan(r, func(tiered.Item) bool { items++; return true }) }))
 	}
 	require.Equal(t, 246, items)
+}
+
+// localIndex returns a file of tiered_index_file/ that a killed 5.3.3 left. It has 37 slots and the keys k0 to k63 of topic Cold.
+func localIndex(tb testing.TB) []byte {
+	b, err := os.ReadFile("testdata/local-index-5.3.3")
+	require.NoError(tb, err)
+	return b
+}
+
+func TestALocalIndexIsDecoded(t *testing.T) {
+	r := bytes.NewReader(localIndex(t))
+	x, err := tiered.ReadIndex("index", r, r.Size(), true)
+	require.NoError(t, err)
+	require.EqualValues(t, 37, x.Slots)
+	position := int64(0)
+	for k := range 64 {
+		var item tiered.Item
+		require.NoError(t, x.Lookup(r, tiered.KeyHash("Cold", fmt.Sprint("k", k)), func(i tiered.Item) bool { item = i; return true }))
+		require.Equal(t, position, item.Position)
+		require.Positive(t, item.Size)
+		position += int64(item.Size)
+	}
+}
+
+func BenchmarkScan(b *testing.B) {
+	const n = 50_000
+	var log, queue []byte
+	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte(orders.Topic), Body: make([]byte, 1024)}
+	for r.BodyCRC = message.CRC(r.Body); r.QueueOffset < n; r.QueueOffset++ {
+		r.PhysicalOffset = int64(len(log))
+		log, queue = r.AppendTo(log), consumequeue.Unit{PhysicalOffset: r.PhysicalOffset, Size: int32(r.EncodedSize())}.AppendTo(queue)
+	}
+	for _, queue := range [][]byte{queue, nil} {
+		b.Run(fmt.Sprint("units=", queue != nil), func(b *testing.B) {
+			_, q := files{records(0): log, units(0): queue}.open(b)
+			b.SetBytes(int64(len(log)))
+			b.ReportAllocs()
+			for b.Loop() {
+				require.NoError(b, q.Scan(0, n, 0, func(*tiered.Entry) bool { return true }))
+			}
+		})
+	}
 }

@@ -38,6 +38,8 @@ type cursor struct {
 	err            error
 }
 
+const maxAhead = 4096 // messages
+
 var cursors = sync.Pool{New: func() any { return new(cursor) }}
 
 func (q *Queue) cursor() *cursor {
@@ -57,11 +59,10 @@ func (c *cursor) release() {
 // Scan visits the messages between two queue offsets, until visit returns false. It checks each one, and visits damaged ones
 // too. Start at [Queue.Bounds] to leave removed ones out. ahead is how many the caller expects to need, or 0 for all.
 func (q *Queue) Scan(from, to int64, ahead int, visit func(*Entry) bool) error {
-	const most = 4096
 	c := q.cursor()
 	defer c.release()
 	from, to = max(from, q.first), min(to, q.end)
-	c.ahead = min(int64(cmp.Or(ahead, most)), most, to-from)
+	c.ahead = min(int64(cmp.Or(ahead, maxAhead)), maxAhead, to-from)
 	for at := from; at < to && c.err == nil; at = c.entry.Next {
 		if c.load(at) && !visit(&c.entry) {
 			break
