@@ -21,6 +21,9 @@ func (k *Keeper) Trim(ctx context.Context, trims ...catalog.Entry) error {
 				return true
 			}
 			first, end := k.served(q)
+			if k.store.Encoder().Compacted.Has(e.Name) { // what a round has dropped here may live on in the log, or in a copy
+				first, _ = k.ArchiveFloor(q)
+			}
 			return min(e.Before, end) <= first
 		})
 		d := k.opts.Ledger.NewDraft()

@@ -24,3 +24,15 @@ func TestTimersOfACompactedTopicArriveOrAreRecalled(t *testing.T) {
 		p.check()
 	})
 }
+
+func TestATrimOfReplacedValuesHoldsAfterACut(t *testing.T) {
+	p := newPrices(t)
+	p.set("a", "1")
+	p.set("a", "2")
+	p.compact()
+	require.NoError(t, p.Trim(t.Context(), "Prices", 0, 1))
+	cut := p.set("b", "")
+	p.compact()
+	require.NoError(t, p.Truncate(t.Context(), cut.PhysicalOffset))
+	require.Equal(t, []int64{1}, p.check())
+}
