@@ -5,6 +5,7 @@ import (
 	"compress/zlib"
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -37,9 +38,8 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	}
 	r := &in.rec
 	stored, computed, signed := commitlog.PropertyCRC(in.raw)
-	signed = signed && stored == computed
 	keep := "\x00" // zeros in properties show a torn write
-	if signed {
+	if signed && stored == computed {
 		keep = ""
 	}
 	var err error
@@ -63,10 +63,24 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	}
 	binary.BigEndian.PutUint32(in.raw[posBodyCRC:], r.BodyCRC)
 	binary.BigEndian.PutUint32(in.raw[posSysFlag:], uint32(r.SysFlag))
-	if signed {
-		commitlog.AppendPropertyCRC(in.raw[:len(in.raw)-commitlog.PropertyCRCSize])
+	if signed && (stored == computed || in.condition == sound && stored <= math.MaxInt32) { // torn digits stay
+		sign(in.raw, stored^computed)
 	}
 	return in, err
+}
+
+// sign renews the CRC property of a record, and keeps the bits by which it was wrong. A copy in an archive has the CRC of its
+// original, which lies at another position. CRCs are linear, so both get the same new one, and neither tells of the erased text.
+func sign(raw []byte, wrong uint32) {
+	_, crc, ok := commitlog.PropertyCRC(raw)
+	if !ok {
+		return
+	}
+	crc ^= wrong
+	digits := raw[len(raw)-commitlog.PropertyCRCSize+len(message.PropertyCRC32)+1 : len(raw)-1]
+	for i := range digits { // the lowest comes first
+		digits[i], crc = '0'+byte(crc%10), crc/10
+	}
 }
 
 // blankUnparsed overwrites the text that wrong lengths put into a record's topic, or after its properties.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/erase"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/stretchr/testify/require"
 )
@@ -35,4 +37,23 @@ func TestATrimOfReplacedValuesHoldsAfterACut(t *testing.T) {
 	p.compact()
 	require.NoError(t, p.Truncate(t.Context(), cut.PhysicalOffset))
 	require.Equal(t, []int64{1}, p.check())
+}
+
+func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
+	p, ctx := newPrices(t, func(o *rocketstore.Options) { o.RecordCRC = true }), t.Context()
+	p.pushOut()
+	p.update(2)
+	res := p.set("a", "secret")
+	p.update(2)
+	require.NoError(t, p.Close(ctx))
+	plan, err := erase.Prepare(ctx, p.disk, erase.Options{Match: func(r *commitlog.Record) bool { return string(r.Body) == "secret" }})
+	require.NoError(t, err)
+	require.NoError(t, plan.Apply(ctx))
+	p.kill()
+	original, err := p.RawAt(res.PhysicalOffset)
+	require.NoError(t, err)
+	copied, err := p.Message(ctx, "Prices", 0, res.QueueOffset)
+	require.NoError(t, err)
+	copied.PhysicalOffset = res.PhysicalOffset
+	require.Equal(t, original, copied.AppendTo(nil))
 }
