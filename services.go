@@ -79,7 +79,8 @@ func (s *Store) createCompactor() {
 	sizes, _ := s.opts.Compaction.sizes() // the options are checked
 	s.compactor = compactor.New(serviceStore{s}, compactor.Options{
 		FS: s.fsys, Sizes: sizes, Every: s.opts.Compaction.Every, ReadOnly: s.opts.ReadOnly, Removals: s.keeper, Bounds: s.dispatch.gate.Bounds,
-		Sync: s.syncLog, EditTopics: s.editTopics, SharedTables: s.path.sharesTables(), Member: s.path.membership(), Logger: s.opts.Logger,
+		Sync: s.syncLog, RunJob: s.dispatch.runJob, EditTopics: s.editTopics, SharedTables: s.path.sharesTables(),
+		Member: s.path.membership(), Logger: s.opts.Logger,
 	})
 	s.compactorHook = s.compactor.Hook()
 }

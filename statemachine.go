@@ -146,7 +146,10 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	if err := m.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
-	return s.services.each(service.Service.Restore)
+	if err := s.services.each(service.Service.Restore); err != nil {
+		return err
+	}
+	return s.keeper.RenewFloors()
 }
 
 // resumeQueues makes the queues whose records are all deleted continue at the group's offsets. It saves each

@@ -1,6 +1,9 @@
 package replicated
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,8 +15,12 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // smallCompaction gives each member other sizes.
@@ -94,4 +101,105 @@ func TestCompactedTopicsOutliveLeadersAndReplayedTables(t *testing.T) {
 	for _, o := range g.opts {
 		require.NoDirExists(t, filepath.Join(o.Dir, compactlog.LogRoot, "K"))
 	}
+}
+
+func TestMembersThatMissedExpiredRecordsGetTheCompactionLogs(t *testing.T) {
+	g := startGroup(t, smallCompaction)
+	for _, topic := range []string{"K", "Gone", "Trimmed", "Again"} {
+		g.change(compacting(topic))
+		g.putKeys(topic, "a=1 b=1")
+	}
+	g.expireAll()
+	require.NoError(t, g.members[2].Close(t.Context()))
+	g.putKeys("K", "a= c=1 b=2")
+	g.change(g.deleting("Gone"))
+	g.onAll(func(s *rocketstore.Store) { require.NoError(t, s.Compact(t.Context(), "K")) })
+	end := g.queueEnd("Trimmed")
+	g.expireAll()
+	g.cutRaftLog()
+	g.kill(0, 1) // until a restart they can still send the entries that they have cut
+	g.start(0, 1, 2)
+	g.onAll(g.hasKeys("K", "b=2 c=1"))
+	q, _ := g.members[2].Store().Queue("K", 0)
+	require.Positive(t, q.Min, "it has the result of another member's round")
+	require.NoDirExists(t, filepath.Join(g.opts[2].Dir, compactlog.LogRoot, "Gone"))
+
+	g.transfer(2)
+	g.putKeys("Again", "late=1")
+	g.expireAll() // the leader's snapshot may now end before its log starts
+	g.change(g.trimming("Trimmed", end-1))
+	g.change(g.deleting("Again"))
+	g.change(compacting("Again"))
+	g.putKeys("Again", "c=1")
+	g.wipe(1)
+	g.putKeys("K", "d=1")
+	g.onAll(g.hasKeys("K", "b=2 c=1 d=1"))
+	g.onAll(g.hasKeys("Again", "c=1"))
+	g.onAll(g.hasKeys("Trimmed", "b=1"))
+
+	g.kill(0) // its files may still have the trimmed message, and it has no queue to apply the trim to
+	require.NoError(t, g.members[0].removeDerived())
+	g.start(0)
+	g.onAll(g.hasKeys("Trimmed", "b=1"))
+
+	g.kill(0, 1, 2)
+	_, err := Recover(t.Context(), g.opts[1].Dir, &RecoverOptions{Plain: true})
+	require.NoError(t, err)
+	g.opts[1].Store.Compaction = rocketstore.Compaction{}
+	g.plain(1, g.hasKeys("K", "b=2 c=1 d=1"))
+	units := fileContent(t, filepath.Join(g.opts[1].Dir, recovery.QueueDir, "Trimmed/0", mappedfile.SegmentName(0)))
+	require.EqualValues(t, end, len(bytes.TrimRight(units, "\x00"))/consumequeue.UnitSize+1, "RocketMQ continues at the end of this file")
+}
+
+// compactedRecords lists the messages of a store's compacted topics.
+func (g *group) compactedRecords(s *rocketstore.Store) (list []string) {
+	for of := range compactor.Of(s).Ends() {
+		for r, err := range s.Messages(of.Topic(), of.ID(), 0) {
+			require.NoError(g, err)
+			list = append(list, fmt.Sprint(r.QueueID, r.QueueOffset, r.BodyCRC, string(r.Properties)))
+		}
+	}
+	return list
+}
+
+func TestAGroupSharesRocketMQsCompactionLogsAndReplacesLostOnes(t *testing.T) {
+	g := newGroup(t, func(_ int, o *Options) { o.Store = rocketstore.Options{} })
+	g.opts[0].Dir = golden.UnpackMode(t, golden.Compacted)
+	var want []string
+	g.plain(0, func(s *rocketstore.Store) { want = g.compactedRecords(s) })
+	require.Len(t, want, 74)
+	complete := func(s *rocketstore.Store) { require.Equal(t, want, g.compactedRecords(s)) }
+	g.start(0, 1, 2)
+	g.awaitVoters(0, 1, 2)
+	g.onAll(complete)
+	require.Contains(t, g.members[2].current().Kinds, kindCompaction)
+
+	g.kill(0, 1, 2)
+	require.NoError(t, os.RemoveAll(filepath.Join(g.opts[0].Dir, compactlog.Root)))
+	g.start(0)
+	g.await("the wait for a copy", func() bool { return strings.Contains(g.members[0].Status().Waiting, compactor.WantedFile) })
+	g.kill(0)
+	require.NoError(t, os.CopyFS(filepath.Join(g.opts[0].Dir, incomingDir, compactlog.Root), os.DirFS(filepath.Join(g.opts[1].Dir, compactlog.Root))))
+	g.start(0, 1)
+	g.onAll(complete)
+	require.NoDirExists(t, filepath.Join(g.opts[0].Dir, incomingDir))
+
+	g.opts[2].Dir = filepath.Join(t.TempDir(), "backup")
+	require.NoError(t, g.members[0].Store().Snapshot(t.Context(), g.opts[2].Dir))
+	g.plain(2, complete)
+}
+
+func TestAFounderNeedsThePolicyOfItsCompactionFiles(t *testing.T) {
+	g := newGroup(t, func(_ int, o *Options) { o.Store = rocketstore.Options{} })
+	g.opts[0].Dir = golden.UnpackMode(t, golden.Compacted)
+	opts, err := g.opts[0].withDefaults()
+	require.NoError(t, err)
+	m, table := newMember(t.Context(), opts), filepath.Join(opts.Dir, topicsFile())
+	require.NoError(t, os.WriteFile(table, bytes.ReplaceAll(fileContent(t, table), []byte("COMPACTION"), []byte("DELETE")), 0o600))
+	require.ErrorContains(t, m.found(), "AmberPrices/0: a group cannot begin")
+
+	require.NoError(t, errors.Join(os.Remove(table), os.RemoveAll(table+".bak"), m.found()))
+	first, err := m.savedState()
+	require.NoError(t, err)
+	require.Contains(t, first.Compaction.Topics, "AmberPrices", "without a table, the files decide")
 }

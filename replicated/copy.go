@@ -52,7 +52,7 @@ func (m *Member) copyLog(s *state) error {
 			err = c.cutWrong()
 		}
 		if start, end := c.Store().Bounds(); err == nil && start == end { // the copy may begin after deleted records
-			err = c.withFiles(wantCatalog)
+			err = errors.Join(c.withFiles(wantCatalog), c.compaction().Want())
 		}
 		if err == nil {
 			err = c.handleBreak(source.Addr, c.follow(&source))
@@ -134,6 +134,9 @@ func (c *logCopy) mendWrong() bool {
 
 // rebuild builds the queues again after mendWrong. It ends the log where the last checksum does.
 func (c *logCopy) rebuild() error {
+	if err := c.compaction().Retract(c.wrong); err != nil {
+		return err
+	}
 	at, end := c.target.End, c.ownEnd
 	if _, stored := c.Store().Bounds(); stored < at {
 		at = c.segmentOf(stored)

@@ -52,6 +52,14 @@ func (f fsm) apply(l *raft.Log) error {
 	if err := f.applyPolicy(e.edit, l.Index); err != nil {
 		return err
 	}
+	if err := f.advance(l, &e); err != nil {
+		return err
+	}
+	return f.catchUpQueues()
+}
+
+// advance moves the state past an entry whose log bytes are written.
+func (f fsm) advance(l *raft.Log, e *entry) error {
 	machine := f.machine.Load()
 	f.appliedBytes.Add(int64(len(l.Data)))
 	f.mu.Lock()
@@ -61,7 +69,7 @@ func (f fsm) apply(l *raft.Log) error {
 		f.state.edit(e.edit)
 		f.editStore(machine, e.edit)
 	}
-	err = f.state.advance(e.log, machine.Store().Layout().SegmentSize)
+	err := f.state.advance(e.log, machine.Store().Layout().SegmentSize)
 	f.editStore(machine, &edit{Offsets: f.state.noted}) // dispatch could be too late for the next edit
 	return err
 }
@@ -171,7 +179,10 @@ func (f fsm) install(s *state) error {
 	if err := f.followPolicy(s.Compaction, s.Index, s.Tables); err != nil {
 		return err
 	}
-	if err := f.machine.Load().Restore(f.ctx, s.forStore()); err != nil {
+	if err := f.copyCompaction(s); err != nil {
+		return err
+	}
+	if err := f.restoreQueues(s); err != nil {
 		return err
 	}
 	f.mu.Lock()

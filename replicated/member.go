@@ -36,7 +36,8 @@ type Member struct {
 	files   *raftFiles                               // set before raft
 	newest  atomic.Pointer[position]                 // of all members; see findGoal
 
-	appliedBytes atomic.Int64 // size of the entries since the last snapshot
+	appliedBytes atomic.Int64                             // size of the entries since the last snapshot
+	restored     atomic.Pointer[rocketstore.StateMachine] // the last one whose queues have got the group's offsets
 
 	writing sync.Mutex                  // held while the tables' files change; taken before mu
 	written map[string][]byte           // their content
@@ -95,7 +96,8 @@ func newMember(ctx context.Context, opts Options) *Member {
 }
 
 // Store returns the member's store, or nil before it is open. On a follower, changes fail with [ErrNotLeader] and reads
-// may lag. A follower whose log is damaged, or wholly expired, closes its store and opens a new one.
+// may lag. A follower whose log is damaged or wholly expired, or that copies compacted topics, closes its store and
+// opens a new one.
 func (m *Member) Store() *rocketstore.Store {
 	if machine := m.machine.Load(); machine != nil {
 		return machine.Store()

@@ -105,7 +105,7 @@ func (m *Member) markCompaction(e *edit) error {
 	_, grown, err := withTopics(old, e.Tables[topicsFile()], 0)
 	if grown {
 		if e.Kind = kindCompaction; old.Equal(compactor.Policy{}) {
-			e.Sizes = compactor.Of(m.Store()).Sizes()
+			e.Sizes = m.compaction().Sizes()
 		}
 	}
 	return err
@@ -138,7 +138,7 @@ func (f fsm) followPolicy(p compactor.Policy, index uint64, tables map[string][]
 			return fmt.Errorf("save the list of compacted topics: %w", err)
 		}
 	}
-	service := compactor.Of(f.Store())
+	service := f.compaction()
 	if own := service.Sizes(); p.Sizes.Log > 0 && p.Sizes != own {
 		f.opts.Logger.Info("compaction files get the group's sizes", "sizes", p.Sizes, "own", own)
 	}

@@ -122,6 +122,12 @@ func (m *Member) salvage() (Recovered, error) {
 	if m.wantsCatalog() {
 		out.Warnings = append(out.Warnings, "This member had not copied the group's catalog yet, so values may be missing or out of date.")
 	}
+	if m.compaction().Wants() {
+		out.Warnings = append(out.Warnings, "This member lacked compaction logs, so keys of compacted topics may be missing, out of date, or back after their deletion.")
+	}
+	if err := m.removeIncoming(); err != nil {
+		return out, err
+	}
 	_, before := m.Store().Bounds()
 	if err := m.replayAll(&out); errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, errNewer) || m.ctx.Err() != nil {
 		return out, cmp.Or(err, context.Cause(m.ctx))

@@ -67,6 +67,8 @@ func (m *Member) serve(raw net.Conn) {
 		m.serveCompare(conn)
 	case verbCatalog:
 		m.serveCatalog(conn, req.LogStart)
+	case verbCompaction:
+		m.serveCompaction(conn, req.LogStart)
 	case verbLog:
 		_ = replica.Feed(m.ctx, m.Store(), conn, nil) // the other side logs a break
 	}
@@ -116,9 +118,12 @@ func (m *Member) handle(req request) (Status, error) {
 	switch req.Verb {
 	case verbStatus:
 		return m.Status(), nil
-	case verbRaft, verbLog, verbCatalog:
+	case verbRaft, verbLog, verbCatalog, verbCompaction:
 		if m.raft.Load() == nil || req.ID != m.identity.ID {
 			return Status{}, errors.New("the member is still starting, or has been replaced")
+		}
+		if req.Verb == verbCompaction {
+			return Status{}, m.checkShare(req.LogStart)
 		}
 		return Status{}, nil
 	case verbCompare:

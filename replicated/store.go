@@ -86,6 +86,9 @@ func (m *Member) cutDamage(at, end int64) error {
 			return err
 		}
 	}
+	if err := m.compaction().Retract(at); err != nil {
+		return err
+	}
 	return m.cutStore(at)
 }
 

@@ -56,8 +56,11 @@ func (m *Member) updateFiles() {
 		machine, agreed := m.machine.Load(), m.current().Start
 		start, end := machine.Store().Bounds()
 		err := machine.Store().WaitDispatched(m.ctx, end)
-		if err == nil && start < agreed {
-			err = machine.Expire(m.ctx, agreed)
+		if err == nil && start < agreed && m.mayExpire(machine) {
+			if err = machine.Expire(m.ctx, agreed); errors.Is(err, rocketstore.ErrNotMended) { // a copy waits for a silent member
+				m.warnOnce(err)
+				err = nil
+			}
 		}
 		if err == nil {
 			err = errors.Join(m.files.checkPresent(), m.files.witness.sync(), m.writeTables())

@@ -38,7 +38,7 @@ type request struct {
 	// ID names the member that the caller expects. It keeps a wiped member from voting for its predecessor.
 	ID   string `json:"id,omitempty"`
 	Addr string `json:"addr,omitempty"` // the member to add, remove or transfer to
-	// LogStart is the physical offset at which the caller of verbCatalog starts its log.
+	// LogStart is the physical offset at which the caller of verbCatalog or verbCompaction starts its log.
 	LogStart int64 `json:"logStart,omitempty"`
 }
 

@@ -45,6 +45,8 @@ type Options struct {
 	Bounds func(*consumequeue.Queue) (first, end int64)
 	// Sync makes the commit log durable.
 	Sync func() error
+	// RunJob calls a function while dispatch pauses.
+	RunJob func(context.Context, func() error) error
 	// EditTopics lets edit change the table of topics. If it reports a change, the table is saved and passed to Follow.
 	EditTopics func(edit func(*config.Topics) bool) error
 	// SharedTables reports that others write that table too.
@@ -57,15 +59,21 @@ type Options struct {
 // Service implements [service.Service]. Lock order: rewriting, copying, a queue's keys, mu.
 type Service struct {
 	service.Passive
-	store  service.Store
-	opts   Options
-	policy atomic.Pointer[Policy] // of a member
+	store service.Store
+	opts  Options
 
 	rewriting service.Turn // held while files are replaced or removed, or an index changes
 	copying   service.Turn // held while messages are appended
 	used      chan struct{}
 	use       func() // closes used
 	closed    atomic.Bool
+
+	// Only a member uses these.
+	running    atomic.Bool // the reader mends damage from now on
+	policy     atomic.Pointer[Policy]
+	incomplete atomic.Bool // see WantedFile
+	unreadable error       // why Open has left files out; nothing is copied then
+	inventory  []byte      // content of inventoryFile; copying guards it
 
 	mu     sync.RWMutex
 	dir    *compactlog.Dir
@@ -158,7 +166,7 @@ func (s *Service) Pause(ctx context.Context, f func() error) error {
 // Hold copies and syncs all dispatched messages, and then calls f. Meanwhile the logs only grow.
 func (s *Service) Hold(ctx context.Context, f func() error) error {
 	return s.rewriting.Do(ctx, func() error {
-		if err := s.Checkpoint(ctx); err != nil {
+		if err := cmp.Or(s.checkComplete(), s.Checkpoint(ctx)); err != nil {
 			return err
 		}
 		return f()
@@ -170,6 +178,7 @@ const tickEvery = time.Second
 
 // Run does the background work until ctx ends, whether the store leads or not.
 func (s *Service) Run(ctx context.Context) {
+	s.running.Store(true)
 	select {
 	case <-ctx.Done():
 		return

@@ -9,12 +9,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // copyAll copies the dispatched messages of some queues. It passes the result for each one to then, and returns what that makes of them.
 func (s *Service) copyAll(ctx context.Context, queues []*queue, then func(*queue, error) error) error {
-	if len(queues) == 0 {
+	if len(queues) == 0 || s.unreadable != nil {
 		return nil
 	}
 	return s.copying.Do(ctx, func() error {
@@ -55,6 +56,8 @@ func (q *queue) copy(ctx context.Context, from, to int64) (err error) {
 	keyless, last := 0, q.copied()
 	add := func(e *compactlog.Entry) bool {
 		switch {
+		case e.Err != nil && q.opts.Member != nil && !q.running.Load():
+			err = fmt.Errorf("queue offset %d: %w", e.QueueOffset, reader.ErrNotMended)
 		case len(e.Raw) == 0:
 			q.opts.Logger.Error("a damaged message is left out of its compacted queue", "queue", q.name, "offset", e.QueueOffset, "err", e.Err)
 		case compactlog.Key(&e.Record) == nil:
@@ -91,12 +94,17 @@ func (s *Service) Checkpoint(ctx context.Context) error {
 	if err := s.listQueues(); err != nil {
 		s.opts.Logger.Warn("the table of topics lacks queues of a compacted topic", "err", err)
 	}
-	return s.copyAll(ctx, s.compacted(), func(q *queue, err error) error {
-		if _, never := errors.AsType[*commitlog.LimitError](err); never { // retention reports it, and the store must still close
+	err := s.copyAll(ctx, s.compacted(), func(q *queue, err error) error {
+		_, never := errors.AsType[*commitlog.LimitError](err)
+		if never || errors.Is(err, reader.ErrNotMended) { // retention reports it, and the store must still close
 			err = nil
 		}
 		return errors.Join(err, q.sync())
 	})
+	if err != nil {
+		return err
+	}
+	return s.takeInventory(ctx, 0)
 }
 
 // Secure returns nil once the compaction logs no longer need the commit log before a physical offset.
@@ -113,7 +121,7 @@ func (s *Service) Secure(ctx context.Context, before int64) error {
 	if err != nil {
 		return err
 	}
-	return each(s.all(), func(q *queue) error {
+	err = each(s.all(), func(q *queue) error {
 		if !q.hasBelow(q.floor()) {
 			return nil
 		}
@@ -124,4 +132,5 @@ func (s *Service) Secure(ctx context.Context, before int64) error {
 		}
 		return nil
 	})
+	return cmp.Or(err, s.takeInventory(ctx, before))
 }

@@ -1,13 +1,16 @@
 package compactor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
 )
 
 // Group is a group that tells its members which topics are compacted. Their config/topics.json does not count, because it lags.
@@ -40,7 +43,7 @@ func (p Policy) Equal(other Policy) bool {
 
 // Agree replaces [Service.Follow] for a member.
 func (s *Service) Agree(ctx context.Context, p Policy) error {
-	if p.Sizes.Log > 0 && p.Sizes != s.Sizes() {
+	if p.Sizes.Log > 0 && p.Sizes != s.Sizes() && s.unreadable == nil {
 		if err := s.Pause(ctx, func() error { return s.resize(p.Sizes) }); err != nil {
 			return err
 		}
@@ -57,10 +60,10 @@ func (s *Service) Sizes() compactlog.Sizes {
 	return s.dir.Sizes()
 }
 
-// resize fails if there are files. The caller holds both turns.
+// resize fails if there are files of other sizes, and leaves open ones alone. The caller holds both turns.
 func (s *Service) resize(sizes compactlog.Sizes) error {
 	dir, err := compactlog.Open(s.opts.FS, compactlog.Options{Sizes: sizes})
-	if err != nil || len(dir.Queues()) > 0 {
+	if err != nil || len(dir.Queues()) > 0 && len(s.all()) > 0 {
 		return err
 	}
 	s.mu.Lock()
@@ -82,6 +85,11 @@ func (s *Service) openDir() (err error) {
 		}
 	}
 	if m != nil && m.Policy != nil {
+		if p := m.Policy; p.Sizes.Log > 0 && p.Sizes != s.dir.Sizes() {
+			if err := s.resize(p.Sizes); err != nil && !s.tolerates(err) {
+				return err
+			}
+		}
 		return s.Agree(context.Background(), *m.Policy)
 	}
 	topics, err := compactlog.Topics(s.opts.FS)
@@ -114,6 +122,46 @@ func (s *Service) Found(ctx context.Context, table *config.Topics) (changed bool
 			}
 			return fmt.Errorf("a group cannot begin with the files of a topic that lacks %s: restore config/topics.json, "+
 				"or move the topic's folders out of %s and %s", compactlog.PolicyAttribute, compactlog.LogRoot, compactlog.UnitRoot)
+		})
+	})
+}
+
+// Anchor gives a unit of an expired record to each compacted queue without files, because RocketMQ takes the next queue offset from
+// there. The queues must have the group's offsets.
+func (s *Service) Anchor(ctx context.Context) error {
+	start, _ := s.store.Reader().Bounds()
+	err := each(s.compacted(), func(q *queue) error {
+		of := q.source()
+		if of == nil || start == 0 || len(of.Segments()) > 0 {
+			return nil
+		}
+		return s.opts.RunJob(ctx, func() error {
+			_, end := of.Bounds()
+			if end == 0 || len(of.Segments()) > 0 {
+				return nil
+			}
+			defer of.SetNext(end)
+			return cmp.Or(of.Resume(end-1), of.Append(end-1, consumequeue.Unit{Size: commitlog.MinRecordSize}), of.SetMin(start), of.Sync(0))
+		})
+	})
+	return cmp.Or(err, s.takeInventory(ctx, 0))
+}
+
+// Retract ends the service of a member whose commit log is damaged from a physical offset on, and removes the copies of that part.
+// What a round has covered stays, because the earlier values are gone.
+func (s *Service) Retract(physical int64) error {
+	s.closed.Store(true)
+	return s.Pause(context.Background(), func() error {
+		return each(s.compacted(), func(q *queue) error {
+			first, end := q.logged()
+			if first == end {
+				return nil
+			}
+			at, err := q.source().MinFor(physical)
+			if err != nil || at >= end {
+				return err
+			}
+			return q.cut(max(at, first, q.log.Covered()))
 		})
 	})
 }

@@ -27,13 +27,21 @@ func (s *Service) Open(unclean bool) (notices []compactlog.Notice, err error) {
 	notices = s.dir.Notices()
 	for _, name := range s.dir.Queues() {
 		log, err := s.dir.Open(name)
-		if err != nil {
+		if s.tolerates(err) {
+			continue
+		} else if err != nil {
 			return nil, err
 		}
-		q := s.newQueue(name, log)
-		s.queues[name], notices = q, append(notices, log.Notices()...)
+		s.queues[name] = s.newQueue(name, log)
+	}
+	if err := s.checkInventory(); err != nil || s.unreadable != nil {
+		return notices, err
+	}
+	for _, name := range s.dir.Queues() {
+		q := s.queues[name]
+		notices = append(notices, q.log.Notices()...)
 		text, err := q.open(unclean)
-		if err = errors.Join(err, log.Rest()); err != nil {
+		if err = errors.Join(err, q.log.Rest()); err != nil {
 			return nil, q.wrap(err)
 		}
 		if s.use(); text != "" {

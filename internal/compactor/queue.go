@@ -83,6 +83,9 @@ func (q *queue) Widen(_, end int64) (int64, int64) {
 	if from, to := q.log.Bounds(); to > 0 {
 		first, end = from, max(end, to)
 	}
+	if q.incomplete.Load() { // readers must get the error instead of starting later
+		first = 0
+	}
 	return min(end, max(first, q.floor())), end
 }
 
@@ -116,7 +119,7 @@ type visitor = func(*compactlog.Entry) bool
 
 // scan visits the messages between two queue offsets, wherever they lie.
 func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
-	more := true
+	more, err := true, q.checkComplete()
 	step := func(e *compactlog.Entry) bool {
 		if q.closed.Load() {
 			err = mappedfile.ErrClosed

@@ -41,3 +41,12 @@ func (k *Keeper) served(q *consumequeue.Queue) (first, end int64) {
 	}
 	return k.opts.Widen(q, first, end)
 }
+
+// RenewFloors applies the removals to the queues that have got their offsets from a group, without a record in the log.
+func (k *Keeper) RenewFloors() error {
+	k.following.Lock()
+	defer k.following.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.raiseFloors(k.table.Removals())
+}

@@ -1,0 +1,188 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Compacted topics outlive the log. So a member that has missed a part of the log, or has lost compaction files, copies those of
+// another member. Its own files stay until the copy is whole. compactor.WantedFile goes last, so a crash only repeats the work.
+const (
+	// verbCompaction requests the compaction logs. They follow the response, as compactor.Service.Share writes them.
+	verbCompaction = "compaction"
+	// incomingDir is laid out like a store, and takes the copy. It lies on the disk of the files that it replaces.
+	incomingDir = compactlog.Root + "/incoming"
+)
+
+func (m *Member) compaction() *compactor.Service { return compactor.Of(m.Store()) }
+
+func (s *state) usesCompaction() bool {
+	return len(s.Compaction.Topics) > 0 || slices.Contains(s.Kinds, kindCompaction)
+}
+
+// copyCompaction waits for another member's compaction logs, if this member needs them. It may replace the store.
+func (m *Member) copyCompaction(target *state) error {
+	for m.mending.online && m.compaction().Wants() {
+		start, _ := m.Store().Bounds()
+		if !target.usesCompaction() && start <= target.Start || !exists(filepath.Join(m.opts.Dir, compactor.WantedFile)) {
+			return m.compaction().Complete()
+		}
+		m.mu.Lock()
+		m.copying = target.Index
+		m.mu.Unlock()
+		m.setWaiting("a sound copy of the compacted topics; if no member has one, remove " + compactor.WantedFile +
+			" to go on with keys that may be missing or out of date")
+		if err := m.askForCompaction(target, start); err != nil {
+			return fmt.Errorf("copy the compacted topics: %w", err)
+		}
+		if m.compaction().Wants() && !sleep(m.ctx, m.opts.ElectionTimeout) {
+			return context.Cause(m.ctx)
+		}
+	}
+	return nil
+}
+
+// askForCompaction tries each member once. The leader comes last, because a transfer holds up its DeleteTopic.
+func (m *Member) askForCompaction(target *state, logStart int64) (err error) {
+	defer func() { err = errors.Join(err, m.removeIncoming()) }()
+	var sources []Status
+	for addr, s := range m.survey(m.ctx, slices.Concat(target.Peers, m.opts.Peers)) {
+		switch {
+		case addr == m.opts.Self || s.Group != m.identity.Group || !s.Role.takesEntries() || s.LogEnd < logStart:
+		case s.Role == Leader:
+			sources = append(sources, s)
+		default:
+			sources = slices.Insert(sources, 0, s)
+		}
+	}
+	for _, s := range sources {
+		if !target.usesCompaction() && !slices.Contains(s.Kinds, kindCompaction) && s.LogStart >= logStart {
+			return m.compaction().Complete() // that member would have stopped at the first compacted topic
+		}
+		switch err := m.fetchCompaction(&s, logStart); {
+		case err == nil:
+			return m.adoptCompaction()
+		case !errors.Is(err, compactor.ErrTransfer):
+			return err
+		default:
+			m.warnOnce(fmt.Errorf("copy the compacted topics of %s: %w", s.Addr, err))
+		}
+	}
+	return nil
+}
+
+func (m *Member) removeIncoming() error { return os.RemoveAll(filepath.Join(m.opts.Dir, incomingDir)) }
+
+func (m *Member) fetchCompaction(source *Status, logStart int64) error {
+	if err := m.removeIncoming(); err != nil {
+		return err
+	}
+	conn, _, err := connect(m.ctx, m.from, source.Addr, request{Verb: verbCompaction, ID: source.ID, LogStart: logStart})
+	if err != nil {
+		return fmt.Errorf("%w: %w", compactor.ErrTransfer, err)
+	}
+	conn = compareConn{m.own(conn), callTimeout}
+	defer func() { _ = conn.Close() }() // the last frame shows that nothing is missing
+	if err := m.withFiles(func(fsys mappedfile.FS) error { return fsys.MkdirAll(incomingDir, dirPerm) }); err != nil {
+		return err
+	}
+	fsys, err := mappedfile.OpenDir(filepath.Join(m.opts.Dir, incomingDir), nil)
+	if err != nil {
+		return err
+	}
+	err = compactor.Receive(fsys, conn)
+	if c, ok := fsys.(io.Closer); ok {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}
+
+// adoptCompaction puts the received files in the place of the member's own.
+func (m *Member) adoptCompaction() error {
+	parts := []string{compactlog.OwnRoot, compactlog.PositionFile + ".bak", compactlog.PositionFile, compactlog.UnitRoot, compactlog.LogRoot}
+	has := func(name string) bool { return exists(filepath.Join(m.opts.Dir, name)) }
+	if !slices.ContainsFunc(parts, has) && !has(path.Join(incomingDir, compactlog.Root)) {
+		return m.compaction().Complete()
+	}
+	m.mending.writing.Lock() // a later patch meets the closed store
+	err := m.Store().Close(m.ctx)
+	m.mending.writing.Unlock()
+	if err = cmp.Or(err, context.Cause(m.ctx)); err != nil {
+		return err
+	}
+	err = m.withFiles(func(fsys mappedfile.FS) (err error) {
+		for _, name := range parts {
+			if err = errors.Join(err, os.RemoveAll(filepath.Join(m.opts.Dir, name))); has(path.Join(incomingDir, name)) {
+				err = errors.Join(err, fsys.Rename(path.Join(incomingDir, name), name))
+			}
+		}
+		if err := errors.Join(err, fsys.SyncDir(compactlog.Root), fsys.SyncDir("."), m.removeIncoming()); err != nil {
+			return err
+		}
+		return errors.Join(os.RemoveAll(filepath.Join(m.opts.Dir, compactor.WantedFile)), fsys.SyncDir(raftDir))
+	})
+	if err != nil {
+		return err
+	}
+	m.opts.Logger.Info("compacted topics copied from another member")
+	return m.openStore()
+}
+
+// checkShare refuses verbCompaction until this member knows every topic that was compacted when the caller's log began.
+func (m *Member) checkShare(logStart int64) error {
+	agreed := m.current()
+	if start, end := m.Store().Bounds(); max(start, agreed.Start) < logStart || end < logStart || agreed.Index == 0 {
+		return errors.New("this member has not caught up with its group")
+	}
+	return nil
+}
+
+// serveCompaction drops a receiver that stops reading.
+func (m *Member) serveCompaction(conn net.Conn, logStart int64) {
+	if err := m.compaction().Share(m.ctx, compareConn{conn, callTimeout}, logStart); errors.Is(err, mappedfile.ErrCorrupt) {
+		m.warnOnce(fmt.Errorf("this member cannot send its compaction logs: %w", err))
+	}
+}
+
+// mayExpire reports whether compaction allows the deletion of segments. Wanted files must reach up to the log. And a store that was
+// opened again may lack queues until it is restored, so a removal could expire without effect.
+func (m *Member) mayExpire(machine *rocketstore.StateMachine) bool {
+	return !compactor.Of(machine.Store()).Wants() && (m.restored.Load() == machine || len(m.current().Compaction.Topics) == 0)
+}
+
+// restoreQueues passes a state to the store. A copied log may start after the state, whose queue offsets are then too low.
+func (f fsm) restoreQueues(s *state) error {
+	if err := f.machine.Load().Restore(f.ctx, s.forStore()); err != nil {
+		return err
+	}
+	if start, _ := f.Store().Bounds(); s.End < start {
+		f.restored.Store(nil)
+		return nil
+	}
+	f.restored.Store(f.machine.Load())
+	return f.compaction().Anchor(f.ctx)
+}
+
+// catchUpQueues repeats restoreQueues once the entries have reached the log.
+func (f fsm) catchUpQueues() error {
+	if f.restored.Load() != nil {
+		return nil
+	}
+	if start, _ := f.Store().Bounds(); f.state.End < start {
+		return nil
+	}
+	return f.restoreQueues(f.state)
+}
