@@ -38,8 +38,9 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	}
 	r := &in.rec
 	stored, computed, signed := commitlog.PropertyCRC(in.raw)
-	keep := "\x00" // zeros in properties show a torn write
-	if signed && stored == computed {
+	signed = signed && (stored == computed || in.condition == sound && stored <= math.MaxInt32) // torn digits stay
+	keep := "\x00"                                                                              // zeros in properties show a torn write
+	if signed {
 		keep = ""
 	}
 	var err error
@@ -63,7 +64,7 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	}
 	binary.BigEndian.PutUint32(in.raw[posBodyCRC:], r.BodyCRC)
 	binary.BigEndian.PutUint32(in.raw[posSysFlag:], uint32(r.SysFlag))
-	if signed && (stored == computed || in.condition == sound && stored <= math.MaxInt32) { // torn digits stay
+	if signed {
 		sign(in.raw, stored^computed)
 	}
 	return in, err

@@ -43,7 +43,7 @@ func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
 	p, ctx := newPrices(t, func(o *rocketstore.Options) { o.RecordCRC = true }), t.Context()
 	p.pushOut()
 	p.update(2)
-	res := p.set("a", "secret")
+	res := p.set("a\x00", "secret")
 	p.update(2)
 	require.NoError(t, p.Close(ctx))
 	plan, err := erase.Prepare(ctx, p.disk, erase.Options{Match: func(r *commitlog.Record) bool { return string(r.Body) == "secret" }})
