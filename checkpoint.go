@@ -41,7 +41,8 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 // a folder whose name begins with dir + ".partial".
 //
 // Full files are cloned or hard-linked where possible, so they take no space. This library breaks a link before it writes,
-// but RocketMQ does not: copy the backup before RocketMQ opens it.
+// but RocketMQ does not: copy the backup before RocketMQ opens it. Compaction logs are copied, and so is tiered storage, which the
+// backup has inside and finds without [Options].TieredDir.
 //
 // ctx is checked between files. [Store.Truncate] during the call makes it fail with [ErrTruncated], and [Store.Close] with
 // [ErrClosed]. The store must be able to save its offsets: for a read-only store or a full disk, use `storectl snapshot`.
@@ -53,6 +54,12 @@ func (s *Store) Snapshot(ctx context.Context, dir string) error {
 	from := snapshot.OpenStore{
 		Files: s.fsys, Home: snapshot.Home{Dir: s.dir}, CommitLog: s.log,
 		Index: index.Shape{Slots: s.shape.indexSlots, Entries: s.shape.indexEntries},
+	}
+	if from.Options.Tiered.Dir = s.opts.TieredDir; s.opts.TieredDir == "" {
+		from.Options.WithoutTiered = func(err error) { s.opts.Logger.Warn("the snapshot lacks tiered storage, like the store", "err", err) }
+	}
+	if s.opts.FS != nil {
+		from.Options.WithoutRounds = s.compactor.Hold
 	}
 	if s.logDir != nil {
 		from.Home.Logs = slices.Concat(s.logDir.Dirs, s.logDir.ReadOnly)

@@ -99,6 +99,9 @@ func (d *Dir) Sizes() Sizes { return d.sizes }
 // Notices returns what opening has found in [PositionFile].
 func (d *Dir) Notices() []Notice { return d.notices }
 
+// Covered returns what [PositionFile] claims for [Log.Covered]. It is beyond the end of a log that has lost files.
+func (d *Dir) Covered(n Name) int64 { return d.covered(n) }
+
 func listQueues(fsys mappedfile.FS) (names []Name, failure error) {
 	if e, err := entryOf(fsys, Root); e == nil || !isFolder(e) {
 		return nil, err

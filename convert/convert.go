@@ -112,8 +112,9 @@ type conversion struct {
 	keepBefore       int64 // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
 	queues           map[queueID]*sourceQueue
 
-	dir    string
-	target mappedfile.FS
+	dir        string
+	target     mappedfile.FS
+	tieredRoot string // in the result, or ""
 	// clean tells the first opening that all records are dispatched. Otherwise it would queue deleted topics again.
 	clean config.CleanStop
 }
@@ -123,7 +124,9 @@ func (c *conversion) write(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeFS(c.target)) }()
-	for _, step := range []func(context.Context) error{c.writeMessages, c.writeSettings, c.copyState, c.writeTimers, c.compare, c.compareCatalogs} {
+	for _, step := range []func(context.Context) error{
+		c.writeMessages, c.writeSettings, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers, c.compare, c.compareCatalogs,
+	} {
 		if err := step(ctx); err != nil {
 			return err
 		}

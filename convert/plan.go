@@ -17,7 +17,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -78,7 +77,6 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 		return err
 	}
 	c.findDeletedQueues(dispatched)
-	c.reportUnread()
 	if _, missing := c.source.MissingLog(ctx); missing {
 		c.lostf("the source's commit log has no record; if the log is in other directories, name them with --commitlog")
 	}
@@ -89,15 +87,6 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 		c.notef("physical offsets have changed: rocketstore still finds old offset message ids, a real broker does not")
 	}
 	return nil
-}
-
-// reportUnread lists compacted topics and tiered storage as lost. Even where their files are copied, nothing has compared them,
-// and a plain store does not serve them.
-func (c *conversion) reportUnread() {
-	parts, _ := unread.Find(mappedfile.IOFS(c.source.FS())) // writeSettings reports an unreadable topic table
-	for _, p := range parts {
-		c.lostf("%s: %s on the source", p.Path, p.Describe(""))
-	}
 }
 
 func (c *conversion) planUncommitted() error {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
@@ -112,12 +113,17 @@ func (c *conversion) adaptTopics() error {
 	}
 	plain := config.Topics{Header: config.Header{Line: c.rules.Name, Version: topics.Version}}
 	for name, t := range topics.Table.All() {
-		for key, value := range t.Attributes.All() {
-			c.lostf("attribute %s=%s of topic %s: 4.9 has no topic attributes", key, value, name)
-		}
-		plain.Table.Set(name, &config.Topic{
+		topic := &config.Topic{
 			Name: name, ReadQueues: t.ReadQueues, WriteQueues: t.WriteQueues, Perm: t.Perm, FilterType: t.FilterType, SysFlag: t.SysFlag, Order: t.Order,
-		})
+		}
+		for key, value := range t.Attributes.All() {
+			if key == compactlog.PolicyAttribute && value == compactlog.PolicyCompaction {
+				topic.Attributes.Set(key, value)
+			} else {
+				c.lostf("attribute %s=%s of topic %s: 4.9 has no topic attributes", key, value, name)
+			}
+		}
+		plain.Table.Set(name, topic)
 	}
 	return config.Save[mappedfile.File](c.target, &plain)
 }

@@ -12,10 +12,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -52,7 +54,7 @@ func (c *conversion) copyState(ctx context.Context) error {
 
 func (c *conversion) reportWaiting(w *inspect.Waiting) {
 	report := c.notef
-	if !c.targetIs5() && c.deriver.Dialect.Name != c.rules.Name { // the source's RocketMQ delivered them
+	if c.leaves5() { // the source's RocketMQ delivered them
 		report = c.lostf
 	}
 	if w.Timers > 0 {
@@ -83,7 +85,9 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 		}
 	case "epochFileCheckpoint", "brokerIdentity":
 		c.notef("%s is left out: the result is for a broker without enableControllerMode", name)
-	case recovery.BatchQueueDir, "compaction", "tiered_index_file":
+	case compactlog.Root, tiered.IndexDir:
+		return true
+	case recovery.BatchQueueDir:
 		if c.targetIs5() && !c.report.Moved {
 			return true
 		}
@@ -91,7 +95,7 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 			c.lostf("%s: these files need 5.x and unchanged physical offsets", name)
 		}
 	default:
-		if slices.Contains(c.layout.LogFolders, name) || timerlog.IsTemporary(name) {
+		if slices.Contains(c.layout.LogFolders, name) || timerlog.IsTemporary(name) || strings.HasPrefix(c.tieredRoot, name+"/") {
 			break
 		}
 		report := c.notef
@@ -125,6 +129,8 @@ func (c *conversion) copyTree(ctx context.Context, root string) error {
 			return fmt.Errorf("%s %w: %w", name, errUnreadable, err)
 		case e.Type().IsRegular():
 			return c.copyFile(name)
+		case e.IsDir() && strings.HasPrefix(name, compactlog.Root+"/"): // an unfinished round needs its empty folders too
+			return c.target.MkdirAll(name, dirMode)
 		case !e.IsDir():
 			c.lostf("%s is left out: it is not a regular file", name)
 		}
@@ -139,6 +145,10 @@ func (c *conversion) copyFile(name string) error {
 		return fmt.Errorf("%s %w: %w", name, errUnreadable, err)
 	}
 	defer func() { _ = from.Close() }() // the file was only read
+	return c.writeFile(name, from)
+}
+
+func (c *conversion) writeFile(name string, from io.Reader) error {
 	to, err := create(c.target, name)
 	if err != nil {
 		return err

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/audit"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -81,7 +83,7 @@ func (f Finding) remedy() remedy.Remedy {
 	case !a.InPlace() || a == remedy.FinishRepair:
 	case f.when.member:
 		return byHand(r.Reason, "a member of a replicated broker is not repaired in place: if the other members work, start it on an empty directory")
-	case f.when.ledgerOrRocksDB && a != remedy.RestoreConfig, f.when.rocksDBConfig && a.Recovers():
+	case f.when.ledgerOrRocksDB && a != remedy.RestoreConfig && a != remedy.RepairCompaction, f.when.rocksDBConfig && a.Recovers():
 		return by(r.Reason, remedy.Convert)
 	case f.when.batchQueues && a.Recovers():
 		return byHand(r.Reason, "a store with batch queues is not recovered here: restore it from a replica, or keep a copy and let its broker recover it")
@@ -93,9 +95,6 @@ func (f Finding) remedy() remedy.Remedy {
 
 // remedyForFile returns the remedy in a plain store. Derived files can be rebuilt; the log cannot.
 func (f Finding) remedyForFile() remedy.Remedy {
-	if f.isUnreadPart() {
-		return byHand("these messages were not checked, and rocketstore does not serve them", "keep the store on RocketMQ 5 while these messages are needed")
-	}
 	if f.Kind == NotRead && f.Severity != Info {
 		return byHand("this part of the store could not be checked", "correct the cause that the finding names, or restore the folder from a backup")
 	}
@@ -156,6 +155,7 @@ func byHand(reason, task string) remedy.Remedy { return remedy.Remedy{Reason: re
 // Tasks that several kinds share.
 const (
 	doNothing     = "nothing, unless this is unexpected"
+	restoreTiered = "restore the file from a backup; without one, "
 	ifCopyDiffers = "if a replica has another record there, restore the file from it; otherwise "
 )
 
@@ -234,4 +234,24 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BadTimerNote:     byHand("timed messages that were delivered or cancelled may arrive again", "if a later release wrote the store, use that release; otherwise expect the repeats"),
 	BadCatalogRecord: byHand("removed messages may be served again, and values may be out of date", "if a later release wrote the store, use that release; otherwise repeat the removals and set the values again"),
 	BadCatalogFile:   byHand("the store may refuse to open, and values whose records have expired may be lost", "stop the store and restore the file from a backup, or remove it; then look at the result with the verb values"),
+
+	audit.BadRecord:       by("consumers of the compacted topic cannot read that message", remedy.RepairCompaction),
+	audit.BadUnits:        by("RocketMQ misses messages of the compacted topic, or refuses to start", remedy.RepairCompaction),
+	audit.BadLogFile:      by("keys of the compacted topic have an older value or none", remedy.RepairCompaction),
+	audit.NotCopied:       by("RocketMQ does not serve these messages, and they go when the commit log expires", remedy.RepairCompaction),
+	audit.Differs:         by("consumers of the compacted topic get a wrong message there", remedy.RepairCompaction),
+	audit.BadPositions:    by("the next round does more work; no message is lost", remedy.RepairCompaction),
+	audit.UnfinishedRound: by("rocketstore completes or undoes the round when it opens the store; RocketMQ may refuse to start", remedy.Recover),
+	audit.BadLayout:       byHand("the compacted queue cannot be read", "stop the broker, and do what the finding says"),
+	audit.Ahead: byHand("rocketstore continues after the archive; RocketMQ uses these queue offsets again, and does not archive the new messages",
+		"before RocketMQ runs on the store, add one message to the queue with the verb put, with a key if the topic is compacted"),
+	audit.BadTieredRecord:  byHand("nobody can read that message once the commit log has lost it", restoreTiered+"move the groups that stop there past it"),
+	audit.BadTieredFile:    byHand("nobody can read those messages once the commit log has lost them", restoreTiered+"move the groups that stop there past the gap"),
+	audit.BadTieredUnits:   byHand("RocketMQ misses these messages; rocketstore finds them without their units", restoreTiered+"serve the store with rocketstore"),
+	audit.BadTieredIndex:   byHand("queries by key may miss older messages", restoreTiered+"search with the verb cat"),
+	audit.BadMetadata:      byHand("RocketMQ reads only what the metadata lists; rocketstore reads the files", "for RocketMQ, restore "+tiered.MetadataFile+" and tiered storage from one backup; for rocketstore, nothing"),
+	audit.UnfinishedUpload: byHand("the commit log should still have these messages", "if the file was copied incompletely, copy it again; otherwise nothing"),
+	audit.TieredLeftOver:   byHand("nobody gets messages from these files", "move them out of tiered storage; if their topic should exist, restore "+tiered.MetadataFile+" instead"),
+	audit.LeftOver: byHand("nobody gets these messages; if RocketMQ creates the topic again, it serves them and drops new ones",
+		"if the topic was deleted, stop the broker and move the topic's folders out of compaction/*/; otherwise restore config/topics.json"),
 }

@@ -49,6 +49,8 @@ type CheckStats struct {
 	Entries      int64  `json:"indexEntries"`
 	StateRecords int64  `json:"stateRecords"`
 	RedoUnits    int64  `json:"redoUnits"`
+	Compacted    int64  `json:"compactedRecords,omitempty"` // records in compaction logs
+	Tiered       int64  `json:"tieredRecords,omitempty"`    // records in tiered storage
 	// Findings counts the findings by severity, including those suppressed by Max.
 	Findings map[Severity]int64 `json:"findings"`
 	// LastStoreTime is the latest store time in the log in ms, or 0 if the log is empty.
@@ -67,6 +69,8 @@ func (s *CheckStats) lagSeverity() Severity {
 // queues, extensions, the index, the checkpoint, the files under config, and the 3.1 state table and redo log. It
 // continues past damage. If the abort file exists, the normal traces of a killed or running broker have severity
 // [Info].
+//
+// Compaction logs and tiered storage are read whole. For those, their messages in the commit log are read a second time.
 //
 // A broker may write to the store meanwhile: Check reads the log again before it reports a pointer past its end.
 //
@@ -149,7 +153,6 @@ func (c *checker) run(ctx context.Context) error {
 		return err
 	}
 	c.checkEmptyLog(ctx)
-	c.dir.checkUnread(c.out.report)
 	if err := c.out.handleError(ctx, c.dir.checkModes(ctx, c.out.report)); err != nil {
 		return err
 	}
@@ -157,6 +160,9 @@ func (c *checker) run(ctx context.Context) error {
 		return err
 	}
 	spans := c.queues.spans()
+	if err := c.out.handleError(ctx, c.checkArchives(ctx, spans)); err != nil {
+		return err
+	}
 	if err := c.out.handleError(ctx, c.checkCatalog(ctx, spans)); err != nil {
 		return err
 	}

@@ -45,6 +45,7 @@ type Dir struct {
 	TieredDir string
 
 	fsys fs.FS
+	auditHook
 
 	// lineOf detects, on first use, which line of RocketMQ wrote the store.
 	lineOf func() (*recovery.Identity, error)
@@ -74,6 +75,7 @@ func Open(fsys fs.FS) (*Dir, error) {
 	}
 	d.lineOf, d.keepsStates = sync.OnceValues(d.findLine), sync.OnceValue(d.findKeepsStates)
 	d.ledger, d.logFolders = sync.OnceValues(d.findLedger), d.findLogFolders(entries)
+	d.auditHook = d.audited
 	d.fsys = newPlainView(d.withFS(fsys))
 	return d, nil
 }

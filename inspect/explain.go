@@ -53,14 +53,15 @@ const maxFieldBytes = 64
 // ErrNothingThere means that the offset is outside the file or that the file's format is unknown.
 var ErrNothingThere = errors.New("nothing to explain there")
 
-// Explain decodes the record, unit or entry that contains a byte. File is a path inside the store directory. Commit
-// log segments and extensions are scanned from their start. Explain returns [ErrNothingThere] or a read error.
+// Explain decodes the record, unit or entry that contains a byte. File is a path inside the store directory or
+// TieredDir. Log segments and extensions are scanned from their start. Explain returns [ErrNothingThere] or a read error.
 func (d *Dir) Explain(file string, offset int64) (*Explanation, error) {
 	file = path.Clean(file)
-	if !fs.ValidPath(file) {
+	holder, name := d.holderOf(file)
+	if !fs.ValidPath(name) {
 		return nil, fmt.Errorf("%s: %w: the path is not inside the directory", file, ErrNothingThere)
 	}
-	f, err := d.open(file)
+	f, err := holder.open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +104,8 @@ type explainer struct {
 	f   *file
 	b   []byte // from Start on
 	at  int64  // where in b the next field starts
+
+	copied bool // the records lie in an archive, so their positions say nothing of batches and removals
 }
 
 // explain selects the decoder by the file's path.
@@ -141,7 +144,7 @@ func (x *explainer) explain() error {
 	case dir == configDir:
 		return x.text()
 	}
-	return fmt.Errorf("%s: %w: unknown kind of file", x.File, ErrNothingThere)
+	return x.archived()
 }
 
 // read loads the item to explain.

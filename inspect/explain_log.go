@@ -32,7 +32,9 @@ func (x *explainer) log(seg Segment) error {
 			if pos > x.Offset {
 				return x.between(from, pos, damage)
 			}
-			if x.Offset < pos+size {
+			if x.Offset < pos+size && x.copied {
+				return x.record(pos, size)
+			} else if x.Offset < pos+size {
 				x.noteRemoval(l.s.Record())
 				return errors.Join(x.noteBatch(l.s.Record()), x.record(pos, size))
 			}

@@ -112,7 +112,7 @@ func (d *Dir) openDatabase(dir string) (*rocksdb.DB, error) {
 // knownInRoot reports whether a top-level name belongs to the store.
 func (d *Dir) knownInRoot(name string) bool {
 	_, known := rootNames()[name]
-	return known || timerlog.IsTemporary(name) || strings.HasPrefix(name, dledger.FolderPrefix) || slices.Contains(d.logFolders, name)
+	return known || timerlog.IsTemporary(name) || strings.HasPrefix(name, dledger.FolderPrefix) || slices.Contains(d.logFolders, name) || d.holdsTiered(name)
 }
 
 // checkModes verifies the files that only the rarer modes have.

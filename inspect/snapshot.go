@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/snapshot"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -57,7 +58,8 @@ type Snapshot struct {
 // Snapshot backs up a store, even while a broker writes to it. It copies the derived files first and the log last,
 // so nothing in the backup points past its log. Opening the backup dispatches the remaining records. Full segments
 // are shared if possible, and other files are copied sparsely. Incomplete writes and the lock file are omitted.
-// Missing and truncated segments of the log are reported; the backup is still made.
+// Missing and truncated segments of the log are reported; the backup is still made. The same holds for tiered
+// storage that is not found. Otherwise the backup gets a copy of it.
 func (d *Dir) Snapshot(ctx context.Context, to SnapshotTarget, report func(Finding)) (*Snapshot, error) {
 	s := &snapshotter{dir: d.stored(), report: report, out: &Snapshot{At: time.Now().UnixMilli(), Clean: !d.exists(recovery.AbortFile)}}
 	root, err := fs.Stat(s.dir.fsys, ".")
@@ -73,6 +75,9 @@ func (d *Dir) Snapshot(ctx context.Context, to SnapshotTarget, report func(Findi
 	res, err := snapshot.Copy(ctx, s, to, snapshot.Options{
 		Clean: s.out.Clean, Root: root, LogFolders: s.dir.allLogFolders(),
 		LeftOut: s.leaveOut, Version: s.dir.fileVersion, CopyTogether: s.copyDatabase,
+		Tiered: tiered.Options{Dir: d.TieredDir}, WithoutTiered: func(err error) {
+			report(Finding{Kind: NotRead, Severity: Warning, File: tiered.MetadataFile, Text: "the backup is incomplete: " + err.Error()})
+		},
 	})
 	if err != nil {
 		return nil, err

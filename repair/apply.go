@@ -67,6 +67,9 @@ func (j *Journal) stage(fsys mappedfile.FS, i int) error {
 		}
 	case Place:
 		s.Bytes = fresh
+		if s.prepared != "" {
+			return fsys.Rename(s.prepared, path.Join(j.Dir(), fresh))
+		}
 		if s.source == nil {
 			return writeFile(fsys, path.Join(j.Dir(), fresh), s.content)
 		}

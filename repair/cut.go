@@ -55,7 +55,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	return p.run(ctx, "cut", nextOpen)
+	return p.run(ctx, "cut", nextOpen+p.archivesStay())
 }
 
 // firstDamage returns the physical offset of the first damage in the log.

@@ -59,8 +59,9 @@ type Step struct {
 	// Why explains the step to the operator.
 	Why string `json:"why,omitempty"`
 
-	content []byte                          // what Patch or Place writes; nil makes Patch write zeros
-	source  func() (mappedfile.File, error) // if set, Place copies this file instead
+	content  []byte                          // what Patch or Place writes; nil makes Patch write zeros
+	source   func() (mappedfile.File, error) // if set, Place copies this file instead
+	prepared string                          // if set, Place takes this synced file of the store instead
 }
 
 // Lost is a range of queue offsets whose messages a repair gave up.
@@ -76,7 +77,7 @@ type Lost struct {
 // Journal records one repair.
 type Journal struct {
 	Number int    `json:"number"`
-	Kind   string `json:"kind"` // cut, skip, drop, restore, swap
+	Kind   string `json:"kind"` // cut, skip, drop, restore, compaction, swap
 	State  State  `json:"state"`
 	Steps  []Step `json:"steps"`
 	// Lost lists the messages that their queues had before the repair and lack after it, by topic, queue and offset.

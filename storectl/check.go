@@ -19,8 +19,8 @@ func (a *app) check() *cobra.Command {
 		Use:   "check DIR",
 		Short: "Check a store against its commit log and report what is wrong",
 		Long: `Check a store against its commit log in one pass: consume queues, batch queues, extensions, index,
-checkpoint, config files and transactions. The check changes nothing and continues after damage. It
-can run beside a broker.
+checkpoint, config files and transactions. It also reads compaction logs and tiered storage. The check
+changes nothing and continues after damage. It can run beside a broker.
 
 Each finding names a file, an offset, and the expected and actual content. The summary explains each
 kind of finding and what to do. Normal traces of a killed or running broker have severity "info" and
@@ -31,7 +31,7 @@ are counted but not printed again. FILE is removed when the check completes. A s
 transactions or batch queues is always checked from the start.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.readAll(&r, args[0], func(d *inspect.Dir) error {
+			return a.read(&r, args[0], func(d *inspect.Dir) error {
 				stats := &inspect.CheckStats{}
 				o.Stats = stats
 				bar := a.progress()
@@ -125,6 +125,12 @@ func (a *app) printSummary(s *inspect.CheckStats, list []inspect.Problem, at tim
 	say("index", "%d files, %d entries", s.IndexFiles, s.Entries)
 	if s.StateRecords+s.RedoUnits > 0 {
 		say("transactions", "%d state records, %d redo units", s.StateRecords, s.RedoUnits)
+	}
+	if s.Compacted > 0 {
+		say("compaction", "%d records", s.Compacted)
+	}
+	if s.Tiered > 0 {
+		say("tiered", "%d records", s.Tiered)
 	}
 	for i, k := range list {
 		if i >= maxKinds && k.Severity == inspect.Info {

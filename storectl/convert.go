@@ -13,6 +13,7 @@ import (
 
 const convertHelp = `Convert a store with a DLedger log, RocksDB or several log directories into a plain store in the new directory NEW.
 Messages, queue offsets, group progress, topics and delayed messages are kept. DIR is only read. Stop its broker first.
+Compacted topics are kept too, and tiered storage is copied into NEW.
 
 The result is compared with the source. Whatever it cannot hold is listed as lost, and the exit status is then 1.
 
@@ -40,7 +41,6 @@ func (a *app) convert() *cobra.Command {
 				return fmt.Errorf("--to %s is inside the source: choose a directory beside it", to)
 			}
 			return a.read(&r, args[0], func(d *inspect.Dir) error {
-				a.warnOfUnread(d, "", nil)
 				report, err := convert.Store(cmd.Context(), d, to, &o)
 				if err == nil {
 					err = owner.GiveCopy(args[0], to)

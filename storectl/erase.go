@@ -52,7 +52,7 @@ func (a *app) erase() *cobra.Command {
 		Long: `Overwrite the body, keys and user properties of the matching messages with asterisks. This cannot be undone.
 Without --yes, it only shows what it would do.
 
-It covers retries, dead letters, delayed, timed and half messages, traces, compaction logs and lost+found.
+It covers retries, dead letters, delayed, timed and half messages, traces, compaction logs, tiered storage and lost+found.
 Offsets, ids and tags stay. Each changed file is replaced with a copy, so the disk needs room for one segment.
 After an interruption, run it again; it then needs no --where.
 The exit status is 1 if it names something that it cannot reach, such as a snapshot.
@@ -111,11 +111,12 @@ func (a *app) runErase(ctx context.Context, dir string, e *erasing) (err error) 
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	bar := a.progress()
 	defer bar.clear()
-	o.Progress = bar.update
+	o.Progress, o.Tiered = bar.update, a.tiered
 	p, err := erase.Prepare(ctx, fsys, o)
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, p.Close()) }()
 	if e.yes {
 		if _, err := repair.CheckUnused(dir, e.logDirs...); err != nil { // 3.1 ignores the lock, and may have started since
 			return err

@@ -22,7 +22,8 @@ value. The line that holds the offset is marked with ">". FILE is a path inside 
 print it. OFFSET is decimal, or hexadecimal with 0x.
 
 explain reads the commit log, queues, batch queues, extensions, the index, 3.1 transaction files,
-timer files, the checkpoint and config files.`,
+timer files, the checkpoint, config files, and all files of compacted topics and tiered storage.
+With --tiered, FILE may also lie in that folder.`,
 		Args: cobra.ExactArgs(3),
 		RunE: func(_ *cobra.Command, args []string) error {
 			offset, err := strconv.ParseInt(args[2], 0, 64)

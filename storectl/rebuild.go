@@ -57,7 +57,6 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 				if *queue >= 0 {
 					o.Queue = queue
 				}
-				a.warnOfRebuild(d, o.Topic, o.Queue)
 				return a.rebuildInto(cmd.Context(), d, to, owner.OfStore(args[0]), o)
 			})
 		},

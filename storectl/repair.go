@@ -21,9 +21,9 @@ import (
 func (a *app) repair() *cobra.Command {
 	var undo, finish, list, dry, force bool
 	var logDirs []string
-	kinds := []string{"cut", "skip", "drop", "restore"}
+	kinds := []string{"cut", "skip", "drop", "restore", "compaction"}
 	cmd := &cobra.Command{
-		Use:   "repair DIR cut [OFFSET] | skip | drop | restore | --undo | --finish | --list",
+		Use:   "repair DIR cut [OFFSET] | skip | drop | restore | compaction | --undo | --finish | --list",
 		Short: "Repair a store, with a journal for undoing the repair",
 		Long: `Repair a store that no broker or other writer has open.
 
@@ -31,6 +31,7 @@ func (a *app) repair() *cobra.Command {
   cut [OFFSET]  end the log at the first damage, or at the record boundary OFFSET, and drop what points past it
   drop          drop queue and redo units that point past the end of the log, and timer units without their record
   restore       replace damaged or missing files under config with their .bak
+  compaction    write faulty compaction logs again, with the help of the commit log, and drop what stays damaged
 
 Everything that a repair removes or overwrites is first saved in a journal, lost+found/repair.<number>.
 --undo restores it, --finish completes an interrupted repair, and --dry-run only prints the steps.
@@ -50,13 +51,13 @@ and transactions must then be rebuilt.`,
 			}
 			switch {
 			case modes != 1:
-				return errors.New("want one of cut, skip, drop, restore, --undo, --finish, --list")
+				return errors.New("want one of cut, skip, drop, restore, compaction, --undo, --finish, --list")
 			case len(args) > 1 && !slices.Contains(kinds, args[1]):
 				return fmt.Errorf("%q: want %s", args[1], strings.Join(kinds, ", "))
 			case force && !undo:
 				return errors.New("--force goes with --undo")
 			case dry && len(args) < 2:
-				return errors.New("--dry-run goes with cut, skip, drop and restore")
+				return errors.New("--dry-run goes with cut, skip, drop, restore and compaction")
 			case len(args) == 3 && args[1] != "cut":
 				return fmt.Errorf("%s takes no offset", args[1])
 			}
@@ -98,6 +99,8 @@ func repairOf(ctx context.Context, r *repair.Repair, args []string) (*repair.Jou
 		return r.Cut(ctx, at)
 	case "skip":
 		return r.Skip(ctx)
+	case "compaction":
+		return r.Compaction(ctx)
 	case "drop":
 		return r.Drop(ctx)
 	}

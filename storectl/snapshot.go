@@ -26,7 +26,7 @@ func (a *app) snapshot() *cobra.Command {
 		Long: `Back up a store into the directory NEW, even while a broker runs on DIR. Full files are cloned if
 the file system supports it, or else hard-linked, so they take no extra space. Files in use are
 copied up to the last record. Opening the backup adds any missing queue units. NEW appears only when
-the backup is complete.
+the backup is complete. Compaction logs and tiered storage are always copied, and NEW holds both.
 
 An interrupted snapshot leaves NEW.partial, and the same command resumes it. Files that have changed
 meanwhile are copied again, so the backup shows the store at the time of the last run.
@@ -46,7 +46,6 @@ open the backup, use --share clone or --share copy.`,
 				if err != nil {
 					return err
 				}
-				a.reportNotBackedUp(d)
 				target := snapshot.Dir{From: snapshot.Home{Dir: args[0], Logs: logs}, Sharing: share}
 				s, err := a.backUp(cmd.Context(), d, &snapshotDir{Dir: target}, to)
 				if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -121,27 +120,6 @@ func beginsInLog(ctx context.Context, d *inspect.Dir, from, since int64) bool {
 		return err == nil && r.Damaged == "" && (from > 0 && from >= r.PhysicalOffset || since > r.StoreTimestamp)
 	}
 	return false
-}
-
-// reportNotBackedUp warns that tiered storage outside the store is not in a snapshot.
-func (a *app) reportNotBackedUp(d *inspect.Dir) {
-	t, err := d.Tiered()
-	if err != nil || t != nil && !t.Inside() {
-		a.warnOfPart(tiered.MetadataFile, "the backup lacks tiered storage: back up the broker's tieredStoreFilePath too")
-		a.incomplete()
-	}
-	_ = t.Close() // only read
-}
-
-// warnOfRebuild names the archives that a rebuild leaves out. RocketMQ restarts a queue without files at offset 0, and then
-// does not copy new messages until their offsets pass the old ones.
-func (a *app) warnOfRebuild(d *inspect.Dir, topic string, queue *int32) {
-	c := &queueChoice{topics: several[string]{topic}}
-	if queue != nil {
-		c.queues = several[int32]{*queue}
-	}
-	a.warnOfChosen(d, c)
-	a.remarkOnArchives(d, c, "a queue whose messages are only in %s is not rebuilt: keep its old folder for RocketMQ")
 }
 
 // reportNotCompared warns of the unread parts of two stores. If messages are compared, those parts make the result incomplete.

@@ -20,7 +20,7 @@ const temporaryPrefix = "rocketstore.new."
 
 // Apply makes the changes durable. After an error or a crash each record is whole, and a new plan includes what is left.
 func (p *Plan) Apply(ctx context.Context) error {
-	if err := errors.Join(mappedfile.RemoveAside(p.fsys), p.fsys.SyncDir(".")); err != nil {
+	if err := errors.Join(mappedfile.RemoveAside(p.fsys), p.fsys.SyncDir("."), p.tidyOutside()); err != nil {
 		return err
 	}
 	files := p.changedFiles()
@@ -34,7 +34,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.syncFolders(); err != nil {
 		return err
 	}
-	if err := p.dropIndexMark(); err != nil {
+	if err := errors.Join(p.dropIndexMark(), p.dropKeyHashes()); err != nil {
 		return err
 	}
 	// The index comes first, because only a record that still has its keys leads to their entries.
@@ -93,6 +93,7 @@ func (p *Plan) patch(f *file, b []byte, to io.WriterAt) error {
 
 // replace renames a patched copy over a file.
 func (p *Plan) replace(ctx context.Context, f *file, patch func([]byte, io.WriterAt) error) error {
+	fsys, name := p.locate(f)
 	next, err := p.createSuccessor(f)
 	if err != nil {
 		return err
@@ -107,31 +108,32 @@ func (p *Plan) replace(ctx context.Context, f *file, patch func([]byte, io.Write
 		err = next.Sync()
 	}
 	if err := errors.Join(err, next.Close()); err != nil {
-		return errors.Join(err, p.fsys.Remove(next.Name()))
+		return errors.Join(err, fsys.Remove(next.Name()))
 	}
 	var old mappedfile.File
-	if len(f.chosen) > 0 && inode(f.info) != 0 && !p.isLinked(f.name) {
-		if h, err := p.fsys.OpenFile(f.name, os.O_RDWR, 0); err == nil { // a read-only file can still be replaced
+	if len(f.chosen) > 0 && inode(f.info) != 0 && !isLinked(fsys, name) {
+		if h, err := fsys.OpenFile(name, os.O_RDWR, 0); err == nil { // a read-only file can still be replaced
 			old = h
 			defer func() { _ = h.Close() }() // scrub has synced it
 		}
 	}
-	if err := p.fsys.Rename(next.Name(), f.name); err != nil {
-		return errors.Join(err, p.fsys.Remove(next.Name()))
+	if err := fsys.Rename(next.Name(), name); err != nil {
+		return errors.Join(err, fsys.Remove(next.Name()))
 	}
-	if err := errors.Join(p.fsys.SyncDir(path.Dir(f.name)), p.fsys.SyncDir(path.Dir(next.Name()))); err != nil || old == nil {
+	if err := errors.Join(fsys.SyncDir(path.Dir(name)), fsys.SyncDir(path.Dir(next.Name()))); err != nil || old == nil {
 		return err
 	}
 	return p.scrub(f, old)
 }
 
 func (p *Plan) createSuccessor(f *file) (mappedfile.File, error) {
-	if dir, ok := p.fsys.(interface {
+	fsys, name := p.locate(f)
+	if dir, ok := fsys.(interface {
 		CreateSuccessor(name string) (mappedfile.File, error)
 	}); ok {
-		return dir.CreateSuccessor(f.name)
+		return dir.CreateSuccessor(name)
 	}
-	next, err := p.fsys.OpenFile(temporaryPrefix+"erase", os.O_RDWR|os.O_CREATE|os.O_EXCL, f.info.Mode().Perm())
+	next, err := fsys.OpenFile(temporaryPrefix+"erase", os.O_RDWR|os.O_CREATE|os.O_EXCL, f.info.Mode().Perm())
 	if err != nil {
 		return nil, err
 	}

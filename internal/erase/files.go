@@ -11,10 +11,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/sparse"
-	"github.com/rocketstore/rocketstore/internal/unread"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -32,11 +33,12 @@ const (
 
 // file is a file that may hold text of messages.
 type file struct {
-	name string
-	info fs.FileInfo
-	area area
-	base int64 // physical offset of a segment of the log, or -1
-	raw  bool  // it holds nothing but bytes of a log
+	name    string
+	outside string // its path in Plan.outside, if it lies there
+	info    fs.FileInfo
+	area    area
+	base    int64 // physical offset of a segment of the log, or -1
+	raw     bool  // it holds nothing but bytes of a log
 
 	chosen  []span // the pieces to change
 	remains []span // the damaged records and scraps that are not known as copies
@@ -53,9 +55,9 @@ func areaOf(name string) area {
 		return inLost
 	case top == path.Dir(name) && (top == recovery.CommitLogDir || derive.IsNumberedLogFolder(top)):
 		return inLog
-	case strings.HasPrefix(name, unread.CompactionDir+"/compactionLog/"):
+	case strings.HasPrefix(name, compactlog.LogRoot+"/"), strings.HasPrefix(name, compactlog.OwnRoot+"/") && path.Base(path.Dir(name)) == "log":
 		return inCompaction
-	case path.Base(path.Dir(name)) == "COMMIT_LOG":
+	case path.Base(path.Dir(name)) == string(tiered.Records):
 		return inTiered
 	}
 	return elsewhere
@@ -73,7 +75,7 @@ func holdsOnlyNumbers(name string) bool {
 
 // listFiles finds the files of the whole directory.
 func (p *Plan) listFiles(ctx context.Context) error {
-	rawName := regexp.MustCompile(`^(([0-9a-f]{8})?\d{20}(\.\d+)*(\.delete)?|old\.\d+)$`)
+	rawName := regexp.MustCompile(`^(([0-9a-f]{8})?\d{20}(\.\d+)*(\.delete)?|old\.\d+|compacted\..+\.\d+)$`)
 	segments := map[string]fs.FileInfo{}
 	for dirs := []string{recovery.CommitLogDir, "."}; len(dirs) > 0 && ctx.Err() == nil; dirs = dirs[1:] {
 		entries, err := p.fsys.ReadDir(dirs[0])
@@ -94,6 +96,8 @@ func (p *Plan) listFiles(ctx context.Context) error {
 			case strings.HasPrefix(e.Name(), temporaryPrefix) && strings.Count(name, "/") < 2: // Apply removes it
 			case e.IsDir():
 				dirs = append(dirs, name)
+			case holdsKeyHashes(name):
+				p.keyHashes = append(p.keyHashes, name)
 			case e.Type() == fs.ModeSymlink && (areaOf(name) == inLog || name == recovery.IndexDir || isIndex):
 				return fmt.Errorf("%s is a symbolic link: put its target there, or mount that disk", name)
 			case e.Type() == fs.ModeSymlink:
@@ -101,7 +105,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 			case !e.Type().IsRegular() || info.Size() == 0:
 			case isIndex && (dirs[0] == recovery.IndexDir || areaOf(name) == inLost):
 				p.indexes = append(p.indexes, &indexFile{file: file{name: name, info: info, area: areaOf(name)}})
-			case os.SameFile(segments[e.Name()], info) && !p.isLinked(name):
+			case os.SameFile(segments[e.Name()], info) && !isLinked(p.fsys, name):
 				// A directory of the log lies inside the store, and so has two names.
 			default:
 				f := &file{name: name, info: info, area: areaOf(name), base: -1}
@@ -125,8 +129,8 @@ func (p *Plan) excuses(name string, err error) bool {
 	return true
 }
 
-func (p *Plan) isLinked(name string) bool {
-	s, ok := p.fsys.(interface{ Linked(name string) bool })
+func isLinked(fsys mappedfile.FS, name string) bool {
+	s, ok := fsys.(interface{ Linked(name string) bool })
 	return ok && s.Linked(name)
 }
 
@@ -165,7 +169,8 @@ func (p *Plan) progress(files []*file, n int) {
 
 // view maps a file while use runs.
 func (p *Plan) view(f *file, use func(contents) error) (err error) {
-	h, err := p.fsys.OpenFile(f.name, os.O_RDONLY, 0)
+	fsys, name := p.locate(f)
+	h, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type journal struct {
 	Messages []*identity     `json:"messages"`
 	Pieces   map[uint64]bool `json:"pieces"` // hashes of trace lines, damaged records and scraps
 	Links    []Place         `json:"links"`  // a replaced file no longer shows that it had other names
+	Tiered   string          `json:"tiered,omitempty"`
 }
 
 // loadJournal reads the journal of an interrupted run, or returns a new one.

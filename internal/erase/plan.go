@@ -7,16 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/body"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
-	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -38,8 +39,10 @@ type Options struct {
 	Terms []string
 	// Bodies decodes the bodies that stay, to find Terms in them. Nil guesses.
 	Bodies *body.Decoder
-	// Dir is the path of the store, if it has one. It helps to name snapshots and tiered storage.
+	// Dir is the path of the store, if it has one. It helps to name snapshots.
 	Dir string
+	// Tiered names the folder of tiered storage, if it is outside. Default: that of an interrupted run.
+	Tiered string
 	// Progress, if set, receives the bytes that one pass over the files has done.
 	Progress func(done, total int64)
 }
@@ -49,11 +52,13 @@ type Plan struct {
 	Receipt
 
 	fsys      mappedfile.FS
+	outside   mappedfile.FS // the broker's folder in Options.Tiered, or nil
 	opts      Options
 	bodies    *body.Reader
 	journal   *journal
 	files     []*file
 	folders   []string // those whose files may change
+	keyHashes []string
 	indexes   []*indexFile
 	topics    map[string]bool
 	compacted map[string]bool
@@ -88,16 +93,16 @@ func Prepare(ctx context.Context, fsys mappedfile.FS, o Options) (_ *Plan, err e
 	for _, id := range p.journal.Messages {
 		p.chosen.add(id)
 	}
-	parts, err := p.readTopics()
-	if err != nil {
-		return nil, err
+	p.opts.Tiered = cmp.Or(o.Tiered, p.journal.Tiered)
+	if p.opts.Tiered != "" {
+		p.journal.Tiered, _ = filepath.Abs(p.opts.Tiered) // without it, the next run asks for the folder
 	}
-	for _, step := range []func(context.Context) error{p.listFiles, p.choose, p.findCopies, p.dropCommonClues, p.planChanges, p.planIndex} {
+	for _, step := range []func(context.Context) error{p.readTopics, p.listFiles, p.listTiered, p.choose, p.findCopies, p.dropCommonClues, p.planChanges, p.planIndex} {
 		if err := step(ctx); err != nil {
-			return nil, err
+			return nil, errors.Join(err, p.Close())
 		}
 	}
-	p.noteOtherStores(parts)
+	p.noteOtherStores()
 	return p, nil
 }
 
@@ -115,10 +120,10 @@ func checkStore(fsys mappedfile.FS) error {
 	return nil
 }
 
-func (p *Plan) readTopics() ([]*unread.Part, error) {
+func (p *Plan) readTopics(context.Context) error {
 	folders, err := p.fsys.ReadDir(recovery.QueueDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return err
 	}
 	for _, e := range folders {
 		p.topics[e.Name()] = true
@@ -128,13 +133,11 @@ func (p *Plan) readTopics() ([]*unread.Part, error) {
 	for name := range table.Table.All() {
 		p.topics[name] = true
 	}
-	parts, _ := unread.Find(p.fsys) // even then it has the topics that have a compaction log
-	for _, part := range parts {
-		for _, topic := range part.Compacted {
-			p.compacted[topic] = true
-		}
+	compacted, err := compactlog.Topics(p.fsys)
+	for _, topic := range compacted {
+		p.compacted[topic] = true
 	}
-	return parts, nil
+	return err
 }
 
 // findCopies lists the pieces that hold chosen messages. It starts again if a copy may lead to further copies.
@@ -178,7 +181,7 @@ func (p *Plan) holdsChosen(in *piece) (found bool) {
 	}
 	eachMessage(&in.rec, func(m *record) {
 		if !p.isChosen(in, m) {
-			if key, ok := p.compactionKeyOf(&in.rec, keysOf); ok && !isErased(m) {
+			if key, ok := p.compactionKeyOf(&in.rec, keysOf); ok && (!isErased(m) || len(bytes.Trim(keysOf(&in.rec), string(filler)+" \x00\x01")) > 0) {
 				p.keysInUse[key] = true
 			}
 			return
@@ -286,9 +289,12 @@ func (p *Plan) changedFiles() (files []*file) {
 	for _, x := range p.indexes {
 		files = append(files, &x.file)
 	}
-	for _, f := range p.files {
-		if len(f.chosen) > 0 {
-			files = append(files, f)
+	// Old values lose their keys before new ones. Otherwise they would count again after an interruption.
+	for _, ofCompaction := range []bool{true, false} {
+		for _, f := range p.files {
+			if len(f.chosen) > 0 && (f.area == inCompaction) == ofCompaction {
+				files = append(files, f)
+			}
 		}
 	}
 	return files

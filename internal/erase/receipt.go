@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/rocketstore/rocketstore/internal/unread"
 )
 
 // Receipt describes an erasure. It holds no erased text, and nothing of the expression.
@@ -98,12 +96,7 @@ func (p *Plan) noteArchive(f *file, in *piece) {
 }
 
 // noteOtherStores notes the places outside the log that the directory knows of.
-func (p *Plan) noteOtherStores(parts []*unread.Part) {
-	for _, part := range parts {
-		if part.Tiered && (p.opts.Dir == "" || !part.Inside(os.DirFS(p.opts.Dir))) {
-			p.cannotReach(part.Path, "tiered storage outside the directory keeps its copies until they expire")
-		}
-	}
+func (p *Plan) noteOtherStores() {
 	for _, f := range p.files {
 		switch {
 		case len(p.Records) == 0:
@@ -115,7 +108,7 @@ func (p *Plan) noteOtherStores(parts []*unread.Part) {
 	}
 	for _, f := range p.changedFiles() {
 		p.Files = append(p.Files, f.name)
-		if p.isLinked(f.name) && !slices.ContainsFunc(p.journal.Links, func(l Place) bool { return l.File == f.name }) {
+		if isLinked(p.locate(f)) && !slices.ContainsFunc(p.journal.Links, func(l Place) bool { return l.File == f.name }) {
 			p.journal.Links = append(p.journal.Links, Place{f.name, p.describeLink(f)})
 		}
 	}

@@ -27,6 +27,7 @@ const (
 	Rebuild
 	RebuildCheckpoint
 	Recover
+	RepairCompaction
 )
 
 // RenameSegment is the task for a file that is named after a missing segment of the log.
@@ -100,6 +101,8 @@ func (r Remedy) steps() *Text {
 		return Textf("stop the broker and run %v, which cuts the damaged end of the log", Run("recover"))
 	case Recover:
 		return Textf("stop the broker and run %v", Run("recover"))
+	case RepairCompaction:
+		return Textf("stop the broker and run %v; it takes what it can from the commit log, and only a backup has the rest", Run("repair", "compaction"))
 	case Convert:
 		return Textf("this kind of store is not repaired in place: restore it from a replica, or make a plain copy with %v", Run("convert", "--to", "NEW"))
 	case Rebuild, RebuildFirst:

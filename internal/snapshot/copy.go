@@ -30,7 +30,8 @@ type Result struct {
 // Copy makes a snapshot. Full segments are shared if possible, and other files are copied sparsely.
 func Copy(ctx context.Context, from Source, to Target, o Options) (Result, error) {
 	s := &copier{Options: o, from: from, to: to, buf: make([]byte, 256<<10), above: []fs.FileInfo{o.Root}}
-	for _, step := range []func(context.Context) error{s.copyOwnTimerFiles, s.copyConfig, s.copyDerived, s.copyLog, s.cut} {
+	defer func() { _ = s.tiered.dir.Close() }() // only read
+	for _, step := range []func(context.Context) error{s.findTiered, s.copyOwnTimerFiles, s.copyConfig, s.copyDerived, s.copyLog, s.cut, s.copyTiered} {
 		if err := step(ctx); err != nil {
 			return Result{}, err
 		}
@@ -49,6 +50,7 @@ type copier struct {
 	index []fileCopy
 	above []fs.FileInfo // the parents of the current folder, to detect link cycles
 
+	tiered       tieredCopy
 	timersCopied bool
 }
 
@@ -110,7 +112,7 @@ func (s *copier) copyEntries(ctx context.Context, dir string, entries []Entry) e
 // copyEntry copies a file or a folder. full is set for a segment that a later one follows.
 func (s *copier) copyEntry(ctx context.Context, name string, info fs.FileInfo, full bool) error {
 	switch {
-	case ctx.Err() != nil || s.skipsTimerFile(name):
+	case ctx.Err() != nil || s.skipsTimerFile(name) || name == s.tiered.root || !s.Clean && changedByRounds(name):
 		return ctx.Err()
 	case !fs.ValidPath(name):
 		s.leaveOut(name, "not a valid name")

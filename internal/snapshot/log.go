@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/sparse"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -22,10 +23,10 @@ const maxHeld = 256
 
 var errOvertaken = errors.New("retention deletes the log faster than it is copied: try again, or use a directory on the log's file system")
 
-// savedByRetention reports whether a file takes over what deleted records and queues held.
+// savedByRetention reports whether a file takes over what deleted records and queues held, or says which archive has it.
 func savedByRetention(name string) bool {
 	switch strings.TrimSuffix(name, ".bak") {
-	case catalog.BaseFile, config.ConsumerOffsetsFile, config.LMQOffsetsFile, config.IdleQueuesFile:
+	case catalog.BaseFile, config.ConsumerOffsetsFile, config.LMQOffsetsFile, config.IdleQueuesFile, new(config.Topics).File(), tiered.FloorsFile, tiered.MetadataFile:
 		return true
 	}
 	return false
@@ -39,15 +40,15 @@ type heldLog struct {
 	saved    map[string]*File // see savedByRetention
 }
 
-// hold fixes the start of the log, then opens the files that retention saves, and then lists the newer segments.
-func (h *heldLog) hold(running bool) (err error) {
+// hold fixes the start of the log, then opens the files that retention saves and the archives, and then lists the newer segments.
+func (h *heldLog) hold(running bool, holdArchives func() error) (err error) {
 	if h.segments, err = h.from.Log(); err != nil || !running {
 		return err
 	}
 	for err = h.open(maxHeld); errors.Is(err, errOvertaken); err = h.open(maxHeld) {
 		h.drop(len(h.files) + 1)
 	}
-	if err := cmp.Or(err, h.openSaved()); err != nil {
+	if err := cmp.Or(err, h.openSaved(), holdArchives()); err != nil {
 		return err
 	}
 	now, err := h.from.Log()
@@ -127,15 +128,30 @@ func (h *heldLog) close() {
 func (s *copier) copyLog(ctx context.Context) error {
 	h := &heldLog{from: s.from, saved: make(map[string]*File)}
 	defer h.close()
-	err := errOvertaken
-	for attempt := 0; attempt < 100 && errors.Is(err, errOvertaken); attempt++ {
-		h.close()
-		err = h.hold(!s.Clean)
+	var compaction heldCompaction
+	defer compaction.close()
+	hold := func() error {
+		err := errOvertaken
+		for attempt := 0; attempt < 100 && errors.Is(err, errOvertaken) && !compaction.begun; attempt++ {
+			h.close()
+			compaction.close()
+			err = h.hold(!s.Clean, func() error { return cmp.Or(s.tiered.measure(), s.holdCompaction(ctx, &compaction)) })
+		}
+		return err
+	}
+	var err error
+	if s.WithoutRounds == nil {
+		err = hold()
+	} else {
+		err = s.WithoutRounds(ctx, hold)
 	}
 	for name, f := range h.saved {
 		if err == nil {
 			err = s.copyWhole(name, f)
 		}
+	}
+	if err == nil {
+		err = s.copyCompaction(ctx, &compaction)
 	}
 	switch {
 	case err != nil:

@@ -1,11 +1,13 @@
 package snapshot
 
 import (
+	"context"
 	"io"
 	"io/fs"
 
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/sparse"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -37,6 +39,12 @@ type Options struct {
 	LeftOut func(name, why string)
 	// Version returns a text that changes with a file, or "". A [Keeper] needs it.
 	Version func(name string) string
+	// Tiered says where tiered storage is. The snapshot gets a copy inside.
+	Tiered tiered.Options
+	// WithoutTiered receives the reason why tiered storage cannot be opened. If it is nil, that ends the snapshot.
+	WithoutTiered func(error)
+	// WithoutRounds calls f while no round replaces files. Only a file layer whose files have no identity needs it.
+	WithoutRounds func(ctx context.Context, f func() error) error
 	// CopyTogether copies the files of a folder that must be of one moment, and returns the other entries.
 	CopyTogether func(dir string, entries []Entry, copyFile func(name string, f *File) error) ([]Entry, error)
 }

@@ -23,6 +23,7 @@ type OpenStore struct {
 	Home      Home // zero if Files is not a directory of the operating system
 	CommitLog *commitlog.Log
 	Index     index.Shape
+	Options   Options // for compaction and tiered storage
 }
 
 // CopyTo makes a snapshot in a new directory, which appears when it is complete and durable. check can refuse it just before.
@@ -36,8 +37,8 @@ func (s *OpenStore) CopyTo(ctx context.Context, dir string, check func() error) 
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	to := &Dir{From: s.Home, Path: filepath.Join(work, "store")}
-	root, _ := os.Stat(s.Home.Dir) // nil in memory
-	res, err := Copy(ctx, s, to, Options{Root: root})
+	s.Options.Root, _ = os.Stat(s.Home.Dir) // nil in memory
+	res, err := Copy(ctx, s, to, s.Options)
 	if err == nil && res.LogEnd == 0 && len(s.Home.Logs) > 0 {
 		err = forgetLogDirs(to.Path)
 	}

@@ -1,0 +1,105 @@
+// Package audit checks the places that keep messages beyond the commit log: compaction logs and tiered storage. It changes nothing,
+// and works beside a running broker. For a repair, it lists the records that a compaction log should have.
+package audit
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// The kinds of findings.
+const (
+	BadRecord       = "damaged record in a compaction log"
+	BadUnits        = "damaged queue file of a compaction log"
+	BadLogFile      = "compaction log file missing or incomplete"
+	BadLayout       = "compaction log unusable"
+	UnfinishedRound = "unfinished compaction round"
+	BadPositions    = "damaged compaction position"
+	NotCopied       = "messages missing from the compaction log"
+	Differs         = "compaction log contradicts the commit log"
+	Ahead           = "archive beyond the end of its queue"
+	LeftOver        = "left-over compaction log"
+)
+
+// The severities, as in package inspect.
+const (
+	Info    = "info"
+	Warning = "warning"
+	Error   = "error"
+)
+
+// Finding is one problem.
+type Finding struct {
+	Kind, Severity string
+	File           string
+	Offset         int64 // in the file
+	Text           string
+}
+
+// Name names a queue.
+type Name = compactlog.Name
+
+// Store is the ordinary part of a store.
+type Store interface {
+	FS() mappedfile.FS
+	// Clean reports whether the store is stopped, and was stopped cleanly.
+	Clean() bool
+	// QueueIDs lists the ordinary queues of a topic.
+	QueueIDs(topic string) []int32
+	// Queue opens an ordinary queue as it is now. It is valid until the next call. What cannot be read of it counts as missing.
+	Queue(Name) Queue
+	// Floor returns the queue offset below which trims and deletions have removed the messages by now.
+	Floor(Name) int64
+	Close()
+}
+
+// Hook is embedded in inspect.Dir, whose API then need not name a Store.
+type Hook func(context.Context) Store
+
+func (h Hook) store(ctx context.Context) Store { return h(ctx) }
+
+// StoreOf opens the Store of an *inspect.Dir.
+func StoreOf(ctx context.Context, dir interface{ store(context.Context) Store }) Store {
+	return dir.store(ctx)
+}
+
+// Queue is an ordinary queue.
+type Queue struct {
+	First, End int64 // of the messages in the commit log
+	// At returns the sound record at a queue offset, or nil. It is valid until the next call.
+	At func(int64) *commitlog.Record
+}
+
+// Span is the queue offsets from First to before End.
+type Span struct{ First, End int64 }
+
+// Result sums up a check.
+type Result struct {
+	Records int64
+	Spans   map[Name]Span // of the archives that are served
+}
+
+// maxFindings limits the findings about single records of one queue.
+const maxFindings = 10_000
+
+type findings []Finding
+
+func (f *findings) addf(kind, severity, file string, offset int64, format string, args ...any) {
+	if len(*f) < maxFindings {
+		*f = append(*f, Finding{kind, severity, file, offset, fmt.Sprintf(format, args...)})
+	}
+}
+
+func isFault(f Finding) bool { return f.Severity != Info }
+
+// lagSeverity is for work that a running or killed broker may not have done yet.
+func lagSeverity(s Store) string {
+	if s.Clean() {
+		return Warning
+	}
+	return Info
+}

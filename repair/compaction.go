@@ -1,0 +1,125 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/audit"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/pinned"
+	"github.com/rocketstore/rocketstore/internal/tiered"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Compaction writes each faulty compaction log again, and moves its old files into the journal. Damaged and missing records come
+// from the commit log. Damaged records that it no longer has are dropped, and [Journal].Lost lists them; an older value of such a
+// key counts again, unless a round has removed it. The disk needs room for a copy of those logs. A dry run lists no new files.
+func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
+	if _, missing := r.dir.MissingLog(ctx); missing {
+		return nil, r.checkLog(ctx)
+	}
+	var made mappedfile.FS
+	scratch := path.Join(derive.KeepDir(r.fsys), "compaction.new")
+	if !r.DryRun && !r.dry {
+		if err := removeTree(r.fsys, scratch); err != nil {
+			return nil, err
+		}
+		defer func() { _ = removeTree(r.fsys, scratch) }() // a leftover only costs space
+		made = subFS{r.fsys, scratch}
+	}
+	store := audit.StoreOf(ctx, r.dir)
+	res, err := audit.Rewrite(ctx, store, made)
+	if store.Close(); err != nil {
+		return nil, fmt.Errorf("%w; nothing was changed", err)
+	}
+	p := &plan{Repair: r}
+	if res.Positions != nil { // first, because the old file may claim too much for the new logs
+		const why = "how far rounds have come"
+		p.moveAside(compactlog.PositionFile+".bak", why)
+		p.moveAside(compactlog.PositionFile, why)
+		p.steps = append(p.steps, Step{Op: Place, File: compactlog.PositionFile, content: res.Positions, Why: why})
+	}
+	next := nextCheck
+	for _, q := range res.Queues {
+		if p.replaceCompacted(q, made, scratch); q.Incomplete {
+			next += "; " + q.String() + " still lacks what only its missing bytes had"
+		}
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	if len(p.lost) > 0 {
+		next += "; send the lost keys again, because they now have an older value or none"
+	}
+	return p.run(ctx, "compaction", next)
+}
+
+func (p *plan) replaceCompacted(q audit.RewrittenQueue, made mappedfile.FS, scratch string) {
+	for _, l := range q.Lost {
+		p.lost = append(p.lost, Lost{q.Topic, q.QueueID, l.From, l.To, l.NextReadable})
+	}
+	var placed []Step
+	for _, folder := range pinned.Folders(q.Name) {
+		names, err := listFiles(p.fsys, folder)
+		for _, name := range names {
+			p.steps = append(p.steps, Step{Op: Move, File: name, Why: q.Why})
+		}
+		if names = nil; made != nil && err == nil {
+			names, err = listFiles(made, folder)
+		}
+		for _, name := range names {
+			placed = append(placed, Step{Op: Place, File: name, Why: "written again", prepared: path.Join(scratch, name)})
+		}
+		p.err = errors.Join(p.err, err)
+	}
+	p.steps = append(p.steps, placed...)
+}
+
+// archivesStay returns a remark for a repair of the commit log, if an archive may have some of the lost messages.
+func (p *plan) archivesStay() string {
+	topics, _ := compactlog.Topics(p.fsys) // a check reports the error
+	if slices.ContainsFunc(p.lost, func(l Lost) bool { return slices.Contains(topics, l.Topic) }) || len(p.lost) > 0 && tiered.HasSigns(p.fsys) {
+		return "; compaction logs and tiered storage keep their copies of the lost messages"
+	}
+	return ""
+}
+
+// removeTree removes a folder, which may be missing.
+func removeTree(fsys mappedfile.FS, dir string) error {
+	entries, err := fsys.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if name := path.Join(dir, e.Name()); e.IsDir() {
+			err = errors.Join(err, removeTree(fsys, name))
+		} else {
+			err = errors.Join(err, fsys.Remove(name))
+		}
+	}
+	return errors.Join(err, fsys.Remove(dir))
+}
+
+// subFS is a folder of a store as a store of its own.
+type subFS struct {
+	mappedfile.FS
+	dir string
+}
+
+func (s subFS) path(name string) string { return path.Join(s.dir, name) }
+func (s subFS) MkdirAll(name string, perm fs.FileMode) error {
+	return s.FS.MkdirAll(s.path(name), perm)
+}
+func (s subFS) Rename(from, to string) error               { return s.FS.Rename(s.path(from), s.path(to)) }
+func (s subFS) Remove(name string) error                   { return s.FS.Remove(s.path(name)) }
+func (s subFS) ReadDir(name string) ([]fs.DirEntry, error) { return s.FS.ReadDir(s.path(name)) }
+func (s subFS) SyncDir(name string) error                  { return s.FS.SyncDir(s.path(name)) }
+
+func (s subFS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
+	return s.FS.OpenFile(s.path(name), flag, perm)
+}

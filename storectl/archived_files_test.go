@@ -1,0 +1,33 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/golden"
+)
+
+func TestTheAdviceForACompactionLogWorks(t *testing.T) {
+	dir := golden.Unpack(t, golden.Compacted)
+	require.NoError(t, os.Truncate(filepath.Join(dir, "compaction/compactionLog/AmberPrices/0/00000000000000000000"), 2900))
+	status, out, _ := call(t, "check", dir)
+	require.Equal(t, statusFindings, status)
+	require.Contains(t, out, "storectl repair "+dir+" compaction")
+	_, out, _ = call(t, "repair", dir, "compaction")
+	require.Regexp(t, `(?m)^lost .*AmberPrices`, out)
+	status, out, _ = call(t, "check", dir)
+	require.Equal(t, statusFine, status, out)
+}
+
+func TestVerbsOnFilesHonourTiered(t *testing.T) {
+	dir, outside := golden.Unpack(t, golden.Tiered), filepath.Join(golden.TempDir(t), "outside")
+	require.NoError(t, os.Rename(filepath.Join(dir, "tiered"), outside))
+	for _, line := range []string{"check DIR", "erase DIR --where true", "snapshot DIR --to NEW", "convert DIR --to NEW"} {
+		status, out, errOut := call(t, append(onStore(t, line, dir), "--tiered", outside)...)
+		require.Equal(t, statusFine, status, out+errOut)
+		require.Empty(t, errOut, line)
+	}
+}
