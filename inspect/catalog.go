@@ -211,7 +211,7 @@ type archiveFloor struct {
 
 // archiveFloor counts only the removals that are still in the log. The store has applied older ones to the archives.
 func (c *Catalog) archiveFloor(q beyond.Name) (floor archiveFloor) {
-	for _, e := range c.Table.RemovalsOf(q.Topic, q.QueueID) {
+	for _, e := range c.RemovalsOf(q.Topic, q.QueueID) {
 		if e.At < c.logStart || !e.IsRemoval() {
 			continue
 		}

@@ -128,3 +128,13 @@ func TestResendResumesAmongArchivedMessages(t *testing.T) {
 	}
 	require.Len(t, places(t, "cat DIR --topic AmberOrders", dir), 2*118)
 }
+
+func TestPutContinuesACompactedTopic(t *testing.T) {
+	dir := golden.Unpack(t, golden.Compacted)
+	status, _, errOut := call(t, "put", dir, "--topic", "AmberPrices", "--body", "x")
+	require.Equal(t, statusTrouble, status)
+	require.Contains(t, errOut, "key")
+	mustWork(t, onStore(t, "put DIR --topic AmberPrices --queue 1 --key new --body x", dir)...)
+	require.Equal(t, []string{"AmberPrices/1/30"}, places(t, "get DIR --topic AmberPrices --key new", dir))
+	require.Contains(t, mustWork(t, "export", dir, "--key", "new"), `"compacted":true`)
+}

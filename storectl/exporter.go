@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
@@ -177,6 +178,9 @@ func (x *exporter) reportRemoved() {
 
 func (x *exporter) reportLeftOut() {
 	x.reportRemoved()
+	if x.format == "raw" && len(x.archives.Compacted) > 0 {
+		x.remark("--format raw does not mark compacted topics, so import makes them ordinary: " + strings.Join(x.archives.Compacted, ", "))
+	}
 	var keys []string
 	for e := range x.removals.Values("") {
 		if !x.written[e.Name] && (x.chosen.cursor == "" || e.At >= x.chosen.limits.From) {

@@ -31,7 +31,8 @@ temporary file of about the same size. That file is in DIR, or with --namesrv in
 With DIR, import creates a new store. Records keep their content and store time, but get new
 physical offsets. A message keeps its queue offset, unless it was moved to another queue, the offset
 is taken, or a large gap precedes it. The store appears only when it is complete. The same command
-with the same input resumes an interrupted import.
+with the same input resumes an interrupted import. A topic whose lines have "compacted":true becomes
+compacted.
 
 With --namesrv, import sends the messages to brokers, in order within each queue. A message keeps
 its topic, queue id, properties, flag, born time and body. If it has no unique key, its old message
@@ -158,9 +159,12 @@ func (a *app) printImported(done transfer.Result, o *rocketstore.Options) error 
 	if done.Catalog > 0 {
 		a.remark(fmt.Sprintf("records with values, trims or deleted topics: %d", done.Catalog))
 	}
-	if done.Readable+done.Catalog < done.Records {
+	if done.Keyless > 0 {
+		a.remark(fmt.Sprintf("messages that consumers do not get, because their topic is compacted and they have no key: %d", done.Keyless))
+	}
+	if done.Readable+done.Catalog+done.Keyless < done.Records {
 		a.remark(fmt.Sprintf("consumers can read %d of the %d records; %d serve transactions and delays",
-			done.Readable, done.Records, done.Records-done.Readable-done.Batches-done.Catalog))
+			done.Readable, done.Records, done.Records-done.Readable-done.Batches-done.Catalog-done.Keyless))
 	}
 	return a.table(column{"RECORDS", -10}, column{"END", -12}).row(struct {
 		Records int64 `json:"records"`

@@ -116,6 +116,9 @@ func (a *app) toBrokers(ctx context.Context, s *importSend, in io.Reader) (err e
 			return err
 		}
 		a.reportSkipped(spool)
+		if topics := spool.Compacted(); len(topics) > 0 {
+			a.remark("these topics were compacted, and import does not set cleanup.policy on the brokers: " + strings.Join(topics, ", "))
+		}
 		records = spool.All()
 	}
 	p, stop, err := s.startProducer(ctx)

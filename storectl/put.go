@@ -18,7 +18,8 @@ func (a *app) put() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "put DIR --topic T --body B",
 		Short: "Append one message to a store, creating the store if needed",
-		Long: `Append one message to a store. Without --body, the body is empty.
+		Long: `Append one message to a store. Without --body, the body is empty. A compacted topic needs --key,
+and an empty body deletes that key.
 
 A missing or empty directory becomes a new store, unless the message is rejected. A directory with
 other files is refused. A new store allocates 1 GiB for its log unless --segment-size is smaller.`,

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -173,8 +174,8 @@ func (a *app) reportArchivedCopies(d *inspect.Dir, groups []string) {
 // hasOlder reports whether an archive has a selected message that is older than the log.
 func hasOlder(ctx context.Context, d *inspect.Dir, o inspect.ArchiveOptions) bool {
 	o.OlderOnly = true
-	for range d.WithArchived(ctx, nil, o, func(inspect.Finding) {}) {
-		return true
+	for _, err := range d.WithArchived(ctx, nil, o, func(inspect.Finding) {}) {
+		return !errors.Is(err, context.Canceled) // an unreadable archive may have one
 	}
 	return false
 }

@@ -332,8 +332,10 @@ func BenchmarkMerge(b *testing.B) {
 	b.ReportAllocs()
 	n := 0
 	for b.Loop() {
-		for range s.walk(inspect.ArchiveOptions{}) {
-			n++
+		for _, err := range s.walk(inspect.ArchiveOptions{}) {
+			if n++; err != nil {
+				b.Fatal(err)
+			}
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n), "ns/message")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/catalog"
@@ -33,6 +34,7 @@ type Result struct {
 	Latest     int64 // the latest store time, ms
 	ResumedAt  int64 // physical offset up to which the store already had the records
 	Catalog    int64 // records with values or removals
+	Keyless    int64 // messages of compacted topics that have no key, and so are never served
 	// Emptied holds the next offsets of the queues whose messages are all removed. The caller saves them in the closed store.
 	Emptied config.IdleQueues
 }
@@ -50,8 +52,13 @@ const batchSize = 1 << 20
 // returns [ErrOtherInput] if they differ.
 func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, records *Spool) (Result, error) {
 	b := &builder{
-		store: store, segmentSize: segmentSize, first: records.first, topics: make(map[string]bool),
+		store: store, segmentSize: segmentSize, first: records.first, compacted: records.compacted, topics: make(map[string]bool),
 		queues: make(map[queueKey]*queueEnd), prepared: make(map[int64]preparedPlace),
+	}
+	for _, topic := range records.Compacted() { // first, because a message without a key would prevent it
+		if err := store.SetCompacted(topic); err != nil {
+			return b.Result, fmt.Errorf(`%w; remove "compacted" from its lines`, err)
+		}
 	}
 	var start int64
 	if start, b.ResumedAt = store.Bounds(); b.ResumedAt > 0 {
@@ -85,6 +92,7 @@ type builder struct {
 	batch       []byte // not yet appended; it ends at End
 	first       map[queueKey]int64
 	queues      map[queueKey]*queueEnd
+	compacted   map[string]bool
 	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
 }
@@ -176,11 +184,15 @@ func (b *builder) assignQueueOffset(r *Record) error {
 		r.QueueOffset = end.offset
 		b.Renumbered++
 	}
-	b.Gaps += r.QueueOffset - end.offset
+	if !b.compacted[key.topic] { // consumers expect gaps there
+		b.Gaps += r.QueueOffset - end.offset
+	}
 	end.offset, end.physical = r.QueueOffset+1, r.PhysicalOffset+int64(r.Size)
 	switch {
 	case r.SysFlag.Has(message.FlagInnerBatch):
 		b.Batches++
+	case b.compacted[key.topic] && compactlog.Key(&r.Record) == nil:
+		b.Keyless++
 	case key.topic == systopic.Schedule:
 		b.Delayed++
 	case !systopic.ReadByStore(key.topic) && key.topic != systopic.Timer:
