@@ -85,6 +85,36 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 	}
 }
 
+func TestATopicOfAnEarlierStoreBecomesCompacted(t *testing.T) {
+	for _, name := range golden.Releases() {
+		t.Run(name, func(t *testing.T) {
+			dir, o := golden.Unpack(t, name), &rocketstore.Options{HoldDelayed: true}
+			o.Retention.Interval, o.Compaction = 1, rocketstore.Compaction{SegmentSize: 1 << 16, QueueSegmentSize: 4600}
+			bodies := func(s *rocketstore.Store) (all []string) {
+				for r, err := range s.Messages(ordersTopic, 0, 0) {
+					require.NoError(t, err)
+					all = append(all, string(r.Body))
+				}
+				return all
+			}
+			s := open(t, dir, o)
+			want := bodies(s)
+			require.NotEmpty(t, want)
+			other, _ := s.Queue(ordersTopic, 1) // in some stores it has a message without a key
+			require.NoError(t, s.Trim(t.Context(), ordersTopic, 1, other.Max))
+			require.NoError(t, s.SetCompacted(ordersTopic))
+			done, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
+			require.NoError(t, err)
+			require.NotEmpty(t, done.Files)
+			require.NoError(t, s.Close(t.Context()))
+			note, err := os.ReadFile(filepath.Join(dir, config.MarkerFile))
+			require.NoError(t, err)
+			require.Contains(t, string(note), `"formatVersion": 7`)
+			require.Equal(t, want, bodies(open(t, dir, o)))
+		})
+	}
+}
+
 func open(t *testing.T, dir string, o *rocketstore.Options) *rocketstore.Store {
 	t.Helper()
 	s, err := rocketstore.Open(dir, o)
