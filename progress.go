@@ -102,6 +102,9 @@ func (s *Store) SaveTable(t config.Table) error {
 
 func (s *Store) saveTable(t config.Table) error {
 	err := s.path.saveTable(t)
+	if frozen, ok := t.(interface{ Attributes() *config.Topics }); ok {
+		t = frozen.Attributes()
+	}
 	if topics, ok := t.(*config.Topics); ok && err == nil {
 		return s.compactor.Follow(topics)
 	}

@@ -189,7 +189,9 @@ func (b *Broker) needs(req *remoting.Command) (n needs) {
 		n.message(b, f.Reader().Int64("offset"))
 	case remoting.ConsumerSendMessageBack:
 		n.group(f.Get("group"))
-		n.message(b, f.Reader().Int64("offset"))
+		if len(b.archivesOf(f.Get("group"), f.Get("originTopic"))) == 0 { // otherwise only the handler finds the message
+			n.message(b, f.Reader().Int64("offset"))
+		}
 	case remoting.ConsumeMessageDirectly:
 		n.group(f.Get("consumerGroup"))
 		if _, offset, err := message.ParseOffsetID(f.Get("msgId")); err == nil {

@@ -202,7 +202,7 @@ func (b *Broker) correctionOffsets(ctx context.Context, _ *remoting.Conn, req *r
 			if err != nil {
 				return nil, err
 			}
-			if low, ok := lowest[id]; offset >= first && (!ok || offset < low) {
+			if low, ok := lowest[id]; (offset >= first || b.isCompacted(topic)) && (!ok || offset < low) {
 				lowest[id] = offset
 			}
 		}

@@ -82,6 +82,9 @@ func (b *Broker) resetQueue(ctx context.Context, c *remoting.Conn, req *remoting
 	}
 	q, offset := queueName{r.topic, r.queue}, r.offset
 	first, end, err := b.bounds(ctx, q.topic, q.id)
+	if offset >= 0 && b.isCompacted(q.topic) { // any round may raise the minimum
+		offset = max(offset, first)
+	}
 	if err == nil && offset == -1 {
 		offset, err = b.offsetAt(ctx, q, r.time)
 	} else if err == nil && (offset < first || offset > end) {

@@ -29,7 +29,7 @@ func (b *Broker) isSystemTopic(name string) bool {
 }
 
 // createTopic serves 17. It creates or updates a topic.
-func (b *Broker) createTopic(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+func (b *Broker) createTopic(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	t := route.TopicConfig{
 		Name: strings.Clone(f.Text("topic")), ReadQueueNums: f.Int32("readQueueNums"), WriteQueueNums: f.Int32("writeQueueNums"),
@@ -39,20 +39,20 @@ func (b *Broker) createTopic(_ context.Context, c *remoting.Conn, req *remoting.
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	return b.saveTopics(c, req, t)
+	return b.saveTopics(ctx, c, req, t)
 }
 
 // createTopicList serves 18.
-func (b *Broker) createTopicList(_ context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+func (b *Broker) createTopicList(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	list, err := route.ParseTopicConfigList(req.Body)
 	if err != nil {
 		return nil, err
 	}
-	return b.saveTopics(c, req, list...)
+	return b.saveTopics(ctx, c, req, list...)
 }
 
 // saveTopics saves all topics, or none if one is invalid.
-func (b *Broker) saveTopics(c *remoting.Conn, req *remoting.Command, list ...route.TopicConfig) (*remoting.Command, error) {
+func (b *Broker) saveTopics(ctx context.Context, c *remoting.Conn, req *remoting.Command, list ...route.TopicConfig) (*remoting.Command, error) {
 	for _, t := range list {
 		switch read, write := t.ReadQueueNums, t.WriteQueueNums; {
 		case !message.ValidTopic(t.Name) || len(t.Name) > maxTopicLength:
@@ -63,12 +63,11 @@ func (b *Broker) saveTopics(c *remoting.Conn, req *remoting.Command, list ...rou
 			return req.Refuse(remoting.SystemError, "topic %s: %d read and %d write queues, perm %d: want 0 to %d queues and perm 0 to 7",
 				t.Name, read, write, t.Perm, maxQueues), nil
 		}
-		old, _ := b.topics.get(t.Name)
-		if err := attributeChanges(t.Attributes).checkForTopic(t.Name, old); err != nil {
+		if err := attributeChanges(t.Attributes).checkForTopic(); err != nil {
 			return nil, err
 		}
 	}
-	if err := b.topics.put(list); err != nil {
+	if err := b.putTopics(ctx, list); err != nil {
 		return nil, err
 	}
 	for _, t := range list {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/unread"
 )
 
 // attributeChanges edits the attributes of a 5.x topic: the key "+name" sets one, and "-name" removes one.
@@ -26,29 +26,32 @@ func parseAttributeChanges(text string) attributeChanges {
 
 // checkForTopic refuses attributes that this broker cannot honor. With another queue type, for example, RocketMQ would
 // look for the topic's queues in the wrong directory.
-func (c attributeChanges) checkForTopic(name string, old topic) error {
+func (c attributeChanges) checkForTopic() error {
 	allowed := map[string][]string{
 		"message.type":   {"NORMAL", "FIFO", "DELAY", "TRANSACTION", "MIXED", "UNSPECIFIED"},
 		"queue.type":     {"SimpleCQ"},
-		"cleanup.policy": {"DELETE"},
+		"cleanup.policy": {"DELETE", compactlog.PolicyCompaction},
 		"reserve.time":   {"-1"},
 	}
 	for key, value := range c {
-		if strings.TrimLeft(key, "+-") == unread.PolicyAttribute {
-			switch compacted := value == unread.PolicyCompaction && key[0] != '-'; {
-			case compacted && old.compacted:
-				continue
-			case compacted:
-				return fmt.Errorf("unsupported attribute %.80s=%s: this broker does not write compaction logs; create the topic on a RocketMQ 5 broker", key, value)
-			case old.compacted: // as in RocketMQ, which would no longer serve the compaction log
-				return fmt.Errorf("%s is a compacted topic, and its %s cannot be changed", name, unread.PolicyAttribute)
-			}
+		if strings.TrimPrefix(key, "+") == compactlog.PolicyAttribute && !slices.Contains(allowed[compactlog.PolicyAttribute], value) {
+			return fmt.Errorf("unsupported attribute %s=%.80s: want one of %v", key, value, allowed[compactlog.PolicyAttribute])
 		}
 		if !strings.HasPrefix(key, "-") && !slices.Contains(allowed[strings.TrimPrefix(key, "+")], value) {
 			return fmt.Errorf("unsupported attribute %.80s=%.80s: want +message.type= and one of %v", key, value, allowed["message.type"])
 		}
 	}
 	return nil
+}
+
+// policy reports whether the changes ask for compaction, and whether they concern the cleanup policy at all.
+func (c attributeChanges) policy() (compacted, named bool) {
+	const untouched = "?"
+	var t config.Topic
+	t.Attributes.Set(compactlog.PolicyAttribute, untouched)
+	c.applyTo(&t.Attributes)
+	value, _ := t.Attributes.Get(compactlog.PolicyAttribute)
+	return compactlog.IsCompacted(&t), value != untouched
 }
 
 func (c attributeChanges) applyTo(attributes *config.Map[string, string]) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
@@ -34,6 +35,8 @@ type Broker struct {
 	net       *remoting.Server
 	topics    *topics
 	uses      topicUses
+	tiered    map[string]bool // the topics in tiered storage
+	disown    func()          // gives the edits of the topics back to the store
 	groups    *groups
 	clients   *clients
 	locks     *locks
@@ -172,6 +175,9 @@ func (b *Broker) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	if b.registrar, err = newRegistrar(b); err == nil {
+		if !b.follows() {
+			b.disown = compactor.Of(b.store).EditWith(b.editPolicies)
+		}
 		b.ready.Store(true)
 	}
 	return err
@@ -183,6 +189,9 @@ func (b *Broker) prepareTables(ctx context.Context) error {
 	b.groups.attach(b.store)
 	if b.follows() {
 		return b.refreshTables()
+	}
+	if err := b.restorePolicies(); err != nil {
+		return err
 	}
 	if err := b.adoptTopics(ctx); err != nil {
 		return err
@@ -354,6 +363,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	if b.follows() {
 		return err
 	}
+	b.disown()
 	if b.term != nil {
 		return errors.Join(err, b.locks.save(b.store))
 	}

@@ -50,19 +50,19 @@ func (b *Broker) deleteTopic(ctx context.Context, c *remoting.Conn, req *remotin
 	lock := b.uses.of(name)
 	lock.Lock()
 	defer lock.Unlock()
+	was := !b.topics.lacks(name)  // the store removes the entry of a compacted topic
 	if message.ValidTopic(name) { // an edited table may list any name
 		err = b.store.DeleteTopic(context.WithoutCancel(ctx), name)
 	}
 	resp := req.Reply(remoting.Success)
-	if b.member != nil && errors.Is(err, errors.ErrUnsupported) {
+	if b.member != nil && errors.Is(err, errors.ErrUnsupported) && !b.isCompacted(name) { // compaction files would stay for good
 		const kept = "the topic's messages and offsets stay; delete it again when all members can remove them"
 		b.opts.Logger.Warn(kept, "topic", name, "err", err)
 		resp.Remark = kept + ": " + err.Error()
 	} else if err != nil {
 		return nil, err
 	}
-	was, err := b.topics.remove(name)
-	if err != nil {
+	if _, err := b.topics.remove(name); err != nil {
 		return nil, err
 	}
 	b.flows.forget(func(k flowKey) bool { return k.topic == name })

@@ -167,6 +167,8 @@ func TestAGroupThatCannotRemoveMessagesStillDeletesATopic(t *testing.T) {
 	require.Eventually(t, func() bool { return second.Status().Voter && third.Status().Voter }, time.Minute, 10*time.Millisecond)
 	await(remoting.Success, outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2))
 	require.NoError(t, third.Shutdown(ctx))
+	await(remoting.SystemError, creation("C", compaction)) // and later tables are still saved
+	await(remoting.TopicNotExist, with(remoting.GetTopicConfig, "topic", "C"))
 	require.Regexp(t, "messages and offsets stay.*"+peers[2], await(remoting.Success, deletionOfT()).Remark)
 	await(remoting.TopicNotExist, commitInT())
 	oldest := with(remoting.GetMinOffset, "topic", "T", "queueId", "0")

@@ -85,5 +85,6 @@ func (b *Broker) effectiveOptions() *Options {
 	s.IndexSlots, s.IndexEntries = layout.IndexSlots, layout.IndexEntries
 	s.MaxMessageSize = cmp.Or(s.MaxMessageSize, b.rules.MaxMessageSize)
 	s.StateSegmentSize, s.RedoSegmentSize = layout.StateSegmentSize, layout.RedoSegmentSize
+	s.Compaction = b.effectiveCompaction(s.Compaction)
 	return &o
 }

@@ -40,6 +40,7 @@ func small(dialect string) broker.Options {
 	o.Store.FS, o.Store.Dialect = memfs.New(), dialect
 	o.Store.SegmentSize, o.Store.QueueSegmentSize, o.Store.IndexSlots, o.Store.IndexEntries = 8<<20, 6000, 100, 400
 	o.Store.StateSegmentSize, o.Store.RedoSegmentSize, o.Store.Sparse = 2400, 2000, true
+	o.Store.Compaction.SegmentSize, o.Store.Compaction.QueueSegmentSize = 3400, 560
 	return o
 }
 

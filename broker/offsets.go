@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
@@ -56,7 +57,11 @@ func (b *Broker) wholeQueueInMemory(ctx context.Context, topic string, id int32,
 		return true, nil
 	case rocketstore.Found:
 		_, end := b.store.Bounds()
-		return res.Min == origin && end-res.Records[0].PhysicalOffset <= b.opts.Memory/100*int64(b.live().MemoryRatio), nil
+		first, whole := res.Records[0].PhysicalOffset, res.Min == origin
+		if b.isArchived(topic) { // as in RocketMQ, the commit log decides
+			first, whole = compactor.Of(b.store).Original(topic, id, origin)
+		}
+		return whole && end-first <= b.opts.Memory/100*int64(b.live().MemoryRatio), nil
 	}
 	return false, nil
 }

@@ -7,9 +7,9 @@ import (
 	"path"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/tiered"
-	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -78,7 +78,7 @@ func isKnownFile(name string) bool {
 		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json",
 		timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile, tiered.MetadataFile, tiered.IndexDir:
 		return true
-	case unread.CompactionDir: // every 5.x store has it, and the store warns if a topic uses it
+	case compactlog.Root:
 		return true
 	}
 	return strings.HasPrefix(name, "config/rocketstore") || strings.HasPrefix(name, recovery.LostAndFound) || strings.HasSuffix(name, ".bak") ||

@@ -70,6 +70,7 @@ type Options struct {
 	// Dir is the store directory. Java: storePathRootDir.
 	Dir          string
 	dirNamed     bool // Dir came from storePathRootDir, not from the log's path
+	noCompaction bool // enableCompaction=false
 	tieredPlugIn bool // messageStorePlugIn asks for uploads
 	// Store holds the store's options. The broker sets Queued, Tables, StoreHost and the unset fields of Checks.
 	Store rocketstore.Options

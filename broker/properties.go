@@ -200,7 +200,7 @@ func storeSettings() []setting {
 		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
 		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
 	}
-	return slices.Concat(list, transactionSettings(),
+	return slices.Concat(list, transactionSettings(), compactionSettings(),
 		sizeSettings("FileSizeCommitLog", 4096, func(o *Options) (*int64, *spellings) { return &o.Store.SegmentSize, &o.logSize }),
 		sizeSettings("FileSizeConsumeQueue", 20, func(o *Options) (*int64, *spellings) { return &o.Store.QueueSegmentSize, &o.queueSize }))
 }

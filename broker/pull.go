@@ -255,7 +255,7 @@ func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketsto
 	resp := req.Reply(code)
 	resp.Remark = res.Status.String()
 	if code == remoting.Success {
-		n := b.countFitting(res)
+		n := b.countFitting(p.topic, res)
 		if n < len(res.Records) {
 			next = res.Offsets[n-1] + 1
 		}
@@ -284,10 +284,13 @@ func (b *Broker) pullReply(req *remoting.Command, p *pullRequest, res *rocketsto
 const answerHeader = 1 << 10
 
 // countFitting returns how many records fit into one response, given the frame size and the limits for reads from disk.
-func (b *Broker) countFitting(res *rocketstore.GetResult) (n int) {
+func (b *Broker) countFitting(topic string, res *rocketstore.GetResult) (n int) {
 	o := b.live()
 	_, end := b.store.Bounds()
 	near := o.Memory / 100 * int64(o.MemoryRatio)
+	if b.isCompacted(topic) { // the records are already read, and their positions tell nothing about their age
+		near = end
+	}
 	size := 0
 	for n < len(res.Records) {
 		if size += len(res.Raw(n)); n > 0 && size > o.MaxFrame-answerHeader {

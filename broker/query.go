@@ -77,7 +77,7 @@ func (b *Broker) viewMessage(_ context.Context, _ *remoting.Conn, req *remoting.
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	raw, err := b.store.RawAt(offset)
+	raw, err := b.rawOf(req, offset)
 	switch {
 	case errors.Is(err, rocketstore.ErrNotFound), errors.Is(err, rocketstore.ErrCorrupt), isOfCatalog(raw):
 		return req.Refuse(remoting.SystemError, "can not find message by the offset, %d", offset), nil

@@ -39,7 +39,7 @@ func (b *Broker) relay(ctx context.Context, _ *remoting.Conn, req *remoting.Comm
 		if err != nil {
 			return nil, err
 		}
-		if asked.Body, err = b.store.RawAt(offset); err != nil {
+		if asked.Body, err = b.rawOf(req, offset); err != nil {
 			return nil, err
 		}
 		asked.Fields.Set("brokerName", b.opts.Name)

@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -154,8 +153,6 @@ func (b *Broker) topicForSend(s *sendRequest) (topic, error) {
 		return t, refused(b.invalidParameter(), "The specified topic is longer than topic max length.")
 	case closedToClients(s.topic):
 		return t, refused(remoting.NoPermission, "Sending message to topic[%s] is forbidden.", s.topic)
-	case t.compacted: // the store knows only the topics that it was opened with, and a member of a group receives more
-		return t, refused(remoting.MessageIllegal, "the message is illegal: %s", unread.Refusal(s.topic))
 	case t.unsaved:
 		_, err := putCode(b.topics.confirm(s.topic), false)
 		return t, err
@@ -215,6 +212,9 @@ func (b *Broker) resend(req *remoting.Command, s *sendRequest) error {
 }
 
 func (b *Broker) sendOne(ctx context.Context, req *remoting.Command, s *sendRequest, userQueue int32, m *message.Message) (*remoting.Command, error) {
+	if err := b.checkKey(m); err != nil {
+		return nil, err
+	}
 	put, drop := b.store.Put, ""
 	lacking := b.lacksSlave(m)
 	if wait, ok := m.Properties.Get(message.PropertyWait); ok && b.rules.DropsWait && !s.timed && plain(m) {

@@ -36,6 +36,9 @@ func (b *Broker) sendBatch(ctx context.Context, req *remoting.Command, s *sendRe
 			m.Properties += "\x02"
 		}
 		m.Properties += shared
+		if err := b.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
+			return nil, err
+		}
 		batch[i] = m
 	}
 	results, err := b.store.PutBatch(ctx, batch)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -22,23 +23,31 @@ type sentBack struct {
 	offset int64 // physical offset of the failed message
 	group  string
 	topic  string // as the consumer saw it; may be empty
-	level  int32  // delay level; 0: by the number of retries, negative: to the dead letters at once
-	most   int32  // retries; -1: not given
+	id     string // its unique key, or else its offset id; may be empty
+	reader *account
+	level  int32 // delay level; 0: by the number of retries, negative: to the dead letters at once
+	most   int32 // retries; -1: not given
 }
 
 // sendBack serves 36. It schedules a retry of a failed message, or stores a dead letter after too many retries. After
 // an error, the client sends the message to its retry topic itself.
-func (b *Broker) sendBack(ctx context.Context, _ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
+func (b *Broker) sendBack(ctx context.Context, c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	s := sentBack{offset: f.Int64("offset"), group: f.Text("group"), level: f.Int32("delayLevel"), most: f.OptInt32("maxReconsumeTimes", -1)}
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
-	s.topic = req.Fields.Get("originTopic")
+	s.topic, s.id, s.reader = req.Fields.Get("originTopic"), req.Fields.Get("originMsgId"), b.reader(c, req)
 	if req.Version < remoting.Version349 {
 		s.most = -1
 	}
 	err := b.sendBackChecked(context.WithoutCancel(ctx), &s)
+	if errors.Is(err, errUnidentified) {
+		if ignoresRefusal(req) {
+			return nil, nil
+		}
+		return req.Refuse(remoting.SystemError, "look message by offset failed, %d: %v", s.offset, err), nil
+	}
 	if no := (*refusal)(nil); errors.As(err, &no) {
 		return req.Refuse(no.code, "%s", no.text), nil
 	}
@@ -68,12 +77,12 @@ func (b *Broker) sendBackChecked(ctx context.Context, s *sentBack) error {
 	if t.perm&permWrite == 0 {
 		return refused(remoting.NoPermission, "the topic[%s] sending message is forbidden", systopic.RetryPrefix+s.group)
 	}
-	m, err := b.consumed(s.offset)
-	if err != nil && b.wasRemoved(s) {
-		return nil // after an error, the client would store its own copy
-	}
-	if err != nil {
+	m, err := b.failed(ctx, s)
+	if m == nil || err != nil {
 		return err
+	}
+	if !s.reader.mayRead(m.Topic, m.Properties) {
+		return refused(remoting.NoPermission, "no right to read this message")
 	}
 	from, last := m.Topic, m.ReconsumeTimes >= s.limit(&g) || s.level < 0
 	if !last {
@@ -91,6 +100,28 @@ func (b *Broker) sendBackChecked(ctx context.Context, s *sentBack) error {
 	}
 	b.flows.of(flowKey{topic: from, group: s.group, back: true}).add(1, 0)
 	return nil
+}
+
+// failed returns a copy of the message that a request means, or nil if that needs no retry.
+func (b *Broker) failed(ctx context.Context, s *sentBack) (*message.Message, error) {
+	deleted := keeper.Of(b.store).DeletedAt(s.topic) > 0
+	if topics := b.archivesOf(s.group, s.topic); len(topics) > 0 {
+		m, err := b.identify(ctx, s, topics)
+		if err == nil {
+			err = setOrigin(m, cmp.Or(s.id, message.OffsetID(m.StoreHost, s.offset)))
+		} else if deleted && b.topics.lacks(s.topic) {
+			return nil, nil
+		}
+		return m, err
+	}
+	m, err := b.consumed(s.offset)
+	if err == nil && deleted && !s.fits(m) { // the topic was compacted
+		err = errUnidentified
+	}
+	if err != nil && b.wasRemoved(s) {
+		return nil, nil // after an error, the client would store its own copy
+	}
+	return m, err
 }
 
 // wasRemoved reports whether a message is known to be trimmed, or deleted with its topic.
@@ -159,14 +190,23 @@ func (b *Broker) consumed(offset int64) (*message.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch kind := m.SysFlag.Transaction(); {
-	case kind == message.FlagPrepared, kind == message.FlagRollback, systopic.ReadByStore(m.Topic), systopic.OfTimers(m.Topic):
+	if !consumable(m) {
 		return nil, refused(remoting.SystemError, "look message by offset failed, %d: the message is not visible to consumers", offset)
 	}
-	if id, ok := m.Properties.Get(propertyOriginID); !ok || id == "" {
-		m.Properties, err = m.Properties.Set(propertyOriginID, message.OffsetID(m.StoreHost, offset))
+	return m, setOrigin(m, message.OffsetID(m.StoreHost, offset))
+}
+
+func consumable(m *message.Message) bool {
+	kind := m.SysFlag.Transaction()
+	return kind != message.FlagPrepared && kind != message.FlagRollback && !systopic.ReadByStore(m.Topic) && !systopic.OfTimers(m.Topic)
+}
+
+// setOrigin notes the id of the first attempt.
+func setOrigin(m *message.Message, id string) (err error) {
+	if m.Property(propertyOriginID) == "" {
+		m.Properties, err = m.Properties.Set(propertyOriginID, id)
 	}
-	return m, err
+	return err
 }
 
 // Properties of a retried message.

@@ -57,7 +57,7 @@ func (o *Options) tieredDir() (dir string) {
 	return dir
 }
 
-// logTiered says what becomes of tiered storage. It returns the entry of the store directory that holds it, if any.
+// logTiered says what becomes of tiered storage, and notes its topics. It returns the entry of the store directory that holds it, if any.
 func (b *Broker) logTiered(store mappedfile.FS) (entry string) {
 	const noUploads = "this broker uploads no new messages, and deletes nothing there"
 	log := b.opts.Logger
@@ -66,6 +66,10 @@ func (b *Broker) logTiered(store mappedfile.FS) (entry string) {
 	switch {
 	case d != nil && d.Root() != "":
 		log.Warn("tiered storage is served; "+noUploads, "dir", d.Show(d.Root()), "queues", len(d.Queues()))
+		b.tiered = map[string]bool{}
+		for _, q := range d.Queues() {
+			b.tiered[q.Topic] = true
+		}
 		if entry = d.Root(); !d.Inside() {
 			entry, _ = filepath.Rel(b.opts.Dir, d.Show(d.Root()))
 		}

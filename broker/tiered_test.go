@@ -20,31 +20,43 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// tieredAnswers is what the real broker answers on golden.Tiered.
-type tieredAnswers struct {
-	Queues []struct {
-		Topic                string
-		QueueID              int32
-		MinOffset, MaxOffset int64
-		Messages             [][]any // queue offset, physical offset, size, body length, body MD5, tags, keys
+type realQueue struct {
+	Topic                string
+	QueueID              int32
+	MinOffset, MaxOffset int64
+	Messages             [][]any // queue offset, physical offset, size, body length, body MD5, tags, keys
+}
+
+// realAnswers is what the real broker answers on a store of testdata/archived.
+type realAnswers struct {
+	Queues []realQueue
+	Pulls  []struct {
+		Topic   string
+		QueueID int32
+		Entries [][]any // offset, code, remark, next, min, max, count, first queue offset
 	}
-	Pulls []struct{ Entries [][]any } // offset, code, remark, next, min, max, count, first queue offset
 }
 
 // tieredTakeover moves the tiered folder out of the real store, and returns the real broker's settings for it.
-func tieredTakeover(t *testing.T) (o broker.Options, _ tieredAnswers) {
+func tieredTakeover(t *testing.T) (broker.Options, realAnswers) {
+	dir := golden.Unpack(t, golden.Tiered)
+	require.NoError(t, os.Rename(filepath.Join(dir, "tiered"), dir+"-cold"))
+	return takeover(t, "tiered", dir)
+}
+
+func takeover(t *testing.T, kind, dir string) (o broker.Options, _ realAnswers) {
 	var expected struct {
 		Config map[string]any
-		Opened struct{ AfterStart tieredAnswers }
+		Opened struct{ AfterStart realAnswers }
 	}
-	b, err := os.ReadFile("../testdata/archived/tiered-5.3.3.expected.json.gz")
+	b, err := os.ReadFile("../testdata/archived/" + kind + "-5.3.3.expected.json.gz")
 	require.NoError(t, err)
 	z, err := gzip.NewReader(bytes.NewReader(b))
 	require.NoError(t, err)
 	require.NoError(t, json.NewDecoder(z).Decode(&expected))
-	o.Dir = golden.Unpack(t, golden.Tiered)
-	require.NoError(t, os.Rename(filepath.Join(o.Dir, "tiered"), o.Dir+"-cold"))
-	expected.Config["tieredStoreFilePath"] = filepath.ToSlash(o.Dir + "-cold")
+	if o.Dir = dir; kind == "tiered" {
+		expected.Config["tieredStoreFilePath"] = filepath.ToSlash(o.Dir + "-cold")
+	}
 	var text []byte
 	for name, value := range expected.Config {
 		text = fmt.Appendf(text, "%s=%v\n", name, value)

@@ -6,12 +6,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/systopic"
-	"github.com/rocketstore/rocketstore/internal/unread"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -34,12 +35,13 @@ type topic struct {
 // topics is config/topics.json in memory.
 type topics struct {
 	table[config.Topic]
-	unsaved map[string]bool // created for a message, and perhaps not in the file; guarded by mu
+	unsaved  map[string]bool // created for a message, and perhaps not in the file; guarded by mu
+	policyMu sync.Mutex      // held by editPolicies; before saveMu
 }
 
 func newTopics() *topics {
 	file := &config.Topics{}
-	return &topics{table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, map[string]bool{}}
+	return &topics{table: table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, unsaved: map[string]bool{}}
 }
 
 // systemTopics returns the topics that a broker creates at startup.
@@ -103,7 +105,7 @@ func (t *topics) get(name string) (topic, bool) {
 }
 
 func viewOf(c *config.Topic) topic {
-	return topic{readQueues: c.ReadQueues, writeQueues: c.WriteQueues, perm: c.Perm, sysFlag: c.SysFlag, order: c.Order, compacted: unread.IsCompacted(c)}
+	return topic{readQueues: c.ReadQueues, writeQueues: c.WriteQueues, perm: c.Perm, sysFlag: c.SysFlag, order: c.Order, compacted: compactlog.IsCompacted(c)}
 }
 
 // ensure returns a topic, and reports whether it had to create it.
@@ -175,22 +177,19 @@ func (t *topics) confirm(name string) error {
 	return nil
 }
 
-// put creates or updates topics, whose Attributes are changes. An existing entry keeps the fields that this broker does
-// not know.
-func (t *topics) put(list []route.TopicConfig) error {
-	_, err := t.update(func() bool {
-		for _, c := range list {
-			t.addMissing(c.Name, config.NewTopic(c.Name))
-			e, _ := t.entries.Get(c.Name)
-			e.ReadQueues, e.WriteQueues, e.Perm, e.SysFlag, e.Order = c.ReadQueueNums, c.WriteQueueNums, c.Perm, c.SysFlag, c.Order
-			if e.FilterType = "SINGLE_TAG"; c.FilterType == "MULTI_TAG" {
-				e.FilterType = "MULTI_TAG"
-			}
-			attributeChanges(c.Attributes).applyTo(&e.Attributes)
+// set applies the changes of an administrator. An existing entry keeps the fields that this broker does not know.
+// The caller holds mu.
+func (t *topics) set(list []route.TopicConfig) (changed bool) {
+	for _, c := range list {
+		t.addMissing(c.Name, config.NewTopic(c.Name))
+		e, _ := t.entries.Get(c.Name)
+		e.ReadQueues, e.WriteQueues, e.Perm, e.SysFlag, e.Order = c.ReadQueueNums, c.WriteQueueNums, c.Perm, c.SysFlag, c.Order
+		if e.FilterType = "SINGLE_TAG"; c.FilterType == "MULTI_TAG" {
+			e.FilterType = "MULTI_TAG"
 		}
-		return true
-	})
-	return err
+		attributeChanges(c.Attributes).applyTo(&e.Attributes)
+	}
+	return true
 }
 
 // wireTopic converts a topic to its form in requests and responses.

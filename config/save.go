@@ -94,7 +94,33 @@ func checkLimits(name string, v *value, size int) error {
 }
 
 // Freeze returns a snapshot of a table. One goroutine can save the snapshot while another changes the table.
-func Freeze(t Table) Table { return frozen{t, t.encode()} }
+func Freeze(t Table) Table {
+	switch t := t.(type) {
+	case frozenTopics:
+		return t
+	case *Topics:
+		f := frozenTopics{frozen{t, t.encode()}, new(Topics)}
+		for name, topic := range t.Table.All() {
+			if topic.Attributes.Len() > 0 {
+				c := NewTopic(name)
+				for key, value := range topic.Attributes.All() {
+					c.Attributes.Set(key, value)
+				}
+				f.attributes.Table.Set(name, c)
+			}
+		}
+		return f
+	}
+	return frozen{t, t.encode()}
+}
+
+type frozenTopics struct {
+	frozen
+	attributes *Topics
+}
+
+// Attributes returns a table with only the attributes of the topics. A store learns from them which topics are compacted.
+func (f frozenTopics) Attributes() *Topics { return f.attributes }
 
 type frozen struct {
 	Table

@@ -100,7 +100,7 @@ func (p *Producer) checkBatchEntry(messages []*message.Message, i int) error {
 			return err
 		}
 	}
-	if err := p.checkBody(m.Body); err != nil {
+	if err := p.checkBody(m); err != nil {
 		return err
 	}
 	reason := ""

@@ -42,9 +42,10 @@ func (p *Producer) checkTopic(topic string) error {
 	return nil
 }
 
-func (p *Producer) checkBody(body []byte) error {
-	if len(body) == 0 {
-		return fmt.Errorf("%w: the body is empty", ErrInvalidMessage)
+func (p *Producer) checkBody(m *message.Message) error {
+	body := m.Body
+	if len(body) == 0 && m.Property(message.PropertyKeys) == "" {
+		return fmt.Errorf("%w: the body is empty; only a message that deletes its key from a compacted topic may have none", ErrInvalidMessage)
 	}
 	if len(body) > p.opts.MaxMessageSize {
 		return tooLarge("body of %d bytes, this producer sends at most %d (%v; the broker has a limit of its own)",
@@ -81,7 +82,7 @@ func (p *Producer) prepare(m *message.Message, sysFlag message.SysFlag, add ...s
 	if err := p.checkTopic(r.topic); err != nil {
 		return nil, err
 	}
-	if err := p.checkBody(m.Body); err != nil {
+	if err := p.checkBody(m); err != nil {
 		return nil, err
 	}
 	r.reply = m.Property(message.PropertyMessageType) == replyType

@@ -71,6 +71,7 @@ type Service struct {
 	// Only a member uses these.
 	running    atomic.Bool // the reader mends damage from now on
 	policy     atomic.Pointer[Policy]
+	editor     atomic.Pointer[Editor]
 	incomplete atomic.Bool // see WantedFile
 	unreadable error       // why Open has left files out; nothing is copied then
 	inventory  []byte      // content of inventoryFile; copying guards it

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // Errors about the policy of a topic.
@@ -59,8 +60,8 @@ func (s *Service) Set(ctx context.Context, topic string) error {
 			return err
 		}
 	}
-	if err := s.opts.EditTopics(func(table *config.Topics) bool {
-		s.enterAll(table)
+	if err := s.editTopics(func(table *config.Topics) bool {
+		s.EnterMissing(table)
 		s.enter(table, topic)
 		return true
 	}); err != nil {
@@ -101,6 +102,9 @@ func (s *Service) enter(table *config.Topics, topic string) (changed bool) {
 		queues = max(queues, q.ID()+1)
 	}
 	t, changed := service.ListTopic(table, topic, queues)
+	if systopic.PartialTable(table.Table.Get) { // so that a producer can reach the queue of each key
+		t.WriteQueues = t.ReadQueues
+	}
 	changed = changed || !compactlog.IsCompacted(t)
 	t.Attributes.Set(compactlog.PolicyAttribute, compactlog.PolicyCompaction)
 	return changed
@@ -134,8 +138,8 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 	if err := remove(func(q *queue) error { return q.remove(ctx, max(ends[q], q.floor()), true) }); err != nil || !s.Has(topic) {
 		return err
 	}
-	err := s.opts.EditTopics(func(table *config.Topics) bool {
-		s.enterAll(table)
+	err := s.editTopics(func(table *config.Topics) bool {
+		s.EnterMissing(table)
 		table.Table.Delete(topic)
 		return true
 	})
