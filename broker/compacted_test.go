@@ -184,7 +184,11 @@ func TestATopicStaysCompactedWhenItsTableIsLost(t *testing.T) {
 }
 
 func TestTheNextLeaderKeepsACompactedTopic(t *testing.T) {
+	t.Parallel()
 	g := startMemberSet(t)
+	for _, m := range g.members {
+		g.await(func() bool { return m.Status().Voter })
+	}
 	g.askLeader(creation("T", compaction))
 	g.askLeader(keyed(0, "k", "v"))
 	g.askLeader(deletionOfT())
@@ -192,6 +196,9 @@ func TestTheNextLeaderKeepsACompactedTopic(t *testing.T) {
 	g.askLeader(deletionOfT())
 	leader, _ := g.askLeader(creation("T", compaction))
 	g.kill(leader)
-	_, table := g.askLeader(with(remoting.GetTopicConfig, "topic", "T"))
-	require.Contains(t, table, compactlog.PolicyCompaction)
+	leader, _ = g.askLeader(keyed(0, "k", "v"))
+	g.await(func() bool {
+		resp, err := g.call(leader, with(remoting.GetTopicConfig, "topic", "T"))
+		return err == nil && strings.Contains(string(resp.Body), compactlog.PolicyCompaction)
+	})
 }

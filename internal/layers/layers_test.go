@@ -122,7 +122,6 @@ var table = map[string]layer{
 	"redolog":                  {[]string{"dialect", "mappedfile", "internal/invariant", "internal/slots"}, below},
 	"internal/moved":           {[]string{"mappedfile"}, nil},
 	"internal/derive":          {join(formats, "mappedfile", "dialect", "message", "config"), below},
-	"internal/unread":          {[]string{"mappedfile", "config", "internal/fastjson"}, nil},
 	"recovery":                 {join(formats, "internal/derive", "internal/timerindex", "mappedfile", "dialect", "message"), below},
 	"internal/mend":            {[]string{"commitlog", "recovery", "internal/derive", "mappedfile"}, nil},
 	"internal/progress":        {[]string{"internal/batchlog", "commitlog", "mappedfile", "config"}, nil},
