@@ -117,6 +117,11 @@ func (l *Log) loadPairs(y *layout) error {
 	for i, start := range starts {
 		p := l.newPair(start)
 		err := l.loadPair(p, y, i == len(starts)-1, &units)
+		if err == nil && p.Records > 0 && p.First < before.End && y.logs[start].length > 0 { // the first unit may be damaged
+			delete(y.units, start)
+			p = l.newPair(start)
+			err = l.loadPair(p, y, i == len(starts)-1, &units)
+		}
 		switch {
 		case err != nil:
 			return err

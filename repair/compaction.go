@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/audit"
@@ -44,19 +45,19 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 		p.moveAside(compactlog.PositionFile, why)
 		p.steps = append(p.steps, Step{Op: Place, File: compactlog.PositionFile, content: res.Positions, Why: why})
 	}
-	next := nextCheck
+	next := []string{nextCheck}
 	for _, q := range res.Queues {
 		if p.replaceCompacted(q, made, scratch); q.Incomplete {
-			next += "; " + q.String() + " still lacks what only its missing bytes had"
+			next = append(next, q.String()+" still lacks what only its missing bytes had")
 		}
 	}
 	if p.err != nil {
 		return nil, p.err
 	}
 	if len(p.lost) > 0 {
-		next += "; send the lost keys again, because they now have an older value or none"
+		next = append(next, "send the lost keys again, because they now have an older value or none")
 	}
-	return p.run(ctx, "compaction", next)
+	return p.run(ctx, "compaction", strings.Join(next, "; "))
 }
 
 func (p *plan) replaceCompacted(q audit.RewrittenQueue, made mappedfile.FS, scratch string) {
@@ -115,6 +116,7 @@ func (s subFS) path(name string) string { return path.Join(s.dir, name) }
 func (s subFS) MkdirAll(name string, perm fs.FileMode) error {
 	return s.FS.MkdirAll(s.path(name), perm)
 }
+
 func (s subFS) Rename(from, to string) error               { return s.FS.Rename(s.path(from), s.path(to)) }
 func (s subFS) Remove(name string) error                   { return s.FS.Remove(s.path(name)) }
 func (s subFS) ReadDir(name string) ([]fs.DirEntry, error) { return s.FS.ReadDir(s.path(name)) }

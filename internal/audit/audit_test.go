@@ -57,6 +57,7 @@ func unpack(t *testing.T, name string) store {
 func logFile(start int64) string {
 	return compactlog.LogRoot + "/AmberPrices/0/" + mappedfile.SegmentName(start)
 }
+
 func unitFile(start int64) string {
 	return compactlog.UnitRoot + "/AmberPrices/0/" + mappedfile.SegmentName(start)
 }
@@ -182,6 +183,9 @@ func TestFaultsOfCompactionAreFoundAndRepaired(t *testing.T) {
 		"new magic":       {audit.BadRecord, 0, func(s store) { s.flip(logFile(36432), 5) }},
 		"flag":            {audit.Differs, 0, func(s store) { s.flip(logFile(36432), 19) }},
 		"unit":            {audit.BadUnits, 0, func(s store) { s.flip(unitFile(0), 46+7) }},
+		"unit's offset":   {audit.BadRecord, 0, func(s store) { s.flip(unitFile(0), 35) }},
+		"record's offset": {audit.BadRecord, 0, func(s store) { s.flip(logFile(0), 25) }},
+		"overlap":         {audit.BadUnits, 0, func(s store) { s.flip(unitFile(43056), 35) }},
 		"tags code":       {audit.BadUnits, 0, func(s store) { s.flip(unitFile(0), 19) }},
 		"no queue file":   {audit.BadUnits, 0, func(s store) { s.remove(unitFile(3312)) }},
 		"short log":       {audit.BadLogFile, 0, func(s store) { s.cut(logFile(36432), 1000) }},
@@ -234,6 +238,25 @@ func TestOtherAdviceAboutCompactionWorks(t *testing.T) {
 	require.Equal(t, []string{audit.LeftOver}, s.faults())
 	s.remove(compactlog.LogRoot+"/AmberPrices", compactlog.UnitRoot+"/AmberPrices")
 	require.Empty(t, s.faults())
+}
+
+func TestARepairRemovesTheCopiesOfAFormerTopic(t *testing.T) {
+	s, former := store{T: t}.sibling(), unpack(t, golden.Compacted)
+	opened, err := rocketstore.Open(s.dir, &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 16, IndexEntries: 64})
+	require.NoError(t, err)
+	for i := range 5 {
+		_, err := opened.Put(t.Context(), keyed("AmberPrices", 0, strconv.Itoa(i), "new"))
+		require.NoError(t, err)
+	}
+	require.NoError(t, opened.Close(t.Context()))
+	former.remove(compactlog.LogRoot+"/AmberPrices/1", compactlog.UnitRoot+"/AmberPrices/1")
+	for _, name := range []string{compactlog.Root, "config/topics.json"} {
+		require.NoError(t, os.Rename(former.path(name), s.path(name)))
+	}
+	require.Contains(t, s.faults(), audit.Differs)
+	s.repair(s.mend)
+	require.Empty(t, s.faults())
+	require.Len(t, s.served(), 5)
 }
 
 func TestFaultsOfTieredStorageAreFound(t *testing.T) {

@@ -82,6 +82,7 @@ type checkedLog struct {
 	findings
 	records, covered int64
 	span             Span
+	former           bool
 	missing          []int64
 }
 
@@ -192,7 +193,7 @@ func (c *compaction) checkRecords(ctx context.Context, n Name, l *compactlog.Log
 	if q.span.End > with.queue.End {
 		q.addf(Ahead, lagSeverity(c.store), folder, 0, "it reaches queue offset %d, but the queue %s continues at %d", q.span.End-1, n, with.queue.End)
 	}
-	q.findings, q.records = append(q.findings, with.findings...), with.records
+	q.findings, q.records, q.former = append(q.findings, with.findings...), with.records, with.former
 	return err
 }
 

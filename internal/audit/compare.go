@@ -59,6 +59,8 @@ type comparison struct {
 	deletions map[uint64]int64 // the same for messages without a body
 	next      int64            // after the last readable message
 	blind     int64            // a message before it may be replaced by one that cannot be read
+	matched   bool             // some copy has its original
+	former    bool             // the first copy that could have one is another message: the log belongs to a former topic
 	torn      int              // damaged records at the end of the log
 }
 
@@ -94,6 +96,10 @@ func (c *comparison) visit(at int64, e *compactlog.Entry, original *commitlog.Re
 func (c *comparison) checkEntry(e *compactlog.Entry, original *commitlog.Record) {
 	if c.records++; e.Err == nil || original == nil {
 		c.torn = 0
+	}
+	if e.Err == nil && original != nil && !c.matched && !c.former {
+		c.former = isOther(&e.Record, original)
+		c.matched = !c.former
 	}
 	switch r := &e.Record; {
 	case e.Err != nil && original != nil:

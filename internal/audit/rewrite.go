@@ -69,6 +69,9 @@ type rewriter struct {
 	checkedLog
 	floor int64
 	sizes compactlog.Sizes
+	old   *compactlog.Log
+	queue Queue
+	name  Name
 	out   *compactlog.Log // nil in a dry run
 	buf   []byte
 	err   error
@@ -90,7 +93,11 @@ func (w *rewriter) run(ctx context.Context, s Store, n Name, to mappedfile.FS) (
 		}
 		defer func() { err = errors.Join(err, w.out.Sync(), w.out.Close()) }()
 	}
-	err = merge(ctx, l, s.Queue(n), w.visit)
+	w.old, w.queue, w.name = l, s.Queue(n), n
+	if w.former { // what its rounds have covered says nothing about the new messages
+		w.covered = min(w.covered, w.queue.First)
+	}
+	err = merge(ctx, l, w.queue, w.visit)
 	return cmp.Or(err, w.err)
 }
 
@@ -110,6 +117,8 @@ func (w *rewriter) visit(at int64, e *compactlog.Entry, r *commitlog.Record) {
 	}
 	if r == nil && sound && !w.stale {
 		r = &e.Record
+	} else if r == nil && e != nil && !w.stale {
+		r = w.salvage(e)
 	}
 	switch {
 	case at < w.floor || w.err != nil || e == nil && at < w.covered:
@@ -121,6 +130,24 @@ func (w *rewriter) visit(at int64, e *compactlog.Entry, r *commitlog.Record) {
 	default:
 		w.lost = append(w.lost, Loss{at, at, at + 1})
 	}
+}
+
+// salvage returns a whole record that only disagrees with its unit about its place, or nil. Its own queue offset counts if that
+// keeps the order.
+func (w *rewriter) salvage(e *compactlog.Entry) *commitlog.Record {
+	r, err := commitlog.Decode(e.Raw)
+	if err != nil || r.CheckBody() != nil || r.Size != e.Size || r.StoreTimestamp != e.StoreTime || string(r.Topic) != w.name.Topic {
+		return nil
+	}
+	limit := w.queue.First
+	w.err = cmp.Or(w.err, w.old.Scan(e.QueueOffset+1, limit, 1, func(next *compactlog.Entry) bool {
+		limit = next.QueueOffset
+		return false
+	}))
+	if r.QueueID = w.name.QueueID; r.QueueOffset < w.end || r.QueueOffset >= limit {
+		r.QueueOffset = e.QueueOffset
+	}
+	return &r
 }
 
 // isLosing reports whether the last record was dropped.

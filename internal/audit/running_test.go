@@ -50,8 +50,8 @@ func (w *writer) work(steps int) {
 	for range steps {
 		b, n := w.opened.NewBatch(), w.steps.Load()
 		for id := range int32(2) {
-			b.Put(keyed("T", id, fmt.Sprint(n-window), ""))
-			b.Put(keyed("T", id, fmt.Sprint(n), "value"))
+			b.Put(keyed("T", id, strconv.FormatInt(n-window, 10), ""))
+			b.Put(keyed("T", id, strconv.FormatInt(n, 10), "value"))
 		}
 		_, err := b.Commit(w.Context())
 		require.NoError(w, err)
@@ -130,6 +130,9 @@ func TestSnapshotsBesideRounds(t *testing.T) {
 				w.work(1 + i%5)
 			}
 		})
+		if o.FS != nil && *soak == 0 { // on the heap, the race detector objects to copying a mapped queue that grows
+			group.Wait()
+		}
 		for range max(3, *soak) {
 			steps, backup := w.steps.Load(), w.sibling()
 			require.NoError(t, w.opened.Snapshot(t.Context(), backup.dir))
