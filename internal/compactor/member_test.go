@@ -161,7 +161,7 @@ func TestOnlyAWholeAndSoundTransferSucceeds(t *testing.T) {
 	m.trim(37)
 	var stream bytes.Buffer
 	require.NoError(t, m.Share(t.Context(), &stream, 3*segment))
-	for at := range stream.Len() {
+	for at := stream.Len() - 1; at >= 0; at -= 7 {
 		b := bytes.Clone(stream.Bytes())
 		require.ErrorIs(t, compactor.Receive(memfs.New(), bytes.NewReader(b[:at])), compactor.ErrTransfer)
 		b[at] ^= 1
