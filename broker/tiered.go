@@ -62,7 +62,7 @@ func (b *Broker) logTiered(store mappedfile.FS) (entry string) {
 	const noUploads = "this broker uploads no new messages, and deletes nothing there"
 	log := b.opts.Logger
 	d, err := tiered.Open(store, tiered.Options{Dir: b.opts.tieredDir()})
-	defer d.Close()
+	defer func() { _ = d.Close() }() // nothing was written
 	switch {
 	case d != nil && d.Root() != "":
 		log.Warn("tiered storage is served; "+noUploads, "dir", d.Show(d.Root()), "queues", len(d.Queues()))

@@ -71,6 +71,9 @@ old offset, but RocketMQ restarts it at 0.`,
 			}
 			w.opts.HoldDelayed, w.opts.ReadOnly, w.opts.Retention.KeepQueues = true, o.DryRun, !queues
 			done, err := a.expireStore(cmd.Context(), args[0], &w.opts, o)
+			if err != nil && len(done.Files) > 0 {
+				return errors.Join(a.expired(done, o.DryRun), err)
+			}
 			if err != nil && !refusal(err) {
 				return err
 			}

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -253,8 +252,9 @@ func TestReadersChangeToTieredStorageWhileTheLogExpires(t *testing.T) {
 	s := newTieredStore(t)
 	read := func([]string) {
 		for at := range int64(74) {
-			_, err := s.Message(t.Context(), warmTopic, 0, at)
-			assert.NoError(t, err)
+			if _, err := s.Message(t.Context(), warmTopic, 0, at); err != nil {
+				t.Error(err)
+			}
 		}
 	}
 	s.opts.Retention.OnDelete = read // first called before the minima rise
@@ -286,6 +286,14 @@ func TestJobsAndCompactionRefuseToSkipTieredMessages(t *testing.T) {
 	q, err := workqueue.Open(s.Store, coldTopic, "Workers", nil)
 	require.NoError(t, err)
 	require.NoError(t, q.Close(t.Context()))
+}
+
+// Tiered storage would bring back the keys that compaction has deleted.
+func TestACompactedTopicIgnoresTieredStorage(t *testing.T) {
+	s := newTieredStore(t)
+	s.harm.Write("config/topics.json", `{"topicConfigTable":{"AmberAudit":{"topicName":"AmberAudit","attributes":{"cleanup.policy":"COMPACTION"}}}}`)
+	s.reopen().has(coldTopic, 17, 17)
+	require.Empty(t, s.find(coldTopic, "a0", 0))
 }
 
 func BenchmarkGetTiered(b *testing.B) {

@@ -206,7 +206,7 @@ func sizeOf(fsys mappedfile.FS, name string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // nothing was written
 	return f.Size()
 }
 

@@ -52,7 +52,7 @@ func readFile(fsys mappedfile.FS, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // nothing was written
 	return safefile.ReadSized(name, f, maxJSON)
 }
 

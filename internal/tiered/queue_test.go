@@ -31,6 +31,7 @@ const root = "tiered/1cfb8c9b_GoldenCluster/golden-broker"
 var orders = tiered.Name{Topic: "AmberOrders"}
 
 func records(start int64) string { return root + "/AmberOrders/0/COMMIT_LOG/" + tiered.FileName(start) }
+
 func units(start int64) string {
 	return root + "/AmberOrders/0/CONSUME_QUEUE/" + tiered.FileName(start)
 }

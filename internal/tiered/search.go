@@ -82,7 +82,7 @@ func (f *IndexFile) With(use func(mappedfile.File) error) error {
 	if err != nil {
 		return err
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }() // nothing was written
 	return use(r)
 }
 

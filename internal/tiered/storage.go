@@ -225,7 +225,7 @@ func CheckUnused(store mappedfile.FS, named string) error {
 	if d == nil {
 		return err
 	}
-	defer d.Close()
+	defer func() { _ = d.Close() }() // nothing was written
 	for _, n := range d.names {
 		q, err := d.Open(n)
 		if err != nil {
