@@ -65,10 +65,7 @@ func (q *queue) open(unclean bool) (string, error) {
 		return "not served, because the topic is deleted or no longer has " + compactlog.PolicyAttribute +
 			"; restore config/topics.json, or delete the topic to remove the files", nil
 	}
-	if q.source() == nil && q.opts.ReadOnly {
-		return "not served, because its consume queue is missing; open the store for writing once", nil
-	}
-	if _, err := q.store.Encoder().Queue(q.name.Topic, q.name.QueueID); err != nil {
+	if _, err := q.store.Encoder().Queues.Declare(q.name.Topic, q.name.QueueID); err != nil {
 		return "", err
 	}
 	return q.reconcile(unclean)

@@ -52,9 +52,8 @@ func TestWhatRocketMQMayLeaveOfACompactedTopicIsServedWhole(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := golden.Unpack(t, golden.Compacted)
-			if harm(planted.New(t, dir)); name != "no consume queues" {
-				require.Equal(t, want, amberPrices(t, open(t, dir, &rocketstore.Options{ReadOnly: true})))
-			}
+			harm(planted.New(t, dir))
+			require.Equal(t, want, amberPrices(t, open(t, dir, &rocketstore.Options{ReadOnly: true})))
 			o := &rocketstore.Options{SegmentSize: 16384, QueueSegmentSize: 1000, Retention: rocketstore.Retention{Interval: 1}}
 			p := prices{batcher: &batcher{Store: open(t, dir, o), t: t, opts: o}}
 			p.expireAll()
