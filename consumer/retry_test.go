@@ -2,6 +2,7 @@ package consumer_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -94,7 +95,7 @@ func TestWhatItsBrokerCannotTakeBackIsSentAnew(t *testing.T) {
 		})
 		o := w.options("one", &seen{fail: failing("bad")}, "T")
 		o.NameServers = []string{"ns2:9876"}
-		w.consume(o)
+		c := w.consume(o)
 		settle(11 * time.Second)
 		sent := b.requests(remoting.SendMessage)
 		require.Len(t, sent, 1)
@@ -107,6 +108,13 @@ func TestWhatItsBrokerCannotTakeBackIsSentAnew(t *testing.T) {
 			"UNIQ_KEY": "0A000001", "TAGS": "x", "ORIGIN_MESSAGE_ID": "0A000001", "RETRY_TOPIC": "T", "DELAY": "4",
 		}, message.Properties(f.Get("properties")).Map())
 		require.Equal(t, int64(1), b.committed()[0])
+
+		m := &message.Received{BrokerName: "fake"}
+		m.Topic = "T"
+		require.NoError(t, errors.Join(c.SendBack(t.Context(), m, 9), c.SendBack(t.Context(), m, -1)))
+		sent = b.requests(remoting.SendMessage)
+		require.Contains(t, sent[1].Fields.Get("properties"), "DELAY\x019")
+		require.Equal(t, "17", sent[2].Fields.Get("reconsumeTimes"))
 	})
 }
 

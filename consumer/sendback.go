@@ -43,7 +43,11 @@ func (c *Consumer) trySendBack(ctx context.Context, m *message.Received, level i
 	if err == nil {
 		return nil
 	}
-	if again := c.resend(ctx, m, m.ReconsumeTimes+1, level); again != nil {
+	times := m.ReconsumeTimes + 1
+	if level < 0 { // brokers still retry at the limit itself
+		times = max(times, c.opts.MaxReconsume+1)
+	}
+	if again := c.resend(ctx, m, times, level); again != nil {
 		return errors.Join(err, again)
 	}
 	return nil
@@ -84,7 +88,7 @@ func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level
 	if len(r.Write) == 0 {
 		return fmt.Errorf("%w: %s has no queue to write to", client.ErrNoRoute, c.retry)
 	}
-	properties, err := c.retryProperties(m, times)
+	properties, err := c.retryProperties(m, times, level)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errRejected, err)
 	}
@@ -133,10 +137,13 @@ func stored(code int32) bool {
 }
 
 // retryProperties returns the copy's properties, with its origin and delay. The retry counts go in the request header.
-func (c *Consumer) retryProperties(m *message.Received, times int32) (message.Properties, error) {
+func (c *Consumer) retryProperties(m *message.Received, times, level int32) (message.Properties, error) {
 	p := m.Properties
 	for _, name := range []string{message.PropertyTransactionPrepared, propertyReconsume, propertyMaxReconsume} {
 		p = p.Delete(name)
+	}
+	if level <= 0 {
+		level = retryDelay + times - 1
 	}
 	origin, ok := p.Get(propertyOriginID)
 	if !ok {
@@ -145,7 +152,7 @@ func (c *Consumer) retryProperties(m *message.Received, times int32) (message.Pr
 	for _, v := range []struct{ name, value string }{
 		{propertyOriginID, origin},
 		{message.PropertyRetryTopic, c.net.Namespace().Wrap(m.Topic)},
-		{message.PropertyDelay, strconv.Itoa(int(retryDelay + times - 1))},
+		{message.PropertyDelay, strconv.Itoa(int(level))},
 	} {
 		var err error
 		if p, err = p.Set(v.name, v.value); err != nil {
