@@ -40,6 +40,8 @@ type victim struct {
 	Drain *drainer // the same
 	Work  *workers // the same
 
+	Compact bool // run compactForever
+
 	patience time.Duration // between the last awaited line and the kill
 }
 
@@ -56,6 +58,10 @@ func (v *victim) options() *rocketstore.Options {
 	o := &rocketstore.Options{
 		Dialect: "4.9", SegmentSize: 1 << 16, QueueSegmentSize: 2000, IndexSlots: 100, IndexEntries: 400, StateSegmentSize: 2400,
 		RedoSegmentSize: 2000, Write: v.Write, Sync: v.Sync, HoldDelayed: true,
+	}
+	if v.Compact {
+		smallCompaction(o)
+		o.SegmentSize, o.Compaction.Every = 4096, time.Millisecond
 	}
 	if v.Table {
 		o.Transactions = rocketstore.StateTable
@@ -114,6 +120,9 @@ func (v *victim) run(out io.Writer) error {
 	l := &ledger{out: out}
 	if err := l.note(entry{What: "open"}); err != nil {
 		return err
+	}
+	if v.Compact {
+		return v.compactForever(l)
 	}
 	s, err := rocketstore.Open(v.Dir, v.options())
 	if err != nil {
