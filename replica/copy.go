@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -94,6 +95,7 @@ func (c *Copy) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	compactor.Of(s).KnowUpTo(0)
 	err = c.followMaster(ctx, m, s)
 	if closeErr := s.Close(context.WithoutCancel(ctx)); closeErr != nil && (err == nil || ctx.Err() != nil) {
 		return closeErr
@@ -118,6 +120,9 @@ func (c *Copy) openStore(ctx context.Context, m *master) (*rocketstore.Store, er
 	o.HoldDelayed, o.Checks, o.Sync, o.Write = true, rocketstore.Checks{}, rocketstore.SyncInterval, mappedfile.Pwrite
 	o.Logger = cmp.Or(o.Logger, c.Logger)
 	if err := adoptLayout(&o, settings, state.version, isNew); err != nil {
+		return nil, err
+	}
+	if err := c.adoptCompaction(&o.Compaction, settings); err != nil {
 		return nil, err
 	}
 	return rocketstore.OpenContext(ctx, c.Dir, &o)

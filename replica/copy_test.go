@@ -41,7 +41,7 @@ type javaMaster struct {
 }
 
 const masterSettings = "listenPort=1\nhaListenPort=2\nmappedFileSizeCommitLog=16384\nmappedFileSizeConsumeQueue=400\n" +
-	"maxHashSlotNum=16\nmaxIndexNum=1000\n"
+	"maxHashSlotNum=16\nmaxIndexNum=1000\ncompactionMappedFileSize=3400\ncompactionCqMappedFileSize=560\n"
 
 func startJavaMaster(t *testing.T) *javaMaster {
 	m := &javaMaster{store: newStore(t), pipe: remoting.NewPipe(), boot: time.Now().UnixMilli(), bodies: map[int32]string{

@@ -26,6 +26,7 @@ type FollowOptions struct {
 
 // Follow appends the log that [Feed] sends on conn to s, until ctx ends or the connection fails. For a Java master, use
 // [Copy]. Open s with the master's [rocketstore.Store.Layout] and with HoldDelayed, and do not put into it.
+// The log does not say which topics are compacted: call [rocketstore.Store.SetCompacted] on s too.
 //
 // Follow closes conn and always returns an error. Call it again with a new connection to continue, unless the error is
 // [ErrBehind], [ErrInvalid] or a [*DivergedError].

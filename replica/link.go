@@ -39,6 +39,9 @@ func (l *link) run(ctx context.Context) error {
 		return err
 	}
 	from, err := l.findStart(ctx)
+	if err == nil && l.ownEnd == 0 && from > 0 {
+		err = l.markPartial(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -126,12 +129,15 @@ func (l *link) copyTables(ctx context.Context) error {
 		if t.state.boot != l.initial.boot {
 			return linkError{errors.New("the master has restarted")}
 		}
-		for l.synced.Load() < max(t.state.end, l.ownEnd) {
-			select {
-			case <-l.progressed:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		if err := l.awaitSynced(ctx, l.ownEnd); err != nil { // until then it may be the wrong master
+			return err
+		}
+		if err := l.tables.addPolicies(t); err != nil {
+			return err
+		}
+		l.warnPartial()
+		if err := l.awaitSynced(ctx, t.state.end); err != nil {
+			return err
 		}
 		if err := l.tables.save(ctx, t); err != nil {
 			return err
@@ -141,4 +147,15 @@ func (l *link) copyTables(ctx context.Context) error {
 		}
 		pause(ctx, cmp.Or(l.TablesEvery, 5*time.Second))
 	}
+}
+
+func (l *link) awaitSynced(ctx context.Context, offset int64) error {
+	for l.synced.Load() < offset {
+		select {
+		case <-l.progressed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }

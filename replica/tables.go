@@ -76,6 +76,7 @@ type tableWriter struct {
 	// copiedUntil is the store time of the copy's last record when it was opened, by the master's clock.
 	copiedUntil int64
 	restarts    restarts
+	warned      bool // see warnPartial
 }
 
 // save stores a snapshot. The copy's log must have reached t.state.end.

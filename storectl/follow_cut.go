@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/transfer"
@@ -51,25 +52,39 @@ func (a *app) moveCopyAside(dir string) error {
 	return makeStoreDir(account, dir)
 }
 
-// cutCopyBack exports the records from a physical offset on, and then cuts them off with a journaled repair.
+// cutCopyBack exports the records from a physical offset on, and then cuts them off. That is journaled, unless a topic is compacted.
 func (a *app) cutCopyBack(ctx context.Context, dir, file string, at int64) error {
 	s, err := a.open(ctx, dir, &rocketstore.Options{HoldDelayed: true})
 	if err != nil {
 		return err
 	}
-	if err = a.exportTail(s, file, owner.OfStore(dir), at); err == nil {
+	err = a.exportTail(s, file, owner.OfStore(dir), at)
+	compacted := len(compactor.Of(s).Topics()) > 0
+	if err == nil && compacted { // a repair would keep their copies of the tail
+		err = a.truncateCopy(ctx, s, file, at)
+	} else if err == nil {
 		err = lowerOffsetsToCut(s, at)
 	}
-	if err := errors.Join(err, s.Close(context.WithoutCancel(ctx))); err != nil {
+	if err := errors.Join(err, s.Close(context.WithoutCancel(ctx))); err != nil || compacted {
 		return err
 	}
 	return a.repairing(ctx, dir, nil, false, func(r *repair.Repair) (*repair.Journal, error) {
 		_, err := r.Cut(ctx, at)
 		if err == nil {
-			a.remark(fmt.Sprintf("cut the copy back to offset %d; its tail is in %s", at, file))
+			a.remark(fmt.Sprintf(cutRemark, at, file))
 		}
 		return nil, err
 	})
+}
+
+const cutRemark = "cut the copy back to offset %d; its tail is in %s"
+
+func (a *app) truncateCopy(ctx context.Context, s *rocketstore.Store, file string, at int64) error {
+	if err := s.Truncate(ctx, at); err != nil {
+		return fmt.Errorf("%w\nthe tail is in %s; begin a new copy from `storectl snapshot` of the master", err, file)
+	}
+	a.remark(fmt.Sprintf(cutRemark, at, file))
+	return nil
 }
 
 // exportTail writes the records from a physical offset on to a new file, in the format of export.

@@ -22,6 +22,7 @@ import (
 func startFollowed(t *testing.T, dir string) *broker.Broker {
 	b, err := broker.Start(t.Context(), &broker.Options{Name: "b", Port: -1, HA: true, Dir: dir, Store: rocketstore.Options{
 		SegmentSize: 16384, QueueSegmentSize: 400, IndexSlots: 16, IndexEntries: 1000, HoldDelayed: true,
+		Compaction: rocketstore.Compaction{SegmentSize: 3400, QueueSegmentSize: 560},
 	}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, b.Shutdown(context.Background())) })
@@ -144,4 +145,34 @@ func TestFollowServesMetricsAndStopsCleanly(t *testing.T) {
 	cancel()
 	require.Equal(t, statusFine, <-status)
 	require.NoFileExists(t, filepath.Join(dir, "abort"))
+}
+
+func TestFollowContinuesASnapshotAndCutsCompactedTopics(t *testing.T) {
+	original, folder := golden.TempDir(t), golden.TempDir(t)
+	older, dir, compacted := filepath.Join(folder, "older"), filepath.Join(folder, "copy"), filepath.Join(folder, "compacted")
+	b := startFollowed(t, original)
+	require.NoError(t, b.Store().SetCompacted("T"))
+	putFollowed(t, b.Store(), "T", "KEYS\x01expired\x02", 1)
+	putFollowed(t, b.Store(), "U", "", 20)
+	_, err := b.Store().Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.NoError(t, err)
+	mustWork(t, "snapshot", original, "--to", older)
+	mustWork(t, "snapshot", original, "--to", dir)
+	putFollowed(t, b.Store(), "T", "KEYS\x01lost\x02", 3)
+	mustWork(t, "follow", b.Addr(), dir, "--until-caught-up")
+	require.NoError(t, b.Store().Compact(t.Context(), "T"))
+	mustWork(t, "snapshot", original, "--to", compacted)
+
+	b = startFollowed(t, older)
+	putFollowed(t, b.Store(), "T", "KEYS\x01new\x02", 1)
+	mustWork(t, "follow", b.Addr(), dir, "--until-caught-up", "--cut-back", dir+".tail")
+	for key, want := range map[string]bool{"expired": true, "lost": false, "new": true} {
+		require.Equal(t, want, strings.Contains(mustWork(t, "cat", dir, "--topic", "T"), key), key)
+	}
+	mustWork(t, "check", dir)
+
+	status, _, text := call(t, "follow", b.Addr(), compacted, "--until-caught-up", "--cut-back", compacted+".tail")
+	require.Equal(t, statusTrouble, status)
+	require.Contains(t, text, "storectl snapshot")
+	require.Contains(t, mustWork(t, "cat", compacted, "--topic", "T"), "lost")
 }

@@ -53,7 +53,7 @@ type sending struct {
 	network
 	topic, key, tag, group, file string
 	headers                      headerFlag
-	delay, count                 int
+	delay, count, queue          int
 	rate                         float64
 	timeout                      time.Duration
 	trace, quiet                 bool
@@ -68,7 +68,9 @@ func (a *app) send() *cobra.Command {
 
 With --file, each line of the file is a message. --count repeats each message. Several messages are
 sent concurrently, and a summary shows how many were stored and how long that took. The exit status
-is 2 if any message was not stored.`,
+is 2 if any message was not stored.
+
+In a compacted topic, always send a key to the same --queue. An empty BODY deletes the key there.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (s.file == "") == (len(args) == 0) {
@@ -90,6 +92,7 @@ is 2 if any message was not stored.`,
 	f.StringVarP(&s.group, "group", "g", "storectl", "the producer group")
 	f.StringVar(&s.file, "file", "", "send each line of this file, or of standard input for -")
 	f.IntVar(&s.delay, "delay", 0, "delay level")
+	f.IntVar(&s.queue, "queue", -1, "send to this queue; with several brokers, count on in the order of their names (-1: any)")
 	f.IntVar(&s.count, "count", 1, "number of times to send each message")
 	f.Float64Var(&s.rate, "rate", 0, "maximum messages per second (0: no limit)")
 	f.DurationVar(&s.timeout, "timeout", 3*time.Second, "timeout of one send")
@@ -105,6 +108,9 @@ func (s *sending) message(body string) (*message.Message, error) {
 	if !utf8.ValidString(s.key) || !utf8.ValidString(s.tag) {
 		return nil, errors.New("--key and --tag must be UTF-8, because brokers change other bytes: convert them, for example with iconv")
 	}
+	if body == "" && s.file != "" {
+		return nil, errors.New("--file has an empty line: each line must be the body of a message")
+	}
 	var keys []string
 	if s.key != "" {
 		keys = []string{s.key}
@@ -112,6 +118,19 @@ func (s *sending) message(body string) (*message.Message, error) {
 	s.headers.applyTo(m)
 	m.SetDelayLevel(s.delay)
 	return m, errors.Join(m.SetTag(s.tag), m.SetKeys(keys...))
+}
+
+func (s *sending) needsQueue(m *message.Message) bool { return s.queue != -1 || len(m.Body) == 0 }
+
+// selectQueue applies --queue. It does not guess for a deletion, which would have no effect in another queue.
+func (s *sending) selectQueue(queues []producer.Queue, _ *message.Message, _ any) (producer.Queue, error) {
+	switch {
+	case s.queue == -1 && len(queues) > 1:
+		return producer.Queue{}, errors.New("an empty body deletes its key only in one queue: name that with --queue")
+	case s.queue < -1 || s.queue >= len(queues):
+		return producer.Queue{}, fmt.Errorf("--queue is %d, want 0 to %d", s.queue, len(queues)-1)
+	}
+	return queues[max(s.queue, 0)], nil
 }
 
 // maxSendLine bounds the bytes of a line of --file.
@@ -176,7 +195,12 @@ func (a *app) sendAll(ctx context.Context, s *sending, stdin io.Reader, args []s
 		if err != nil {
 			return err
 		}
-		r, err := p.Send(ctx, m)
+		var r producer.Result
+		if s.needsQueue(m) {
+			r, err = p.SendSelect(ctx, m, s.selectQueue, nil)
+		} else {
+			r, err = p.Send(ctx, m)
+		}
 		if err != nil {
 			return err
 		}
@@ -229,13 +253,18 @@ func (a *app) sendMany(ctx context.Context, p *producer.Producer, s *sending, bo
 		}
 		slots <- struct{}{}
 		n++
-		err = p.Async(ctx, m, func(_ producer.Result, err error) {
+		done := func(_ producer.Result, err error) {
 			if err != nil {
 				fail(err)
 			}
 			_ = bar.Add(1) // a drawing error does not matter
 			<-slots
-		})
+		}
+		if s.needsQueue(m) {
+			err = p.AsyncSelect(ctx, m, s.selectQueue, nil, done)
+		} else {
+			err = p.Async(ctx, m, done)
+		}
 		if err != nil {
 			fail(err)
 			<-slots

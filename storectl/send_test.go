@@ -101,6 +101,13 @@ func TestSendTakesLinesCountsAndARate(t *testing.T) {
 	require.Contains(t, out, "SEND_OK")
 }
 
+func TestSendDeletesAKeyInTheNamedQueue(t *testing.T) {
+	args := []string{"send", "-n", startBroker(t), "-t", "T", "-k", "k", "--json", ""}
+	_, _, text := call(t, args...)
+	require.Contains(t, text, "name that with --queue")
+	require.Contains(t, mustWork(t, append(args, "--queue", "2")...), `"queueId":2`)
+}
+
 func TestSendSaysWhatIsWrong(t *testing.T) {
 	for want, args := range map[string][]string{
 		"either a BODY or --file":    {"send", "-n", brokenServer(t), "-t", "T"},

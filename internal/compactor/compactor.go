@@ -69,12 +69,14 @@ type Service struct {
 	closed    atomic.Bool
 
 	// Only a member uses these.
-	running    atomic.Bool // the reader mends damage from now on
-	policy     atomic.Pointer[Policy]
-	editor     atomic.Pointer[Editor]
-	incomplete atomic.Bool // see WantedFile
-	unreadable error       // why Open has left files out; nothing is copied then
-	inventory  []byte      // content of inventoryFile; copying guards it
+	running atomic.Bool // the reader mends damage from now on
+	policy  atomic.Pointer[Policy]
+	editor  atomic.Pointer[Editor]
+
+	knownUpTo  atomic.Pointer[int64] // of a replica
+	incomplete atomic.Bool           // see WantedFile
+	unreadable error                 // why Open has left files out; nothing is copied then
+	inventory  []byte                // content of inventoryFile; copying guards it
 
 	mu     sync.RWMutex
 	dir    *compactlog.Dir

@@ -109,6 +109,9 @@ func (s *Service) Checkpoint(ctx context.Context) error {
 
 // Secure returns nil once the compaction logs no longer need the commit log before a physical offset.
 func (s *Service) Secure(ctx context.Context, before int64) error {
+	if known := s.knownUpTo.Load(); known != nil && before > *known {
+		return errPolicyUnknown
+	}
 	err := s.copyAll(ctx, s.compacted(), func(q *queue, err error) error {
 		if err = errors.Join(err, q.sync()); err == nil || q.source() == nil {
 			return nil

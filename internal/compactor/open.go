@@ -24,7 +24,7 @@ func (s *Service) Open(unclean bool) (notices []compactlog.Notice, err error) {
 	if err := s.openDir(); err != nil {
 		return nil, err
 	}
-	notices = s.dir.Notices()
+	notices = append(s.Partial(), s.dir.Notices()...)
 	for _, name := range s.dir.Queues() {
 		log, err := s.dir.Open(name)
 		if s.tolerates(err) {

@@ -175,7 +175,7 @@ var table = map[string]layer{
 	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":      {},
 	"bench":                    {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/erase", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/beyond", "internal/tiered", "internal/transfer", "internal/pending", "internal/resend", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
+	"storectl":                 {[]string{"public", "internal/compactor", "internal/erase", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/beyond", "internal/tiered", "internal/transfer", "internal/pending", "internal/resend", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
 	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},

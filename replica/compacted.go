@@ -1,0 +1,93 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// adoptCompaction takes the master's sizes, which limit a message, unless the copy has compaction files.
+func (c *Copy) adoptCompaction(o *rocketstore.Compaction, settings remoting.Fields) (err error) {
+	fsys := c.Store.FS
+	if fsys == nil {
+		if fsys, err = mappedfile.OpenDir(c.Dir, &mappedfile.DirOptions{ReadOnly: true}); err == nil {
+			defer func() { _ = fsys.(io.Closer).Close() }() // only read
+		}
+	}
+	if err == nil {
+		if dir, err := compactlog.Open(fsys, compactlog.Options{ReadOnly: true}); err != nil || len(dir.Queues()) > 0 {
+			o.SegmentSize, o.QueueSegmentSize = 0, 0
+			return err
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	f := settings.Reader()
+	log, units := f.OptInt64("compactionMappedFileSize", o.SegmentSize), f.OptInt64("compactionCqMappedFileSize", o.QueueSegmentSize)
+	if _, err := compactlog.SizesFor(log, units); cmp.Or(err, f.Err()) == nil { // a master need not use its settings
+		o.SegmentSize, o.QueueSegmentSize = log, units
+	}
+	return nil
+}
+
+func compactedIn(table *config.Topics) (names []string) {
+	for name, t := range table.Table.All() {
+		if compactlog.IsCompacted(t) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// markPartial runs before an empty copy begins in the middle of a log. The protocol carries no compaction logs.
+func (l *link) markPartial(ctx context.Context) error {
+	var table config.Topics
+	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil || len(compactedIn(&table)) == 0 {
+		return err
+	}
+	return compactor.Of(l.store).MarkPartial(compactedIn(&table))
+}
+
+// addPolicies enters the new compacted topics of a snapshot before the log has caught up, so that retention can work meanwhile.
+// A policy ends only with the whole snapshot, after the topic's deletion has arrived.
+func (w *tableWriter) addPolicies(t *tables) error {
+	service := compactor.Of(w.store)
+	if fresh := slices.DeleteFunc(compactedIn(&t.topics), service.Has); len(fresh) > 0 {
+		own := &config.Topics{Header: config.Header{Line: w.store.Dialect().Name}}
+		if _, err := config.Load[mappedfile.File](w.fsys, own); err != nil {
+			own.Table = config.Map[string, *config.Topic]{} // the snapshot replaces it soon
+		}
+		service.EnterMissing(own)
+		for name, topic := range t.topics.Table.All() {
+			if _, listed := own.Table.Get(name); !listed || slices.Contains(fresh, name) {
+				own.Table.Set(name, topic)
+			}
+		}
+		if err := w.store.SaveTable(own); err != nil {
+			return err
+		}
+	}
+	service.KnowUpTo(t.state.end)
+	return nil
+}
+
+// warnPartial logs once in a run that the copy may lack keys.
+func (l *link) warnPartial() {
+	if l.Logger == nil || l.tables.warned {
+		return
+	}
+	l.tables.warned = true
+	for _, n := range compactor.Of(l.store).Partial() {
+		l.Logger.Warn(n.Text, "file", n.File)
+	}
+}
