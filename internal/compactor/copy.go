@@ -83,7 +83,10 @@ func (q *queue) copy(ctx context.Context, from, to int64) (err error) {
 }
 
 // sync also fails if the sync of a round has just failed, and has dropped the new copies.
-func (q *queue) sync() error { return cmp.Or(q.log.Sync(), q.log.Flush()) }
+func (q *queue) sync() error {
+	_ = q.dropPosition(q.floor()) // a full disk must not hold retention up
+	return cmp.Or(q.log.Sync(), q.log.Flush())
+}
 
 func (s *Service) copyNew(ctx context.Context) error {
 	return s.copyAll(ctx, s.compacted(), func(q *queue, err error) error { return errors.Join(err, q.log.Rest()) })

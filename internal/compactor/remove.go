@@ -43,7 +43,7 @@ func (q *queue) hasBelow(floor int64) bool {
 // The caller holds rewriting.
 func (q *queue) remove(ctx context.Context, floor int64, exact bool) error {
 	if files := q.log.Files(); len(files) == 0 || files[0].First >= floor || !exact && files[0].End > floor {
-		return nil
+		return q.dropPosition(floor)
 	}
 	if err := q.opts.Sync(); err != nil { // no power cut may take the removal back
 		return err
@@ -62,6 +62,14 @@ func (q *queue) remove(ctx context.Context, floor int64, exact bool) error {
 		return err
 	}
 	return q.log.Rewrite(floor, q.log.Covered(), func(e *compactlog.Entry) (bool, error) { return e.QueueOffset >= floor, q.stopped(ctx) })
+}
+
+// dropPosition completes a removal that has taken the files, but not their position. That would pass for lost messages.
+func (q *queue) dropPosition(floor int64) error {
+	if covered := q.dir.Covered(q.name); covered == 0 || covered > floor || q.copied() > 0 {
+		return nil
+	}
+	return q.log.SetCovered(0)
 }
 
 // removeAll removes the queue's folders. The caller holds both turns.

@@ -1,13 +1,16 @@
 package storetest
 
 import (
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/erase"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/stretchr/testify/require"
 )
@@ -56,4 +59,20 @@ func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
 	require.NoError(t, err)
 	copied.PhysicalOffset = res.PhysicalOffset
 	require.Equal(t, original, copied.AppendTo(nil))
+}
+
+func newFailingPrices(t *testing.T) (p *prices, disk *crashfs.FS) {
+	p = newPrices(t, func(o *rocketstore.Options) { disk = crashfs.New(o.FS); o.FS = disk })
+	return p, disk
+}
+
+func TestAnInterruptedRemovalLeavesNoPosition(t *testing.T) {
+	p, disk := newFailingPrices(t)
+	p.update(3)
+	p.compact()
+	disk.Fail(crashfs.OpWrite, compactlog.PositionFile+".tmp", syscall.EIO)
+	require.Error(t, p.DeleteTopic(t.Context(), "Prices"))
+	p.opts.FS = disk.Image(0)
+	p.kill()
+	require.NotContains(t, string(fileBytes(t, p.opts.FS, compactlog.PositionFile)), "Prices")
 }
