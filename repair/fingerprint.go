@@ -11,6 +11,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -66,8 +67,8 @@ func (j *Journal) moveNewerFiles(fsys mappedfile.FS) error {
 }
 
 // fingerprint hashes the names and lengths of all store files and the content of the small ones. It ignores
-// lost+found, the lock and dot files. Temporary files count only on request: they are not synced, so a power cut may
-// change them.
+// lost+found, the lock and dot files. Temporary files count only on request, and the index of compacted keys never: they
+// are not synced, so a power cut may change them.
 func fingerprint(fsys mappedfile.FS, withTemporary bool) (string, error) {
 	h := fnv.New128a()
 	err := fs.WalkDir(readFS{fsys}, ".", func(name string, e fs.DirEntry, err error) error {
@@ -76,7 +77,8 @@ func fingerprint(fsys mappedfile.FS, withTemporary bool) (string, error) {
 			return nil
 		case err != nil || name == ".":
 			return err
-		case name == recovery.LostAndFound, name == derive.OwnLostAndFound, name == recovery.LockFile, strings.HasPrefix(e.Name(), "."):
+		case name == recovery.LostAndFound, name == derive.OwnLostAndFound, name == recovery.LockFile, name == compactlog.OwnRoot,
+			strings.HasPrefix(e.Name(), "."):
 			if e.IsDir() {
 				return fs.SkipDir
 			}

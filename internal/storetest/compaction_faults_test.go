@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"errors"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/erase"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/repair"
 	"github.com/stretchr/testify/require"
 )
 
@@ -75,4 +77,20 @@ func TestAnInterruptedRemovalLeavesNoPosition(t *testing.T) {
 	p.opts.FS = disk.Image(0)
 	p.kill()
 	require.NotContains(t, string(fileBytes(t, p.opts.FS, compactlog.PositionFile)), "Prices")
+}
+
+func TestAPowerCutAfterARoundDoesNotBlockAnUndo(t *testing.T) {
+	p, disk := newFailingPrices(t)
+	p.update(3)
+	p.compact()
+	cut := p.set("a", "1")
+	require.NoError(t, p.Close(t.Context()))
+	fix, err := repair.Open(disk)
+	require.NoError(t, err)
+	_, err = fix.Cut(t.Context(), cut.PhysicalOffset)
+	require.NoError(t, errors.Join(err, fix.Close()))
+	fix, err = repair.Open(disk.Image(0))
+	require.NoError(t, err)
+	_, err = fix.Undo()
+	require.NoError(t, errors.Join(err, fix.Close()))
 }
