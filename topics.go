@@ -135,7 +135,9 @@ func (s *Store) SetCompacted(topic string) error {
 	ctx := context.Background()
 	err := cmp.Or(checkPlace(topic, 0, 0), s.checkOpenForWriting())
 	switch {
-	case err != nil || s.compactor.Has(topic):
+	case err != nil:
+	case s.compactor.Has(topic):
+		err = s.compactor.Set(ctx, topic)
 	case systopic.Is(topic) || systopic.OfStore(topic) || systopic.OfGroup([]byte(topic)) || strings.HasPrefix(topic, systopic.LightQueuePrefix):
 		err = errors.New("it belongs to the store or to a group")
 	default:

@@ -67,6 +67,7 @@ type Service struct {
 	used      chan struct{}
 	use       func() // closes used
 	closed    atomic.Bool
+	unsaved   atomic.Bool // a deletion has failed to save the table, which may or may not have the topic now
 
 	// Only a member uses these.
 	running atomic.Bool // the reader mends damage from now on

@@ -53,7 +53,7 @@ func (s *Service) setTopics(topics []string) {
 // Set makes a topic compacted, and copies the messages that it has.
 func (s *Service) Set(ctx context.Context, topic string) error {
 	if s.Has(topic) {
-		return nil
+		return s.saveAgain()
 	}
 	for of := range s.store.Reader().Queues(topic) {
 		if err := s.queueOf(of).checkMessages(ctx); err != nil {
@@ -68,6 +68,21 @@ func (s *Service) Set(ctx context.Context, topic string) error {
 		return err
 	}
 	return s.Checkpoint(ctx)
+}
+
+// saveAgain makes the present policies durable after a failed deletion.
+func (s *Service) saveAgain() error {
+	if !s.unsaved.Swap(false) {
+		return nil
+	}
+	err := s.editTopics(func(table *config.Topics) bool {
+		s.EnterMissing(table)
+		return true
+	})
+	if err != nil {
+		s.unsaved.Store(true)
+	}
+	return err
 }
 
 // checkMessages refuses a queue with a message that compaction would lose.
@@ -144,6 +159,7 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 		return true
 	})
 	if err != nil && !errors.Is(err, ErrTableOwned) {
+		s.unsaved.Store(true)
 		return err
 	}
 	return remove(func(q *queue) error { return q.followRemovals(ctx) })

@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"errors"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/erase"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/repair"
@@ -93,4 +95,31 @@ func TestAPowerCutAfterARoundDoesNotBlockAnUndo(t *testing.T) {
 	require.NoError(t, err)
 	_, err = fix.Undo()
 	require.NoError(t, errors.Join(err, fix.Close()))
+}
+
+func TestSetCompactedHoldsAfterAFailedDeletion(t *testing.T) {
+	p, disk := newFailingPrices(t)
+	require.NoError(t, p.SetCompacted("Rates"))
+	p.opts.FS = &failsAfterRename{FS: disk, name: "config/topics.json"}
+	p.kill()
+	require.ErrorIs(t, p.DeleteTopic(t.Context(), "Prices"), syscall.EIO)
+	require.NoError(t, p.SetCompacted("Prices"))
+	p.opts.FS = disk
+	p.kill()
+	p.update(1)
+	p.check()
+}
+
+// failsAfterRename reports an error after it has replaced a file for the first time, as a failed sync of the folder does.
+type failsAfterRename struct {
+	mappedfile.FS
+	name   string
+	failed atomic.Bool
+}
+
+func (f *failsAfterRename) Rename(from, to string) error {
+	if err := f.FS.Rename(from, to); err != nil || to != f.name || f.failed.Swap(true) {
+		return err
+	}
+	return syscall.EIO
 }
