@@ -191,9 +191,14 @@ func (c *comparison) test(at int64, differs visitor) {
 	}
 }
 
-// startAgain cuts the log at a queue offset, after saving the records that the commit log cannot bring back.
-func (q *queue) startAgain(at int64) (text string, err error) {
-	text = fmt.Sprintf("differs from the commit log, which counts from queue offset %d on", at)
+// startAgain drops the copies from a queue offset on, and returns the text of a warning.
+func (q *queue) startAgain(at int64) (string, error) {
+	note, err := q.cutSaving(at)
+	return fmt.Sprintf("differs from the commit log, which counts from queue offset %d on%s", at, note), err
+}
+
+// cutSaving cuts the log at a queue offset, after saving the records that the commit log cannot bring back. The text says where.
+func (q *queue) cutSaving(at int64) (text string, err error) {
 	if !q.opts.ReadOnly {
 		name := path.Join(derive.KeepDir(q.opts.FS), fmt.Sprintf("compacted.%s.%d.%d.%d", q.name.Topic, q.name.QueueID, at, q.store.Now()))
 		n, err := q.saveUnlogged(at, name)
@@ -201,7 +206,7 @@ func (q *queue) startAgain(at int64) (text string, err error) {
 			return "", err
 		}
 		if n > 0 {
-			text += fmt.Sprintf("; %d other records are kept in %s", n, name)
+			text = fmt.Sprintf("; %d other records are kept in %s", n, name)
 		}
 	}
 	return text, q.cut(at)

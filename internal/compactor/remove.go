@@ -120,7 +120,7 @@ func (q *queue) cutPoint(physical int64) (int64, error) {
 	case covered && (first > floor || undone && first > 0):
 		return 0, fmt.Errorf("a round has covered queue offset %d, and the values that it dropped have expired; cut after offset %d, or copy the store anew",
 			at, q.log.Covered()-1)
-	case covered || undone: // the dropped messages come back from the commit log
+	case covered || undone && floor > first: // the dropped messages come back from the commit log
 		return first, nil
 	case at < end:
 		return at, nil
@@ -143,6 +143,10 @@ func (s *Service) Undo(cut service.Cut) error {
 		if err != nil {
 			return err
 		}
-		return q.cut(at)
+		note, err := q.cutSaving(at)
+		if note != "" {
+			s.opts.Logger.Warn("a cut takes copies that the commit log cannot bring back"+note, "queue", q.name)
+		}
+		return err
 	})
 }

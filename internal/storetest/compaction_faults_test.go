@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -122,4 +123,24 @@ func (f *failsAfterRename) Rename(from, to string) error {
 		return err
 	}
 	return syscall.EIO
+}
+
+// loseOriginals cuts the commit log of the closed store, which leaves the copies.
+func (p *prices) loseOriginals(from int64) {
+	require.NoError(p.t, p.Close(p.t.Context()))
+	fix, err := repair.Open(p.opts.FS)
+	require.NoError(p.t, err)
+	_, err = fix.Cut(p.t.Context(), from)
+	require.NoError(p.t, errors.Join(err, fix.Close()))
+	p.kill()
+}
+
+func TestACutSavesTheOnlyCopyOfAMessage(t *testing.T) {
+	p := newPrices(t)
+	p.update(2)
+	p.loseOriginals(p.set("a", "only copy").PhysicalOffset)
+	_, end := p.Bounds()
+	require.NoError(t, p.Trim(t.Context(), "Prices", 0, 1))
+	require.NoError(t, p.Truncate(t.Context(), end))
+	require.Contains(t, string(fileBytes(t, p.disk, fmt.Sprint("lost+found/compacted.Prices.0.0.", p.clock.Load()))), "only copy")
 }
