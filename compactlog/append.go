@@ -75,6 +75,7 @@ func (l *Log) roll() error {
 		if err := errors.Join(
 			unlessMissing(l.files.write(old.Log, commitlog.AppendBlank(nil, int(sizes.Log-old.Bytes)), old.Bytes)),
 			unlessMissing(l.files.write(old.Units, endUnit(), int64(old.Records)*UnitSize)),
+			unlessMissing(l.files.sync(old.Log)), unlessMissing(l.files.sync(old.Units)),
 		); err != nil {
 			return err
 		}
