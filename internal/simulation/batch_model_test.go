@@ -142,7 +142,7 @@ func (m *model) doubtOffsets() {
 
 // checkBatchOffsets checks that a store has the offsets of exactly the batches in its log.
 func (m *model) checkBatchOffsets(s *rocketstore.Store) {
-	for _, q := range queues {
+	for _, q := range distinctQueues {
 		want, unsure := rocketstore.FromOldest, m.unsure
 		for _, b := range m.batches {
 			for _, o := range b.offsets {

@@ -31,7 +31,7 @@ func (w *world) drawBatch() *batch {
 		m.batch, b.messages, b.tight = b, append(b.messages, m), b.tight || m.tight || w.leavesNoRoom(m)
 	}
 	for range pick(w, 0, 1, 2, 4) {
-		q := pick(w, queues...)
+		q := w.drawQueue()
 		o := batchlog.Offset{Topic: q.topic, Group: pick(w, consumerGroup, batchGroup), QueueID: q.id}
 		if records := w.model.queued()[q]; len(records) > 0 {
 			o.Offset = pick(w, records...).QueueOffset + 1
@@ -114,7 +114,7 @@ func (w *world) commitBatch() {
 	for range pick(w, 0, 0, 1, 1, 2) {
 		b.ids = append(b.ids, pick(w, batchIDs...))
 	}
-	if q := pick(w, queues...); w.oneIn(3) {
+	if q := w.drawQueue(); w.oneIn(3) {
 		b.ifEnd = &place{q, max(0, w.model.nextOffset(q)+pick[int64](w, 0, 0, 0, 0, -1, 1))}
 	}
 	results, err := w.commitIfNew(w.store, w.model, b)
@@ -170,8 +170,8 @@ func (w *world) checkEnd(b *batch, results []rocketstore.PutResult, err error) {
 	i := slices.IndexFunc(b.messages, func(m *sent) bool { return m.kind == plain && end.queue == queue{m.Topic, m.QueueID} })
 	overtaken := false
 	if err != nil || i < 0 {
-		m := w.drawMessage(plain)
-		m.Topic, m.QueueID, m.tight, m.waited = end.topic, end.id, true, w.waits(m)
+		m := w.drawMessageTo(plain, end.queue)
+		m.tight, m.waited = true, w.waits(m)
 		res, err := w.store.Put(w.ctx, m.Message)
 		if w.answered(m, res, err); err != nil {
 			return
@@ -243,6 +243,7 @@ func (w *world) limitBatch() {
 
 // readWhole reads the queues, values and offsets of a store whose log goes on after the model's.
 func (w *world) readWhole(s *rocketstore.Store, m *model) {
+	w.unstage(m)
 	r, all := reading{w, s, m}, m.queued()
 	for _, q := range distinctQueues {
 		r.queue(q, all[q])

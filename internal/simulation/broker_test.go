@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -51,14 +52,21 @@ func (m *model) syncedRecord(at int64) {
 
 // poll reads all queues, and waits for more while something happens. It must get each message once, in order.
 func (w *world) poll() {
-	if w.sync(); !w.healthy() {
+	offered := func() (all []*record) {
+		for _, q := range distinctQueues {
+			all = append(all, w.offered(q)...)
+		}
+		return all
+	}
+	w.sync()
+	before, end := offered(), w.model.end
+	if !w.healthy() {
 		return
 	}
 	var requests []rocketstore.GetRequest
 	for _, q := range distinctQueues {
 		requests = append(requests, rocketstore.GetRequest{Topic: q.topic, QueueID: q.id, Offset: rocketstore.FromOldest, Max: pick(w, 0, 1, 3)})
 	}
-	before, end := w.model.readable(), w.model.end
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	got := map[queue][]*record{}
@@ -71,12 +79,13 @@ func (w *world) poll() {
 	w.sync()
 	cancel()
 	w.observe()
-	after := w.model.readable()
-	for _, r := range w.model.log {
+	after := offered()
+	later := slices.DeleteFunc(slices.Clone(w.model.log), func(r *record) bool { return r.PhysicalOffset < end })
+	for _, r := range slices.Concat(before, later) {
 		q := queueOf(r)
 		switch wanted := slices.Contains(before, r) || slices.Contains(after, r); {
-		case !r.SysFlag.Queued() || !slices.Contains(distinctQueues, q) || !wanted && r.PhysicalOffset < end:
-		case len(got[q]) > 0 && sameRecord(got[q][0], r):
+		case !r.SysFlag.Queued() || !slices.Contains(distinctQueues, q):
+		case len(got[q]) > 0 && sameMessage(got[q][0], r):
 			got[q] = got[q][1:]
 		case wanted && w.unharmed():
 			fail("Poll misses #%d at %d", r.Flag, r.PhysicalOffset)
@@ -114,12 +123,11 @@ func (w *world) pollInto(ctx context.Context, s *rocketstore.Store, requests []r
 // oneByOne asks for each offset of a queue that the log has, including those of removed messages.
 func (r reading) oneByOne(q queue) iter.Seq2[record, error] {
 	return func(yield func(record, error) bool) {
-		live := r.model.live()
-		i := slices.IndexFunc(live, func(rec *record) bool { return rec.SysFlag.Queued() && queueOf(rec) == q })
-		if i < 0 {
-			return
+		at, end := int64(math.MaxInt64), int64(0)
+		for _, rec := range r.model.storedIn(q) {
+			at, end = min(at, rec.QueueOffset), max(end, rec.QueueOffset+1)
 		}
-		for at, end := live[i].QueueOffset, r.model.nextOffset(q); at < end; at++ {
+		for ; at < end; at++ {
 			rec, err := r.store.Message(r.ctx, q.topic, q.id, at)
 			if !errors.Is(err, rocketstore.ErrNotFound) && !yield(rec, err) {
 				return
@@ -137,7 +145,13 @@ func (w *world) countMessages() {
 
 func (w *world) checkBounds(s *rocketstore.Store, m *model) {
 	all, gaps := m.queued(), w.model.troubles > 0 || w.inDeletion() // Min rises at the end of a run
+	var messages int64
 	for _, q := range distinctQueues {
+		if m.compacts(q) {
+			messages += reading{w, s, m}.span(q)
+			delete(all, q)
+			continue
+		}
 		info, known := s.Queue(q.topic, q.id)
 		want, deleted := all[q], m.deletedAt(q.topic)
 		made := slices.ContainsFunc(m.log, func(r *record) bool { return r.PhysicalOffset >= deleted && r.SysFlag.Queued() && queueOf(r) == q })
@@ -151,7 +165,6 @@ func (w *world) checkBounds(s *rocketstore.Store, m *model) {
 			fail("Queue returns %+v, but the queue continues at %d", info, m.nextOffset(q))
 		}
 	}
-	var messages int64
 	for q, list := range all {
 		if !systopic.OfStore(q.topic) {
 			messages += int64(len(list))

@@ -17,7 +17,7 @@ import (
 
 // trimAny trims a queue anywhere, or tries that past its end.
 func (w *world) trimAny() {
-	q := pick(w, queues...)
+	q := w.drawQueue()
 	end := w.model.nextOffset(q)
 	if w.oneIn(10) {
 		err := w.store.Trim(w.ctx, q.topic, q.id, end+mostRecords)
@@ -39,7 +39,7 @@ func (w *world) trim(q queue, before int64) {
 
 // deleteAny deletes a topic. Sometimes a delivery is due at that very moment.
 func (w *world) deleteAny() {
-	topic := pick(w, queues...).topic
+	topic := w.drawQueue().topic
 	if w.oneIn(4) {
 		m := w.drawMessage(pick(w, delayed, timed))
 		m.waited = w.waits(m)
@@ -52,7 +52,15 @@ func (w *world) deleteAny() {
 }
 
 func (w *world) deleteTopic(topic string) {
-	w.removeMessages(entry{Kind: catalog.DeleteTopic, Name: topic}, func() error {
+	if topic == keyedTopic && w.usesKeys {
+		w.deleteKeyedTopic(func() bool { return w.deleteMessages(topic) })
+	} else {
+		w.deleteMessages(topic)
+	}
+}
+
+func (w *world) deleteMessages(topic string) bool {
+	return w.removeMessages(entry{Kind: catalog.DeleteTopic, Name: topic}, func() error {
 		err := w.store.DeleteTopic(w.ctx, topic)
 		if groups := w.store.ConsumerGroups(topic); err == nil && (slices.Contains(groups, consumerGroup) || slices.Contains(groups, batchGroup)) {
 			fail("the deleted topic %s has the groups %v", topic, groups)
@@ -62,14 +70,14 @@ func (w *world) deleteTopic(topic string) {
 }
 
 // removeMessages runs a removal. After a success the log must hold it durably, for all earlier puts.
-func (w *world) removeMessages(e entry, call func() error) {
+func (w *world) removeMessages(e entry, call func() error) (done bool) {
 	m := w.model
 	w.say("%v", e)
 	m.asked = append(m.asked, e)
 	e.At = m.written() - 1
 	err := call()
 	if w.catchUp(); !w.ok("a removal", err) {
-		return
+		return false
 	}
 	w.observe()
 	m.asked = m.asked[:len(m.asked)-1]
@@ -83,9 +91,11 @@ func (w *world) removeMessages(e entry, call func() error) {
 		}
 		m.syncedRecord(m.removals[i].At)
 	}
+	m.keyed = m.keyed.without(func(u update) bool { return removes(e, u.record) && !m.hides(u.record) }) // they must be gone already
 	if w.settle(); w.oneIn(3) {
 		w.readWhole(w.store, m)
 	}
+	return true
 }
 
 // removeAll removes every message. The store must then delete the old segments by itself, unless it owes something.

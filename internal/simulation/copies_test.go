@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -35,13 +36,13 @@ func (m *model) view(end int64) *model {
 	}
 	return &model{
 		shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure,
-		removals: entriesBefore(m.removals, whole), values: entriesBefore(m.values, whole),
+		removals: entriesBefore(m.removals, whole), values: entriesBefore(m.values, whole), keyed: m.keyed.before(whole),
 	}
 }
 
 // second opens another store, reads it, and closes it.
 func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*rocketstore.Store)) {
-	o.HoldDelayed, o.Now, o.DedupWindow = true, w.now, w.opts.DedupWindow
+	o.HoldDelayed, o.Now, o.DedupWindow, o.Compaction = true, w.now, w.opts.DedupWindow, w.shape.Compaction
 	s, err := rocketstore.Open("", &o)
 	if err != nil {
 		fail(what+" does not open: %v", err)
@@ -49,6 +50,10 @@ func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*
 	defer func() { _ = s.Abandon() }() // after a violation
 	if fill != nil {
 		fill(s)
+	}
+	if m.keyed.follow(isCompacted(s)); m.keyed.on && !o.ReadOnly && w.oneIn(2) {
+		check(s.Compact(w.ctx, keyedTopic))
+		m.keyed.compacted(m.end)
 	}
 	if w.read(s, m); !o.ReadOnly {
 		w.checkIDs(s, m)
@@ -85,7 +90,14 @@ func (w *world) feedReplica() {
 		b.unsure = b.unsure || w.model.skipped && len(b.offsets) > 0 && b.offsets[0].Offset < 0
 	}
 	m.values = slices.DeleteFunc(m.values, func(e entry) bool { return e.At < m.start })
+	m.keyed = compaction{on: m.keyed.on}
+	for _, r := range m.live() {
+		m.keyed.add(r)
+	}
 	w.second("the replica", o, m, func(s *rocketstore.Store) {
+		if m.keyed.on {
+			check(s.SetCompacted(keyedTopic))
+		}
 		at := w.model.start
 		for piece := range slices.Chunk(log, 1+w.rng.IntN(5000)) {
 			check(s.AppendRaw(w.ctx, at, piece))
@@ -187,9 +199,13 @@ func (w *world) examineBackup() {
 	w.second("the snapshot", rocketstore.Options{FS: b.FS, NoIndex: w.shape.NoIndex}, b.model, nil)
 }
 
+func (w *world) canTruncate() bool {
+	return w.opts.HoldDelayed && w.opts.Checks.Checker == nil && w.group == nil
+}
+
 // truncate cuts the log of the running store, as a replica does.
 func (w *world) truncate() {
-	if !w.opts.HoldDelayed || w.opts.Checks.Checker != nil || w.group != nil {
+	if !w.canTruncate() {
 		return
 	}
 	if w.oneIn(2) {
@@ -214,9 +230,14 @@ func (w *world) truncate() {
 		at = part[0].PhysicalOffset
 	}
 	w.model.undo(at, true)
+	w.model.undoUpdates(at)
 	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) {
 		return // retention came first
+	}
+	if err != nil && strings.Contains(err.Error(), "a round has covered") && w.model.mayRefuseCut(at) {
+		w.say("refused: %v", err)
+		return
 	}
 	if !w.ok("Truncate", err) {
 		w.abandon()
@@ -274,6 +295,8 @@ func (w *world) limitDispatch() {
 	res, err := w.store.PutLoose(w.ctx, m.Message)
 	w.answered(m, res, err)
 	w.settle()
-	reading{w, w.store, w.model}.queue(queue{m.Topic, m.QueueID}, w.model.view(end).queued()[queue{m.Topic, m.QueueID}])
+	q, shown := queue{m.Topic, m.QueueID}, w.model.view(end)
+	shown.end, shown.partial = w.model.end, w.model.partial // a hidden record is wrong even after a fault
+	reading{w, w.store, shown}.queue(q, shown.queued()[q])
 	w.ok("LimitDispatch", w.store.LimitDispatch(rocketstore.NoDispatchLimit))
 }

@@ -19,6 +19,7 @@ var notDrawn = map[string][]string{
 		"Store.Backlog", "Store.CheckStats", "Store.DelayLevels", "Store.IndexEnd", "Store.StateTableInfo", "StateMachine.DiskSpace", "StateMachine.Progress",
 	},
 	"they need real directories":               {"Options.LogDirs", "Options.ReadOnlyLogDirs"},
+	"only RocketMQ writes tiered storage":      {"Options.TieredDir", "Retention.IgnoreUploads"},
 	"a crash undoes it, as its comment allows": {"Store.DropQueue"},
 	"only a follower in a group calls it":      {"StateMachine.Expire", "StateMachine.SetOffsets"},
 }
@@ -47,7 +48,7 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 			look(reflect.TypeOf(v).Elem(), m.Name, `\b(store|s|machine|c|draft|\))\.`+m.Name+`\b`)
 		}
 	}
-	for _, v := range []any{rocketstore.Options{}, rocketstore.Retention{}, rocketstore.Checks{}, rocketstore.ExpireOptions{}} {
+	for _, v := range []any{rocketstore.Options{}, rocketstore.Retention{}, rocketstore.Checks{}, rocketstore.Compaction{}, rocketstore.ExpireOptions{}} {
 		for f := range reflect.TypeOf(v).Fields() {
 			if f.IsExported() {
 				look(reflect.TypeOf(v), f.Name, `\b(`+f.Name+`:|[or]\.`+f.Name+`\b.* = )`)

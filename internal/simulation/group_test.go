@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/mend"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -48,7 +49,7 @@ func (g *group) lead() {
 		}
 		state.Next[q.topic][q.id] = max(state.Next[q.topic][q.id], next)
 	}
-	for _, q := range queues {
+	for _, q := range distinctQueues {
 		raise(q, w.founding[q.topic][q.id])
 	}
 	last := map[queue]int64{}       // after a repair, a queue may have started again
@@ -143,10 +144,18 @@ func (g *group) Append(c *rocketstore.Change) error {
 	return nil
 }
 
-func (g *group) SaveTable(config.Table) error { return nil }
-func (g *group) Expire(int64) error           { return nil }
-func (g *group) Attach(s *mend.Store)         { g.files = s }
-func (g *group) MendedUnits(int)              {}
+func (g *group) LoadTable(t config.Table) error {
+	_, err := config.Load[mappedfile.File](g.world.disk, t)
+	return err
+}
+
+func (g *group) SaveTable(t config.Table) error {
+	return config.SaveChanges[mappedfile.File](g.world.disk, t)
+}
+
+func (g *group) Expire(int64) error   { return nil }
+func (g *group) Attach(s *mend.Store) { g.files = s }
+func (g *group) MendedUnits(int)      {}
 
 func (g *group) Mend(int64) error {
 	if g.away.Load() {

@@ -53,7 +53,7 @@ var rareTopic = message.EscapeName("rare.eu")
 
 var queues = []queue{{"Orders", 0}, {"Orders", 0}, {"Orders", 0}, {"Orders", 1}, {rareTopic, 2}, {"%DLQ%" + strings.Repeat("x", 90), 0}}
 
-var distinctQueues = slices.Compact(slices.Clone(queues))
+var distinctQueues = slices.Compact(slices.Concat(queues, keyedQueues))
 
 func (w *world) newMessage(k kind, q queue) *sent {
 	m := &sent{Message: &message.Message{Topic: q.topic, QueueID: q.id, Flag: int32(len(w.model.sent) + 1)}, kind: k, troubles: w.model.troubles}
@@ -62,15 +62,18 @@ func (w *world) newMessage(k kind, q queue) *sent {
 }
 
 // drawMessage returns a new message that is legal, but unkind to the store.
-func (w *world) drawMessage(k kind) *sent {
-	q := pick(w, queues...)
+func (w *world) drawMessage(k kind) *sent { return w.drawMessageTo(k, w.drawQueue()) }
+
+func (w *world) drawMessageTo(k kind, q queue) *sent {
 	if k == prepared && strings.HasPrefix(q.topic, systopic.DeadLetterPrefix) { // dead letters begin no transactions
 		q.topic = q.topic[1:]
 	}
 	m := w.newMessage(k, q)
 	m.Body = []byte(w.drawText(pick(w, 0, 20, 300, 1500), func(s string) string { return s }))
 	m.set(message.PropertyTags, pick(w, "a", "b"))
-	if w.oneIn(2) {
+	if q.topic == keyedTopic {
+		w.drawKey(m)
+	} else if w.oneIn(2) {
 		m.set(message.PropertyKeys, fmt.Sprint("all key", m.Flag%4))
 	}
 	if w.oneIn(2) {

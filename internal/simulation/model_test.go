@@ -60,6 +60,7 @@ type model struct {
 	offsets    offsets
 	topics     []string // saved in a table
 	crews      []*crew
+	keyed      compaction
 
 	batches []*batch              // those in log, in its order
 	pending []*batch              // committed, and not yet in log
@@ -142,6 +143,7 @@ func (m *model) observe(fsys mappedfile.FS, start, end int64) {
 		}
 		m.accept(r)
 		m.log = append(m.log, r)
+		m.keyed.add(r)
 	}
 	m.end, m.keptEnd = max(m.end, end), max(m.keptEnd, end)
 	for _, at := range m.shown {
@@ -165,6 +167,7 @@ func (m *model) deleted(start int64) {
 	}
 	m.checkValuesRolled(start)
 	m.doubtForcedValues(start)
+	m.keyed.expire(m.start, start)
 	for _, r := range m.log {
 		at := r.PhysicalOffset
 		if at < m.start || at >= start {
@@ -232,6 +235,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 func (m *model) cut(end int64) {
 	m.cutBatches(end)
 	m.forgetJobs(end)
+	m.keyed = m.keyed.before(end)
 	m.removals, m.values = entriesBefore(m.removals, end), entriesBefore(m.values, end)
 	m.log = slices.DeleteFunc(m.log, func(r *record) bool { return r.PhysicalOffset >= end })
 	m.end, m.keptEnd, m.durableEnd = min(m.end, end), min(m.keptEnd, end), min(m.durableEnd, end)

@@ -54,7 +54,7 @@ func (o offsets) possible(q queue) (list []int64) {
 
 // loaded checks the offsets of a store.
 func (o offsets) loaded(s *rocketstore.Store) {
-	for _, q := range queues {
+	for _, q := range distinctQueues {
 		got := s.Cursor(q.topic, consumerGroup, q.id).Offset()
 		if len(o[q]) > 0 && !slices.Contains(o.possible(q), got) {
 			fail("the group's offset in %v is %d, want one of %v", q, got, o.possible(q))
@@ -65,10 +65,10 @@ func (o offsets) loaded(s *rocketstore.Store) {
 
 // consume reads some messages as a group, and commits them.
 func (w *world) consume() {
-	q, left := pick(w, queues...), w.rng.IntN(8)
+	q, left := w.drawQueue(), w.rng.IntN(8)
 	c := w.store.Cursor(q.topic, consumerGroup, q.id)
 	from := c.Offset()
-	want := slices.DeleteFunc(w.model.queued()[q], func(r *record) bool { return r.QueueOffset < from })
+	want := slices.DeleteFunc(w.offered(q), func(r *record) bool { return r.QueueOffset < from })
 	for r, err := range c.Messages() {
 		if _, outside := err.(*rocketstore.OffsetError); outside { //nolint:errorlint // the cursor yields it unwrapped
 			continue
@@ -76,7 +76,7 @@ func (w *world) consume() {
 		if left--; !w.ok("Cursor.Messages", err) || left < 0 || len(want) == 0 {
 			break
 		}
-		if !sameRecord(&r, want[0]) {
+		if !sameMessage(&r, want[0]) {
 			fail("the cursor at %d of %v yields #%d, want #%d", from, q, r.Flag, want[0].Flag)
 		}
 		if want = want[1:]; w.ok("Commit", c.Commit(r)) {
@@ -90,14 +90,14 @@ func (w *world) consume() {
 
 // setOffset moves the group back, or removes its offsets.
 func (w *world) setOffset() {
-	q := pick(w, queues...)
+	q := w.drawQueue()
 	at, ok := w.store.ConsumerOffset(q.topic, consumerGroup, q.id)
 	if !ok {
 		return
 	}
 	if w.oneIn(3) {
 		w.store.ForgetConsumerOffsets(func(topic, group string) bool { return topic == q.topic && group == consumerGroup })
-		for _, other := range queues {
+		for _, other := range distinctQueues {
 			if other.topic == q.topic {
 				w.model.offsets.set(other, rocketstore.FromOldest)
 			}
@@ -122,7 +122,10 @@ func (w *world) saveOffsets() {
 
 // saveTable adds a topic to a table that the caller owns.
 func (w *world) saveTable() {
-	table, name := w.opts.Tables[0].(*config.Topics), "T"+string(rune('a'+w.rng.IntN(26)))
+	table, name := w.ownTable(), "T"+string(rune('a'+w.rng.IntN(26)))
+	if table == nil {
+		return
+	}
 	table.Table.Set(name, &config.Topic{})
 	if w.group == nil && w.ok("SaveTable", w.store.SaveTable(table)) {
 		w.model.topics = append(w.model.topics, name)
@@ -130,8 +133,12 @@ func (w *world) saveTable() {
 }
 
 func (w *world) checkTable() {
+	table := w.ownTable()
+	if table == nil {
+		return
+	}
 	for _, name := range w.model.topics {
-		if _, ok := w.opts.Tables[0].(*config.Topics).Table.Get(name); !ok {
+		if _, ok := table.Table.Get(name); !ok {
 			fail("the saved table has lost the topic %s", name)
 		}
 	}

@@ -137,7 +137,7 @@ func (w *world) putCopy() {
 	if len(received) == 0 {
 		return
 	}
-	m := w.drawMessage(plain)
+	m := w.drawMessageTo(plain, pick(w, queues...))
 	m.Properties = message.Properties(pick(w, received...).Properties).Delete(message.PropertyUniqueKey)
 	m.tight, m.waited, m.headers = true, w.waits(m), nil
 	w.say("PutNow %v", m)
@@ -148,12 +148,9 @@ func (w *world) putCopy() {
 func (w *world) putBatch() {
 	var batch []*sent
 	var messages []*message.Message
-	size, tight, waits := 0, false, true
+	q, size, tight, waits := w.drawQueue(), 0, false, true
 	for range 1 + w.rng.IntN(4) {
-		m := w.drawMessage(pick(w, plain, plain, plain, plain, plain, plain, plain, pick(w, delayed, timed)))
-		if len(batch) > 0 {
-			m.Topic, m.QueueID = batch[0].Topic, batch[0].QueueID
-		}
+		m := w.drawMessageTo(pick(w, plain, plain, plain, plain, plain, plain, plain, pick(w, delayed, timed)), q)
 		batch, messages = append(batch, m), append(messages, m.Message)
 		size += 150 + len(m.Topic) + len(m.Body) + len(m.Properties)
 		tight, waits = tight || m.tight || m.kind != plain || size > min(int(w.shape.SegmentSize), 1800), waits && w.waits(m)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -24,6 +25,9 @@ func (w *world) drawShape() rocketstore.Options {
 	}
 	if o.Dialect == "3.1" || w.oneIn(5) {
 		o.Transactions = rocketstore.StateTable
+	}
+	if w.usesKeys { // any record of the log fits
+		o.Compaction = rocketstore.Compaction{SegmentSize: o.SegmentSize + 2000, QueueSegmentSize: pick[int64](w, 3, 5, 12, 12, 70) * compactlog.UnitSize}
 	}
 	return o
 }
@@ -57,12 +61,22 @@ func (w *world) drawOptions() rocketstore.Options {
 	if w.oneIn(3) {
 		o.Checks = w.drawChecks()
 	}
+	if w.holds {
+		o.HoldDelayed, o.Checks = true, rocketstore.Checks{}
+	}
 	if w.model.ending {
 		o.HoldDelayed, o.Retention, o.Checks = false, rocketstore.Retention{}, rocketstore.Checks{}
 	}
 	w.model.deletes = w.model.deletes || o.Retention.Every > 0
 	w.model.ages = w.model.ages || o.Retention.TopicAge != nil
-	o.Tables = []config.Table{new(config.Topics)}
+	if !w.usesKeys || w.oneIn(4) {
+		o.Tables = []config.Table{new(config.Topics)}
+	}
+	if w.usesKeys {
+		o.Compaction.Every = pick(w, 700*time.Millisecond, 5*time.Second, day)
+		w.model.keyed.rounds = w.model.keyed.rounds || o.Compaction.Every < day
+		w.say("compaction %v, own table %t", o.Compaction, o.Tables != nil)
+	}
 	o.Queued = func(u rocketstore.QueuedUnit) {
 		at := place{queue{string(u.Topic), u.QueueID}, u.QueueOffset}
 		w.later(func() { w.model.shown = append(w.model.shown, at) })

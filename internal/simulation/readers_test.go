@@ -26,6 +26,18 @@ func (m *model) queued() map[queue][]*record {
 	return all
 }
 
+// storedIn returns the records of a queue that files may still hold, including removed ones.
+func (m *model) storedIn(q queue) []*record {
+	all := slices.Clone(m.live())
+	if m.compacts(q) {
+		all = nil
+		for _, u := range m.keyed.updates {
+			all = append(all, u.record)
+		}
+	}
+	return slices.DeleteFunc(all, func(r *record) bool { return !r.SysFlag.Queued() || queueOf(r) != q })
+}
+
 // reading compares the answers of a store with a model. No time passes meanwhile, so the store does not change.
 type reading struct {
 	*world
@@ -35,6 +47,7 @@ type reading struct {
 
 // read tries every way to read a store.
 func (w *world) read(s *rocketstore.Store, m *model) {
+	w.unstage(m)
 	r := reading{w, s, m}
 	all, listed := m.queued(), []queue(nil)
 	for info, err := range s.Queues(w.ctx) {
@@ -44,6 +57,11 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 		listed = append(listed, queue{info.Topic, info.QueueID})
 		r.queue(listed[len(listed)-1], all[listed[len(listed)-1]])
 		delete(all, listed[len(listed)-1])
+	}
+	for _, q := range keyedQueues {
+		if m.compacts(q) && !slices.Contains(listed, q) && w.healthy() {
+			m.checkServed(q, nil)
+		}
 	}
 	if len(all) > 0 && w.healthy() {
 		fail("%d queues with messages are not among %v", len(all), listed)
@@ -65,17 +83,28 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 		}
 		got = append(got, &rec)
 	}
-	if r.healthy() && !slices.EqualFunc(got, want, sameRecord) {
+	same := sameRecord
+	if r.model.compacts(q) {
+		same = sameMessage
+	}
+	if r.healthy() && !slices.EqualFunc(got, want, same) {
 		fail(what+" of %v yields %v, want %v", q, numbers(got), numbers(want))
 	}
 	for _, rec := range got {
-		if (rec.PhysicalOffset < r.model.end || r.model.partial) && !slices.ContainsFunc(want, func(e *record) bool { return sameRecord(e, rec) }) {
+		if (rec.PhysicalOffset < r.model.end || r.model.partial) && !slices.ContainsFunc(want, func(e *record) bool { return same(e, rec) }) {
 			fail(what+" of %v yields the wrong record %v", q, numbers([]*record{rec}))
 		}
 	}
 }
 
 func (r reading) queue(q queue, want []*record) {
+	if r.model.compacts(q) {
+		var ok bool
+		if want, ok = r.served(q); !ok {
+			return
+		}
+		r.last(q, want)
+	}
 	switch r.rng.IntN(5) {
 	case 0:
 		r.expect("Messages", q, r.store.Messages(q.topic, q.id, rocketstore.FromOldest), want)
@@ -152,7 +181,7 @@ func inTimeOrder(records []*record) bool {
 }
 
 func (r reading) offsetAt(q queue, want []*record) {
-	if len(want) == 0 || !inTimeOrder(slices.DeleteFunc(slices.Clone(r.model.live()), func(rec *record) bool { return queueOf(rec) != q })) {
+	if len(want) == 0 || !inTimeOrder(r.model.storedIn(q)) {
 		return // the clock has gone back
 	}
 	when := pick(r.world, want...).StoreTimestamp

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"testing/fstest"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/catalog"
@@ -79,6 +81,7 @@ func (w *world) damageAndRepair() {
 			r = part[0]
 		}
 		m.undo(r.PhysicalOffset, false)
+		m.loseOriginals(r.PhysicalOffset, math.MaxInt64)
 		m.cut(r.PhysicalOffset)
 	case 2:
 		w.say("the next opening reads the whole log and skips the damage")
@@ -109,6 +112,7 @@ func (w *world) damage(r *record) {
 func (m *model) lose(r *record) {
 	m.skipped = true
 	m.loseTimerEnd(r)
+	m.loseOriginals(r.PhysicalOffset, r.PhysicalOffset+1)
 	m.loseEntries(r)
 	m.eachJob(func(j *job) { j.excused = j.excused || j.record == r })
 	if b := m.batchOf(r); b != nil && b.last() == r {
@@ -151,7 +155,7 @@ func storeFiles(fsys mappedfile.FS) fstest.MapFS {
 	files := copyFiles(fsys)
 	maps.DeleteFunc(files, func(name string, f *fstest.MapFile) bool {
 		return f.Mode.IsDir() || name == recovery.LockFile || strings.HasPrefix(name, "lost+found/") || strings.HasPrefix(name, "rocketstore.") ||
-			strings.HasSuffix(name, ".tmp") || name == timerindex.CacheFile // never synced, so a power cut may change it
+			strings.HasSuffix(name, ".tmp") || strings.HasPrefix(name, compactlog.OwnRoot) || name == timerindex.CacheFile // never synced, so a power cut may change it
 	})
 	return files
 }

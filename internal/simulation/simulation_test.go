@@ -20,6 +20,7 @@ import (
 var (
 	firstSeed = flag.Uint64("sim.from", 1, "the first seed")
 	histories = flag.Uint64("sim.seeds", defaultHistories(), "how many histories to run")
+	stride    = flag.Uint64("sim.stride", 1, "the distance between seeds; the multiples of 3 have a compacted topic")
 	duration  = flag.Duration("sim.for", 0, "run histories for this long, instead of -sim.seeds")
 	findings  = flag.Int("sim.findings", 1, "stop after this many failed histories")
 	procs     = flag.Int("sim.procs", 1, "processors for the store's goroutines")
@@ -30,9 +31,9 @@ var (
 // defaultHistories keeps the run short. The race detector makes a history ten times slower.
 func defaultHistories() uint64 {
 	if invariant.Enabled {
-		return 20
+		return 15
 	}
-	return 200
+	return 150
 }
 
 // step is one entry of a history. Its seed draws its arguments, so it does the same when other steps are left out.
@@ -46,7 +47,11 @@ type step struct {
 func drawHistory(seed uint64) []step {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var pool []*operation
-	for _, op := range operations() {
+	all := operations()
+	if usesKeys(seed) {
+		all = append(all, compactionOperations()...)
+	}
+	for _, op := range all {
 		pool = append(pool, slices.Repeat([]*operation{&op}, op.weight*[]int{0, 1, 1, 3}[rng.IntN(4)])...)
 	}
 	steps := make([]step, 20+rng.IntN(140))
@@ -83,7 +88,9 @@ func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string
 			w.abandon()
 			trace = w.trace
 		}()
-		w.open()
+		if w.open(); w.usesKeys && !w.oneIn(4) {
+			w.setCompacted()
+		}
 		for _, s := range steps {
 			if len(w.model.log) < mostRecords {
 				w.do(s)
@@ -139,8 +146,10 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	began, seed, steps := time.Now(), *firstSeed, 0
-	more := func() bool { return time.Since(began) < *duration || *duration == 0 && seed-*firstSeed < *histories }
-	for failed := 0; failed < *findings && more(); seed++ {
+	more := func() bool {
+		return time.Since(began) < *duration || *duration == 0 && (seed-*firstSeed) / *stride < *histories
+	}
+	for failed := 0; failed < *findings && more(); seed += *stride {
 		history := drawHistory(seed)
 		steps += len(history)
 		if trace, v := run(t, seed, history, nil); v != nil {
@@ -148,5 +157,5 @@ func TestSimulation(t *testing.T) {
 			report(t, seed, trace, v)
 		}
 	}
-	t.Logf("seeds %d to %d: %d steps in %v", *firstSeed, seed-1, steps, time.Since(began).Round(time.Second))
+	t.Logf("seeds %d to %d: %d steps in %v", *firstSeed, seed-*stride, steps, time.Since(began).Round(time.Second))
 }

@@ -32,6 +32,9 @@ type world struct {
 	used   atomic.Int64  // of the disk, percent
 	jumped time.Duration // sum of the clock's forward jumps
 
+	usesKeys bool // the history has keyedTopic
+	holds    bool // the next life must be able to truncate
+
 	*life
 	whole  bool    // the last stop has lost nothing; a real group would bring back what a member loses
 	backup *backup // a snapshot that is not examined yet
@@ -58,7 +61,7 @@ type life struct {
 }
 
 func newWorld(seed uint64, log io.Writer) *world {
-	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true}
+	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed)}
 	w.shape = w.drawShape()
 	w.model = newModel(&w.shape)
 	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])
@@ -156,6 +159,7 @@ func (w *world) observe() {
 	if w.catchUp(); w.store != nil {
 		start, end := w.store.Bounds()
 		w.model.observe(w.disk.power, start, end)
+		w.model.keyed.follow(isCompacted(w.store))
 	}
 }
 
@@ -259,6 +263,8 @@ func (w *world) open() {
 			}
 			w.catchUp()
 			w.model.recovered(w.disk.power, r)
+			w.model.keyed.follow(isCompacted(w.store))
+			w.model.keyed.unsure = w.model.keyed.unsure && !w.healthy()
 			w.model.offsets.loaded(w.store)
 			w.checkTable()
 			w.group.lead()
