@@ -152,6 +152,7 @@ func (s *Store) Close(ctx context.Context) error {
 		err = s.recordCleanStop(ctx)
 	}
 	if err == nil {
+		s.compactor.ApplyRemovals(ctx)
 		s.timers.Export(ctx) // last, because a full disk needs its room for the other files
 	}
 	err = errors.Join(err, s.release())

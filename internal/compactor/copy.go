@@ -115,6 +115,7 @@ func (s *Service) Secure(ctx context.Context, before int64) error {
 	if known := s.knownUpTo.Load(); known != nil && before > *known {
 		return errPolicyUnknown
 	}
+	_ = s.listQueues() // a checkpoint reports a failure, which must not keep a full disk full
 	err := s.copyAll(ctx, s.compacted(), func(q *queue, err error) error {
 		if err = errors.Join(err, q.sync()); err == nil || q.source() == nil {
 			return nil

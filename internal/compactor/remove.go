@@ -150,3 +150,16 @@ func (s *Service) Undo(cut service.Cut) error {
 		return err
 	})
 }
+
+// ApplyRemovals takes all removed messages out of the files before a clean stop. RocketMQ would serve them for good.
+func (s *Service) ApplyRemovals(ctx context.Context) {
+	err := each(s.all(), func(q *queue) error {
+		if !q.hasBelow(q.floor()) {
+			return nil
+		}
+		return s.rewriting.Do(ctx, func() error { return q.remove(ctx, q.floor(), true) })
+	})
+	if err != nil {
+		s.opts.Logger.Warn("the compaction files still have removed messages", "err", err)
+	}
+}

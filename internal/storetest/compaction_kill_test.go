@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -16,6 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // valueAt returns the message at a queue offset. Some keys never change, and some messages delete.
@@ -111,4 +114,21 @@ func TestAKillDuringRoundsLosesNoKey(t *testing.T) {
 		require.NoError(t, s.Abandon())
 	}
 	t.Logf("%d of %d kills hit a swap", repaired, *killRounds)
+}
+
+func TestACleanStopTakesTrimmedMessagesOutOfTheFiles(t *testing.T) {
+	o := (&victim{Compact: true}).options()
+	o.FS, o.Compaction.Every = memfs.New(), time.Hour
+	s, err := rocketstore.Open("", o)
+	require.NoError(t, err)
+	require.NoError(t, s.SetCompacted("Prices"))
+	_, err = s.PutBatch(t.Context(), []*message.Message{msg("Prices", 0, "1", "tag", "a"), msg("Prices", 0, "2", "tag", "b")})
+	require.NoError(t, errors.Join(err, s.Checkpoint(t.Context()), s.Trim(t.Context(), "Prices", 0, 1), s.Close(t.Context())))
+	dir, err := compactlog.Open(o.FS, compactlog.Options{ReadOnly: true})
+	require.NoError(t, err)
+	log, err := dir.Open(compactlog.Name{Topic: "Prices"})
+	require.NoError(t, err)
+	first, _ := log.Bounds()
+	require.EqualValues(t, 1, first)
+	require.NoError(t, log.Close())
 }
