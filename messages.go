@@ -76,6 +76,7 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 		if from == FromEnd {
 			first = end
 		}
+		var ahead readAhead
 		var loop compactor.Loop
 		defer loop.End()
 		for at := max(from, first); ; at++ {
@@ -83,7 +84,7 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 			if end = max(end, loop.Move(s.compactor, q, at)); at >= end {
 				break
 			}
-			e, found, err := s.copyNext(q, at, end)
+			e, found, err := s.copyNext(q, at, end, &ahead)
 			if at = e.offset; !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
 				continue
 			}
@@ -97,8 +98,14 @@ func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
 	}
 }
 
+// readAhead holds the next records of an archive for a loop, because each read there needs system calls.
+type readAhead struct {
+	entries []queueEntry
+	cuts    int // truncations when they were read
+}
+
 // copyNext is copyRecord that passes over a gap of an archive, up to the queue offset end. The entry says how far it got.
-func (s *Store) copyNext(q *consumequeue.Queue, at, end int64) (e queueEntry, found bool, err error) {
+func (s *Store) copyNext(q *consumequeue.Queue, at, end int64, ahead *readAhead) (e queueEntry, found bool, err error) {
 	s.feed.cuts.RLock()
 	defer s.feed.cuts.RUnlock()
 	a := s.archiveAt(q, at)
@@ -108,12 +115,20 @@ func (s *Store) copyNext(q *consumequeue.Queue, at, end int64) (e queueEntry, fo
 		}
 		a = s.tiered.Archive(q) // retention has overtaken the read
 	}
-	spare := s.spares.Get().(*spare)
-	defer s.spares.Put(spare)
-	b := &spare.archived
-	b.Reset(1, 1, nil)
-	if e.offset, err = a.Read(at, end, b); len(b.Records) > 0 {
-		return queueEntry{b.Records[0].Clone(), b.Offsets[0]}, true, nil
+	if cuts := len(s.feed.cuts.list); len(ahead.entries) == 0 || ahead.entries[0].offset < at || ahead.cuts != cuts {
+		spare := s.spares.Get().(*spare)
+		defer s.spares.Put(spare)
+		b := &spare.archived
+		b.Reset(32, 64<<10, nil)
+		e.offset, err = a.Read(at, end, b) // after some records, the next read repeats the error
+		*ahead = readAhead{make([]queueEntry, len(b.Records)), cuts}
+		for i := range b.Records {
+			ahead.entries[i] = queueEntry{b.Records[i].Clone(), b.Offsets[i]}
+		}
+	}
+	if len(ahead.entries) > 0 {
+		e, ahead.entries = ahead.entries[0], ahead.entries[1:]
+		return e, true, nil
 	}
 	if err == nil {
 		e.offset--

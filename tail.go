@@ -74,6 +74,7 @@ type tailer struct {
 	queue queueKey
 	yield func(commitlog.Record, error) bool
 	cuts  int // truncations that the reader has checked
+	ahead readAhead
 }
 
 // run yields records until the loop breaks, and then returns nil. Otherwise it returns the final error.
@@ -104,10 +105,11 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 		}
 		if first = s.firstFor(q, at, first); at >= first || s.archiveAt(q, at) != nil {
 			cuts := t.cuts
-			e, found, err := s.copyNext(q, at, end)
+			e, found, err := s.copyNext(q, at, end, &t.ahead)
 			if t.passedCut(at) {
 				return ErrTruncated
 			} else if t.cuts != cuts {
+				t.ahead = readAhead{}
 				continue // the record may be gone
 			}
 			if !errors.Is(err, mappedfile.ErrOutOfRange) {

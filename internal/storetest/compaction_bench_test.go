@@ -115,6 +115,16 @@ func BenchmarkCompacted(b *testing.B) {
 			res.Release()
 		}
 	})
+	b.Run("Messages", func(b *testing.B) {
+		for n := 0; n < b.N; {
+			for _, err := range s.Messages("Prices", 0, 0) {
+				if n++; err != nil || n == b.N {
+					require.NoError(b, err)
+					break
+				}
+			}
+		}
+	})
 	b.Run("PutAndCopy", func(b *testing.B) {
 		b.ReportAllocs()
 		m := msg("Prices", 0, "x", "tag", "key")

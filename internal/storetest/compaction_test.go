@@ -326,3 +326,24 @@ func TestALoopThatARoundOvertakesSeesAWholeState(t *testing.T) {
 	}
 	require.Equal(t, p.want, got)
 }
+
+func TestALoopForgetsWhatItHasReadAheadOfATrimOrACut(t *testing.T) {
+	p, ctx, got := newPrices(t), t.Context(), ""
+	var last rocketstore.PutResult
+	for _, value := range []string{"a", "trimmed", "b", "c", "cut"} {
+		last = p.set("k", value)
+	}
+	for r, err := range p.Tail(ctx, "Prices", 0, 0) {
+		if got += string(r.Body); err != nil {
+			require.ErrorContains(t, err, "before the start")
+		} else if got == "a" {
+			require.NoError(t, p.Trim(ctx, "Prices", 0, 2))
+		} else if got == "ab" {
+			require.NoError(t, p.Truncate(ctx, last.PhysicalOffset))
+			p.set("k", "d")
+		} else if r.QueueOffset == 4 {
+			break
+		}
+	}
+	require.Equal(t, "abcd", got)
+}
