@@ -135,8 +135,11 @@ func (d *Dir) chooseSizes(want Sizes) error {
 	} else if want.Units < 2*UnitSize || want.Units%UnitSize != 0 || want.Log < leastRatio*want.Units || want.Log%want.Units != 0 {
 		return fmt.Errorf("compaction files cannot have %d and %d bytes; use SizesFor", want.Log, want.Units)
 	}
-	log := d.usualLength(LogRoot, func(n int64) bool { return n >= leastRatio*2*UnitSize })
-	units := d.usualLength(UnitRoot, func(n int64) bool { return n >= 2*UnitSize && log%n == 0 })
+	log, err := d.usualLength(LogRoot, func(n int64) bool { return n >= leastRatio*2*UnitSize })
+	units, failure := d.usualLength(UnitRoot, func(n int64) bool { return n >= 2*UnitSize && log%n == 0 })
+	if err = cmp.Or(err, failure); err != nil { // a guess would pass sound files for damaged ones
+		return err
+	}
 	d.sizes = Sizes{cmp.Or(log, d.sizes.Log), cmp.Or(units, d.sizes.Units)}
 	if s := &d.sizes; log == 0 {
 		s.Log = max(leastRatio, s.Log/s.Units) * s.Units
@@ -152,11 +155,13 @@ func (d *Dir) chooseSizes(want Sizes) error {
 	return nil
 }
 
-// usualLength returns the most frequent possible length of the files under a root, or 0.
-func (d *Dir) usualLength(root string, possible func(int64) bool) (usual int64) {
+// usualLength returns the most frequent possible length of the files under a root, or 0. An unreadable folder is an error only
+// if no other one shows the length; otherwise opening its queue reports it.
+func (d *Dir) usualLength(root string, possible func(int64) bool) (usual int64, failure error) {
 	counts := map[int64]int{}
 	for _, q := range d.queues {
-		files, _ := listFolder(d.fsys, path.Join(root, q.String())) // opening the queue reports it
+		files, err := listFolder(d.fsys, path.Join(root, q.String()))
+		failure = cmp.Or(failure, err)
 		for _, f := range files.live {
 			if n := f.length; n%UnitSize == 0 && n <= math.MaxInt32 && possible(n) {
 				if counts[n]++; counts[n] > counts[usual] || counts[n] == counts[usual] && n > usual {
@@ -165,7 +170,10 @@ func (d *Dir) usualLength(root string, possible func(int64) bool) (usual int64) 
 			}
 		}
 	}
-	return usual
+	if usual == 0 {
+		return 0, failure
+	}
+	return usual, nil
 }
 
 // positionTable is the content of [PositionFile]: for each queue, the last offset that a round has covered.

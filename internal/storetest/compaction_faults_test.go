@@ -3,6 +3,7 @@ package storetest
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -143,4 +144,27 @@ func TestACutSavesTheOnlyCopyOfAMessage(t *testing.T) {
 	require.NoError(t, p.Trim(t.Context(), "Prices", 0, 1))
 	require.NoError(t, p.Truncate(t.Context(), end))
 	require.Contains(t, string(fileBytes(t, p.disk, fmt.Sprint("lost+found/compacted.Prices.0.0.", p.clock.Load()))), "only copy")
+}
+
+// failsSecondListing cannot read the folder of queue files once, after the queue has been found.
+type failsSecondListing struct {
+	mappedfile.FS
+	listings int
+}
+
+func (f *failsSecondListing) ReadDir(name string) ([]fs.DirEntry, error) {
+	if name == compactlog.UnitRoot+"/Prices/0" {
+		if f.listings++; f.listings == 2 {
+			return nil, syscall.EMFILE
+		}
+	}
+	return f.FS.ReadDir(name)
+}
+
+func TestTheSizesOfUnlistedCompactionFilesAreNotGuessed(t *testing.T) {
+	p := newPrices(t)
+	p.update(1)
+	require.NoError(t, p.Close(t.Context()))
+	_, err := compactlog.Open(&failsSecondListing{FS: p.disk}, compactlog.Options{})
+	require.ErrorIs(t, err, syscall.EMFILE)
 }
