@@ -97,6 +97,9 @@ func (c *cut) run(ctx context.Context) error {
 	if err := c.findLastRecord(ctx); err != nil {
 		return err
 	}
+	if err := c.compactor.CheckCut(c.offset); err != nil { // before the receipts of jobs expire
+		return err
+	}
 	if err := c.jobs.Truncate(ctx, c.apply); err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/workqueue"
 	"github.com/stretchr/testify/require"
 )
 
@@ -167,4 +168,29 @@ func TestTheSizesOfUnlistedCompactionFilesAreNotGuessed(t *testing.T) {
 	require.NoError(t, p.Close(t.Context()))
 	_, err := compactlog.Open(&failsSecondListing{FS: p.disk}, compactlog.Options{})
 	require.ErrorIs(t, err, syscall.EMFILE)
+}
+
+func TestARefusedCutLeavesTheReceiptsOfJobs(t *testing.T) {
+	p, ctx := newPrices(t), t.Context()
+	p.set("a", "1")
+	p.expireAll()
+	cut := p.set("a", "2")
+	p.compact()
+	q, err := workqueue.Open(p.Store, "Other", "G", nil)
+	require.NoError(t, err)
+	jobs, err := q.Receive(ctx, 1)
+	require.NoError(t, err)
+	require.ErrorContains(t, p.Truncate(ctx, cut.PhysicalOffset), "a round has covered")
+	require.NoError(t, jobs[0].Ack(ctx))
+}
+
+func TestAGapAtTheStartOfAQueueDoesNotRefuseACut(t *testing.T) {
+	p := newPrices(t)
+	p.pushOut()
+	p.loseOriginals(p.set("a", "1").PhysicalOffset)
+	cut := p.set("b", "")
+	p.compact()
+	require.NoError(t, p.Truncate(t.Context(), cut.PhysicalOffset))
+	p.set("c", "1")
+	p.check()
 }
