@@ -22,6 +22,7 @@ type update struct {
 	*record
 	orphan   bool // a repair has taken it from the commit log, but not its copy
 	optional bool // it may be gone although nothing has replaced it
+	expired  bool // retention has taken it from an ordinary topic
 	replaced bool // Compact had to drop it
 }
 
@@ -62,10 +63,34 @@ func (c *compaction) expire(from, to int64) {
 	expired := func(u update) bool { return !u.orphan && u.PhysicalOffset >= from && u.PhysicalOffset < to }
 	for i, u := range c.updates {
 		c.updates[i].optional = u.optional || c.unsure && expired(u)
+		c.updates[i].expired = u.expired || !c.on && !c.unsure && expired(u)
 	}
-	if !c.on && !c.unsure {
-		*c = c.without(expired)
+}
+
+// startAt notes where an opening has found the log's start. A segment whose removal has failed is back.
+func (c *compaction) startAt(start int64) {
+	for i, u := range c.updates {
+		if u.expired && u.PhysicalOffset >= start {
+			c.updates[i].expired, c.updates[i].optional = false, u.optional || c.on
+		}
 	}
+}
+
+// cut forgets the updates from a physical offset on. Orphans may stay, because no file says where they were.
+func (c *compaction) cut(end int64) {
+	for i, u := range c.updates {
+		if u.orphan && u.PhysicalOffset >= end {
+			c.updates[i] = orphanOf(u.record, end, true)
+		}
+	}
+	*c = c.before(end)
+}
+
+// orphanOf returns an orphan that lies before all removals from a physical offset on.
+func orphanOf(r *record, before int64, optional bool) update {
+	moved := r.Clone()
+	moved.PhysicalOffset = before - 1
+	return update{record: &moved, orphan: true, optional: optional}
 }
 
 // follow checks whether a store may take the topic for compacted, or for an ordinary one.
@@ -120,9 +145,8 @@ func (m *model) loseOriginals(from, to int64) {
 	}
 	for i, u := range c.updates {
 		if lost(u) {
-			r := u.Clone()
-			r.PhysicalOffset = from - 1 // before all later removals
-			c.updates[i] = update{record: &r, orphan: true, optional: u.optional || c.unsure}
+			// After the clock has gone back, the copies may pass for those of an earlier queue of that name.
+			c.updates[i] = orphanOf(u.record, from, u.optional || c.unsure || c.rounds && !inTimeOrder(m.log))
 		}
 	}
 	// A queue does not show whether a gap right after a deletion lies before or after it. The deletion wins.
@@ -139,7 +163,9 @@ func (m *model) loseOriginals(from, to int64) {
 
 // updatesOf returns what a compacted queue would hold without rounds.
 func (m *model) updatesOf(q queue) []update {
-	return m.keyed.without(func(u update) bool { return u.QueueID != q.id || keyOf(u.record) == "" || m.hides(u.record) }).updates
+	return m.keyed.without(func(u update) bool {
+		return u.expired || u.QueueID != q.id || keyOf(u.record) == "" || m.hides(u.record)
+	}).updates
 }
 
 // compacted notes that a round has covered the messages before a physical offset.
@@ -147,7 +173,7 @@ func (c *compaction) compacted(end int64) {
 	c.rounds = true
 	for i, u := range c.updates {
 		c.updates[i].replaced = len(u.Body) > 0 && slices.ContainsFunc(c.updates[i+1:], func(later update) bool {
-			return later.PhysicalOffset < end && !later.optional && later.QueueID == u.QueueID && keyOf(later.record) == keyOf(u.record)
+			return later.PhysicalOffset < end && !later.optional && !later.expired && later.QueueID == u.QueueID && keyOf(later.record) == keyOf(u.record)
 		})
 	}
 }

@@ -154,7 +154,7 @@ func (w *world) compact() {
 	c.rounds = c.rounds || c.on
 	w.say("Compact")
 	err := w.store.Compact(w.ctx, keyedTopic)
-	if w.observe(); (c.on || !errors.Is(err, compactor.ErrNotCompacted)) && w.ok("Compact", err) {
+	if w.observe(); (c.on || !errors.Is(err, compactor.ErrNotCompacted)) && w.ok("Compact", err) && w.healthy() { // a failed put may be held back
 		c.compacted(end)
 	}
 	w.readKeyed()
@@ -328,5 +328,5 @@ func (r reading) span(q queue) int64 {
 
 // mayRefuseCut reports whether a round may have replaced an expired value by one from a physical offset on.
 func (m *model) mayRefuseCut(at int64) bool {
-	return m.keyed.rounds && (m.start > 0 || m.repaired) && slices.ContainsFunc(m.keyed.updates, func(u update) bool { return u.PhysicalOffset >= at })
+	return m.keyed.rounds && m.start > 0 && slices.ContainsFunc(m.keyed.updates, func(u update) bool { return u.PhysicalOffset >= at })
 }

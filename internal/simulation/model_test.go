@@ -208,6 +208,7 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 		fail("opening has kept the unfinished batch at %d", m.end)
 	}
 	m.pending, m.asked = nil, nil
+	m.keyed.startAt(start)
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)
 	m.checkPaid(start)
@@ -235,7 +236,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 func (m *model) cut(end int64) {
 	m.cutBatches(end)
 	m.forgetJobs(end)
-	m.keyed = m.keyed.before(end)
+	m.keyed.cut(end)
 	m.removals, m.values = entriesBefore(m.removals, end), entriesBefore(m.values, end)
 	m.log = slices.DeleteFunc(m.log, func(r *record) bool { return r.PhysicalOffset >= end })
 	m.end, m.keptEnd, m.durableEnd = min(m.end, end), min(m.keptEnd, end), min(m.durableEnd, end)
