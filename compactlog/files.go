@@ -53,11 +53,15 @@ func isFile(e fs.DirEntry) bool { return e.Type().IsRegular() || e.Type() == fs.
 
 func isFolder(e fs.DirEntry) bool { return e.IsDir() || e.Type() == fs.ModeSymlink }
 
-func readFile(fsys mappedfile.FS, name string) ([]byte, error) {
+func openRegular(fsys mappedfile.FS, name string) (mappedfile.File, error) {
 	if e, err := entryOf(fsys, name); e == nil || !isFile(e) {
 		return nil, cmp.Or[error](err, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist})
 	}
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+	return fsys.OpenFile(name, os.O_RDONLY, 0)
+}
+
+func readFile(fsys mappedfile.FS, name string) ([]byte, error) {
+	f, err := openRegular(fsys, name)
 	if err != nil {
 		return nil, err
 	}

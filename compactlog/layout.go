@@ -1,10 +1,12 @@
 package compactlog
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"path"
 	"slices"
@@ -16,6 +18,7 @@ import (
 // What an unfinished round leaves in a queue's folders.
 const (
 	// planFile commits a round of ours. While it exists, RocketMQ refuses to start instead of serving a mix of files.
+	// For that it needs the length of a log file. With any other, RocketMQ starts, and neither serves nor copies the queue.
 	planFile = "0-unfinished-round"
 
 	theirOutput    = "compacting"
@@ -101,10 +104,21 @@ func (l *Log) readLayout() (*layout, error) {
 	return y, cmp.Or(err, unitErr)
 }
 
+// readPlan returns the text of a planFile, without the zeros that follow it.
+func readPlan(fsys mappedfile.FS, name string) ([]byte, error) {
+	f, err := openRegular(fsys, name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // only read
+	b, err := io.ReadAll(io.NewSectionReader(f, 0, 256))
+	return bytes.TrimRight(b, "\x00"), err
+}
+
 // followPlan chooses the new files, wherever they lie by now.
 func (l *Log) followPlan(y *layout) error {
 	name, p, out := path.Join(l.logDir, planFile), new(plan), l.output()
-	b, err := readFile(l.dir.fsys, name)
+	b, err := readPlan(l.dir.fsys, name)
 	if err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func (l *Log) swap(out *Log, last File, covered int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var y *layout
-	if l.failure = errors.Join(l.files.closeAll(), l.create(path.Join(l.logDir, planFile), text, int64(len(text)))); l.failure == nil {
+	if l.failure = errors.Join(l.files.closeAll(), l.create(path.Join(l.logDir, planFile), append(text, '\n'), size)); l.failure == nil {
 		y, l.failure = l.readLayout()
 	}
 	if l.failure == nil {

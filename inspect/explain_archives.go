@@ -45,6 +45,9 @@ func (x *explainer) archived() error {
 		return x.text()
 	case within(compactlog.LogRoot) && path.Base(x.File) == pinned.PlanFile:
 		x.Notes = append(x.Notes, "the plan of a round: new files up to position newEnd replace the old ones up to oldEnd")
+		if x.f.size > 1<<16 { // zeros give it the length of a log file
+			return x.between(0, x.f.size, -1)
+		}
 		return x.text()
 	case own("keys"):
 		return x.keyHashes()
