@@ -68,7 +68,7 @@ func (s *opener) createServices() error {
 	if err != nil {
 		return err
 	}
-	notices, err := s.compactor.Open(s.report.Unclean)
+	notices, err := s.compactor.Open(s.report.Unclean, s.shape.hint == nil)
 	for _, n := range notices {
 		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindCompaction, File: n.File, Text: n.Text})
 	}

@@ -242,6 +242,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	audit.Differs:         by("consumers of the compacted topic get a wrong message there", remedy.RepairCompaction),
 	audit.BadPositions:    by("the next round does more work; no message is lost", remedy.RepairCompaction),
 	audit.UnfinishedRound: by("rocketstore completes or undoes the round when it opens the store; RocketMQ may refuse to start", remedy.Recover),
+	audit.LostEarlier:     byHand("keys of the compacted topic have an older value or none", "do what the finding says"),
 	audit.BadLayout:       byHand("the compacted queue cannot be read", "stop the broker, and do what the finding says"),
 	audit.Ahead: byHand("rocketstore continues after the archive; RocketMQ uses these queue offsets again, and does not archive the new messages",
 		"before RocketMQ runs on the store, add one message to the queue with the verb put, with a key if the topic is compacted"),

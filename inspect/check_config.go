@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/tiered"
 )
 
 // checkConfig checks the files under config and compares them with the queues.
@@ -106,7 +107,7 @@ func (c *checkConfig) checkOtherFiles(ctx context.Context) error {
 	for _, e := range entries {
 		name := path.Join(configDir, e.name)
 		isTable := slices.ContainsFunc(c.tables(), func(t settingsTable) bool { return t.File() == name })
-		if isTable || !strings.HasSuffix(name, ".json") || !e.info.Mode().IsRegular() || e.info.Size() > maxConfig {
+		if isTable || name == tiered.FloorsFile || !strings.HasSuffix(name, ".json") || !e.info.Mode().IsRegular() || e.info.Size() > maxConfig {
 			continue
 		}
 		text, err := c.dir.readConfig(name)

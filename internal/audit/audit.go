@@ -22,6 +22,7 @@ const (
 	NotCopied       = "messages missing from the compaction log"
 	Differs         = "compaction log contradicts the commit log"
 	Ahead           = "archive beyond the end of its queue"
+	LostEarlier     = "compaction files lost earlier"
 	LeftOver        = "left-over compaction log"
 )
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/archive"
 	"github.com/rocketstore/rocketstore/internal/pinned"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -27,6 +28,9 @@ func Compaction(ctx context.Context, s Store, report func(Finding)) (res Result,
 	}
 	for _, n := range c.dir.Notices() {
 		report(Finding{BadPositions, Warning, n.File, 0, n.Text})
+	}
+	if text := readAt(s.FS(), archive.LossFile, 0, 4096); len(text) > 0 {
+		report(Finding{LostEarlier, Error, archive.LossFile, 0, archive.DescribeLoss(string(text))})
 	}
 	res.Spans = map[Name]Span{}
 	for _, n := range c.queues() {

@@ -66,6 +66,7 @@ type Service struct {
 	copying   service.Turn // held while messages are appended
 	used      chan struct{}
 	use       func() // closes used
+	heads     []byte // content of headsFile; copying guards it
 	closed    atomic.Bool
 	unsaved   atomic.Bool // a deletion has failed to save the table, which may or may not have the topic now
 

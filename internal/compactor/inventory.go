@@ -69,13 +69,13 @@ type listedHolding struct {
 	holding
 }
 
-// takeInventory notes what a member must keep once the commit log starts at a physical offset.
+// takeInventory notes what the store must keep once the commit log starts at a physical offset.
 func (s *Service) takeInventory(ctx context.Context, logStart int64) error {
-	if s.opts.Member == nil {
+	if s.opts.Member == nil && len(s.all()) == 0 {
 		return nil
 	}
 	return s.copying.Do(ctx, func() error {
-		if s.closed.Load() || s.incomplete.Load() {
+		if s.saveHeads(); s.opts.Member == nil || s.closed.Load() || s.incomplete.Load() {
 			return nil
 		}
 		var list []listedHolding

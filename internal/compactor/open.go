@@ -20,7 +20,8 @@ import (
 )
 
 // Open reads the policies and the files after recovery, and makes the copies agree with the commit log.
-func (s *Service) Open(unclean bool) (notices []compactlog.Notice, err error) {
+// foreign is set if the store has no note of ours.
+func (s *Service) Open(unclean, foreign bool) (notices []compactlog.Notice, err error) {
 	if err := s.openDir(); err != nil {
 		return nil, err
 	}
@@ -48,7 +49,8 @@ func (s *Service) Open(unclean bool) (notices []compactlog.Notice, err error) {
 			notices = append(notices, compactlog.Notice{File: path.Join(compactlog.LogRoot, name.String()), Text: text})
 		}
 	}
-	return notices, nil
+	lost, err := s.checkHeads(foreign)
+	return append(notices, lost...), err
 }
 
 // open returns the text of a warning, or "".

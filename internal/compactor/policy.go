@@ -89,12 +89,16 @@ func (s *Service) saveAgain() error {
 func (q *queue) checkMessages(ctx context.Context) (err error) {
 	check := func(e *compactlog.Entry) bool {
 		if limit := q.dir.Sizes().MaxRecord(); e.Err == nil && (compactlog.Key(&e.Record) == nil || int64(e.Size) > limit) {
-			err = fmt.Errorf("queue %d, offset %d: want a key and at most %d bytes in each message; trim the queue past it, or use a new topic",
+			err = fmt.Errorf("queue %d, offset %d: want a key and at most %d bytes in each message; "+
+				"use a new topic, or trim the queue past it, which removes all earlier messages",
 				q.name.QueueID, e.QueueOffset, limit)
 		}
 		return true
 	}
 	first, end := q.logged()
+	if q.unchecked.Load() && !q.orphan { // the topic was compacted before, and has left such messages out
+		first = max(first, q.copied())
+	}
 	for at := end - 1; at >= max(first, q.floor()) && err == nil; at-- {
 		failure := q.readLogged(at, check)
 		err = cmp.Or(err, failure, ctx.Err())

@@ -55,6 +55,11 @@ func (q *queue) round(ctx context.Context, files []compactlog.File) error {
 	if to <= q.log.Covered() {
 		return nil
 	}
+	if q.floor() > 0 && q.opts.Member == nil { // after the round, opening could not tell a trim from dropped values
+		if err := q.takeInventory(ctx, 0); err != nil {
+			return err
+		}
+	}
 	b := q.index.NewBuilder()
 	defer b.Discard()
 	run, damage, err := q.sortKeys(ctx, b, 0, to)

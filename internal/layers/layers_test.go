@@ -76,7 +76,7 @@ var table = map[string]layer{
 	"internal/watch":           {[]string{"consumequeue", "internal/batchlog"}, nil},
 	"internal/sparse":          {[]string{"mappedfile"}, nil},
 	"internal/pinned":          {[]string{"compactlog", "mappedfile"}, nil},
-	"internal/audit":           {join(formats, "internal/pinned", "internal/tiered", "config", "mappedfile", "message"), below},
+	"internal/audit":           {join(formats, "internal/archive", "internal/pinned", "internal/tiered", "config", "mappedfile", "message"), below},
 	"internal/snapshot":        {join(formats, "internal/pinned", "internal/tiered", "internal/sparse", "recovery", "mappedfile", "config"), nil},
 	"internal/crc":             {nil, []string{xsys}},
 	"dialect":                  {},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/archive"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -122,4 +123,57 @@ func TestDamageToACompactedQueueNeverGivesAnOlderValue(t *testing.T) {
 		spoil(compactlog.OwnRoot+"/Prices/0/keys/"+mappedfile.SegmentName(newest+1), 3)
 		require.Equal(t, []int64{newest}, p.check())
 	}
+}
+
+func TestLostCompactionFilesAreReportedUntilThatIsAccepted(t *testing.T) {
+	for lost, text := range map[string]string{"0": "below queue offset", "3312": "with the queue offsets", "": "below queue offset 68"} {
+		for _, ours := range []bool{false, true} {
+			dir := golden.Unpack(t, golden.Compacted)
+			warnings := func(round bool) string {
+				s := open(t, dir, nil)
+				if round {
+					require.NoError(t, s.Compact(t.Context(), "AmberPrices"))
+				}
+				require.NoError(t, s.Close(t.Context()))
+				return fmt.Sprint(s.Report().Warnings)
+			}
+			if ours {
+				require.NotContains(t, warnings(false), "lacks")
+			}
+			h := planted.New(t, dir)
+			for _, root := range []string{compactlog.LogRoot, compactlog.UnitRoot} {
+				if lost != "" {
+					root += fmt.Sprintf("/AmberPrices/0/%020s", lost)
+				}
+				h.Remove(root)
+			}
+			for range 2 {
+				require.Contains(t, warnings(true), "AmberPrices/0 lacks the files "+text)
+			}
+			h.Remove(archive.LossFile)
+			require.NotContains(t, warnings(true), "lacks")
+		}
+	}
+}
+
+func TestATopicThatHasLostItsPolicyGetsItBack(t *testing.T) {
+	dir := golden.Unpack(t, golden.Compacted)
+	planted.New(t, dir).Replace("config/topics.json", "COMPACTION", "DELETE")
+	s := open(t, dir, nil)
+	require.NoError(t, s.SetCompacted("AmberPrices"))
+	require.Len(t, amberPrices(t, s), 74)
+}
+
+func TestOpeningCopiesWhatARepairHasUntrimmed(t *testing.T) {
+	p, ctx := newPrices(t), t.Context()
+	p.set("a", "1")
+	p.set("b", "2")
+	_, end := p.Bounds()
+	require.NoError(t, p.Trim(ctx, "Prices", 0, 1))
+	p.compact()
+	require.NoError(t, p.Abandon())
+	harm(t, p.disk, make([]byte, p.opts.SegmentSize-end), end)
+	p.kill()
+	p.expireAll()
+	p.check()
 }
