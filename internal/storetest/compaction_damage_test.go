@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 )
 
 func amberPrices(t *testing.T, s *rocketstore.Store) (all []string) {
@@ -176,4 +178,23 @@ func TestOpeningCopiesWhatARepairHasUntrimmed(t *testing.T) {
 	p.kill()
 	p.expireAll()
 	p.check()
+}
+
+func TestAnInterruptedDeletionTakesTheCopiesOfLostMessages(t *testing.T) {
+	p := newPrices(t)
+	p.set("a", "1")
+	lost := p.set("b", "2")
+	p.compact()
+	require.NoError(t, p.Abandon())
+	harm(t, p.disk, make([]byte, lost.Size), lost.PhysicalOffset)
+	disk := crashfs.New(p.disk)
+	p.opts.FS = disk
+	p.kill()
+	p.check()
+	disk.Fail(crashfs.OpRemove, compactlog.UnitRoot+"/*/*/*", syscall.EIO)
+	require.ErrorIs(t, p.DeleteTopic(t.Context(), "Prices"), syscall.EIO)
+	p.opts.FS = disk.Image(1)
+	p.kill()
+	clear(p.want)
+	require.Empty(t, p.check())
 }
