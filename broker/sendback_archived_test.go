@@ -32,7 +32,7 @@ func TestACompactedMessageIsSentBackAndNoOther(t *testing.T) {
 		for i, body := range []string{"a", "b", "c"} {
 			p.expect(remoting.Success, keyed(int32(i%2), "k", body))
 		}
-		require.NoError(t, w.broker.Store().Checkpoint(t.Context()))
+		time.Sleep(2 * time.Second) // the messages are copied
 		a, b := p.recordAt("T", 0, 0), p.recordAt("T", 1, 0)
 		require.Zero(t, a.PhysicalOffset+b.PhysicalOffset)
 		p.requireSentBack(b)

@@ -111,7 +111,8 @@ func (c *compacted) consume() (state map[string]string, n, next int) {
 		for b := resp.Body; len(b) > 0; n++ {
 			r, err := commitlog.Decode(b)
 			require.NoError(c.t, err)
-			require.Equal(c.t, c.sent[r.QueueOffset], [2]string{string(compactlog.Key(&r)), string(r.Body)})
+			got := [2]string{string(compactlog.Key(&r)), string(r.Body)}
+			require.Equal(c.t, c.sent[r.QueueOffset], got)
 			state[string(compactlog.Key(&r))], b = string(r.Body), b[r.Size:]
 		}
 		next = int(resp.Fields.Reader().Int64("nextBeginOffset"))
