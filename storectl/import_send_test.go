@@ -78,13 +78,13 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 	}
 }
 
-// compareSent compares the records of one topic by queue and returns their number. Empty bodies cannot be sent.
+// compareSent compares the records of one topic by queue and returns their number. An empty body needs a key to be sent.
 func compareSent(t *testing.T, from, to []commitlog.Record) int64 {
 	t.Helper()
 	byQueue := func(all []commitlog.Record) map[int32][]commitlog.Record {
 		out := map[int32][]commitlog.Record{}
 		for _, r := range all {
-			if len(r.Body) > 0 {
+			if len(r.Body)+len(message.Lookup(r.Properties, message.PropertyKeys)) > 0 {
 				out[r.QueueID] = append(out[r.QueueID], r)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -19,7 +21,6 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/workqueue"
-	"github.com/stretchr/testify/require"
 )
 
 func TestTimersOfACompactedTopicArriveOrAreRecalled(t *testing.T) {
