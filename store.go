@@ -171,7 +171,7 @@ func (s *Store) Abandon() error {
 		return nil
 	}
 	s.stopBackground()
-	errs := []error{s.compactor.Close(), s.log.Abandon(), s.queues.Abandon()}
+	errs := []error{s.compactor.Close(), s.tiered.Close(), s.log.Abandon(), s.queues.Abandon()}
 	if s.index != nil {
 		errs = append(errs, s.index.Abandon())
 	}
