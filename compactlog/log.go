@@ -26,7 +26,7 @@ type Log struct {
 	hasFolders bool
 	dropped    error // why appended records are gone, until the appender has heard of it
 
-	mu       sync.RWMutex // whoever changes these fields also holds writing
+	mu       sync.RWMutex // a change of these fields also needs writing
 	pairs    []*pair      // only the newest may be empty
 	covered  int64
 	limit    int64 // queue offset at which a read-only log was truncated

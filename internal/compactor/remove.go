@@ -118,7 +118,7 @@ func (q *queue) cutPoint(physical int64) (int64, error) {
 	case err != nil:
 		return 0, err
 	case covered && start > 0 && (first > floor || undone && first > 0):
-		return 0, fmt.Errorf("a round has covered queue offset %d, and the values that it dropped have expired; cut after offset %d, or copy the store anew",
+		return 0, fmt.Errorf("a round has covered queue offset %d, and the values that it dropped have expired; cut after offset %d, or make a new copy of the store",
 			at, q.log.Covered()-1)
 	case covered || undone && floor > first: // the dropped messages come back from the commit log
 		return first, nil
