@@ -181,6 +181,7 @@ var table = map[string]layer{
 	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},
 	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
 	"internal/testport":        {},
+	"internal/longtest":        {},
 	"internal/layers":          {},
 	"internal/planted":         {[]string{"inspect"}, nil},                                                                            // only test files import it
 	"internal/gapped":          {[]string{"public", "internal/golden", "internal/transfer"}, []string{"github.com/stretchr/testify"}}, // only test files import it
