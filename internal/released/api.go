@@ -31,7 +31,7 @@ func API(root, module string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var lines []string
+	var public []*types.Package
 	for _, dir := range dirs {
 		pkg, err := l.Import(path.Join(module, dir))
 		if errors.As(err, new(*build.NoGoError)) || err == nil && pkg.Name() == "main" {
@@ -40,7 +40,12 @@ func API(root, module string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		lines = append(lines, exported(module, pkg)...)
+		public = append(public, pkg)
+	}
+	var lines []string
+	spell := newSpelling(module, public)
+	for _, pkg := range public {
+		lines = append(lines, exported(pkg, spell)...)
 	}
 	slices.Sort(lines)
 	return lines, nil
@@ -118,21 +123,10 @@ func (l *loader) Import(name string) (*types.Package, error) {
 }
 
 // exported lists the exported names of a package of the module.
-func exported(module string, pkg *types.Package) (lines []string) {
-	inModule := func(other *types.Package) string {
-		// Callers know the types of derive by their aliases in recovery.
-		return strings.Replace(strings.TrimPrefix(other.Path(), path.Dir(module)+"/"), "/internal/derive", "/recovery", 1)
-	}
-	text := func(t types.Type) string {
-		return types.TypeString(unnamed(t), func(other *types.Package) string {
-			if inModule(other) == inModule(pkg) {
-				return ""
-			}
-			return inModule(other)
-		})
-	}
+func exported(pkg *types.Package, spell spelling) (lines []string) {
+	text := func(t types.Type) string { return spell.text(unnamed(t), pkg) }
 	add := func(kind, name, value string) {
-		lines = append(lines, fmt.Sprintf("%s %s %s%s%s", inModule(pkg), kind, name, separator, value))
+		lines = append(lines, fmt.Sprintf("%s %s %s%s%s", spell.path(pkg), kind, name, separator, value))
 	}
 	for _, name := range pkg.Scope().Names() {
 		if !token.IsExported(name) {
@@ -151,7 +145,7 @@ func exported(module string, pkg *types.Package) (lines []string) {
 			}
 			// An alias of an internal type makes the fields and methods of that type public.
 			named, _ := types.Unalias(o.Type()).(*types.Named)
-			if o.IsAlias() && (named == nil || !strings.HasPrefix(named.String(), module+"/internal/")) {
+			if o.IsAlias() && internalType(o.Type()) == nil {
 				add("type", name, "= "+text(types.Unalias(o.Type())))
 				continue
 			}

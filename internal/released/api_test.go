@@ -49,8 +49,16 @@ type Name = string
 
 func apiOf(t *testing.T, source string) []string {
 	t.Helper()
+	return apiOfFiles(t, map[string]string{"m.go": source})
+}
+
+func apiOfFiles(t *testing.T, sources map[string]string) []string {
+	t.Helper()
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "m.go"), []byte(source), 0o600))
+	for name, source := range sources {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(source), 0o600))
+	}
 	lines, err := released.API(dir, "example.org/m")
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(lines, "\n"), "invalid type")
@@ -105,4 +113,22 @@ func (s *Store) Get() {}
 func Close() {}
 `
 	require.Empty(t, released.Compare(apiOf(t, small), apiOf(t, more)))
+}
+
+func TestATypeMayMoveBehindAnAlias(t *testing.T) {
+	const user = `package m; import "example.org/m/shop"; var Last = shop.Order{}`
+	const order = `type Order struct { Parts map[string][]*Order }; func (Order) Join(...Order) {}`
+	was := apiOfFiles(t, map[string]string{"m.go": user, "shop/shop.go": "package shop; " + order})
+	for _, home := range []string{"internal/sale", "shop/internal/sale"} {
+		moved := func(source string) []string {
+			return apiOfFiles(t, map[string]string{
+				"m.go":            user,
+				"shop/shop.go":    `package shop; import "example.org/m/` + home + `"; type Order = sale.Item`,
+				home + "/sale.go": "package sale; " + strings.ReplaceAll(source, "Order", "Item"),
+			})
+		}
+		require.Equal(t, was, moved(order), home)
+		breaks := released.Compare(was, moved(strings.Replace(order, "Parts", "parts", 1)))
+		require.Contains(t, strings.Join(breaks, "\n"), "m/shop field Order.Parts is missing", home)
+	}
 }
