@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -189,8 +188,11 @@ func (s *search) byScan(ctx context.Context, limit int64) error {
 	l.LogStart, l.LogEnd = segs[0].Start, segs[len(segs)-1].End()
 	l.From = l.LogStart
 	if limit > 0 && l.LogEnd-limit > l.From {
-		l.From = s.dir.dataEnd(segs) - limit
-		l.From = max(l.From, l.LogStart)
+		end, err := s.dir.dataEnd(ctx, segs)
+		if err != nil {
+			return err
+		}
+		l.From = max(end-limit, l.LogStart)
 	}
 	l.To = l.From
 	for r, err := range s.dir.Log(ctx, LogRange{From: l.From}, s.report) {
@@ -205,28 +207,6 @@ func (s *search) byScan(ctx context.Context, limit int64) error {
 		}
 	}
 	return nil
-}
-
-// dataEnd returns the physical offset at which the data in the last used segment ends.
-func (d *Dir) dataEnd(segs []Segment) int64 {
-	for _, seg := range slices.Backward(segs) {
-		if d.zeroFile(seg) {
-			continue
-		}
-		l, err := d.openLog(seg)
-		if err != nil {
-			return seg.End()
-		}
-		defer l.f.close()
-		for l.s.Next() || l.s.Ending() != commitlog.EndBlank && l.s.Ending() != commitlog.EndOfSegment && l.resume() {
-			continue
-		}
-		if l.s.Ending() == commitlog.EndZeros || l.s.Ending() == commitlog.EndDamage {
-			return l.s.Offset()
-		}
-		return seg.End()
-	}
-	return segs[0].Start
 }
 
 // lookUpKey returns the sorted, distinct offsets that the index has for a key in any of the topics. It returns none

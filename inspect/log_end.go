@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -88,4 +90,35 @@ func (d *Dir) unitPast(ctx context.Context, end int64) string {
 		return fmt.Sprintf("%s refers to a record at %d", path.Dir(u.File), u.PhysicalOffset)
 	}
 	return ""
+}
+
+// dataEnd returns the physical offset at which the data in the last used segment ends. It fails only if ctx ends.
+func (d *Dir) dataEnd(ctx context.Context, segs []Segment) (int64, error) {
+	for _, seg := range slices.Backward(segs) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		if !d.zeroFile(seg) {
+			return d.dataEndIn(ctx, seg)
+		}
+	}
+	return segs[0].Start, nil
+}
+
+// dataEndIn is dataEnd for one segment. An unreadable segment counts as full.
+func (d *Dir) dataEndIn(ctx context.Context, seg Segment) (int64, error) {
+	l, err := d.openLog(seg)
+	if err != nil {
+		return seg.End(), nil
+	}
+	defer l.f.close()
+	for n := 1; l.s.Next() || l.s.Ending() != commitlog.EndBlank && l.s.Ending() != commitlog.EndOfSegment && l.resume(); n++ {
+		if n%256 == 0 && ctx.Err() != nil {
+			return 0, ctx.Err()
+		}
+	}
+	if l.s.Ending() == commitlog.EndZeros || l.s.Ending() == commitlog.EndDamage {
+		return l.s.Offset(), nil
+	}
+	return seg.End(), nil
 }

@@ -46,7 +46,9 @@ func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(Finding)) ite
 				return
 			}
 			if t.next = 0; len(segs) > 0 {
-				t.next = d.dataEnd(segs)
+				if t.next, err = d.dataEnd(ctx, segs); err != nil {
+					return // ctx has ended
+				}
 			}
 		}
 		for {
@@ -109,8 +111,8 @@ func (t *tailer) poll(ctx context.Context) (more bool, err error) {
 		})
 		t.next = segs[n].Start
 	case !ok && t.next > segs[len(segs)-1].End(): // the log was cut
-		t.next = t.dir.dataEnd(segs)
-		return false, nil
+		t.next, err = t.dir.dataEnd(ctx, segs)
+		return false, err
 	case !ok:
 		return false, nil // the next file is not there yet
 	}

@@ -92,3 +92,22 @@ func ExampleDir_Tail() {
 	}
 	// Output: 0
 }
+
+func TestTheSearchForTheEndOfTheLogStopsWithItsContext(t *testing.T) {
+	const size = 4 << 20
+	s := newTree()
+	s.log(0, size, records(0, size/recordSize-1))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	m := newMeter(s)
+	d := openFS(t, m)
+	for _, err := range d.Tail(ctx, inspect.TailOptions{From: -1}, func(inspect.Finding) {}) {
+		require.NoError(t, err)
+	}
+	var last error
+	for _, err := range d.Find(ctx, inspect.Filter{}, inspect.FindOptions{MaxScan: 1}, func(inspect.Finding) {}) {
+		last = err
+	}
+	require.ErrorIs(t, last, context.Canceled)
+	require.Less(t, m.bytes.under("commitlog"), size/2)
+}
