@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -127,7 +126,7 @@ func opBeyond(body string, end int64) (string, bool) {
 		if word == "" {
 			continue
 		}
-		if n, err := strconv.ParseInt(word, 10, 64); err != nil || n < 0 || n >= end {
+		if n := derive.ParseCount(word); n < 0 || n >= end {
 			return word, true
 		}
 	}

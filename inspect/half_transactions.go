@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
@@ -82,33 +81,23 @@ func (f *halfFold) add(r *LogRecord) {
 		h, key := foldHalf(&r.Record)
 		h.File = r.File
 		f.newest[key] = h
-	case string(r.Topic) == systopic.Op && r.QueueID == 0 && r.QueueOffset >= f.ops && string(message.Lookup(r.Properties, message.PropertyTags)) == "d":
-		for word := range strings.SplitSeq(string(r.Body), ",") {
-			if n, err := strconv.ParseInt(word, 10, 64); err == nil && n >= 0 {
-				f.named[n] = r.PhysicalOffset
-			}
+	case string(r.Topic) == systopic.Op && r.QueueID == 0 && r.QueueOffset >= f.ops:
+		for n := range derive.EndedHalves(&r.Record) {
+			f.named[n] = r.PhysicalOffset
 		}
 	}
 }
 
 // foldHalf returns the transaction of a half message, and a key that all its copies share.
 func foldHalf(r *commitlog.Record) (h *foldedHalf, key string) {
-	h = &foldedHalf{first: -1}
+	h = &foldedHalf{}
 	h.describe(r)
 	h.Number, h.Record = r.QueueOffset, derive.StateRecord(r)
 	h.Topic = string(message.Lookup(r.Properties, message.PropertyRealTopic))
 	if n, err := strconv.ParseInt(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 32); err == nil {
 		h.QueueID = int32(n)
 	}
-	if n, err := strconv.ParseInt(string(message.Lookup(r.Properties, message.PropertyPreparedQueueOffset)), 10, 64); err == nil && n >= 0 && n < h.Number { // an original precedes its copies
-		h.first = n
-	}
-	if unique := message.Lookup(r.Properties, message.PropertyUniqueKey); len(unique) > 0 {
-		return h, string(unique) + "\x00" + h.Group
-	}
-	n := h.Number
-	if h.first >= 0 {
-		n = h.first
-	}
-	return h, "\x00" + decimal(n)
+	unique, prepared := message.Lookup(r.Properties, message.PropertyUniqueKey), message.Lookup(r.Properties, message.PropertyPreparedQueueOffset)
+	key, h.first = derive.HalfKey(h.Number, string(unique), h.Group, string(prepared))
+	return h, key
 }

@@ -53,7 +53,7 @@ type Engine struct {
 func New(store service.Store, checks checkback.Options, readOnly bool) *Engine {
 	e := &Engine{store: store, logger: checks.Logger, readOnly: readOnly, set: newHalfSet(0, 0)}
 	e.rounds = newRounds(e, checks)
-	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, opTag, message.PropertyWait, "true") // constants are valid
+	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, derive.OpTag, message.PropertyWait, "true") // constants are valid
 	e.reload()
 	return e
 }

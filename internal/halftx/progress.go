@@ -2,9 +2,11 @@ package halftx
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/transaction"
@@ -45,7 +47,7 @@ func (e *Engine) read() error {
 		u, err := ops.Get(at)
 		var numbers []int64
 		if err == nil && !u.IsFiller() {
-			err = e.withUnit(ops, at, u, func(r *commitlog.Record) { numbers = opNumbers(r) })
+			err = e.withUnit(ops, at, u, func(r *commitlog.Record) { numbers = slices.Collect(derive.EndedHalves(r)) })
 		}
 		if err := e.skipUnreadable(systopic.Op, at, err); err != nil {
 			return err
@@ -167,7 +169,7 @@ func (e *Engine) firstReopened(offset, lowest int64) int64 {
 	visit := func(rec *commitlog.Record) {
 		switch string(rec.Topic) {
 		case systopic.Op:
-			for _, number := range opNumbers(rec) {
+			for number := range derive.EndedHalves(rec) {
 				lowest = min(lowest, number)
 			}
 		case systopic.Half:

@@ -5,21 +5,19 @@ import (
 	"iter"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/google/btree"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/transaction"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 const (
 	btreeDegree = 32
-	opTag       = "d"
 	// opBucket is the number of op messages per bucket.
 	opBucket = 256
 )
@@ -61,10 +59,10 @@ func (h *half) age(now int64) int64 {
 	return now - h.born
 }
 
-// describe fills in the fields that come from properties. Without a UNIQ_KEY, the key is the original's number.
+// describe fills in the fields that come from properties.
 func (h *half) describe(properties string) {
-	group, unique := "", ""
-	h.first, h.immunity = -1, -1
+	group, unique, prepared := "", "", ""
+	h.immunity = -1
 	for name, value := range message.Properties(properties).All() {
 		switch name {
 		case message.PropertyProducerGroup:
@@ -72,24 +70,17 @@ func (h *half) describe(properties string) {
 		case message.PropertyUniqueKey:
 			unique = value
 		case message.PropertyTransactionCheckTimes:
-			h.Checks = int(max(0, min(parseOffset(value), math.MaxInt32)))
+			h.Checks = int(max(0, min(derive.ParseCount(value), math.MaxInt32)))
 		case message.PropertyPreparedQueueOffset:
-			h.first = parseOffset(value)
+			prepared = value
 		case message.PropertyCheckImmunityTime:
-			if h.immunity = parseOffset(value); h.immunity > 0 {
+			if h.immunity = derive.ParseCount(value); h.immunity > 0 {
 				h.immunity = min(h.immunity, math.MaxInt32) * 1000
 			}
 		}
 	}
-	if h.first >= h.Number { // a copy cannot precede its original
-		h.first = -1
-	}
 	h.GroupHash = message.HashString(group)
-	if unique != "" {
-		h.key = unique + "\x00" + group
-		return
-	}
-	h.key = "\x00" + strconv.FormatInt(h.original(), 10) // no unique key starts with a zero byte
+	h.key, h.first = derive.HalfKey(h.Number, unique, group, prepared)
 }
 
 // original returns the queue offset of the first half message of the transaction, as far as this copy knows it.
@@ -98,32 +89,6 @@ func (h *half) original() int64 {
 		return h.first
 	}
 	return h.Number
-}
-
-// parseOffset parses a number from a property or an op message. It returns -1 for invalid or negative input.
-func parseOffset(s string) int64 {
-	if s == "" { // the common case; a parse error would allocate
-		return -1
-	}
-	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || n < 0 {
-		return -1
-	}
-	return n
-}
-
-// opNumbers returns the queue offsets that an op message ends. 5.x writes several, each followed by a comma.
-func opNumbers(r *commitlog.Record) []int64 {
-	if string(message.Lookup(r.Properties, message.PropertyTags)) != opTag {
-		return nil
-	}
-	var numbers []int64
-	for word := range strings.SplitSeq(string(r.Body), ",") {
-		if n := parseOffset(word); n >= 0 {
-			numbers = append(numbers, n)
-		}
-	}
-	return numbers
 }
 
 // halfSet holds the open transactions of the half topic. A half message after the stored progress is open unless it has
