@@ -10,8 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // why follows a message of a directory.
@@ -105,4 +107,21 @@ func ExampleDir_Why() {
 	}
 	fmt.Println(w.Steps[w.Break].What, w.Steps[w.Break].State)
 	// Output: queue unit broken
+}
+
+func TestAnOpMessageEndsOnlyTheHalfMessageThatItNames(t *testing.T) {
+	inTopic := func(topic string, encoded []byte) []byte {
+		r, err := commitlog.Decode(encoded)
+		require.NoError(t, err)
+		r.Topic = []byte(topic)
+		return r.AppendTo(nil)
+	}
+	half := inTopic(systopic.Half, record(0, "body", "REAL_TOPIC", "TopicA"))
+	for body, want := range map[string]inspect.StepState{"0": inspect.StepBroken, "1": inspect.StepWaiting, "-1": inspect.StepWaiting} {
+		s := newTree()
+		s.log(0, 4096, half, inTopic(systopic.Op, record(int64(len(half)), body, "TAGS", "d")))
+		w, err := openFS(t, s).Why(t.Context(), inspect.WhyRequest{Topic: systopic.Half}, func(inspect.Finding) {})
+		require.NoError(t, err)
+		require.Equal(t, want, w.Steps[w.Break].State, body)
+	}
 }

@@ -3,8 +3,8 @@ package inspect
 import (
 	"context"
 	"strconv"
-	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
@@ -110,11 +110,11 @@ func (w *tracer) followHalf(ctx context.Context) error {
 // findOp finds the op message that ends a half message. It uses the op queue, or the log if that queue is missing.
 func (w *tracer) findOp(ctx context.Context, h *LogRecord, t *foldedHalf) (*LogRecord, error) {
 	found := func(r *LogRecord) bool {
-		if string(r.Topic) != systopic.Op || r.QueueID != h.QueueID || string(message.Lookup(r.Properties, message.PropertyTags)) != "d" {
+		if string(r.Topic) != systopic.Op || r.QueueID != h.QueueID {
 			return false
 		}
-		for word := range strings.SplitSeq(string(r.Body), ",") {
-			if n, err := strconv.ParseInt(word, 10, 64); err == nil && (n == h.QueueOffset || n == t.first) {
+		for n := range derive.EndedHalves(&r.Record) {
+			if n == h.QueueOffset || n == t.first {
 				return true
 			}
 		}
