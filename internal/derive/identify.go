@@ -27,6 +27,8 @@ const (
 	QueueDir       = "consumequeue"
 	BatchQueueDir  = "batchconsumequeue"
 	IndexDir       = "index"
+	ConfigDir      = "config"
+	TransactionDir = "transaction"
 	StateTableDir  = "transaction/statetable"
 	RedoLogDir     = "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0"
 	CheckpointFile = "checkpoint"
