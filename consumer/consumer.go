@@ -178,21 +178,6 @@ func (c *Consumer) start(ctx context.Context) error {
 	return nil
 }
 
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // ClientID returns the id that identifies this member to brokers and other members.
 func (c *Consumer) ClientID() string { return c.net.ID() }
 

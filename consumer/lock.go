@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // These values match the Java client. A broker keeps a lock for 60 s, and a member stops consuming after 30 s without a
@@ -122,7 +123,7 @@ func (c *Consumer) storeAndUnlock(ctx context.Context, p *queueState) {
 	until := time.Now().Add(electionWait)
 	mayRetry := func() bool {
 		pause := client.RetryPause(c.net, electionWait)
-		return pause < time.Until(until) && sleep(c.listen, pause)
+		return pause < time.Until(until) && sleep.For(c.listen, pause)
 	}
 	for stored := c.storeLast(ctx, p); !stored && mayRetry(); {
 		stored = c.storeLast(ctx, p)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -26,7 +27,7 @@ func (c *Consumer) consumeInOrder(p *queueState) {
 		}
 		rest := c.consumeFirst(p, number, list)
 		<-c.orderly
-		sleep(p.ctx, rest)
+		sleep.For(p.ctx, rest)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -58,11 +59,11 @@ func (c *Consumer) pullLoop(p *queueState) {
 		}
 		if c.locksQueues() && !p.isLocked() {
 			if !c.relock(p) {
-				sleep(p.ctx, client.RetryPause(c.net, lockRetry))
+				sleep.For(p.ctx, client.RetryPause(c.net, lockRetry))
 			}
 			continue
 		}
-		sleep(p.ctx, max(c.pullOnce(p), c.opts.PullInterval))
+		sleep.For(p.ctx, max(c.pullOnce(p), c.opts.PullInterval))
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -191,7 +192,7 @@ func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store
 		if c.Logger != nil {
 			c.Logger.Warn("no connection to the master; retrying", "err", err)
 		}
-		pause(ctx, retry)
+		sleep.For(ctx, retry)
 		c.tracker.countReconnect()
 	}
 }

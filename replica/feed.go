@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // FeedOptions configure [Feed]. The zero value and nil are valid.
@@ -132,7 +133,7 @@ func (f *feeder) awaitGrowth(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatEvery)
 	defer cancel()
 	if err := f.store.WaitAppended(ctx, f.sent.Load()+1); err != nil {
-		pause(ctx, time.Second) // the store is stalled, closed or read-only
+		sleep.For(ctx, time.Second) // the store is stalled, closed or read-only
 	}
 }
 
@@ -144,12 +145,4 @@ func (f *feeder) sendFrame(offset int64, b []byte) error {
 	_ = f.conn.SetWriteDeadline(time.Now().Add(silenceLimit)) // the write reports a closed connection
 	_, err := frame.WriteTo(f.conn.Conn)
 	return err
-}
-
-// pause sleeps for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // FollowOptions configure [Follow]. The zero value and nil are valid.
@@ -149,7 +150,7 @@ func (f *follower) sendReports(ctx context.Context) error {
 	var b [reportSize]byte
 	for report := f.request; ; {
 		if _, err := f.conn.Write(binary.BigEndian.AppendUint64(b[:0], uint64(report))); err != nil {
-			pause(ctx, time.Second) // the frames that are still unread may explain the break
+			sleep.For(ctx, time.Second) // the frames that are still unread may explain the break
 			return err
 		}
 		select {

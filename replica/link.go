@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // errCaughtUp ends the link of a copy with UntilCaughtUp.
@@ -107,7 +108,7 @@ func (l *link) noteSynced(offset int64) {
 // watchMaster polls the bounds of the master's log. A Java master sends only heartbeats once it has deleted the next segment.
 func (l *link) watchMaster(ctx context.Context) error {
 	for {
-		pause(ctx, time.Second)
+		sleep.For(ctx, time.Second)
 		state, err := l.master.state(ctx)
 		if err != nil {
 			return err
@@ -145,7 +146,7 @@ func (l *link) copyTables(ctx context.Context) error {
 		if l.UntilCaughtUp {
 			return errCaughtUp
 		}
-		pause(ctx, cmp.Or(l.TablesEvery, 5*time.Second))
+		sleep.For(ctx, cmp.Or(l.TablesEvery, 5*time.Second))
 	}
 }
 

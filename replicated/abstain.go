@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // Raft counts on every voter to keep what it has acknowledged. A member that may have lost entries could help to elect a
@@ -27,7 +29,7 @@ func (m *Member) regainVote() {
 	var goal position
 	for goal.Index == 0 || m.files.last().before(goal) {
 		m.holdElections(m.votesAlone(raft.Configuration{Servers: m.servers()}))
-		if !sleep(m.ctx, m.pollEvery()) {
+		if !sleep.For(m.ctx, m.pollEvery()) {
 			return
 		}
 		if goal.Index == 0 || m.Status().Leader == "" {

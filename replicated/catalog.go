@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -87,7 +88,7 @@ func (m *Member) copyCatalog(target *state) error {
 		}
 		m.setWaiting("a member with the group's values and deleted topics; if none is left, remove " + catalogWanted +
 			" to go on with those in the log")
-		if !sleep(m.ctx, m.pollEvery()) {
+		if !sleep.For(m.ctx, m.pollEvery()) {
 			return context.Cause(m.ctx)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -48,7 +49,7 @@ func (m *Member) copyCompaction(target *state) error {
 		if err := m.askForCompaction(target, start); err != nil {
 			return fmt.Errorf("copy the compacted topics: %w", err)
 		}
-		if m.compaction().Wants() && !sleep(m.ctx, m.opts.ElectionTimeout) {
+		if m.compaction().Wants() && !sleep.For(m.ctx, m.opts.ElectionTimeout) {
 			return context.Cause(m.ctx)
 		}
 	}

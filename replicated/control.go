@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/protect"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // StatusOf asks a running member for its status. It waits two seconds at most.
@@ -115,7 +116,7 @@ func (c *Client) callLeader(ctx context.Context, via []string, req request) erro
 		if ctx.Err() == nil {
 			last = err
 		}
-		if !sleep(ctx, retryLeader) {
+		if !sleep.For(ctx, retryLeader) {
 			return fmt.Errorf("%w: %w", ctx.Err(), last)
 		}
 	}

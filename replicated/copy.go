@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replica"
 )
@@ -99,7 +100,7 @@ func (c *logCopy) awaitSource() (Status, error) {
 			c.turn++
 			return sources[slices.Sorted(maps.Keys(sources))[c.turn%len(sources)]], nil
 		}
-		if !sleep(c.ctx, c.pollEvery()) {
+		if !sleep.For(c.ctx, c.pollEvery()) {
 			return Status{}, context.Cause(c.ctx)
 		}
 	}
@@ -126,7 +127,7 @@ func (c *logCopy) mendWrong() bool {
 	for {
 		last := len(c.sources()) > 0
 		_, exact, err := c.findCopies(c.target.Peers, 0).mend(store.Log, seg, seg.Span(), store.Apply)
-		if last || !errors.Is(err, errUnheard) || !sleep(c.ctx, c.opts.ElectionTimeout) {
+		if last || !errors.Is(err, errUnheard) || !sleep.For(c.ctx, c.opts.ElectionTimeout) {
 			return exact
 		}
 	}
@@ -194,10 +195,10 @@ func (c *logCopy) handleBreak(addr string, err error) error {
 	case errors.Is(err, replica.ErrInvalid):
 		c.warnOnce(fmt.Errorf("member %s: %w", addr, err))
 		c.damagedAt = end
-		sleep(c.ctx, c.opts.ElectionTimeout)
+		sleep.For(c.ctx, c.opts.ElectionTimeout)
 	default:
 		c.opts.Logger.Warn("log not copied; will retry", "peer", addr, "err", err)
-		sleep(c.ctx, c.pollEvery())
+		sleep.For(c.ctx, c.pollEvery())
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -34,13 +35,13 @@ func (m *Member) enterGroup() error {
 		}
 		waiting, err := m.obstacleToFounding(answers)
 		if err != nil {
-			sleep(m.ctx, 3*m.pollEvery()) // so that the other members see the conflict too
+			sleep.For(m.ctx, 3*m.pollEvery()) // so that the other members see the conflict too
 			return err
 		}
 		if m.setWaiting(waiting); waiting == "" {
 			return m.found()
 		}
-		if !sleep(m.ctx, m.pollEvery()) {
+		if !sleep.For(m.ctx, m.pollEvery()) {
 			return context.Cause(m.ctx)
 		}
 	}

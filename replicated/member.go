@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // Member is one running member of a group. Its methods may be called from many goroutines.
@@ -174,7 +175,7 @@ func (m *Member) run() error {
 	m.tasks.Go(m.scrub)
 	m.tasks.Go(m.watchRemoval)
 	m.tasks.Go(m.finishSwitching)
-	for !m.leaving.Load() && sleep(m.ctx, m.tick()) {
+	for !m.leaving.Load() && sleep.For(m.ctx, m.tick()) {
 		if number := m.raft.Load().CurrentTerm(); m.leads(number) {
 			if err := m.lead(number); err != nil && !errors.Is(err, ErrNotLeader) {
 				return err
@@ -272,12 +273,3 @@ func (m *Member) warnOnce(err error) {
 // tick is the interval for looking at raft's role, pollEvery the interval for asking other members.
 func (m *Member) tick() time.Duration      { return m.opts.ElectionTimeout / 10 }
 func (m *Member) pollEvery() time.Duration { return m.opts.ElectionTimeout / 3 }
-
-// sleep waits for d. It returns false if ctx ends.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}

@@ -8,12 +8,14 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // watchMembers asks all members for their status until ctx ends, and acts on the answers.
 func (t *Term) watchMembers(ctx context.Context) {
 	m := t.member
-	for caughtUp := m.current().Index; ctx.Err() == nil; sleep(ctx, m.pollEvery()) {
+	for caughtUp := m.current().Index; ctx.Err() == nil; sleep.For(ctx, m.pollEvery()) {
 		t.poll(ctx)
 		t.changing.Lock()
 		err := t.reconcile(caughtUp)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/mend"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // The pace of the background pass.
@@ -132,7 +133,7 @@ func (m *Member) scrub() {
 		}
 		return 0, fmt.Errorf("%s: %w", l.FileOf(seg.Start), err)
 	}
-	for rest, begins := scrubAfter*m.opts.ElectionTimeout, true; sleep(m.ctx, rest); {
+	for rest, begins := scrubAfter*m.opts.ElectionTimeout, true; sleep.For(m.ctx, rest); {
 		store, rest = m.mending.store.Load(), time.Second
 		end := m.current().End
 		if _, stored := store.Segments.Bounds(); end == 0 || end > stored { // empty, or cut for a copy

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -111,7 +112,7 @@ func (m *Member) mendClosedSegment(l mend.Log, seg mend.Segment, peers []string)
 		}
 		if tried {
 			m.setWaiting("a member with a sound copy of " + l.FileOf(seg.Start))
-			if !sleep(m.ctx, m.opts.ElectionTimeout) {
+			if !sleep.For(m.ctx, m.opts.ElectionTimeout) {
 				return nil
 			}
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -105,7 +106,7 @@ func (m *Member) warnIfExposed(own *net.TCPAddr) {
 // finishSwitching turns the protection on once all members have credentials.
 func (m *Member) finishSwitching() {
 	var warned time.Time
-	for ; m.guard.state() == ProtectionSwitching && m.ctx.Err() == nil; sleep(m.ctx, m.pollEvery()) {
+	for ; m.guard.state() == ProtectionSwitching && m.ctx.Err() == nil; sleep.For(m.ctx, m.pollEvery()) {
 		if lacking := m.findUnprotected(); len(lacking) > 0 {
 			if time.Since(warned) > repeatAfter {
 				warned = time.Now()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // Problem returns why the member is not ready, or "". A ready member serves, or keeps up with a leader and could replace it.
@@ -101,7 +103,7 @@ func (l *leaderTrail) add(s *Status, now time.Time, window time.Duration) *targe
 // watchLag asks the leader how far it is. Raft tells a follower that only together with the entries that are late.
 func (m *Member) watchLag() {
 	var trail leaderTrail
-	for pause := m.tick(); sleep(m.ctx, pause); {
+	for pause := m.tick(); sleep.For(m.ctx, pause); {
 		pause = m.tick()
 		leader, _ := m.raft.Load().LeaderWithID()
 		if addr := hostPort(leader); addr != "" {

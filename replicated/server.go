@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/ownaddr"
 	"github.com/rocketstore/rocketstore/internal/protect"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
@@ -39,7 +40,7 @@ func (m *Member) accept(l net.Listener) {
 			return
 		case err != nil:
 			m.opts.Logger.Warn("cannot accept a connection of the group", "err", err)
-			sleep(m.ctx, time.Second)
+			sleep.For(m.ctx, time.Second)
 		default:
 			m.tasks.Go(func() { m.serve(m.own(conn)) })
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // offsetsEvery is the interval at which the leader replicates consumer offsets.
@@ -69,7 +70,7 @@ func (m *Member) lead(number uint64) error {
 	tasks.Go(func() {
 		defer endServing()
 		for m.leads(number) && !m.leaving.Load() && ctx.Err() == nil {
-			sleep(ctx, m.tick())
+			sleep.For(ctx, m.tick())
 		}
 		if m.leaving.Load() && m.leads(number) {
 			t.poll(ctx) // while clients are still served, because a silent member takes seconds
@@ -140,7 +141,7 @@ func (t *Term) serve(ctx context.Context) error {
 	defer cancel()
 	tasks.Go(func() { t.machine.Lead(ctx) })
 	tasks.Go(func() {
-		for sleep(ctx, offsetsEvery) {
+		for sleep.For(ctx, offsetsEvery) {
 			_ = t.replicateOffsets() // a failure ends the term
 		}
 	})
@@ -171,7 +172,7 @@ func (t *Term) awaitVoters(ctx context.Context) bool {
 			return true
 		}
 		m.setWaiting("the other members to join")
-		if !sleep(ctx, m.tick()) {
+		if !sleep.For(ctx, m.tick()) {
 			return false
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // raftAddr is a member's address as raft knows it: ID@HOST:PORT.
@@ -109,7 +111,7 @@ func (t transport) appendPart(id raft.ServerID, target raft.ServerAddress, req *
 	m := t.member
 	for {
 		err := t.NetworkTransport.AppendEntries(id, target, req, resp)
-		if err == nil || req.PrevLogEntry == 0 || !sleep(m.ctx, m.tick()) || !m.leads(req.Term) ||
+		if err == nil || req.PrevLogEntry == 0 || !sleep.For(m.ctx, m.tick()) || !m.leads(req.Term) ||
 			!slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id }) {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // snapshotEvery is the longest time between two snapshots of a changing state, in election timeouts.
@@ -14,7 +15,7 @@ const snapshotEvery = 20
 
 // takeSnapshots keeps raft's log short: two to four of its files, or less when little is written.
 func (m *Member) takeSnapshots() {
-	for last := time.Now(); sleep(m.ctx, m.tick()); {
+	for last := time.Now(); sleep.For(m.ctx, m.tick()); {
 		if m.appliedBytes.Load() < m.identity.Layout.raftSegmentSize() && time.Since(last) < snapshotEvery*m.opts.ElectionTimeout {
 			continue
 		}
@@ -52,7 +53,7 @@ func (m *Member) compact() error {
 // updateFiles writes the agreed tables and carries out the agreed deletions. Both are too slow for the path of a put.
 // It also stops a member that cannot write its queues, which as the leader would refuse puts for the whole group.
 func (m *Member) updateFiles() {
-	for sleep(m.ctx, m.pollEvery()) {
+	for sleep.For(m.ctx, m.pollEvery()) {
 		machine, agreed := m.machine.Load(), m.current().Start
 		start, end := machine.Store().Bounds()
 		err := machine.Store().WaitDispatched(m.ctx, end)
@@ -74,7 +75,7 @@ func (m *Member) updateFiles() {
 // watchRemoval asks the other members whether this one is still listed, as long as no leader calls it. Raft tells a
 // removed member nothing.
 func (m *Member) watchRemoval() {
-	for sleep(m.ctx, m.opts.ElectionTimeout) {
+	for sleep.For(m.ctx, m.opts.ElectionTimeout) {
 		own := m.current()
 		if leader, _ := m.raft.Load().LeaderWithID(); leader != "" || own.Index == 0 { // at 0 it has yet to join
 			m.removed.Store(false)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // A hung disk blocks raft's main loop, but not its heartbeats. Such a leader cannot hand over, and nobody replaces it.
@@ -17,7 +19,7 @@ var errStuck = errors.New("this member's disk hangs")
 func (m *Member) yieldWhileStuck() {
 	h, r := &m.health, m.raft.Load()
 	limit := tolerance{least: m.patience()}
-	for sleep(m.ctx, m.sampleEvery()) {
+	for sleep.For(m.ctx, m.sampleEvery()) {
 		wait := m.diskReport().Wait
 		yield := limit.exceeded(wait, time.Now()) && m.othersCanLead(wait) && m.diskReport().Wait >= wait
 		h.yielding.Store(yield)
@@ -128,7 +130,7 @@ func (t yieldingTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 // common outage, and its end, at different moments. So the difference has to last.
 func (t *Term) yieldWhileHidden(ctx context.Context) {
 	m := t.member
-	for lasted := time.Duration(0); m.opts.Findable != nil && sleep(ctx, m.sampleEvery()); {
+	for lasted := time.Duration(0); m.opts.Findable != nil && sleep.For(ctx, m.sampleEvery()); {
 		if lasted += m.sampleEvery(); m.opts.Findable() || t.findableVoter() == "" {
 			lasted = 0
 		}

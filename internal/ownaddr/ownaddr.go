@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // ErrNotYet marks the errors that a change in DNS may cure.
@@ -29,10 +31,8 @@ func Await(ctx context.Context, log *slog.Logger, try func() error) error {
 			logged = time.Now()
 			log.Warn("the member is waiting", "for", "its own DNS name", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, retryEvery) {
 			return fmt.Errorf("%w while the member waited for its own DNS name: %w", ctx.Err(), err)
-		case <-time.After(retryEvery):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -43,20 +44,10 @@ func (s *Service) Lead(ctx context.Context) {
 			s.opts.Logger.Info("delivery of timed messages resumed")
 		}
 		if failing = err != nil; failing {
-			sleep(ctx, lookEvery)
+			sleep.For(ctx, lookEvery)
 		} else {
 			d.wait(ctx)
 		}
-	}
-}
-
-// sleep reports whether the time has passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
@@ -28,7 +29,7 @@ type exportMark struct{ timer, note, period int64 }
 
 // exportChanges exports the state after changes, until ctx ends.
 func (s *Service) exportChanges(ctx context.Context) {
-	for pause, failing := exportEvery, false; sleep(ctx, pause); {
+	for pause, failing := exportEvery, false; sleep.For(ctx, pause); {
 		err := s.updateSwept(ctx, func() error { return s.noteEnded(ctx) })
 		began := time.Now()
 		if err == nil {

@@ -1,0 +1,20 @@
+// Package sleep has a pause that ends with its context.
+package sleep
+
+import (
+	"context"
+	"time"
+)
+
+// For waits until d has passed or ctx has ended. It reports whether ctx is still live.
+func For(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
