@@ -8,13 +8,13 @@ import (
 	"path"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
 
 	"github.com/edsrzf/mmap-go"
 
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/volume"
 )
@@ -254,7 +254,7 @@ func (d *osFS) readDir(name string) ([]fs.DirEntry, error) {
 	for i, info := range infos {
 		entries[i] = fs.FileInfoToDirEntry(info)
 	}
-	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	fileinfo.Sort(entries)
 	return entries, errors.Join(err, f.Close())
 }
 

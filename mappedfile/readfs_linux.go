@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 )
 
 // standardFS is what os.DirFS implements.
@@ -72,25 +74,11 @@ func listRegular(fd int) (entries []fs.DirEntry, ok bool) {
 		if unix.Fstatat(fd, name, &s, unix.AT_SYMLINK_NOFOLLOW) != nil || s.Mode&unix.S_IFMT != unix.S_IFREG {
 			return nil, false
 		}
-		entries = append(entries, fs.FileInfoToDirEntry(&regularInfo{name, s.Size, fs.FileMode(s.Mode).Perm(), s.Mtim}))
+		info := fileinfo.New(name, s.Size, fs.FileMode(s.Mode).Perm(), time.Unix(s.Mtim.Unix()))
+		entries = append(entries, fs.FileInfoToDirEntry(info))
 	}
 	return entries, true
 }
-
-// regularInfo is the fs.FileInfo of a regular file.
-type regularInfo struct {
-	name     string
-	size     int64
-	perm     fs.FileMode
-	modified unix.Timespec
-}
-
-func (i *regularInfo) Name() string       { return i.name }
-func (i *regularInfo) Size() int64        { return i.size }
-func (i *regularInfo) Mode() fs.FileMode  { return i.perm }
-func (i *regularInfo) ModTime() time.Time { return time.Unix(i.modified.Unix()) }
-func (i *regularInfo) IsDir() bool        { return false }
-func (i *regularInfo) Sys() any           { return nil }
 
 // Open implements fs.FS.
 func (s readFS) Open(name string) (fs.File, error) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 )
 
 // Folder describes a top-level folder of a store whose files are spread over other directories.
@@ -229,58 +231,40 @@ func (d *splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 		}
 		return d.withFolder(entries)
 	}
-	var all []fs.DirEntry
-	holders := make(map[string]string)
 	found := false
-	for _, files := range d.layers() {
+	list := func(files *osFS) ([]fs.DirEntry, error) {
 		entries, err := files.ReadDir(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, err
+			return nil, nil
 		}
 		found = true
-		for _, e := range entries {
-			if other, twice := holders[e.Name()]; !twice {
-				all = append(all, e)
-			} else if _, isSegment := ParseSegmentName(e.Name()); isSegment {
-				return nil, &CorruptError{File: path.Join(name, e.Name()), Err: fmt.Errorf(
-					"the file exists in both %s and %s: move the wrong one away", other, files.root.Name())}
-			}
-			holders[e.Name()] = files.root.Name()
-		}
+		return entries, err
 	}
+	all, err := fileinfo.Merge(d.layers(), list, func(file string, first, second *osFS) error {
+		if _, isSegment := ParseSegmentName(file); !isSegment {
+			return nil
+		}
+		return &CorruptError{File: path.Join(name, file), Err: fmt.Errorf(
+			"the file exists in both %s and %s: move the wrong one away", first.root.Name(), second.root.Name())}
+	})
 	if !found {
 		return nil, notThere("open", name)
 	}
-	slices.SortFunc(all, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	return all, nil
+	return all, err
 }
 
 // withFolder adds the folder to the root's entries, replacing an entry of the same name.
 func (d *splitFS) withFolder(entries []fs.DirEntry) ([]fs.DirEntry, error) {
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == d.folder })
 	layers := d.layers()
 	if len(layers) == 0 {
-		return entries, nil
+		return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == d.folder }), nil
 	}
 	info, err := layers[0].root.Stat(".")
 	if err != nil {
 		return nil, err
 	}
-	i, _ := slices.BinarySearchFunc(entries, d.folder, func(e fs.DirEntry, name string) int { return strings.Compare(e.Name(), name) })
-	return slices.Insert(entries, i, fs.FileInfoToDirEntry(folderInfo{info, d.folder})), nil
+	return fileinfo.With(entries, fileinfo.Renamed(info, d.folder)), nil
 }
-
-// folderInfo describes a directory under another name.
-type folderInfo struct {
-	fs.FileInfo
-	name string
-}
-
-// Name returns the folder's name in the store.
-func (i folderInfo) Name() string { return i.name }
 
 func (d *splitFS) SyncDir(name string) error {
 	if !d.within(name) {

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"time"
 
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -23,7 +23,7 @@ func (r readFS) Open(name string) (fs.File, error) {
 	if err == nil {
 		size, err := f.Size()
 		if err == nil {
-			return &readFile{File: f, info: fileInfo{path.Base(name), size}}, nil
+			return &readFile{File: f, info: fileinfo.File(path.Base(name), size)}, nil
 		}
 		err = errors.Join(err, f.Close())
 		if _, listed := r.ReadDir(name); listed != nil {
@@ -63,7 +63,7 @@ func (r readFS) Stat(name string) (fs.FileInfo, error) {
 // readFile is an open file.
 type readFile struct {
 	mappedfile.File
-	info fileInfo
+	info fs.FileInfo
 	pos  int64
 }
 
@@ -84,7 +84,7 @@ func (f *readFile) Read(b []byte) (int, error) {
 type folder struct{ name string }
 
 // Stat implements fs.File.
-func (d folder) Stat() (fs.FileInfo, error) { return folderInfo{fileInfo{name: d.name}}, nil }
+func (d folder) Stat() (fs.FileInfo, error) { return fileinfo.Folder(d.name), nil }
 
 // Read implements fs.File.
 func (d folder) Read([]byte) (int, error) {
@@ -93,36 +93,3 @@ func (d folder) Read([]byte) (int, error) {
 
 // Close implements fs.File.
 func (d folder) Close() error { return nil }
-
-// fileInfo describes a regular file.
-type fileInfo struct {
-	name string
-	size int64
-}
-
-// Name implements fs.FileInfo.
-func (i fileInfo) Name() string { return i.name }
-
-// Size implements fs.FileInfo.
-func (i fileInfo) Size() int64 { return i.size }
-
-// Mode implements fs.FileInfo.
-func (i fileInfo) Mode() fs.FileMode { return 0o444 }
-
-// ModTime implements fs.FileInfo. The time is unknown.
-func (i fileInfo) ModTime() time.Time { return time.Time{} }
-
-// IsDir implements fs.FileInfo.
-func (i fileInfo) IsDir() bool { return false }
-
-// Sys implements fs.FileInfo.
-func (i fileInfo) Sys() any { return nil }
-
-// folderInfo describes a directory.
-type folderInfo struct{ fileInfo }
-
-// Mode implements fs.FileInfo.
-func (i folderInfo) Mode() fs.FileMode { return fs.ModeDir | 0o555 }
-
-// IsDir implements fs.FileInfo.
-func (i folderInfo) IsDir() bool { return true }

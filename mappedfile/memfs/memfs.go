@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -278,23 +279,9 @@ func pathError(op, name string, err error) error { return &fs.PathError{Op: op, 
 
 // info describes a node at the time of the call.
 func (n *node) info(name string) fs.FileInfo {
-	i := info{name: name, mode: n.mode}
-	if n.file != nil {
-		i.size, i.modTime = n.file.stat()
+	if n.file == nil {
+		return fileinfo.New(name, 0, n.mode, time.Time{})
 	}
-	return i
+	size, modified := n.file.stat()
+	return fileinfo.New(name, size, n.mode, modified)
 }
-
-type info struct {
-	name    string
-	size    int64
-	mode    fs.FileMode
-	modTime time.Time
-}
-
-func (i info) Name() string       { return i.name }
-func (i info) Size() int64        { return i.size }
-func (i info) Mode() fs.FileMode  { return i.mode }
-func (i info) ModTime() time.Time { return i.modTime }
-func (i info) IsDir() bool        { return i.mode.IsDir() }
-func (i info) Sys() any           { return nil }
