@@ -239,5 +239,5 @@ func (d *Dir) savePositions(positions map[string]int64) error {
 	if err != nil {
 		return err
 	}
-	return removeDurably(d.fsys, PositionFile+".bak")
+	return safefile.Remove(d.fsys, PositionFile+".bak")
 }

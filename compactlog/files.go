@@ -83,30 +83,6 @@ func makeDirs(fsys mappedfile.FS, dirs ...string) (err error) {
 	return err
 }
 
-// removeDurably removes a file or an empty folder, which may be missing.
-func removeDurably(fsys mappedfile.FS, name string) error {
-	if err := fsys.Remove(name); err != nil {
-		return unlessMissing(err)
-	}
-	return fsys.SyncDir(path.Dir(name))
-}
-
-// removeAll durably removes a folder, which may be missing.
-func removeAll(fsys mappedfile.FS, dir string) error {
-	entries, err := fsys.ReadDir(dir)
-	for _, e := range entries {
-		if name := path.Join(dir, e.Name()); e.IsDir() {
-			err = cmp.Or(err, removeAll(fsys, name))
-		} else {
-			err = cmp.Or(err, fsys.Remove(name))
-		}
-	}
-	if err != nil {
-		return unlessMissing(err)
-	}
-	return removeDurably(fsys, dir)
-}
-
 // create makes a file appear whole, with its full length, because RocketMQ does not start otherwise.
 func (l *Log) create(name string, content []byte, size int64) error {
 	fsys, temporary := l.dir.fsys, path.Join(l.scratch, "file")

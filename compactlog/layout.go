@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -168,13 +169,13 @@ func (l *Log) settle(y *layout) error {
 	steps := []func() error{
 		func() error { return l.keepOnly(l.logDir, y.logFiles, y.logs) },
 		func() error { return l.keepOnly(l.unitDir, y.unitFiles, y.units) },
-		func() error { return removeAll(fsys, path.Join(l.unitDir, theirOutput)) },
-		func() error { return removeAll(fsys, path.Join(l.logDir, theirOutput)) },
+		func() error { return safefile.RemoveAll(fsys, path.Join(l.unitDir, theirOutput)) },
+		func() error { return safefile.RemoveAll(fsys, path.Join(l.logDir, theirOutput)) },
 	}
 	if y.plan != nil {
 		steps = append(steps,
 			func() error { return l.dir.setCovered(l.name, y.plan.Covered) },
-			func() error { return removeDurably(fsys, path.Join(l.logDir, planFile)) })
+			func() error { return safefile.Remove(fsys, path.Join(l.logDir, planFile)) })
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

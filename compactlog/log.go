@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -54,7 +55,7 @@ func (d *Dir) Open(n Name) (*Log, error) {
 	l := d.New(n)
 	err := l.load()
 	if err == nil && !d.readOnly {
-		l.hasFolders, err = false, removeAll(d.fsys, l.scratch)
+		l.hasFolders, err = false, safefile.RemoveAll(d.fsys, l.scratch)
 	}
 	if err := errors.Join(err, l.files.closeAll()); err != nil {
 		return nil, err

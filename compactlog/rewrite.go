@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -35,7 +36,7 @@ func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) er
 				return fmt.Errorf("rewrite %s: the newest file is not sealed", l.logDir)
 			}
 		}
-		return removeAll(l.dir.fsys, out.scratch)
+		return safefile.RemoveAll(l.dir.fsys, out.scratch)
 	})
 	if err != nil || last.Records == 0 {
 		return err
@@ -55,7 +56,7 @@ func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) er
 		if l.failure != nil { // the plan may need the new files
 			return err
 		}
-		return errors.Join(err, removeAll(l.dir.fsys, out.scratch))
+		return errors.Join(err, safefile.RemoveAll(l.dir.fsys, out.scratch))
 	})
 }
 
@@ -197,10 +198,10 @@ func (l *Log) removePair(p *pair) error { return errors.Join(l.files.closeAll(),
 
 // unlink removes the queue file first, because a queue file alone stands for lost records.
 func (l *Log) unlink(p *pair) error {
-	if err := removeDurably(l.dir.fsys, p.Units); err != nil {
+	if err := safefile.Remove(l.dir.fsys, p.Units); err != nil {
 		return err
 	}
-	return removeDurably(l.dir.fsys, p.Log)
+	return safefile.Remove(l.dir.fsys, p.Log)
 }
 
 // Remove durably removes the files whose records all lie below a queue offset, oldest first. That needs no room on the disk.
@@ -224,8 +225,8 @@ func (l *Log) Remove(before int64) error {
 		l.synced, l.hasFolders = 0, false
 		l.failure = l.setCovered(0)
 		for _, root := range []string{OwnRoot, UnitRoot, LogRoot} {
-			l.failure = errors.Join(l.failure, removeAll(l.dir.fsys, path.Join(root, l.name.String())))
-			_ = removeDurably(l.dir.fsys, path.Join(root, l.name.Topic)) // other queues may remain
+			l.failure = errors.Join(l.failure, safefile.RemoveAll(l.dir.fsys, path.Join(root, l.name.String())))
+			_ = safefile.Remove(l.dir.fsys, path.Join(root, l.name.Topic)) // other queues may remain
 		}
 		return l.failure
 	})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 
 	"github.com/rocketstore/rocketstore/internal/safefile"
 )
@@ -36,12 +35,7 @@ const (
 
 // readFile returns the content of a file, or a [*DamageError] if it is longer than limit.
 func readFile[F File](fsys FS[F], name string, limit int64) (b []byte, err error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if b, err = safefile.ReadSized(name, f, limit); errors.Is(err, safefile.ErrTooLarge) {
+	if b, err = safefile.Read(fsys, name, limit); errors.Is(err, safefile.ErrTooLarge) {
 		return nil, damage(name, errors.Unwrap(err))
 	}
 	return b, err

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/audit"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/pinned"
+	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -27,10 +28,10 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 	var made mappedfile.FS
 	scratch := path.Join(derive.KeepDir(r.fsys), "compaction.new")
 	if !r.DryRun && !r.dry {
-		if err := removeTree(r.fsys, scratch); err != nil {
+		if err := safefile.RemoveAll(r.fsys, scratch); err != nil {
 			return nil, err
 		}
-		defer func() { _ = removeTree(r.fsys, scratch) }() // a leftover only costs space
+		defer func() { _ = safefile.RemoveAll(r.fsys, scratch) }() // a leftover only costs space
 		made = subFS{r.fsys, scratch}
 	}
 	store := audit.StoreOf(ctx, r.dir)
@@ -88,22 +89,6 @@ func (p *plan) archivesStay() string {
 		return "; compaction logs and tiered storage keep their copies of the lost messages"
 	}
 	return ""
-}
-
-// removeTree removes a folder, which may be missing.
-func removeTree(fsys mappedfile.FS, dir string) error {
-	entries, err := fsys.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	for _, e := range entries {
-		if name := path.Join(dir, e.Name()); e.IsDir() {
-			err = errors.Join(err, removeTree(fsys, name))
-		} else {
-			err = errors.Join(err, fsys.Remove(name))
-		}
-	}
-	return errors.Join(err, fsys.Remove(dir))
 }
 
 // subFS is a folder of a store as a store of its own.

@@ -138,12 +138,7 @@ func readJournals(fsys mappedfile.FS) (all []*Journal, next int, err error) {
 }
 
 func readJournal(fsys mappedfile.FS, name string) (j *Journal, err error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	b, err := safefile.ReadSized(name, f, maxJournal)
+	b, err := safefile.Read(fsys, name, maxJournal)
 	if errors.Is(err, safefile.ErrTooLarge) {
 		return nil, &mappedfile.CorruptError{File: name, Offset: maxJournal, Err: errors.Unwrap(err)}
 	}

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"maps"
 	"math"
-	"os"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/safefile"
@@ -73,14 +72,10 @@ func (t *Table) Save(fsys mappedfile.FS, name string) error {
 
 // Read reads a file. A missing one is empty, and a damaged one gives a [*mappedfile.CorruptError].
 func Read(fsys mappedfile.FS, name string) (*Table, error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+	b, err := safefile.Read(fsys, name, maxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return NewTable(), nil
 	} else if err != nil {
-		return nil, err
-	}
-	b, err := safefile.ReadSized(name, f, maxFile)
-	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
 	t, err := DecodeTable(b)

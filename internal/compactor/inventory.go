@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/reader"
@@ -102,16 +100,7 @@ func (s *Service) takeInventory(ctx context.Context, logStart int64) error {
 
 func (s *Service) dropInventory() error {
 	s.inventory = nil
-	return removeDurably(s.opts.FS, inventoryFile)
-}
-
-func removeDurably(fsys mappedfile.FS, name string) error {
-	if err := fsys.Remove(name); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	return fsys.SyncDir(path.Dir(name))
+	return safefile.Remove(s.opts.FS, inventoryFile)
 }
 
 // checkInventory makes a member want the files that it has lost. It runs before anything is copied, which would hide the loss.
@@ -148,12 +137,7 @@ func (s *Service) checkInventory() (err error) {
 }
 
 func (s *Service) readFile(name string) ([]byte, error) {
-	f, err := s.opts.FS.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // only read
-	return safefile.ReadSized(name, f, maxInventory)
+	return safefile.Read(s.opts.FS, name, maxInventory)
 }
 
 // tolerates reports whether opening goes on after an error, because other members can replace the files.
@@ -183,7 +167,7 @@ func (s *Service) Wants() bool { return s.incomplete.Load() }
 
 // Complete lets the member go on with the files that it has.
 func (s *Service) Complete() error {
-	err := cmp.Or(s.unreadable, removeDurably(s.opts.FS, WantedFile))
+	err := cmp.Or(s.unreadable, safefile.Remove(s.opts.FS, WantedFile))
 	s.incomplete.Store(err != nil)
 	return err
 }

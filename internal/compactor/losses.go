@@ -41,7 +41,7 @@ func (s *Service) saveHeads() {
 		return
 	}
 	if s.heads = text; len(heads) == 0 || safefile.Replace(s.opts.FS, headsFile, text, 0o640) != nil {
-		_ = removeDurably(s.opts.FS, headsFile) // an old one can cause a needless warning
+		_ = safefile.Remove(s.opts.FS, headsFile) // an old one can cause a needless warning
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"os"
 	"path"
 	"slices"
 
@@ -34,15 +33,11 @@ type journal struct {
 
 // loadJournal reads the journal of an interrupted run, or returns a new one.
 func loadJournal(fsys mappedfile.FS) (j *journal, found bool, err error) {
-	f, err := fsys.OpenFile(derive.EraseJournal, os.O_RDONLY, 0)
+	b, err := safefile.Read(fsys, derive.EraseJournal, maxJournal)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &journal{Version: journalVersion, Salt: []byte(rand.Text()), Pieces: map[uint64]bool{}}, false, nil
 	}
 	if err != nil {
-		return nil, false, err
-	}
-	b, err := safefile.ReadSized(derive.EraseJournal, f, maxJournal)
-	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, false, err
 	}
 	if j, err = decodeJournal(b); err != nil {

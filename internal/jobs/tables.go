@@ -127,12 +127,8 @@ func (s *Service) loadOrders() (revive.Orders, error) {
 }
 
 func (s *Service) readOrders(name string) (revive.Orders, error) {
-	f, err := s.FS.OpenFile(name, os.O_RDONLY, 0)
+	text, err := safefile.Read(s.FS, name, maxOrderFile)
 	if err != nil {
-		return nil, err
-	}
-	text, err := safefile.ReadSized(name, f, maxOrderFile)
-	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
 	if len(text) == 0 {

@@ -28,9 +28,25 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 	return ReadAll(path, f, info.Size(), limit)
 }
 
+// Opener is the part of a store's file layer that [Read] needs.
+type Opener[F Sized] interface {
+	OpenFile(name string, flag int, perm fs.FileMode) (F, error)
+}
+
+// Read is [ReadFile] for a file of a store.
+func Read[F Sized](fsys Opener[F], name string, limit int64) ([]byte, error) {
+	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // only read
+	return ReadSized(name, f, limit)
+}
+
 // Sized is an open file of a store.
 type Sized interface {
 	io.ReaderAt
+	io.Closer
 	Size() (int64, error)
 }
 

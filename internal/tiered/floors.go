@@ -28,7 +28,7 @@ type floors struct {
 }
 
 func (f *floors) load(store mappedfile.FS) error {
-	b, err := readFile(store, FloorsFile)
+	b, err := safefile.Read(store, FloorsFile, maxJSON)
 	if err == nil {
 		b, _ = fastjson.ToUTF8(b)
 		err = json.Unmarshal(b, &f.saved)

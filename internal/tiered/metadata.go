@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -36,7 +35,7 @@ type listed struct{ start, size, firstTime int64 }
 // loadMetadata falls back to the backup, or to an empty result. The error says why.
 func loadMetadata(store mappedfile.FS) (m metadata, problem error) {
 	for _, name := range []string{MetadataFile, MetadataFile + ".bak"} {
-		b, err := readFile(store, name)
+		b, err := safefile.Read(store, name, maxJSON)
 		if err == nil {
 			if m, err = decodeMetadata(b); err == nil {
 				return m, problem
@@ -45,15 +44,6 @@ func loadMetadata(store mappedfile.FS) (m metadata, problem error) {
 		problem = cmp.Or(problem, err)
 	}
 	return metadata{}, problem
-}
-
-func readFile(fsys mappedfile.FS, name string) ([]byte, error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // nothing was written
-	return safefile.ReadSized(name, f, maxJSON)
 }
 
 func decodeMetadata(b []byte) (metadata, error) {

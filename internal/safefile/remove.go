@@ -1,0 +1,46 @@
+package safefile
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"path"
+)
+
+// Remover is the part of a store's file layer that [Remove] and [RemoveAll] need.
+type Remover interface {
+	ReadDir(name string) ([]fs.DirEntry, error)
+	Remove(name string) error
+	SyncDir(name string) error
+}
+
+// Remove durably removes a file or an empty folder, which may be missing.
+func Remove(fsys Remover, name string) error {
+	if err := fsys.Remove(name); err != nil {
+		return unlessMissing(err)
+	}
+	return fsys.SyncDir(path.Dir(name))
+}
+
+// RemoveAll durably removes a folder, which may be missing.
+func RemoveAll(fsys Remover, dir string) error {
+	entries, err := fsys.ReadDir(dir)
+	for _, e := range entries {
+		if name := path.Join(dir, e.Name()); e.IsDir() {
+			err = cmp.Or(err, RemoveAll(fsys, name))
+		} else {
+			err = cmp.Or(err, fsys.Remove(name))
+		}
+	}
+	if err != nil {
+		return unlessMissing(err)
+	}
+	return Remove(fsys, dir)
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
