@@ -109,7 +109,7 @@ func (s *Store) countContents() (stats Stats) {
 	stats.Timers, stats.OldestTimer, stats.TimerLag = timers.Waiting, timers.Age, timers.Lag
 	stats.Jobs, stats.OldestJob = s.jobs.Stats()
 	for q := range s.queues.All() {
-		if first, end := s.visible(q); !systopic.ReadByStore(q.Topic()) && !systopic.OfTimers(q.Topic()) && !s.keeper.IsDeleted(q) {
+		if first, end := s.visible(q); !systopic.OfStore(q.Topic()) && !s.keeper.IsDeleted(q) {
 			stats.Queues, stats.Messages = stats.Queues+1, stats.Messages+end-first
 		}
 	}

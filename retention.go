@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -188,7 +189,7 @@ type retainer struct {
 	// reclaims is false for a tool or a backup: a store with HoldDelayed that has no rules, and has removed nothing itself.
 	reclaims atomic.Bool
 
-	mu        turn              // held during a run; guards the fields below
+	mu        service.Turn      // held during a run; guards the fields below
 	trimmedTo int64             // log start to which the derived files were last trimmed, or -1
 	swept     time.Time         // last removal of idle queues
 	idle      config.IdleQueues // next offsets of queues whose files do not show them
@@ -199,15 +200,9 @@ type retainer struct {
 	yielding  bool   // the log has said that owed messages keep a due segment
 }
 
-// turn is a lock that may be held during a pause. A sync.Mutex would stop the clock of package testing/synctest.
-type turn chan struct{}
-
-func (t turn) Lock()   { t <- struct{}{} }
-func (t turn) Unlock() { <-t }
-
 func newRetainer(store *Store) *retainer {
 	r := &retainer{
-		store: store, mu: make(turn, 1), rules: &store.opts.Retention, trimmedTo: -1, swept: time.Now(), idle: config.IdleQueues{},
+		store: store, mu: service.NewTurn(), rules: &store.opts.Retention, trimmedTo: -1, swept: time.Now(), idle: config.IdleQueues{},
 		ages: reader.NewSegmentAges(store.log, store.queues),
 	}
 	r.reclaims.Store(!store.opts.HoldDelayed || r.rules.automatic())
@@ -217,7 +212,7 @@ func newRetainer(store *Store) *retainer {
 }
 
 // deleting reports whether a run is under way.
-func (r *retainer) deleting() bool { return len(r.mu) > 0 }
+func (r *retainer) deleting() bool { return r.mu.Held() }
 
 // wait blocks until a running Expire has ended, which it does at its next step once dispatch has stopped.
 func (r *retainer) wait() {

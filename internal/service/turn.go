@@ -5,18 +5,27 @@ import (
 	"sync"
 )
 
-// Turn is a lock that may be held during a commit. A sync.Mutex would ignore the contexts of those who wait, and stop the clock of
-// package testing/synctest.
+// Turn is a lock that may be held during a commit or a pause. A sync.Mutex would ignore the contexts of those who wait, and
+// stop the clock of package testing/synctest.
 type Turn chan struct{}
 
 // NewTurn returns a free turn.
 func NewTurn() Turn { return make(Turn, 1) }
 
+// Lock waits for the turn, however long that takes.
+func (t Turn) Lock() { t <- struct{}{} }
+
+// Unlock ends the turn.
+func (t Turn) Unlock() { <-t }
+
+// Held reports whether anyone has the turn.
+func (t Turn) Held() bool { return len(t) > 0 }
+
 // Do calls f with the turn held, unless ctx ends first.
 func (t Turn) Do(ctx context.Context, f func() error) error {
 	select {
 	case t <- struct{}{}:
-		defer func() { <-t }()
+		defer t.Unlock()
 		return f()
 	case <-ctx.Done():
 		return ctx.Err()
