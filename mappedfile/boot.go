@@ -8,6 +8,3 @@ func BootID(fsys FS) string {
 	}
 	return ""
 }
-
-// BootID returns the kernel's boot id.
-func (*osFS) BootID() string { return bootID() }

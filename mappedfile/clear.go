@@ -3,6 +3,8 @@ package mappedfile
 import (
 	"fmt"
 	"path"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // Clear durably removes all segments, oldest first, and then the directory if it is empty. The queue restarts at off, as
@@ -34,7 +36,7 @@ func (q *Queue) Clear(off int64) error {
 	switch {
 	case err == nil:
 		return nil
-	case lacksFiles(err):
+	case osfs.LacksFiles(err):
 		return fmt.Errorf("clear %s: %w", q.dir, err)
 	}
 	return q.fail(fmt.Errorf("clear %s: %w", q.dir, err))

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // createFile creates a segment's file and reserves its blocks, or reuses an all-zero file from an earlier failure. On
@@ -38,7 +40,7 @@ func (q *Queue) createFile(s *segment) (File, error) {
 // refuses the short file that a kill could otherwise leave. If the directory is on another disk than the store's root, a
 // rename is impossible and the file is created in place.
 func (q *Queue) createSized(name string) (File, error) {
-	aside := asideName(name)
+	aside := osfs.AsideName(name)
 	f, err := q.openSized(aside)
 	if err == nil {
 		if err = q.fsys.Rename(aside, name); err == nil {
@@ -48,7 +50,7 @@ func (q *Queue) createSized(name string) (File, error) {
 			return nil, errors.Join(err, left)
 		}
 	}
-	if !crossesDevices(err) && !errors.Is(err, syscall.ENOSPC) { // only the root's disk may be full
+	if !osfs.CrossesDevices(err) && !errors.Is(err, syscall.ENOSPC) { // only the root's disk may be full
 		return nil, err
 	}
 	return q.openSized(name)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // nextBudget returns the budget that counts the queue's next mapping, or nil. Once the descriptors are used up, one of
@@ -13,8 +15,7 @@ func (q *Queue) nextBudget() *Budget {
 	if b == nil || b.detached == nil || !q.opts.Many || !b.full() {
 		return b
 	}
-	switch q.fsys.(type) {
-	case *osFS, *splitFS: // another file layer may need the file for its mapping
+	if _, ok := q.fsys.(osFS); ok { // another file layer may need the file for its mapping
 		return b.detached
 	}
 	return b
@@ -26,8 +27,8 @@ func (h *handle) chooseBudget() {
 	if h.budget = q.nextBudget(); h.budget == q.opts.Budget {
 		return
 	}
-	f := h.file.(*osFile)
-	h.file = &detachedFile{seg: h.seg, dir: f.dir}
+	f := h.file.(osFile)
+	h.file = &detachedFile{seg: h.seg, dir: f.Dir()}
 	if err := f.Close(); err != nil {
 		q.opts.Logger.Warn("closing a mapped segment", "file", h.seg.name, "err", err)
 	}
@@ -37,7 +38,7 @@ func (h *handle) chooseBudget() {
 // mapping rarely need one.
 type detachedFile struct {
 	seg *segment
-	dir *osFS
+	dir *osfs.Dir
 }
 
 // errReopen marks the error of a call that did nothing, because its detached file could not be opened.
@@ -46,8 +47,8 @@ var errReopen = errors.New("reopen a mapped file")
 // use calls do with the open file. Unlike OpenFile it never replaces a hard-linked file with a copy, because the mapping
 // would keep writing to the old one.
 func (d *detachedFile) use(flag int, do func(f File) error) error {
-	f := &osFile{dir: d.dir, name: d.seg.name}
-	if err := d.seg.q.withFiles(func() (err error) { f.File, err = d.dir.openRegular(f.name, flag, 0); return err }); err != nil {
+	var f osFile
+	if err := d.seg.q.withFiles(func() (err error) { f.File, err = d.dir.OpenInPlace(d.seg.name, flag); return err }); err != nil {
 		return fmt.Errorf("%w: %w", errReopen, err)
 	}
 	return errors.Join(do(f), f.Close())
@@ -97,6 +98,6 @@ func (d *detachedFile) CopiesOnWrite() (copies bool) {
 }
 
 func (d *detachedFile) Usage() (u Usage, err error) {
-	err = d.use(os.O_RDONLY, func(f File) (err error) { u, err = f.(*osFile).Usage(); return err })
+	err = d.use(os.O_RDONLY, func(f File) (err error) { u, err = f.(osFile).Usage(); return err })
 	return u, err
 }

@@ -3,6 +3,8 @@ package mappedfile
 import (
 	"errors"
 	"fmt"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // Errors that callers branch on.
@@ -12,9 +14,9 @@ var (
 	// ErrClosed is returned for any use after Close.
 	ErrClosed = errors.New("closed")
 	// ErrLocked means that another writer holds the store directory.
-	ErrLocked = errors.New("locked by another writer")
+	ErrLocked = osfs.ErrLocked
 	// ErrReadOnly is returned for a write in read-only mode.
-	ErrReadOnly = errors.New("opened read-only")
+	ErrReadOnly = osfs.ErrReadOnly
 	// ErrOutOfRange means that the queue does not contain the offset.
 	ErrOutOfRange = errors.New("offset out of range")
 	// ErrSegmentFull means that the bytes do not fit in the last segment. Nothing was written.

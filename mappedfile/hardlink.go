@@ -1,12 +1,8 @@
 package mappedfile
 
 import (
-	"errors"
-	"io"
 	"io/fs"
 	"os"
-	"path"
-	"strings"
 )
 
 // sharer is an [FS] that detects hard links, which snapshots use. It replaces a linked file with a private copy before
@@ -84,63 +80,4 @@ func sameFile(a, b File) bool {
 		}
 	}
 	return os.SameFile(infos[0], infos[1])
-}
-
-// Linked reports whether a file has another hard link, for example in a snapshot.
-func (d *osFS) Linked(name string) bool {
-	info, err := d.stat(name)
-	return err == nil && info.Mode().IsRegular() && links(info) > 1
-}
-
-// unshare replaces a hard-linked file with a copy. It closes f and opens the copy.
-func (d *osFS) unshare(name string, f *os.File, flag int) (_ *os.File, err error) {
-	info, err := f.Stat()
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	aside := d.asideOf(name, info)
-	to, err := d.openInRoot(aside, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
-	if err != nil {
-		return nil, errors.Join(d.located(name, err), f.Close())
-	}
-	_, err = io.Copy(to, io.NewSectionReader(f, 0, info.Size()))
-	if err == nil {
-		err = syncFile(to)
-	}
-	if err = errors.Join(err, to.Close(), f.Close()); err == nil {
-		err = d.Rename(aside, name)
-	}
-	if err != nil {
-		return nil, errors.Join(err, d.root.Remove(d.path(aside)))
-	}
-	d.newCopies.Store(name, nil)
-	if err := d.syncCopyName(name); err != nil {
-		return nil, err
-	}
-	return d.openRegular(name, flag&^(os.O_CREATE|os.O_TRUNC|os.O_EXCL), 0)
-}
-
-// syncCopyName makes the name of a new copy durable. Until then a power cut would bring back the old file, so the copy must
-// not be written. It does nothing for other files.
-func (d *osFS) syncCopyName(name string) error {
-	if _, ok := d.newCopies.Load(name); !ok {
-		return nil
-	}
-	if err := d.SyncDir(path.Dir(name)); err != nil {
-		return err
-	}
-	d.newCopies.Delete(name)
-	return nil
-}
-
-// asideOf returns the temporary name for a copy. It is in the store's root, unless the file is on another device. Then it
-// is in the file's top-level folder, so that the rename works.
-func (d *osFS) asideOf(name string, file fs.FileInfo) string {
-	aside := asideName(name)
-	root, err := d.root.Stat(".")
-	if d.under == "" && (err != nil || device(root) == device(file)) {
-		return aside
-	}
-	top, _, _ := strings.Cut(name, "/")
-	return path.Join(top, aside)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/volume"
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // IOFS reads a store from any fs.FS, such as a zip archive or an embedded image. Writes return [ErrReadOnly]. A file
@@ -22,7 +23,7 @@ type ioFS struct{ fs fs.FS }
 
 func (d ioFS) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 	if flag != os.O_RDONLY {
-		return nil, refuse("open", name)
+		return nil, osfs.ReadOnlyError("open", name)
 	}
 	f, err := d.fs.Open(path.Clean(name))
 	if err != nil {
@@ -44,11 +45,11 @@ func (d ioFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	return volume.ReadDir(d.fs, path.Clean(name))
 }
 
-func (d ioFS) MkdirAll(name string, _ fs.FileMode) error { return refuse("mkdir", name) }
-func (d ioFS) Rename(name, _ string) error               { return refuse("rename", name) }
-func (d ioFS) Remove(name string) error                  { return refuse("remove", name) }
-func (d ioFS) SyncDir(name string) error                 { return refuse("sync", name) }
-func (d ioFS) Lock(name string) (io.Closer, error)       { return nil, refuse("lock", name) }
+func (d ioFS) MkdirAll(name string, _ fs.FileMode) error { return osfs.ReadOnlyError("mkdir", name) }
+func (d ioFS) Rename(name, _ string) error               { return osfs.ReadOnlyError("rename", name) }
+func (d ioFS) Remove(name string) error                  { return osfs.ReadOnlyError("remove", name) }
+func (d ioFS) SyncDir(name string) error                 { return osfs.ReadOnlyError("sync", name) }
+func (d ioFS) Lock(name string) (io.Closer, error)       { return nil, osfs.ReadOnlyError("lock", name) }
 
 // maxLoaded bounds the bytes of a file that is loaded into memory. RocketMQ cannot map a larger file.
 const maxLoaded = 2 << 30
@@ -92,7 +93,7 @@ func (f *ioFile) readerAt() (io.ReaderAt, error) {
 
 func (f *ioFile) Map(size int64, access Access) (Mapping, error) {
 	if access != ReadOnly {
-		return nil, refuse("map", f.name)
+		return nil, osfs.ReadOnlyError("map", f.name)
 	}
 	if size <= 0 || size > f.size || int64(int(size)) != size {
 		return nil, &fs.PathError{Op: "map", Path: f.name, Err: fmt.Errorf("cannot map %d of %d bytes", size, f.size)}
@@ -108,10 +109,10 @@ func (f *ioFile) Map(size int64, access Access) (Mapping, error) {
 	return &heapMapping{b.Bytes()}, nil
 }
 
-func (f *ioFile) WriteAt([]byte, int64) (int, error) { return 0, refuse("write", f.name) }
-func (f *ioFile) Allocate(int64, int64) error        { return refuse("allocate", f.name) }
-func (f *ioFile) Truncate(int64) error               { return refuse("truncate", f.name) }
-func (f *ioFile) Sync() error                        { return refuse("sync", f.name) }
+func (f *ioFile) WriteAt([]byte, int64) (int, error) { return 0, osfs.ReadOnlyError("write", f.name) }
+func (f *ioFile) Allocate(int64, int64) error        { return osfs.ReadOnlyError("allocate", f.name) }
+func (f *ioFile) Truncate(int64) error               { return osfs.ReadOnlyError("truncate", f.name) }
+func (f *ioFile) Sync() error                        { return osfs.ReadOnlyError("sync", f.name) }
 
 type heapMapping struct{ b []byte }
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"log/slog"
 	"syscall"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // FitBudget returns a budget of maxMapped segments, capped at half of the process's limits on file descriptors and
@@ -12,12 +14,12 @@ import (
 func FitBudget(maxMapped int, logger *slog.Logger) *Budget {
 	b := NewBudget(maxMapped)
 	name, mappings := "", b.max
-	for _, l := range processLimits() {
-		half := max(l.most/2, 1)
+	for _, l := range osfs.ProcessLimits() {
+		half := max(l.Most/2, 1)
 		if half < b.max {
-			b.max, name = half, l.name
+			b.max, name = half, l.Name
 		}
-		if l.ofMappings {
+		if l.OfMappings {
 			mappings = min(mappings, half)
 		}
 	}
@@ -35,13 +37,6 @@ const enoughFiles = 2048
 
 const fewerFiles = "fewer files stay open than MaxMapped allows, because of a limit of the process; with many queues this is slower"
 
-// limit is a resource limit of the process.
-type limit struct {
-	name       string
-	most       int
-	ofMappings bool // it also counts mappings without a descriptor
-}
-
 // withFiles retries f with fewer mapped segments while it fails for lack of descriptors or mappings. When f fails, it must
 // undo its own work.
 func (q *Queue) withFiles(f func() error) error {
@@ -51,7 +46,7 @@ func (q *Queue) withFiles(f func() error) error {
 			return err
 		}
 		freed, first := q.opts.Budget.shrink()
-		if detached := q.opts.Budget.detached; detached != nil && !lacksFiles(err) {
+		if detached := q.opts.Budget.detached; detached != nil && !osfs.LacksFiles(err) {
 			more, _ := detached.shrink()
 			freed = freed || more
 		}
@@ -65,9 +60,4 @@ func (q *Queue) withFiles(f func() error) error {
 }
 
 // isShortage reports whether err means a lack of descriptors or mappings, which may pass.
-func isShortage(err error) bool { return lacksFiles(err) || errors.Is(err, syscall.ENOMEM) }
-
-// lacksFiles reports whether err means that the process or the system has too many open files.
-func lacksFiles(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-}
+func isShortage(err error) bool { return osfs.LacksFiles(err) || errors.Is(err, syscall.ENOMEM) }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"os"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // mapAfterUses is how often a segment is used without a mapping before it evicts another segment.
@@ -92,7 +94,7 @@ func (s *segment) writeUnmapped(b []byte, pos int64) (bool, error) {
 // system's. In a nearly empty queue file, read-ahead would cache about 100 KiB of zeros.
 func SetReadAhead(f io.ReaderAt, on bool) {
 	if f, ok := f.(interface{ Fd() uintptr }); ok {
-		setReadAhead(f.Fd(), on)
+		osfs.SetReadAhead(f.Fd(), on)
 	}
 }
 

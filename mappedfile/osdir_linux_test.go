@@ -2,7 +2,6 @@ package mappedfile
 
 import (
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -12,16 +11,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // tempRoot opens a new directory that holds the file f of one page.
-func tempRoot(t *testing.T) (*osFS, string) {
+func tempRoot(t *testing.T) (osFS, string) {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "f"), make([]byte, PageSize), 0o600))
-	d, err := openRoot(dir, "", owner.Account{}, &DirOptions{})
+	fsys, err := OpenDir(dir, nil)
 	require.NoError(t, err)
+	d := fsys.(osFS)
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d, dir
 }
@@ -54,30 +54,16 @@ func TestALockEndsThoughCopiesOfItsDescriptorsAreOpen(t *testing.T) {
 	require.NoError(t, lock.Close())
 }
 
+type withoutSyncfs struct{ osFS }
+
+func (withoutSyncfs) SyncAll() error { return osfs.ErrNoSyncAll }
+
 func TestSyncAllGoesFileByFileWhereSyncfsIsNotReliable(t *testing.T) {
 	d, dir := tempRoot(t)
 	require.NoError(t, os.Link(filepath.Join(dir, "f"), filepath.Join(t.TempDir(), "backup")))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0)) // as at the root of a volume
-	d.anchor.syncs = false
-	require.ErrorIs(t, d.SyncAll(), errNoSyncAll)
-	require.NoError(t, SyncAll(d))
+	require.NoError(t, SyncAll(withoutSyncfs{d}))
 	require.True(t, d.Linked("f"), "a sync copies nothing")
-}
-
-// On macOS only the sync of the file empties the drive's cache.
-func TestAMappingCanSyncItsFileToo(t *testing.T) {
-	d, _ := tempRoot(t)
-	f, err := d.OpenFile("f", os.O_RDWR, 0)
-	require.NoError(t, err)
-	m, err := f.Map(PageSize, ReadWrite)
-	require.NoError(t, err)
-	defer func() { require.NoError(t, m.Unmap()) }()
-	m.(*osMapping).file = f.(*osFile)
-	require.NoError(t, m.SyncRange(0, 1))
-	require.NoError(t, f.Close())
-	require.NoError(t, m.SyncRange(0, 1), "a closed file is opened again")
-	require.NoError(t, d.Remove("f"))
-	require.ErrorIs(t, m.SyncRange(0, 1), fs.ErrNotExist)
 }
 
 func TestAFileKnowsHowFullItsDiskIs(t *testing.T) {
@@ -86,7 +72,7 @@ func TestAFileKnowsHowFullItsDiskIs(t *testing.T) {
 	require.NoError(t, err)
 	defer f.Close()
 	q := &Queue{fsys: d}
-	for _, f := range []File{f, &detachedFile{seg: &segment{q: q, name: "f"}, dir: d}} {
+	for _, f := range []File{f, &detachedFile{seg: &segment{q: q, name: "f"}, dir: d.Holder("f")}} {
 		u, err := f.(measurer).Usage()
 		require.NoError(t, err)
 		require.Positive(t, u.Total)

@@ -246,7 +246,7 @@ func (g *background) makePages(s *segment, pos, n int64) error {
 	if g.q.opts.Mode != Mapped {
 		zeros = zeroBytes[:syncedZeroWrite]
 	}
-	if f, ok := h.file.(hugeCacher); !ok || n != hugePage || f.cacheHuge(pos, n) != nil {
+	if f, ok := h.file.(hugeCacher); !ok || n != hugePage || f.CacheHuge(pos, n) != nil {
 		err = writeZeros(h.file, pos, pos+n, zeros)
 	}
 	if err != nil {
@@ -258,7 +258,7 @@ func (g *background) makePages(s *segment, pos, n int64) error {
 }
 
 // hugeCacher is a file that can create a huge page without a write.
-type hugeCacher interface{ cacheHuge(off, n int64) error }
+type hugeCacher interface{ CacheHuge(off, n int64) error }
 
 func (g *background) populateSegment(s *segment, pos, n int64) {
 	if n <= 0 {

@@ -64,13 +64,8 @@ func writeNonZero(f File, b []byte, off int64) error {
 // openInPlace opens a file for writes that change no byte. A hard-linked file is not copied: the other name needs the
 // same pages on the disk, and existing mappings stay valid.
 func openInPlace(fsys FS, name string) (File, error) {
-	dir := osDirOf(fsys, name)
-	if dir == nil || dir.readOnly {
-		return fsys.OpenFile(name, os.O_RDWR, 0)
+	if dir := osDirOf(fsys, name); dir != nil {
+		return asFile(dir.OpenInPlace(name, os.O_RDWR))
 	}
-	f, err := dir.openRegular(name, os.O_RDWR, 0)
-	if err != nil {
-		return nil, err
-	}
-	return &osFile{File: f, dir: dir, name: name}, nil
+	return fsys.OpenFile(name, os.O_RDWR, 0)
 }

@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"github.com/rocketstore/rocketstore/internal/invariant"
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // Sync makes all earlier writes durable if at least leastPages pages of 4096 bytes are dirty, or a segment is full. With 0
@@ -238,7 +239,7 @@ func (q *Queue) syncDir() error {
 // names, unless a directory could not be opened for lack of descriptors. The caller holds freshMu.
 func (q *Queue) syncNames() error {
 	for dir := q.dir; ; dir = path.Dir(dir) {
-		if err := q.syncFolder(dir); lacksFiles(err) {
+		if err := q.syncFolder(dir); osfs.LacksFiles(err) {
 			return err
 		} else if err != nil {
 			return q.fail(err)

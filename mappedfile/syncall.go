@@ -7,10 +7,9 @@ import (
 	"path"
 	"runtime"
 	"strings"
-)
 
-// errNoSyncAll makes SyncAll fall back to syncing file by file.
-var errNoSyncAll = errors.New("cannot sync a whole file system")
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
+)
 
 // SyncAll makes all contents, lengths and names in the store directory durable. Recovery calls it because a killed process
 // may have left unsynced data in the page cache. It uses the file layer's own SyncAll method if possible, and
@@ -18,7 +17,7 @@ var errNoSyncAll = errors.New("cannot sync a whole file system")
 // Linux 5.17 on.
 func SyncAll(fsys FS) error {
 	if s, ok := fsys.(interface{ SyncAll() error }); ok {
-		if err := s.SyncAll(); !errors.Is(err, errNoSyncAll) {
+		if err := s.SyncAll(); !errors.Is(err, osfs.ErrNoSyncAll) {
 			return err
 		}
 	}
@@ -62,49 +61,4 @@ func syncNamed(fsys FS, name string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
-}
-
-// SyncAll syncs the file systems of the directory and of its top-level folders, if syncfs is reliable on them.
-func (d *osFS) SyncAll() error {
-	if d.readOnly {
-		return refuse("sync", ".")
-	}
-	if !d.anchor.syncs {
-		return errNoSyncAll
-	}
-	root, err := d.root.Stat(".")
-	if err != nil {
-		return err
-	}
-	synced := map[uint64]bool{device(root): true}
-	if err := d.syncDevice("."); err != nil {
-		return err
-	}
-	entries, err := d.ReadDir(".")
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		info, err := d.root.Stat(e.Name()) // follows links
-		if err != nil || !info.IsDir() || synced[device(info)] {
-			continue
-		}
-		synced[device(info)] = true
-		if err := d.syncDevice(e.Name()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// syncDevice syncs the file system of a top-level folder.
-func (d *osFS) syncDevice(folder string) error {
-	f, err := d.root.Open(folder)
-	if err != nil {
-		return err
-	}
-	if !honoursSyncfs(f) {
-		return errors.Join(errNoSyncAll, f.Close())
-	}
-	return errors.Join(syncFileSystem(f), f.Close())
 }

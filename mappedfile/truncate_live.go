@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"os"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // TruncateLive is [Queue.TruncateAfter] for a queue that has readers. It replaces the segment that holds off with a
@@ -60,20 +62,8 @@ func (q *Queue) copyHead(s *segment, n int64, fsys FS, name string) (err error) 
 func placeAside(fsys FS, name string) (FS, string, error) {
 	dir := osDirOf(fsys, name)
 	if dir == nil {
-		return fsys, asideName(name), nil
+		return fsys, osfs.AsideName(name), nil
 	}
-	info, err := dir.root.Stat(dir.path(name))
-	if err != nil {
-		return nil, "", err
-	}
-	return dir, dir.asideOf(name, info), nil
-}
-
-// osDirOf returns the directory of the operating system that holds a file, or nil in another file layer.
-func osDirOf(fsys FS, name string) *osFS {
-	if split, ok := fsys.(*splitFS); ok {
-		return split.holder(name)
-	}
-	dir, _ := fsys.(*osFS)
-	return dir
+	aside, err := dir.Aside(name)
+	return osFS{dir}, aside, err
 }

@@ -3,7 +3,8 @@ package mappedfile
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // Usage describes how full a file system is.
@@ -15,12 +16,7 @@ type Usage struct {
 }
 
 // Ratio returns the used fraction, from 0 to 1. It is 0 if the total is unknown.
-func (u Usage) Ratio() float64 {
-	if u.Total <= 0 {
-		return 0
-	}
-	return float64(u.Used) / float64(u.Total)
-}
+func (u Usage) Ratio() float64 { return osfs.Usage(u).Ratio() }
 
 // DiskUsage returns the usage of the store's file system. It needs a file layer with a Usage() (Usage, error) method, such
 // as [OpenDir] on Linux. Otherwise the error matches errors.ErrUnsupported.
@@ -55,27 +51,3 @@ func checked(u Usage, err error) (Usage, error) {
 	}
 	return u, nil
 }
-
-// Usage reports how full the file system of the directory is.
-func (d *osFS) Usage() (u Usage, err error) { return d.usageAt(".") }
-
-// FolderUsage reports how full the file system of a folder is.
-func (d *osFS) FolderUsage(name string) (Usage, error) {
-	u, err := d.usageAt(d.path(name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return d.usageAt(".")
-	}
-	return u, err
-}
-
-func (d *osFS) usageAt(name string) (u Usage, err error) {
-	f, err := d.root.Open(name)
-	if err != nil {
-		return Usage{}, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	return fileSystemUsage(f)
-}
-
-// Usage reports how full the file system of the file is.
-func (f *osFile) Usage() (Usage, error) { return fileSystemUsage(f.File) }

@@ -14,9 +14,7 @@ func (q *Queue) Err() error { return q.failure() }
 //
 // Only a directory from [OpenDir] is checked.
 func (q *Queue) VerifyFiles(from int64) error {
-	switch q.fsys.(type) {
-	case *osFS, *splitFS:
-	default:
+	if _, ok := q.fsys.(osFS); !ok {
 		return nil
 	}
 	segs := q.list()
@@ -52,6 +50,6 @@ func (s *segment) displaced() bool {
 		return false
 	}
 	defer h.release()
-	_, open := h.file.(*osFile)
+	_, open := h.file.(osFile)
 	return open && !h.shared && !sameFile(h.file, named)
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package mappedfile
+package osfs
 
 import "syscall"
 

@@ -1,6 +1,6 @@
 //go:build unix
 
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -25,8 +25,8 @@ func device(info fs.FileInfo) uint64 {
 	return 0
 }
 
-// crossesDevices reports whether a file was not renamed because its new name is on another device.
-func crossesDevices(err error) bool { return errors.Is(err, syscall.EXDEV) }
+// CrossesDevices reports whether a file was not renamed because its new name is on another device.
+func CrossesDevices(err error) bool { return errors.Is(err, syscall.EXDEV) }
 
 // hasHoles reports whether a file has fewer blocks than its size needs.
 func hasHoles(info fs.FileInfo) bool {

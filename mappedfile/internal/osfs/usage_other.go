@@ -1,6 +1,6 @@
 //go:build !linux
 
-package mappedfile
+package osfs
 
 import (
 	"errors"

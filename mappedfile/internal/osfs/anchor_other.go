@@ -1,6 +1,6 @@
 //go:build !linux
 
-package mappedfile
+package osfs
 
 import "os"
 
@@ -16,3 +16,9 @@ func (anchor) close() {}
 func (anchor) open(string, int) *os.File { return nil }
 
 func (anchor) stat(string) os.FileInfo { return nil }
+
+// OnDevice returns false, because SyncDevice is not available here.
+func (*Dir) OnDevice(string) bool { return false }
+
+// SyncDevice returns [ErrNoSyncAll].
+func (*Dir) SyncDevice() error { return ErrNoSyncAll }

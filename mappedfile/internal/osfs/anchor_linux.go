@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -97,7 +97,7 @@ func (a anchor) stat(name string) os.FileInfo {
 }
 
 // OnDevice reports whether SyncDevice covers the files of a folder.
-func (d *osFS) OnDevice(dir string) bool {
+func (d *Dir) OnDevice(dir string) bool {
 	if !d.anchor.syncs || d.readOnly {
 		return false
 	}
@@ -105,13 +105,10 @@ func (d *osFS) OnDevice(dir string) bool {
 	return info != nil && device(info) == d.anchor.device
 }
 
-// OnDevice excludes the folder whose files are in other directories.
-func (d *splitFS) OnDevice(dir string) bool { return !d.within(dir) && d.osFS.OnDevice(dir) }
-
 // SyncDevice syncs the file system of the store directory.
-func (d *osFS) SyncDevice() error {
+func (d *Dir) SyncDevice() error {
 	if !d.anchor.syncs {
-		return errNoSyncAll
+		return ErrNoSyncAll
 	}
 	if err := syncFileSystem(d.anchor.dir); err != nil {
 		return err

@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"math"
@@ -9,19 +9,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// processLimits returns the limits that mapped files count against.
-func processLimits() []limit {
-	var limits []limit
+// ProcessLimits returns the limits that mapped files count against.
+func ProcessLimits() []Limit {
+	var limits []Limit
 	var files unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) == nil {
-		limits = append(limits, limit{"open files (ulimit -n)", int(min(files.Cur, math.MaxInt32)), false})
+		limits = append(limits, Limit{"open files (ulimit -n)", int(min(files.Cur, math.MaxInt32)), false})
 	}
 	b, err := os.ReadFile("/proc/sys/vm/max_map_count")
 	if err != nil {
 		return limits
 	}
 	if n, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil {
-		limits = append(limits, limit{"memory mappings (vm.max_map_count)", n, true})
+		limits = append(limits, Limit{"memory mappings (vm.max_map_count)", n, true})
 	}
 	return limits
 }

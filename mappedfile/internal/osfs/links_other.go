@@ -1,6 +1,6 @@
 //go:build !unix
 
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -18,8 +18,8 @@ func device(fs.FileInfo) uint64 { return 0 }
 // notSameDevice is ERROR_NOT_SAME_DEVICE on Windows.
 const notSameDevice = syscall.Errno(17)
 
-// crossesDevices reports whether a file was not renamed because its new name is on another device.
-func crossesDevices(err error) bool {
+// CrossesDevices reports whether a file was not renamed because its new name is on another device.
+func CrossesDevices(err error) bool {
 	return errors.Is(err, syscall.EXDEV) || errors.Is(err, notSameDevice)
 }
 

@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -26,8 +26,8 @@ func syncDir(f *os.File) error {
 	return nil
 }
 
-// bootID returns the id that the kernel generates at each boot.
-func bootID() string {
+// BootID returns the id that the kernel generates at each boot.
+func BootID() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return ""
@@ -63,7 +63,8 @@ func nextData(f *os.File, off int64) (int64, bool) {
 	return next, true
 }
 
-func setReadAhead(fd uintptr, on bool) {
+// SetReadAhead turns the kernel's read-ahead for a descriptor on or off.
+func SetReadAhead(fd uintptr, on bool) {
 	advice := unix.FADV_RANDOM
 	if on {
 		advice = unix.FADV_NORMAL

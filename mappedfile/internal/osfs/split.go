@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -16,17 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/fileinfo"
 )
 
-// Folder describes a top-level folder of a store whose files are spread over other directories.
-type Folder struct {
-	// Name is the folder's name in the store.
-	Name string
-	// Dirs receive new files in turn. A nearly full disk is skipped while another has room. Missing directories are
-	// created with the first new file.
-	Dirs []string
-	// ReadOnly lists further directories that hold files but receive no new ones.
-	ReadOnly []string
-}
-
 // nearlyFull is the usage ratio at which a disk is skipped for new files, as in RocketMQ.
 const nearlyFull = 0.85
 
@@ -34,20 +23,20 @@ const nearlyFull = 0.85
 type place struct {
 	dir      string
 	readOnly bool
-	files    atomic.Pointer[osFS] // nil until the directory exists
+	files    atomic.Pointer[Dir] // nil until the directory exists
 }
 
 // splitFS presents a store's root and a [Folder] as one directory tree.
 type splitFS struct {
-	*osFS  // the root
+	*Dir   // the root
 	folder string
-	opts   DirOptions
+	opts   Options
 	places []*place // sorted by directory; the order decides where new files go
 }
 
 // openElsewhere combines root with the folder in o.Elsewhere.
-func openElsewhere(root *osFS, o *DirOptions) (FS, error) {
-	d := &splitFS{osFS: root, folder: o.Elsewhere.Name, opts: *o}
+func openElsewhere(root *Dir, o *Options) (FS, error) {
+	d := &splitFS{Dir: root, folder: o.Elsewhere.Name, opts: *o}
 	for _, dir := range o.Elsewhere.Dirs {
 		d.places = append(d.places, &place{dir: filepath.Clean(dir)})
 	}
@@ -76,7 +65,7 @@ func (d *splitFS) open(p *place) error {
 
 // Close closes all directories.
 func (d *splitFS) Close() error {
-	errs := []error{d.osFS.Close()}
+	errs := []error{d.Dir.Close()}
 	for _, files := range d.layers() {
 		errs = append(errs, files.Close())
 	}
@@ -84,8 +73,8 @@ func (d *splitFS) Close() error {
 }
 
 // layers returns the folder's existing directories.
-func (d *splitFS) layers() []*osFS {
-	all := make([]*osFS, 0, len(d.places))
+func (d *splitFS) layers() []*Dir {
+	all := make([]*Dir, 0, len(d.places))
 	for _, p := range d.places {
 		if files := p.files.Load(); files != nil {
 			all = append(all, files)
@@ -100,10 +89,10 @@ func (d *splitFS) within(name string) bool {
 	return name == d.folder || strings.HasPrefix(name, d.folder+"/")
 }
 
-// holder returns the layer that contains a file, or nil.
-func (d *splitFS) holder(name string) *osFS {
+// Holder returns the layer that contains a file, or nil.
+func (d *splitFS) Holder(name string) *Dir {
 	if !d.within(name) {
-		return d.osFS
+		return d.Dir
 	}
 	for _, files := range d.layers() {
 		if _, err := files.root.Lstat(files.path(name)); !errors.Is(err, fs.ErrNotExist) {
@@ -113,10 +102,8 @@ func (d *splitFS) holder(name string) *osFS {
 	return nil
 }
 
-func notThere(op, name string) error { return &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist} }
-
-func (d *splitFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
-	files := d.holder(name)
+func (d *splitFS) OpenFile(name string, flag int, perm fs.FileMode) (*File, error) {
+	files := d.Holder(name)
 	if files == nil && flag&os.O_CREATE != 0 {
 		if err := d.MkdirAll(d.folder, perm); err != nil { // the list may include a new directory
 			return nil, err
@@ -131,9 +118,9 @@ func (d *splitFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error
 
 // choose returns the layer for a new file. As in RocketMQ, the segment's number indexes the sorted directories whose disks
 // are not nearly full.
-func (d *splitFS) choose(name string) *osFS {
+func (d *splitFS) choose(name string) *Dir {
 	size := d.segmentSize()
-	var all, roomy []*osFS
+	var all, roomy []*Dir
 	for _, p := range d.places {
 		files := p.files.Load()
 		if files == nil || p.readOnly {
@@ -152,7 +139,7 @@ func (d *splitFS) choose(name string) *osFS {
 		return nil
 	}
 	number := int64(0)
-	if start, ok := ParseSegmentName(path.Base(name)); ok && size > 0 {
+	if start, ok := d.opts.SegmentStart(path.Base(name)); ok && size > 0 {
 		number = start / size
 	}
 	return roomy[number%int64(len(roomy))]
@@ -165,7 +152,7 @@ func (d *splitFS) segmentSize() (size int64) {
 		return 0
 	}
 	for _, e := range entries {
-		if _, ok := ParseSegmentName(e.Name()); !ok || !e.Type().IsRegular() {
+		if _, ok := d.opts.SegmentStart(e.Name()); !ok || !e.Type().IsRegular() {
 			continue
 		}
 		if info, err := e.Info(); err == nil {
@@ -178,10 +165,10 @@ func (d *splitFS) segmentSize() (size int64) {
 // MkdirAll creates a directory. For the split folder, it creates the directories behind it.
 func (d *splitFS) MkdirAll(name string, perm fs.FileMode) error {
 	if !d.within(name) {
-		return d.osFS.MkdirAll(name, perm)
+		return d.Dir.MkdirAll(name, perm)
 	}
 	if d.readOnly {
-		return refuse("mkdir", name)
+		return ReadOnlyError("mkdir", name)
 	}
 	for _, p := range d.places {
 		if p.files.Load() == nil && !p.readOnly {
@@ -195,7 +182,7 @@ func (d *splitFS) MkdirAll(name string, perm fs.FileMode) error {
 
 // Rename renames a file within one layer. Between layers it returns a cross-device error.
 func (d *splitFS) Rename(oldname, newname string) error {
-	from := d.holder(oldname)
+	from := d.Holder(oldname)
 	switch {
 	case from == nil:
 		return notThere("rename", oldname)
@@ -215,7 +202,7 @@ func (d *splitFS) Lock(name string) (io.Closer, error) {
 }
 
 func (d *splitFS) Remove(name string) error {
-	files := d.holder(name)
+	files := d.Holder(name)
 	if files == nil {
 		return notThere("remove", name)
 	}
@@ -225,14 +212,14 @@ func (d *splitFS) Remove(name string) error {
 // ReadDir merges the folder's directories into one listing, and includes the folder when it lists the root.
 func (d *splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if !d.within(name) {
-		entries, err := d.osFS.ReadDir(name)
+		entries, err := d.Dir.ReadDir(name)
 		if err != nil || path.Clean(name) != "." {
 			return entries, err
 		}
 		return d.withFolder(entries)
 	}
 	found := false
-	list := func(files *osFS) ([]fs.DirEntry, error) {
+	list := func(files *Dir) ([]fs.DirEntry, error) {
 		entries, err := files.ReadDir(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, nil
@@ -240,12 +227,12 @@ func (d *splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 		found = true
 		return entries, err
 	}
-	all, err := fileinfo.Merge(d.layers(), list, func(file string, first, second *osFS) error {
-		if _, isSegment := ParseSegmentName(file); !isSegment {
+	all, err := fileinfo.Merge(d.layers(), list, func(file string, first, second *Dir) error {
+		if _, isSegment := d.opts.SegmentStart(file); !isSegment {
 			return nil
 		}
-		return &CorruptError{File: path.Join(name, file), Err: fmt.Errorf(
-			"the file exists in both %s and %s: move the wrong one away", first.root.Name(), second.root.Name())}
+		return d.corrupt(path.Join(name, file), fmt.Errorf(
+			"the file exists in both %s and %s: move the wrong one away", first.root.Name(), second.root.Name()))
 	})
 	if !found {
 		return nil, notThere("open", name)
@@ -268,7 +255,7 @@ func (d *splitFS) withFolder(entries []fs.DirEntry) ([]fs.DirEntry, error) {
 
 func (d *splitFS) SyncDir(name string) error {
 	if !d.within(name) {
-		return d.osFS.SyncDir(name)
+		return d.Dir.SyncDir(name)
 	}
 	for _, files := range d.layers() {
 		if err := files.SyncDir(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -280,7 +267,7 @@ func (d *splitFS) SyncDir(name string) error {
 
 // SyncAll syncs the file systems of all directories, if the operating system supports that.
 func (d *splitFS) SyncAll() error {
-	err := d.osFS.SyncAll()
+	err := d.Dir.SyncAll()
 	for _, files := range d.layers() {
 		if err == nil {
 			err = files.SyncAll()
@@ -292,7 +279,7 @@ func (d *splitFS) SyncAll() error {
 // FolderUsage returns the usage of the folder's emptiest disk, as RocketMQ does.
 func (d *splitFS) FolderUsage(name string) (Usage, error) {
 	if !d.within(name) {
-		return d.osFS.FolderUsage(name)
+		return d.Dir.FolderUsage(name)
 	}
 	var least Usage
 	var failed error
@@ -316,8 +303,6 @@ func (d *splitFS) FolderUsage(name string) (Usage, error) {
 
 // Linked reports whether a file has another hard link, for example in a snapshot.
 func (d *splitFS) Linked(name string) bool {
-	files := d.holder(name)
+	files := d.Holder(name)
 	return files != nil && files.Linked(name)
 }
-
-var _ io.Closer = (*splitFS)(nil)

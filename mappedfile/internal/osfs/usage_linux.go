@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"os"

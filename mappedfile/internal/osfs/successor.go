@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -10,9 +10,9 @@ import (
 
 // CreateSuccessor creates a temporary file of zeros that can be renamed to name. It has that file's size, owner and mode,
 // and reserved blocks unless that file has holes. Its Sync also gives it that file's modification time.
-func (d *osFS) CreateSuccessor(name string) (File, error) {
+func (d *Dir) CreateSuccessor(name string) (*File, error) {
 	if d.readOnly {
-		return nil, refuse("open", name)
+		return nil, ReadOnlyError("open", name)
 	}
 	info, err := d.stat(name)
 	if err != nil {
@@ -23,7 +23,7 @@ func (d *osFS) CreateSuccessor(name string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := successor{&osFile{File: f, dir: d, name: aside}, info.ModTime()}
+	s := &File{File: f, dir: d, name: aside, replaces: info}
 	if err := s.resemble(info); err != nil {
 		return nil, errors.Join(err, f.Close(), d.Remove(aside))
 	}
@@ -31,31 +31,26 @@ func (d *osFS) CreateSuccessor(name string) (File, error) {
 }
 
 // CreateSuccessor creates the file in the directory that holds name.
-func (d *splitFS) CreateSuccessor(name string) (File, error) {
-	files := d.holder(name)
+func (d *splitFS) CreateSuccessor(name string) (*File, error) {
+	files := d.Holder(name)
 	if files == nil {
 		return nil, notThere("open", name)
 	}
 	return files.CreateSuccessor(name)
 }
 
-// successor is a file that will replace another.
-type successor struct {
-	*osFile
-	modified time.Time
-}
-
-func (s successor) resemble(info fs.FileInfo) error {
-	if err := copyOwner(s.File, info); err != nil {
+// resemble gives f the owner, mode and size of another file.
+func (f *File) resemble(info fs.FileInfo) error {
+	if err := copyOwner(f.File, info); err != nil {
 		return fmt.Errorf("%w: run this as the owner of %s", err, info.Name())
 	}
-	if err := errors.Join(s.Chmod(info.Mode().Perm()), s.Truncate(info.Size())); err != nil || hasHoles(info) || info.Size() == 0 {
+	if err := errors.Join(f.Chmod(info.Mode().Perm()), f.Truncate(info.Size())); err != nil || hasHoles(info) || info.Size() == 0 {
 		return err
 	}
-	return s.Allocate(0, info.Size())
+	return f.Allocate(0, info.Size())
 }
 
-// Sync uses fsync, because fdatasync may leave out the owner and the time.
-func (s successor) Sync() error {
-	return errors.Join(s.dir.root.Chtimes(s.dir.path(s.name), time.Time{}, s.modified), s.File.Sync())
+// syncSuccessor uses fsync, because fdatasync may leave out the owner and the time.
+func (f *File) syncSuccessor() error {
+	return errors.Join(f.dir.root.Chtimes(f.dir.path(f.name), time.Time{}, f.replaces.ModTime()), f.File.Sync())
 }

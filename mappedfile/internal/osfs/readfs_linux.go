@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"io/fs"
@@ -26,7 +26,8 @@ type readFS struct {
 	dir, prefix string
 }
 
-func newReadFS(dir, queues string) fs.FS {
+// ReadFS is [os.DirFS] with cheaper access to the segments below the top-level folder queues.
+func ReadFS(dir, queues string) fs.FS {
 	return readFS{os.DirFS(dir).(standardFS), dir, queues + "/"}
 }
 

@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cacheHuge puts n bytes at off into the page cache, as one huge page if the file system can. Unlike a write, it leaves
+// CacheHuge puts n bytes at off into the page cache, as one huge page if the file system can. Unlike a write, it leaves
 // the file unlocked meanwhile. It uses a mapping of its own, because the advice would stay and make later reads huge too.
-func (f *osFile) cacheHuge(off, n int64) error {
-	if os.Getpagesize() != PageSize { // a huge page would have 32 MiB or more
+func (f *File) CacheHuge(off, n int64) error {
+	if os.Getpagesize() != smallPage { // a huge page would have 32 MiB or more
 		return errors.ErrUnsupported
 	}
 	b, err := unix.Mmap(int(f.Fd()), off, int(n), unix.PROT_READ, unix.MAP_SHARED)

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package mappedfile
+package osfs
 
 import (
 	"os"
@@ -19,18 +19,18 @@ func syncDir(f *os.File) error {
 	return f.Sync()
 }
 
-// bootID is not available here.
-func bootID() string { return "" }
+// BootID is not available here.
+func BootID() string { return "" }
 
 // syncFileSystem is not available here.
-func syncFileSystem(*os.File) error { return errNoSyncAll }
+func syncFileSystem(*os.File) error { return ErrNoSyncAll }
 
 func allocate(f *os.File, off, n int64) error { return allocateByWriting(f, off, n) }
 
 func nextData(_ *os.File, off int64) (int64, bool) { return off, true }
 
-// setReadAhead is not available here.
-func setReadAhead(uintptr, bool) {}
+// SetReadAhead is not available here.
+func SetReadAhead(uintptr, bool) {}
 
 // msync syncs the whole mapping: there is no portable ranged sync.
 func msync(m mmap.MMap, _, _ int) error { return m.Flush() }

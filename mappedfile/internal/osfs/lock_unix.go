@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package mappedfile
+package osfs
 
 import (
 	"errors"

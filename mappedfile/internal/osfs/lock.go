@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 )
 
-func (d *osFS) Lock(name string) (io.Closer, error) {
+// Lock locks a file, creating it if needed, or returns [ErrLocked]. The store's lock file also locks the log's folder.
+func (d *Dir) Lock(name string) (io.Closer, error) {
 	file, err := d.lockNamed(name)
 	if err != nil || name != storeLock {
 		return file, err
@@ -17,9 +18,9 @@ func (d *osFS) Lock(name string) (io.Closer, error) {
 }
 
 // lockNamed locks one file.
-func (d *osFS) lockNamed(name string) (io.Closer, error) {
+func (d *Dir) lockNamed(name string) (io.Closer, error) {
 	if d.readOnly {
-		return nil, refuse("lock", name)
+		return nil, ReadOnlyError("lock", name)
 	}
 	lock, err := d.lockCurrent(name)
 	if err != nil || !d.Linked(name) {
@@ -37,7 +38,7 @@ func (d *osFS) lockNamed(name string) (io.Closer, error) {
 }
 
 // lockCurrent locks the file that has the name now.
-func (d *osFS) lockCurrent(name string) (io.Closer, error) {
+func (d *Dir) lockCurrent(name string) (io.Closer, error) {
 	f, opened, err := d.openAndStat(name, os.O_RDWR|os.O_CREATE, 0o640)
 	if err != nil {
 		return nil, err

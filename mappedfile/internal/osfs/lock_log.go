@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 import (
 	"errors"
@@ -19,15 +19,15 @@ const (
 type logLock struct {
 	mu      sync.Mutex
 	file    io.Closer // nil unless the lock is held
-	folders map[*osFS]io.Closer
+	folders map[*Dir]io.Closer
 }
 
 // take adds a folder of some layers to a locked file. After a failure the file is unlocked too.
-func (l *logLock) take(file io.Closer, folder string, layers ...*osFS) (io.Closer, error) {
+func (l *logLock) take(file io.Closer, folder string, layers ...*Dir) (io.Closer, error) {
 	l.mu.Lock()
 	held := l.file != nil
 	if !held {
-		l.file, l.folders = file, map[*osFS]io.Closer{}
+		l.file, l.folders = file, map[*Dir]io.Closer{}
 	}
 	l.mu.Unlock()
 	if held {
@@ -40,7 +40,7 @@ func (l *logLock) take(file io.Closer, folder string, layers ...*osFS) (io.Close
 }
 
 // extend locks the folder in each layer that has it, if the lock is held.
-func (l *logLock) extend(folder string, layers ...*osFS) error {
+func (l *logLock) extend(folder string, layers ...*Dir) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, d := range layers {
@@ -48,7 +48,7 @@ func (l *logLock) extend(folder string, layers ...*osFS) error {
 			continue
 		}
 		f, err := d.openFolder(folder)
-		if lacksFiles(err) {
+		if LacksFiles(err) {
 			return err
 		}
 		if err != nil {

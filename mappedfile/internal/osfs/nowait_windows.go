@@ -1,4 +1,4 @@
-package mappedfile
+package osfs
 
 // Windows does not need these open flags.
 const (

@@ -1,0 +1,51 @@
+package osfs
+
+import (
+	"io/fs"
+	"os"
+)
+
+// smallPage is the size of a page, and of a block, on most systems.
+const smallPage = 4096
+
+// File is an open regular file of a [Dir].
+type File struct {
+	*os.File
+	dir      *Dir
+	name     string
+	replaces fs.FileInfo // set only by CreateSuccessor
+}
+
+// Dir returns the directory that holds the file.
+func (f *File) Dir() *Dir { return f.dir }
+
+// Name returns the file's name in the store.
+func (f *File) Name() string { return f.name }
+
+// Size returns the length in bytes.
+func (f *File) Size() (int64, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// Allocate reserves blocks for n bytes at off. It keeps the content and extends the file if needed.
+func (f *File) Allocate(off, n int64) error {
+	if err := allocate(f.File, off, n); err != nil {
+		return &fs.PathError{Op: "allocate", Path: f.name, Err: err}
+	}
+	return nil
+}
+
+// Sync makes content and length durable.
+func (f *File) Sync() error {
+	if f.replaces != nil {
+		return f.syncSuccessor()
+	}
+	return syncFile(f.File)
+}
+
+// NextData returns the first offset from off on that may hold data, or false if only holes follow.
+func (f *File) NextData(off int64) (int64, bool) { return nextData(f.File, off) }
