@@ -1,6 +1,7 @@
 package safefile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -39,8 +40,8 @@ func Read[F Sized](fsys Opener[F], name string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
-	return ReadSized(name, f, limit)
+	b, err := ReadSized(name, f, limit)
+	return b, cmp.Or(err, f.Close())
 }
 
 // Sized is an open file of a store.
