@@ -1,11 +1,10 @@
 package message
 
 import (
+	"hash/crc32"
 	"math"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"github.com/rocketstore/rocketstore/internal/crc"
 )
 
 // HashString returns Java's String.hashCode of s: h = 31·h + c over the UTF-16 code units, wrapping at 32 bits. Invalid
@@ -86,7 +85,7 @@ func AbsHash(h int32) int32 {
 
 // CRC returns the BODYCRC of a record: CRC-32 (IEEE) without its top bit, 0 for an empty body. RocketMQ uses the same sum
 // for whole records, registrations and its list of epochs.
-func CRC(b []byte) uint32 { return crc.IEEE(b) & 0x7FFFFFFF }
+func CRC(b []byte) uint32 { return crc32.ChecksumIEEE(b) & 0x7FFFFFFF }
 
 // TagsCode returns the third field of a consume queue unit for a tag: the sign-extended hash of the tag, 0 for no tag.
 func TagsCode(tag string) int64 { return int64(HashString(tag)) }

@@ -68,7 +68,7 @@ var (
 
 // table has every package of the module. Test files may import any package of it: the compiler refuses cycles.
 var table = map[string]layer{
-	"message":                  {[]string{"internal/crc"}, nil},
+	"message":                  {},
 	"compactlog":               {[]string{"commitlog", "config", "mappedfile", "message", "internal/fastjson", "internal/sparse"}, nil},
 	"internal/archive":         {[]string{"commitlog"}, nil},
 	"internal/beyond":          {[]string{"internal/tiered", "compactlog", "commitlog", "consumequeue", "mappedfile"}, []string{btree}},
@@ -78,7 +78,6 @@ var table = map[string]layer{
 	"internal/pinned":          {[]string{"compactlog", "mappedfile"}, nil},
 	"internal/audit":           {join(formats, "internal/archive", "internal/pinned", "internal/tiered", "config", "mappedfile", "message"), below},
 	"internal/snapshot":        {join(formats, "internal/pinned", "internal/tiered", "internal/sparse", "recovery", "mappedfile", "config"), nil},
-	"internal/crc":             {nil, []string{xsys}},
 	"dialect":                  {},
 	"advice":                   {},
 	"internal/remedy":          {},
