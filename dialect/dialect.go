@@ -88,8 +88,8 @@ type Dialect struct {
 	ClientAsyncRetries int
 	// ClientRetriesBusy: the producer tries another broker after SYSTEM_BUSY and GO_AWAY.
 	ClientRetriesBusy bool
-	// ClientShortNames: the producer sends with code 310, whose fields have names of one letter. Otherwise it sends with
-	// code 10.
+	// ClientShortNames: the producer sends with SEND_MESSAGE_V2, whose fields have names of one letter. Otherwise it sends
+	// with SEND_MESSAGE.
 	ClientShortNames bool
 	// ClientNamesCompressor: the producer states the compression method in the flags.
 	ClientNamesCompressor bool

@@ -90,7 +90,7 @@ func (who *identity) check() error {
 
 var errChecksum = errors.New("crc32 not match")
 
-// registerBroker serves 103.
+// registerBroker records a broker and its topics.
 func (s *Server) registerBroker(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	r, err := s.readReport(c, req)
 	if err != nil {
@@ -155,7 +155,7 @@ func (s *Server) readReport(c *remoting.Conn, req *remoting.Command) (*report, e
 	return r, checkTopics(body.Topics)
 }
 
-// unregisterBroker serves 104.
+// unregisterBroker removes a broker from the routes.
 func (s *Server) unregisterBroker(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	who := readIdentity(f)
@@ -168,7 +168,7 @@ func (s *Server) unregisterBroker(_ *remoting.Conn, req *remoting.Command) (*rem
 	return req.Reply(remoting.Success), nil
 }
 
-// brokerHeartbeat serves 904, which is oneway.
+// brokerHeartbeat notes that a broker is alive. The request is oneway.
 func (s *Server) brokerHeartbeat(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	addr := f.Text("brokerAddr")
@@ -179,7 +179,7 @@ func (s *Server) brokerHeartbeat(c *remoting.Conn, req *remoting.Command) (*remo
 	return req.Reply(remoting.Success), nil
 }
 
-// queryDataVersion serves 322.
+// queryDataVersion tells a broker whether its topics have changed since it registered them.
 func (s *Server) queryDataVersion(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	who := readIdentity(f)
@@ -203,7 +203,7 @@ func formOf(req *remoting.Command) route.Form {
 	return route.FormFor(req.Version, req.Fields.Get("acceptStandardJsonOnly") == "true")
 }
 
-// getRoute serves 105.
+// getRoute returns the brokers and queues of a topic.
 func (s *Server) getRoute(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic := f.Text("topic")
@@ -227,14 +227,14 @@ func (s *Server) getRoute(_ *remoting.Conn, req *remoting.Command) (*remoting.Co
 	return resp, nil
 }
 
-// getCluster serves 106.
+// getCluster returns all clusters and their brokers.
 func (s *Server) getCluster(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	resp := req.Reply(remoting.Success)
 	resp.Body = s.tables.cluster().AppendJSON(nil, formOf(req))
 	return resp, nil
 }
 
-// getMemberGroup serves 901.
+// getMemberGroup returns the brokers that share a name.
 func (s *Server) getMemberGroup(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	cluster, name := f.Text("clusterName"), f.Text("brokerName")
@@ -256,7 +256,7 @@ const (
 	flagUnitSub int32 = 2
 )
 
-// listTopics serves 206, 224, 304 and 311 to 313.
+// listTopics returns all topics, those of a cluster, the system topics, or those with certain unit flags.
 func (s *Server) listTopics(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	var l route.TopicList
 	switch req.Code {
@@ -283,7 +283,7 @@ func (s *Server) listTopics(_ *remoting.Conn, req *remoting.Command) (*remoting.
 	return resp, nil
 }
 
-// registerTopic serves 217.
+// registerTopic adds the queues of a topic to the routes.
 func (s *Server) registerTopic(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic := f.Text("topic")
@@ -305,7 +305,7 @@ func (s *Server) registerTopic(_ *remoting.Conn, req *remoting.Command) (*remoti
 	return req.Reply(remoting.Success), nil
 }
 
-// deleteTopic serves 216.
+// deleteTopic removes a topic from the routes.
 func (s *Server) deleteTopic(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	topic, cluster := f.Text("topic"), req.Fields.Get("clusterName")
@@ -317,7 +317,7 @@ func (s *Server) deleteTopic(c *remoting.Conn, req *remoting.Command) (*remoting
 	return req.Reply(remoting.Success), nil
 }
 
-// setWritePermission serves 205 and 327.
+// setWritePermission takes the write permission from all queues of a broker, or gives it back.
 func (s *Server) setWritePermission(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	name := f.Text("brokerName")

@@ -27,7 +27,7 @@ func (s *Server) current() Options {
 
 var errKV = errors.New("namespace or key is empty")
 
-// putKV serves 100.
+// putKV stores a value under a namespace and a key.
 func (s *Server) putKV(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	namespace, key, value := req.Fields.Get("namespace"), req.Fields.Get("key"), f.Text("value")
@@ -44,7 +44,7 @@ func (s *Server) putKV(c *remoting.Conn, req *remoting.Command) (*remoting.Comma
 	return req.Reply(remoting.Success), nil
 }
 
-// getKV serves 101. A 3.1 client asks for its own address in PROJECT_CONFIG at its start.
+// getKV returns a value. A 3.1 client asks for its own address in PROJECT_CONFIG at its start.
 func (s *Server) getKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	namespace, key := f.Text("namespace"), f.Text("key")
@@ -58,7 +58,7 @@ func (s *Server) getKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Comma
 	return req.Reply(remoting.Success, remoting.String("value", value)), nil
 }
 
-// deleteKV serves 102.
+// deleteKV removes a value.
 func (s *Server) deleteKV(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	namespace, key := f.Text("namespace"), f.Text("key")
@@ -72,7 +72,7 @@ func (s *Server) deleteKV(c *remoting.Conn, req *remoting.Command) (*remoting.Co
 	return req.Reply(remoting.Success), nil
 }
 
-// listKV serves 219.
+// listKV returns the keys and values of a namespace.
 func (s *Server) listKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	namespace := f.Text("namespace")
@@ -88,7 +88,7 @@ func (s *Server) listKV(_ *remoting.Conn, req *remoting.Command) (*remoting.Comm
 	return resp, nil
 }
 
-// updateConfig serves 318. It accepts all properties or none.
+// updateConfig changes the server's settings. It accepts all properties or none.
 func (s *Server) updateConfig(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,7 +111,7 @@ func (s *Server) updateConfig(c *remoting.Conn, req *remoting.Command) (*remotin
 	return req.Reply(remoting.Success), nil
 }
 
-// getConfig serves 319.
+// getConfig returns the server's settings.
 func (s *Server) getConfig(_ *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	current := s.current()
 	resp := req.Reply(remoting.Success)

@@ -17,7 +17,7 @@ type Options struct {
 	Home string
 	// KVConfigPath is the file of the key-value configuration. Default $Home/namesrv/kvConfig.json. Java: kvConfigPath.
 	KVConfigPath string
-	// ConfigStorePath is the file for changes at run time (request 318). Default $Home/namesrv/namesrv.properties. Java:
+	// ConfigStorePath is the file for changes at run time (UPDATE_NAMESRV_CONFIG). Default $Home/namesrv/namesrv.properties. Java:
 	// configStorePath.
 	ConfigStorePath string
 	// BindAddress and Port are the address to listen on; [Options.Address] joins them. The caller of Serve listens. Default

@@ -38,7 +38,7 @@ type Server struct {
 	serving remoting.Serving
 
 	mu   sync.Mutex
-	live Options // the settings that request 318 may change and request 319 prints
+	live Options // the settings that updateConfig may change and getConfig prints
 }
 
 // New loads the key-value configuration and returns a server that does not listen yet. After an error, which names the

@@ -66,7 +66,7 @@ type Result struct {
 	// Region is the broker's region. TraceOn is true if the broker wants sends traced.
 	Region  string
 	TraceOn bool
-	// RecallHandle identifies a timed message for request 370. Our broker and RocketMQ 5.3 set it.
+	// RecallHandle identifies a timed message in a request to recall it. Our broker and RocketMQ 5.3 set it.
 	RecallHandle string
 	// Broker is the address that answered.
 	Broker string

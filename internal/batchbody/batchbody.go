@@ -1,4 +1,5 @@
-// Package batchbody decodes the body of a batch. Clients send it in request 320, and a batch topic of 5.x stores it as it is.
+// Package batchbody decodes the body of a batch. Clients send it in SEND_BATCH_MESSAGE, and a batch topic of 5.x
+// stores it as it is.
 package batchbody
 
 import (

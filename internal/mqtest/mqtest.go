@@ -131,7 +131,7 @@ func (n *Net) ServeNames(addr string) *Names {
 // NewNames returns a name server that a test serves itself.
 func NewNames() *Names { return &Names{topics: map[string]*route.Topic{}, asked: map[string]int{}} }
 
-// Handle answers request 105.
+// Handle answers a request for a topic's route.
 func (s *Names) Handle(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package recall encodes the handle with which a client takes back a timed message (request 370).
+// Package recall encodes the handle with which a client takes back a timed message (RECALL_MESSAGE).
 package recall
 
 import (

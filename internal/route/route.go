@@ -214,7 +214,7 @@ func ParseCluster(b []byte) (*Cluster, error) {
 	return c, nil
 }
 
-// AppendMemberGroup appends the answer to request 901: the brokers with one name.
+// AppendMemberGroup appends the answer to GET_BROKER_MEMBER_GROUP: the brokers with one name.
 func AppendMemberGroup(b []byte, d *BrokerData, f Form) []byte {
 	group := fastjson.OpenObject(nil)
 	group.B = appendAddrs(group.Key("brokerAddrs"), d.Addrs, f)

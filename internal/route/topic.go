@@ -157,7 +157,7 @@ func parseTopicText(s string) (TopicConfig, error) {
 	return t, nil
 }
 
-// ParseTopicConfigList reads the body of request 18. An error matches fastjson.ErrSyntax.
+// ParseTopicConfigList reads the body of a request to create several topics. An error matches fastjson.ErrSyntax.
 func ParseTopicConfigList(b []byte) (list []TopicConfig, err error) {
 	r := fastjson.NewReader(string(b))
 	r.Object(func(key string) {
