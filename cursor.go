@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -18,18 +19,18 @@ import (
 type Cursor struct {
 	store *Store
 	group string
-	queue queueKey
+	queue naming.Queue
 }
 
 // Cursor returns the position of a group in a queue. Neither has to exist yet, and nothing is stored before a commit.
 // [Store.SetConsumerOffset] says which names a group can have.
 func (s *Store) Cursor(topic, group string, queueID int32) Cursor {
-	return Cursor{s, group, queueKey{topic, queueID}}
+	return Cursor{s, group, naming.Queue{Topic: topic, ID: queueID}}
 }
 
 // Offset returns the queue offset that the group reads next, or [FromOldest] if the group has never committed.
 func (c Cursor) Offset() int64 {
-	if at, ok := c.store.ConsumerOffset(c.queue.topic, c.group, c.queue.id); ok && at >= 0 {
+	if at, ok := c.store.ConsumerOffset(c.queue.Topic, c.group, c.queue.ID); ok && at >= 0 {
 		return at
 	}
 	return FromOldest
@@ -62,7 +63,7 @@ func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
 // Tail is [Store.Tail] from where the group stopped. Reading does not move the cursor.
 func (c Cursor) Tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		c.store.Tail(ctx, c.queue.topic, c.queue.id, c.Offset())(yield)
+		c.store.Tail(ctx, c.queue.Topic, c.queue.ID, c.Offset())(yield)
 	}
 }
 
@@ -75,15 +76,15 @@ func (c Cursor) Commit(r commitlog.Record) error {
 	if err := c.store.checkOpenForWriting(); err != nil {
 		return err
 	}
-	light := strings.HasPrefix(c.queue.topic, systopic.LightQueuePrefix) // holds records of other topics
+	light := strings.HasPrefix(c.queue.Topic, systopic.LightQueuePrefix) // holds records of other topics
 	switch err := c.store.progress.CheckGroup(c.group); {
 	case err != nil:
 		return fmt.Errorf("commit: %w", err)
-	case len(r.Topic) == 0 || !light && (string(r.Topic) != c.queue.topic || r.QueueID != c.queue.id):
+	case len(r.Topic) == 0 || !light && (string(r.Topic) != c.queue.Topic || r.QueueID != c.queue.ID):
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
-			r.Topic, r.QueueID, c.queue.topic, c.queue.id)
+			r.Topic, r.QueueID, c.queue.Topic, c.queue.ID)
 	}
-	c.store.progress.RaiseOffset(c.queue.topic, c.group, c.queue.id, r.QueueOffset+1)
+	c.store.progress.RaiseOffset(c.queue.Topic, c.group, c.queue.ID, r.QueueOffset+1)
 	return c.store.checkOpenForWriting() // a concurrent Close may have saved the offsets already
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -49,7 +50,7 @@ func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset
 // In a group, [ErrNotMended] is a last value too.
 func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		for e, err := range s.entries(queueKey{topic, queueID}, from) {
+		for e, err := range s.entries(naming.Queue{Topic: topic, ID: queueID}, from) {
 			if !yield(e.record, err) {
 				return
 			}
@@ -64,14 +65,14 @@ type queueEntry struct {
 }
 
 // entries is Messages with the queue offsets.
-func (s *Store) entries(k queueKey, from int64) iter.Seq2[queueEntry, error] {
+func (s *Store) entries(k naming.Queue, from int64) iter.Seq2[queueEntry, error] {
 	return func(yield func(queueEntry, error) bool) {
 		stalled := s.waitReadable(context.Background())
 		if stalled != nil && !errors.Is(stalled, ErrDiskFull) {
 			yield(queueEntry{}, stalled)
 			return
 		}
-		q := s.queues.Lookup(k.topic, k.id)
+		q := s.queues.Lookup(k.Topic, k.ID)
 		first, end := s.visible(q)
 		if from == FromEnd {
 			first = end

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/jobs"
 	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/ledger"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -51,7 +52,7 @@ func (s *opener) createServices() error {
 		s.numbers.next = s.tx.States.Next()
 		s.engine = statetx.New(store, checks, s.tx.States, &s.numbers)
 	}
-	s.topicTable = make(turn, 1)
+	s.topicTable = service.NewTurn()
 	s.createJobs()
 	s.createCompactor()
 	s.services = services{s.compactor, s.keeper, s.delays, s.engine, s.ledger, s.timers, s.jobs}
@@ -269,7 +270,7 @@ func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.
 
 func (s jobsStore) NextOffset(topic string, id int32) int64 {
 	_, end := s.store.reader.QueueBounds(topic, id)
-	return max(end, s.store.nextOffset(queueKey{topic, id}))
+	return max(end, s.store.nextOffset(naming.Queue{Topic: topic, ID: id}))
 }
 
 func (s jobsStore) Subscribe(topic, group string) error {

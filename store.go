@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/ledger"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/internal/timer"
 	"github.com/rocketstore/rocketstore/internal/transaction"
@@ -78,7 +79,7 @@ type Store struct {
 	keeperHook
 	compactorHook
 
-	topicTable turn // held while config/topics.json is edited
+	topicTable service.Turn // held while config/topics.json is edited
 
 	spares     sync.Pool // of *spare, for the results of Get
 	numbers    numbers

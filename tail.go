@@ -55,23 +55,17 @@ func (e *OffsetError) Error() string {
 //   - mappedfile.ErrReadOnly after the last message of a read-only store, which never sees new ones.
 func (s *Store) Tail(ctx context.Context, topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		t := tailer{store: s, queue: queueKey{topic, queueID}, yield: yield, cuts: s.Truncations()}
+		t := tailer{store: s, queue: naming.Queue{Topic: topic, ID: queueID}, yield: yield, cuts: s.Truncations()}
 		if err := t.run(ctx, from); err != nil {
 			yield(commitlog.Record{}, err)
 		}
 	}
 }
 
-// queueKey names a queue that may not exist yet.
-type queueKey struct {
-	topic string
-	id    int32
-}
-
 // tailer is the state of one loop over [Store.Tail].
 type tailer struct {
 	store *Store
-	queue queueKey
+	queue naming.Queue
 	yield func(commitlog.Record, error) bool
 	cuts  int // truncations that the reader has checked
 	ahead readAhead
@@ -90,7 +84,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 		if s.closed.Load() {
 			return ErrClosed
 		}
-		q := s.queues.Lookup(t.queue.topic, t.queue.id)
+		q := s.queues.Lookup(t.queue.Topic, t.queue.ID)
 		loop.Move(s.compactor, q, at)
 		first, end := s.visible(q)
 		if at >= end {
@@ -125,7 +119,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			}
 			first = t.afterDeleted(q, at)
 		}
-		if reportGap && !t.yield(commitlog.Record{}, &OffsetError{QueueInfo{t.queue.topic, t.queue.id, first, end}, at}) {
+		if reportGap && !t.yield(commitlog.Record{}, &OffsetError{QueueInfo{t.queue.Topic, t.queue.ID, first, end}, at}) {
 			return nil
 		}
 		at = first
@@ -136,9 +130,9 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 // sleep blocks until the queue may hold a queue offset, or something else needs the reader's attention.
 func (t *tailer) sleep(ctx context.Context, at int64) {
 	s, k := t.store, t.queue
-	sleeper := s.dispatch.tails.Add(1, func(int) watch.Place { return watch.Place{Topic: k.topic, QueueID: k.id, Offset: at} })
+	sleeper := s.dispatch.tails.Add(1, func(int) watch.Place { return watch.Place{Topic: k.Topic, QueueID: k.ID, Offset: at} })
 	defer sleeper.Remove()
-	if _, end := s.visible(s.queues.Lookup(k.topic, k.id)); end <= at && s.Truncations() == t.cuts {
+	if _, end := s.visible(s.queues.Lookup(k.Topic, k.ID)); end <= at && s.Truncations() == t.cuts {
 		sleeper.Sleep(ctx)
 	}
 }
@@ -185,7 +179,7 @@ func (t *tailer) startOffset(ctx context.Context, from int64) (int64, error) {
 }
 
 // queueInfo returns the bounds of a queue, including every earlier put. A queue that may still be created is empty.
-func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
+func (s *Store) queueInfo(ctx context.Context, k naming.Queue) (QueueInfo, error) {
 	// A full disk stalls dispatch only for a while, and what is in the queues stays readable.
 	if err := s.waitReadable(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
 		return QueueInfo{}, err
@@ -194,28 +188,28 @@ func (s *Store) queueInfo(ctx context.Context, k queueKey) (QueueInfo, error) {
 }
 
 // dispatchedInfo is queueInfo without waiting for dispatch.
-func (s *Store) dispatchedInfo(k queueKey) (QueueInfo, error) {
-	q := s.queues.Lookup(k.topic, k.id)
+func (s *Store) dispatchedInfo(k naming.Queue) (QueueInfo, error) {
+	q := s.queues.Lookup(k.Topic, k.ID)
 	if q == nil {
-		if err := consumequeue.CheckName(k.topic, k.id); err != nil && message.ValidTopic(k.topic) {
+		if err := consumequeue.CheckName(k.Topic, k.ID); err != nil && message.ValidTopic(k.Topic) {
 			return QueueInfo{}, err
 		}
-		if !message.ValidTopic(k.topic) {
-			return QueueInfo{}, fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, k.topic, naming.Want)
+		if !message.ValidTopic(k.Topic) {
+			return QueueInfo{}, fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, k.Topic, naming.Want)
 		}
 	}
 	first, end := s.visible(q)
-	return QueueInfo{k.topic, k.id, first, end}, nil
+	return QueueInfo{k.Topic, k.ID, first, end}, nil
 }
 
 // pastEnd reports whether a reader at the offset would miss the next put.
 func (s *Store) pastEnd(q QueueInfo, offset int64) bool {
-	return offset > q.Max && offset > s.nextOffset(queueKey{q.Topic, q.QueueID})
+	return offset > q.Max && offset > s.nextOffset(naming.Queue{Topic: q.Topic, ID: q.QueueID})
 }
 
 // nextOffset returns the queue offset of the next put. It is past the end of a queue that lost messages in a crash.
-func (s *Store) nextOffset(k queueKey) (next int64) {
-	if q := s.queues.Lookup(k.topic, k.id); q != nil {
+func (s *Store) nextOffset(k naming.Queue) (next int64) {
+	if q := s.queues.Lookup(k.Topic, k.ID); q != nil {
 		s.log.Hold(func() { next = q.NextOffset() })
 	}
 	return next

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -52,7 +53,7 @@ func (s *Store) Truncate(ctx context.Context, offset int64) error {
 func (s *Store) Truncations() int { return len(s.feed.cuts.all()) }
 
 // queueEnds holds the new ends of the queues that a truncation shortens.
-type queueEnds map[queueKey]int64
+type queueEnds map[naming.Queue]int64
 
 // cutHistory lists the truncations since Open. A truncation holds its lock, and each read holds it for reading.
 type cutHistory struct {
@@ -196,7 +197,7 @@ func (c *cut) findQueueEnds() error {
 				break
 			}
 		}
-		c.ends[queueKey{q.Topic(), q.ID()}] = end
+		c.ends[naming.Queue{Topic: q.Topic(), ID: q.ID()}] = end
 	}
 	return nil
 }
@@ -221,7 +222,7 @@ func (c *cut) cutFiles(ctx context.Context) error {
 		return err
 	}
 	for q := range c.queues.All() {
-		if end, ok := c.ends[queueKey{q.Topic(), q.ID()}]; ok {
+		if end, ok := c.ends[naming.Queue{Topic: q.Topic(), ID: q.ID()}]; ok {
 			if err := q.TruncateAfter(end); err != nil {
 				return err
 			}
@@ -255,7 +256,7 @@ func (c *cut) withdrawCheckpoint() error {
 
 // endOf returns where a queue ends after the cut.
 func (c *cut) endOf(topic string, id int32) int64 {
-	end, ok := c.ends[queueKey{topic, id}]
+	end, ok := c.ends[naming.Queue{Topic: topic, ID: id}]
 	if !ok {
 		_, end = c.reader.QueueBounds(topic, id)
 	}

@@ -10,12 +10,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/naming"
 )
 
 // compareQueues lists the queues in which the source has a message that the result lacks at the same offset.
 func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Table) {
 	var firsts []inspect.QueueUnit
-	missing := make(map[queueID]int)
+	missing := make(map[naming.Queue]int)
 	for u, err := range c.source.Queues(ctx, inspect.QueueFilter{}, ignore) {
 		if err != nil || u.Batch != nil || u.IsFiller() || u.PhysicalOffset < c.logStart || u.PhysicalOffset >= c.keepBefore {
 			continue // surveyQueues has reported the error
@@ -26,14 +27,14 @@ func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Tab
 				continue
 			}
 		}
-		id := queueID{u.Topic, u.QueueID}
+		id := naming.Queue{Topic: u.Topic, ID: u.QueueID}
 		if missing[id]++; missing[id] == 1 {
 			firsts = append(firsts, u)
 		}
 	}
 	for _, u := range firsts {
 		c.lostf("units of %s/%d without a usable record: %d, the first at queue offset %d",
-			u.Topic, u.QueueID, missing[queueID{u.Topic, u.QueueID}], u.Index)
+			u.Topic, u.QueueID, missing[naming.Queue{Topic: u.Topic, ID: u.QueueID}], u.Index)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -110,7 +111,7 @@ type conversion struct {
 	sizes            inspect.Sizes
 	logStart, logEnd int64 // of the source's segments
 	keepBefore       int64 // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
-	queues           map[queueID]*sourceQueue
+	queues           map[naming.Queue]*sourceQueue
 
 	dir        string
 	target     mappedfile.FS

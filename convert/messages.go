@@ -125,7 +125,7 @@ func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
 			if last.IsFiller() {
 				last = consumequeue.FillerAt(c.deriver.Shape().Start-1, 1)
 			}
-			q, err := queues.Ensure(id.topic, id.id)
+			q, err := queues.Ensure(id.Topic, id.ID)
 			if err == nil {
 				err = q.Append(source.end-1, last)
 			}
@@ -153,7 +153,7 @@ func (c *conversion) keepEnds(ctx context.Context, queues *consumequeue.Table) e
 		if source.batch || source.end <= source.newEnd || source.deletedBefore > 0 || source.last.PhysicalOffset >= c.keepBefore {
 			continue
 		}
-		q, err := queues.Ensure(id.topic, id.id)
+		q, err := queues.Ensure(id.Topic, id.ID)
 		if err == nil {
 			err = c.deriver.KeepEnd(q, source.end)
 		}

@@ -16,14 +16,10 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-type queueID struct {
-	topic string
-	id    int32
-}
 
 // sourceQueue is what the source's units and records show of one queue.
 type sourceQueue struct {
@@ -40,10 +36,10 @@ type sourceQueue struct {
 }
 
 func (c *conversion) queue(topic []byte, id int32) *sourceQueue {
-	q := c.queues[queueID{string(topic), id}]
+	q := c.queues[naming.Queue{Topic: string(topic), ID: id}]
 	if q == nil {
 		q = &sourceQueue{}
-		c.queues[queueID{string(topic), id}] = q
+		c.queues[naming.Queue{Topic: string(topic), ID: id}] = q
 	}
 	return q
 }
@@ -107,7 +103,7 @@ func (c *conversion) planUncommitted() error {
 
 // surveyQueues reads the source's units. It returns the physical offset up to which they are known to be complete.
 func (c *conversion) surveyQueues(ctx context.Context) (dispatched int64) {
-	c.queues = make(map[queueID]*sourceQueue)
+	c.queues = make(map[naming.Queue]*sourceQueue)
 	complete := true
 	notCompared := func(why any) {
 		complete = false
@@ -201,14 +197,14 @@ func (c *conversion) findDeletedQueues(dispatched int64) {
 	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(c.source.FS()), &topics) // writeSettings reports errors
 	deleted := make(map[string]int64)
 	for id, q := range c.queues {
-		deleted[id.topic] = max(deleted[id.topic], q.deletedBefore)
+		deleted[id.Topic] = max(deleted[id.Topic], q.deletedBefore)
 	}
 	for id, q := range c.queues {
-		_, listed := topics.Table.Get(id.topic)
-		unlisted := !listed && topics.Table.Len() > 0 && !systopic.Is(id.topic) && !strings.HasPrefix(id.topic, "%") && c.source.Clean()
-		if q.end == 0 && (q.lastRecord <= deleted[id.topic] || unlisted && dispatched > 0 || c.layout.RocksDBQueues && q.lastRecord <= dispatched) {
+		_, listed := topics.Table.Get(id.Topic)
+		unlisted := !listed && topics.Table.Len() > 0 && !systopic.Is(id.Topic) && !strings.HasPrefix(id.Topic, "%") && c.source.Clean()
+		if q.end == 0 && (q.lastRecord <= deleted[id.Topic] || unlisted && dispatched > 0 || c.layout.RocksDBQueues && q.lastRecord <= dispatched) {
 			q.deletedBefore = q.lastRecord
-			deleted[id.topic] = max(deleted[id.topic], q.lastRecord)
+			deleted[id.Topic] = max(deleted[id.Topic], q.lastRecord)
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(deleted)) {

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/moved"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
@@ -157,7 +158,7 @@ func (c *conversion) adaptOffsets(ctx context.Context) (err error) {
 // lowerOffsets reports whether it changed an offset. firstKey is the key of queue 0.
 func (c *conversion) lowerOffsets(reader, topic string, offsets *config.Offsets, firstKey int32) (changed bool) {
 	for key, offset := range offsets.All() {
-		if q := c.queues[queueID{topic, key - firstKey}]; q != nil && !q.batch && q.newEnd < min(q.end, offset) {
+		if q := c.queues[naming.Queue{Topic: topic, ID: key - firstKey}]; q != nil && !q.batch && q.newEnd < min(q.end, offset) {
 			c.notef("%s continues at the new end of %s/%d, offset %d instead of %d", reader, topic, key-firstKey, q.newEnd, offset)
 			offsets.Set(key, q.newEnd)
 			changed = true

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/tiered"
@@ -169,7 +170,9 @@ func (c *conversion) writeFile(name string, from io.Reader) error {
 	}
 }
 
-func (c *conversion) hasTimers() bool { return c.queues[queueID{systopic.Timer, 0}] != nil }
+func (c *conversion) hasTimers() bool {
+	return c.queues[naming.Queue{Topic: systopic.Timer, ID: 0}] != nil
+}
 
 // writeTimers derives the timer files. The pass over the source carries its progress, also from RocksDB. If the result's log
 // differs, a second pass fits the files to it.

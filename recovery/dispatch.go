@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 )
 
 // Sink receives the log's records in order, during the replay and afterwards.
@@ -242,7 +243,7 @@ type queueSink struct {
 	place   func(Placement) error                                           // put; bound once, so that Apply allocates nothing
 	light   func(Placement) error                                           // hold; bound once for applyBatch
 
-	recreated map[queueKey]int64 // see ofDeletedTopic
+	recreated map[naming.Queue]int64 // see ofDeletedTopic
 
 	// Only the replay sets these two.
 	skipped func(Lost)                            // receives the queue offsets for which the log has no record

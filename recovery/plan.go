@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -120,7 +121,7 @@ type Decision struct {
 	early         bool         // the replay covers records that the checkpoint calls durable
 	dropDerived   bool
 	addedUnits    []Change                     // queues that the replay adds to
-	recreated     map[queueKey]int64           // physical offsets at which the queues of recreated topics begin
+	recreated     map[naming.Queue]int64       // physical offsets at which the queues of recreated topics begin
 	lacking       map[*consumequeue.Queue]Lost // messages of which only the units are left, see findMissing
 	readable      int64                        // offset after the last readable record, even past damage
 	lastReadable  int64                        // physical offset of that record
@@ -399,7 +400,7 @@ func (p *planner) predictWarnings(ctx context.Context) error {
 		return nil
 	}
 	for _, k := range p.w.sortedQueues() {
-		if err := consumequeue.CheckName(k.topic, k.id); err != nil {
+		if err := consumequeue.CheckName(k.Topic, k.ID); err != nil {
 			p.d.warn(Warning{Kind: KindUnsafeTopic, File: CommitLogDir, Offset: p.w.queues[k].firstPhysical, Text: err.Error()})
 		}
 	}

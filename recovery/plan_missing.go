@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -102,7 +103,7 @@ func (p *planner) findUnitsPastEnd() error {
 // the log is then damaged, and the replay rewrites it. A record must follow that of the previous unit; otherwise the
 // records could belong to a deleted topic of the same name.
 func (p *planner) logHasRecordOf(q *consumequeue.Queue, at int64) bool {
-	sp := p.w.queues[queueKey{q.Topic(), q.ID()}]
+	sp := p.w.queues[naming.Queue{Topic: q.Topic(), ID: q.ID()}]
 	if sp == nil || at == 0 || at < sp.first || at > sp.last {
 		return false
 	}
@@ -180,7 +181,7 @@ func (p *planner) endsInside() bool {
 // log was.
 func (p *planner) queuesBehind() bool {
 	for k, sp := range p.w.queues {
-		q := p.Queues.Lookup(k.topic, k.id)
+		q := p.Queues.Lookup(k.Topic, k.ID)
 		if q == nil {
 			return true
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -27,7 +28,7 @@ func (p *planner) planQueues() error {
 			return err
 		}
 		pl.readable = pl.end
-		if sp := p.w.queues[queueKey{q.Topic(), q.ID()}]; sp != nil {
+		if sp := p.w.queues[naming.Queue{Topic: q.Topic(), ID: q.ID()}]; sp != nil {
 			pl.walkedEnd = sp.last + 1
 		}
 		stale := found
@@ -48,7 +49,7 @@ func (p *planner) planQueues() error {
 		p.d.queues = append(p.d.queues, pl)
 	}
 	for _, k := range p.w.sortedQueues() {
-		if p.Queues.Lookup(k.topic, k.id) == nil && !p.Unclean && consumequeue.CheckName(k.topic, k.id) == nil {
+		if p.Queues.Lookup(k.Topic, k.ID) == nil && !p.Unclean && consumequeue.CheckName(k.Topic, k.ID) == nil {
 			p.d.warn(Warning{Kind: KindQueueGone, File: path.Join(QueueDir, k.String()), Text: "the queue is missing; rebuilt from the log"})
 		}
 	}
@@ -78,8 +79,8 @@ func (p *planner) checkQueueFolders() {
 		return
 	}
 	for _, k := range p.w.sortedQueues() {
-		for _, name := range []string{path.Join(QueueDir, k.topic), path.Join(QueueDir, k.String())} {
-			if taken[name] && p.Queues.Lookup(k.topic, k.id) == nil {
+		for _, name := range []string{path.Join(QueueDir, k.Topic), path.Join(QueueDir, k.String())} {
+			if taken[name] && p.Queues.Lookup(k.Topic, k.ID) == nil {
 				p.d.Refused = &RefusedError{Kind: KindPlaceTaken, File: name, Text: fmt.Sprintf(
 					"not a folder, but queue %v needs this name for its messages; nothing was changed: move it away", k)}
 				return
@@ -91,7 +92,7 @@ func (p *planner) checkQueueFolders() {
 // queueEnd returns where a queue is cut before the replay: after its last walked record, or else after its last good
 // unit.
 func (p *planner) queueEnd(q *consumequeue.Queue, found int64) (int64, error) {
-	sp := p.w.queues[queueKey{q.Topic(), q.ID()}]
+	sp := p.w.queues[naming.Queue{Topic: q.Topic(), ID: q.ID()}]
 	if sp == nil {
 		return p.goodEnd(q, found)
 	}
@@ -106,7 +107,7 @@ func (p *planner) queueEnd(q *consumequeue.Queue, found int64) (int64, error) {
 // planMissingFiles plans to rebuild a queue from its first missing file whose records are still in the log.
 func (p *planner) planMissingFiles(pl *queuePlan, found int64) error {
 	q := pl.queue
-	sp := p.w.queues[queueKey{q.Topic(), q.ID()}]
+	sp := p.w.queues[naming.Queue{Topic: q.Topic(), ID: q.ID()}]
 	first, _ := q.Bounds()
 	gone, right, err := p.headGone(q, sp, found)
 	if err != nil {
@@ -193,7 +194,7 @@ func (p *planner) holeBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 // planVoids finds the units in the middle of a queue whose records were overwritten.
 func (p *planner) planVoids(pl *queuePlan) error {
 	q := pl.queue
-	sp := p.w.queues[queueKey{q.Topic(), q.ID()}]
+	sp := p.w.queues[naming.Queue{Topic: q.Topic(), ID: q.ID()}]
 	if sp == nil || pl.rebuild {
 		return nil
 	}
@@ -264,16 +265,16 @@ func (p *Parts) isVoid(u consumequeue.Unit) bool {
 // warnOfGuessedLevels warns about each level whose missing units get guessed delivery times.
 func (p *planner) warnOfGuessedLevels() {
 	for _, k := range p.w.sortedQueues() {
-		if k.topic != ScheduleTopic || !p.Derive.GuessesLevel(k.id) {
+		if k.Topic != ScheduleTopic || !p.Derive.GuessesLevel(k.ID) {
 			continue
 		}
-		q := p.Queues.Lookup(k.topic, k.id)
+		q := p.Queues.Lookup(k.Topic, k.ID)
 		if q != nil {
 			if _, end := q.Bounds(); end > p.w.queues[k].last {
 				continue
 			}
 		}
-		p.d.warn(Warning{Kind: KindDelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.id)})
+		p.d.warn(Warning{Kind: KindDelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.ID)})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -154,7 +155,7 @@ func (p *planner) requiredStart(ctx context.Context, start int64) (int64, string
 	}
 	for _, k := range p.w.sortedQueues() {
 		sp := p.w.queues[k]
-		if sp.first > 0 && sp.firstPhysical > p.d.LogStart && p.Queues.Lookup(k.topic, k.id) == nil {
+		if sp.first > 0 && sp.firstPhysical > p.d.LogStart && p.Queues.Lookup(k.Topic, k.ID) == nil {
 			lower(p.d.LogStart, fmt.Sprintf("queue %v is missing", k))
 		}
 	}
@@ -200,7 +201,7 @@ func (p *planner) redoNeeds() string {
 // needed. The replay compares every walked unit. Before the walk, the edges of files suffice to reveal missing or
 // misplaced files.
 func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
-	k := queueKey{q.Topic(), q.ID()}
+	k := naming.Queue{Topic: q.Topic(), ID: q.ID()}
 	found, err := p.foundEnd(q)
 	if err != nil {
 		return p.d.LogStart, fmt.Sprintf("the end of queue %v cannot be read", k)

@@ -30,7 +30,7 @@ func (p *planner) newerThanNote() bool {
 // times alone justify neither, because copying a store changes them too.
 func (p *planner) contradictsNote() bool {
 	for k, walked := range p.w.queues {
-		q := p.Queues.Lookup(k.topic, k.id)
+		q := p.Queues.Lookup(k.Topic, k.ID)
 		if q == nil {
 			return true
 		}

@@ -4,11 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
+	"maps"
 	"math"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -16,17 +15,10 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
 )
-
-// queueKey names a consume queue.
-type queueKey struct {
-	topic string
-	id    int32
-}
-
-func (k queueKey) String() string { return fmt.Sprintf("%s/%d", k.topic, k.id) }
 
 // span is what a walk saw of one queue.
 type span struct {
@@ -75,7 +67,7 @@ type walk struct {
 	// progress is called with the number of bytes walked so far.
 	progress func(done int64)
 
-	queues    map[queueKey]*span
+	queues    map[naming.Queue]*span
 	records   int64
 	bytes     int64
 	lastTime  int64 // store time of the last record
@@ -97,7 +89,7 @@ type walk struct {
 
 func newWalk(log *commitlog.Log, d *Deriver) *walk {
 	return &walk{
-		log: log, derive: d, queues: make(map[queueKey]*span), limit: math.MaxInt64,
+		log: log, derive: d, queues: make(map[naming.Queue]*span), limit: math.MaxInt64,
 		last: -1, lastKeyed: -1, unindexed: -1, head: -1, headPastEnd: -1,
 	}
 }
@@ -239,24 +231,14 @@ func (w *walk) canSkip() bool {
 }
 
 // sortedQueues returns the walked queues, sorted by topic and id.
-func (w *walk) sortedQueues() []queueKey {
-	keys := make([]queueKey, 0, len(w.queues))
-	for k := range w.queues {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, func(a, b queueKey) int {
-		if c := strings.Compare(a.topic, b.topic); c != 0 {
-			return c
-		}
-		return int(a.id) - int(b.id)
-	})
-	return keys
+func (w *walk) sortedQueues() []naming.Queue {
+	return slices.SortedFunc(maps.Keys(w.queues), naming.Queue.Compare)
 }
 
 // segmentScan is the result of scanning one segment. Records never span segments, so scans run in parallel and are merged
 // in order.
 type segmentScan struct {
-	queues    map[queueKey]*span
+	queues    map[naming.Queue]*span
 	recent    [32]*span // cache in front of the queues map
 	records   int64
 	bytes     int64
@@ -282,7 +264,7 @@ type segmentScan struct {
 // walkSegment scans the segment that starts at start, from offset on.
 func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentScan {
 	p := &segmentScan{
-		queues: make(map[queueKey]*span), last: -1, lastKeyed: -1, unindexed: -1, number: -1, head: -1,
+		queues: make(map[naming.Queue]*span), last: -1, lastKeyed: -1, unindexed: -1, number: -1, head: -1,
 		index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive,
 	}
 	v, err := w.log.Queue().ViewSegment(start)
@@ -379,13 +361,13 @@ func (p *segmentScan) span(at Placement) *span {
 	if sp := *recent; sp != nil && sp.id == at.QueueID && bytes.Equal(sp.topic, at.Topic) {
 		return sp
 	}
-	sp := p.queues[queueKey{string(at.Topic), at.QueueID}]
+	sp := p.queues[naming.Queue{Topic: string(at.Topic), ID: at.QueueID}]
 	if sp == nil {
 		sp = &span{
 			topic: bytes.Clone(at.Topic), id: at.QueueID, number: int32(len(p.queues)),
 			first: at.QueueOffset, last: at.QueueOffset, firstPhysical: at.Unit.PhysicalOffset, lastPhysical: at.Unit.PhysicalOffset,
 		}
-		p.queues[queueKey{string(at.Topic), at.QueueID}] = sp
+		p.queues[naming.Queue{Topic: string(at.Topic), ID: at.QueueID}] = sp
 		p.cache.addQueue(sp)
 	}
 	*recent = sp

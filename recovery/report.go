@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -334,7 +335,7 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 	}
 	if len(d.holes) > 0 {
 		for _, l := range slices.Concat(d.Lost, d.lostOwn) {
-			add(path.Join(QueueDir, queueKey{l.Topic, l.QueueID}.String()), "%s skipped",
+			add(path.Join(QueueDir, naming.Queue{Topic: l.Topic, ID: l.QueueID}.String()), "%s skipped",
 				rangeWithVerb("unit", l.From, l.To, "becomes a filler if its record is", "become fillers if their records are"))
 		}
 	}
@@ -354,8 +355,8 @@ func (p *planner) noteAddedUnits() {
 	for _, k := range p.w.sortedQueues() {
 		sp := p.w.queues[k]
 		dir := path.Join(QueueDir, k.String())
-		q := p.Queues.Lookup(k.topic, k.id)
-		if consumequeue.CheckName(k.topic, k.id) != nil {
+		q := p.Queues.Lookup(k.Topic, k.ID)
+		if consumequeue.CheckName(k.Topic, k.ID) != nil {
 			continue // in no queue
 		}
 		if q == nil {

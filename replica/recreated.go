@@ -5,6 +5,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -12,14 +13,14 @@ import (
 // again, perhaps between two snapshots of its tables.
 type restarts struct {
 	mu sync.Mutex
-	at map[queueKey]int64 // physical offset of the queue's new first record
+	at map[naming.Queue]int64 // physical offset of the queue's new first record
 }
 
-func (r *restarts) add(q queueKey, offset int64) {
+func (r *restarts) add(q naming.Queue, offset int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.at == nil {
-		r.at = map[queueKey]int64{}
+		r.at = map[naming.Queue]int64{}
 	}
 	r.at[q] = offset
 }
@@ -35,7 +36,7 @@ func (r *restarts) confirm(ctx context.Context, m *master) map[string]int64 {
 		if empty, err := m.lacksQueue(ctx, q); empty || err != nil {
 			continue
 		}
-		topics[q.topic] = max(topics[q.topic], offset)
+		topics[q.Topic] = max(topics[q.Topic], offset)
 		r.mu.Lock()
 		if r.at[q] == offset {
 			delete(r.at, q)
@@ -46,7 +47,7 @@ func (r *restarts) confirm(ctx context.Context, m *master) map[string]int64 {
 }
 
 // lacksQueue reports whether the master's queue ends at offset 0. It returns false with an error.
-func (m *master) lacksQueue(ctx context.Context, q queueKey) (bool, error) {
-	resp, err := m.call(ctx, remoting.GetMaxOffset, remoting.String("topic", q.topic), remoting.Int("queueId", int64(q.id)))
+func (m *master) lacksQueue(ctx context.Context, q naming.Queue) (bool, error) {
+	resp, err := m.call(ctx, remoting.GetMaxOffset, remoting.String("topic", q.Topic), remoting.Int("queueId", int64(q.ID)))
 	return err == nil && resp.Fields.Get("offset") == "0", err
 }

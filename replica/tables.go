@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -62,11 +63,6 @@ func (m *master) fetch(ctx context.Context, code int32, t config.Table, h *confi
 	return nil
 }
 
-type queueKey struct {
-	topic string
-	id    int32
-}
-
 // tableWriter saves snapshots of the master's tables in the copy.
 type tableWriter struct {
 	store    *rocketstore.Store
@@ -99,11 +95,11 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 	}
 	for level := range levels {
 		offset, _ := t.delays.Table.Get(level)
-		if err := w.store.SetDelayOffset(level, min(offset, ends[queueKey{systopic.Schedule, level - 1}])); err != nil {
+		if err := w.store.SetDelayOffset(level, min(offset, ends[naming.Queue{Topic: systopic.Schedule, ID: level - 1}])); err != nil {
 			return err
 		}
 	}
-	if err := w.saveTimers(t.timers, ends[queueKey{systopic.Timer, 0}]); err != nil {
+	if err := w.saveTimers(t.timers, ends[naming.Queue{Topic: systopic.Timer, ID: 0}]); err != nil {
 		return err
 	}
 	w.previous = t
@@ -125,27 +121,27 @@ func dropNewerDefaults(groups *config.SubscriptionGroups) {
 }
 
 // pruneQueues drops the queues that the master deleted with their topics. It returns the ends of the other queues.
-func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[queueKey]int64, error) {
-	ends := map[queueKey]int64{}
+func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[naming.Queue]int64, error) {
+	ends := map[naming.Queue]int64{}
 	for q, err := range w.store.Queues(ctx) {
 		if err != nil {
 			return nil, err
 		}
-		ends[queueKey{q.Topic, q.QueueID}] = q.Max
+		ends[naming.Queue{Topic: q.Topic, ID: q.QueueID}] = q.Max
 	}
 	recreated := w.restarts.confirm(ctx, w.master)
 	for q, end := range ends {
 		before := t.state.end
-		if _, listed := t.topics.Table.Get(q.topic); listed {
-			before = recreated[q.topic]
+		if _, listed := t.topics.Table.Get(q.Topic); listed {
+			before = recreated[q.Topic]
 		}
-		if before == 0 || end == 0 || systopic.Is(q.topic) || strings.HasPrefix(q.topic, systopic.LightQueuePrefix) {
+		if before == 0 || end == 0 || systopic.Is(q.Topic) || strings.HasPrefix(q.Topic, systopic.LightQueuePrefix) {
 			continue
 		}
 		if deleted, _ := w.master.lacksQueue(ctx, q); !deleted {
 			continue // the master may still have the queue
 		}
-		if err := w.store.DropQueue(ctx, q.topic, q.id, before); err != nil {
+		if err := w.store.DropQueue(ctx, q.Topic, q.ID, before); err != nil {
 			return nil, err
 		}
 		delete(ends, q)
@@ -154,7 +150,7 @@ func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[queueKey]
 }
 
 // setOffsets adopts the groups' progress. No offset may pass the end of its queue, or the group would skip new messages.
-func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
+func (w *tableWriter) setOffsets(t *tables, ends map[naming.Queue]int64) {
 	w.store.ForgetConsumerOffsets(func(topic, group string) bool {
 		_, hasOffsets := t.offsets.Table.Get(topic + "@" + group)
 		_, hasTopic := t.topics.Table.Get(topic)
@@ -168,25 +164,25 @@ func (w *tableWriter) setOffsets(t *tables, ends map[queueKey]int64) {
 		}
 		for id, offset := range offsets.All() {
 			own, _ := w.store.ConsumerOffset(topic, group, id)
-			if offset < own && !systopic.ReadByStore(topic) && !w.wasReset(t, queueKey{topic, id}, group, offset) {
+			if offset < own && !systopic.ReadByStore(topic) && !w.wasReset(t, naming.Queue{Topic: topic, ID: id}, group, offset) {
 				offset = own
 			}
-			progress.SetUnchecked(w.store, topic, group, id, min(offset, w.endOf(queueKey{topic, id}, ends)))
+			progress.SetUnchecked(w.store, topic, group, id, min(offset, w.endOf(naming.Queue{Topic: topic, ID: id}, ends)))
 		}
 	}
 	// The progress in the notes of batches goes last, so that the store applies newer notes over the snapshot.
-	if end := ends[queueKey{systopic.Batch, batchlog.NoteQueue}]; end > 0 {
+	if end := ends[naming.Queue{Topic: systopic.Batch, ID: batchlog.NoteQueue}]; end > 0 {
 		next, _ := t.offsets.At(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue)
 		w.store.SetConsumerOffset(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue, min(next, end))
 	}
 }
 
 // endOf returns the end of a queue. That of a deleted topic is not listed, but continues at its old end.
-func (w *tableWriter) endOf(q queueKey, ends map[queueKey]int64) int64 {
+func (w *tableWriter) endOf(q naming.Queue, ends map[naming.Queue]int64) int64 {
 	if end, listed := ends[q]; listed {
 		return end
 	}
-	if info, live := w.store.Queue(q.topic, q.id); !live {
+	if info, live := w.store.Queue(q.Topic, q.ID); !live {
 		return info.Max
 	}
 	return 0 // the queue is newer than the snapshot
@@ -194,10 +190,10 @@ func (w *tableWriter) endOf(q queueKey, ends map[queueKey]int64) int64 {
 
 // wasReset reports whether an offset fell while the master was running. If it fell with a restart, the master merely
 // lost progress that it had not saved.
-func (w *tableWriter) wasReset(t *tables, q queueKey, group string, offset int64) bool {
+func (w *tableWriter) wasReset(t *tables, q naming.Queue, group string, offset int64) bool {
 	if w.previous == nil {
 		return t.state.boot <= w.copiedUntil
 	}
-	before, _ := w.previous.offsets.At(q.topic, group, q.id)
+	before, _ := w.previous.offsets.At(q.Topic, group, q.ID)
 	return t.state.boot == w.previous.state.boot && offset < before
 }

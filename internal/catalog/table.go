@@ -10,6 +10,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 )
@@ -20,7 +21,7 @@ type Table struct {
 	Last Position
 
 	prunedTo   int64 // removals before this physical offset may be missing
-	trims      map[queueKey]Entry
+	trims      map[naming.Queue]Entry
 	deleted    map[string]Entry
 	values     *btree.BTreeG[Entry]
 	valueBytes int64
@@ -28,15 +29,10 @@ type Table struct {
 	earlier []Entry
 }
 
-type queueKey struct {
-	topic string
-	id    int32
-}
-
 // NewTable returns a table that has read nothing.
 func NewTable() *Table {
 	return &Table{
-		Last: Position{At: -1}, trims: map[queueKey]Entry{}, deleted: map[string]Entry{},
+		Last: Position{At: -1}, trims: map[naming.Queue]Entry{}, deleted: map[string]Entry{},
 		values: btree.NewG(16, func(a, b Entry) bool { return a.Name < b.Name }),
 	}
 }
@@ -64,7 +60,7 @@ func (t *Table) add(e Entry) {
 	var had bool
 	switch e.Kind {
 	case Trim:
-		t.trims[queueKey{e.Name, e.QueueID}] = e
+		t.trims[naming.Queue{Topic: e.Name, ID: e.QueueID}] = e
 	case DeleteTopic:
 		t.deleted[e.Name] = e
 	case SetValue:
@@ -92,7 +88,7 @@ func (t *Table) Removals() []Entry {
 // topic's empty queues out of lists.
 func (t *Table) Prune(logStart int64, isBack func(deletion Entry) bool) {
 	t.prunedTo = logStart
-	maps.DeleteFunc(t.trims, func(_ queueKey, e Entry) bool { return e.At < logStart })
+	maps.DeleteFunc(t.trims, func(_ naming.Queue, e Entry) bool { return e.At < logStart })
 	maps.DeleteFunc(t.deleted, func(_ string, e Entry) bool { return e.At < logStart && isBack(e) })
 }
 
@@ -101,7 +97,7 @@ func (t *Table) DeletedAt(topic string) int64 { return t.deleted[topic].At }
 
 // RemovalsOf returns the last deletion and the last trim of a queue. A missing one is the zero Entry.
 func (t *Table) RemovalsOf(topic string, id int32) [2]Entry {
-	return [2]Entry{t.deleted[topic], t.trims[queueKey{topic, id}]}
+	return [2]Entry{t.deleted[topic], t.trims[naming.Queue{Topic: topic, ID: id}]}
 }
 
 // RemovalOf returns the entry that has removed a record, if there is one. That includes the delayed and timed messages of a
@@ -121,7 +117,7 @@ func (t *Table) RemovalOf(r *commitlog.Record) (Entry, bool) {
 		return e, true
 	}
 	// RocketMQ may have started the queue again at 0, so the queue offset alone does not decide.
-	e := t.trims[queueKey{string(r.Topic), r.QueueID}]
+	e := t.trims[naming.Queue{Topic: string(r.Topic), ID: r.QueueID}]
 	return e, r.PhysicalOffset < e.At && r.QueueOffset < e.Before
 }
 
@@ -131,7 +127,7 @@ func (t *Table) Floor(topic string, id int32, minFor func(physical int64) (int64
 	if deleted > 0 {
 		floor, err = minFor(deleted)
 	}
-	if e := t.trims[queueKey{topic, id}]; e.At > deleted && err == nil {
+	if e := t.trims[naming.Queue{Topic: topic, ID: id}]; e.At > deleted && err == nil {
 		end, err := minFor(e.At)
 		return max(floor, min(end, e.Before)), err
 	}

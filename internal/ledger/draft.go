@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -18,14 +19,9 @@ type Draft struct {
 	batchlog.Note
 	ledger *Ledger
 	change *change.Change // once it has records, the first one keeps the place of the head
-	queues []queueKey     // of each run; a queue is created only by the commit
+	queues []naming.Queue // of each run; a queue is created only by the commit
 	keys   []idKey        // of IDs
 	body   []byte         // of the head or the note
-}
-
-type queueKey struct {
-	topic string
-	id    int32
 }
 
 // NewDraft returns an empty draft. Releasing it saves allocations.
@@ -70,7 +66,7 @@ func (d *Draft) encode(m *message.Message) error {
 	if err := d.change.Add(m, nil); err != nil {
 		return err
 	}
-	d.queues = append(d.queues, queueKey{m.Topic, m.QueueID})
+	d.queues = append(d.queues, naming.Queue{Topic: m.Topic, ID: m.QueueID})
 	if size, limit := int64(len(d.change.Records)), d.ledger.store.Encoder().MaxBatch; size > limit {
 		return &commitlog.LimitError{What: "batch", Size: size, Limit: limit}
 	}
@@ -159,12 +155,12 @@ func (d *Draft) seal(ctx context.Context) error {
 		return err
 	}
 	for i, k := range d.queues {
-		q := encoder.Queues.Lookup(k.topic, k.id)
+		q := encoder.Queues.Lookup(k.Topic, k.ID)
 		if q == nil {
 			if err := d.createQueues(ctx); err != nil {
 				return err
 			}
-			q = encoder.Queues.Lookup(k.topic, k.id)
+			q = encoder.Queues.Lookup(k.Topic, k.ID)
 		}
 		c.Runs[i].Sequence = q
 	}
@@ -182,7 +178,7 @@ func (d *Draft) createQueues(ctx context.Context) (err error) {
 		err = store.Apply(ctx, c)
 	}
 	for i := 0; err == nil && i < len(d.queues); i++ {
-		_, err = store.Encoder().Queue(d.queues[i].topic, d.queues[i].id)
+		_, err = store.Encoder().Queue(d.queues[i].Topic, d.queues[i].ID)
 	}
 	return err
 }

@@ -1,4 +1,5 @@
-// Package naming has the rule for the names of consumer groups, and the form in which people read and type escaped names.
+// Package naming has the name of a queue, the rule for the names of consumer groups, and the form in which people read and
+// type escaped names.
 package naming
 
 import (

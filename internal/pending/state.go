@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/revive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
@@ -27,7 +28,7 @@ type state struct {
 	delays   config.DelayOffsets
 	removals *inspect.Catalog
 	deriver  *derive.Deriver
-	starts   map[queueKey]int64 // see queueStart
+	starts   map[naming.Queue]int64 // see queueStart
 
 	span            inspect.LogRange // holds all items
 	end             int64            // physical offset after the last record
@@ -44,7 +45,7 @@ type state struct {
 
 func (l *lister) readState(ctx context.Context) (err error) {
 	l.state = state{
-		Tables: LoadTables(l.dir, l.report), starts: map[queueKey]int64{}, deliveredAhead: map[int32]bool{}, transactions: map[int64]bool{},
+		Tables: LoadTables(l.dir, l.report), starts: map[naming.Queue]int64{}, deliveredAhead: map[int32]bool{}, transactions: map[int64]bool{},
 		deliveries: map[delivery]outcome{}, marked: jobs.Marked{}, popped: map[string]map[position]map[string]int64{},
 	}
 	loadTable(l.dir, &l.delays, l.report)

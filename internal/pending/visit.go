@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/message"
@@ -97,32 +98,27 @@ func (l *lister) isRemoved(it *Item, r *inspect.LogRecord) (bool, error) {
 	return r.PhysicalOffset < start, err
 }
 
-type queueKey struct {
-	topic string
-	id    int32
-}
-
 // never is the start of a deleted queue.
 const never = math.MaxInt64
 
 // queueStart returns the physical offset before which the records of r's queue are void. RocketMQ deletes a topic without a
 // trace in the log, and begins at queue offset 0 if it is used again.
 func (l *lister) queueStart(r *inspect.LogRecord) (int64, error) {
-	k := queueKey{string(r.Topic), r.QueueID}
+	k := naming.Queue{Topic: string(r.Topic), ID: r.QueueID}
 	start, known := l.starts[k]
 	if known {
 		return start, nil
 	}
-	u, ok, err := l.dir.UnitAt(k.topic, k.id, 0)
+	u, ok, err := l.dir.UnitAt(k.Topic, k.ID, 0)
 	if err != nil {
 		return 0, err
 	}
 	if ok && u.Valid() && !u.IsFiller() {
-		if first, found, _ := l.dir.RecordAt(u.PhysicalOffset, ignore); found && string(first.Topic) == k.topic && first.QueueOffset == 0 {
+		if first, found, _ := l.dir.RecordAt(u.PhysicalOffset, ignore); found && string(first.Topic) == k.Topic && first.QueueOffset == 0 {
 			start = u.PhysicalOffset // a damaged unit must not hide messages
 		}
-	} else if l.Lacks(k.topic) {
-		files, err := l.dir.QueueFiles(inspect.QueueFilter{Topic: k.topic})
+	} else if l.Lacks(k.Topic) {
+		files, err := l.dir.QueueFiles(inspect.QueueFilter{Topic: k.Topic})
 		if err != nil {
 			return 0, err
 		}
