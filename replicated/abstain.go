@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore/internal/sleep"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Raft counts on every voter to keep what it has acknowledged. A member that may have lost entries could help to elect a
@@ -16,18 +17,20 @@ import (
 
 var errAbstains = errors.New("this member may have lost entries, and takes no part in elections until it has caught up")
 
-func (m *Member) abstains() bool { return m.files.witness.says().Doubt }
+func (m *Member) abstains() bool { return m.files.Testimony().Doubt }
 
-func (s Status) last() position { return position{s.LastTerm, s.LastIndex} }
+func (s Status) last() raftdir.Position {
+	return raftdir.Position{Term: s.LastTerm, Index: s.LastIndex}
+}
 
 // regainVote runs until the member has all that it may have lost.
 func (m *Member) regainVote() {
 	if !m.abstains() {
 		return
 	}
-	m.opts.Logger.Warn("raft's log may have lost entries; this member does not vote until it has caught up", "dir", m.files.dir)
-	var goal position
-	for goal.Index == 0 || m.files.last().before(goal) {
+	m.opts.Logger.Warn("raft's log may have lost entries; this member does not vote until it has caught up", "dir", m.raftPath())
+	var goal raftdir.Position
+	for goal.Index == 0 || m.files.Last().Before(goal) {
 		m.holdElections(m.votesAlone(raft.Configuration{Servers: m.servers()}))
 		if !sleep.For(m.ctx, m.pollEvery()) {
 			return
@@ -36,7 +39,7 @@ func (m *Member) regainVote() {
 			goal = m.findGoal()
 		}
 	}
-	if err := m.files.witness.noteDurably(func(t *testimony) { t.Doubt = false }); err != nil {
+	if err := m.files.SetDoubt(false); err != nil {
 		m.fail(err)
 		return
 	}
@@ -61,7 +64,7 @@ func (m *Member) holdElections(hold bool) {
 //
 // Usually that is the end of a leader's log. But after a power cut all members may abstain, because a torn write looks
 // like damage. So a member that misses no entry for certain also accepts the newest position of the whole group.
-func (m *Member) findGoal() position {
+func (m *Member) findGoal() raftdir.Position {
 	peers, ids := slices.Clone(m.current().Peers), map[string]string{}
 	for _, s := range m.servers() {
 		ids[hostPort(s.Address)] = string(s.ID)
@@ -71,16 +74,16 @@ func (m *Member) findGoal() position {
 	answers := m.survey(m.ctx, slices.Concat(peers, m.opts.Peers, strings.Fields(own.Leader)))
 	if s := answers[own.Leader]; s.Serving && s.Group == own.Group && s.Term >= own.Term {
 		m.setWaiting("the entries that it may have lost")
-		return later(own.last(), position{s.Term, max(s.LastIndex, s.Committed)}) // older releases report no LastIndex
+		return raftdir.Later(own.last(), raftdir.Position{Term: s.Term, Index: max(s.LastIndex, s.Committed)}) // older releases report no LastIndex
 	}
 	m.setWaiting("a leader, because it may have lost entries: start all members; if they elect none, see `storectl members recover`")
-	if m.files.last().before(own.last()) {
-		return position{}
+	if m.files.Last().Before(own.last()) {
+		return raftdir.Position{}
 	}
 	newest := own.last()
 	for _, s := range answers {
 		if s.Group == own.Group {
-			newest = later(newest, s.last())
+			newest = raftdir.Later(newest, s.last())
 			for _, p := range s.Peers { // the lost entries may have added members
 				peers = append(peers, p.Addr)
 			}
@@ -89,7 +92,7 @@ func (m *Member) findGoal() position {
 	for _, addr := range peers {
 		s, answered := answers[addr]
 		if !answered || ids[addr] != "" && s.ID != ids[addr] || s.Group == own.Group && s.LastIndex == 0 {
-			return position{}
+			return raftdir.Position{}
 		}
 	}
 	m.newest.Store(&newest)
@@ -97,9 +100,9 @@ func (m *Member) findGoal() position {
 }
 
 // mayVoteFor reports whether raft may see the request of a candidate whose log ends at a position.
-func (m *Member) mayVoteFor(candidate position) bool {
+func (m *Member) mayVoteFor(candidate raftdir.Position) bool {
 	newest := m.newest.Load()
-	return !m.abstains() || newest != nil && !candidate.before(*newest)
+	return !m.abstains() || newest != nil && !candidate.Before(*newest)
 }
 
 // Consumer passes calls on to raft. It refuses those about elections while the member abstains.
@@ -131,11 +134,11 @@ func (t transport) Consumer() <-chan raft.RPC {
 func (m *Member) refuseElection(call raft.RPC) (refused bool) {
 	switch req := call.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		if refused = !m.mayVoteFor(position{req.LastLogTerm, req.LastLogIndex}); refused {
+		if refused = !m.mayVoteFor(raftdir.Position{Term: req.LastLogTerm, Index: req.LastLogIndex}); refused {
 			call.Respond(&raft.RequestPreVoteResponse{}, nil)
 		}
 	case *raft.RequestVoteRequest:
-		if refused = !m.mayVoteFor(position{req.LastLogTerm, req.LastLogIndex}); refused {
+		if refused = !m.mayVoteFor(raftdir.Position{Term: req.LastLogTerm, Index: req.LastLogIndex}); refused {
 			call.Respond(&raft.RequestVoteResponse{}, nil)
 		}
 	case *raft.TimeoutNowRequest:
@@ -149,14 +152,14 @@ func (m *Member) refuseElection(call raft.RPC) (refused bool) {
 // ballot stores raft's votes. It fails an abstaining member's vote for itself, which would elect it if the lost entries
 // have added the other voters.
 type ballot struct {
-	*raftFiles
+	*raftdir.Dir
 	self raft.ServerAddress
 }
 
 // Set implements raft.StableStore.
 func (b ballot) Set(key, value []byte) error {
-	err := b.raftFiles.Set(key, value)
-	if err == nil && string(value) == string(b.self) && b.witness.says().Doubt {
+	err := b.Dir.Set(key, value)
+	if err == nil && string(value) == string(b.self) && b.Testimony().Doubt {
 		return errAbstains
 	}
 	return err
@@ -164,17 +167,17 @@ func (b ballot) Set(key, value []byte) error {
 
 // compareStore records a doubt if the store has messages that raft's files do not account for. It also finds gaps in the log.
 func (m *Member) compareStore() error {
-	s, err := m.files.lastState()
+	s, err := lastState(m.files.Snapshots)
 	if err != nil {
 		return err
 	}
 	known := s.End
-	err = m.files.scan(func(l *raft.Log) error {
+	err = m.files.Scan(func(l *raft.Log) error {
 		known = max(known, logEndAfter(l))
 		return nil
 	})
 	if _, end := m.Store().Bounds(); err == nil && end > known {
-		return m.files.witness.doubt(position{})
+		return m.files.SetDoubt(true)
 	}
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // walHarms returns ways to damage the newest file of raft's log, by name. Each costs at least the last entry.
@@ -24,7 +26,7 @@ func walHarms() map[string]func(b []byte) []byte {
 }
 
 func (g *group) raftFile(i int, pattern string) string {
-	names, err := filepath.Glob(filepath.Join(g.opts[i].Dir, raftDir, pattern))
+	names, err := filepath.Glob(filepath.Join(g.opts[i].Dir, raftdir.Name, pattern))
 	require.NoError(g, err)
 	require.NotEmpty(g, names)
 	return names[len(names)-1]
@@ -41,7 +43,7 @@ func stopWithALaggard(t *testing.T) *group {
 		before := g.members[1].current().Index
 		g.put("T", 30)
 		g.kill(0, 1)
-		snap, err := g.members[1].files.lastSnapshot()
+		snap, err := g.members[1].files.Snapshots.Last()
 		require.NoError(t, err)
 		if snap.Index <= before {
 			return g
@@ -91,7 +93,7 @@ func TestAMemberWhoseRaftFolderIsOldDoesNotVote(t *testing.T) {
 	g.put("T", 10)
 	g.requireEqual(0, 1, 2)
 	g.kill(1, 2)
-	backup, dir := t.TempDir(), filepath.Join(g.opts[1].Dir, raftDir)
+	backup, dir := t.TempDir(), filepath.Join(g.opts[1].Dir, raftdir.Name)
 	require.NoError(t, os.CopyFS(backup, os.DirFS(dir)))
 	g.start(1)
 	g.put("T", 10)
@@ -109,7 +111,7 @@ func TestAMemberWhoseRaftFolderIsOldDoesNotVote(t *testing.T) {
 func TestTornWritesOnAllMembersNeedNoOperator(t *testing.T) {
 	g := stopWithALaggard(t)
 	for i := range 3 {
-		require.NoError(t, os.RemoveAll(filepath.Join(g.opts[i].Dir, raftDir, "witness")))
+		require.NoError(t, os.RemoveAll(filepath.Join(g.opts[i].Dir, raftdir.Name, "witness")))
 		rewrite(t, g.raftFile(i, "*.wal"), func(b []byte) []byte { b[len(b)-100] = 1; return b })
 	}
 	g.start(1, 2)
@@ -152,7 +154,7 @@ func TestRecoverSaysWhatItCannotKnow(t *testing.T) {
 func TestAnAbstainingFounderDoesNotKeepRaisingItsTerm(t *testing.T) {
 	g := newGroup(t)
 	require.NoError(t, newMember(t.Context(), *g.opts[0]).found())
-	rewrite(t, g.raftFile(0, "witness"), func([]byte) []byte { return (&testimony{Last: position{1, 9}}).encode() })
+	rewrite(t, g.raftFile(0, "witness"), func([]byte) []byte { return (&raftdir.Testimony{Last: raftdir.Position{Term: 1, Index: 9}}).Encode() })
 	g.start(0)
 	g.await("its wait", func() bool { return strings.Contains(g.members[0].Status().Waiting, "a leader") })
 	before := g.members[0].Status().Term

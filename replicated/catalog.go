@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Values and the names of deleted topics outlive their records. So a member that has not seen the log from its first byte
@@ -28,7 +29,7 @@ const (
 	// verbCatalog requests the catalog. It follows the response in the form of catalog.BaseFile, until the connection ends.
 	verbCatalog = "catalog"
 	// catalogWanted is an empty file that exists until the member has its copy.
-	catalogWanted = raftDir + "/catalog-wanted"
+	catalogWanted = raftdir.Name + "/catalog-wanted"
 
 	maxCatalog = 1 << 30 // bytes
 )
@@ -84,7 +85,9 @@ func (m *Member) copyCatalog(target *state) error {
 			return err
 		}
 		if done {
-			return m.withFiles(func(fsys mappedfile.FS) error { return errors.Join(fsys.Remove(catalogWanted), fsys.SyncDir(raftDir)) })
+			return m.withFiles(func(fsys mappedfile.FS) error {
+				return errors.Join(fsys.Remove(catalogWanted), fsys.SyncDir(raftdir.Name))
+			})
 		}
 		m.setWaiting("a member with the group's values and deleted topics; if none is left, remove " + catalogWanted +
 			" to go on with those in the log")

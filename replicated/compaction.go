@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Compacted topics outlive the log. So a member that has missed a part of the log, or has lost compaction files, copies those of
@@ -133,7 +134,7 @@ func (m *Member) adoptCompaction() error {
 		if err := errors.Join(err, fsys.SyncDir(compactlog.Root), fsys.SyncDir("."), m.removeIncoming()); err != nil {
 			return err
 		}
-		return errors.Join(os.RemoveAll(filepath.Join(m.opts.Dir, compactor.WantedFile)), fsys.SyncDir(raftDir))
+		return errors.Join(os.RemoveAll(filepath.Join(m.opts.Dir, compactor.WantedFile)), fsys.SyncDir(raftdir.Name))
 	})
 	if err != nil {
 		return err

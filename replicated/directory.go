@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	raftDir              = "raft"
 	filePerm fs.FileMode = 0o640
 	dirPerm  fs.FileMode = 0o750
 )

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // inMemory returns a state machine without raft, and a function that applies one message to it.
@@ -71,11 +72,11 @@ func TestLeaderThatCannotWriteItsIndexMakesWay(t *testing.T) {
 func TestLeaderKeepsTheEntriesThatAJoinerNeeds(t *testing.T) {
 	f := newTestFiles(t)
 	f.add(1, 20, 10)
-	sink, err := f.snapshots.Create(1, 15, 1, raft.Configuration{}, 1, nil)
+	sink, err := f.Snapshots.Create(1, 15, 1, raft.Configuration{}, 1, nil)
 	require.NoError(t, err)
 	require.NoError(t, sink.Close())
 	term := &Term{}
-	f.member.files = f.raftFiles
+	f.member.files = f.Dir
 	f.member.term.Store(term)
 	for _, tt := range []struct{ applied, first uint64 }{{5, 5}, {20, 15}} {
 		term.reports.Store(&map[string]Status{"joiner": {Applied: tt.applied}})
@@ -89,7 +90,7 @@ func TestLeaderKeepsTheEntriesThatAJoinerNeeds(t *testing.T) {
 func TestMemberWhoseRaftFolderIsRemovedStops(t *testing.T) {
 	g := startGroup(t)
 	leader := g.leader()
-	require.NoError(t, os.Rename(filepath.Join(g.opts[leader].Dir, raftDir), filepath.Join(t.TempDir(), "gone")))
-	require.ErrorContains(t, g.failure(leader), raftDir)
+	require.NoError(t, os.Rename(filepath.Join(g.opts[leader].Dir, raftdir.Name), filepath.Join(t.TempDir(), "gone")))
+	require.ErrorContains(t, g.failure(leader), raftdir.Name)
 	g.put("T", 1)
 }

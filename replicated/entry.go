@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // entry is one command in raft's log. Integers are big-endian.
@@ -79,7 +80,7 @@ func checkEntry(b []byte) error {
 
 func checkFormat(found int) error {
 	if found != format && found != formatWithKinds {
-		return fmt.Errorf("format %d, want %d or %d: %w", found, format, formatWithKinds, errNewer)
+		return fmt.Errorf("format %d, want %d or %d: %w", found, format, formatWithKinds, raftdir.ErrNewer)
 	}
 	return nil
 }
@@ -107,7 +108,7 @@ func decodeEntry(b []byte) (entry, error) {
 	d := json.NewDecoder(bytes.NewReader(b[end:]))
 	d.DisallowUnknownFields()
 	if err := d.Decode(e.edit); err != nil {
-		return e, fmt.Errorf("%w: %w", err, errNewer)
+		return e, fmt.Errorf("%w: %w", err, raftdir.ErrNewer)
 	}
 	return e, nil
 }

@@ -20,9 +20,6 @@ var (
 	ErrDiverged = errors.New("this member's log differs from the group's")
 )
 
-// errNewer marks data that is intact, but that this release does not understand.
-var errNewer = errors.New("a newer release may have written it; upgrade this member")
-
 // errClosed is the cause of a stop on request.
 var errClosed = errors.New("the member is closed")
 

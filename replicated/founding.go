@@ -130,11 +130,11 @@ func (m *Member) found() (err error) {
 	}
 	c, alone := m.raftConfig(id.ID), raft.Configuration{Servers: []raft.Server{serverOf(id.ID, id.Addr)}}
 	_, unused := raft.NewInmemTransport("")
-	if err = raft.BootstrapCluster(c, files, files, files.snapshots, unused, alone); err == nil {
+	if err = raft.BootstrapCluster(c, files, files, files.Snapshots, unused, alone); err == nil {
 		err = files.StoreLogs([]*raft.Log{{Index: firstSnapshot, Term: 1, Type: raft.LogNoop}})
 	}
 	if err == nil {
-		err = raft.RecoverCluster(c, seed{first: snapshot{first, store}}, files, files, files.snapshots, unused, alone)
+		err = raft.RecoverCluster(c, seed{first: snapshot{first, store}}, files, files, files.Snapshots, unused, alone)
 	}
 	if err := errors.Join(err, files.Close(), context.Cause(m.ctx)); err != nil {
 		return err

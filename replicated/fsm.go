@@ -154,7 +154,7 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 func (f fsm) Restore(r io.ReadCloser) error {
 	s, err := readState(r)
 	if err == nil {
-		_, err = f.files.alignLog()
+		_, err = f.files.AlignLog()
 	}
 	if err == nil {
 		err = f.copyLog(s)

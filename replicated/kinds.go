@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // The first release with groups passes over the fields of an edit that it does not know, and would diverge. So each later
@@ -75,7 +76,7 @@ func (s *state) useKind(kind string) {
 func (m *Member) checkKind(kinds ...string) error {
 	for _, kind := range kinds {
 		if kind != "" && !slices.Contains(m.opts.kinds, kind) {
-			return fmt.Errorf("unknown kind of change %q: %w", kind, errNewer)
+			return fmt.Errorf("unknown kind of change %q: %w", kind, raftdir.ErrNewer)
 		}
 	}
 	return nil

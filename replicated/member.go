@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/sleep"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Member is one running member of a group. Its methods may be called from many goroutines.
@@ -34,8 +35,8 @@ type Member struct {
 	machine atomic.Pointer[rocketstore.StateMachine] // nil until the store is open
 	raft    atomic.Pointer[raft.Raft]                // nil until raft runs
 	term    atomic.Pointer[Term]                     // nil unless the member leads
-	files   *raftFiles                               // set before raft
-	newest  atomic.Pointer[position]                 // of all members; see findGoal
+	files   *raftdir.Dir                             // set before raft
+	newest  atomic.Pointer[raftdir.Position]         // of all members; see findGoal
 
 	appliedBytes atomic.Int64                             // size of the entries since the last snapshot
 	restored     atomic.Pointer[rocketstore.StateMachine] // the last one whose queues have got the group's offsets
@@ -202,13 +203,13 @@ func (m *Member) startRaft() (err error) {
 		return err
 	}
 	if err := m.compareStore(); err != nil {
-		return m.files.explain(err)
+		return m.explainRaftFiles(err)
 	}
 	c := m.raftConfig(m.identity.ID)
 	t := newTransport(m, c.Logger)
-	r, err := m.newWatchedRaft(c, fsm{m}, m.files.cache, ballot{m.files, t.LocalAddr()}, m.files.snapshots, t)
+	r, err := m.newWatchedRaft(c, fsm{m}, m.files.Cache, ballot{m.files, t.LocalAddr()}, m.files.Snapshots, t)
 	if err != nil {
-		return errors.Join(m.files.explain(err), t.Close())
+		return errors.Join(m.explainRaftFiles(err), t.Close())
 	}
 	m.raft.Store(r)
 	return nil

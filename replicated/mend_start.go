@@ -6,9 +6,6 @@ import (
 	"io/fs"
 	"math"
 	"path"
-	"path/filepath"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -65,18 +62,6 @@ func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
 		err = cmp.Or(m.mendOrFetch(l, agreed.segment(l, at), agreed.Peers), m.ctx.Err())
 	}
 	return err
-}
-
-// savedState returns the state in the last snapshot, without opening raft's log.
-func (m *Member) savedState() (s *state, err error) {
-	f := &raftFiles{dir: filepath.Join(m.opts.Dir, raftDir)}
-	if f.snapshots.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(f.dir, 1, newRaftLogger(m.opts.Logger)); err == nil {
-		s, err = f.lastState()
-	}
-	if err != nil {
-		return nil, f.explain(err)
-	}
-	return s, nil
 }
 
 // mendOrFetch mends a missing segment as one of zeros, and removes it again if no member has it. After the snapshot the

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // The agreed table of topics decides which topics are compacted. After a restart raft replays old tables, while the store is
@@ -23,7 +24,7 @@ const (
 	// kindCompaction is the kind of a table with a new compacted topic. A member that did not know it would delete live keys.
 	kindCompaction = "compacted topics"
 	// policyFile holds a savedPolicy.
-	policyFile = raftDir + "/compacted.json"
+	policyFile = raftdir.Name + "/compacted.json"
 )
 
 // savedPolicy is the policy that the store follows.

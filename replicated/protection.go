@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/safefile"
 	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Protection names the credentials of a group. Set SecretFile to a file with at least 32 random characters, or TLSDir to
@@ -37,7 +38,7 @@ const (
 )
 
 // protectedFile exists once the protection is on. Its content does not matter.
-const protectedFile = raftDir + "/protected"
+const protectedFile = raftdir.Name + "/protected"
 
 // guard is a member's state of protection.
 type guard struct {

@@ -11,7 +11,12 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
+
+// The keys under which raft stores its term and its last vote.
+const keyTerm, keyCandidate = "CurrentTerm", "LastVoteCand"
 
 var flipEvery = flag.Int("flip.every", 97, "flip each nth bit of raft's files")
 
@@ -19,30 +24,30 @@ var flipEvery = flag.Int("flip.every", 97, "flip each nth bit of raft's files")
 func TestNoFlippedBitInRaftsFilesGoesUnnoticed(t *testing.T) {
 	f := newTestFiles(t)
 	f.add(1, 3, 10)
-	sink, err := f.snapshots.Create(1, 2, 1, raft.Configuration{Servers: []raft.Server{serverOf("A", "a:1")}}, 1, new(raft.InmemTransport))
+	sink, err := f.Snapshots.Create(1, 2, 1, raft.Configuration{Servers: []raft.Server{serverOf("A", "a:1")}}, 1, new(raft.InmemTransport))
 	require.NoError(t, err)
 	require.NoError(t, sink.Close())
 	require.NoError(t, f.StoreLogs([]*raft.Log{{Index: 4, Term: 5, Type: raft.LogNoop}, {Index: 5, Term: 5, Type: raft.LogBarrier}}))
 	require.NoError(t, f.SetUint64([]byte(keyTerm), 5))
 	require.NoError(t, f.Set([]byte(keyCandidate), []byte("B")))
-	want, err := entriesOf(f.raftFiles)
+	want, err := entriesOf(f.Dir)
 	require.NoError(t, err)
 	m := newMember(t.Context(), Options{Dir: t.TempDir(), Logger: f.member.opts.Logger})
-	dir, doubted := filepath.Join(m.opts.Dir, raftDir), 0
+	dir, doubted := filepath.Join(m.opts.Dir, raftdir.Name), 0
 	for _, pattern := range []string{"*.wal", "wal-meta.db", "witness", "snapshots/*/meta.json"} {
-		names, _ := filepath.Glob(filepath.Join(f.dir, pattern))
+		names, _ := filepath.Glob(filepath.Join(f.member.raftPath(), pattern))
 		b, err := os.ReadFile(names[0])
 		require.NoError(t, err)
 		for _, bit := range bitsToFlip(pattern, b) {
 			require.NoError(t, os.RemoveAll(dir))
-			require.NoError(t, os.CopyFS(dir, os.DirFS(f.dir)))
+			require.NoError(t, os.CopyFS(dir, os.DirFS(f.member.raftPath())))
 			rewrite(t, filepath.Join(dir, pattern), func(b []byte) []byte { b[bit/8] ^= 1 << (bit % 8); return b })
 			files, err := m.openRaftFiles()
 			if err != nil {
 				require.ErrorContains(t, err, rejoinAdvice)
 				continue
 			}
-			if got, err := entriesOf(files); files.witness.says().Doubt {
+			if got, err := entriesOf(files); files.Testimony().Doubt {
 				doubted++
 			} else if err == nil {
 				require.Equal(t, want, got[max(0, len(got)-len(want)):], "bit %d of %s", bit, pattern)
@@ -72,8 +77,8 @@ func bitsToFlip(name string, b []byte) (bits []int) {
 	return bits
 }
 
-func entriesOf(f *raftFiles) (all []raft.Log, err error) {
-	err = f.scan(func(l *raft.Log) error {
+func entriesOf(f *raftdir.Dir) (all []raft.Log, err error) {
+	err = f.Scan(func(l *raft.Log) error {
 		all = append(all, raft.Log{Index: l.Index, Term: l.Term, Type: l.Type, Data: slices.Clone(l.Data)})
 		return nil
 	})
@@ -88,11 +93,11 @@ func TestDamageIsFoundWithoutAWitness(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newTestFiles(t)
 			f.add(1, 5, 1000)
-			require.NoError(t, os.Truncate(filepath.Join(f.dir, "witness"), 0))
-			rewrite(t, filepath.Join(f.dir, "*.wal"), harm)
+			require.NoError(t, os.Truncate(filepath.Join(f.member.raftPath(), "witness"), 0))
+			rewrite(t, filepath.Join(f.member.raftPath(), "*.wal"), harm)
 			n, err := f.reopen()
 			require.NoError(t, err)
-			require.Equal(t, name != "none", f.witness.says().Doubt)
+			require.Equal(t, name != "none", f.Testimony().Doubt)
 			f.add(uint64(n+1), uint64(n+1), 1000)
 			f.requireEntries(n + 1) // the old entries after it stay away
 		})
@@ -104,31 +109,21 @@ func TestEntriesThatRaftDeletesAreNoLoss(t *testing.T) {
 	f.add(1, 5, 10)
 	require.NoError(t, f.DeleteRange(4, 5))
 	f.requireEntries(3)
-	require.False(t, f.witness.says().Doubt)
+	require.False(t, f.Testimony().Doubt)
 }
 
 func TestAWriteThatAKillHasTornIsNoLoss(t *testing.T) {
 	f := newTestFiles(t)
 	f.add(1, 5, 10)
-	rewrite(t, filepath.Join(f.dir, "*.wal"), func(b []byte) []byte { b[5000] = 1; return b })
+	rewrite(t, filepath.Join(f.member.raftPath(), "*.wal"), func(b []byte) []byte { b[5000] = 1; return b })
 	f.requireEntries(5)
-	require.Equal(t, f.witness.boot == 0, f.witness.says().Doubt, "without a boot id, it may have been a power cut")
-}
-
-func FuzzRaftFiles(f *testing.F) {
-	f.Add((&testimony{Last: position{1, 2}, Doubt: true}).encode(), uint64(1))
-	f.Fuzz(func(t *testing.T, b []byte, entries uint64) {
-		require.False(t, endsAfter(b, entries) && endsAfter(append(slices.Clone(b), 1), entries))
-		if said, ok := decodeTestimony(b); ok {
-			require.Equal(t, b, said.encode())
-		}
-	})
+	require.Equal(t, f.Testimony().Boot == 0, f.Testimony().Doubt, "without a boot id, it may have been a power cut")
 }
 
 func TestNoFlippedBitInTheMemberFileIsBelieved(t *testing.T) {
 	m := newMember(t.Context(), *newGroup(t).opts[0])
 	require.NoError(t, m.found())
-	name := filepath.Join(m.opts.Dir, raftDir, "member.json")
+	name := filepath.Join(m.opts.Dir, raftdir.Name, "member.json")
 	sound, err := os.ReadFile(name)
 	require.NoError(t, err)
 	for at := range sound {

@@ -7,19 +7,21 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // testFiles are raft's files of a member that does not run.
 type testFiles struct {
 	*testing.T
-	*raftFiles
+	*raftdir.Dir
 	member *Member
 }
 
 func newTestFiles(t *testing.T) *testFiles {
 	f := &testFiles{T: t, member: newMember(t.Context(), *newGroup(t).opts[0])}
 	var err error
-	f.raftFiles, err = f.member.createRaftFiles(&Layout{})
+	f.Dir, err = f.member.createRaftFiles(&Layout{})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, f.Close()) })
 	return f
@@ -35,9 +37,9 @@ func (f *testFiles) add(from, to uint64, size int) {
 // reopen returns the number of entries after the snapshot.
 func (f *testFiles) reopen() (n int, err error) {
 	require.NoError(f, f.Close())
-	f.raftFiles, err = f.member.openRaftFiles()
+	f.Dir, err = f.member.openRaftFiles()
 	require.NoError(f, err)
-	err = f.scan(func(*raft.Log) error { n++; return nil })
+	err = f.Scan(func(*raft.Log) error { n++; return nil })
 	return n, err
 }
 
@@ -59,23 +61,10 @@ func TestRaftLogOpensAfterItsTailWasCut(t *testing.T) {
 	f.requireEntries(6)
 }
 
-func TestRaftLogContinuesAfterAStopBetweenTwoSegments(t *testing.T) {
-	f := newTestFiles(t)
-	f.add(1, 2, 10)
-	before, err := f.meta.BoltMetaDB.Load(f.dir)
-	require.NoError(t, err)
-	f.add(3, 3, 1<<20)
-	require.NoError(t, f.WAL.Close())
-	require.NoError(t, f.meta.CommitState(before))
-	f.requireEntries(3)
-	f.add(4, 4, 10)
-	f.requireEntries(4)
-}
-
 func TestRaftLogContinuesAfterAStopDuringACopy(t *testing.T) {
 	f := newTestFiles(t)
 	f.add(1, 3, 10)
-	sink, err := f.snapshots.Create(1, 10, 1, raft.Configuration{}, 1, nil)
+	sink, err := f.Snapshots.Create(1, 10, 1, raft.Configuration{}, 1, nil)
 	require.NoError(t, err)
 	require.NoError(t, sink.Close())
 	f.requireEntries(0)
@@ -86,13 +75,13 @@ func TestRaftLogContinuesAfterAStopDuringACopy(t *testing.T) {
 func TestDamagedEntryIsNeverPassedOn(t *testing.T) {
 	f := newTestFiles(t)
 	f.add(1, 3, 10)
-	rewrite(t, filepath.Join(f.dir, "*.wal"), func(b []byte) []byte { return bytes.Replace(b, []byte("xxxx"), []byte("xyxx"), 1) })
+	rewrite(t, filepath.Join(f.member.raftPath(), "*.wal"), func(b []byte) []byte { return bytes.Replace(b, []byte("xxxx"), []byte("xyxx"), 1) })
 	var l raft.Log
 	require.NoError(t, f.GetLog(1, &l))
 	require.Empty(t, l.Data)
 	require.ErrorContains(t, f.member.Err(), "entry 1: wrong checksum")
 	f.requireEntries(0)
-	require.True(t, f.witness.says().Doubt)
+	require.True(t, f.Testimony().Doubt)
 }
 
 func FuzzEntry(f *testing.F) {

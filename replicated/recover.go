@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // RecoverOptions configure [Recover]. The zero value and nil found a new group with the old addresses.
@@ -56,10 +57,10 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		return out, err
 	}
 	err = m.withFiles(func(fsys mappedfile.FS) error {
-		if err := errors.Join(fsys.Remove(rocketstore.MemberFile), fsys.SyncDir(raftDir)); err != nil {
+		if err := errors.Join(fsys.Remove(rocketstore.MemberFile), fsys.SyncDir(raftdir.Name)); err != nil {
 			return err
 		}
-		return errors.Join(volume.RemoveAll(filepath.Join(dir, raftDir)), removeFence(fsys))
+		return errors.Join(volume.RemoveAll(filepath.Join(dir, raftdir.Name)), removeFence(fsys))
 	})
 	if err != nil || o.Plain {
 		return out, err
@@ -129,7 +130,7 @@ func (m *Member) salvage() (Recovered, error) {
 		return out, err
 	}
 	_, before := m.Store().Bounds()
-	if err := m.replayAll(&out); errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, errNewer) || m.ctx.Err() != nil {
+	if err := m.replayAll(&out); errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, raftdir.ErrNewer) || m.ctx.Err() != nil {
 		return out, cmp.Or(err, context.Cause(m.ctx))
 	} else if err != nil {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("Not all of raft's files could be used, so more may be missing (%v).", err))
@@ -137,7 +138,7 @@ func (m *Member) salvage() (Recovered, error) {
 	}
 	_, out.LogEnd = m.Store().Bounds()
 	if m.files != nil {
-		said := m.files.witness.says()
+		said := m.files.Testimony()
 		out.MissingBytes = max(out.MissingBytes, said.LogEnd-out.LogEnd)
 		if said.Doubt || out.LogEnd > m.state.End && out.Complete {
 			out.Warnings = append(out.Warnings, "Raft's log is damaged or torn, so this member may have lost messages that it had acknowledged.")
@@ -152,11 +153,11 @@ func (m *Member) replayAll(out *Recovered) (err error) {
 	if m.files, err = m.openRaftFiles(); err != nil {
 		return err
 	}
-	meta, err := m.files.lastSnapshot()
+	meta, err := m.files.Snapshots.Last()
 	if err != nil || meta.Index == 0 {
 		return cmp.Or(err, errors.New("the member has no snapshot"))
 	}
-	s, err := m.files.lastState()
+	s, err := lastState(m.files.Snapshots)
 	if err != nil {
 		return err
 	}
@@ -173,7 +174,7 @@ func (m *Member) replayAll(out *Recovered) (err error) {
 		return err
 	}
 	out.Complete = m.votesAlone(meta.Configuration)
-	return m.files.scan(func(l *raft.Log) error {
+	return m.files.Scan(func(l *raft.Log) error {
 		if l.Type == raft.LogConfiguration {
 			out.Complete = out.Complete && m.votesAlone(raft.DecodeConfiguration(l.Data))
 		}

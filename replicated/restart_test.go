@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 func TestLeadersDieUnderLoad(t *testing.T) {
@@ -225,7 +226,7 @@ func TestDamagedRaftFilesStopTheMemberAndLeaveItsMessages(t *testing.T) {
 			g.put("T", 30)
 			g.requireEqual(2)
 			g.kill(2)
-			rewrite(t, filepath.Join(g.opts[2].Dir, raftDir, pattern), harm)
+			rewrite(t, filepath.Join(g.opts[2].Dir, raftdir.Name, pattern), harm)
 			g.start(2)
 			require.ErrorContains(t, g.failure(2), "empty the directory")
 			got, err := Recover(t.Context(), g.opts[2].Dir, &RecoverOptions{Plain: true})

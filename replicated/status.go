@@ -105,7 +105,7 @@ func (m *Member) Status() Status {
 	if r := m.raft.Load(); r != nil {
 		leader, _ := r.LeaderWithID()
 		s.Role, s.Term, s.Leader, s.Committed = Role(strings.ToLower(r.State().String())), r.CurrentTerm(), hostPort(leader), r.CommitIndex()
-		said := m.files.witness.says()
+		said := m.files.Testimony()
 		s.Abstains, s.LastTerm, s.LastIndex = said.Doubt, said.Last.Term, said.Last.Index
 	}
 	if m.ctx.Err() != nil {

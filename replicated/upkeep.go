@@ -29,7 +29,7 @@ func (m *Member) takeSnapshots() {
 // compact takes a snapshot, and deletes the entries before the previous one unless another member still needs them.
 func (m *Member) compact() error {
 	m.appliedBytes.Store(0)
-	previous, err := m.files.lastSnapshot()
+	previous, err := m.files.Snapshots.Last()
 	if err == nil && m.current().Index > previous.Index {
 		err = m.raft.Load().Snapshot().Error()
 	}
@@ -64,7 +64,7 @@ func (m *Member) updateFiles() {
 			}
 		}
 		if err == nil {
-			err = errors.Join(m.files.checkPresent(), m.files.witness.sync(), m.writeTables())
+			err = errors.Join(m.files.CheckPresent(), m.files.SyncWitness(), m.writeTables())
 		}
 		if err != nil && !errors.Is(err, rocketstore.ErrClosed) { // cutStore closes the store
 			m.fail(err)

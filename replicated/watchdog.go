@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/stall"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // The kinds of work that need the disk, as [Status].Stuck names them.
@@ -112,7 +113,7 @@ func (m *Member) probeDisk() {
 }
 
 func writeProbe(fsys mappedfile.FS) error {
-	f, err := fsys.OpenFile(path.Join(raftDir, "probe"), os.O_RDWR|os.O_CREATE, filePerm)
+	f, err := fsys.OpenFile(path.Join(raftdir.Name, "probe"), os.O_RDWR|os.O_CREATE, filePerm)
 	if err != nil {
 		return err
 	}

@@ -167,7 +167,10 @@ var table = map[string]layer{
 	"producer":                 {network, above},
 	"consumer":                 {join(network, "mappedfile"), above}, // for its locks of files
 	"replica":                  {join(network, ".", "internal/progress", "internal/protect", "internal/batchlog", "compactlog", "internal/compactor", "commitlog", "recovery", "mappedfile", "timerlog"), nil},
-	"replicated":               {join(formats, ".", "internal/compactor", "internal/progress", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "internal/tiered", "message", "config"), []string{raft, raftWAL, hclog, xsys}},
+	"replicated":               {join(formats, ".", "internal/compactor", "internal/progress", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "internal/tiered", "message", "config", "replicated/internal/raftdir"), []string{raft, hclog, xsys}},
+
+	"replicated/internal/raftdir": {[]string{"internal/mend", "mappedfile"}, []string{raft, raftWAL, hclog}},
+
 	"broker":                   {join(network, ".", "internal/progress", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/tiered", "compactlog", "internal/compactor", "commitlog", "internal/keeper", "internal/recall", "internal/timer", "internal/timerindex", "timerlog"), join(above, yaml)},
 	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/embedding":       {[]string{"public"}, nil},

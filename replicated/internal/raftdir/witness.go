@@ -1,4 +1,4 @@
-package replicated
+package raftdir
 
 import (
 	"bytes"
@@ -13,24 +13,25 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// position names an entry of raft's log.
-type position struct{ Term, Index uint64 }
+// Position names an entry of raft's log.
+type Position struct{ Term, Index uint64 }
 
-// before orders positions as raft does in an election.
-func (p position) before(q position) bool {
+// Before orders positions as raft does in an election.
+func (p Position) Before(q Position) bool {
 	return p.Term < q.Term || p.Term == q.Term && p.Index < q.Index
 }
 
-func later(p, q position) position {
-	if p.before(q) {
+// Later returns the later of two positions.
+func Later(p, q Position) Position {
+	if p.Before(q) {
 		return q
 	}
 	return p
 }
 
-// testimony is the content of the witness file: a CRC-32C, and then these fields, big-endian.
-type testimony struct {
-	Last   position // the newest entry that the member has acknowledged
+// Testimony is the content of the witness file: a CRC-32C, and then these fields, big-endian.
+type Testimony struct {
+	Last   Position // the newest entry that the member has acknowledged
 	LogEnd int64    // end of the commit log after that entry; 0 if unknown
 	Term   uint64   // raft's current term
 	Votes  uint32   // checksum of the term and the last vote
@@ -38,21 +39,22 @@ type testimony struct {
 	Doubt  bool     // raft's log may lack entries that the member has acknowledged
 }
 
-func (t *testimony) encode() []byte {
+// Encode returns the bytes of the witness file.
+func (t *Testimony) Encode() []byte {
 	b, _ := binary.Append(make([]byte, 4), binary.BigEndian, t) // all fields have a fixed size
 	binary.BigEndian.PutUint32(b, checksum(b[4:]))
 	return b
 }
 
 // decodeTestimony returns the zero value and false unless b is intact.
-func decodeTestimony(b []byte) (t testimony, ok bool) {
-	if _, err := binary.Decode(b[min(4, len(b)):], binary.BigEndian, &t); err != nil || !bytes.Equal(b, t.encode()) {
-		return testimony{}, false
+func decodeTestimony(b []byte) (t Testimony, ok bool) {
+	if _, err := binary.Decode(b[min(4, len(b)):], binary.BigEndian, &t); err != nil || !bytes.Equal(b, t.Encode()) {
+		return Testimony{}, false
 	}
 	return t, true
 }
 
-const witnessFile = raftDir + "/witness"
+const witnessFile = Name + "/witness"
 
 // witness keeps a second record of what raft's files must hold, because raft-wal takes a damaged log for a shorter one.
 //
@@ -61,21 +63,21 @@ const witnessFile = raftDir + "/witness"
 type witness struct {
 	file     mappedfile.File
 	boot     uint32
-	now      atomic.Pointer[testimony]
+	now      atomic.Pointer[Testimony]
 	unsynced atomic.Bool
 	writing  sync.Mutex
 }
 
 // openWitness creates the file if it is missing, as in the directory of an older release.
 func openWitness(fsys mappedfile.FS) (*witness, error) {
-	file, err := fsys.OpenFile(witnessFile, os.O_RDWR|os.O_CREATE, filePerm)
+	file, err := fsys.OpenFile(witnessFile, os.O_RDWR|os.O_CREATE, 0o640)
 	if err != nil {
 		return nil, err
 	}
-	b := new(testimony).encode()
+	b := new(Testimony).Encode()
 	n, err := file.ReadAt(b, 0)
 	if errors.Is(err, io.EOF) {
-		err = fsys.SyncDir(raftDir)
+		err = fsys.SyncDir(Name)
 	}
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -88,7 +90,7 @@ func openWitness(fsys mappedfile.FS) (*witness, error) {
 }
 
 // says returns the testimony. It never waits for the disk.
-func (w *witness) says() testimony { return *w.now.Load() }
+func (w *witness) says() Testimony { return *w.now.Load() }
 
 // vouchesFor reports whether the member has surely acknowledged no entry after index.
 func (w *witness) vouchesFor(index uint64) bool {
@@ -97,13 +99,13 @@ func (w *witness) vouchesFor(index uint64) bool {
 }
 
 // note changes the testimony.
-func (w *witness) note(change func(*testimony)) error {
+func (w *witness) note(change func(*Testimony)) error {
 	w.writing.Lock()
 	defer w.writing.Unlock()
 	t := w.says()
 	change(&t)
 	t.Boot = w.boot
-	if _, err := w.file.WriteAt(t.encode(), 0); err != nil {
+	if _, err := w.file.WriteAt(t.Encode(), 0); err != nil {
 		return fmt.Errorf("write %s: %w", witnessFile, err)
 	}
 	w.now.Store(&t)
@@ -112,13 +114,13 @@ func (w *witness) note(change func(*testimony)) error {
 }
 
 // noteDurably is note with a sync.
-func (w *witness) noteDurably(change func(*testimony)) error {
+func (w *witness) noteDurably(change func(*Testimony)) error {
 	return errors.Join(w.note(change), w.file.Sync())
 }
 
 // doubt records that entries may be lost. The member is known to have had those up to a position, which may be zero.
-func (w *witness) doubt(had position) error {
-	return w.noteDurably(func(t *testimony) { t.Doubt, t.Last = true, later(t.Last, had) })
+func (w *witness) doubt(had Position) error {
+	return w.noteDurably(func(t *Testimony) { t.Doubt, t.Last = true, Later(t.Last, had) })
 }
 
 func (w *witness) sync() error {

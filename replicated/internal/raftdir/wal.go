@@ -1,4 +1,4 @@
-package replicated
+package raftdir
 
 import (
 	"encoding/binary"
@@ -92,7 +92,7 @@ func (m *walMeta) CommitState(s types.PersistentState) error {
 // damaged. raft-wal would end the log there in silence, and might later take the old bytes for new entries.
 func (m *walMeta) Load(dir string) (types.PersistentState, error) {
 	s, err := m.BoltMetaDB.Load(dir)
-	err = errors.Join(err, giveRaftFiles(dir))
+	err = errors.Join(err, giveToOwner(dir))
 	if err != nil || len(s.Segments) == 0 {
 		return s, err
 	}
@@ -130,7 +130,7 @@ func (m *walMeta) suspectLoss(last uint64) error {
 	if m.witness.vouchesFor(last) {
 		return nil
 	}
-	return m.witness.doubt(position{})
+	return m.witness.doubt(Position{})
 }
 
 // endsAfter reports whether a segment holds only zeros after the write that completes a number of entries.

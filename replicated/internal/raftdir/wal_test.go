@@ -1,0 +1,63 @@
+package raftdir
+
+import (
+	"bytes"
+	"io"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+func TestRaftLogContinuesAfterAStopBetweenTwoSegments(t *testing.T) {
+	store := t.TempDir()
+	fsys, err := mappedfile.OpenDir(store, nil)
+	require.NoError(t, err)
+	defer fsys.(io.Closer).Close()
+	o := Options{
+		Path: filepath.Join(store, Name), SegmentSize: 1 << 20, CachedEntries: 1, Logger: hclog.NewNullLogger(),
+		Fail: func(err error) { t.Error(err) }, Explain: func(err error) error { return err },
+		Commands: Commands{
+			Check:  func(b []byte) error { require.Empty(t, bytes.Trim(b, "x")); return nil },
+			LogEnd: func(*raft.Log) int64 { return 0 },
+		},
+	}
+	d, err := Create(fsys, o)
+	require.NoError(t, err)
+	add := func(index uint64, size int) {
+		require.NoError(t, d.StoreLogs([]*raft.Log{{Index: index, Term: 1, Data: bytes.Repeat([]byte("x"), size)}}))
+	}
+	reopen := func() (entries int) {
+		require.NoError(t, d.Close())
+		d, err = Open(fsys, o)
+		require.NoError(t, err)
+		require.NoError(t, d.Scan(func(*raft.Log) error { entries++; return nil }))
+		return entries
+	}
+	add(1, 10)
+	add(2, 10)
+	before, err := d.meta.BoltMetaDB.Load(o.Path)
+	require.NoError(t, err)
+	add(3, 1<<20)
+	require.NoError(t, d.WAL.Close())
+	require.NoError(t, d.meta.CommitState(before))
+	require.Equal(t, 3, reopen())
+	add(4, 10)
+	require.Equal(t, 4, reopen())
+	require.NoError(t, d.Close())
+}
+
+func FuzzRaftFiles(f *testing.F) {
+	f.Add((&Testimony{Last: Position{1, 2}, Doubt: true}).Encode(), uint64(1))
+	f.Fuzz(func(t *testing.T, b []byte, entries uint64) {
+		require.False(t, endsAfter(b, entries) && endsAfter(append(slices.Clone(b), 1), entries))
+		if said, ok := decodeTestimony(b); ok {
+			require.Equal(t, b, said.Encode())
+		}
+	})
+}
