@@ -20,4 +20,7 @@
 //
 // Reading needs a few MiB per open file and a few hundred bytes per file and queue, even if the files are damaged.
 // Methods that need more say so. A [Dir] is safe for concurrent use.
+//
+// Most types here are aliases, whose comments link to their fields. In a terminal, ask for the linked name, as in
+// "go doc internal/check.Options".
 package inspect

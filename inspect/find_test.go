@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 )
@@ -86,4 +87,12 @@ func ExampleDir_UnitAt() {
 	u, ok, err := mustOpen(exampleStore()).UnitAt("TopicA", 0, 1)
 	fmt.Println(u.PhysicalOffset, u.Size, ok, err)
 	// Output: 101 101 true <nil>
+}
+
+func BenchmarkMatchWhere(b *testing.B) {
+	d, f := &inspect.Dir{}, &inspect.Filter{Where: func(r *commitlog.Record) bool { return r.Size > 0 }}
+	b.ReportAllocs()
+	for b.Loop() {
+		d.Match(f, &inspect.LogRecord{})
+	}
 }

@@ -1,107 +1,31 @@
 package inspect
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"strings"
-
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 )
 
 // Severity ranks a finding.
-type Severity string
+type Severity = finding.Severity
 
 // The severities.
 const (
 	// Info is normal in a healthy store, such as work that a running or killed broker has not done yet.
-	Info Severity = "info"
+	Info Severity = finding.Info
 	// Warning needs attention, but the existing bytes are intact.
-	Warning Severity = "warning"
+	Warning Severity = finding.Warning
 	// Error means damaged or unreadable bytes.
-	Error Severity = "error"
+	Error Severity = finding.Error
 )
 
-// Kind classifies a finding. Its values are stable, so scripts may compare them.
-type Kind string
+// Kind classifies a finding. Its values are stable, so scripts may compare them. See [finding.Kind] for its methods.
+type Kind = finding.Kind
 
-// The kinds that any reading method may report.
-const (
-	// ForeignFile: a name or file type that does not belong in its folder. The file is skipped.
-	ForeignFile Kind = mappedfile.ForeignFile
-	// EmptySegment: the last segment is empty, left by a crash between creating and sizing it.
-	EmptySegment Kind = mappedfile.EmptySegment
-	// ShortSegment: the last file is shorter than the others.
-	ShortSegment Kind = mappedfile.ShortSegment
-	// WrongSize: a file's length or name does not fit the size of the other files.
-	WrongSize Kind = "wrong file size"
-	// Gap: files are missing between two others; From and To bound what is missing.
-	Gap Kind = mappedfile.Gap
-	// Overlap: a file starts before the end of the one before it.
-	Overlap Kind = "overlap"
-	// BadMagic: the magic number is missing where a record should start.
-	BadMagic Kind = "wrong magic"
-	// BadSize: the lengths in a record do not add up, or reach beyond the file.
-	BadSize Kind = "lengths do not add up"
-	// BadPlace: a complete record states a physical offset other than its position. It is usually stale data.
-	BadPlace Kind = "record at another place than it says"
-	// BadCRC: a record does not match its body CRC or its CRC property.
-	BadCRC Kind = "wrong CRC"
-	// BadBlank: the blank that ends a segment states a length other than the rest of the file.
-	BadBlank Kind = "blank of another length than what is left"
-	// Zeros: zeros instead of a record or unit, followed by more data.
-	Zeros Kind = "zeros with data behind them"
-	// BadUnit: a queue unit with impossible values.
-	BadUnit Kind = "impossible queue unit"
-	// BadIndex: an index file whose header, slots or chains contradict one another.
-	BadIndex Kind = "damaged index file"
-	// BadFile: any other store file with invalid content.
-	BadFile Kind = "damaged file"
-	// NotRead: data of a kind that is recognised but not read.
-	NotRead Kind = "not read"
-	// More: there are further findings that were not kept.
-	More Kind = "more findings"
-	// Unreadable: reading failed, or the file disappeared.
-	Unreadable Kind = "unreadable"
-)
+// Finding describes one problem in a store. See [finding.Finding] for its fields and methods.
+type Finding = finding.Finding
 
-// Finding describes one problem in a store.
-type Finding struct {
-	Kind     Kind     `json:"kind"`
-	Severity Severity `json:"severity"`
-	// File is the path inside the store directory, with forward slashes.
-	File string `json:"file"`
-	// Offset is in bytes from the start of File.
-	Offset int64 `json:"offset"`
-	// From and To bound the missing or skipped range [From, To). They use the structure's own addresses, such as
-	// physical offsets for the commit log. Both are 0 if the finding has no range.
-	From int64  `json:"fromOffset,omitempty"`
-	To   int64  `json:"toOffset,omitempty"`
-	Text string `json:"text"`
-	// Expected and Found describe the correct and the actual content at Offset. They may be empty.
-	Expected string `json:"expected,omitempty"`
-	Found    string `json:"found,omitempty"`
+// Problem stands for the findings that have the same kind and the same remedy. See [finding.Problem] for its fields.
+type Problem = finding.Problem
 
-	when circumstances
-}
-
-// String formats the finding as one line.
-func (f Finding) String() string {
-	if strings.Contains(f.Text, string(f.Kind)) {
-		return fmt.Sprintf("%s: %s: offset %d: %s", f.Severity, f.File, f.Offset, f.Text)
-	}
-	return fmt.Sprintf("%s: %s: offset %d: %s: %s", f.Severity, f.File, f.Offset, f.Kind, f.Text)
-}
-
-// unreadable converts read errors to findings. Where is the path to use if an error names none.
-func unreadable(where string, err error) []Finding {
-	var all []Finding
-	for _, err := range splitErrors(err) {
-		f := Finding{Kind: Unreadable, Severity: Error, File: where, Text: err.Error()}
-		if at, ok := errors.AsType[*fs.PathError](err); ok && fs.ValidPath(at.Path) {
-			f.File = at.Path
-		}
-		all = append(all, f)
-	}
-	return all
-}
+// Summary turns the findings of a check into a list of things to do. The zero value is empty. See [finding.Summary] for its
+// methods.
+type Summary = finding.Summary

@@ -4,126 +4,41 @@ import (
 	"context"
 	"iter"
 
-	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
 )
 
-// QueueUnit is one unit of a consume queue, as stored.
-type QueueUnit struct {
-	Topic   string
-	QueueID int32
-	// Index is the unit's position. It equals the queue offset except in a batch queue; see Batch.BaseOffset.
-	Index int64
-	consumequeue.Unit
-	// Batch is the complete unit of a batch queue, or nil.
-	Batch *consumequeue.BatchUnit
-
-	File   string // path inside the store directory
-	Offset int64  // of the unit in File, bytes
-}
+// QueueUnit is one unit of a consume queue, as stored. See [read.QueueUnit] for its fields.
+type QueueUnit = read.QueueUnit
 
 // Queues yields the units of all consume queues and batch queues, by topic and queue id. It includes fillers and
 // stale units that point past the log. It reports and skips invalid units, and zeros between units.
 //
 // An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Queues(ctx context.Context, q QueueFilter, report func(Finding)) iter.Seq2[QueueUnit, error] {
-	return func(yield func(QueueUnit, error) bool) {
-		queues, _, err := d.queueTree(queueDir, q, report)
-		if err != nil && !yield(QueueUnit{}, err) {
-			return
-		}
-		for _, files := range queues {
-			if !d.walkQueue(ctx, files, report, yield) {
-				return
-			}
-		}
-		d.batchQueues(ctx, q, report, yield)
-	}
+	return d.configured().Queues(ctx, q, report)
 }
 
-// batchQueues yields the units of the batch queues.
-func (d *Dir) batchQueues(ctx context.Context, q QueueFilter, report func(Finding), yield func(QueueUnit, error) bool) {
-	queues, _, err := d.queueTree(batchQueueDir, q, report)
-	if err != nil && !yield(QueueUnit{}, err) {
-		return
-	}
-	for _, files := range queues {
-		if !d.walkBatchQueue(ctx, files, report, yield) {
-			return
-		}
-	}
-}
-
-// walkQueue yields the units of one consume queue and reports whether to continue.
-func (d *Dir) walkQueue(ctx context.Context, files QueueFiles, report func(Finding), yield func(QueueUnit, error) bool) bool {
-	w := unitWalk[consumequeue.Entry]{
-		dir: d, of: files.name(), size: consumequeue.UnitSize, scan: consumequeue.Scan, report: report,
-		yield: func(at place, e consumequeue.Entry, err error) bool {
-			return yield(QueueUnit{files.Topic, files.QueueID, at.index, e.Unit, nil, at.file, at.offset}, err)
-		},
-	}
-	return w.walk(ctx, files.Segments)
-}
-
-// walkBatchQueue is walkQueue for a batch queue.
-func (d *Dir) walkBatchQueue(ctx context.Context, files QueueFiles, report func(Finding), yield func(QueueUnit, error) bool) bool {
-	w := unitWalk[consumequeue.BatchEntry]{
-		dir: d, of: files.name(), size: consumequeue.BatchUnitSize, scan: consumequeue.ScanBatch, report: report,
-		yield: func(at place, e consumequeue.BatchEntry, err error) bool {
-			b := e.BatchUnit
-			u := consumequeue.Unit{PhysicalOffset: b.PhysicalOffset, Size: b.Size, TagsCode: b.TagsCode}
-			return yield(QueueUnit{files.Topic, files.QueueID, at.index, u, &b, at.file, at.offset}, err)
-		},
-	}
-	return w.walk(ctx, files.Segments)
-}
-
-// ExtUnit is one unit of a queue's extension, or the end mark of one of its files.
-type ExtUnit struct {
-	Topic                 string
-	QueueID               int32
-	consumequeue.ExtEntry        // the bitmap is valid until the next step of the iteration
-	File                  string // path inside the store directory
-}
+// ExtUnit is one unit of a queue's extension, or the end mark of one of its files. See [read.ExtUnit] for its fields.
+type ExtUnit = read.ExtUnit
 
 // Extensions yields the units in consumequeue_ext, by topic and queue id. It reports an invalid unit and skips the
 // rest of that file, because these units vary in size.
 //
 // An error means that a file could not be read. The caller may continue with the next file, unless ctx has ended.
 func (d *Dir) Extensions(ctx context.Context, q QueueFilter, report func(Finding)) iter.Seq2[ExtUnit, error] {
-	return func(yield func(ExtUnit, error) bool) {
-		queues, _, err := d.queueTree(extDir, q, report)
-		if err != nil && !yield(ExtUnit{}, err) {
-			return
-		}
-		for _, files := range queues {
-			for _, seg := range files.Segments {
-				if err := ctx.Err(); err != nil {
-					yield(ExtUnit{}, err)
-					return
-				}
-				if !d.extFile(files, seg, report, yield) {
-					return
-				}
-			}
-		}
-	}
+	return d.configured().Extensions(ctx, q, report)
 }
 
-func (d *Dir) extFile(q QueueFiles, seg Segment, report func(Finding), yield func(ExtUnit, error) bool) bool {
-	f, err := d.open(seg.File)
-	if err != nil {
-		return yield(ExtUnit{}, err)
-	}
-	defer f.close()
-	for e, err := range consumequeue.ScanExt(seg.File, seg.Start, f, seg.Length) {
-		if find, ok := corruption(err, BadUnit); ok {
-			find.Text += "; the rest of this file is skipped"
-			report(find)
-			return true
-		}
-		if !yield(ExtUnit{q.Topic, q.QueueID, e, seg.File}, err) {
-			return false
-		}
-	}
-	return true
+// UnitAt returns the unit at a queue offset, or false if no segment covers it. A zero unit was never written.
+func (d *Dir) UnitAt(topic string, queueID int32, queueOffset int64) (QueueUnit, bool, error) {
+	return d.opened.UnitAt(topic, queueID, queueOffset)
 }
+
+// QueueFiles lists the segments of one queue. See [read.QueueFiles] for its fields.
+type QueueFiles = read.QueueFiles
+
+// QueueFilter selects queues. The zero value selects all. See [read.QueueFilter] for its fields.
+type QueueFilter = read.QueueFilter
+
+// QueueFiles lists the files of the consume queues, by topic and queue id.
+func (d *Dir) QueueFiles(q QueueFilter) ([]QueueFiles, error) { return d.configured().QueueFiles(q) }

@@ -1,344 +1,59 @@
 package inspect
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io/fs"
 
-	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/dialect"
-	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/internal/derive"
-	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/inspect/internal/rebuild"
+	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/redolog"
-	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// Derived selects structures that are derived from the commit log. States and Redo exist only in 3.1.
-type Derived struct {
-	Queues, Index, States, Redo, Checkpoint bool
-	// Timers selects the timer log, the wheel and their checkpoint, if the store has timers.
-	Timers bool
-}
+// Derived selects structures that are derived from the commit log. States and Redo exist only in 3.1. See [rebuild.Derived]
+// for its fields.
+type Derived = rebuild.Derived
 
-// RebuildOptions configure [Dir.Rebuild].
-type RebuildOptions struct {
-	Derived
-	// Dialect is the line whose rules are followed. Default: the line that wrote the directory.
-	Dialect string
-	// Sizes are the sizes of the new files. A zero field means the directory's size, or else RocketMQ's default.
-	Sizes Sizes
-	// DelayLevels is the messageDelayLevel for delayed messages that have no queue unit. Existing units keep their
-	// delivery times, and a unit that contradicts the levels is an error. The default comes from the store's note, then
-	// from the units, then from the dialect.
-	DelayLevels string
-	// RebuiltPart limits the rebuild. The zero value rebuilds everything.
-	RebuiltPart
-	// SaveEvery is the number of log bytes after which the progress is saved. Default: 256 MiB, plus 128 KiB per file.
-	SaveEvery int64
-}
+// RebuildOptions configure [Dir.Rebuild]. See [rebuild.Options] for its fields.
+type RebuildOptions = rebuild.Options
 
-// Rebuilt counts what a rebuild wrote.
-type Rebuilt struct {
-	Records    int64 `json:"records"` // log records processed
-	Queues     int   `json:"queues"`
-	Units      int64 `json:"units"`
-	IndexFiles int   `json:"indexFiles"`
-	Keys       int64 `json:"keys"`
-	States     int64 `json:"states"` // records of the state table
-	RedoUnits  int64 `json:"redoUnits"`
-	Timers     int64 `json:"timers,omitempty"` // that wait
-	// LastStoreTime is the store time of the last record, ms; the checkpoint holds it.
-	LastStoreTime int64 `json:"-"`
-	// ResumedAt is the physical offset at which an interrupted rebuild continued, or 0.
-	ResumedAt int64 `json:"-"`
-}
+// Rebuilt counts what a rebuild wrote. See [rebuild.Result] for its fields.
+type Rebuilt = rebuild.Result
 
 // Rebuild derives structures from the commit log and writes them to another, empty directory. Like [Dir.Log], it
 // reports and skips damage in the log.
 //
 // If the directory holds an interrupted rebuild, Rebuild resumes it and repeats its findings. The log may have grown
 // meanwhile. If the records already processed or the options differ, the error matches [ErrCannotResume].
-func (d *Dir) Rebuild(ctx context.Context, to mappedfile.FS, o RebuildOptions, report func(Finding)) (_ *Rebuilt, err error) {
-	if err := cmp.Or(checkTarget(to), o.check(o.Derived)); err != nil {
-		return nil, err
-	}
-	lock, err := to.Lock(rebuildLockFile)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, lock.Close(), to.Remove(rebuildLockFile)) }()
-	if err := checkTarget(to); err != nil { // another rebuild may have finished just before the lock
-		return nil, err
-	}
-	note := rebuiltNote{o.RebuiltPart, true}
-	if err := note.save(to); err != nil {
-		return nil, err
-	}
-	b := &builder{dir: d, to: to, deliver: report, reported: make(map[Finding]bool)}
-	if err = errors.Join(b.build(ctx, o), b.close()); err != nil {
-		return &b.made, err
-	}
-	if err := to.Remove(progressFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return &b.made, err
-	}
-	if err := to.SyncDir("."); err != nil {
-		return &b.made, err
-	}
-	note.Unfinished = false
-	return &b.made, note.save(to)
+func (d *Dir) Rebuild(ctx context.Context, to mappedfile.FS, o RebuildOptions, report func(Finding)) (*Rebuilt, error) {
+	return rebuild.Run(ctx, d.configured(), to, o, report)
 }
 
-// builder is one rebuild.
-type builder struct {
-	dir    *Dir
-	to     mappedfile.FS
-	queues *consumequeue.Table
-	index  *index.Index
-	states *txstate.Table
-	redo   *redolog.Log
-	sinks  []recovery.Sink
-	// waiting supplies the delivery times of delayed messages.
-	waiting *waitingUnits
-	made    Rebuilt
-	deriver *derive.Deriver
-	log     derive.LogShape // of the source; its end is known once it is read
-
-	progress *rebuildProgress
-	savedAt  int64 // physical offset
-	overlaps bool  // some segments of the log claim the same offsets
-
-	deliver  func(Finding)
-	reported map[Finding]bool // delivered before the log was read
-	findings []Finding        // to repeat after an interruption
+// Deriver returns the rules that derive queue units and index keys from this store's records. Delayed messages keep the
+// delivery times of their stored units; delayLevels is as in [RebuildOptions]. Call release when done.
+func (d *Dir) Deriver(delayLevels string, report func(Finding)) (deriver *recovery.Deriver, release func(), err error) {
+	return d.configured().Deriver(delayLevels, report)
 }
 
-// maxMapped limits the queue files that a rebuild keeps mapped. A store uses the same limit.
-const maxMapped = 8192
+// RebuiltFile marks the result of an unfinished or partial rebuild.
+const RebuiltFile = rebuild.NoteFile
 
-// build runs the steps of a rebuild.
-func (b *builder) build(ctx context.Context, o RebuildOptions) error {
-	id, err := b.dir.lineOf()
-	if err != nil {
-		return err
-	}
-	o.Dialect, o.Sizes = cmp.Or(o.Dialect, id.Line), b.dir.targetSizes(id, o.Sizes)
-	if b.progress, err = loadProgress(b.to, o); err != nil {
-		return err
-	}
-	defer b.count()
-	err = runSteps(ctx, b.resume, b.rewindFiles, b.open, b.run, b.keepEnds)
-	if err == nil && b.states != nil {
-		err = b.makeStates(ctx, b.dir, b.deliver)
-	}
-	if err == nil && b.progress.Options.Timers {
-		err = b.makeTimers(ctx)
-	}
-	if err == nil && o.Checkpoint {
-		t := b.progress.LastStoreTime
-		err = recovery.WriteCheckpoint(b.to, recovery.Checkpoint{Physic: t, Logics: t, Index: t}, 0o640)
-	}
-	return err
-}
+// ErrInterrupted means that a directory holds the result of an interrupted or failed rebuild.
+var ErrInterrupted = rebuild.ErrInterrupted
 
-// resume checks that the progress fits the log. It delivers the findings about the log's files and those of earlier runs.
-func (b *builder) resume(ctx context.Context) error {
-	deliver := func(f Finding) {
-		b.reported[f], b.overlaps = true, b.overlaps || f.Kind == Overlap
-		b.deliver(f)
-	}
-	segs, size, err := b.dir.Segments(deliver)
-	if err != nil {
-		return err
-	}
-	if b.log.SegmentSize = size; len(segs) > 0 {
-		b.log.Start = segs[0].Start
-	}
-	p := b.progress
-	if err := p.Log.verify(ctx, b.dir, segs, p.Options.From); err != nil {
-		return err
-	}
-	for _, f := range p.Findings {
-		deliver(f)
-	}
-	if b.findings, b.savedAt = p.Findings, p.Log.Next; b.savedAt > p.Options.From {
-		b.made.ResumedAt = b.savedAt
-	}
-	return nil
-}
+// RebuiltPart is the part of a store that a rebuild covers. The zero value is the whole store. See [rebuild.RebuiltPart] for
+// its fields and methods.
+type RebuiltPart = rebuild.RebuiltPart
 
-// report delivers a new finding and keeps it for a later run.
-func (b *builder) report(f Finding) {
-	if b.reported[f] {
-		return
-	}
-	b.deliver(f)
-	switch n := len(b.findings); {
-	case n < maxFindings:
-		b.findings = append(b.findings, f)
-	case n == maxFindings:
-		b.findings = append(b.findings, Finding{Kind: More, Severity: Error, File: f.File, Text: "the interrupted rebuild had more findings than are repeated here"})
-	}
-}
+// ReadRebuilt returns the part that a rebuilt directory covers. The error matches [ErrInterrupted] if the rebuild
+// did not finish, and [mappedfile.ErrCorrupt] if the note is invalid.
+func ReadRebuilt(fsys fs.FS) (p RebuiltPart, err error) { return rebuild.ReadPart(fsys) }
 
-// open opens the structures to rebuild.
-func (b *builder) open(context.Context) error {
-	to, o, sizes := b.to, b.progress.Options, b.progress.Options.Sizes
-	rules, err := dialect.Parse(o.Dialect)
-	if err != nil {
-		return err
-	}
-	deriver := &derive.Deriver{Dialect: rules, Log: func() derive.LogShape { return b.log }}
-	b.deriver = deriver
-	if b.waiting, err = b.dir.keepDelays(deriver, o.DelayLevels, b.report); err != nil {
-		return err
-	}
-	if err := b.openTransactions(to, o, sizes); err != nil {
-		return err
-	}
-	if o.Queues {
-		b.queues, err = consumequeue.OpenTable(to, recovery.QueueDir, &consumequeue.Options{
-			MaxHole: derive.MaxHole, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(maxMapped, nil),
-		})
-		if err != nil {
-			return err
-		}
-		b.sinks = append(b.sinks, newBufferedQueues(b.queues, deriver, b.reportOfQueues))
-	}
-	if o.Index {
-		b.index, err = index.Open(to, recovery.IndexDir, &index.Options{
-			Slots: sizes.IndexSlots, Entries: sizes.IndexEntries, Dialect: rules,
-		})
-		if err != nil {
-			return err
-		}
-		b.sinks = append(b.sinks, recovery.NewIndexSink(b.index, deriver, 0))
-	}
-	return b.rewindState()
-}
+// ErrCannotResume means that an interrupted rebuild does not fit the log or the options, or that its files are damaged.
+var ErrCannotResume = rebuild.ErrCannotResume
 
-// warningSink converts recovery warnings to findings.
-func warningSink(report func(Finding)) func(recovery.Warning) {
-	return func(w recovery.Warning) {
-		report(Finding{Kind: Kind(w.Kind), Severity: Warning, File: w.File, Offset: w.Offset, From: w.From, To: w.To, Text: w.Text})
-	}
-}
-
-// targetSizes fills the zero fields of asked with the sizes that opening the store for writing would use.
-func (d *Dir) targetSizes(id *derive.Identity, asked Sizes) Sizes {
-	n := d.note()
-	return Sizes{
-		Queue:        cmp.Or(asked.Queue, id.Queue.Or(n.QueueSegmentSize)),
-		StateTable:   cmp.Or(asked.StateTable, id.StateTable.Or(n.StateSegmentSize)),
-		RedoLog:      cmp.Or(asked.RedoLog, id.Redo.Or(n.RedoSegmentSize)),
-		IndexSlots:   cmp.Or(asked.IndexSlots, id.IndexSlots, n.IndexSlots),
-		IndexEntries: cmp.Or(asked.IndexEntries, id.IndexEntries, n.IndexEntries),
-	}
-}
-
-// run feeds the rest of the log to the sinks. It saves the progress periodically, and however the reading ends.
-func (b *builder) run(ctx context.Context) error {
-	p, part := b.progress, b.progress.Options.RebuiltPart
-	var readErr, writeErr error
-	batches := b.dir.BatchFinder()
-	defer batches.Close()
-	b.dir.readLog(ctx, LogRange{From: p.Log.Next, To: part.To}, b.report, func(r *LogRecord, err error) bool {
-		var batch Batch
-		if err == nil {
-			batch, err = batches.ofWalk(r)
-		}
-		if readErr = err; err != nil {
-			return false
-		}
-		if batch.State == BatchUnfinished {
-			f := batch.unfinished(Info, "the rebuild leaves it out")
-			f.File, f.Offset = r.place()
-			b.deliver(f)
-			return false
-		}
-		wanted := part.Topic == "" || string(r.Topic) == part.Topic && (part.Queue == nil || r.QueueID == *part.Queue)
-		if r.Damaged != "" {
-			if wanted {
-				b.report(Finding{Kind: BadCRC, Severity: Error, File: r.File, Text: fmt.Sprintf("record at %d is damaged (%s); the rebuild skips it", r.PhysicalOffset, r.Damaged)})
-			}
-			return true
-		}
-		if wanted {
-			writeErr = b.apply(&r.Record)
-		}
-		p.Log.add(r)
-		p.Findings = b.findings // a later run finds those after this record again
-		if writeErr == nil && b.saveDue() {
-			writeErr = b.save(ctx)
-		}
-		return writeErr == nil
-	})
-	if writeErr != nil {
-		return writeErr
-	}
-	return errors.Join(readErr, b.save(ctx))
-}
-
-func (b *builder) apply(r *commitlog.Record) error {
-	for _, s := range b.sinks {
-		if err := s.Apply(r); err != nil {
-			return fmt.Errorf("%s: record at %d: %w", s.Name(), r.PhysicalOffset, err)
-		}
-	}
-	if b.progress.FirstTimer == nil && string(r.Topic) == systopic.Timer {
-		b.progress.FirstTimer = new(r.PhysicalOffset)
-	}
-	b.progress.Records++
-	b.progress.LastStoreTime = max(b.progress.LastStoreTime, r.StoreTimestamp)
-	return nil
-}
-
-func (b *builder) count() {
-	b.made.Records, b.made.LastStoreTime = b.progress.Records, b.progress.LastStoreTime
-	if b.queues != nil {
-		for q := range b.queues.All() {
-			first, end := q.Bounds()
-			b.made.Queues++
-			b.made.Units += end - first
-		}
-	}
-	if b.index != nil {
-		for _, f := range b.index.Files() {
-			b.made.IndexFiles++
-			b.made.Keys += int64(f.Header.Keys())
-		}
-	}
-	if b.states != nil {
-		first, next := b.states.Bounds()
-		b.made.States = next - first
-	}
-	if b.redo != nil {
-		first, next := b.redo.Bounds()
-		b.made.RedoUnits = next - first
-	}
-}
-
-func (b *builder) close() error {
-	if b.waiting != nil {
-		b.waiting.close()
-	}
-	var errs []error
-	if b.queues != nil {
-		errs = append(errs, b.queues.Close())
-	}
-	if b.index != nil {
-		errs = append(errs, b.index.Close())
-	}
-	if b.states != nil {
-		errs = append(errs, b.states.Close())
-	}
-	if b.redo != nil {
-		errs = append(errs, b.redo.Close())
-	}
-	return errors.Join(errs...)
+// RebuildTimers derives the timer log, the wheel and their checkpoint from the commit log, and replaces those in another
+// directory. It keeps RocketMQ's progress. It returns the number of waiting timers, with those of work queues.
+func (d *Dir) RebuildTimers(ctx context.Context, to mappedfile.FS, report func(Finding)) (waiting int64, err error) {
+	return timers.Rebuild(ctx, d.configured(), to, report)
 }

@@ -3,88 +3,54 @@ package inspect
 import (
 	"context"
 	"iter"
-	"path"
 
-	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/redolog"
-	"github.com/rocketstore/rocketstore/txstate"
+	"github.com/rocketstore/rocketstore/inspect/internal/transactions"
 )
 
-// StateRecord is one record of the 3.1 transaction state table, as stored.
-type StateRecord struct {
-	// Number is the record's position in the table. The prepared message may carry a different number.
-	Number int64
-	txstate.Record
-
-	File   string // path inside the store directory
-	Offset int64  // of the record in File, bytes
-}
+// StateRecord is one record of the 3.1 transaction state table, as stored. See [transactions.StateRecord] for its fields.
+type StateRecord = transactions.StateRecord
 
 // StateTable yields the records of the 3.1 state table in order. It handles damage and errors like [Dir.Queues].
 func (d *Dir) StateTable(ctx context.Context, report func(Finding)) iter.Seq2[StateRecord, error] {
-	return func(yield func(StateRecord, error) bool) {
-		w := unitWalk[txstate.Entry]{
-			dir: d, of: "the state table", size: txstate.RecordSize, scan: txstate.Scan, report: report,
-			yield: func(at place, e txstate.Entry, err error) bool {
-				return yield(StateRecord{at.index, e.Record, at.file, at.offset}, err)
-			},
-		}
-		segs, err := d.transactionFiles(recovery.StateTableDir, report)
-		if err != nil {
-			yield(StateRecord{}, err)
-			return
-		}
-		w.walk(ctx, segs)
-	}
+	return transactions.StateTable(ctx, d.configured(), report)
 }
 
-// RedoUnit is one unit of the 3.1 transaction redo log, as stored.
-type RedoUnit struct {
-	Index int64 // position in the redo log
-	redolog.Unit
-
-	File   string // path inside the store directory
-	Offset int64  // of the unit in File, bytes
-}
+// RedoUnit is one unit of the 3.1 transaction redo log, as stored. See [transactions.RedoUnit] for its fields.
+type RedoUnit = transactions.RedoUnit
 
 // RedoLog yields the units of the 3.1 redo log in order. It handles damage and errors like [Dir.Queues].
 func (d *Dir) RedoLog(ctx context.Context, report func(Finding)) iter.Seq2[RedoUnit, error] {
-	return func(yield func(RedoUnit, error) bool) {
-		w := unitWalk[redolog.Entry]{
-			dir: d, of: "the redo log", size: redolog.UnitSize, scan: redolog.Scan, report: report,
-			yield: func(at place, e redolog.Entry, err error) bool {
-				return yield(RedoUnit{at.index, e.Unit, at.file, at.offset}, err)
-			},
-		}
-		for _, dir := range []string{path.Dir(path.Dir(recovery.RedoLogDir)), path.Dir(recovery.RedoLogDir)} {
-			d.reportSiblings(dir, recovery.RedoLogDir, report)
-		}
-		segs, err := d.transactionFiles(recovery.RedoLogDir, report)
-		if err != nil {
-			yield(RedoUnit{}, err)
-			return
-		}
-		w.walk(ctx, segs)
-	}
+	return transactions.RedoLog(ctx, d.configured(), report)
 }
 
-// reportSiblings reports every entry of dir that is not on the path to below.
-func (d *Dir) reportSiblings(dir, below string, report func(Finding)) {
-	entries, err := d.list(dir)
-	if err != nil {
-		return // the caller hits the same error
-	}
-	for _, e := range entries {
-		if name := path.Join(dir, e.name); name != below && name != path.Dir(below) {
-			report(foreign(name, "the redo log has only one queue"))
-		}
-	}
+// HasHalfTopic reports whether the store may hold transactions in the form of 4.3 and later. A store with a state
+// table may too, if a 4.x broker took it over.
+func (d *Dir) HasHalfTopic() bool { return d.opened.HasHalfTopic() }
+
+// HalfTransactions yields the open 4.x transactions by queue offset. A half message is open if it is not before the
+// stored progress, has no later copy, and no op message names it or its original. HalfTransactions reads the whole
+// log. It reports the same findings as [Dir.Log], and a damaged offsets file.
+func (d *Dir) HalfTransactions(ctx context.Context, report func(Finding)) iter.Seq2[Transaction, error] {
+	return transactions.OpenHalves(ctx, d.configured(), report)
 }
 
-func (d *Dir) transactionFiles(dir string, report func(Finding)) ([]Segment, error) {
-	segs, err := d.segmentsIn(dir, report)
-	if err == nil {
-		checkRun(segs, inferSize(segs), d.zeroFile, report)
-	}
-	return segs, err
+// Transaction is a 3.1 state record combined with its prepared message, or the equivalent for a 4.x half message. See
+// [transactions.Transaction] for its fields and methods.
+type Transaction = transactions.Transaction
+
+// HasStateTable reports whether the store keeps transactions the 3.1 way, even if the files are missing. The
+// evidence is the folder, the store's note, the line, or a prepared message near the start of the first or last
+// segment.
+func (d *Dir) HasStateTable() bool { return d.opened.HasStateTable() }
+
+// Transactions yields the state records with their messages. It reports the same findings as [Dir.StateTable], and
+// also records that are open without a message, renumbered, or inconsistent with their message.
+func (d *Dir) Transactions(ctx context.Context, report func(Finding)) iter.Seq2[Transaction, error] {
+	return transactions.InStateTable(ctx, d.configured(), report)
+}
+
+// RedoUnits is like [Dir.RedoLog], but also reports units that match no record. It accepts units whose records have
+// expired.
+func (d *Dir) RedoUnits(ctx context.Context, report func(Finding)) iter.Seq2[RedoUnit, error] {
+	return transactions.RedoUnits(ctx, d.configured(), report)
 }

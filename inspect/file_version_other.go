@@ -1,8 +1,0 @@
-//go:build !linux
-
-package inspect
-
-import "io/fs"
-
-// inodeVersion has no portable form.
-func inodeVersion(fs.FileInfo) string { return "" }

@@ -1,0 +1,31 @@
+package check
+
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/removal"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// checkCatalog checks the catalog's base file, and sets the floors of the queues. An opening replaces a damaged cache by itself.
+func (c *checker) checkCatalog(ctx context.Context, queues map[queueKey]queueSpan) error {
+	if c.dir.Exists(catalog.BaseFile) {
+		_, err := catalog.Read(c.dir.Mapped(), catalog.BaseFile)
+		if f, damaged := finding.OfCorruption(err, finding.BadCatalogFile); damaged {
+			c.out.report(f)
+		} else if err != nil {
+			return err
+		}
+	}
+	if _, used := queues[queueKey{systopic.Catalog, 0}]; !used {
+		return nil
+	}
+	removals, err := removal.ReadCatalog(ctx, c.dir, finding.Ignore)
+	for key, span := range queues {
+		span.floor = removals.Floors(key.topic)[key.id]
+		queues[key] = span
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// checkCheckpoint compares the checkpoint with the log.
+func checkCheckpoint(d *read.Dir, out *reporter, log *checkedLog, rules *dialect.Dialect) error {
+	if out.misplaced[derive.CheckpointFile] {
+		return nil
+	}
+	if !d.Exists(derive.CheckpointFile) {
+		if log.stats.Records > 0 {
+			out.report(finding.Finding{Kind: finding.NoCheckpoint, Severity: finding.Info, File: derive.CheckpointFile, Text: "the file is missing"})
+		}
+		return nil
+	}
+	p, damaged, err := recovery.ReadCheckpoint(d.Mapped())
+	if err != nil {
+		return err
+	}
+	if find, ok := finding.OfCorruption(damaged, finding.BadFile); ok {
+		find.Expected = fmt.Sprintf("%d bytes", recovery.CheckpointSize)
+		out.report(find)
+		return nil
+	}
+	checkCheckpointLength(d, out)
+	if log.stats.Records == 0 || log.unread {
+		return nil
+	}
+	for i, t := range []struct {
+		name string
+		time int64
+	}{{"log", p.Physic}, {"queues", p.Logics}, {"index", p.Index}} {
+		f := finding.Finding{Kind: finding.CheckpointBeyond, Severity: finding.Warning, File: derive.CheckpointFile, Offset: int64(i) * 8}
+		switch {
+		case t.time < 0:
+			f.Severity, f.Expected, f.Found = finding.Error, "a time", phrase.Decimal(t.time)
+			f.Text = "the time for the " + t.name + " is negative"
+		case t.time > log.stats.LastStoreTime+timeSlack(rules):
+			f.Expected, f.Found = "at most "+phrase.Time(log.stats.LastStoreTime), phrase.Time(t.time)
+			f.Text = "the time for the " + t.name + " is later than every record in the log"
+		default:
+			continue
+		}
+		out.report(f)
+	}
+	if p.ConfirmOffset > log.stats.LogEnd && rules.KeepsConfirmOffset {
+		out.report(finding.Finding{
+			Kind: finding.CheckpointBeyond, Severity: finding.Warning, File: derive.CheckpointFile, Offset: 32, Expected: fmt.Sprintf("at most %d", log.stats.LogEnd),
+			Found: phrase.Decimal(p.ConfirmOffset), Text: "the confirmed offset is past the end of the log",
+		})
+	}
+	return nil
+}
+
+func checkCheckpointLength(d *read.Dir, out *reporter) {
+	f, err := d.Open(derive.CheckpointFile)
+	if err != nil {
+		return // the caller has just read the file
+	}
+	defer f.Close()
+	if f.Size != recovery.CheckpointSize {
+		out.report(finding.Finding{
+			Kind: finding.WrongSize, Severity: finding.Warning, File: derive.CheckpointFile, Offset: min(f.Size, recovery.CheckpointSize),
+			Expected: fmt.Sprintf("%d bytes", recovery.CheckpointSize), Found: fmt.Sprintf("%d bytes", f.Size), Text: "the file has the wrong length",
+		})
+	}
+}

@@ -1,0 +1,35 @@
+package check
+
+import (
+	"context"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/derive"
+)
+
+// withCircumstances returns a function that adds the circumstances to each finding and calls yield.
+func withCircumstances(ctx context.Context, d *read.Dir, yield func(finding.Finding, error) bool) func(finding.Finding, error) bool {
+	store := finding.Circumstances{Killed: !d.Clean(), Member: d.Exists(read.RaftDir + "/member.json")}
+	if id, err := derive.IdentifyModes(d.Stored().Mapped()); err == nil { // the check reports what cannot be read
+		store.LedgerOrRocksDB, store.RocksDBConfig, store.BatchQueues = id.DLedger != "" || id.RocksDB, id.RocksDBConfig != "", id.BatchQueues
+	}
+	lastGood := sync.OnceValue(func() int64 { return d.LastGoodRecord(ctx) })
+	segments := sync.OnceValue(func() []storefs.Segment {
+		segs, _ := d.LogSegments(finding.Ignore) // the check reports what cannot be read
+		return segs
+	})
+	return func(f finding.Finding, err error) bool {
+		if err == nil {
+			c := store
+			c.AtLogEnd = finding.IsLogDamage(f) && lastGood() <= f.From
+			if (f.Kind == finding.ForeignFile || f.Kind == finding.WrongSize) && d.InLogFolder(f.File) {
+				c.Segment = d.SegmentRemedy(f, segments())
+			}
+			f = c.AttachTo(f)
+		}
+		return yield(f, err)
+	}
+}

@@ -1,0 +1,68 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// checkModes verifies the files that only the rarer modes have.
+func checkModes(ctx context.Context, d *read.Dir, report func(finding.Finding)) error {
+	layout, err := d.Layout()
+	for _, part := range read.UnusualParts(&layout) {
+		if part.Path != read.MessageStateDir {
+			report(finding.Finding{Kind: finding.BrokerMode, Severity: finding.Info, File: part.Path, Text: part.What})
+		}
+	}
+	errs := []error{err, checkLedger(ctx, d, &layout, report), checkEpochs(d, report)}
+	for _, part := range layout.Databases {
+		db, err := d.OpenDatabase(part.Path)
+		if err == nil && ctx.Err() == nil {
+			_, err = db.Count()
+		}
+		if f, ok := finding.OfCorruption(err, finding.BadFile); ok {
+			report(f)
+		} else {
+			errs = append(errs, err)
+		}
+	}
+	if layout.RocksDBQueues && !d.Clean() {
+		report(finding.Finding{
+			Kind: finding.BrokerMode, Severity: finding.Info, File: derive.QueueDir,
+			Text: "units that RocksDB had not flushed are derived from the log, as a starting broker does",
+		})
+	}
+	return errors.Join(errs...)
+}
+
+func checkLedger(ctx context.Context, d *read.Dir, layout *read.Layout, report func(finding.Finding)) error {
+	ledger, _ := d.Ledger() // Layout has returned the error
+	if ledger == nil {
+		return nil
+	}
+	if layout.Uncommitted > 0 {
+		report(finding.Finding{
+			Kind: finding.Uncommitted, Severity: finding.Info, File: ledger.Dir, From: layout.CommittedEnd, To: ledger.Last().End(),
+			Text: fmt.Sprintf("the DLedger log has %s after the saved committed index %d",
+				phrase.Count(layout.Uncommitted, "entry", "entries"), ledger.CommittedIndex),
+		})
+	}
+	severity := finding.Error
+	if !d.Clean() {
+		severity = finding.Warning // after a crash, DLedger rewrites the end of its index
+	}
+	return ledger.Verify(ctx, func(damage *mappedfile.CorruptError) {
+		f, _ := finding.OfCorruption(damage, finding.BadFile)
+		if path.Dir(f.File) != ledger.Data {
+			f.Severity = severity
+		}
+		report(f)
+	})
+}

@@ -1,0 +1,67 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/removal"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
+)
+
+// checkBatch reports what is wrong with an atomic batch at its head, and with a note. It returns true for the records of an
+// unfinished batch, which need no units and no index entries.
+func (c *checker) checkBatch(r *read.LogRecord) (unfinished bool, err error) {
+	c.checkTimerNote(r)
+	c.checkCatalogRecord(r)
+	b, err := c.batches.OfWalk(r)
+	if err != nil || string(r.Topic) != systopic.Batch {
+		return b.State == read.BatchUnfinished, err
+	}
+	f := finding.Finding{Kind: finding.BadBatchRecord, Severity: finding.Warning}
+	switch {
+	case batchlog.IsNote(&r.Record):
+		if _, err := batchlog.DecodeNote(r.Body); err != nil {
+			f.Text = fmt.Sprintf("the record at %d is %v", r.PhysicalOffset, err)
+		}
+	case !batchlog.IsHead(&r.Record):
+		f.Text = fmt.Sprintf("the record at %d has the topic %s, but is neither a head nor a note", r.PhysicalOffset, systopic.Batch)
+	case b.State == read.BatchUnfinished:
+		f = read.UnfinishedFinding(b, c.stats.lagSeverity(), "opening the store for writing cuts it")
+		if !c.stats.Clean {
+			f.Text += ", unless a running writer finishes it"
+		}
+	case b.State == read.BatchBroken:
+		f.Kind, f.From, f.To, f.Text = finding.BrokenBatch, b.Start, b.End, b.String()+": damage or other records interrupt it, and its messages are served"
+	}
+	if f.Text != "" {
+		f.File, f.Offset = read.PlaceOf(r)
+		c.out.report(f)
+	}
+	return b.State == read.BatchUnfinished, nil
+}
+
+// checkTimerNote reports a record among the notes of finished timers that cannot be decoded.
+func (c *checker) checkTimerNote(r *read.LogRecord) {
+	if string(r.Topic) != systopic.TimerDone {
+		return
+	}
+	if err := new(timerindex.Note).Decode(r.Body); err != nil {
+		f := finding.Finding{Kind: finding.BadTimerNote, Severity: finding.Warning, Text: fmt.Sprintf("the record at %d: %v", r.PhysicalOffset, err)}
+		f.File, f.Offset = read.PlaceOf(r)
+		c.out.report(f)
+	}
+}
+
+// checkCatalogRecord reports a record of the catalog that cannot be decoded.
+func (c *checker) checkCatalogRecord(r *read.LogRecord) {
+	if !catalog.Is(&r.Record) {
+		return
+	}
+	if _, err := catalog.Decode(&r.Record); err != nil {
+		c.out.report(removal.BadRecord(r, err))
+	}
+}

@@ -1,0 +1,209 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/steps"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// finish reports the records and units that remain unmatched after the log scan.
+func (c *queueChecker) finish(ctx context.Context) error {
+	for _, topic := range slices.Sorted(maps.Keys(c.byTopic)) {
+		ids := c.byTopic[topic]
+		for _, id := range slices.Sorted(maps.Keys(ids)) {
+			err := c.finishQueue(ctx, ids[id])
+			ids[id].units.Close()
+			ids[id].ext.Close()
+			if err := c.out.handleError(ctx, err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// spans returns the offset range of every queue, or nil if the queues could not be read.
+func (c *queueChecker) spans() map[queueKey]queueSpan {
+	if c.notRead {
+		return nil
+	}
+	spans := make(map[queueKey]queueSpan, c.log.stats.Queues)
+	for topic, ids := range c.absent {
+		for id, a := range ids {
+			spans[queueKey{topic, id}] = queueSpan{end: a.to}
+		}
+	}
+	noted := c.dir.IdleQueues()
+	for topic, ids := range noted.ByTopic() {
+		for id, next := range ids {
+			key := queueKey{topic, id}
+			spans[key] = queueSpan{end: spans[key].end, next: next}
+		}
+	}
+	for topic, ids := range c.byTopic {
+		for id, q := range ids {
+			key := queueKey{topic, id}
+			spans[key] = queueSpan{
+				first: q.filled, end: max(q.end, q.logEnd, spans[key].end), next: noted[config.IdleKey(topic, id)], hasFiles: true, logged: q.logged,
+			}
+		}
+	}
+	return spans
+}
+
+// samples yields the last record of each queue whose topic needs an entry in topics.json, in log order. It skips
+// records that cannot be read, because the scan has reported them.
+func (c *queueChecker) samples(yield func(*commitlog.Record) bool) {
+	var offsets []int64
+	for topic, ids := range c.byTopic {
+		for _, q := range ids {
+			if q.logged && read.NeedsTopicEntry(topic) {
+				offsets = append(offsets, q.lastRecord)
+			}
+		}
+	}
+	slices.Sort(offsets)
+	for _, off := range offsets {
+		if r, _ := c.log.recordAt(off); r != nil && !yield(r) {
+			return
+		}
+	}
+}
+
+// reportAbsent reports the queues that have no files. Indexed is true if the index or the redo log has entries.
+func (c *queueChecker) reportAbsent(indexed bool) {
+	severity := c.log.stats.lagSeverity()
+	// A broker that was killed early has no queues yet. If dispatch had started, they were lost.
+	if !c.dir.Exists(derive.QueueDir) && (indexed || c.checkpointCoversQueues()) {
+		severity = finding.Warning
+	}
+	var topics config.Topics
+	_ = c.dir.LoadTable(&topics, finding.Ignore) // the config check reports errors
+	for _, topic := range slices.Sorted(maps.Keys(c.absent)) {
+		if _, listed := topics.Table.Get(topic); !listed && topics.Table.Len() > 0 && read.NeedsTopicEntry(topic) && len(c.byTopic[topic]) == 0 && len(c.byTopic) > 0 {
+			c.out.report(finding.Finding{
+				Kind: finding.DeletedTopic, Severity: finding.Info, File: path.Join(derive.QueueDir, topic),
+				Text: fmt.Sprintf("the log has records of %s, but the topic has neither queues nor settings", topic),
+			})
+			continue
+		}
+		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
+			a := c.absent[topic][id]
+			if c.precedesRecreation(topic, a) {
+				continue
+			}
+			c.out.report(finding.Finding{
+				Kind: finding.MissingQueue, Severity: severity, File: path.Join(derive.QueueDir, topic, strconv.Itoa(int(id))), From: a.from, To: a.to,
+				Text: fmt.Sprintf("the log has %s of %s/%d, but the queue has no files; the first is in %s at %d", phrase.Count(a.records, "record", "records"), topic, id, a.file, a.offset),
+			})
+		}
+	}
+}
+
+// checkpointCoversQueues reports whether the checkpoint may have recorded a sync of the queues.
+func (c *queueChecker) checkpointCoversQueues() bool {
+	if !c.dir.Exists(derive.CheckpointFile) {
+		return false
+	}
+	p, damaged, err := recovery.ReadCheckpoint(c.dir.Mapped())
+	return err != nil || damaged != nil || p.Logics > 0
+}
+
+// finishQueue reports the unmatched records and units of one queue.
+func (c *queueChecker) finishQueue(ctx context.Context, q *checkedQueue) error {
+	c.reportRecreated(q)
+	if a := q.before; a != nil {
+		c.out.report(c.atUnit(q, a.from, finding.Finding{
+			Kind: finding.MissingUnits, Severity: finding.Error, From: a.from, To: a.to,
+			Text: fmt.Sprintf("the log has %s of %s before the queue's first file; the first is in %s at %d", phrase.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles), a.file, a.offset),
+		}))
+	}
+	if a := q.blank; a != nil {
+		c.out.report(c.atUnit(q, a.from, finding.Finding{
+			Kind: finding.MissingUnits, Severity: finding.Error, From: a.from, To: a.to, Found: "a filler",
+			Text: fmt.Sprintf("the log has %s of %s with a filler instead of a unit; the first is in %s at %d", phrase.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles), a.file, a.offset),
+		}))
+	}
+	if a := q.late; a != nil {
+		c.out.report(c.atUnit(q, a.from, finding.Finding{
+			Kind: finding.QueueBehind, Severity: c.log.stats.lagSeverity(), From: a.from, To: a.to,
+			Text: fmt.Sprintf("the log has %s of %s after the last unit; the first is in %s at %d", phrase.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles), a.file, a.offset),
+		}))
+	}
+	if q.batch != nil {
+		return q.batch.drain()
+	}
+	next := max(q.first, 0)
+	for _, r := range append(slices.Clone(q.found.list), run{q.end, q.end}) {
+		for limit := min(r.from, q.end); next < limit; next++ {
+			if ctx.Err() != nil || c.out.stopped {
+				return steps.ErrStop
+			}
+			u, _, err := q.units.Unit(next)
+			if err == nil && u.IsFiller() {
+				var end int64
+				end, err = c.checkGap(q, next, limit)
+				next = max(next, end-1)
+			} else if err == nil && u.Valid() {
+				err = c.checkUnmatched(q, next, u)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		next = max(next, r.to)
+	}
+	return nil
+}
+
+// checkUnmatched examines a unit that matched no record.
+func (c *queueChecker) checkUnmatched(q *checkedQueue, index int64, u consumequeue.Unit) error {
+	at := func(kind finding.Kind, severity finding.Severity, text string) {
+		c.out.report(c.atUnit(q, index, finding.Finding{Kind: kind, Severity: severity, Found: unitText(u), Text: fmt.Sprintf("unit %d of %s %s", index, read.QueueName(q.QueueFiles), text)}))
+	}
+	if u.PhysicalOffset < c.log.stats.LogStart {
+		return nil // its record was removed
+	}
+	owned, err := c.belongs(q, index, u)
+	switch {
+	case err != nil || owned: // written meanwhile, or dropped from found at maxRuns
+	case c.log.inDamage(u.PhysicalOffset):
+		at(finding.UnitOfDamage, finding.Info, fmt.Sprintf("points to %d, where the log is damaged", u.PhysicalOffset))
+	case u.PhysicalOffset >= c.log.stats.LogEnd:
+		at(finding.UnitBeyond, finding.Warning, fmt.Sprintf("points to %d, but the log ends at %d", u.PhysicalOffset, c.log.stats.LogEnd))
+	default:
+		return c.reportStray(q, u, at)
+	}
+	return err
+}
+
+// reportStray reports what a wrong unit points to.
+func (c *queueChecker) reportStray(q *checkedQueue, u consumequeue.Unit, at func(finding.Kind, finding.Severity, string)) error {
+	rec, err := c.log.recordAt(u.PhysicalOffset)
+	switch {
+	case err != nil:
+	case rec == nil:
+		at(finding.WrongUnit, finding.Error, fmt.Sprintf("points to %d, where no record starts", u.PhysicalOffset))
+	case string(rec.Topic) == q.Topic && rec.QueueID == q.QueueID && rec.Size == u.Size &&
+		(rec.QueueOffset < 0 || rec.QueueOffset >= max(q.end, q.logEnd)):
+		// The record's header is at fault, so rebuilding the queue would not help.
+		at(finding.WrongField, finding.Error, fmt.Sprintf("points to the record at %d, which claims the impossible queue offset %d", u.PhysicalOffset, rec.QueueOffset))
+	default:
+		at(finding.WrongUnit, finding.Error, fmt.Sprintf("points to the record at %d, which is queue offset %d of %s/%d and has %d bytes",
+			u.PhysicalOffset, rec.QueueOffset, rec.Topic, rec.QueueID, rec.Size))
+	}
+	return err
+}

@@ -1,0 +1,46 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/removal"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+)
+
+// noteRemoval adds a note if a record is removed.
+func (x *explainer) noteRemoval(r *commitlog.Record) {
+	removals, err := removal.ReadCatalog(context.Background(), x.dir, finding.Ignore)
+	if text := removals.DescribeRemoval(r); text != "" {
+		x.Notes = append(x.Notes, text)
+	} else if err != nil {
+		x.Notes = append(x.Notes, "the record may be removed; the catalog is unreadable: "+err.Error())
+	}
+}
+
+func (x *explainer) catalogFile() error {
+	x.What = read.ConfigNames()[path.Base(x.File)]
+	if err := x.read(0, x.f.Size); err != nil {
+		return err
+	}
+	x.number("version", 1, nil)
+	x.add("entries", x.f.Size-x.at-crc32.Size, "")
+	x.number("checksum", crc32.Size, hexText)
+	t, err := catalog.Read(x.dir.Mapped(), x.File)
+	if f, damaged := finding.OfCorruption(err, finding.BadCatalogFile); damaged {
+		x.Notes = append(x.Notes, f.Text)
+		return nil
+	}
+	if err == nil {
+		x.Notes = append(x.Notes, fmt.Sprintf("%s and %s, as of the record at %d", phrase.Count(int64(len(t.Removals())), "removal", "removals"),
+			phrase.Count(int64(len(slices.Collect(t.Values("")))), "value", "values"), t.Last.At))
+	}
+	return err
+}

@@ -1,0 +1,142 @@
+package find
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Filter selects records of the commit log. A field with its zero value matches every record.
+type Filter struct {
+	Topic string
+	Queue *int32
+	Key   string // one of the KEYS, or the unique key
+	Tag   string
+	// UniqueKey is the value of UNIQ_KEY, the message id that clients of 4.x and later assign.
+	UniqueKey string
+	// ID is an offset message id or a unique key.
+	ID string
+	// FromQueueOffset (inclusive) and ToQueueOffset (exclusive) bound the queue offset.
+	FromQueueOffset, ToQueueOffset int64
+	// Properties lists required properties. An empty value matches any value.
+	Properties map[string]string
+	// Since and Until are inclusive bounds of the store time in ms.
+	Since, Until int64
+	// Transaction is the required transaction type. A pointer to 0 selects records outside transactions.
+	Transaction *message.SysFlag
+	// OneOf holds lists of alternatives, such as one filter for each of several topics. One filter of each list must match.
+	OneOf [][]Filter
+	// Where is called for the messages that match the other fields, and must return true. It receives each message of a
+	// batch of 5.x, and the batch itself only if that cannot be unpacked. It must not keep or change the record.
+	Where func(*commitlog.Record) bool
+}
+
+// Match reports whether the record r of d matches f. It uses the fields of a damaged record as they are. A batch of 5.x
+// also matches if a message inside it does.
+func Match(d *read.Dir, f *Filter, r *read.LogRecord) bool {
+	return matchOne(d, f, r) || read.IsPacked(r) && AllowsTopic(f, string(r.Topic)) && len(Messages(d, f, r)) > 0
+}
+
+// AllowsTopic reports whether records of a topic can match f.
+func AllowsTopic(f *Filter, topic string) bool {
+	return (f.Topic == "" || f.Topic == topic) && f.eachListHas(func(other *Filter) bool { return AllowsTopic(other, topic) })
+}
+
+// AllowsQueue reports whether records of a queue can match f.
+func AllowsQueue(f *Filter, topic string, id int32) bool {
+	return (f.Topic == "" || f.Topic == topic) && (f.Queue == nil || *f.Queue == id) &&
+		f.eachListHas(func(other *Filter) bool { return AllowsQueue(other, topic, id) })
+}
+
+// eachListHas reports whether ok accepts a filter in each list of OneOf.
+func (f *Filter) eachListHas(ok func(*Filter) bool) bool {
+	for _, list := range f.OneOf {
+		found := false
+		for i := range list {
+			found = found || ok(&list[i])
+		}
+		if !found {
+			return false
+		}
+	}
+	return true
+}
+
+// matchOne is Match without a look inside a batch.
+func matchOne(d *read.Dir, f *Filter, r *read.LogRecord) bool {
+	return matchFields(d, f, r) && (f.Where == nil || read.Unpack(r) == nil && callWhere(f.Where, &r.Record))
+}
+
+// lentRecords holds the copies that callWhere passes on. BenchmarkMatchWhere shows the saved allocation.
+var lentRecords = sync.Pool{New: func() any { return new(commitlog.Record) }}
+
+// callWhere passes a copy of r. Passing r itself would move each record of every walk to the heap.
+func callWhere(where func(*commitlog.Record) bool, r *commitlog.Record) bool {
+	lent, _ := lentRecords.Get().(*commitlog.Record)
+	*lent = *r
+	ok := where(lent)
+	*lent = commitlog.Record{}
+	lentRecords.Put(lent)
+	return ok
+}
+
+// matchFields is matchOne without Where.
+func matchFields(d *read.Dir, f *Filter, r *read.LogRecord) bool {
+	switch {
+	case f.Topic != "" && f.Topic != string(r.Topic),
+		f.Queue != nil && *f.Queue != r.QueueID,
+		f.FromQueueOffset > 0 && read.LastQueueOffset(r) < f.FromQueueOffset,
+		f.ToQueueOffset > 0 && r.QueueOffset >= f.ToQueueOffset,
+		f.Since > 0 && r.StoreTimestamp < f.Since,
+		f.Until > 0 && r.StoreTimestamp > f.Until,
+		f.Transaction != nil && *f.Transaction != r.SysFlag.Transaction(),
+		!f.eachListHas(func(other *Filter) bool { return matchOne(d, other, r) }):
+		return false
+	case f.Key == "" && f.Tag == "" && f.UniqueKey == "" && f.ID == "" && len(f.Properties) == 0:
+		return true
+	case !bytes.Contains(r.Properties, []byte(f.Key)), !bytes.Contains(r.Properties, []byte(f.UniqueKey)):
+		return false // without the cost of parsing
+	}
+	p := d.Properties(r.Properties)
+	for name, want := range f.Properties {
+		if value, ok := p[name]; !ok || want != "" && want != value {
+			return false
+		}
+	}
+	return (f.Tag == "" || p[message.PropertyTags] == f.Tag) && (f.Key == "" || hasKey(p, f.Key) || read.IDInBatch(r) == f.Key) &&
+		(f.UniqueKey == "" || p[message.PropertyUniqueKey] == f.UniqueKey || read.IDInBatch(r) == f.UniqueKey) &&
+		(f.ID == "" || p[message.PropertyUniqueKey] == f.ID || read.IDInBatch(r) == f.ID || strings.EqualFold(r.ID(), f.ID))
+}
+
+// hasKey reports whether key is one of the KEYS or the unique key.
+func hasKey(p map[string]string, key string) bool {
+	if p[message.PropertyUniqueKey] == key {
+		return true
+	}
+	for k := range message.Keys(p[message.PropertyKeys]) {
+		if k == key {
+			return true
+		}
+	}
+	return false
+}
+
+// Messages returns the messages in r that match f. An ordinary record is its own message. So is a batch of 5.x that cannot
+// be unpacked, or that f selects by the batch's own id. The results are valid as long as r.
+func Messages(d *read.Dir, f *Filter, r *read.LogRecord) []read.LogRecord {
+	whole := matchOne(d, f, r)
+	if !whole || f.ID == "" {
+		if inner := slices.DeleteFunc(read.Unpack(r), func(m read.LogRecord) bool { return !matchOne(d, f, &m) }); len(inner) > 0 {
+			return inner
+		}
+	}
+	if whole {
+		return []read.LogRecord{*r}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package find
+
+import (
+	"context"
+	"iter"
+	"math"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/dledger"
+)
+
+// ByKey yields the records of a topic that have a key, either in KEYS or as the unique key.
+// See inspect.Dir.ByKey for the details.
+func ByKey(ctx context.Context, d *read.Dir, topic, key string, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
+	return InLog(ctx, d, Filter{Topic: topic, Key: key}, Options{}, report)
+}
+
+// ByID yields the record with an offset message id, or the records with a unique key (UNIQ_KEY). An empty topic
+// means any topic. It searches like [ByKey].
+func ByID(ctx context.Context, d *read.Dir, id, topic string, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
+	return InLog(ctx, d, Filter{Topic: topic, ID: id}, Options{}, report)
+}
+
+// ByPlace yields the record at a queue offset. If the unit is missing or wrong, it scans the log as far as o allows.
+func ByPlace(ctx context.Context, d *read.Dir, topic string, queueID int32, queueOffset int64, o Options, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
+	return func(yield func(read.LogRecord, error) bool) {
+		if queueOffset < 0 || queueOffset == math.MaxInt64 {
+			return
+		}
+		f := Filter{Topic: topic, Queue: &queueID, FromQueueOffset: queueOffset, ToQueueOffset: queueOffset + 1}
+		newSearch(d, &f, o, report, yield).run(func(s *search) error {
+			u, ok, err := d.UnitCovering(ctx, topic, queueID, queueOffset)
+			if err != nil && !yield(read.LogRecord{}, err) {
+				return nil
+			}
+			if ok && u.Valid() && !u.IsFiller() {
+				if r, ok, err := d.RecordAt(u.PhysicalOffset, report); err != nil || ok && Match(d, &f, &r) {
+					return s.emit(r, err)
+				}
+			}
+			return s.byScan(ctx, o.MaxScan)
+		})
+	}
+}
+
+// FromTime yields the records that match f and were stored at or after ms. It starts at the last segment whose first
+// record is older.
+func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
+	return func(yield func(read.LogRecord, error) bool) {
+		segs, _, err := d.Segments(report)
+		if err != nil {
+			yield(read.LogRecord{}, err)
+			return
+		}
+		r := read.LogRange{}
+		for _, seg := range segs {
+			first, ok, err := d.RecordIn(seg, seg.Start, finding.Ignore)
+			if err == nil && !ok {
+				first, ok, err = d.RecordIn(seg, seg.Start+dledger.HeaderSize, finding.Ignore)
+			}
+			if err != nil || !ok || first.Damaged != "" {
+				continue // an earlier segment is a safe start
+			}
+			if first.StoreTimestamp >= ms {
+				break
+			}
+			r.From = seg.Start
+		}
+		f.Since = ms
+		for r, err := range d.Log(ctx, r, report) {
+			if (err != nil || Match(d, &f, &r)) && !yield(r, err) {
+				return
+			}
+		}
+	}
+}

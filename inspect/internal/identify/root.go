@@ -1,0 +1,68 @@
+package identify
+
+import (
+	"context"
+	"path"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// root examines the top-level names, the abort file and the checkpoint.
+func (s *survey) root(ctx context.Context) error {
+	entries, err := s.dir.List(".")
+	if err != nil {
+		return err
+	}
+	known := read.RootNames()
+	for _, e := range entries {
+		if !s.dir.KnownInRoot(e.Name) {
+			s.id.Other = append(s.id.Other, e.Name)
+		}
+		if what := known[e.Name]; what != "" {
+			s.id.Recognised = append(s.id.Recognised, read.Recognised{What: what, Path: e.Name})
+		}
+	}
+	if err := s.config(ctx); err != nil {
+		return err
+	}
+	s.id.Clean = s.dir.Clean()
+	return s.checkpoint(ctx)
+}
+
+func (s *survey) config(ctx context.Context) error {
+	entries, err := s.dir.List(derive.ConfigDir)
+	if err != nil {
+		return s.handleError(ctx, derive.ConfigDir, err)
+	}
+	known := read.ConfigNames()
+	for _, e := range entries {
+		if what := known[e.Name]; what != "" {
+			s.id.Recognised = append(s.id.Recognised, read.Recognised{What: what, Path: path.Join(derive.ConfigDir, e.Name)})
+		}
+	}
+	layout, _ := s.dir.Layout() // reading the log reports the error
+	s.id.Modes = read.UnusualParts(&layout)
+	if inside, err := s.dir.List(derive.QueueDir); err == nil && read.IsRocksDB(inside) && !read.HasFolder(inside) {
+		s.id.Recognised = append(s.id.Recognised, read.Recognised{What: "queues in RocksDB", Path: derive.QueueDir})
+	}
+	return nil
+}
+
+func (s *survey) checkpoint(ctx context.Context) error {
+	if !s.dir.Exists(derive.CheckpointFile) {
+		return nil
+	}
+	c, damaged, err := recovery.ReadCheckpoint(s.dir.Mapped())
+	if err != nil {
+		return s.handleError(ctx, derive.CheckpointFile, err)
+	}
+	if find, ok := finding.OfCorruption(damaged, finding.BadFile); ok {
+		s.report(find)
+		return nil
+	}
+	s.id.Checkpoint = &Checkpoint{c.Physic, c.Logics, c.Index, c.MasterFlushed, c.ConfirmOffset}
+	return nil
+}

@@ -1,0 +1,72 @@
+package read
+
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// ApplyBatchOffsets brings offsets, as loaded from the store's file, up to date like opening does. It sets the offsets of the
+// atomic batches that were committed after the file was saved. It skips damaged notes, which a check reports.
+func (d *Dir) ApplyBatchOffsets(ctx context.Context, offsets *config.ConsumerOffsets) error {
+	next, _ := offsets.At(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue)
+	batches := d.BatchFinder()
+	defer batches.Close()
+	if !batches.looksBack {
+		return nil
+	}
+	apply := func(r *commitlog.Record) {
+		note, _ := batchlog.DecodeNote(r.Body)
+		for _, o := range note.Offsets {
+			progress.Apply(offsets, o)
+		}
+		next = r.QueueOffset + 1
+		offsets.Set(systopic.Batch, systopic.BatchGroup, batchlog.NoteQueue, next)
+	}
+	from, ok, err := d.unsavedNotesFrom(next)
+	if !ok || err != nil {
+		return err
+	}
+	d.WalkLog(ctx, LogRange{From: from}, finding.Ignore, func(r *LogRecord, failed error) bool {
+		if err = failed; err != nil || r.Damaged != "" || !batchlog.IsNote(&r.Record) || r.QueueOffset < next {
+			return err == nil
+		}
+		var b Batch
+		if b, err = batches.Of(r); err == nil && b.State != BatchUnfinished {
+			apply(&r.Record)
+		}
+		return err == nil
+	})
+	return err
+}
+
+// unsavedNotesFrom returns a physical offset at or before the note with the queue offset next, or false if there can be none.
+func (d *Dir) unsavedNotesFrom(next int64) (from int64, ok bool, err error) {
+	segs, err := d.Stored().QueueSegments(derive.QueueDir, systopic.Batch, batchlog.NoteQueue)
+	if err != nil {
+		return 0, false, err
+	}
+	if len(segs) > 0 {
+		u, found, err := d.UnitAt(systopic.Batch, batchlog.NoteQueue, max(next, segs[0].Start/consumequeue.UnitSize))
+		if err != nil || found && u.IsFiller() {
+			return 0, true, err
+		}
+		if found && u.Valid() {
+			return u.PhysicalOffset, true, nil
+		}
+	}
+	if d.Clean() || !d.Exists(config.MarkerFile) {
+		return 0, false, nil
+	}
+	if stop := d.Note().Clean; stop != nil { // the note may have no unit yet
+		return stop.Dispatched, stop.LogEnd < 0, nil
+	}
+	return 0, true, nil
+}

@@ -1,0 +1,51 @@
+package read
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/remedy"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// SegmentRemedy returns the remedy for a segment that only has the wrong name or is too long. Otherwise it returns the zero value.
+func (d *Dir) SegmentRemedy(f finding.Finding, segs []storefs.Segment) remedy.Remedy {
+	if start, ok := derive.RenamedSegment(f.File); ok && !slices.ContainsFunc(segs, func(s storefs.Segment) bool { return s.Start == start }) {
+		return remedy.Remedy{Reason: "it is named after a segment that the log lacks", Action: remedy.MendSegment, Task: remedy.RenameSegment}
+	}
+	if i := slices.IndexFunc(segs, func(s storefs.Segment) bool { return s.File == f.File }); i >= 0 {
+		if task := d.shorteningTask(segs[i], d.logSize(segs)); task != "" {
+			return remedy.Remedy{Reason: "the file is longer than a segment, so no broker starts", Action: remedy.MendSegment, Task: task}
+		}
+	}
+	return remedy.Remedy{}
+}
+
+// shorteningTask returns how to shorten a segment to size bytes without losing a record, or "" if there is no such way.
+func (d *Dir) shorteningTask(s storefs.Segment, size int64) string {
+	if size <= 0 || s.Length <= size || s.Start%size != 0 {
+		return ""
+	}
+	l, err := d.openLog(s)
+	if err != nil { // the check reports what cannot be read
+		return ""
+	}
+	defer l.close()
+	// A whole segment ends with unused space. Otherwise inserted bytes may have pushed records past the size.
+	var tail [commitlog.MinRecordSize]byte
+	_, err = l.f.ReadAt(tail[:], size-int64(len(tail)))
+	if err != nil || !mappedfile.AllZero(tail[:]) && derive.ReadLogEnd(d.Mapped(), s.File).Blank != size {
+		return ""
+	}
+	first := "stop the broker and copy " + s.File + " to a place outside the store; then "
+	if l.SeekTo(s.Start + size); l.Next() || l.SkipToRecord() {
+		return fmt.Sprintf("%ssplit it into files of %d bytes, because it holds later segments too; name each by its offset, the second %s, "+
+			"and overwrite no other segment", first, size, mappedfile.SegmentName(s.Start+size))
+	}
+	return fmt.Sprintf("%scut it to size, in its folder: truncate -s %d %s", first, size, path.Base(s.File))
+}

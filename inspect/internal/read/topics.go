@@ -1,0 +1,40 @@
+package read
+
+import (
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// Topics returns the topics that have a consume queue or a batch queue.
+func (d *Dir) Topics() ([]string, error) {
+	var names []string
+	for _, root := range []string{derive.QueueDir, derive.BatchQueueDir} {
+		entries, err := d.List(root)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			if e.Info.IsDir() {
+				names = append(names, e.Name)
+			}
+		}
+	}
+	return names, nil
+}
+
+// NeedsTopicEntry reports whether consumers can read a topic only if topics.json lists it. A broker creates system and
+// retry topics itself, and light queues have no entry.
+func NeedsTopicEntry(topic string) bool {
+	return !systopic.Is(topic) && !strings.HasPrefix(topic, systopic.RetryPrefix) && !strings.HasPrefix(topic, systopic.LightQueuePrefix)
+}
+
+// IsTransit reports whether a topic holds only the broker's copies of messages that were sent to another topic.
+func IsTransit(topic string) bool {
+	return topic == systopic.Half || topic == systopic.Schedule || topic == systopic.Timer ||
+		strings.HasPrefix(topic, systopic.RetryPrefix) || strings.HasPrefix(topic, systopic.DeadLetterPrefix)
+}
+
+// HoldsCopies reports whether a broker may put copies of other topics' messages into a topic.
+func HoldsCopies(topic string) bool { return IsTransit(topic) || !NeedsTopicEntry(topic) }

@@ -1,0 +1,77 @@
+package rebuild
+
+import (
+	"context"
+	"path"
+	"strconv"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// reportOfQueues reports a finding of the queue sink. A gap for which the source already has a filler is no new loss.
+func (b *builder) reportOfQueues(f finding.Finding) {
+	if id, err := strconv.ParseInt(path.Base(f.File), 10, 32); err == nil && f.Kind == recovery.KindHole {
+		u, ok, err := b.dir.UnitAt(path.Base(path.Dir(f.File)), int32(id), f.Offset/consumequeue.UnitSize)
+		if ok && err == nil && u.IsFiller() {
+			return
+		}
+	}
+	b.report(f)
+}
+
+// keepEnds appends fillers to the queues whose last messages are lost, where their offsets must not be used again. It
+// ignores what it cannot read of the source's queues, because a rebuild is the remedy for those.
+func (b *builder) keepEnds(ctx context.Context) error {
+	part := b.progress.Options.RebuiltPart
+	if b.queues == nil || part.From > 0 || part.To > 0 {
+		return nil
+	}
+	var offsets config.ConsumerOffsets
+	_ = b.dir.LoadTable(&offsets, finding.Ignore)
+	_ = b.dir.ApplyBatchOffsets(ctx, &offsets)
+	b.deriver.ReadTo, b.log.End = derive.ReadOffsets(&offsets), b.progress.Log.Next
+	noted := b.dir.IdleQueues()
+	sources, _, _ := b.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: part.Topic, Queue: part.Queue}, finding.Ignore)
+	for _, source := range sources {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := b.keepEnd(source, noted[config.IdleKey(source.Topic, source.QueueID)]); err != nil {
+			return err
+		}
+	}
+	return b.queues.Sync(0)
+}
+
+// keepEnd is keepEnds for one queue of the source. noted is its next offset according to the store's note, or 0.
+func (b *builder) keepEnd(source read.QueueFiles, noted int64) error {
+	end := int64(0)
+	if q := b.queues.Lookup(source.Topic, source.QueueID); q != nil {
+		_, end = q.Bounds()
+	} else if len(source.Segments) > 0 {
+		end = source.Segments[0].Start / consumequeue.UnitSize
+	}
+	limit := derive.KeptEnd(source.Topic, end, end+derive.MaxHole, b.deriver.ReadTo[source.Topic][source.QueueID])
+	units := b.dir.UnitReader(source.Segments)
+	defer units.Close()
+	former := end
+	for ; former < limit; former++ {
+		u, ok, err := units.Unit(former)
+		if !ok || err != nil || !u.Valid() || !u.IsFiller() && (u.PhysicalOffset < b.log.Start || u.PhysicalOffset >= b.log.End) {
+			break
+		}
+	}
+	if former = max(former, min(noted, limit)); former == end {
+		return nil
+	}
+	q, err := b.queues.Ensure(source.Topic, source.QueueID)
+	if err != nil {
+		return err
+	}
+	return b.deriver.KeepEnd(q, former)
+}

@@ -1,0 +1,95 @@
+package rebuild
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path"
+	"strconv"
+
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// NoteFile marks the result of an unfinished or partial rebuild.
+const NoteFile = "rebuild.json"
+
+// ErrInterrupted means that a directory holds the result of an interrupted or failed rebuild.
+var ErrInterrupted = errors.New("the rebuild that made these files did not finish, so they are incomplete")
+
+// RebuiltPart is the part of a store that a rebuild covers. The zero value is the whole store.
+type RebuiltPart struct {
+	// From (inclusive) and To (exclusive) bound the physical offsets. To 0 means the end of the log.
+	From int64 `json:"from,omitempty"`
+	To   int64 `json:"to,omitempty"`
+	// Topic, if set, selects that topic's queues, without light queues. Queue, if set, selects one of them.
+	Topic string `json:"topic,omitempty"`
+	Queue *int32 `json:"queue,omitempty"`
+}
+
+// all reports whether p covers the whole store.
+func (p *RebuiltPart) all() bool { return p.From == 0 && p.To == 0 && p.Topic == "" }
+
+// check validates the part. Only queues can be rebuilt in part.
+func (p *RebuiltPart) check(d Derived) error {
+	switch {
+	case p.From < 0 || p.To < 0 || p.To > 0 && p.To < p.From:
+		return errors.New("the range of offsets ends before it begins")
+	case p.Queue != nil && p.Topic == "":
+		return errors.New("a queue id needs a topic")
+	case !p.all() && (d.Index || d.States || d.Redo || d.Checkpoint || d.Timers):
+		return errors.New("only consume queues can be rebuilt in part; everything else needs the whole log")
+	}
+	return nil
+}
+
+// rebuiltNote is the content of [NoteFile].
+type rebuiltNote struct {
+	RebuiltPart
+	// Unfinished is true while the rebuild runs, and stays so when it is interrupted.
+	Unfinished bool `json:"unfinished,omitempty"`
+}
+
+// save writes and syncs the note. After a complete rebuild of the whole store, it removes the note instead.
+func (n *rebuiltNote) save(to mappedfile.FS) error {
+	if n.all() && !n.Unfinished {
+		return errors.Join(to.Remove(NoteFile), to.SyncDir("."))
+	}
+	return writeJSON(to, NoteFile, n)
+}
+
+// Tree returns the folder of the part's queues, relative to the store directory.
+func (p *RebuiltPart) Tree() string {
+	if p.Queue == nil {
+		return path.Join(derive.QueueDir, p.Topic)
+	}
+	return path.Join(derive.QueueDir, p.Topic, strconv.Itoa(int(*p.Queue)))
+}
+
+// ReadPart returns the part that a rebuilt directory covers. The error matches [ErrInterrupted] if the rebuild
+// did not finish, and [mappedfile.ErrCorrupt] if the note is invalid.
+func ReadPart(fsys fs.FS) (p RebuiltPart, err error) {
+	f, err := fsys.Open(NoteFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return p, nil
+	}
+	if err != nil {
+		return p, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	var b [4096]byte // larger than any note
+	n, _ := f.Read(b[:])
+	var note rebuiltNote
+	err = json.Unmarshal(b[:n], &note)
+	p = note.RebuiltPart
+	switch {
+	case err == nil && (!fs.ValidPath(p.Tree()) || p.From < 0 || p.To < 0):
+		err = errors.New("invalid topic or offset range")
+	case err == nil && note.Unfinished:
+		return p, ErrInterrupted
+	}
+	if err != nil {
+		err = &mappedfile.CorruptError{File: NoteFile, Err: err}
+	}
+	return p, err
+}

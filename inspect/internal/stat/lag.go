@@ -1,0 +1,46 @@
+package stat
+
+import (
+	"context"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect/internal/find"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// computeLags compares the stored offsets of the groups with the queues.
+func (s *counter) computeLags(ctx context.Context) error {
+	offsets := &config.ConsumerOffsets{}
+	if err := s.handleError(ctx, offsets.File(), s.dir.LoadTable(offsets, s.report)); err != nil {
+		return err
+	}
+	if err := s.handleError(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
+		return err
+	}
+	for key, table := range offsets.Table.All() {
+		topic, group := config.SplitKey(key)
+		if !find.AllowsTopic(&s.o.Filter, topic) || group == systopic.BatchGroup {
+			continue
+		}
+		for queue, offset := range table.All() {
+			l := GroupLag{Group: group, Topic: topic, QueueID: queue, Offset: offset, End: offset}
+			floor := s.removals.Floors(topic)[queue]
+			if t := s.topics[topic]; t != nil && t.queues[queue] != nil {
+				l.End, floor = t.queues[queue].end, max(floor, t.queues[queue].floor)
+			} else if strings.HasPrefix(topic, systopic.LightQueuePrefix) { // its records carry another topic
+				end, err := s.dir.QueueEnd(ctx, topic, queue)
+				if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
+					return err
+				}
+				l.End = end
+			}
+			if next := max(l.Offset, floor); next < l.End {
+				l.Lag = l.End - next
+			}
+			s.out.Lags = append(s.out.Lags, l)
+		}
+	}
+	return nil
+}

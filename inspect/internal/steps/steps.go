@@ -1,0 +1,20 @@
+// Package steps runs the steps of a job in order, and lets one of them end the job.
+package steps
+
+import (
+	"context"
+	"errors"
+)
+
+// ErrStop ends a job early, for example because the caller stopped an iteration. It is no failure, and no job returns it.
+var ErrStop = errors.New("stop")
+
+// Run calls the steps in order and stops at the first error.
+func Run(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package why
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/timers"
+	"github.com/rocketstore/rocketstore/internal/beyond"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timerindex"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// followTimer traces a record in the timer topic.
+func (w *tracer) followTimer(r *read.LogRecord, waits, delivered bool) error {
+	t, _ := timerindex.Parse(&r.Record)
+	if waits && !delivered {
+		return w.stepAt(r, "timer", StepWaiting, "%s, due %s: rocketstore or RocketMQ 5 delivers it then", beyond.Describe(&r.Record), phrase.Time(t.Due))
+	}
+	for i := range w.copies {
+		if recall := &w.copies[i]; !delivered && message.Lookup(recall.Properties, timerindex.PropertyRecall) != nil {
+			return w.stepAt(r, "timer", StepBroken, "%s: the producer recalled it with the record at %d", beyond.Describe(&r.Record), recall.PhysicalOffset)
+		}
+	}
+	return w.stepAt(r, "timer", StepNote, "%s, was due %s", beyond.Describe(&r.Record), phrase.Time(t.Due))
+}
+
+// followDelay traces a delayed message.
+func (w *tracer) followDelay(ctx context.Context) error {
+	var index *timerindex.Index
+	var waits, delivered *read.LogRecord
+	target := w.target()
+	for i := range w.copies {
+		r := &w.copies[i]
+		switch topic := string(r.Topic); {
+		case topic == systopic.Schedule && target != nil && target.PhysicalOffset < r.PhysicalOffset && !w.isRequested(r):
+			// This copy is a retry after the first delivery.
+		case topic == systopic.Timer:
+			if index == nil {
+				var err error
+				if index, err = timers.Index(ctx, w.dir); err != nil {
+					return err
+				}
+			}
+			queued, _ := index.Position()
+			if err := w.followTimer(r, index.Waits(r.QueueOffset) || r.QueueOffset >= queued, target != nil); err != nil {
+				return err
+			}
+		case topic == systopic.Schedule && (waits == nil || w.isRequested(r) || !w.isRequested(waits)):
+			waits, delivered = r, nil
+		case waits != nil && string(message.Lookup(waits.Properties, message.PropertyRealTopic)) == topic:
+			delivered = r
+		}
+	}
+	if waits == nil {
+		return nil
+	}
+	level, err := strconv.ParseInt(string(message.Lookup(waits.Properties, message.PropertyDelay)), 10, 32)
+	if err != nil || level < 1 {
+		level = int64(waits.QueueID) + 1
+	}
+	due := w.deriver.Levels.DeliverAt(int(level), waits.StoreTimestamp)
+	if u, ok, err := w.dir.UnitAt(systopic.Schedule, waits.QueueID, waits.QueueOffset); err == nil && ok && u.PhysicalOffset == waits.PhysicalOffset && u.TagsCode > 0 {
+		due = u.TagsCode
+	}
+	if err := w.stepAt(waits, "delay", StepOK, "%s, level %d, due %s", beyond.Describe(&waits.Record), level, phrase.Time(due)); err != nil {
+		return err
+	}
+	if delivered != nil {
+		return w.stepAt(delivered, "delivery after the delay", StepOK, "%s", beyond.Describe(&delivered.Record))
+	}
+	progress, ok := w.Delays.Table.Get(waits.QueueID + 1)
+	file := w.Delays.File()
+	switch {
+	case ok && waits.QueueOffset < progress:
+		return w.step("delivery after the delay", StepBroken, file, 0, "level %d is delivered up to %d, and there is no record of the message in its topic: it was removed, or lost", waits.QueueID+1, progress)
+	case due > w.q.Now:
+		return w.step("delivery after the delay", StepWaiting, file, 0, "it is not due yet")
+	}
+	return w.step("delivery after the delay", StepWaiting, file, 0, "overdue by %d ms: level %d is delivered up to %d and the message is at %d; the delay service is lagging or not running",
+		w.q.Now-due, waits.QueueID+1, progress, waits.QueueOffset)
+}

@@ -1,0 +1,164 @@
+package why
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/timers"
+	"github.com/rocketstore/rocketstore/internal/beyond"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// checkSettings checks that the topic and group settings allow reading the record.
+func (w *tracer) checkSettings(r *read.LogRecord) error {
+	topic := string(r.Topic)
+	if t, ok := w.Topics.Table.Get(topic); ok {
+		switch {
+		case t.Perm&config.PermRead == 0:
+			return w.step("topic", StepBroken, w.Topics.File(), 0, "topic %s is not readable (perm %d)", topic, t.Perm)
+		case r.QueueID >= t.ReadQueues:
+			return w.step("topic", StepBroken, w.Topics.File(), 0, "topic %s has readQueueNums %d: no consumer reads queue %d", topic, t.ReadQueues, r.QueueID)
+		}
+		if err := w.step("topic", StepOK, w.Topics.File(), 0, "readable, %d read queues", t.ReadQueues); err != nil {
+			return err
+		}
+	} else if w.Topics.Table.Len() > 0 && read.NeedsTopicEntry(topic) {
+		if err := w.step("topic", StepNote, w.Topics.File(), 0, "topic %s is not listed: consumers get no route to it until it is created", topic); err != nil {
+			return err
+		}
+	}
+	if g, ok := w.Groups.Table.Get(w.q.Group); ok && !g.ConsumeEnable {
+		return w.step("group", StepBroken, w.Groups.File(), 0, "group %s may not consume (consumeEnable is false)", w.q.Group)
+	}
+	return nil
+}
+
+// checkGroups compares the stored group offsets with the record and the end of its queue.
+func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
+	topic := string(r.Topic)
+	groups := []string{w.q.Group}
+	if old := naming.Show(w.q.Group); len(w.Offsets.Topics(w.q.Group)) == 0 && len(w.Offsets.Topics(old)) > 0 {
+		groups[0] = old // earlier releases stored any name as it was
+	}
+	if w.q.Group == "" {
+		groups = nil
+		for key := range w.Offsets.Table.All() {
+			if t, group := config.SplitKey(key); t == topic {
+				groups = append(groups, group)
+			}
+		}
+		slices.Sort(groups)
+	}
+	end, err := w.dir.QueueEnd(ctx, topic, r.QueueID)
+	if err != nil {
+		return err
+	}
+	waiting, err := timers.ReadWaiting(ctx, w.dir)
+	if err != nil {
+		return err
+	}
+	consumed := false
+	for _, group := range groups {
+		next, ok := w.Offsets.At(topic, group, r.QueueID)
+		what := "group offset of " + group
+		switch due, popped := waiting.Popped[timers.PoppedMessage{Group: group, Topic: topic, QueueID: r.QueueID, QueueOffset: r.QueueOffset}]; {
+		case popped:
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s", next, phrase.Time(due))
+		case !ok && w.q.Group == "":
+		case !ok:
+			return w.step(what, StepBroken, w.Offsets.File(), 0, "none stored for queue %d: the group does not read this queue or has not finished a message in it", r.QueueID)
+		case next <= r.QueueOffset:
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: the group has %s to finish before this one", next, phrase.Count(w.countBefore(ctx, r, next), "message", "messages"))
+		case next <= read.LastQueueOffset(r):
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: the group has finished only a part of the batch", next)
+		case next > end && end > r.QueueOffset:
+			err = w.step(what, StepBroken, w.Offsets.File(), 0, "%d is past the end of the queue (%d): the group gets nothing until its offset is reset", next, end)
+		default:
+			consumed = true
+			err = w.step(what, StepOK, w.Offsets.File(), 0, "%d: it is past the message", next)
+		}
+		if err != nil && w.q.Group != "" { // without a requested group, list every group
+			return err
+		}
+	}
+	if w.q.Group == "" && len(groups) == 0 {
+		return w.step("group offset", StepWaiting, w.Offsets.File(), 0, "no group has stored an offset for the topic")
+	}
+	if w.q.Group == "" && consumed && w.why.Break >= 0 {
+		return nil // the first group that has not read the message is the break
+	}
+	return w.checkRetries(waiting)
+}
+
+// checkRetries traces the message after a consumer sent it back or did not acknowledge it.
+func (w *tracer) checkRetries(waiting *timers.Waiting) error {
+	stopped := make(map[string]bool)
+	for i := range w.copies {
+		r := &w.copies[i]
+		group, popped := w.retryGroup(r)
+		if group != "" && !stopped[group] && (w.q.Group == "" || w.q.Group == group) {
+			stopped[group] = w.checkRetry(r, group, popped, waiting) != nil
+		}
+	}
+	return nil
+}
+
+// checkRetry adds the step for a record in a group's retry topic or dead-letter topic.
+func (w *tracer) checkRetry(r *read.LogRecord, group string, popped bool, waiting *timers.Waiting) error {
+	topic, where := string(r.Topic), beyond.Describe(&r.Record)
+	if strings.HasPrefix(topic, systopic.DeadLetterPrefix) {
+		return w.stepAt(r, "retry", StepBroken, "group %s gave up on it: %s, after %d attempts", group, where, r.ReconsumeTimes)
+	}
+	cause := fmt.Sprintf("group %s sent it back (%d times)", group, r.ReconsumeTimes)
+	if popped {
+		cause = fmt.Sprintf("group %s did not acknowledge it (%d times)", group, r.ReconsumeTimes)
+	}
+	if due, ok := waiting.Popped[timers.PoppedMessage{Group: group, Topic: topic, QueueID: r.QueueID, QueueOffset: r.QueueOffset}]; ok {
+		return w.stepAt(r, "retry", StepWaiting, "%s: %s, popped again but not acknowledged; it comes back at %s", cause, where, phrase.Time(due))
+	}
+	if next, ok := w.Offsets.At(topic, group, r.QueueID); !ok || next <= r.QueueOffset {
+		return w.stepAt(r, "retry", StepWaiting, "%s: %s, and has not read it again", cause, where)
+	}
+	return w.stepAt(r, "retry", StepOK, "%s and read it again: %s", cause, where)
+}
+
+// propertyFirstPop holds the time at which a message was first popped.
+const propertyFirstPop = "1ST_POP_TIME"
+
+// retryGroup returns the group whose retry topic or dead-letter topic holds r, or "". Popped reports a retry topic of POP,
+// which is %RETRY%GROUP+TOPIC or %RETRY%GROUP_TOPIC. Groups and topics may contain "_" too, so the name alone does not decide.
+func (w *tracer) retryGroup(r *read.LogRecord) (group string, popped bool) {
+	topic := string(r.Topic)
+	if group, ok := strings.CutPrefix(topic, systopic.DeadLetterPrefix); ok {
+		return group, false
+	}
+	name, ok := strings.CutPrefix(topic, systopic.RetryPrefix)
+	if !ok {
+		return "", false
+	}
+	if group, _, ok := strings.Cut(name, "+"); ok {
+		return group, true
+	}
+	_, readsIt := w.Offsets.At(topic, name, r.QueueID)
+	if message.Lookup(r.Properties, propertyFirstPop) == nil && (readsIt || message.Lookup(r.Properties, message.PropertyRetryTopic) != nil) {
+		return name, false
+	}
+	for i := range w.copies {
+		if group, ok := strings.CutSuffix(name, "_"+string(w.copies[i].Topic)); ok {
+			return group, true
+		}
+	}
+	for key := range w.Offsets.Table.All() { // retention has removed the original
+		if consumed, group := config.SplitKey(key); name == group+"_"+consumed {
+			return group, true
+		}
+	}
+	return name, false
+}

@@ -1,0 +1,49 @@
+package why
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/internal/beyond"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+)
+
+// checkRemoval stops at a message that was trimmed, or whose topic was deleted.
+func (w *tracer) checkRemoval(context.Context) error {
+	r := cmp.Or(w.target(), &w.copies[len(w.copies)-1])
+	place := "the log"
+	if r.Archive != "" {
+		place = beyond.Title(r.Archive)
+	}
+	return w.stepIfRemoved(&r.Record, beyond.Describe(&r.Record)+", still in "+place+",")
+}
+
+// checkRemovedPlace is checkRemoval for a requested queue offset whose record has left the log.
+func (w *tracer) checkRemovedPlace() error {
+	if w.q.QueueOffset >= w.removals.Floors(w.q.Topic)[w.q.QueueID] {
+		return nil
+	}
+	r := &commitlog.Record{Topic: []byte(w.q.Topic), QueueID: w.q.QueueID, QueueOffset: w.q.QueueOffset}
+	u, ok, _ := w.dir.UnitAt(w.q.Topic, w.q.QueueID, w.q.QueueOffset)
+	if ok && u.Valid() && !u.IsFiller() {
+		r.PhysicalOffset = u.PhysicalOffset
+	} else if w.removals.DeletedAt(w.q.Topic) < w.removals.LogStart { // the message may be younger than that deletion
+		r.PhysicalOffset = w.removals.LogStart
+	}
+	return w.stepIfRemoved(r, "the message, no longer in the log,")
+}
+
+func (w *tracer) stepIfRemoved(r *commitlog.Record, name string) error {
+	e, removed := w.removals.RemovalOf(r)
+	if !removed {
+		return nil
+	}
+	text := name + " was " + w.removals.DescribeRemoval(r)
+	if by, ok, _ := w.dir.RecordAt(e.At, finding.Ignore); ok {
+		return w.stepAt(&by, "removal", StepBroken, "%s, stored %s", text, phrase.Time(by.StoreTimestamp))
+	}
+	return w.step("removal", StepBroken, catalog.BaseFile, 0, "%s", text)
+}

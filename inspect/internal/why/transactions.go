@@ -1,0 +1,156 @@
+package why
+
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/transactions"
+	"github.com/rocketstore/rocketstore/internal/beyond"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/txstate"
+)
+
+// followPrepared links a 3.1 prepared message with the record that ends its transaction, in either direction.
+func (w *tracer) followPrepared(ctx context.Context) error {
+	for i := range w.copies {
+		r := w.copies[i]
+		switch r.SysFlag.Transaction() {
+		case message.FlagPrepared:
+			return w.findOutcome(ctx, &r)
+		case message.FlagCommit:
+			if p, ok, err := w.dir.RecordAt(r.PreparedTransactionOffset, finding.Ignore); err == nil && ok && p.SysFlag.Transaction() == message.FlagPrepared {
+				if err := w.stepAt(&p, "prepared message", StepOK, "%s, committed by the record at %d", beyond.Describe(&p.Record), r.PhysicalOffset); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// findOutcome looks for the commit or rollback of a 3.1 prepared message.
+func (w *tracer) findOutcome(ctx context.Context, r *read.LogRecord) error {
+	group := string(message.Lookup(r.Properties, message.PropertyProducerGroup))
+	if err := w.stepAt(r, "prepared message", StepOK, "%s, number %d in the state table, producer group %q", beyond.Describe(&r.Record), r.QueueOffset, group); err != nil {
+		return err
+	}
+	for e, err := range w.dir.Log(ctx, read.LogRange{From: r.PhysicalOffset + int64(r.Size)}, w.report) {
+		if err != nil {
+			return err
+		}
+		kind := e.SysFlag.Transaction()
+		if kind != message.FlagCommit && kind != message.FlagRollback || e.PreparedTransactionOffset != r.PhysicalOffset {
+			continue
+		}
+		if kind == message.FlagRollback {
+			return w.stepAt(&e, "end of the transaction", StepBroken, "rolled back by the record at %d", e.PhysicalOffset)
+		}
+		w.keep(&e)
+		return w.stepAt(&e, "end of the transaction", StepOK, "committed by the record at %d", e.PhysicalOffset)
+	}
+	for s, err := range transactions.StateTable(ctx, w.dir, finding.Ignore) {
+		if err != nil {
+			return err
+		}
+		if s.CommitOffset != r.PhysicalOffset {
+			continue
+		}
+		if s.State != txstate.Prepared {
+			return w.step("end of the transaction", StepBroken, s.File, s.Offset+20, "the state table says %s, but no record in the log ends the transaction", s.State)
+		}
+		return w.step("end of the transaction", StepWaiting, s.File, s.Offset+20, "open: the producer group %q has not answered", group)
+	}
+	return w.stepAt(r, "end of the transaction", StepBroken, "the transaction is open but missing from the state table: the broker will never ask the producer")
+}
+
+// followHalf follows a half message of 4.x.
+func (w *tracer) followHalf(ctx context.Context) error {
+	var h, committed *read.LogRecord
+	for i := range w.copies {
+		r := &w.copies[i]
+		switch {
+		case string(r.Topic) == systopic.Half:
+			h = r
+		case h != nil && !read.IsTransit(string(r.Topic)), r.SysFlag.Transaction() == message.FlagCommit:
+			committed = r
+		}
+	}
+	if h == nil {
+		return nil
+	}
+	t, _ := transactions.HalfOf(&h.Record)
+	checks := message.Lookup(h.Properties, message.PropertyTransactionCheckTimes)
+	note := ""
+	if len(checks) > 0 {
+		note = ", the producer was asked " + string(checks) + " times"
+	}
+	if err := w.stepAt(h, "half message", StepOK, "%s, for %s/%d, producer group %q%s", beyond.Describe(&h.Record), t.Topic, t.QueueID, t.Group, note); err != nil {
+		return err
+	}
+	if committed != nil {
+		return w.stepAt(committed, "end of the transaction", StepOK, "committed: %s", beyond.Describe(&committed.Record))
+	}
+	if string(message.Lookup(h.Properties, message.PropertyRealTopic)) == "" {
+		return w.stepAt(h, "end of the transaction", StepBroken, "the half message does not name its topic")
+	}
+	op, err := w.findOp(ctx, h, t)
+	if err != nil {
+		return err
+	}
+	if op != nil {
+		return w.stepAt(op, "end of the transaction", StepBroken, "rolled back or abandoned: the op message %s ends it, and the topic has no record of it", beyond.Describe(&op.Record))
+	}
+	if progress, ok := w.Offsets.At(systopic.Half, systopic.TransactionGroup, h.QueueID); ok && h.QueueOffset < progress {
+		return w.step("end of the transaction", StepBroken, w.Offsets.File(), 0, "ended: the half messages before %d are finished, and there is no record of it in the topic", progress)
+	}
+	return w.stepAt(h, "end of the transaction", StepWaiting, "open since %s: the producer group %q has not answered", phrase.Time(h.StoreTimestamp), t.Group)
+}
+
+// findOp finds the op message that ends a half message. It uses the op queue, or the log if that queue is missing.
+func (w *tracer) findOp(ctx context.Context, h *read.LogRecord, t *transactions.Half) (*read.LogRecord, error) {
+	found := func(r *read.LogRecord) bool {
+		if string(r.Topic) != systopic.Op || r.QueueID != h.QueueID {
+			return false
+		}
+		for n := range derive.EndedHalves(&r.Record) {
+			if n == h.QueueOffset || n == t.Original {
+				return true
+			}
+		}
+		return false
+	}
+	l := w.dir.RecordReader()
+	defer l.Close()
+	queued := false
+	for u, err := range w.dir.Queues(ctx, read.QueueFilter{Topic: systopic.Op}, finding.Ignore) {
+		if err != nil {
+			return nil, err
+		}
+		if queued = true; u.IsFiller() {
+			continue
+		}
+		r, ok, err := l.Read(u.PhysicalOffset, finding.Ignore)
+		if err != nil {
+			return nil, err
+		}
+		if ok && r.Damaged == "" && found(&r) {
+			return &r, nil
+		}
+	}
+	if queued {
+		return nil, nil
+	}
+	for r, err := range w.dir.Log(ctx, read.LogRange{From: h.PhysicalOffset}, finding.Ignore) {
+		if err != nil {
+			return nil, err
+		}
+		if found(&r) {
+			return &r, nil
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,36 @@
+package inspect
+
+import (
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+)
+
+// DamagedCRC is the value of [LogRecord.Damaged] for a record that fails its body CRC or its __CRC32# property
+// (5.2.0 and later).
+const DamagedCRC = read.DamagedCRC
+
+// LogRecord is one record of the commit log. See [read.LogRecord] for its fields and methods.
+type LogRecord = read.LogRecord
+
+// MaxPlainBody is the largest body that [PlainBody] decompresses, in bytes. It is four times a broker's default
+// limit.
+const MaxPlainBody = read.MaxPlainBody
+
+// ErrBody means that a compressed body could not be decompressed.
+var ErrBody = read.ErrBody
+
+// PlainBody returns a record's body as the producer supplied it. It decompresses zlib, lz4 and zstd, and returns an
+// uncompressed body without copying. A result above [MaxPlainBody] is an error. All errors match [ErrBody]. Zstd
+// needs up to 8 MiB of extra memory.
+func PlainBody(r *commitlog.Record) ([]byte, error) { return read.PlainBody(r) }
+
+// RedactedBody returns a replacement for a private body. It holds the size and xxhash, so equal bodies stay
+// recognizable.
+func RedactedBody(body []byte) []byte { return read.RedactedBody(body) }
+
+// WithPlainBody encodes a record with a different, uncompressed body. It updates the lengths and CRCs.
+func WithPlainBody(r *commitlog.Record, body []byte) []byte { return read.WithPlainBody(r, body) }
+
+// Properties parses a record's properties like the line that wrote the store: 3.1 drops a pair whose value contains
+// the byte 0x01. If a name repeats, the last value wins.
+func (d *Dir) Properties(text []byte) map[string]string { return d.opened.Properties(text) }
