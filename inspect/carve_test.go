@@ -3,6 +3,7 @@ package inspect_test
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // carved returns the offsets of the records found in an image.
@@ -87,12 +89,15 @@ func TestCarveLimitsWastedReads(t *testing.T) {
 	t.Parallel()
 	// Consecutive headers, each of which claims the rest of the file as its body.
 	const size = 256 << 10
-	image := make([]byte, size)
+	image, zeros, empty := make([]byte, size), make([]byte, size), record(0, "")
 	for at := 0; at+recordSize < size; at += recordSize {
-		r := record(0, string(make([]byte, size-at-recordSize+4)))
-		copy(image[at:], r[:91])
-		copy(image[size-8:], r[len(r)-9:])
+		header, body := image[at:at+88], zeros[:size-at-len(empty)]
+		copy(header, empty)
+		binary.BigEndian.PutUint32(header, uint32(size-at))
+		binary.BigEndian.PutUint32(header[8:], uint32(message.CRC(body)))
+		binary.BigEndian.PutUint32(header[84:], uint32(len(body)))
 	}
+	copy(image[size-8:], empty[len(empty)-9:])
 	c := &counting{ReaderAt: bytes.NewReader(image)}
 	for _, err := range inspect.Carve(t.Context(), "image", c, size, inspect.CarveOptions{}) {
 		require.NoError(t, err)

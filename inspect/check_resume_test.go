@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
@@ -33,7 +34,7 @@ func TestAResumedCheckFindsTheSameAsAnUninterruptedOne(t *testing.T) {
 	t.Parallel()
 	for _, rows := range [][]planted.Damage{{{Name: "nothing", Do: func(*harm) {}}}, planted.All()[store49]} {
 		whole := golden.Unpack(t, store49)
-		for _, tt := range rows {
+		for _, tt := range longtest.Size(everyNth(8, rows), rows) {
 			t.Run(tt.Name, func(t *testing.T) {
 				h := planted.New(t, golden.Copy(t, whole))
 				tt.Do(h)

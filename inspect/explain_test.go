@@ -13,6 +13,7 @@ import (
 func TestExplainNamesTheFieldOfAByte(t *testing.T) {
 	t.Parallel()
 	const tx = "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0/00000000000000000500"
+	dirs := map[string]string{}
 	for _, tt := range []struct {
 		store, file string
 		offset      int64
@@ -45,8 +46,11 @@ func TestExplainNamesTheFieldOfAByte(t *testing.T) {
 		{"rocketmq-4.9.7/abort-badcrc", log2, 76307 + 90, "record of the commit log", "body", 76307, ""},
 		{"rocketmq-4.9.7/abort-torn", log2, 82400 + 21, "torn record of the commit log", "queue offset", 82400, ""},
 	} {
+		if dirs[tt.store] == "" {
+			dirs[tt.store] = golden.Unpack(t, tt.store)
+		}
 		t.Run(tt.what+"/"+tt.field, func(t *testing.T) {
-			dir := golden.Unpack(t, tt.store)
+			dir := dirs[tt.store]
 			before := golden.Snapshot(t, dir)
 			x, err := open(t, dir).Explain(tt.file, tt.offset)
 			require.NoError(t, err)

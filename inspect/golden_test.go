@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // collector keeps findings.
@@ -39,7 +40,7 @@ func open(t testing.TB, dir string) *inspect.Dir {
 // Every golden store reads the same as in RocketMQ, and reading changes nothing.
 func TestGoldenStores(t *testing.T) {
 	t.Parallel()
-	for _, name := range golden.Names() {
+	for _, name := range longtest.Size(everyNth(4, golden.Names()), golden.Names()) {
 		t.Run(name, func(t *testing.T) {
 			dir, want := golden.Unpack(t, name), golden.Load(t, name)
 			before, d := golden.Snapshot(t, dir), open(t, dir)

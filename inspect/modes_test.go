@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -31,7 +32,8 @@ func onlyRecord(t *testing.T, records iter.Seq2[inspect.LogRecord, error]) int64
 }
 
 func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
-	for _, name := range golden.Modes() {
+	t.Parallel()
+	for _, name := range longtest.Size(everyNth(4, golden.Modes()), golden.Modes()) {
 		t.Run(name, func(t *testing.T) {
 			want, d := golden.LoadMode(t, name), open(t, golden.UnpackMode(t, name))
 			fail := func(f inspect.Finding) { t.Error(f) }

@@ -10,11 +10,12 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 func TestStatAccountsForEveryByteOfTheLog(t *testing.T) {
 	t.Parallel()
-	for _, name := range golden.Names() {
+	for _, name := range longtest.Size(everyNth(4, golden.Names()), golden.Names()) {
 		d, err := inspect.Open(os.DirFS(golden.Unpack(t, name)))
 		require.NoError(t, err)
 		s, err := d.Stat(t.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
