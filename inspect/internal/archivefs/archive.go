@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 )
 
 // ErrNoArchive means that a file is neither a zip archive nor a tar archive.
@@ -46,7 +48,7 @@ func Open(r io.ReaderAt, size int64, isRoot func(fs.FS) bool) (fs.FS, error) {
 
 // IsMember reports whether info describes a member of an archive.
 func IsMember(info fs.FileInfo) bool {
-	_, ok := info.(*member)
+	_, ok := info.(memberInfo)
 	return ok
 }
 
@@ -65,7 +67,7 @@ func compressorOf(magic []byte) string {
 // archive implements fs.FS for an archive.
 type archive struct{ entries map[string]*member }
 
-// member is a member of an archive. It implements fs.FileInfo and fs.DirEntry.
+// member is a file or folder in an archive.
 type member struct {
 	name     string // whole path
 	dir      bool
@@ -178,33 +180,21 @@ func (a *archive) Open(name string) (fs.File, error) {
 // Stat implements fs.StatFS.
 func (a *archive) Stat(name string) (fs.FileInfo, error) {
 	if e := a.entries[name]; e != nil && fs.ValidPath(name) {
-		return e, nil
+		return e.info(), nil
 	}
 	return nil, &fs.PathError{Op: "stat", Path: name, Err: fs.ErrNotExist}
 }
 
-// Name, Size, Mode, ModTime, IsDir and Sys implement fs.FileInfo.
-func (e *member) Name() string { return path.Base(e.name) }
+// memberInfo is the type by which [IsMember] knows a member.
+type memberInfo struct{ fs.FileInfo }
 
-func (e *member) Size() int64 { return e.size }
-
-func (e *member) ModTime() time.Time { return e.modified }
-
-func (e *member) IsDir() bool { return e.dir }
-
-func (e *member) Sys() any { return nil }
-
-func (e *member) Mode() fs.FileMode {
+func (e *member) info() fs.FileInfo {
+	mode := fs.FileMode(0o444)
 	if e.dir {
-		return fs.ModeDir | 0o555
+		mode = fs.ModeDir | 0o555
 	}
-	return 0o444
+	return memberInfo{fileinfo.New(path.Base(e.name), e.size, mode, e.modified)}
 }
-
-// Type and Info implement fs.DirEntry.
-func (e *member) Type() fs.FileMode { return e.Mode().Type() }
-
-func (e *member) Info() (fs.FileInfo, error) { return e, nil }
 
 // memberFile is an open member with random access.
 type memberFile struct {
@@ -212,7 +202,7 @@ type memberFile struct {
 	e *member
 }
 
-func (f memberFile) Stat() (fs.FileInfo, error) { return f.e, nil }
+func (f memberFile) Stat() (fs.FileInfo, error) { return f.e.info(), nil }
 
 func (f memberFile) Close() error { return nil }
 
@@ -222,7 +212,7 @@ type memberStream struct {
 	e *member
 }
 
-func (f memberStream) Stat() (fs.FileInfo, error) { return f.e, nil }
+func (f memberStream) Stat() (fs.FileInfo, error) { return f.e.info(), nil }
 
 // memberDir is an open folder.
 type memberDir struct {
@@ -230,7 +220,7 @@ type memberDir struct {
 	read int
 }
 
-func (d *memberDir) Stat() (fs.FileInfo, error) { return d.e, nil }
+func (d *memberDir) Stat() (fs.FileInfo, error) { return d.e.info(), nil }
 
 func (d *memberDir) Close() error { return nil }
 
@@ -251,7 +241,7 @@ func (d *memberDir) ReadDir(n int) ([]fs.DirEntry, error) {
 	d.read += len(rest)
 	entries := make([]fs.DirEntry, len(rest))
 	for i, e := range rest {
-		entries[i] = e
+		entries[i] = fs.FileInfoToDirEntry(e.info())
 	}
 	return entries, nil
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
 	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
 // checkCatalog checks the catalog's base file, and sets the floors of the queues. An opening replaces a damaged cache by itself.
-func (c *checker) checkCatalog(ctx context.Context, queues map[queueKey]queueSpan) error {
+func (c *checker) checkCatalog(ctx context.Context, queues map[naming.Queue]queueSpan) error {
 	if c.dir.Exists(catalog.BaseFile) {
 		_, err := catalog.Read(c.dir.Mapped(), catalog.BaseFile)
 		if f, damaged := finding.OfCorruption(err, finding.BadCatalogFile); damaged {
@@ -19,12 +20,12 @@ func (c *checker) checkCatalog(ctx context.Context, queues map[queueKey]queueSpa
 			return err
 		}
 	}
-	if _, used := queues[queueKey{systopic.Catalog, 0}]; !used {
+	if _, used := queues[naming.Queue{Topic: systopic.Catalog, ID: 0}]; !used {
 		return nil
 	}
 	removals, err := removal.ReadCatalog(ctx, c.dir, finding.Ignore)
 	for key, span := range queues {
-		span.floor = removals.Floors(key.topic)[key.id]
+		span.floor = removals.Floors(key.Topic)[key.ID]
 		queues[key] = span
 	}
 	return err

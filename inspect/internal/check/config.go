@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/tiered"
 )
@@ -35,7 +36,7 @@ func newConfigChecker(d *read.Dir, out *reporter) *configChecker {
 }
 
 // run performs the checks. Queues is nil if the queues could not be read.
-func (c *configChecker) run(ctx context.Context, queues map[queueKey]queueSpan, samples iter.Seq[*commitlog.Record]) error {
+func (c *configChecker) run(ctx context.Context, queues map[naming.Queue]queueSpan, samples iter.Seq[*commitlog.Record]) error {
 	for _, t := range c.Tables() {
 		if err := c.out.handleError(ctx, c.load(t)); err != nil {
 			return err

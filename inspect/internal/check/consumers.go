@@ -13,15 +13,10 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/phrase"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
-
-// queueKey identifies a queue.
-type queueKey struct {
-	topic string
-	id    int32
-}
 
 // queueSpan is the range of queue offsets that a check found for one queue.
 type queueSpan struct {
@@ -52,13 +47,13 @@ func (s queueSpan) checkOffset(offset int64) (finding.Finding, bool) {
 
 // compareOffsets compares the progress of groups and delay levels with the queues. It returns the offset of the
 // slowest group in each queue.
-func (c *configChecker) compareOffsets(queues map[queueKey]queueSpan) map[queueKey]int64 {
-	slowest := make(map[queueKey]int64)
+func (c *configChecker) compareOffsets(queues map[naming.Queue]queueSpan) map[naming.Queue]int64 {
+	slowest := make(map[naming.Queue]int64)
 	for key, offsets := range c.Offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		unread := false
 		for id, offset := range offsets.All() {
-			queue := queueKey{topic, id}
+			queue := naming.Queue{Topic: topic, ID: id}
 			if least, ok := slowest[queue]; !ok || offset < least {
 				slowest[queue] = offset
 			}
@@ -73,7 +68,7 @@ func (c *configChecker) compareOffsets(queues map[queueKey]queueSpan) map[queueK
 		}
 	}
 	for level, offset := range c.Delays.Table.All() {
-		if f, bad := queues[queueKey{systopic.Schedule, level - 1}].checkOffset(offset); bad {
+		if f, bad := queues[naming.Queue{Topic: systopic.Schedule, ID: level - 1}].checkOffset(offset); bad {
 			f.File, f.Text = c.Delays.File(), fmt.Sprintf("delay level %d is delivered up to %d", level, offset)
 			c.reportAtKey(phrase.Decimal(int64(level)), f)
 		}
@@ -100,11 +95,11 @@ func (c *configChecker) checkGroup(group, topic string) {
 
 // compareTopics reports unread messages that the topic settings hide from consumers. A queue without any group offset
 // counts as unread.
-func (c *configChecker) compareTopics(queues map[queueKey]queueSpan, slowest map[queueKey]int64) {
+func (c *configChecker) compareTopics(queues map[naming.Queue]queueSpan, slowest map[naming.Queue]int64) {
 	unread := make(map[string][]int32)
 	for queue, span := range queues {
-		if read.NeedsTopicEntry(queue.topic) && span.unreadFrom(slowest[queue]) {
-			unread[queue.topic] = append(unread[queue.topic], queue.id)
+		if read.NeedsTopicEntry(queue.Topic) && span.unreadFrom(slowest[queue]) {
+			unread[queue.Topic] = append(unread[queue.Topic], queue.ID)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(unread)) {

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/steps"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -36,26 +37,26 @@ func (c *queueChecker) finish(ctx context.Context) error {
 }
 
 // spans returns the offset range of every queue, or nil if the queues could not be read.
-func (c *queueChecker) spans() map[queueKey]queueSpan {
+func (c *queueChecker) spans() map[naming.Queue]queueSpan {
 	if c.notRead {
 		return nil
 	}
-	spans := make(map[queueKey]queueSpan, c.log.stats.Queues)
+	spans := make(map[naming.Queue]queueSpan, c.log.stats.Queues)
 	for topic, ids := range c.absent {
 		for id, a := range ids {
-			spans[queueKey{topic, id}] = queueSpan{end: a.to}
+			spans[naming.Queue{Topic: topic, ID: id}] = queueSpan{end: a.to}
 		}
 	}
 	noted := c.dir.IdleQueues()
 	for topic, ids := range noted.ByTopic() {
 		for id, next := range ids {
-			key := queueKey{topic, id}
+			key := naming.Queue{Topic: topic, ID: id}
 			spans[key] = queueSpan{end: spans[key].end, next: next}
 		}
 	}
 	for topic, ids := range c.byTopic {
 		for id, q := range ids {
-			key := queueKey{topic, id}
+			key := naming.Queue{Topic: topic, ID: id}
 			spans[key] = queueSpan{
 				first: q.filled, end: max(q.end, q.logEnd, spans[key].end), next: noted[config.IdleKey(topic, id)], hasFiles: true, logged: q.logged,
 			}

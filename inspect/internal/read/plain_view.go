@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 )
 
 // plainView presents queues and settings in RocksDB as the files of a plain store, so that the other code needs
@@ -90,7 +90,7 @@ func (v *plainView) ReadLink(name string) (string, error) { return fs.ReadLink(v
 
 func (v *plainView) stat(name string, stored func(fs.FS, string) (fs.FileInfo, error)) (fs.FileInfo, error) {
 	if node, _ := v.lookup(name); node != nil { // Open returns the error
-		return node, nil
+		return node.info(), nil
 	}
 	return stored(v.FS, name)
 }
@@ -99,23 +99,21 @@ func (v *plainView) stat(name string, stored func(fs.FS, string) (fs.FileInfo, e
 func (v *plainView) ReadDir(name string) (entries []fs.DirEntry, err error) {
 	if node, _ := v.lookup(name); node != nil {
 		for _, child := range slices.Sorted(maps.Keys(node.children)) {
-			entries = append(entries, fs.FileInfoToDirEntry(node.children[child]))
+			entries = append(entries, fs.FileInfoToDirEntry(node.children[child].info()))
 		}
 		return entries, nil
 	}
 	if entries, err = fs.ReadDir(v.FS, name); err != nil || name != derive.ConfigDir {
 		return entries, err
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return v.settings[path.Join(name, e.Name())] != nil })
 	for file := range v.settings {
 		node, _ := v.lookup(file)
-		entries = append(entries, fs.FileInfoToDirEntry(node))
+		entries = fileinfo.With(entries, node.info())
 	}
-	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	return entries, nil
 }
 
-// viewNode is a file or a folder that exists only in the view. It implements [fs.FileInfo].
+// viewNode is a file or a folder that exists only in the view.
 type viewNode struct {
 	name     string
 	size     int64
@@ -134,21 +132,11 @@ func (n *viewNode) child(name string) *viewNode {
 	return n.children[name]
 }
 
-func (n *viewNode) Name() string { return n.name }
-
-func (n *viewNode) Size() int64 { return n.size }
-
-func (n *viewNode) ModTime() time.Time { return time.Time{} }
-
-func (n *viewNode) IsDir() bool { return n.content == nil }
-
-func (n *viewNode) Sys() any { return nil }
-
-func (n *viewNode) Mode() fs.FileMode {
-	if n.IsDir() {
-		return fs.ModeDir | 0o555
+func (n *viewNode) info() fs.FileInfo {
+	if n.content == nil {
+		return fileinfo.Folder(n.name)
 	}
-	return 0o444
+	return fileinfo.File(n.name, n.size)
 }
 
 // viewFile is an open viewNode.
@@ -157,6 +145,6 @@ type viewFile struct {
 	node *viewNode
 }
 
-func (f viewFile) Stat() (fs.FileInfo, error) { return f.node, nil }
+func (f viewFile) Stat() (fs.FileInfo, error) { return f.node.info(), nil }
 
 func (f viewFile) Close() error { return nil }

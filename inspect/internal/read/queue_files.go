@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -26,7 +27,7 @@ type QueueFiles struct {
 }
 
 // QueueName returns "topic/id".
-func QueueName(q QueueFiles) string { return q.Topic + "/" + strconv.FormatInt(int64(q.QueueID), 10) }
+func QueueName(q QueueFiles) string { return naming.Queue{Topic: q.Topic, ID: q.QueueID}.String() }
 
 // QueueFilter selects queues. The zero value selects all.
 type QueueFilter struct {

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/rocksdb"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -29,7 +30,7 @@ import (
 type rocksQueues struct {
 	dir        *Dir
 	db         atomic.Pointer[rocksdb.DB] // replaced after a running broker has compacted it
-	queues     map[rocksQueueID]rocksQueue
+	queues     map[naming.Queue]rocksQueue
 	newest     QueueUnit // the unit with the highest physical offset, without size and tags code
 	dispatched int64     // physical offset up to which the database has all units
 }
@@ -37,14 +38,9 @@ type rocksQueues struct {
 // checkpointTopic is the pseudo topic whose "max" holds the end of the last dispatched record.
 const checkpointTopic = "CHECKPOINT_TOPIC"
 
-type rocksQueueID struct {
-	topic string
-	id    int32
-}
-
 // rocksQueue reads one queue as a single segment of units.
 type rocksQueue struct {
-	rocksQueueID
+	naming.Queue
 	all        *rocksQueues
 	first, end int64  // queue offsets of the units in the database
 	later      []byte // the units from end on
@@ -72,7 +68,7 @@ func (d *Dir) loadRocksQueues(settingsInRocksDB bool) (*rocksQueues, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &rocksQueues{dir: d, queues: make(map[rocksQueueID]rocksQueue)}
+	r := &rocksQueues{dir: d, queues: make(map[naming.Queue]rocksQueue)}
 	r.db.Store(db)
 	for p, err := range db.Scan("offset", nil, nil) {
 		if err == nil {
@@ -101,11 +97,11 @@ func (r *rocksQueues) addBound(p rocksdb.Pair) error {
 	if end <= before || be.Uint32(p.Key) != uint32(end-before) {
 		return badPair(derive.QueueDir, p)
 	}
-	q := rocksQueue{rocksQueueID: rocksQueueID{string(p.Key[before:end]), int32(be.Uint32(p.Key[end+5:]))}, all: r}
+	q := rocksQueue{Queue: naming.Queue{Topic: string(p.Key[before:end]), ID: int32(be.Uint32(p.Key[end+5:]))}, all: r}
 	switch {
 	case string(p.Key[end+1:end+4]) != "max":
 		return nil
-	case q.topic == checkpointTopic && len(p.Value) == 8:
+	case q.Topic == checkpointTopic && len(p.Value) == 8:
 		r.dispatched = int64(be.Uint64(p.Value))
 		return nil
 	case len(p.Value) != 16 || !q.isValid():
@@ -119,14 +115,14 @@ func (r *rocksQueues) addBound(p rocksdb.Pair) error {
 		return badPair(derive.QueueDir, p)
 	}
 	if physical >= r.newest.PhysicalOffset {
-		r.newest = QueueUnit{Topic: q.topic, QueueID: q.id, Index: last, Unit: consumequeue.Unit{PhysicalOffset: physical}}
+		r.newest = QueueUnit{Topic: q.Topic, QueueID: q.ID, Index: last, Unit: consumequeue.Unit{PhysicalOffset: physical}}
 	}
 	q.first, q.end, q.later = last, last, consumequeue.Filler().AppendTo(nil) // keeps the end if all units have expired
 	err := q.scan(0, last+1, func(index int64, _ []byte) bool {
 		q.first, q.end, q.later = index, last+1, nil
 		return false
 	})
-	r.queues[q.rocksQueueID] = q
+	r.queues[q.Queue] = q
 	return err
 }
 
@@ -140,9 +136,9 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 	defer release()
 	queues := maps.Clone(r.queues)
 	add := func(p recovery.Placement) error {
-		q, known := queues[rocksQueueID{string(p.Topic), p.QueueID}]
+		q, known := queues[naming.Queue{Topic: string(p.Topic), ID: p.QueueID}]
 		if !known || p.QueueOffset == 0 { // a deleted topic that is created again starts at 0
-			q = rocksQueue{rocksQueueID{string(p.Topic), p.QueueID}, r, p.QueueOffset, p.QueueOffset, nil}
+			q = rocksQueue{naming.Queue{Topic: string(p.Topic), ID: p.QueueID}, r, p.QueueOffset, p.QueueOffset, nil}
 		}
 		hole := p.QueueOffset - q.end - int64(len(q.later)/consumequeue.UnitSize)
 		if q.isValid() && derive.InRange(p.QueueOffset) && hole >= 0 && derive.HoleFits(hole, r.dispatched, p.Unit.PhysicalOffset) {
@@ -150,7 +146,7 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 				q.later = consumequeue.Filler().AppendTo(q.later)
 			}
 			q.later = p.Unit.AppendTo(q.later)
-			queues[q.rocksQueueID] = q
+			queues[q.Queue] = q
 		}
 		return nil
 	}
@@ -165,24 +161,24 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 	return queueNodes(queues), nil
 }
 
-func queueNodes(queues map[rocksQueueID]rocksQueue) *viewNode {
+func queueNodes(queues map[naming.Queue]rocksQueue) *viewNode {
 	root := &viewNode{name: derive.QueueDir}
 	for _, q := range queues {
-		file := root.child(q.topic).child(strconv.Itoa(int(q.id))).child(mappedfile.SegmentName(q.first * consumequeue.UnitSize))
+		file := root.child(q.Topic).child(strconv.Itoa(int(q.ID))).child(mappedfile.SegmentName(q.first * consumequeue.UnitSize))
 		file.content, file.size = q, (q.end-q.first)*consumequeue.UnitSize+int64(len(q.later))
 	}
 	return root
 }
 
 // isValid reports whether the queue can have a folder.
-func (q rocksQueueID) isValid() bool {
-	return q.id >= 0 && q.topic != "." && fs.ValidPath(q.topic) && path.Base(q.topic) == q.topic
+func (q rocksQueue) isValid() bool {
+	return q.ID >= 0 && q.Topic != "." && fs.ValidPath(q.Topic) && path.Base(q.Topic) == q.Topic
 }
 
-func (q rocksQueueID) key(index int64) []byte {
+func (q rocksQueue) key(index int64) []byte {
 	be := binary.BigEndian
-	b := append(be.AppendUint32(nil, uint32(len(q.topic))), "\x01"+q.topic+"\x01"...)
-	return be.AppendUint64(append(be.AppendUint32(b, uint32(q.id)), 1), uint64(index))
+	b := append(be.AppendUint32(nil, uint32(len(q.Topic))), "\x01"+q.Topic+"\x01"...)
+	return be.AppendUint64(append(be.AppendUint32(b, uint32(q.ID)), 1), uint64(index))
 }
 
 // scan visits the stored units with queue offsets in [from, to) until visit returns false.

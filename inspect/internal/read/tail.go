@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/steps"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -73,14 +74,8 @@ func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(finding.Findi
 }
 
 func defaultWait(ctx context.Context) error {
-	timer := time.NewTimer(200 * time.Millisecond)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
+	sleep.For(ctx, 200*time.Millisecond)
+	return ctx.Err()
 }
 
 // tailer is one run of Tail.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -60,7 +61,7 @@ func (s splitFS) Stat(name string) (fs.FileInfo, error) {
 	d, base := s.resolve(name)
 	info, err := fs.Stat(d, base)
 	if err == nil && name == derive.CommitLogDir {
-		info = logInfo{info}
+		info = fileinfo.Renamed(info, name)
 	}
 	return info, err
 }
@@ -89,25 +90,14 @@ func (s splitFS) ReadDir(name string) ([]fs.DirEntry, error) {
 		d, base := s.resolve(name)
 		return fs.ReadDir(d, base)
 	}
-	var all []fs.DirEntry
-	for _, d := range s.log {
-		entries, err := fs.ReadDir(d, ".")
-		if err != nil {
-			return nil, err
+	list := func(dir fs.FS) ([]fs.DirEntry, error) { return fs.ReadDir(dir, ".") }
+	return fileinfo.Merge(s.log, list, func(file string, _, _ fs.FS) error {
+		if _, isSegment := mappedfile.ParseSegmentName(file); !isSegment {
+			return nil // each disk may have its lost+found
 		}
-		for _, e := range entries {
-			if _, isSegment := mappedfile.ParseSegmentName(e.Name()); !isSegment {
-				continue // each disk may have its lost+found
-			}
-			if slices.ContainsFunc(all, func(other fs.DirEntry) bool { return other.Name() == e.Name() }) {
-				return nil, &mappedfile.CorruptError{File: path.Join(name, e.Name()), Err: errors.New(
-					"the file is there in two of the log's directories: move the wrong one away")}
-			}
-		}
-		all = append(all, entries...)
-	}
-	slices.SortFunc(all, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	return slices.CompactFunc(all, func(a, b fs.DirEntry) bool { return a.Name() == b.Name() }), nil
+		return &mappedfile.CorruptError{File: path.Join(name, file), Err: errors.New(
+			"the file is there in two of the log's directories: move the wrong one away")}
+	})
 }
 
 // root lists the store directory, with the log's folder.
@@ -120,10 +110,8 @@ func (s splitFS) root() ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == derive.CommitLogDir || s.isLogDir(e.Name()) })
-	entries = append(entries, fs.FileInfoToDirEntry(info))
-	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	return entries, nil
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return s.isLogDir(e.Name()) })
+	return fileinfo.With(entries, info), nil
 }
 
 // isLogDir reports whether a top-level name is one of the log's directories.
@@ -134,9 +122,3 @@ func (s splitFS) isLogDir(name string) bool {
 		return err == nil && os.SameFile(info, other)
 	})
 }
-
-// logInfo renames a directory to commitlog.
-type logInfo struct{ fs.FileInfo }
-
-// Name implements fs.FileInfo.
-func (logInfo) Name() string { return derive.CommitLogDir }

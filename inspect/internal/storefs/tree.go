@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"path"
-	"time"
 
+	"github.com/rocketstore/rocketstore/internal/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -28,17 +28,6 @@ type Entry struct {
 	Info fs.FileInfo
 }
 
-// folderInfo describes a folder by its directory entry alone, which saves a system call per topic and queue.
-type folderInfo struct{ fs.DirEntry }
-
-func (folderInfo) Size() int64 { return 0 }
-
-func (folderInfo) Mode() fs.FileMode { return fs.ModeDir }
-
-func (folderInfo) ModTime() time.Time { return time.Time{} }
-
-func (folderInfo) Sys() any { return nil }
-
 // List returns the entries of a folder sorted by name, or none if the folder is missing. It skips entries that
 // disappear meanwhile, and the lost+found of a volume.
 func (t Tree) List(dir string) ([]Entry, error) {
@@ -52,7 +41,7 @@ func (t Tree) List(dir string) ([]Entry, error) {
 	entries := make([]Entry, 0, len(names))
 	for _, n := range names {
 		if n.IsDir() {
-			entries = append(entries, Entry{n.Name(), folderInfo{n}})
+			entries = append(entries, Entry{n.Name(), fileinfo.Folder(n.Name())}) // saves a system call per topic and queue
 			continue
 		}
 		info, err := n.Info()
