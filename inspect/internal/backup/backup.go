@@ -73,7 +73,10 @@ func Run(ctx context.Context, d *read.Dir, to Target, report func(finding.Findin
 		Clean: s.out.Clean, Root: root, LogFolders: s.dir.LogFolders(),
 		LeftOut: s.leaveOut, Version: s.dir.Version, CopyTogether: s.copyDatabase,
 		Tiered: tiered.Options{Dir: d.TieredDir}, WithoutTiered: func(err error) {
-			report(finding.Finding{Kind: finding.NotRead, Severity: finding.Warning, File: tiered.MetadataFile, Text: "the backup is incomplete: " + err.Error()})
+			report(finding.Finding{
+				Kind: finding.NotRead, Severity: finding.Warning, File: tiered.MetadataFile,
+				Text: "the backup is incomplete: " + err.Error(),
+			})
 		},
 	})
 	if err != nil {

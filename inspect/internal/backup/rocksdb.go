@@ -26,7 +26,10 @@ func (s *source) copyDatabase(dir string, entries []snapshot.Entry, copyFile fun
 		return entries, nil
 	}
 	if _, err := s.dir.OpenDatabase(dir); err != nil && s.out.Clean {
-		s.report(finding.Finding{Kind: finding.NotRead, Severity: finding.Warning, File: dir, Text: "the RocksDB database is copied, but cannot be read: " + err.Error()})
+		s.report(finding.Finding{
+			Kind: finding.NotRead, Severity: finding.Warning, File: dir,
+			Text: "the RocksDB database is copied, but cannot be read: " + err.Error(),
+		})
 	}
 	const attempts = 10
 	for range attempts {

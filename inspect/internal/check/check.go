@@ -358,8 +358,9 @@ func (c *checker) checkEmptyLog(ctx context.Context) {
 	}
 	if end := max(c.queues.unitEnd, c.indexedUpTo()); !c.log.unread && len(c.log.damaged) == 0 && end > c.stats.LogEnd {
 		c.out.report(finding.Finding{
-			Kind: finding.EmptyLog, Severity: finding.Error, File: derive.CommitLogDir, From: c.stats.LogEnd, To: end, Expected: fmt.Sprintf("records up to %d", end),
-			Found: "no record", Text: fmt.Sprintf("the log is empty, but queues, index or redo log refer to records up to %d%s", end, c.dir.MisplacedLogHint("")),
+			Kind: finding.EmptyLog, Severity: finding.Error, File: derive.CommitLogDir, From: c.stats.LogEnd, To: end,
+			Expected: fmt.Sprintf("records up to %d", end),
+			Found:    "no record", Text: fmt.Sprintf("the log is empty, but queues, index or redo log refer to records up to %d%s", end, c.dir.MisplacedLogHint("")),
 		})
 	} else if f, missing := c.dir.MissingLog(ctx); missing {
 		c.out.report(f)

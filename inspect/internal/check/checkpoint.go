@@ -54,8 +54,9 @@ func checkCheckpoint(d *read.Dir, out *reporter, log *checkedLog, rules *dialect
 	}
 	if p.ConfirmOffset > log.stats.LogEnd && rules.KeepsConfirmOffset {
 		out.report(finding.Finding{
-			Kind: finding.CheckpointBeyond, Severity: finding.Warning, File: derive.CheckpointFile, Offset: 32, Expected: fmt.Sprintf("at most %d", log.stats.LogEnd),
-			Found: phrase.Decimal(p.ConfirmOffset), Text: "the confirmed offset is past the end of the log",
+			Kind: finding.CheckpointBeyond, Severity: finding.Warning, File: derive.CheckpointFile, Offset: 32,
+			Expected: fmt.Sprintf("at most %d", log.stats.LogEnd),
+			Found:    phrase.Decimal(p.ConfirmOffset), Text: "the confirmed offset is past the end of the log",
 		})
 	}
 	return nil

@@ -43,7 +43,10 @@ func (c *configChecker) run(ctx context.Context, queues map[naming.Queue]queueSp
 		}
 	}
 	if name := c.Offsets.Ignored(); name != "" {
-		c.out.report(finding.Finding{Kind: finding.NotRead, Severity: finding.Info, File: name, Text: "the group offsets are read from " + c.Offsets.File() + " instead"})
+		c.out.report(finding.Finding{
+			Kind: finding.NotRead, Severity: finding.Info, File: name,
+			Text: "the group offsets are read from " + c.Offsets.File() + " instead",
+		})
 	}
 	c.checkTopicFields(&c.Topics)
 	if err := c.checkOtherFiles(ctx); err != nil || queues == nil {
@@ -69,7 +72,10 @@ func (c *configChecker) load(t storefs.Table) error {
 	})
 	if err == nil && intact && t.LacksTable() { // RocketMQ always writes the table
 		intact = false
-		c.out.report(finding.Finding{Kind: finding.BadFile, Severity: finding.Warning, File: t.File(), Text: "the file lacks its table: was it overwritten with another file?"})
+		c.out.report(finding.Finding{
+			Kind: finding.BadFile, Severity: finding.Warning, File: t.File(),
+			Text: "the file lacks its table: was it overwritten with another file?",
+		})
 	}
 	c.loaded[t] = err == nil && intact && c.dir.Exists(t.File())
 	return err
@@ -123,7 +129,10 @@ func (c *configChecker) checkOtherFiles(ctx context.Context) error {
 				return err
 			}
 		} else if damage, ok := errors.AsType[*config.DamageError](config.CheckSyntax(name, text)); ok {
-			c.out.report(finding.Finding{Kind: finding.BadFile, Severity: finding.Warning, File: name, Text: "the file is not valid JSON: " + damage.Err.Error()})
+			c.out.report(finding.Finding{
+				Kind: finding.BadFile, Severity: finding.Warning, File: name,
+				Text: "the file is not valid JSON: " + damage.Err.Error(),
+			})
 		}
 	}
 	return nil

@@ -38,9 +38,15 @@ func (s queueSpan) checkOffset(offset int64) (finding.Finding, bool) {
 	case !s.hasFiles && s.end == 0 && s.next == 0:
 		return finding.Finding{Kind: finding.OffsetBeyond, Severity: finding.Info, Expected: "a queue", Found: "none"}, offset > 0
 	case offset > max(s.end, s.next):
-		return finding.Finding{Kind: finding.OffsetBeyond, Severity: finding.Warning, Expected: fmt.Sprintf("at most %d", max(s.end, s.next)), Found: phrase.Decimal(offset)}, true
+		return finding.Finding{
+			Kind: finding.OffsetBeyond, Severity: finding.Warning,
+			Expected: fmt.Sprintf("at most %d", max(s.end, s.next)), Found: phrase.Decimal(offset),
+		}, true
 	case offset > 0 && offset < s.first:
-		return finding.Finding{Kind: finding.OffsetBefore, Severity: finding.Info, Expected: fmt.Sprintf("at least %d", s.first), Found: phrase.Decimal(offset)}, true
+		return finding.Finding{
+			Kind: finding.OffsetBefore, Severity: finding.Info,
+			Expected: fmt.Sprintf("at least %d", s.first), Found: phrase.Decimal(offset),
+		}, true
 	}
 	return finding.Finding{}, false
 }
@@ -132,7 +138,10 @@ func (c *configChecker) checkTopicsExist(samples iter.Seq[*commitlog.Record]) {
 	}
 	for r := range samples {
 		if brokerFiles || message.Lookup(r.Properties, message.PropertyCluster) != nil {
-			f := finding.Finding{Kind: finding.MissingConfig, Severity: finding.Warning, File: c.Topics.File(), Text: "a broker wrote this store, but its list of topics is missing"}
+			f := finding.Finding{
+				Kind: finding.MissingConfig, Severity: finding.Warning, File: c.Topics.File(),
+				Text: "a broker wrote this store, but its list of topics is missing",
+			}
 			if !c.dir.Exists(derive.ConfigDir) {
 				f.File, f.Text = derive.ConfigDir, "a broker wrote this store, but the folder with topics.json, groups and group offsets is missing"
 			}

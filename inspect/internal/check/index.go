@@ -245,7 +245,8 @@ func (c *indexChecker) compare(r *read.LogRecord, i *indexItem) {
 		c.want = slices.Delete(c.want, k, k+1)
 	} else if !c.hasKeyHash(r, i.KeyHash) {
 		f := finding.Finding{
-			Kind: finding.WrongEntry, Severity: finding.Error, File: i.file.name, Offset: i.file.pos(i.number), Expected: "no entry", Found: hashText(i.KeyHash),
+			Kind: finding.WrongEntry, Severity: finding.Error, File: i.file.name, Offset: i.file.pos(i.number),
+			Expected: "no entry", Found: hashText(i.KeyHash),
 			Text: fmt.Sprintf("entry %d points to the record at %d, which has no such key", i.number, r.PhysicalOffset),
 		}
 		// Assume that the entry was meant for the next unmatched key.

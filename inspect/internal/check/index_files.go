@@ -98,7 +98,8 @@ func (c *indexChecker) checkStray(i indexItem) error {
 	case c.log.inDamage(at):
 		f.Severity, f.Text = finding.Info, fmt.Sprintf("entry %d points to %d, where the log is damaged", i.number, at)
 	case at >= c.log.stats.LogEnd:
-		f.Kind, f.Severity, f.Text = finding.EntryBeyond, finding.Warning, fmt.Sprintf("entry %d points to %d, but the log ends at %d", i.number, at, c.log.stats.LogEnd)
+		f.Kind, f.Severity = finding.EntryBeyond, finding.Warning
+		f.Text = fmt.Sprintf("entry %d points to %d, but the log ends at %d", i.number, at, c.log.stats.LogEnd)
 	default:
 		f.Text = fmt.Sprintf("entry %d points to %d, where no record starts", i.number, at)
 	}

@@ -59,7 +59,10 @@ func checkQueueSize(queues []read.QueueFiles, size, noted int64, report func(fin
 	for _, q := range queues {
 		for _, s := range q.Segments {
 			if s.Length == size {
-				report(finding.Finding{Kind: finding.WrongSize, Severity: finding.Error, File: s.File, Text: fmt.Sprintf("%d bytes, %s expected", size, expected)})
+				report(finding.Finding{
+					Kind: finding.WrongSize, Severity: finding.Error, File: s.File,
+					Text: fmt.Sprintf("%d bytes, %s expected", size, expected),
+				})
 			}
 		}
 	}

@@ -39,7 +39,8 @@ func (c *queueChecker) compareTagsCode(r *read.LogRecord, q *checkedQueue, p der
 	}
 	delayed := string(p.Topic) == systopic.Schedule && message.Lookup(r.Properties, message.PropertyDelay) != nil
 	f := finding.Finding{
-		Kind: finding.WrongUnit, Severity: finding.Error, Expected: fmt.Sprintf("tags code %d", p.Unit.TagsCode), Found: fmt.Sprintf("tags code %d", u.TagsCode),
+		Kind: finding.WrongUnit, Severity: finding.Error,
+		Expected: fmt.Sprintf("tags code %d", p.Unit.TagsCode), Found: fmt.Sprintf("tags code %d", u.TagsCode),
 		Text: fmt.Sprintf("the tags code in unit %d of %s does not match its record at %d", p.QueueOffset, read.QueueName(q.QueueFiles), r.PhysicalOffset),
 	}
 	switch {
@@ -147,8 +148,9 @@ func (c *queueChecker) compareBatch(q *checkedQueue, r *read.LogRecord) error {
 		return nil
 	}
 	f := finding.Finding{
-		Kind: finding.MissingUnits, Severity: finding.Error, File: q.Dir, From: r.QueueOffset, To: r.QueueOffset + int64(want.BatchSize), Expected: batchText(want),
-		Text: fmt.Sprintf("the record at %d has no unit in batch queue %s", r.PhysicalOffset, read.QueueName(q.QueueFiles)),
+		Kind: finding.MissingUnits, Severity: finding.Error, File: q.Dir, From: r.QueueOffset, To: r.QueueOffset + int64(want.BatchSize),
+		Expected: batchText(want),
+		Text:     fmt.Sprintf("the record at %d has no unit in batch queue %s", r.PhysicalOffset, read.QueueName(q.QueueFiles)),
 	}
 	if next, err := q.batch.front(); next != nil && err == nil {
 		f.File, f.Offset = next.File, next.Offset

@@ -173,7 +173,10 @@ func (c *queueChecker) finishQueue(ctx context.Context, q *checkedQueue) error {
 // checkUnmatched examines a unit that matched no record.
 func (c *queueChecker) checkUnmatched(q *checkedQueue, index int64, u consumequeue.Unit) error {
 	at := func(kind finding.Kind, severity finding.Severity, text string) {
-		c.out.report(c.atUnit(q, index, finding.Finding{Kind: kind, Severity: severity, Found: unitText(u), Text: fmt.Sprintf("unit %d of %s %s", index, read.QueueName(q.QueueFiles), text)}))
+		c.out.report(c.atUnit(q, index, finding.Finding{
+			Kind: kind, Severity: severity, Found: unitText(u),
+			Text: fmt.Sprintf("unit %d of %s %s", index, read.QueueName(q.QueueFiles), text),
+		}))
 	}
 	if u.PhysicalOffset < c.log.stats.LogStart {
 		return nil // its record was removed

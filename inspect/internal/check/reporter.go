@@ -91,7 +91,8 @@ func (r *reporter) finish() {
 	for at, n := range r.byPlace {
 		if r.limit >= 0 && n > r.limit && !r.stopped {
 			r.stopped = !r.yield(finding.Finding{
-				Kind: finding.More, Severity: finding.Info, File: at.file, Text: phrase.Count(n-r.limit, "more finding", "more findings") + " of kind " + string(at.kind),
+				Kind: finding.More, Severity: finding.Info, File: at.file,
+				Text: phrase.Count(n-r.limit, "more finding", "more findings") + " of kind " + string(at.kind),
 			}, nil)
 		}
 	}

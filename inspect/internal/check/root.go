@@ -33,7 +33,10 @@ func checkRoot(d *read.Dir, out *reporter) error {
 			f.Expected, f.Text = "a file", "is "+storefs.NotRegular(e.Info)
 		default:
 			if !d.KnownInRoot(e.Name) {
-				out.report(finding.Finding{Kind: finding.ForeignFile, Severity: finding.Info, File: e.Name, Text: "no RocketMQ version uses this name in a store"})
+				out.report(finding.Finding{
+					Kind: finding.ForeignFile, Severity: finding.Info, File: e.Name,
+					Text: "no RocketMQ version uses this name in a store",
+				})
 			}
 			continue
 		}

@@ -28,7 +28,8 @@ func (c *transactionChecker) compareState(s *transactions.StateRecord) error {
 	case rec == nil && c.log.inDamage(at):
 		f.Severity, f.Text = finding.Info, fmt.Sprintf("record %d of the state table: the log is damaged at %d", s.Number, at)
 	case rec == nil && at >= c.log.stats.LogEnd:
-		f.Kind, f.Severity, f.Text = finding.Orphan, finding.Warning, fmt.Sprintf("record %d of the state table points to %d, but the log ends at %d", s.Number, at, c.log.stats.LogEnd)
+		f.Kind, f.Severity = finding.Orphan, finding.Warning
+		f.Text = fmt.Sprintf("record %d of the state table points to %d, but the log ends at %d", s.Number, at, c.log.stats.LogEnd)
 	case rec == nil:
 		f.Text = fmt.Sprintf("record %d of the state table points to %d, where no record starts", s.Number, at)
 	case rec.SysFlag.Transaction() != message.FlagPrepared:

@@ -216,7 +216,8 @@ func (c *transactionChecker) compareRedo(r *read.LogRecord) error {
 			return
 		}
 		f := finding.Finding{
-			Kind: finding.WrongRedo, Severity: finding.Error, File: u.File, Offset: u.Offset, Expected: transactions.RedoText(want), Found: transactions.RedoText(u.Unit),
+			Kind: finding.WrongRedo, Severity: finding.Error, File: u.File, Offset: u.Offset,
+			Expected: transactions.RedoText(want), Found: transactions.RedoText(u.Unit),
 			Text: fmt.Sprintf("unit %d of the redo log does not match its record at %d", u.Index, r.PhysicalOffset),
 		}
 		switch {
@@ -276,7 +277,8 @@ func (c *transactionChecker) checkStrayRedo(u transactions.RedoUnit) error {
 	case c.log.inDamage(at):
 		f.Severity, f.Text = finding.Info, fmt.Sprintf("unit %d of the redo log points to %d, where the log is damaged", u.Index, at)
 	case at >= c.log.stats.LogEnd:
-		f.Kind, f.Severity, f.Text = finding.RedoBeyond, finding.Warning, fmt.Sprintf("unit %d of the redo log points to %d, but the log ends at %d", u.Index, at, c.log.stats.LogEnd)
+		f.Kind, f.Severity = finding.RedoBeyond, finding.Warning
+		f.Text = fmt.Sprintf("unit %d of the redo log points to %d, but the log ends at %d", u.Index, at, c.log.stats.LogEnd)
 	default:
 		f.Text = fmt.Sprintf("unit %d of the redo log points to %d, where no record starts", u.Index, at)
 	}
@@ -332,8 +334,9 @@ func (c *transactionChecker) reportUntracked() {
 			severity = finding.Info // the table file has expired, or 3.1 skipped a message without a group
 		}
 		c.out.report(finding.Finding{
-			Kind: finding.MissingState, Severity: severity, File: h.file, Offset: h.offset, Expected: fmt.Sprintf("record %d of the state table", h.number),
-			Text: fmt.Sprintf("the prepared message at %d is open and not in the state table", at),
+			Kind: finding.MissingState, Severity: severity, File: h.file, Offset: h.offset,
+			Expected: fmt.Sprintf("record %d of the state table", h.number),
+			Text:     fmt.Sprintf("the prepared message at %d is open and not in the state table", at),
 		})
 	}
 }

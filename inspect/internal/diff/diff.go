@@ -83,7 +83,10 @@ func Run(ctx context.Context, a, b *read.Dir, o Options, report func(finding.Fin
 	d := &differ{a: a, b: b, o: o, report: report, seen: make(map[storeFinding]bool), out: &Result{At: time.Now().UnixMilli(), Different: [][2]Fingerprint{}, Compared: []string{}, Files: []File{}}}
 	for _, dir := range []*read.Dir{a, b} {
 		if _, err := rebuild.ReadPart(dir.FS); errors.Is(err, rebuild.ErrInterrupted) {
-			d.damageReporter(dir)(finding.Finding{Kind: finding.BadFile, Severity: finding.Warning, File: rebuild.NoteFile, Text: err.Error() + "; repeat it to resume it"})
+			d.damageReporter(dir)(finding.Finding{
+				Kind: finding.BadFile, Severity: finding.Warning, File: rebuild.NoteFile,
+				Text: err.Error() + "; repeat it to resume it",
+			})
 		}
 	}
 	places := true
@@ -236,7 +239,10 @@ func (d *differ) items(ctx context.Context, s structure, suspect func(*item) boo
 	emit := func(k finding.Kind, i *item, text string) {
 		d.out.Findings++
 		if found[k]++; found[k] <= d.o.Max {
-			d.report(finding.Finding{Kind: k, Severity: finding.Warning, File: i.file, Offset: i.offset, Text: fmt.Sprintf("%s: %s", itemName(s.name, i), text)})
+			d.report(finding.Finding{
+				Kind: k, Severity: finding.Warning, File: i.file, Offset: i.offset,
+				Text: fmt.Sprintf("%s: %s", itemName(s.name, i), text),
+			})
 		}
 	}
 	for len(left) > 0 || len(right) > 0 {
@@ -270,7 +276,10 @@ func (d *differ) items(ctx context.Context, s structure, suspect func(*item) boo
 	}
 	if n := more + moreRight; n > 0 {
 		d.out.Findings += n
-		d.report(finding.Finding{Kind: finding.More, Severity: finding.Warning, File: s.name, Text: fmt.Sprintf("%d more items that may differ were not compared one by one", n)})
+		d.report(finding.Finding{
+			Kind: finding.More, Severity: finding.Warning, File: s.name,
+			Text: fmt.Sprintf("%d more items that may differ were not compared one by one", n),
+		})
 	}
 	return nil
 }

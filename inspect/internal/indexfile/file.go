@@ -288,7 +288,10 @@ func (x *File) chain(hash int32) iter.Seq2[int64, error] {
 				return
 			}
 			if bad := e.Check(number); bad != nil {
-				x.report(finding.Finding{Kind: finding.BadIndex, Severity: finding.Error, File: x.File, Offset: EntryPos(x.Shape, number), Text: bad.Error()})
+				x.report(finding.Finding{
+					Kind: finding.BadIndex, Severity: finding.Error, File: x.File, Offset: EntryPos(x.Shape, number),
+					Text: bad.Error(),
+				})
 				return
 			}
 			number = e.Previous

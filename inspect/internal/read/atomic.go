@@ -246,5 +246,8 @@ func (d *Dir) EachServed(ctx context.Context, from int64, visit func(*LogRecord)
 
 // UnfinishedFinding returns the finding for an unfinished batch, without its place.
 func UnfinishedFinding(b Batch, severity finding.Severity, result string) finding.Finding {
-	return finding.Finding{Kind: finding.UnfinishedBatch, Severity: severity, From: b.Start, To: b.End, Text: fmt.Sprintf("the log ends in an %v; %s", b, result)}
+	return finding.Finding{
+		Kind: finding.UnfinishedBatch, Severity: severity, From: b.Start, To: b.End,
+		Text: fmt.Sprintf("the log ends in an %v; %s", b, result),
+	}
 }

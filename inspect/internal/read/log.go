@@ -230,7 +230,10 @@ func (w *logWalk) handleStop(ctx context.Context, d *Dir, l *LogFile) (more, ok 
 			return false, true
 		}
 		if w.open == nil {
-			w.open = &finding.Finding{Kind: finding.Zeros, Severity: finding.Error, File: l.Segment.File, Offset: l.Pos(), From: l.Offset(), Text: "zeros; "}
+			w.open = &finding.Finding{
+				Kind: finding.Zeros, Severity: finding.Error, File: l.Segment.File, Offset: l.Pos(), From: l.Offset(),
+				Text: "zeros; ",
+			}
 		}
 		if l.SkipToRecord() {
 			return true, true

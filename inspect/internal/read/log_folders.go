@@ -79,7 +79,10 @@ func (l *Ledger) ReportMissing(segs []storefs.Segment, report func(finding.Findi
 		report(finding.Finding{Kind: finding.BadFile, Severity: finding.Error, File: l.Data, Text: fmt.Sprintf(
 			"the DLedger entries %d to %d were committed, but are missing or damaged", last.Index+1, l.CommittedIndex)})
 	case last.Index < 0 && len(segs) > 0 && path.Dir(segs[0].File) == l.Data:
-		report(finding.Finding{Kind: finding.EmptyLog, Severity: finding.Warning, File: l.Data, Text: "the DLedger log has segments, but no readable entry"})
+		report(finding.Finding{
+			Kind: finding.EmptyLog, Severity: finding.Warning, File: l.Data,
+			Text: "the DLedger log has segments, but no readable entry",
+		})
 	}
 }
 

@@ -50,7 +50,10 @@ func (w *logWalk) skipFalseBlank(ctx context.Context, d *Dir, l *LogFile, wrongL
 	if first < 0 || !wrongLength && !d.continuesAfter(ctx, l.Segment.End(), last) {
 		return false
 	}
-	w.open = &finding.Finding{Kind: finding.BadSize, Severity: finding.Error, File: l.Segment.File, Offset: blank - l.Segment.Start, From: blank, Text: "a blank, followed by records; "}
+	w.open = &finding.Finding{
+		Kind: finding.BadSize, Severity: finding.Error, File: l.Segment.File, Offset: blank - l.Segment.Start, From: blank,
+		Text: "a blank, followed by records; ",
+	}
 	l.SeekTo(first)
 	return true
 }

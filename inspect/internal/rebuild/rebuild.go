@@ -183,7 +183,10 @@ func (b *builder) report(f finding.Finding) {
 	case n < finding.MaxKept:
 		b.findings = append(b.findings, f)
 	case n == finding.MaxKept:
-		b.findings = append(b.findings, finding.Finding{Kind: finding.More, Severity: finding.Error, File: f.File, Text: "the interrupted rebuild had more findings than are repeated here"})
+		b.findings = append(b.findings, finding.Finding{
+			Kind: finding.More, Severity: finding.Error, File: f.File,
+			Text: "the interrupted rebuild had more findings than are repeated here",
+		})
 	}
 }
 
@@ -226,7 +229,10 @@ func (b *builder) open(context.Context) error {
 // warningSink converts recovery warnings to findings.
 func warningSink(report func(finding.Finding)) func(recovery.Warning) {
 	return func(w recovery.Warning) {
-		report(finding.Finding{Kind: finding.Kind(w.Kind), Severity: finding.Warning, File: w.File, Offset: w.Offset, From: w.From, To: w.To, Text: w.Text})
+		report(finding.Finding{
+			Kind: finding.Kind(w.Kind), Severity: finding.Warning, File: w.File, Offset: w.Offset, From: w.From, To: w.To,
+			Text: w.Text,
+		})
 	}
 }
 
@@ -265,7 +271,10 @@ func (b *builder) run(ctx context.Context) error {
 		wanted := part.Topic == "" || string(r.Topic) == part.Topic && (part.Queue == nil || r.QueueID == *part.Queue)
 		if r.Damaged != "" {
 			if wanted {
-				b.report(finding.Finding{Kind: finding.BadCRC, Severity: finding.Error, File: r.File, Text: fmt.Sprintf("record at %d is damaged (%s); the rebuild skips it", r.PhysicalOffset, r.Damaged)})
+				b.report(finding.Finding{
+					Kind: finding.BadCRC, Severity: finding.Error, File: r.File,
+					Text: fmt.Sprintf("record at %d is damaged (%s); the rebuild skips it", r.PhysicalOffset, r.Damaged),
+				})
 			}
 			return true
 		}

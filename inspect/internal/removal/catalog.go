@@ -249,7 +249,10 @@ func (c *Catalog) offsetAt(q beyond.Name, physical int64) int64 {
 
 // BadRecord returns the finding for a record of the catalog that cannot be used.
 func BadRecord(r *read.LogRecord, err error) finding.Finding {
-	f := finding.Finding{Kind: finding.BadCatalogRecord, Severity: finding.Warning, Text: fmt.Sprintf("the record at %d: %v", r.PhysicalOffset, err)}
+	f := finding.Finding{
+		Kind: finding.BadCatalogRecord, Severity: finding.Warning,
+		Text: fmt.Sprintf("the record at %d: %v", r.PhysicalOffset, err),
+	}
 	f.File, f.Offset = read.PlaceOf(r)
 	return f
 }

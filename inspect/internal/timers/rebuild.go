@@ -26,7 +26,10 @@ func RebuildFrom(ctx context.Context, d *read.Dir, to mappedfile.FS, first *int6
 	var t state
 	if err := t.readProgress(d); err != nil || t.inRocksDB { // a wheel beside RocksDB would deliver each timer twice
 		if err != nil {
-			report(finding.Finding{Kind: finding.Unreadable, Severity: finding.Warning, File: timerlog.CheckpointFile, Text: "the timer files were not rebuilt: " + err.Error()})
+			report(finding.Finding{
+				Kind: finding.Unreadable, Severity: finding.Warning, File: timerlog.CheckpointFile,
+				Text: "the timer files were not rebuilt: " + err.Error(),
+			})
 		}
 		return 0, nil
 	}
