@@ -1,13 +1,11 @@
 package report_test
 
 import (
-	"bytes"
 	"fmt"
 	"html"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,39 +13,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/internal/reporttest"
 	"github.com/rocketstore/rocketstore/internal/torn"
-	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/report"
 )
-
-func open(t testing.TB, dir string) *inspect.Dir {
-	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
-	require.NoError(t, err)
-	return d
-}
-
-// page is the page of a directory.
-func page(t testing.TB, dir string) string {
-	t.Helper()
-	data, err := report.Collect(t.Context(), open(t, dir), "the store")
-	require.NoError(t, err)
-	require.Empty(t, data.Errors)
-	var b bytes.Buffer
-	require.NoError(t, report.Write(&b, data))
-	return b.String()
-}
 
 func TestPageStandsAloneAndChangesNothing(t *testing.T) {
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/clean"} {
 		t.Run(name, func(t *testing.T) {
 			dir := golden.Unpack(t, name)
 			before := golden.Snapshot(t, dir)
-			text := page(t, dir)
+			text := reporttest.Page(t, dir)
 			require.Equal(t, before, golden.Snapshot(t, dir))
 			require.Contains(t, text, "Healthy.")
 			require.NotRegexp(t, `(?i)<script|<link|<img|https?://|@import|url\(`, text)
@@ -60,7 +38,7 @@ func TestPageStandsAloneAndChangesNothing(t *testing.T) {
 }
 
 func TestPageNamesFindings(t *testing.T) {
-	text := page(t, golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc"))
+	text := reporttest.Page(t, golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc"))
 	require.Contains(t, text, "Not healthy: 1 errors, 0 warnings.")
 	require.Contains(t, text, "commitlog/00000000000000524288")
 	require.Contains(t, text, "wrong CRC")
@@ -72,7 +50,7 @@ func TestErrorsComeFirstEvenAfterManyWarnings(t *testing.T) {
 	for i := range 210 {
 		h.Write(fmt.Sprintf("consumequeue/stray%d", i), "")
 	}
-	text := page(t, h.Dir)
+	text := reporttest.Page(t, h.Dir)
 	rows := regexp.MustCompile(`<td class="(error|warning)">`).FindAllStringSubmatch(text, -1)
 	require.Len(t, rows, 200)
 	require.Equal(t, "error", rows[0][1])
@@ -84,37 +62,15 @@ func TestInvisibleCharactersAreShownEscaped(t *testing.T) {
 	const name = "订单abc\u202egnp.exe\u009b\x7f\u2066"
 	h.Write("commitlog/"+name, "")
 	h.Write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@`+name+`":{0:1}}}`)
-	texts := []string{page(t, h.Dir)}
+	texts := []string{reporttest.Page(t, h.Dir)}
 	for _, target := range []string{"/", "/hex", "/hex?file=config/consumerOffset.json"} {
-		_, text, _ := get(t, server(t, h.Dir), target, "localhost")
+		_, text, _ := get(t, reporttest.Server(t, h.Dir), target, "localhost")
 		texts = append(texts, text)
 	}
 	for _, text := range texts {
 		require.Contains(t, text, `订单abc\u202egnp.exe\u009b\x7f\u2066`)
 		require.False(t, strings.ContainsAny(text, "\u202e\u009b\x7f\u2066"))
 	}
-}
-
-const evil = `<script>alert("x")</script>`
-
-// evilStore has markup wherever the store lets it in.
-func evilStore(t testing.TB) string {
-	t.Helper()
-	dir := golden.TempDir(t)
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 64 << 10, IndexSlots: 64, IndexEntries: 256})
-	require.NoError(t, err)
-	p, err := message.NewProperties(message.PropertyKeys, evil, message.PropertyTags, evil, evil, evil)
-	require.NoError(t, err)
-	_, err = s.Put(t.Context(), &message.Message{Topic: "Topic", Body: []byte(evil), Properties: p})
-	require.NoError(t, err)
-	for _, topic := range []string{message.EscapeName(evil), "%DLQ%" + message.EscapeName(evil)} {
-		_, err = s.Put(t.Context(), &message.Message{Topic: topic, Body: fmt.Appendf(nil, `{%q:"</pre><b>x"}`, evil), Properties: p})
-		require.NoError(t, err)
-	}
-	require.NoError(t, s.Close(t.Context()))
-	require.NoError(t, os.WriteFile(dir+"/config/consumerOffset.json", []byte(`{"offsetTable":{"`+strings.ReplaceAll(evil, `"`, "'")+`@g":{0:99},"Topic@`+message.EscapeName(evil)+`":{0:0}}}`), 0o600))
-	require.NoError(t, os.WriteFile(dir+"/commitlog/<b>bold", nil, 0o600))
-	return dir
 }
 
 // get asks a server, with a Host.
@@ -129,18 +85,11 @@ func get(t testing.TB, s http.Handler, target, host string) (int, string, http.H
 	return w.Code, string(b), w.Header()
 }
 
-func server(t testing.TB, dir string) *report.Server {
-	t.Helper()
-	s, err := report.NewServer(open(t, dir), "the store")
-	require.NoError(t, err)
-	return s
-}
-
 // Every linked page exists, and no text from the store is interpreted as markup.
 func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
-	for name, dir := range map[string]string{"evil": evilStore(t), "damaged": golden.Unpack(t, "rocketmq-3.1.4/rebuilt")} {
+	for name, dir := range map[string]string{"evil": reporttest.EvilStore(t), "damaged": golden.Unpack(t, "rocketmq-3.1.4/rebuilt")} {
 		t.Run(name, func(t *testing.T) {
-			s := server(t, dir)
+			s := reporttest.Server(t, dir)
 			before := golden.Snapshot(t, dir)
 			seen, todo := map[string]bool{}, []string{"/"}
 			kinds := map[string]int{}
@@ -180,7 +129,7 @@ func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
 }
 
 func TestForeignHostsAndMethodsAreRefused(t *testing.T) {
-	s := server(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
+	s := reporttest.Server(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
 	for host, want := range map[string]int{
 		"127.0.0.1:8810": 200, "localhost:8810": 200, "localhost": 200, "[::1]:8810": 200, "[::1]": 200, "127.9.9.9": 200,
 		"example.org": 403, "example.org:8810": 403, "localhost.example.org": 403, "10.0.0.1:8810": 403, "": 403, "127.0.0.1.example.org:8810": 403,
@@ -202,7 +151,7 @@ func TestForeignHostsAndMethodsAreRefused(t *testing.T) {
 }
 
 func TestWrongRequestsSayWhatIsWrong(t *testing.T) {
-	s := server(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
+	s := reporttest.Server(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
 	for target, want := range map[string]int{
 		"/record?offset=x": 400, "/record?offset=-1": 400, "/record?offset=1": 404, "/records?from=99999999999999999999": 400,
 		"/hex?file=../../etc/passwd": 404, "/hex?file=nothing": 404, "/queue?topic=../..&id=0": 200, "/nothing": 404, "/queue?topic=T&id=-1": 400,
@@ -227,7 +176,7 @@ func TestOnlyLoopbackIsListenedOn(t *testing.T) {
 
 func TestRecordPagesNameTheBatch(t *testing.T) {
 	store := torn.New(t, "4.9")
-	s, at := server(t, store.Dir), strconv.FormatInt(store.Batches[1][19].PhysicalOffset, 10)
+	s, at := reporttest.Server(t, store.Dir), strconv.FormatInt(store.Batches[1][19].PhysicalOffset, 10)
 	for _, target := range []string{"/records?from=", "/record?offset="} {
 		_, page, _ := get(t, s, target+at, "localhost")
 		require.Contains(t, page, "batch at ")

@@ -60,10 +60,7 @@ var (
 	below = []string{btree, xxhash}
 	above = []string{btree, xxhash, compress, lz4}
 	// testOnly may be imported by test files, besides what their package may import.
-	testOnly = []string{
-		"github.com/stretchr/testify", "pgregory.net/rapid", "github.com/rogpeppe/go-internal",
-		"github.com/chromedp/chromedp", "github.com/chromedp/cdproto", yaml, xsys,
-	}
+	testOnly = []string{"github.com/stretchr/testify", "pgregory.net/rapid", "github.com/rogpeppe/go-internal", yaml, xsys}
 )
 
 // table has every package of the module. Test files may import any package of it: the compiler refuses cycles.
@@ -208,6 +205,7 @@ var table = map[string]layer{
 	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
 	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},
 	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
+	"internal/reporttest":      {[]string{".", "inspect", "message", "report", "internal/golden"}, []string{"github.com/stretchr/testify"}},
 	"internal/testport":        {},
 	"internal/longtest":        {},
 	"internal/layers":          {},

@@ -1,6 +1,6 @@
 //go:build browser
 
-package report_test
+package browser_test
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/reporttest"
 )
 
 var shots = flag.String("shots", "", "folder to put screenshots in")
@@ -88,12 +89,12 @@ const background = `getComputedStyle(document.body).backgroundColor`
 // One browser for all: it takes seconds to start.
 func TestPagesInABrowser(t *testing.T) {
 	ctx := browser(t)
-	live := httptest.NewServer(server(t, golden.Unpack(t, "rocketmq-3.1.4/rebuilt")))
+	live := httptest.NewServer(reporttest.Server(t, golden.Unpack(t, "rocketmq-3.1.4/rebuilt")))
 	t.Cleanup(live.Close)
-	bad := httptest.NewServer(server(t, evilStore(t)))
+	bad := httptest.NewServer(reporttest.Server(t, reporttest.EvilStore(t)))
 	t.Cleanup(bad.Close)
 	file := filepath.Join(golden.TempDir(t), "page.html")
-	require.NoError(t, os.WriteFile(file, []byte(page(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(reporttest.Page(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))), 0o600))
 	var asked []string
 	chromedp.ListenTarget(ctx, func(event any) {
 		if e, ok := event.(*network.EventRequestWillBeSent); ok {
@@ -150,7 +151,7 @@ func TestPagesInABrowser(t *testing.T) {
 		require.Contains(t, title, "Record at ")
 	})
 	t.Run("text that looks like HTML stays text", func(t *testing.T) { checkMarkup(tab{t, ctx}, bad.URL) })
-	shop := shopStore(t)
+	shop := reporttest.ShopStore(t)
 	t.Run("search", func(t *testing.T) { checkSearch(tab{t, ctx}, shop) })
 	t.Run("stopping or closing ends the search", func(t *testing.T) { checkStop(tab{t, ctx}, shop) })
 }

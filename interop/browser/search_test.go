@@ -1,6 +1,6 @@
 //go:build browser
 
-package report_test
+package browser_test
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/reporttest"
 	"github.com/rocketstore/rocketstore/report"
 )
 
@@ -70,7 +71,7 @@ func (t tab) search(q string) {
 }
 
 func checkSearch(t tab, dir string) {
-	s := httptest.NewServer(shopServer(t, dir))
+	s := httptest.NewServer(reporttest.ShopServer(t, dir))
 	defer s.Close()
 	t.run(chromedp.EmulateViewport(1200, 900), chromedp.Navigate(s.URL+"/messages"))
 	require.Equal(t, "true", t.eval(`[...document.querySelectorAll("input,select")].every(e => e.labels.length)`))
@@ -99,7 +100,7 @@ func checkSearch(t tab, dir string) {
 }
 
 func checkMarkup(t tab, address string) {
-	escaped := url.QueryEscape(evil)
+	escaped := url.QueryEscape(reporttest.Evil)
 	for target, places := range map[string][]string{
 		"/": nil, "/records": {"tbody"}, "/topics": {"tbody"}, "/groups": {"a.open"}, "/group?name=" + escaped: {"h1", "title"},
 		"/messages?q=" + escaped:       {"td.line", ".badge", ".key", "tr:last-child .preview"},
@@ -109,14 +110,14 @@ func checkMarkup(t tab, address string) {
 	} {
 		t.run(chromedp.Navigate(address + target))
 		for _, place := range places {
-			require.Contains(t, t.text(place), evil, "%s: %s", target, place)
+			require.Contains(t, t.text(place), reporttest.Evil, "%s: %s", target, place)
 		}
 		require.Equal(t, "1", t.eval(`document.querySelectorAll("script,b").length`), target)
 		require.Contains(t, t.eval(`getComputedStyle(document.body).fontFamily`), "system-ui")
 	}
 }
 
-// slowDisk holds the reading of shopStore's third segment until a request ends, and notes whether the search goes on.
+// slowDisk holds the reading of the shop's third segment until a request ends, and notes whether the search goes on.
 type slowDisk struct {
 	fs.FS
 	ended        <-chan struct{}
@@ -136,7 +137,7 @@ func (d *slowDisk) Open(name string) (fs.File, error) {
 func (d *slowDisk) Stat(name string) (fs.FileInfo, error) { return fs.Stat(d.FS, name) }
 
 func checkStop(t tab, dir string) {
-	fast, ended := server(t, dir), make(chan *slowDisk, 2)
+	fast, ended := reporttest.Server(t, dir), make(chan *slowDisk, 2)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/messages" || r.URL.Query().Has("after") {
 			fast.ServeHTTP(w, r)
