@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -202,6 +203,8 @@ func TestAPowerCutInARoundLeavesTheOldOrTheNewFiles(t *testing.T) {
 }
 
 func TestARoundOfRocketMQIsSettledAtEveryStep(t *testing.T) {
+	longtest.SkipUnderRace(t)
+	longtest.Only(t)
 	fsys, after := crashfs.New(memfs.New()), memfs.New()
 	l, next := filled(t, fsys, 60), filled(t, after, 60)
 	before := l.Files()[5].First

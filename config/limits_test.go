@@ -7,12 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
 // The file has more than four million offsets, as many as half a million groups with eight queues.
 func TestMillionsOfOffsetsAreReadAgain(t *testing.T) {
+	longtest.Only(t)
 	const groups, queues = 5000, 900
 	fsys, saved := memfs.New(), new(config.ConsumerOffsets)
 	offsets := new(config.Offsets)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -47,7 +48,7 @@ func TestAMessageThatCannotBeSentBackHoldsUpNoOther(t *testing.T) {
 		settle(time.Minute)
 		require.Greater(t, s.count(), 100)
 		require.Zero(t, b.committed()[0], "the message is not lost")
-		settle(12 * time.Hour)
+		settle(longtest.Size(time.Hour, 12*time.Hour))
 		require.Less(t, s.count(), 100+160, "the tries become rare")
 		b.tell(nil)
 		settle(6 * time.Minute)

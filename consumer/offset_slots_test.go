@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // neighbour starts a broadcast consumer with the same options as its neighbours on the machine.
@@ -79,6 +80,7 @@ func TestAFileThatSeveralSharedIsWhereEachBegins(t *testing.T) {
 
 // The offsets of a consumer that stopped long ago must not rewind the other consumers at every start.
 func TestAPlaceThatWasLeftLongAgoDoesNotCount(t *testing.T) {
+	longtest.Only(t)
 	dir := t.TempDir()
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		one := &seen{}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -65,7 +66,7 @@ func TestBudgetLeavesSegmentsWithViewsAlone(t *testing.T) {
 // Eviction closes the file, and its dirty pages are still synced.
 func TestBudgetBoundsOpenFilesOfManyQueues(t *testing.T) {
 	const queues, limit = 200, 10
-	fsys, budget := openDir(t, t.TempDir()), mappedfile.NewBudget(limit)
+	fsys, budget := openDir(t, golden.TempDir(t)), mappedfile.NewBudget(limit)
 	before := openFiles(t)
 	var all []*mappedfile.Queue
 	for i := range queues {

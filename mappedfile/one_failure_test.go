@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -185,7 +186,7 @@ func (h *history) run() {
 func TestOneFailedCallLosesNoAppendedBytes(t *testing.T) {
 	for name, mode := range map[string]mappedfile.WriteMode{"mapped": mappedfile.Mapped, "pwrite": mappedfile.Pwrite, "staged": mappedfile.Staged} {
 		for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOSPC, syscall.EIO, syscall.ENOMEM} {
-			for call, hit := int64(1), true; hit; call++ {
+			for call, hit := int64(1), true; hit; call += longtest.Size[int64](5, 1) {
 				hit = false
 				t.Run(fmt.Sprintf("%s/errno=%d/call=%d", name, errno, call), func(t *testing.T) {
 					disk := &flakyFS{FS: crashfs.New(memfs.New()), err: errno}

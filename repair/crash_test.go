@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -114,6 +115,7 @@ func (m mountedFS) Rename(oldname, newname string) error {
 
 // The log is on a disk of its own, and the power is cut while a file of it moves to the journal, or back.
 func TestAPowerCutWhileALogFileChangesTheDisk(t *testing.T) {
+	longtest.Only(t)
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	at := place(t, dir, "GoldenNormal", 3)
 	write(t, dir, log0, at+4, []byte{0})

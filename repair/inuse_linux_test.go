@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/repair"
 )
@@ -112,7 +113,7 @@ func TestAChildThatIsStartingIsNoWriter(t *testing.T) {
 			}
 		})
 	}
-	for range 30 {
+	for range longtest.Size(3, 30) {
 		pid, err := repair.InUse(dir)
 		require.NoError(t, err)
 		require.Zero(t, pid)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -194,7 +195,7 @@ func TestCopyContinuesAfterAPowerCutAtAnyStep(t *testing.T) {
 		m.answer(remoting.GetAllConsumerOffset, offsetTable(35))
 		whole := crashfs.New(memfs.New())
 		require.NoError(t, m.copyTo(whole).Run(t.Context()))
-		for step := 1; step < whole.Steps(); step++ {
+		for step := 1; step < whole.Steps(); step += longtest.Size(7, 1) {
 			disk := crashfs.New(memfs.New())
 			disk.CrashAfter(step)
 			_ = m.copyTo(disk).Run(t.Context()) // fails with the disk

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
@@ -71,6 +72,9 @@ func TestAMemberThatHasForgottenEntriesDoesNotVote(t *testing.T) {
 	t.Parallel()
 	for name, harm := range walHarms() {
 		t.Run(name, func(t *testing.T) {
+			if name != "cut" {
+				longtest.Only(t)
+			}
 			g := stopWithALaggard(t)
 			rewrite(t, g.raftFile(1, "*.wal"), harm)
 			g.start(1, 2)

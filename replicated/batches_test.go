@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -42,11 +43,15 @@ func (g *group) requireMoved(steps int64, which ...int) {
 }
 
 func TestRivalBatchesAreStoredOnceWhileLeadersDie(t *testing.T) {
+	t.Parallel()
 	for name, condition := range map[string]func(*rocketstore.Batch, int64){
 		"IfEnd": func(b *rocketstore.Batch, n int64) { b.IfEnd("A", 0, n) },
 		"IfNew": func(b *rocketstore.Batch, n int64) { b.IfNew(strconv.FormatInt(n, 10)) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "IfEnd" {
+				longtest.Only(t)
+			}
 			g := startGroup(t)
 			step := func(s *rocketstore.Store, n int64) error {
 				err := g.move(s, n, func(b *rocketstore.Batch) { condition(b, n) })

@@ -67,6 +67,7 @@ func TestRefusedChangesLeaveTheLogsEqual(t *testing.T) {
 }
 
 func TestTransactionsEndOnceAcrossLeaders(t *testing.T) {
+	t.Parallel()
 	for _, line := range []string{"3.1", "4.9", "5.3"} {
 		t.Run(line, func(t *testing.T) {
 			g := startGroup(t, func(_ int, o *Options) { o.Store.Dialect = line })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
@@ -90,7 +91,7 @@ func TestLeaderKeepsTheEntriesThatAJoinerNeeds(t *testing.T) {
 func TestMemberWhoseRaftFolderIsRemovedStops(t *testing.T) {
 	g := startGroup(t)
 	leader := g.leader()
-	require.NoError(t, os.Rename(filepath.Join(g.opts[leader].Dir, raftdir.Name), filepath.Join(t.TempDir(), "gone")))
+	require.NoError(t, os.Rename(filepath.Join(g.opts[leader].Dir, raftdir.Name), filepath.Join(golden.TempDir(t), "gone")))
 	require.ErrorContains(t, g.failure(leader), raftdir.Name)
 	g.put("T", 1)
 }

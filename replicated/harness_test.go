@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/testport"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -58,7 +59,7 @@ func startGroup(t *testing.T, changes ...func(i int, o *Options)) *group {
 
 func (g *group) prepare(addr string, peers []string) {
 	g.opts = append(g.opts, &Options{
-		Dir: g.TempDir(), Name: "shop", Self: addr, Peers: peers, ElectionTimeout: 150 * time.Millisecond,
+		Dir: golden.TempDir(g), Name: "shop", Self: addr, Peers: peers, ElectionTimeout: 150 * time.Millisecond,
 		Logger: slog.New(slog.NewTextHandler(g.Output(), nil)).With("member", len(g.opts)),
 		Store: rocketstore.Options{
 			SegmentSize: testSegment, QueueSegmentSize: 20_000, IndexSlots: 100, IndexEntries: 1000, StateSegmentSize: 2400,

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -38,9 +39,13 @@ func workOnce(ctx context.Context, s *rocketstore.Store, q *workqueue.Queue) {
 }
 
 func TestEachJobEndsOnceWhileLeadersDie(t *testing.T) {
+	t.Parallel()
 	const total, deadLetters = 36, "%DLQ%workers"
 	for name, ordered := range map[string]bool{"unordered": false, "ordered": true} {
 		t.Run(name, func(t *testing.T) {
+			if ordered {
+				longtest.Only(t)
+			}
 			g := newTimedGroup(t).startAll()
 			for i := range total {
 				g.store(&message.Message{Topic: "Jobs", Flag: int32(i % 6), Body: []byte(strconv.Itoa(i))})

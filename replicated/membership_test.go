@@ -44,6 +44,7 @@ func TestMemberWithDataFoundsOnceAllHaveAnswered(t *testing.T) {
 }
 
 func TestConflictsAreExplained(t *testing.T) {
+	t.Parallel()
 	for want, change := range map[string]func(g *group){
 		"each have data":        func(g *group) { g.fill(1); g.fill(2) },
 		"the same name":         func(g *group) { g.opts[2].Name = "other" },

@@ -194,6 +194,7 @@ func TestMessageIsSkippedOnlyIfNoMemberHasIt(t *testing.T) {
 }
 
 func TestMembersWithDifferentDamageStartTogether(t *testing.T) {
+	t.Parallel()
 	for name, position := range map[string]int64{"body": inBody, "flag": 16} {
 		t.Run(name, func(t *testing.T) {
 			g := filledGroup(t, 30)
@@ -279,6 +280,7 @@ func (p countingProducer) Check(context.Context, rocketstore.CheckRequest) error
 }
 
 func TestDamagedDelayedAndPreparedMessagesArrive(t *testing.T) {
+	t.Parallel()
 	for _, line := range []string{"3.1", "5.3"} {
 		t.Run(line, func(t *testing.T) {
 			var now, asked atomic.Int64

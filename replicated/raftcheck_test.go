@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
@@ -32,7 +33,7 @@ func TestNoFlippedBitInRaftsFilesGoesUnnoticed(t *testing.T) {
 	require.NoError(t, f.Set([]byte(keyCandidate), []byte("B")))
 	want, err := entriesOf(f.Dir)
 	require.NoError(t, err)
-	m := newMember(t.Context(), Options{Dir: t.TempDir(), Logger: f.member.opts.Logger})
+	m := newMember(t.Context(), Options{Dir: golden.TempDir(t), Logger: f.member.opts.Logger})
 	dir, doubted := filepath.Join(m.opts.Dir, raftdir.Name), 0
 	for _, pattern := range []string{"*.wal", "wal-meta.db", "witness", "snapshots/*/meta.json"} {
 		names, _ := filepath.Glob(filepath.Join(f.member.raftPath(), pattern))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
@@ -52,6 +53,7 @@ func segmentFile(dir string, n int64) string {
 }
 
 func TestMemberCopiesWhatItLacks(t *testing.T) {
+	t.Parallel()
 	for name, harm := range map[string]func(dir string) error{
 		"away for long": func(string) error { return nil },
 		"wiped":         os.RemoveAll,
@@ -64,6 +66,9 @@ func TestMemberCopiesWhatItLacks(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "away for long" && name != "end torn" {
+				longtest.Only(t)
+			}
 			g := startGroup(t)
 			g.put("T", 130)
 			g.put("Late", 10)
@@ -116,6 +121,7 @@ func (g *group) garbleHeader(i int, segment int64) {
 }
 
 func TestDamageThatRecoveryMissesIsRepaired(t *testing.T) {
+	t.Parallel()
 	for name, harm := range map[string]func(g *group){
 		"after the snapshot": func(g *group) {
 			g.kill(2)
@@ -136,6 +142,9 @@ func TestDamageThatRecoveryMissesIsRepaired(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "before the snapshot" {
+				longtest.Only(t)
+			}
 			g := startGroup(t)
 			g.put("T", 70)
 			g.requireEqual(2)
@@ -189,6 +198,7 @@ func (g *group) writeAlone(i int) {
 }
 
 func TestMemberWithOtherBytesStops(t *testing.T) {
+	t.Parallel()
 	for name, next := range map[string]func(g *group){
 		"at an entry": func(g *group) { g.put("T", 1); g.start(2) },
 		"as the leader": func(g *group) {
@@ -215,6 +225,7 @@ func TestMemberWithOtherBytesStops(t *testing.T) {
 }
 
 func TestDamagedRaftFilesStopTheMemberAndLeaveItsMessages(t *testing.T) {
+	t.Parallel()
 	half := func(b []byte) []byte { return b[:len(b)/2] }
 	for pattern, harm := range map[string]func([]byte) []byte{
 		"wal-meta.db":           half,
@@ -222,6 +233,9 @@ func TestDamagedRaftFilesStopTheMemberAndLeaveItsMessages(t *testing.T) {
 		"snapshots/*/meta.json": half,
 	} {
 		t.Run(filepath.Base(pattern), func(t *testing.T) {
+			if pattern != "wal-meta.db" {
+				longtest.Only(t)
+			}
 			g := startGroup(t)
 			g.put("T", 30)
 			g.requireEqual(2)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -53,6 +54,7 @@ func (g *group) awaitReady(which ...int) {
 }
 
 func TestALeaderWhoseDiskHangsIsReplacedAndRejoins(t *testing.T) {
+	t.Parallel()
 	for name, works := range map[string][]string{
 		"raft's log": {workLog},
 		"the store":  {workApply},
@@ -60,6 +62,9 @@ func TestALeaderWhoseDiskHangsIsReplacedAndRejoins(t *testing.T) {
 		"idle":       {workProbe},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "everything" {
+				longtest.Only(t)
+			}
 			d := startDisks(t)
 			old, term := d.term()
 			d.hang(old, works...)
@@ -117,6 +122,7 @@ func TestAStuckFollowerIsNotReadyAndCannotTakeTheLead(t *testing.T) {
 }
 
 func TestNobodyYieldsWithoutAMajorityOfBetterDisks(t *testing.T) {
+	t.Parallel()
 	for name, spoil := range map[string]func(d *disks, follower int){
 		"all are slow": func(d *disks, i int) {
 			d.hang(i, workProbe)
@@ -131,6 +137,9 @@ func TestNobodyYieldsWithoutAMajorityOfBetterDisks(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "all are slow" {
+				longtest.Only(t)
+			}
 			d := startDisks(t)
 			d.transfer(0)
 			spoil(d, 1)

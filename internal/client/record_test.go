@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -151,10 +152,7 @@ func FuzzDecompress(f *testing.F) {
 }
 
 func TestUniqueIDsNeverRepeat(t *testing.T) {
-	each := 1_000_000 / 16
-	if !testing.Short() {
-		each = 10_000_000 / 16
-	}
+	each := longtest.Size(1_000_000, 10_000_000) / 16
 	ids := client.NewIDs(netip.MustParseAddr("127.0.0.1"))
 	first := ids.Next()
 	require.Regexp(t, `^7F000001[0-9A-F]{24}$`, first)

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/gapped"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -33,6 +34,7 @@ func harmful(t *testing.T, s *gapped.Store) map[string]string {
 }
 
 func TestCheckReportsPlainFillersWhereRocketMQMissesMessages(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	plain := func() *gapped.Store { return gapped.Whole(t).Damage().Skip().PlainFillers().WithoutLastFillers() }
 	for name, s := range map[string]*gapped.Store{
 		"whole log":          plain(),

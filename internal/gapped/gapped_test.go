@@ -12,14 +12,19 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/gapped"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 func TestEveryReaderGetsEveryGoodMessage(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	for _, c := range gapped.Cases() {
 		t.Run(c.Name, func(t *testing.T) {
+			if !slices.Contains([]string{"repair skip", "recover skip", "import", "convert"}, c.Name) {
+				longtest.Only(t)
+			}
 			t.Parallel()
 			s := c.Make(t)
 			checkModel(t, s)
@@ -112,6 +117,9 @@ func TestWaitingMessagesNextToAGapAreDeliveredOnce(t *testing.T) {
 		"import":   gapped.Whole(t).Damage().Import(),
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "recovery" {
+				longtest.Only(t)
+			}
 			o := gapped.Options()
 			o.HoldDelayed, o.Now = false, func() int64 { return time.Now().Add(time.Minute).UnixMilli() }
 			store, err := rocketstore.Open(s.Dir, o)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/testport"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -86,6 +87,9 @@ func TestAMemberWaitsForItsNameAndThenLeadsWithoutIt(t *testing.T) {
 		"stale, without self": {first: "192.0.2.1", findsSelf: true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "late" {
+				longtest.Only(t)
+			}
 			dns := newFakeDNS(t, tt.first)
 			o := options(t, func() { dns.ip.Store("127.0.0.1") })
 			if o.BindAddress = tt.bind; tt.findsSelf {

@@ -39,7 +39,11 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 	}
 	var missing []string
 	look := func(typ reflect.Type, name, pattern string) {
-		if name = typ.Name() + "." + name; !excused[name] && !regexp.MustCompile(pattern).MatchString(source.String()) {
+		drawn, use := false, regexp.MustCompile(pattern)
+		for line := range strings.Lines(source.String()) {
+			drawn = drawn || strings.Contains(line, name) && use.MatchString(line)
+		}
+		if name = typ.Name() + "." + name; !excused[name] && !drawn {
 			missing = append(missing, name)
 		}
 	}

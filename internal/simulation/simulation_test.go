@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -15,11 +16,12 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/invariant"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 var (
 	firstSeed = flag.Uint64("sim.from", 1, "the first seed")
-	histories = flag.Uint64("sim.seeds", defaultHistories(), "how many histories to run")
+	histories = flag.Uint64("sim.seeds", 0, "how many histories to run; 0: 6, or more in a long run")
 	stride    = flag.Uint64("sim.stride", 1, "the distance between seeds; the multiples of 3 have a compacted topic")
 	duration  = flag.Duration("sim.for", 0, "run histories for this long, instead of -sim.seeds")
 	findings  = flag.Int("sim.findings", 1, "stop after this many failed histories")
@@ -28,8 +30,8 @@ var (
 	someSteps = flag.String("sim.steps", "", "with -sim.seed: the numbers of the steps to run, separated by commas")
 )
 
-// defaultHistories keeps the run short. The race detector makes a history ten times slower.
-func defaultHistories() uint64 {
+// longHistories returns the number of histories in a long run. The race detector makes a history ten times slower.
+func longHistories() uint64 {
 	if invariant.Enabled {
 		return 15
 	}
@@ -146,8 +148,9 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	began, seed, steps := time.Now(), *firstSeed, 0
+	count := cmp.Or(*histories, longtest.Size(6, longHistories()))
 	more := func() bool {
-		return time.Since(began) < *duration || *duration == 0 && (seed-*firstSeed) / *stride < *histories
+		return time.Since(began) < *duration || *duration == 0 && (seed-*firstSeed) / *stride < count
 	}
 	for failed := 0; failed < *findings && more(); seed += *stride {
 		history := drawHistory(seed)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -112,11 +113,12 @@ func (r *stepRun) examineImages(t *testing.T, images int) {
 }
 
 // atEveryStep runs commitSteps once for each of its disk operations, and calls strike before that operation.
-func atEveryStep(t *testing.T, strike func(*crashfs.FS), examine func(*testing.T, *stepRun)) {
+// A stride above 1 leaves operations out.
+func atEveryStep(t *testing.T, stride int64, strike func(*crashfs.FS), examine func(*testing.T, *stepRun)) {
 	for _, mode := range []rocketstore.Options{
 		{}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Pwrite}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Staged, Sparse: true},
 	} {
-		for step, struck := int64(1), true; struck && !t.Failed(); step++ {
+		for step, struck := int64(1), true; struck && !t.Failed(); step += stride {
 			synctest.Test(t, func(t *testing.T) {
 				defer func() {
 					if t.Failed() {
@@ -142,8 +144,9 @@ func atEveryStep(t *testing.T, strike func(*crashfs.FS), examine func(*testing.T
 }
 
 func TestBatchesAreAllOrNoneAfterAPowerCutAtEveryStep(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
-	atEveryStep(t, (*crashfs.FS).Crash, func(t *testing.T, r *stepRun) { r.examineImages(t, cmp.Or(*crashSubsets, few)) })
+	atEveryStep(t, longtest.Size[int64](7, 1), (*crashfs.FS).Crash, func(t *testing.T, r *stepRun) { r.examineImages(t, cmp.Or(*crashSubsets, few)) })
 }
 
 func TestBatchesAreAllOrNoneWhenTheDiskFailsAtEveryStep(t *testing.T) {
@@ -159,7 +162,7 @@ func TestBatchesAreAllOrNoneWhenTheDiskFailsAtEveryStep(t *testing.T) {
 			}
 		}
 		t.Run(cause.Error(), func(t *testing.T) {
-			atEveryStep(t, func(disk *crashfs.FS) { fail(disk, cause) }, func(t *testing.T, r *stepRun) {
+			atEveryStep(t, longtest.Size[int64](7, 1), func(disk *crashfs.FS) { fail(disk, cause) }, func(t *testing.T, r *stepRun) {
 				if r.err != nil {
 					require.ErrorIs(t, r.err, cause)
 				}

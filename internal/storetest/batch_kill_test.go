@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -68,6 +69,7 @@ func (m *mover) run(s *rocketstore.Store, l *ledger) error {
 }
 
 func TestKilledMoverDeliversEachMessageExactlyOnce(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const total, kills = 100_000, 15
 	for name, v := range map[string]*victim{

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -354,6 +355,7 @@ func TestTruncateTakesABatchBackWhole(t *testing.T) {
 }
 
 func TestAMillionIDsTakeUnder64MiB(t *testing.T) {
+	longtest.Only(t)
 	s := open(t, t.TempDir(), &rocketstore.Options{SegmentSize: 8 << 20, NoIndex: true})
 	heap := func() int64 {
 		var m runtime.MemStats

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/coldstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -57,6 +58,7 @@ func (d coldDir) read(t *testing.T, readOnly bool, f func(s *rocketstore.Store))
 }
 
 func TestColdReadsTakeFewBytesAndWaitInNoPageFault(t *testing.T) {
+	longtest.Only(t)
 	d := newColdDir(t)
 	require.NoError(t, coldstore.Evict(string(d)))
 	before := coldstore.DiskBytes("self")

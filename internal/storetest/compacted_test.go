@@ -85,7 +85,7 @@ func TestEveryKindOfPutToACompactedTopicNeedsAKey(t *testing.T) {
 func TestKeylessMessagesThatWaitForACompactedTopicKeepWaiting(t *testing.T) {
 	for _, engine := range []rocketstore.Engine{rocketstore.HalfTopic, rocketstore.StateTable} {
 		synctest.Test(t, func(t *testing.T) {
-			dir, ctx := t.TempDir(), t.Context()
+			dir, ctx := golden.TempDir(t), t.Context()
 			topics := filepath.Join(dir, "config", "topics.json")
 			open := func() *rocketstore.Store {
 				s, err := rocketstore.Open(dir, &rocketstore.Options{

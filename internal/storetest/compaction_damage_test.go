@@ -72,7 +72,7 @@ func TestWhatRocketMQMayLeaveOfACompactedTopicIsServedWhole(t *testing.T) {
 // RocketMQ leaves the files of a deleted topic, and starts its queues again at 0.
 func TestTheFilesOfAnEarlierTopicAreSetAside(t *testing.T) {
 	for _, puts := range []int{0, 2, 10} {
-		dir, ctx := t.TempDir(), t.Context()
+		dir, ctx := golden.TempDir(t), t.Context()
 		o := small()
 		o.Now = func() int64 { return 4e12 }
 		s := open(t, dir, o)

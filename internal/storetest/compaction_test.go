@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -255,7 +256,7 @@ func TestNoPowerCutDuringCompactionLosesAValue(t *testing.T) {
 	p.expireAll()
 	require.NoError(t, p.Close(ctx))
 	start, want, puts := crashfs.New(p.disk).Snapshot(), maps.Clone(p.want), p.puts
-	for step, done := 0, false; !done; step++ {
+	for step, done := 0, false; !done; step += longtest.Size(7, 1) {
 		disk := crashfs.New(start.Image(1))
 		p.opts.FS, p.want, p.puts = disk, maps.Clone(want), puts
 		p.kill()

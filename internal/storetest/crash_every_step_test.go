@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -67,13 +68,14 @@ func (s *smallHistory) subsetsOf(t *testing.T, cut int) (steps int, n tally, err
 
 // Small histories lose power after each step. The flag sets how many of the possible disk states are examined.
 func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	for _, s := range smallHistories() {
 		t.Run(s.name, func(t *testing.T) {
 			steps, sum, err := s.subsetsOf(t, whole)
 			require.NoError(t, err)
 			for cut := range steps {
-				if *crashCut >= 0 && cut != *crashCut || *crashCut < 0 && *crashSubsets == 0 && cut%few != 0 {
+				if *crashCut >= 0 && cut != *crashCut || *crashCut < 0 && *crashSubsets == 0 && cut%longtest.Size(5*few, few) != 0 {
 					continue
 				}
 				_, n, err := s.subsetsOf(t, cut)
@@ -89,7 +91,7 @@ func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
 
 // The same seed produces the same disk operations and images, so that a failure can be replayed.
 func TestCrashImagesReplay(t *testing.T) {
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := uint64(1); seed <= longtest.Size[uint64](4, 20); seed++ {
 		var did [2]string
 		for i := range did {
 			require.NoError(t, bubble(t, func() error {

@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 )
 
-var crashBugs = flag.Int("crash.bugs", 6, "crash tests: with how many seeds each planted bug is looked for")
+var crashBugs = flag.Int("crash.bugs", 0, "crash tests: with how many seeds each planted bug is looked for; 0: with 6, and only in a long run")
 
 // skip plants a bug: operations of these kinds on files of the directory claim success and do nothing.
 func skip(dir string, ops ...crashfs.Op) func(*call) {
@@ -72,11 +73,17 @@ func plantedBugs() []plantedBug {
 
 // The suite must be able to fail: it has to catch each planted bug with at least half of the seeds.
 func TestCrashImagesCatchPlantedBugs(t *testing.T) {
+	longtest.SkipUnderRace(t)
+	seeds := *crashBugs
+	if seeds == 0 {
+		longtest.Only(t)
+		seeds = 6
+	}
 	t.Parallel()
 	for _, bug := range plantedBugs() {
 		t.Run(bug.name, func(t *testing.T) {
 			caught, planted, first := 0, 0, error(nil)
-			for seed := uint64(1); seed <= uint64(*crashBugs); seed++ {
+			for seed := uint64(1); seed <= uint64(seeds); seed++ {
 				var happened atomic.Bool
 				_, _, err := historyOf(t, seed, cutsPerSeed*max(1, bug.more), func(h *history) {
 					h.harm = append(h.harm, func(c *call) {
@@ -97,9 +104,9 @@ func TestCrashImagesCatchPlantedBugs(t *testing.T) {
 					}
 				}
 			}
-			t.Logf("happened with %d, caught with %d of %d seeds, first: %v", planted, caught, *crashBugs, first)
-			require.GreaterOrEqual(t, 2*planted, *crashBugs)
-			require.GreaterOrEqual(t, 2*caught, *crashBugs)
+			t.Logf("happened with %d, caught with %d of %d seeds, first: %v", planted, caught, seeds, first)
+			require.GreaterOrEqual(t, 2*planted, seeds)
+			require.GreaterOrEqual(t, 2*caught, seeds)
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -97,7 +98,7 @@ func TestFirstOpeningMayBeCutAnywhere(t *testing.T) {
 	o := small()
 	o.Transactions = rocketstore.StateTable
 	for _, o.Dialect = range []string{"3.1", "4.9", "5.3"} {
-		for cut := 0; ; cut++ {
+		for cut := 0; ; cut += longtest.Size(5, 1) {
 			disk := crashfs.New(memfs.New())
 			disk.CrashAfter(cut)
 			o.FS = disk
@@ -318,6 +319,7 @@ func TestTransactionFoldersAreDurable(t *testing.T) {
 	disk := crashfs.New(memfs.New())
 	o := small()
 	o.FS, o.Dialect = disk, "3.1"
+	o.StateSegmentSize, o.RedoSegmentSize = 2400, 2000
 	s, err := rocketstore.Open("", o)
 	require.NoError(t, err)
 	_, err = s.Put(t.Context(), msg("T", 0, "of no transaction", "tag", ""))

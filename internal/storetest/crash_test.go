@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -15,7 +17,7 @@ import (
 var (
 	crashSeed   = flag.Uint64("crash.seed", 0, "crash tests: the one history to run; 0: as many as -crash.images asks for")
 	crashStep   = flag.Int("crash.step", whole, "crash tests: with -crash.seed, after which step of the last life the power is cut")
-	crashImages = flag.Int("crash.images", 200, "crash tests: how many images of the disk are looked at")
+	crashImages = flag.Int("crash.images", 0, "crash tests: how many images of the disk are looked at; 0: 40, or 200 in a long run")
 )
 
 const (
@@ -102,7 +104,7 @@ func TestCrashImages(t *testing.T) {
 		return
 	}
 	var sum tally
-	for seed := uint64(1); sum.images < *crashImages; seed++ {
+	for seed := uint64(1); sum.images < cmp.Or(*crashImages, longtest.Size(40, 200)); seed++ {
 		cut, n, err := historyOf(t, seed, cutsPerSeed, nil)
 		sum.add(n)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -24,7 +25,7 @@ const ownLevels = "1s 5s 1d 30s"
 // withOwnLevels creates a store without a note, in which three messages wait for 24 h. It returns their delivery times.
 func withOwnLevels(t *testing.T, line string, clean bool) (dir string, due []int64) {
 	t.Helper()
-	dir = t.TempDir()
+	dir = golden.TempDir(t)
 	o := small()
 	o.Dialect, o.DelayLevels, o.HoldDelayed, o.NoIndex = line, ownLevels, true, true
 	s := open(t, dir, o)

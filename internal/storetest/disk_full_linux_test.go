@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -42,6 +43,9 @@ func TestFullDisk(t *testing.T) {
 		for _, killed := range []bool{false, true} {
 			for _, sparse := range []bool{false, true} {
 				t.Run(fmt.Sprintf("mode %v, killed %t, sparse %t", write, killed, sparse), func(t *testing.T) {
+					if write != mappedfile.Mapped {
+						longtest.Only(t)
+					}
 					o := small()
 					o.SegmentSize, o.Write, o.Sparse, o.Sync = 1<<18, write, sparse, rocketstore.SyncGroup
 					fullDisk(t, o, killed)

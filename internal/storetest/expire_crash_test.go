@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -82,7 +83,7 @@ func TestPowerCutsWhileExpiring(t *testing.T) {
 		t.Run(dialect, func(t *testing.T) {
 			_, _, steps := cutWhileExpiring(t, dialect, -1, nil)
 			require.Greater(t, steps, 20)
-			for after := 0; after <= steps; after++ {
+			for after := 0; after <= steps; after += longtest.Size(7, 1) {
 				fsys, all, _ := cutWhileExpiring(t, dialect, after, nil)
 				for seed := range uint64(4) {
 					require.Empty(t, wrongAfterCut(t, fsys.Image(seed), dialect, all), "after %d steps, seed %d", after, seed)

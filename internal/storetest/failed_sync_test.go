@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -53,6 +54,9 @@ func TestOpeningAfterAFailedSyncMakesItsPagesDurable(t *testing.T) {
 	for _, files := range syncedFiles {
 		for _, stop := range []string{"Close", "Abandon"} {
 			t.Run(fmt.Sprint(strings.Trim(files, "/*"), "/", stop), func(t *testing.T) {
+				if stop != "Abandon" {
+					longtest.Only(t)
+				}
 				disk := crashfs.New(memfs.New())
 				s := cuttable{open(t, "", roomyOptions(disk)), t}
 				s.work("a", 10)

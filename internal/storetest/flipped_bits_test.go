@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -36,7 +37,7 @@ func TestAFlippedBitOutsideOfTheBodyHarmsNoOtherMessage(t *testing.T) {
 		}
 		bit := byte(1) << rng.IntN(8)
 		for _, queues := range []bool{true, false} {
-			dir := t.TempDir()
+			dir := golden.TempDir(t)
 			require.NoError(t, os.CopyFS(dir, os.DirFS(base.dir)))
 			h := &harmed{dir: dir, put: base.put, opts: base.opts}
 			writeAt(t, h.log(), at+i, []byte{log[at+i] ^ bit})

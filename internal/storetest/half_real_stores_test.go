@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -121,6 +122,9 @@ func TestGoldenHalfTopicsHaveTheirOpenTransactions(t *testing.T) {
 		}
 		stores++
 		t.Run(name, func(t *testing.T) {
+			if !strings.HasSuffix(name, "/clean") {
+				longtest.Only(t)
+			}
 			t.Parallel()
 			dir := golden.Unpack(t, name)
 			fsys := onHeap(t, dir)

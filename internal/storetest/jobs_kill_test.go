@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -126,6 +127,9 @@ func TestKilledWorkersStoreEachResultExactlyOnce(t *testing.T) {
 	const queues, perRound, kills = 4, 150, 10
 	for name, ordered := range map[string]bool{"unordered": false, "ordered": true} {
 		t.Run(name, func(t *testing.T) {
+			if ordered {
+				longtest.Only(t)
+			}
 			v := &victim{Dir: golden.TempDir(t), Work: &workers{Options: workqueue.Options{Ordered: ordered, MaxAttempts: 100}, Count: 8, Fickle: true}}
 			var want []string
 			for ; v.Round < kills; v.Round++ {

@@ -75,7 +75,7 @@ func namesOfLog(t *testing.T, dirs ...string) (names []string) {
 func TestLogOnADiskOfItsOwnLivesAsAnyOther(t *testing.T) {
 	for name, layout := range logLayouts {
 		t.Run(name, func(t *testing.T) {
-			dir := filepath.Join(t.TempDir(), "store")
+			dir := filepath.Join(golden.TempDir(t), "store")
 			o, logs := layout(t, dir)
 			s := open(t, dir, o)
 			sent := putMany(t, s, 40)
@@ -136,7 +136,7 @@ func TestLogRollsToNewFilesOnAMount(t *testing.T) {
 
 // A store whose log has moved does not start an empty log or leave gaps.
 func TestMissingPartOfTheLogIsRefusedByName(t *testing.T) {
-	dir, disk := filepath.Join(t.TempDir(), "store"), t.TempDir()
+	dir, disk := filepath.Join(golden.TempDir(t), "store"), golden.TempDir(t)
 	o := small()
 	a, b := filepath.Join(disk, "a"), filepath.Join(disk, "b")
 	o.LogDirs = []string{a, b}
@@ -165,7 +165,7 @@ func TestMissingPartOfTheLogIsRefusedByName(t *testing.T) {
 	refused(&rocketstore.Options{LogDirs: []string{filepath.Join(disk, "new")}}, a, "LogDirs")
 
 	// A copy of the store does not write to the log of RocketMQ.
-	other := filepath.Join(t.TempDir(), "copy")
+	other := filepath.Join(golden.TempDir(t), "copy")
 	require.NoError(t, os.CopyFS(other, os.DirFS(dir)))
 	_, err := rocketstore.Open(other, nil)
 	require.ErrorContains(t, err, "moved or copied")
@@ -181,7 +181,7 @@ func TestMissingPartOfTheLogIsRefusedByName(t *testing.T) {
 
 // An added directory is created at once, before it gets a segment.
 func TestLogDirectoryIsAddedToOthers(t *testing.T) {
-	dir, added := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "log")
+	dir, added := filepath.Join(golden.TempDir(t), "store"), filepath.Join(golden.TempDir(t), "log")
 	s := open(t, dir, small())
 	sent := putMany(t, s, 2)
 	require.NoError(t, s.Close(t.Context()))
@@ -195,7 +195,7 @@ func TestLogDirectoryIsAddedToOthers(t *testing.T) {
 }
 
 func TestFilesOfAReadOnlyLogDirectoryAreReadAndExpire(t *testing.T) {
-	dir, disk := filepath.Join(t.TempDir(), "store"), t.TempDir()
+	dir, disk := filepath.Join(golden.TempDir(t), "store"), golden.TempDir(t)
 	old, log := filepath.Join(disk, "old"), filepath.Join(disk, "log")
 	o := small()
 	o.LogDirs = []string{old}
@@ -218,7 +218,7 @@ func TestFilesOfAReadOnlyLogDirectoryAreReadAndExpire(t *testing.T) {
 
 // After a crash, an unmounted disk with the last segment must not pass for a shorter log.
 func TestEmptyDirectoryInThePlaceOfADiskIsRefused(t *testing.T) {
-	dir, disk := filepath.Join(t.TempDir(), "store"), t.TempDir()
+	dir, disk := filepath.Join(golden.TempDir(t), "store"), golden.TempDir(t)
 	a, b := filepath.Join(disk, "a"), filepath.Join(disk, "b")
 	o := small()
 	o.LogDirs = []string{a, b}
@@ -248,9 +248,9 @@ func TestLogDirectoryHasOneWriter(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("directories are locked on Linux only")
 	}
-	dir, other := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "copy")
+	dir, other := filepath.Join(golden.TempDir(t), "store"), filepath.Join(golden.TempDir(t), "copy")
 	o := small()
-	o.LogDirs = []string{filepath.Join(t.TempDir(), "log")}
+	o.LogDirs = []string{filepath.Join(golden.TempDir(t), "log")}
 	s := open(t, dir, o)
 	putMany(t, s, 1)
 	require.NoError(t, s.Close(t.Context()))

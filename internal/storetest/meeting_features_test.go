@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -121,7 +122,7 @@ func TestDamageBeforeOlderRecordsIsRefused(t *testing.T) {
 }
 
 func TestSwapKeepsAQueueWhoseMessagesHaveExpired(t *testing.T) {
-	dir, o := t.TempDir(), small()
+	dir, o := golden.TempDir(t), small()
 	o.Retention.KeepQueues = true
 	s := open(t, dir, o)
 	_, err := s.Put(t.Context(), msg("T", 0, "old", "tag", "key"))
@@ -198,7 +199,7 @@ func TestFinishCompletesAMoveThatLeftTwoNames(t *testing.T) {
 }
 
 func TestSwapKeepsAQueueThatATruncationHasEmptied(t *testing.T) {
-	dir, o := t.TempDir(), small()
+	dir, o := golden.TempDir(t), small()
 	o.HoldDelayed, o.QueueSegmentSize = true, 60
 	s := open(t, dir, o)
 	put := func() rocketstore.PutResult {
@@ -325,7 +326,7 @@ func TestRecordInTheBodyOfATornRecordIsNotAMessage(t *testing.T) {
 }
 
 func TestFillerOfAnEmptiedLevelPointsToARecordWhenTheLogEndsWithABlank(t *testing.T) {
-	dir, o := t.TempDir(), small()
+	dir, o := golden.TempDir(t), small()
 	o.HoldDelayed = true
 	s := open(t, dir, o)
 	noise(t, s, 2)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -84,8 +85,12 @@ func readQueues(t *testing.T, s *rocketstore.Store) map[string]map[int64]int64 {
 // TestGoldenStoresOpenComplete opens each store that real RocketMQ wrote, for writing and for reading, and compares every
 // queue with the records of the log.
 func TestGoldenStoresOpenComplete(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
+			if !strings.HasSuffix(name, "/clean") && !strings.HasSuffix(name, "/abort") {
+				longtest.Only(t)
+			}
 			t.Parallel()
 			exp := golden.Load(t, name)
 			dir := golden.Unpack(t, name)

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -44,7 +45,7 @@ func (h *handLog) requireNext(s *rocketstore.Store, topic string, want int) {
 }
 
 func TestRecoveryCutsABatchWhereverItEnds(t *testing.T) {
-	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
+	for _, dialect := range longtest.Size([]string{"5.3"}, []string{"3.1", "4.9", "5.3"}) {
 		for _, plain := range []int{0, 8} {
 			for whole := 1; whole <= len(threeSegments); whole++ {
 				for _, torn := range []int{-1, 0, 6, 95} { // 0 writes only the blank
@@ -67,7 +68,7 @@ func TestRecoveryCutsABatchWhereverItEnds(t *testing.T) {
 }
 
 func TestRecoveryCutsABatchThatAnotherProgramServed(t *testing.T) {
-	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
+	for _, dialect := range longtest.Size([]string{"5.3"}, []string{"3.1", "4.9", "5.3"}) {
 		for _, by := range []string{byOlderClosed, byOlderKilled, byRocketMQClosed, byRocketMQKilled} {
 			for _, c := range [][2]int{{0, 1}, {0, 9}, {8, 1}, {8, 3}, {8, 9}, {38, 9}} {
 				t.Run(fmt.Sprint(dialect, by, c), func(t *testing.T) {
@@ -224,7 +225,7 @@ func TestRecoveryOfABatchMayBeInterrupted(t *testing.T) {
 			h.write(batch[:9]...)
 			h.serve(batch[0], c.by)
 			before := crashfs.New(h.fs).Snapshot()
-			for steps, done := 0, false; !done; steps++ {
+			for steps, done := 0, false; !done; steps += longtest.Size(7, 1) {
 				disk := crashfs.New(before.Image(1))
 				disk.CrashAfter(steps)
 				h.o.FS, h.o.Recovery.OnDamage = unrestarted{disk}, recovery.Refuse

@@ -159,7 +159,7 @@ func TestPlanAndOpenRefuseForTheSameReason(t *testing.T) {
 // Damage at the end of a queue can be skipped too. Its queue offset is not reused, and the next opening changes
 // nothing.
 func TestDamageOfTheLastRecordOfAQueueCanBeSkipped(t *testing.T) {
-	dir := t.TempDir()
+	dir := golden.TempDir(t)
 	o := small()
 	s := open(t, dir, o)
 	var last rocketstore.PutResult

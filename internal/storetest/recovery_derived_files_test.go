@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -79,6 +80,7 @@ func copyFile(t *testing.T, from, to string) {
 // Damaged queue files are rebuilt after every kind of stop, however short the walk is. The plan predicts the changes, a
 // read-only store serves nothing wrong, and a second opening repairs nothing.
 func TestQueueFilesThatAreMissingOrNotTheirOwnAreRebuilt(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -130,6 +132,9 @@ func TestQueueFilesThatAreMissingOrNotTheirOwnAreRebuilt(t *testing.T) {
 	} {
 		for _, stop := range []string{"ours", "the original's", "killed"} {
 			t.Run(tt.name+"/"+stop, func(t *testing.T) {
+				if stop != "killed" {
+					longtest.Only(t)
+				}
 				dir, want := manyFiles(t, stop != "killed")
 				tt.harm(t, dir)
 				if stop == "the original's" {
@@ -226,6 +231,9 @@ func TestIndexFilesThatAreMissingOrNotTheirOwnAreRebuilt(t *testing.T) {
 	} {
 		for _, stop := range []string{"ours", "the original's", "killed"} {
 			t.Run(tt.name+"/"+stop, func(t *testing.T) {
+				if stop != "killed" {
+					longtest.Only(t)
+				}
 				dir, want := manyFiles(t, stop != "killed")
 				tt.harm(t, indexFiles(t, dir))
 				if stop == "the original's" {
@@ -340,6 +348,9 @@ func TestWhatIsNoLongerInTheLogLeavesNoUnitAndNoKey(t *testing.T) {
 	for _, stop := range []string{"ours", "the original's", "killed"} {
 		for _, harm := range []string{"blank over the last record", "blank over the last record of a segment in the middle", "segment in the middle", "first segment"} {
 			t.Run(harm+"/"+stop, func(t *testing.T) {
+				if stop != "killed" {
+					longtest.Only(t)
+				}
 				dir, want := manyFiles(t, stop != "killed")
 				s := open(t, dir, nil)
 				last := map[int64]int64{} // of each segment

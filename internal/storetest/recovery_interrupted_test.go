@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -79,7 +80,7 @@ func TestRecoveryInterruptedAnywhereEndsTheSame(t *testing.T) {
 			require.Equal(t, want[name], got[name], append([]any{name + " " + text}, args...)...)
 		}
 	}
-	for cut := range uncut.Steps() {
+	for cut := 0; cut < uncut.Steps(); cut += longtest.Size(7, 1) {
 		disk := crashfs.New(leftBehind(t, o))
 		disk.CrashAfter(cut)
 		o.FS = disk

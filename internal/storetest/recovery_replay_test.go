@@ -10,15 +10,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Rebuilt queues and index have the same bytes whether the walk cached none, some or all of the records for the replay.
 func TestRebuiltFilesDoNotDependOnWhatTheCheckKept(t *testing.T) {
-	dir, want := t.TempDir(), map[string][]byte(nil)
+	dir, want := golden.TempDir(t), map[string][]byte(nil)
 	derived := manyKinds(t, dir)
-	for _, memory := range []int64{-1, 1, 300_000, 1_000_000, 0} {
+	for _, memory := range longtest.Size([]int64{-1, 300_000}, []int64{-1, 1, 300_000, 1_000_000, 0}) {
 		for _, name := range []string{"consumequeue", "index"} {
 			require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -109,8 +110,9 @@ func span(from, to int) []int {
 
 // Without a rule nothing is deleted, however old it is.
 func TestZeroRetentionDeletesNothing(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	age(t, 3, rocketstore.Retention{}, func(t *testing.T, a *aging) {
-		a.at(2400 * time.Hour)
+		a.at(longtest.Size(120*time.Hour, 2400*time.Hour))
 		require.Equal(t, span(0, 3), a.files(t))
 		require.Empty(t, a.batches)
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/snapshot"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -120,7 +121,7 @@ func (d *meddlingDisk) OpenFile(name string, flag int, perm fs.FileMode) (mapped
 
 func TestSnapshotWithRetentionBetweenItsSteps(t *testing.T) {
 	for _, more := range []int{5, 60} { // the second replaces the whole log
-		for step, reached := int64(1+more%3), true; reached; step += 3 {
+		for step, reached := int64(1+more%3), true; reached; step += longtest.Size[int64](15, 3) {
 			reached = false
 			t.Run(fmt.Sprint(more, "/", step), func(t *testing.T) {
 				ctx, disk := t.Context(), &meddlingDisk{FS: memfs.New()}
@@ -149,7 +150,7 @@ func TestSnapshotsBesidePutsAndRetention(t *testing.T) {
 	ctx, o, home := t.Context(), small(), golden.TempDir(t)
 	o.Retention.MaxBytes = 6 * o.SegmentSize
 	s := &journal{Store: open(t, home, o)}
-	for round := range 10 {
+	for round := range longtest.Size(2, 10) {
 		least, dir, written := s.n.Load(), filepath.Join(golden.TempDir(t), "backup"), make(chan error, 1)
 		go func() { written <- s.write(ctx, 150) }()
 		if round%2 == 0 {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -176,6 +177,8 @@ func (m *transactionModel) check(*rapid.T) {
 // After any sequence of prepares, ends, checks, kills and restarts, the open transactions match the log. Each commit is
 // queued once, and state table numbers never change.
 func TestTransactionsFollowTheModel(t *testing.T) {
+	longtest.SkipUnderRace(t)
+	longtest.Only(t)
 	t.Parallel()
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {

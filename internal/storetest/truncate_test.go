@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -155,7 +156,7 @@ func TestTruncateSurvivesAPowerCutAtAnyStep(t *testing.T) {
 		s.addTail()
 		oldEnd, old := s.end(), s.content()
 		require.NoError(t, s.Close(t.Context()))
-		for step, done := 0, false; !done; step++ {
+		for step, done := 0, false; !done; step += longtest.Size(7, 1) {
 			disk := crashfs.New(base.Image(1))
 			s := openCuttable(t, disk, line)
 			disk.CrashAfter(disk.Steps() + step)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -27,6 +28,7 @@ func everyAdvice(yield func(Goal, Setting) bool) {
 }
 
 func TestEveryLiteralCompilesToWhatWasMeasured(t *testing.T) {
+	longtest.Only(t)
 	const head = `package main
 import ("fmt"; "time"; "github.com/rocketstore/rocketstore"; "github.com/rocketstore/rocketstore/mappedfile")
 func main() {

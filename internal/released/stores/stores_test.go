@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -19,6 +20,7 @@ import (
 )
 
 func TestStoresOfEarlierReleasesOpenWholeAndGoOn(t *testing.T) {
+	tomorrow := time.Now().Add(24 * time.Hour)
 	for _, name := range golden.Releases() {
 		t.Run(name, func(t *testing.T) {
 			dir := golden.Unpack(t, name)
@@ -48,7 +50,7 @@ func TestStoresOfEarlierReleasesOpenWholeAndGoOn(t *testing.T) {
 			requireAccount(t, after, s)
 			require.NoError(t, s.Close(t.Context()))
 			requireHealthy(t, dir)
-			requireDelivery(t, dir)
+			synctest.Test(t, func(t *testing.T) { requireDelivery(t, dir, tomorrow) })
 		})
 	}
 }
@@ -156,11 +158,11 @@ func requireHealthy(t *testing.T, dir string) {
 }
 
 // requireDelivery opens a store a day later. The two reminders that waited must then be in their queue.
-func requireDelivery(t *testing.T, dir string) {
+func requireDelivery(t *testing.T, dir string, tomorrow time.Time) {
 	t.Helper()
-	delivered := make(chan struct{}, 2)
+	delivered, ahead := make(chan struct{}, 2), time.Until(tomorrow)
 	s := open(t, dir, &rocketstore.Options{
-		Now: func() int64 { return time.Now().Add(24 * time.Hour).UnixMilli() },
+		Now: func() int64 { return time.Now().Add(ahead).UnixMilli() },
 		Queued: func(u rocketstore.QueuedUnit) {
 			if string(u.Topic) == laterTopic {
 				delivered <- struct{}{}
