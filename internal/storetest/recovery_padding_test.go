@@ -1,4 +1,4 @@
-package recovery_test
+package storetest
 
 import (
 	"errors"
