@@ -46,10 +46,12 @@ func (d ioFS) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 func (d ioFS) MkdirAll(name string, _ fs.FileMode) error { return osfs.ReadOnlyError("mkdir", name) }
-func (d ioFS) Rename(name, _ string) error               { return osfs.ReadOnlyError("rename", name) }
-func (d ioFS) Remove(name string) error                  { return osfs.ReadOnlyError("remove", name) }
-func (d ioFS) SyncDir(name string) error                 { return osfs.ReadOnlyError("sync", name) }
-func (d ioFS) Lock(name string) (io.Closer, error)       { return nil, osfs.ReadOnlyError("lock", name) }
+
+func (d ioFS) Rename(name, _ string) error { return osfs.ReadOnlyError("rename", name) }
+
+func (d ioFS) Remove(name string) error            { return osfs.ReadOnlyError("remove", name) }
+func (d ioFS) SyncDir(name string) error           { return osfs.ReadOnlyError("sync", name) }
+func (d ioFS) Lock(name string) (io.Closer, error) { return nil, osfs.ReadOnlyError("lock", name) }
 
 // maxLoaded bounds the bytes of a file that is loaded into memory. RocketMQ cannot map a larger file.
 const maxLoaded = 2 << 30
@@ -110,9 +112,11 @@ func (f *ioFile) Map(size int64, access Access) (Mapping, error) {
 }
 
 func (f *ioFile) WriteAt([]byte, int64) (int, error) { return 0, osfs.ReadOnlyError("write", f.name) }
-func (f *ioFile) Allocate(int64, int64) error        { return osfs.ReadOnlyError("allocate", f.name) }
-func (f *ioFile) Truncate(int64) error               { return osfs.ReadOnlyError("truncate", f.name) }
-func (f *ioFile) Sync() error                        { return osfs.ReadOnlyError("sync", f.name) }
+
+func (f *ioFile) Allocate(int64, int64) error { return osfs.ReadOnlyError("allocate", f.name) }
+
+func (f *ioFile) Truncate(int64) error { return osfs.ReadOnlyError("truncate", f.name) }
+func (f *ioFile) Sync() error          { return osfs.ReadOnlyError("sync", f.name) }
 
 type heapMapping struct{ b []byte }
 
