@@ -165,3 +165,16 @@ func TestATimedMessageNeedsTheRightToItsRealTopic(t *testing.T) {
 		}
 	})
 }
+
+func TestAWaitingPullKeepsItsRightToRetries(t *testing.T) {
+	inGuardedWorld(t, "4.9", func(t *testing.T, w *world) {
+		reader := signing(w.peer(), "reader")
+		require.Equal(t, remoting.Success, reader(outgoing{topic: "T", body: "again"}.request(remoting.SendMessageV2)).Code)
+		require.Equal(t, []string{"again"}, bodies(t, reader(pulling{topic: "T", flags: subscribes}.request())))
+		back := remoting.NewRequest(remoting.ConsumerSendMessageBack, remoting.Int("offset", 0), remoting.String("group", "CG"), remoting.Int("delayLevel", 1))
+		require.Equal(t, remoting.Success, reader(back).Code)
+		resp := reader(pulling{topic: "%RETRY%CG", flags: subscribes | mayWait, wait: 15 * time.Second}.request())
+		require.Equal(t, remoting.Success, resp.Code, resp.Remark)
+		require.Equal(t, []string{"again"}, bodies(t, resp))
+	})
+}

@@ -1,10 +1,10 @@
 package broker_test
 
 import (
+	_ "embed"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,135 +16,9 @@ import (
 )
 
 // accessRules follows the example in RocketMQ's manual.
-const accessRules = `# who may do what
-globalWhiteRemoteAddresses:
-  - 10.10.103.*
-  - "192.168.0.{1,2}"   # two machines
-
-accounts:
-  - accessKey: RocketMQ
-    secretKey: 12345678
-    whiteRemoteAddress:
-    admin: false
-    defaultTopicPerm: DENY
-    defaultGroupPerm: SUB
-    topicPerms:
-      - T=PUB|SUB
-      - In=PUB
-      - Out=SUB
-    groupPerms:
-    # of retry topics, too
-    - Closed=DENY
-
-  - accessKey: 'admin'
-    secretKey: "abc#def"
-    admin: true
-    topicPerms: []
-`
-
-func TestAccessRulesAreRead(t *testing.T) {
-	r, err := broker.ParseRules(accessRules)
-	require.NoError(t, err)
-	require.Equal(t, "PUB|SUB SUB", r.Of("RocketMQ", "T", "G"))
-	require.Equal(t, "DENY DENY", r.Of("RocketMQ", "U", "Closed"))
-	require.Equal(t, "DENY DENY", r.Of("admin", "T", "G"))
-	for text, want := range map[string]string{
-		"other: 1":                      "line 1: allowed: globalWhiteRemoteAddresses, accounts, dataVersion",
-		"accounts:\n  - accessKey: a\n": "line 2: an account needs accessKey and secretKey",
-		"accounts:\n  accessKey: a\n":   "line 2: an account is expected",
-		"accounts:\n\t- accessKey: a":   "line 2: found character that cannot start any token (indent with spaces",
-		"accounts:\n- accessKey: a\n  secretKey: b\n  admin: perhaps":               `line 4: admin: `,
-		"accounts:\n- accessKey: a\n  secretKey: b\n  defaultTopicPerm: ALL":        `line 4: defaultTopicPerm: "ALL": want DENY, PUB, SUB or PUB|SUB`,
-		"accounts:\n- accessKey: a\n  secretKey: b\n  topicPerms:\n  - T":           `"T": want NAME=DENY`,
-		"accounts:\n- accessKey: a\n  secretKey: b\n  color: red":                   "line 4: color: unknown account field",
-		"accounts:\n- accessKey: a\n  secretKey: b\n- accessKey: a\n  secretKey: c": `line 4: access key "a" has two accounts`,
-		"accounts:\n- accessKey: 'a":                                                "line 2: found unexpected end of stream",
-		"globalWhiteRemoteAddresses:\n- 1.2.3":                                      `line 1: globalWhiteRemoteAddresses: "1.2.3" is not an address`,
-	} {
-		_, err := broker.ParseRules(text)
-		require.ErrorContains(t, err, want, text)
-	}
-}
-
-// The real broker rewrites the file after mqadmin updateAclConfig (4.9.7).
-func TestAccessRulesThatTheRealBrokerWroteAreRead(t *testing.T) {
-	r, err := broker.ParseRules(`globalWhiteRemoteAddresses:
-- '*'
-- 1.2.3.4-9
-accounts:
-- accessKey: RocketMQ
-  secretKey: 12345678
-  whiteRemoteAddress: null
-  admin: false
-  defaultTopicPerm: DENY
-  topicPerms:
-  - T=PUB|SUB
-- accessKey: it''s
-  secretKey: 'ab#c: d''12'
-  admin: true
-dataVersion:
-- counter: 2
-  timestamp: 1796020352750
-`)
-	require.NoError(t, err)
-	require.Equal(t, "PUB|SUB DENY", r.Of("RocketMQ", "T", "G"))
-	require.Equal(t, "DENY DENY", r.Of("it''s", "T", "G"))
-	require.Equal(t, "ab#c: d'12", r.Secret("it''s"))
-}
-
-func TestAccessRulesMayBeAnyYAML(t *testing.T) {
-	const clean = "globalWhiteRemoteAddresses:\n- '*'\naccounts:\n- accessKey: a\n  secretKey: '0012'\n  admin: true\n  topicPerms:\n  - T=PUB\n"
-	want, err := broker.ParseRules(clean)
-	require.NoError(t, err)
-	for name, text := range map[string]string{
-		"brackets":    "globalWhiteRemoteAddresses: ['*']\naccounts: [{accessKey: a, secretKey: 0012, admin: Yes, topicPerms: [T=PUB]}]",
-		"Notepad":     "\ufeff# rules\r\n---\r\n" + strings.ReplaceAll(clean, "\n", " \r\n\t\r\n") + "---\r\n",
-		"UTF-16":      "\xff\xfe" + strings.Join(strings.Split(clean, ""), "\x00") + "\x00",
-		"GBK comment": "# \xd5\xcb\xba\xc5\n" + clean,
-		"bare star":   strings.ReplaceAll(clean, "'", ""),
-		"anchors":     "base: &b {admin: on, secretKey: x, <<: *b}\n" + strings.Replace(clean, "admin: true", "<<: *b", 1),
-		"folded":      strings.Replace(clean, "'0012'", ">-\n    0012", 1),
-	} {
-		got, err := broker.ParseRules(text)
-		require.NoError(t, err, name)
-		require.Equal(t, want, got, name)
-	}
-	_, err = broker.ParseRules(clean + "---\n" + clean)
-	require.ErrorContains(t, err, "line 9: a second YAML document")
-}
-
-func TestWhiteAddresses(t *testing.T) {
-	for list, want := range map[string]map[string]bool{
-		"1.2.3.4":              {"1.2.3.4": true, "1.2.3.5": false, "::1": false},
-		"1.2.3.4,5.6.7.8":      {"5.6.7.8": true, "1.2.3.5": false},
-		"1.2.3.{4,5}, 9.*.*.1": {"1.2.3.5": true, "1.2.3.6": false, "9.8.7.1": true},
-		"1.2.3.4-9":            {"1.2.3.9": true, "1.2.3.10": false},
-		"*":                    {"1.2.3.4": true, "::1": true},
-		"::1":                  {"::1": true, "1.2.3.4": false},
-		"":                     {"1.2.3.4": false},
-	} {
-		for ip, inside := range want {
-			has, err := broker.White(list, ip)
-			require.NoError(t, err, list)
-			require.Equal(t, inside, has, "%s in %s", ip, list)
-		}
-	}
-	for _, list := range []string{"1.2.3", "1.2.3.x", "1.2.3.9-4", "1.2.3.256", "a.b.c.d"} {
-		_, err := broker.White(list, "1.2.3.4")
-		require.Error(t, err, list)
-	}
-}
-
-func FuzzParseRules(f *testing.F) {
-	f.Add(accessRules)
-	f.Add("accounts:\n- \n  - a: {\n")
-	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := broker.ParseRules(text); err != nil {
-			require.NotEmpty(t, err.Error())
-		}
-		_, _ = broker.White(text, "1.2.3.4")
-	})
-}
+//
+//go:embed internal/acl/testdata/plain_acl.yml
+var accessRules string
 
 // guarded returns the options of a broker with accessRules.
 func guarded(t *testing.T) (o broker.Options, file string) {

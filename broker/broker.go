@@ -5,17 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/dialect"
-	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/broker/internal/admission"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/broker/internal/register"
+	"github.com/rocketstore/rocketstore/broker/internal/remote"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // ErrClosed is returned by Serve after Shutdown.
@@ -26,54 +28,23 @@ const fallbackMemory = 8 << 30
 
 // Broker serves a store to RocketMQ clients. Its methods may be called from many goroutines.
 type Broker struct {
-	opts      Options // set by New; use live for the options that change at run time
-	rules     *dialect.Dialect
-	store     *rocketstore.Store
-	member    *replicated.Member // nil unless a Member runs the broker; the Member then owns the store
-	term      *replicated.Term   // nil unless that member leads
-	decoded   standbyTables
-	net       *remoting.Server
-	topics    *topics
-	uses      topicUses
-	tiered    map[string]bool // the topics in tiered storage
-	disown    func()          // gives the edits of the topics back to the store
-	groups    *groups
-	clients   *clients
-	locks     *locks
-	held      *held
-	registrar *registrar
-	unique    *uniqueIDs
-	flows     *flows
-	notices   *notices
+	opts    Options // set by New; use live for the options that change at run time
+	current atomic.Pointer[Options]
+	store   *rocketstore.Store
+	inGroup bool // a Member runs the broker, and owns the store
+
+	core      *core.Core
+	sends     *admission.Sends
+	front     *remote.Front
+	registrar *register.Registrar
 	followers followers
-	added     [2]message.Properties // the properties added to each message, with trace off and on
 
-	current atomic.Pointer[Options]      // set by New and updateConfig
-	host    atomic.Pointer[message.Host] // the advertised address; Serve sets the port if the system chose it
-	workers chan struct{}                // one token for each running send; nil: no limit
-	// quickSends is true when no option can make a send block.
-	quickSends bool
-	sends      atomic.Int64 // sends in progress
-	pullBytes  atomic.Int64 // bytes of large responses being built
-	stuckBytes atomic.Int64 // bytes of responses that wait for room in a connection's buffer
-	bodies     sync.Pool    // *[]byte for the bodies of pull responses
-	counters   counters
-	ready      atomic.Bool // all of the fields above are set
-	noChecks   atomic.Bool // transaction checks are off
-	moved      atomic.Bool // see watchDir
-	meter      meter
-	began      time.Time
-	configMu   sync.Mutex   // held by updateConfig
-	ended      atomic.Int64 // Unix nanoseconds when a send last finished, or started on an idle broker
-	acl        *acl         // nil: no access control
-
-	start  sync.Once // starts the timers
-	ctx    context.Context
-	cancel context.CancelFunc
-	tasks  sync.WaitGroup // timers, held pulls, notices
-	own    sync.WaitGroup // Serve called by Start
-	addr   net.Addr       // set by Start
-
+	start   sync.Once // starts the timers
+	ctx     context.Context
+	cancel  context.CancelFunc
+	tasks   sync.WaitGroup // timers, registration and the HA port
+	own     sync.WaitGroup // Serve called by Start
+	addr    net.Addr       // set by Start
 	serving remoting.Serving
 	closing sync.Once
 	closed  error
@@ -89,10 +60,9 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	if b.store, err = rocketstore.OpenContext(ctx, b.opts.Dir, b.storeOptions()); err != nil {
 		return nil, nameSizeSetting(err)
 	}
-	b.rules = b.store.Dialect()
-	b.logOpening()
+	tiered := b.logOpening()
 	b.opts.warnUnreplicated()
-	if err := b.prepare(ctx); err != nil {
+	if err := b.prepare(ctx, core.Storage{Store: b.store, Tiered: tiered}); err != nil {
 		return nil, errors.Join(err, b.closeStore(ctx))
 	}
 	return b, nil
@@ -111,16 +81,9 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 		return nil, err // opening an empty store would not notice
 	}
 	opts.resolveOldSizes()
-	b := &Broker{opts: opts, topics: newTopics(), groups: newGroups(), clients: newClients(), locks: newLocks(opts.LockTimeout), held: newHeld(opts.MaxHeld), flows: newFlows(), notices: newNotices()}
-	if opts.SendWorkers > 0 {
-		b.workers = make(chan struct{}, opts.SendWorkers)
-	}
-	b.quickSends = opts.Store.Sync != rocketstore.SyncGroup && b.workers == nil && opts.Hooks.Before == nil && opts.Hooks.After == nil
-	b.bodies.New = func() any { return new([]byte) }
-	b.began = time.Now()
-	b.current.Store(&b.opts)
+	var rules *acl.File
 	if opts.ACL {
-		if b.acl, err = openACL(opts.ACLFile); err != nil {
+		if rules, err = acl.Open(opts.ACLFile); err != nil {
 			return nil, fmt.Errorf("%w: access rules: %w", ErrOptions, err)
 		}
 	} else if opts.ACLFile != "" {
@@ -130,8 +93,14 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.host.Store(&message.Host{Addr: ip, Port: int32(max(opts.Port, 0))})
+	b := &Broker{opts: opts, sends: admission.NewSends(opts.SendWorkers)}
+	b.current.Store(&b.opts)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.core = core.New(b.ctx, &core.Config{
+		Settings: opts.forCore(), Host: host{b}, Address: message.Host{Addr: ip, Port: int32(max(opts.Port, 0))}, Admission: b.sends,
+		Logger: opts.Logger, ACL: rules, Hook: opts.Hooks.forCore(), Pulled: opts.Hooks.Pulled, Now: opts.Store.Now,
+	})
+	b.core.SetTransactionChecks(!opts.NoTransactionChecks)
 	return b, nil
 }
 
@@ -140,66 +109,39 @@ func (b *Broker) storeOptions() *rocketstore.Options {
 	store := b.opts.Store
 	store.TieredDir = b.opts.tieredDir()
 	b.opts.disk.apply(&store.Retention)
-	store.Queued = b.held.queued
-	if hook := b.opts.Hooks.Queued; hook != nil {
-		store.Queued = func(u rocketstore.QueuedUnit) {
-			b.held.queued(u)
-			hook(u)
-		}
-	}
-	store.Tables = append(store.Tables, b.topics.file, b.groups.file, &b.locks.file)
-	store.StoreHost = *b.host.Load()
-	b.configureChecks(&store)
+	store.Queued = b.opts.Hooks.Queued
+	b.core.Wire(&store)
 	return &store
 }
 
 // prepare builds the parts that need the open store.
-func (b *Broker) prepare(ctx context.Context) error {
-	if err := b.prepareTables(ctx); err != nil {
-		return err
+func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
+	o := &b.opts
+	b.store, b.inGroup = s.Store, s.Member != nil
+	encryption, err := o.TLS.Server(o.Logger)
+	if err == nil {
+		b.front, err = remote.New(b.ctx, &remote.Options{
+			Core: b.core, Host: host{b}, MaxUnread: o.MaxPullBytes,
+			Server:     remoting.ServerOptions{TLS: encryption, MaxFrame: o.MaxFrame, MaxConns: o.MaxConns, Idle: o.Idle, Logger: o.Logger},
+			QuickSends: o.Store.Sync != rocketstore.SyncGroup && o.SendWorkers == 0 && o.Hooks.forCore() == nil,
+		})
 	}
-	b.locks.restore(time.Now())
-	b.prepareAdditions()
-	b.unique = newUniqueIDs(b.host.Load().Addr)
-	encryption, err := b.opts.TLS.Server(b.opts.Logger)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	// The broker limits concurrent requests itself. The network layer would respond with an error, which request 14 must
-	// never get.
-	b.net, err = remoting.NewServer(&remoting.ServerOptions{
-		Handler: b.handle, Place: b.placeOf, OnClose: b.connectionLost, TLS: encryption, MaxFrame: b.opts.MaxFrame, MaxConns: b.opts.MaxConns,
-		Idle: b.opts.Idle, MaxInFlight: 1 << 30, MaxInFlightPerConn: 256, Logger: b.opts.Logger,
+	b.registrar, err = register.New(b.ctx, &register.Options{
+		NameServers: o.NameServers, Client: o.nameServerClient(), Identity: host{b}.Identity, Topics: b.core.Registration(), Serving: &b.serving,
+		Every: o.RegisterEvery, Timeout: o.RegisterTimeout, Compress: o.CompressRegistration, Logger: o.Logger,
+		NoAttributes: o.CompressRegistration && !s.Store.Dialect().ReportsAsV5, // 4.x name servers cannot read them in that form
 	})
 	if err != nil {
+		return err
+	}
+	if err = b.core.Open(ctx, s); err != nil {
+		b.registrar.Close()
+	}
+	if refusal.KindOf(err) == refusal.Invalid { // a setting does not fit the store
 		return fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	if b.registrar, err = newRegistrar(b); err == nil {
-		if !b.follows() {
-			b.disown = compactor.Of(b.store).EditWith(b.editPolicies)
-		}
-		b.ready.Store(true)
-	}
-	return err
-}
-
-// prepareTables adds the topics and groups that a broker starts with. On a full disk, they are saved later.
-func (b *Broker) prepareTables(ctx context.Context) error {
-	b.topics.attach(b.store)
-	b.groups.attach(b.store)
-	if b.follows() {
-		return b.refreshTables()
-	}
-	if err := b.restorePolicies(); err != nil {
-		return err
-	}
-	if err := b.adoptTopics(ctx); err != nil {
-		return err
-	}
-	err := errors.Join(b.topics.addSystemTopics(&b.opts, b.rules), b.groups.create(systemGroups()), b.topics.save(), b.groups.save())
-	if errors.Is(err, rocketstore.ErrDiskFull) {
-		b.opts.Logger.Warn("the disk is full: topics and groups are saved when there is room", "err", err)
-		return nil
 	}
 	return err
 }
@@ -207,130 +149,11 @@ func (b *Broker) prepareTables(ctx context.Context) error {
 // live returns the current options.
 func (b *Broker) live() *Options { return b.current.Load() }
 
-// advertisedAddr returns the host:port that clients connect to. A host name stays a name.
-func (b *Broker) advertisedAddr() string {
-	host := b.host.Load()
-	if hostName.MatchString(b.opts.AdvertisedIP) {
-		return joinHostPort(b.opts.AdvertisedIP, int(host.Port))
-	}
-	return host.String()
-}
-
-// Start listens, opens the store and serves until [Broker.Shutdown]. It waits up to three seconds for registration
-// with the name servers, and keeps trying in the background after that.
-func Start(ctx context.Context, o *Options) (*Broker, error) { return start(ctx, o, New) }
-
-func start(ctx context.Context, o *Options, open func(context.Context, *Options) (*Broker, error)) (*Broker, error) {
-	listeners, err := listen(ctx, o)
-	if err != nil {
-		return nil, err
-	}
-	opts := *o
-	if err := opts.loadHAKeys(); err != nil {
-		return nil, errors.Join(err, closeAll(listeners))
-	}
-	ha := listenHA(ctx, &opts)
-	if tcp, ok := listeners[0].Addr().(*net.TCPAddr); ok {
-		opts.Port = tcp.Port
-	}
-	b, err := open(ctx, &opts)
-	if err != nil {
-		if ha != nil {
-			listeners = append(listeners, ha)
-		}
-		return nil, errors.Join(err, closeAll(listeners))
-	}
-	b.addr = listeners[0].Addr()
-	if tcp, ok := b.addr.(*net.TCPAddr); ok {
-		b.opts.warnUnreachable(tcp.AddrPort().Addr().Unmap(), b.host.Load().Addr)
-	}
-	if ha != nil {
-		b.tasks.Go(func() { b.serveHA(ha) })
-	}
-	for _, l := range listeners {
-		b.serving.Enter()
-		b.own.Go(func() {
-			defer b.serving.Leave()
-			if err := b.serve(context.WithoutCancel(ctx), l); err != nil {
-				b.opts.Logger.Error("listener stopped", "addr", l.Addr().String(), "err", err)
-			}
-		})
-	}
-	b.start.Do(b.startTimers)
-	if !b.follows() { // a follower must be free to lead at once
-		b.registrar.await(ctx)
-	}
-	return b, nil
-}
-
-// vipDistance is the distance from the main port down to the VIP port, which clients 4.0 to 4.4 use.
-const vipDistance = 2
-
-// listen opens the main port and, if enabled, the VIP port.
-func listen(ctx context.Context, o *Options) (listeners []net.Listener, err error) {
-	d, err := o.withDefaults()
-	if err != nil {
-		return nil, err
-	}
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", joinHostPort(d.BindAddress, max(d.Port, 0)))
-	if err != nil {
-		return nil, err
-	}
-	if d.VIP && d.Port > vipDistance {
-		vip, err := lc.Listen(ctx, "tcp", joinHostPort(d.BindAddress, d.Port-vipDistance))
-		if err == nil {
-			return []net.Listener{l, vip}, nil
-		}
-		d.Logger.Warn("cannot open the VIP port: clients 4.0 to 4.4 need vipChannelEnabled=false", "err", err)
-	}
-	return []net.Listener{l}, nil
-}
-
-func closeAll(listeners []net.Listener) error {
-	var errs []error
-	for _, l := range listeners {
-		errs = append(errs, l.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// Addr returns the host:port that [Start] listens on.
-func (b *Broker) Addr() string {
-	if b.addr == nil {
-		return ""
-	}
-	return b.addr.String()
-}
-
 // Store returns the broker's store. Shutdown closes it.
 func (b *Broker) Store() *rocketstore.Store { return b.store }
 
-// Serve handles connections on l and returns nil after [Broker.Shutdown]. If ctx ends first, Serve shuts the broker
-// down at once. Serve closes l. It may be called for several listeners; the first call starts registration and the
-// timers.
-func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
-	if !b.serving.Enter() {
-		return errors.Join(ErrClosed, l.Close())
-	}
-	if tcp, ok := l.Addr().(*net.TCPAddr); ok && b.opts.Port < 0 {
-		b.host.Store(&message.Host{Addr: b.host.Load().Addr, Port: int32(tcp.Port)})
-	}
-	b.start.Do(b.startTimers)
-	err := b.serve(ctx, l)
-	b.serving.Leave()
-	if ctx.Err() != nil {
-		err = errors.Join(err, b.Shutdown(ctx))
-	}
-	return err
-}
-
-func (b *Broker) serve(ctx context.Context, l net.Listener) error {
-	b.opts.Logger.Info("broker listening", "addr", l.Addr().String(), "advertised", b.advertisedAddr())
-	return b.net.Serve(ctx, l)
-}
-
-func joinHostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+// SetTransactionChecks turns transaction checks on or off, starting with the next round.
+func (b *Broker) SetTransactionChecks(on bool) { b.core.SetTransactionChecks(on) }
 
 // Shutdown unregisters, finishes pending requests, stops all goroutines, saves the consumer offsets and closes the
 // store. If ctx ends first, Shutdown aborts the remaining requests and returns the context's error; the store still
@@ -348,26 +171,23 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.serving.End()
 	b.start.Do(func() {}) // no timer starts after this
 	// A member only disconnects: a 4.x name server would unregister whichever broker has id 0 by now.
-	if b.member == nil {
-		b.registrar.unregister(ctx)
+	if !b.inGroup {
+		b.registrar.Unregister(ctx)
 	} else {
-		b.registrar.close() // first, because the rest may wait for a hung disk
+		b.registrar.Close() // first, because the rest may wait for a hung disk
 	}
 	over := context.AfterFunc(ctx, b.cancel) // releases the sends that wait for a worker
-	err := b.net.Shutdown(ctx)
+	err := b.front.Server.Shutdown(ctx)
 	over()
 	b.cancel()
+	b.front.Wait()
 	b.tasks.Wait()
-	b.registrar.close()
+	b.registrar.Close()
 	b.own.Wait()
-	if b.follows() {
+	if err = errors.Join(err, b.core.Close()); b.inGroup {
 		return err
 	}
-	b.disown()
-	if b.term != nil {
-		return errors.Join(err, b.locks.save(b.store))
-	}
-	return errors.Join(err, b.topics.save(), b.groups.save(), b.locks.save(b.store), b.store.SaveConsumerOffsets(), b.closeStore(ctx))
+	return errors.Join(err, b.closeStore(ctx))
 }
 
 // closeStore closes the store, and gives up storeGrace after the end of ctx.
@@ -380,16 +200,14 @@ func (b *Broker) closeStore(ctx context.Context) error {
 
 // startTimers starts registration and the periodic tasks.
 func (b *Broker) startTimers() {
-	b.registrar.start()
-	b.tasks.Go(b.notifyLoop)
+	b.tasks.Go(b.registrar.Run)
+	b.tasks.Go(func() { b.core.Notify(b.ctx) })
 	b.watchDir()
-	b.every(b.opts.ScanEvery, b.opts.ScanEvery, b.closeSilentClients)
-	if !b.follows() {
+	b.every(b.opts.ScanEvery, b.opts.ScanEvery, func() { b.core.CloseSilent(b.opts.ClientTimeout) })
+	if !b.core.Follows() {
 		b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.newSaver())
 	}
-	b.every(time.Second, time.Second, func() { b.meter.sample(time.Now(), &b.counters) })
-	b.every(time.Minute, time.Minute, b.counters.putClasses.endMinute)
-	b.every(flowInterval, flowInterval, func() { b.flows.sample(time.Now()) })
+	b.every(time.Second, time.Second, b.core.Traffic().Tick)
 }
 
 // every runs f after first and then each period until the broker stops.
@@ -402,7 +220,7 @@ func (b *Broker) every(first, period time.Duration, f func()) {
 func (b *Broker) newSaver() func() {
 	failing := false
 	return func() {
-		err := errors.Join(b.topics.saveEdits(), b.groups.saveEdits(), b.store.SaveConsumerOffsets(), b.locks.save(b.store))
+		err := b.core.Save()
 		switch {
 		case err != nil && !failing:
 			b.opts.Logger.Error("cannot save consumer offsets, queue locks, topics or groups; will retry", "err", err)
@@ -410,13 +228,5 @@ func (b *Broker) newSaver() func() {
 			b.opts.Logger.Info("consumer offsets, queue locks, topics and groups are saved again")
 		}
 		failing = err != nil
-	}
-}
-
-// closeSilentClients disconnects clients whose heartbeats have stopped, which removes them from their groups.
-func (b *Broker) closeSilentClients() {
-	for _, c := range b.clients.silent(time.Now().Add(-b.opts.ClientTimeout)) {
-		b.opts.Logger.Warn("closing a client that sends no heartbeats", "peer", c.RemoteAddr())
-		c.Close()
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -184,6 +185,7 @@ func TestATopicStaysCompactedWhenItsTableIsLost(t *testing.T) {
 }
 
 func TestTheNextLeaderKeepsACompactedTopic(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	g := startMemberSet(t)
 	for _, m := range g.members {

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/testport"
@@ -143,6 +144,7 @@ func TestAPowerCutNeverLeavesMessagesOfAnUnlistedTopic(t *testing.T) {
 
 // To its leader, a silent member may be one of an older release.
 func TestAGroupThatCannotRemoveMessagesStillDeletesATopic(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	peers, c := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}, newClient(t)
 	start := func(self, dir string) *broker.Member {

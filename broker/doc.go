@@ -13,7 +13,7 @@
 // A broker starts the store, the network, the timers and registration, in that order, and stops them in reverse.
 // RocketMQ opens the resulting directory as cleanly stopped.
 //
-// If an offset query (14) fails, the broker closes the connection instead of sending an error. Old clients treat any
+// If an offset query fails, the broker closes the connection instead of sending an error. Old clients treat any
 // error as "no offset stored" and skip to the end of the queue.
 //
 // [StartMember] runs a broker as one of a group that survives the loss of a machine.

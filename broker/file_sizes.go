@@ -62,7 +62,7 @@ func (o *Options) resolveOldSizes() {
 // storeExists reports whether the store has a commit log or queues. Opening the store reports unreadable folders.
 func (o *Options) storeExists() (exists bool) {
 	_ = withDir(o.Store.FS, o.Dir, func(fsys mappedfile.FS) error {
-		for _, dir := range []string{logFolder, recovery.QueueDir} {
+		for _, dir := range []string{recovery.CommitLogDir, recovery.QueueDir} {
 			entries, _ := fsys.ReadDir(dir)
 			exists = exists || len(entries) > 0
 		}

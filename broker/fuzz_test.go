@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -22,34 +23,8 @@ func FuzzReadBatch(f *testing.F) {
 		f.Add(req.Body)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if n, err := broker.ReadBatch(b); err == nil {
-			require.LessOrEqual(t, n*22, len(b))
-		}
-	})
-}
-
-func FuzzReadHeartbeat(f *testing.F) {
-	for _, req := range captured(f, remoting.Heartbeat) {
-		f.Add(req.Body)
-	}
-	f.Add([]byte(`{"clientID":1,"consumerDataSet":[{"subscriptionDataSet":[{"codeSet":["x"]}]}]}`))
-	f.Fuzz(func(_ *testing.T, b []byte) { _, _ = broker.ReadHeartbeat(b) })
-}
-
-func FuzzReadLocks(f *testing.F) {
-	f.Add(lockBody("c"))
-	f.Add([]byte(`{"mqSet":[{}]}`))
-	f.Fuzz(func(_ *testing.T, b []byte) { _, _ = broker.ReadLocks(b) })
-}
-
-func FuzzReadStatus(f *testing.F) {
-	f.Add([]byte(`{"consumerTable":{},"messageQueueTable":{{"brokerName":"b","queueId":0,"topic":"T"}:7}}`))
-	f.Add([]byte(`{"messageQueueTable":7}`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if queues, err := broker.ReadStatus(b); err == nil { // it is put into an object of ours
-			again, err := broker.ReadStatus([]byte(`{"messageQueueTable":` + queues + `}`))
-			require.NoError(t, err)
-			require.Equal(t, queues, again)
+		if items, err := batchbody.Decode(b); err == nil {
+			require.LessOrEqual(t, len(items)*22, len(b))
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/properties"
 	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/replica"
@@ -173,7 +174,7 @@ func haAllowedSetting() setting {
 		return strings.Join(words, ",")
 	}, Set: func(o *Options, v string) error {
 		o.HAAllowed = nil
-		for _, word := range splitList(v) {
+		for _, word := range properties.SplitList(v) {
 			p, err := netip.ParsePrefix(word)
 			if ip, ipErr := netip.ParseAddr(word); ipErr == nil {
 				p = netip.PrefixFrom(ip, ip.BitLen())

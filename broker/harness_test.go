@@ -2,12 +2,8 @@ package broker_test
 
 import (
 	"context"
-	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/mqtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -270,31 +267,7 @@ func (p *peer) beat(body []byte) {
 // captured returns the requests with that code of all files of testdata/wire.
 func captured(t testing.TB, code int32) (frames []*remoting.Command) {
 	t.Helper()
-	files, err := filepath.Glob("../testdata/wire/*.json")
-	require.NoError(t, err)
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		var list struct {
-			Frames []struct {
-				Header struct{ Code, Flag int32 }
-				Hex    string
-			}
-		}
-		require.NoError(t, json.Unmarshal(text, &list))
-		for _, f := range list.Frames {
-			if f.Header.Code != code || f.Header.Flag&remoting.FlagResponse != 0 {
-				continue
-			}
-			raw, err := hex.DecodeString(f.Hex)
-			require.NoError(t, err)
-			c, err := remoting.DecodeFrame(raw[4:])
-			require.NoError(t, err)
-			frames = append(frames, c)
-		}
-	}
-	require.NotEmpty(t, frames)
-	return frames
+	return mqtest.Captured(t, "../testdata/wire", code)
 }
 
 var _ net.Listener = (*remoting.Pipe)(nil)

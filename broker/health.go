@@ -6,22 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"time"
-
-	"github.com/rocketstore/rocketstore"
 )
 
 // Ready reports whether the broker serves requests and its store works. A broker with a full disk is ready, so that
 // consumers still reach it.
 func (b *Broker) Ready() bool {
-	return b.serving.Ready() && !b.moved.Load() && unlessDiskFull(b.store.Err()) == nil
-}
-
-// unlessDiskFull returns err, or nil if its cause is a full disk.
-func unlessDiskFull(err error) error {
-	if errors.Is(err, rocketstore.ErrDiskFull) {
-		return nil
-	}
-	return err
+	return b.serving.Ready() && b.core.Healthy()
 }
 
 // watchDir refuses sends while the store's path does not lead to the open store, because the next start would not find
@@ -39,7 +29,7 @@ func (b *Broker) watchDir() {
 	b.every(time.Second, time.Second, func() {
 		now, err := os.Stat(dir)
 		moved := errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(opened, now)
-		switch was := b.moved.Swap(moved); {
+		switch was := b.core.SetMoved(moved); {
 		case moved && !was:
 			b.opts.Logger.Error("the store's folder was removed, moved or unmounted: sends are refused until it is back", "dir", dir)
 		case was && !moved:

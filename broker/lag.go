@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -21,46 +22,18 @@ type Lag struct {
 // [rocketstore.ErrClosed].
 func (b *Broker) Lags(ctx context.Context) ([]Lag, error) {
 	var lags []Lag
-	at, ends := map[[2]string]int{}, map[queueName][2]int64{}
-	for _, p := range b.store.ConsumerOffsets() {
-		if _, known := b.topics.get(p.Topic); !known || systopic.StoreGroup(p.Group) {
-			continue
-		}
-		key := [2]string{p.Group, p.Topic}
-		i, ok := at[key]
-		if !ok {
-			i = len(lags)
-			at[key], lags = i, append(lags, Lag{Group: p.Group, Topic: p.Topic})
-		}
-		queue := queueName{p.Topic, p.QueueID}
-		bounds, ok := ends[queue]
-		if !ok { // a queue may have thousands of groups
-			first, end, err := b.bounds(ctx, p.Topic, p.QueueID)
-			if err != nil {
-				return nil, err
-			}
-			bounds = [2]int64{first, end}
-			ends[queue] = bounds
-		}
-		offset, end := max(p.Offset, bounds[0]), bounds[1]
-		if offset >= end {
-			continue
-		}
-		lags[i].Messages += end - offset
-		if ms := b.storeTime(ctx, queue, offset); ms > 0 {
-			if stored := time.UnixMilli(ms); lags[i].Oldest.IsZero() || stored.Before(lags[i].Oldest) {
-				lags[i].Oldest = stored
-			}
-		}
+	all, err := b.core.Lags(ctx)
+	for _, l := range all {
+		lags = append(lags, Lag(l))
 	}
-	return lags, nil
+	return lags, err
 }
 
 // DeadLetters returns the number of dead letters by group.
 func (b *Broker) DeadLetters(ctx context.Context) (map[string]int64, error) {
 	counts := map[string]int64{}
 	for queue, err := range b.store.Queues(ctx) {
-		if unlessDiskFull(err) != nil {
+		if meta.UnlessDiskFull(err) != nil {
 			return nil, err
 		}
 		if group, ok := strings.CutPrefix(queue.Topic, systopic.DeadLetterPrefix); ok {

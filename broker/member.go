@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -19,7 +21,7 @@ type Member struct {
 	group   *replicated.Member
 	serving atomic.Pointer[Broker]
 	hooks   atomic.Pointer[rocketstore.Options] // the store's callbacks into the newest Broker
-	reach   reach
+	reach   register.Reach
 	done    chan struct{}
 
 	mu      sync.Mutex // held for a whole term; guards the fields below
@@ -38,13 +40,17 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	if err := m.checkCanServe(ctx); err != nil {
 		return nil, err
 	}
+	var findable func() bool
+	if len(opts.NameServers) > 0 {
+		findable = m.reach.Answering
+	}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
 	m.group, err = replicated.Start(ctx, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
 		Store:      m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
-		Findable: m.reach.findable(&opts),
+		Findable: findable,
 	})
 	if err != nil {
 		return nil, err
@@ -122,12 +128,13 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 		if err != nil {
 			return nil, err
 		}
-		b.member, b.term, b.store, b.rules = m.group, t, t.Store(), t.Store().Dialect()
 		m.hooks.Store(b.storeOptions())
-		if err := errors.Join(t.LoadTable(b.topics.file), t.LoadTable(b.groups.file), t.LoadTable(&b.locks.file)); err != nil {
-			return nil, err
+		for _, table := range b.core.Tables() {
+			if err := t.LoadTable(table); err != nil {
+				return nil, err
+			}
 		}
-		return b, b.prepare(ctx)
+		return b, b.prepare(ctx, core.Storage{Store: t.Store(), Member: m.group, Term: t})
 	})
 	if err != nil {
 		return err
@@ -146,8 +153,8 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 // standBy serves as a slave between its terms.
 func (m *Member) standBy() {
 	defer close(m.done)
-	defer m.reach.start(&m.opts)()
-	tick := time.NewTicker(retryFirst / 10)
+	defer m.reach.Start(m.opts.NameServers, m.opts.nameServerClient())()
+	tick := time.NewTicker(time.Second / 10)
 	defer tick.Stop()
 	for {
 		select {
@@ -157,7 +164,7 @@ func (m *Member) standBy() {
 		case <-tick.C:
 			if err := m.updateStandby(); err != nil {
 				m.opts.Logger.Warn("cannot serve as a slave", "err", err)
-				time.Sleep(retryFirst)
+				time.Sleep(time.Second)
 			}
 		}
 	}
@@ -186,9 +193,8 @@ func (m *Member) startStandby(o Options, store *rocketstore.Store) error {
 		if err != nil {
 			return nil, err
 		}
-		b.member, b.store, b.rules = m.group, store, store.Dialect()
 		m.hooks.Store(b.storeOptions())
-		return b, b.prepare(ctx)
+		return b, b.prepare(ctx, core.Storage{Store: store, Member: m.group})
 	})
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/testport"
 )
@@ -54,6 +55,7 @@ func askLoneLeader(t *testing.T, last *remoting.Command, before ...*remoting.Com
 }
 
 func TestALeaderWithoutAMajorityGrantsNoLock(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for name, before := range map[string]*remoting.Command{
 		"new":     {Code: remoting.LockBatchQueues, Body: []byte(`{"consumerGroup":"CG","clientId":"A"}`)},
@@ -65,6 +67,7 @@ func TestALeaderWithoutAMajorityGrantsNoLock(t *testing.T) {
 }
 
 func TestASendWithAnUnknownOutcomeSaysSo(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for range 20 { // on a busy machine, the leader may notice its loss before the send
 		resp := askLoneLeader(t, outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2))

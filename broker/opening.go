@@ -16,10 +16,10 @@ import (
 )
 
 // logOpening logs what recovery did and what the store holds that this broker does not serve. Recovery reports a
-// repair only once, so this log is the only trace of it.
-func (b *Broker) logOpening() {
+// repair only once, so this log is the only trace of it. It returns the topics in tiered storage.
+func (b *Broker) logOpening() (tiered map[string]bool) {
 	log, r := b.opts.Logger, b.store.Report()
-	log.Info("store opened", "dir", b.opts.Dir, "dialect", b.rules.Name, "cleanStop", !r.Unclean,
+	log.Info("store opened", "dir", b.opts.Dir, "dialect", b.store.Dialect().Name, "cleanStop", !r.Unclean,
 		"logStart", r.LogStart, "logEnd", r.LogEnd, "replayed", r.Dispatched)
 	if r.TruncatedAt >= 0 {
 		log.Warn("recovery cut the commit log", "offset", r.TruncatedAt, "bytes", r.CutBytes)
@@ -33,9 +33,15 @@ func (b *Broker) logOpening() {
 	for _, l := range r.Lost {
 		log.Warn("messages are lost", "topic", l.Topic, "queue", l.QueueID, "from", l.From, "to", l.To)
 	}
-	if err := withDir(b.opts.Store.FS, b.opts.Dir, b.logUnreadFiles); err != nil {
+	err := withDir(b.opts.Store.FS, b.opts.Dir, func(fsys mappedfile.FS) error {
+		var uploads string
+		uploads, tiered = b.logTiered(fsys)
+		return b.logUnreadFiles(fsys, uploads)
+	})
+	if err != nil {
 		log.Warn("cannot check the store for unsupported content", "err", err)
 	}
+	return tiered
 }
 
 // withDir calls f with fsys, or with the directory opened for reading if fsys is nil.
@@ -50,9 +56,8 @@ func withDir(fsys mappedfile.FS, dir string, f func(mappedfile.FS) error) error 
 	return errors.Join(f(fsys), fsys.(io.Closer).Close())
 }
 
-func (b *Broker) logUnreadFiles(fsys mappedfile.FS) error {
+func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 	var names []string
-	uploads := b.logTiered(fsys)
 	for _, dir := range []string{".", "config"} {
 		entries, err := fsys.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -73,7 +78,7 @@ func (b *Broker) logUnreadFiles(fsys mappedfile.FS) error {
 // isKnownFile reports whether the broker uses an entry of the store directory or of config/. Backups count as known.
 func isKnownFile(name string) bool {
 	switch name {
-	case logFolder, recovery.QueueDir, recovery.IndexDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile,
+	case recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile,
 		"transaction", "config", "config/topics.json", "config/subscriptionGroup.json",
 		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json",
 		timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile, tiered.MetadataFile, tiered.IndexDir:

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/protect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/timer"
 )
 
 // DefaultPort is the default for Options.Port.
@@ -63,7 +64,7 @@ type Options struct {
 	// ElectionTimeout is how long the leader of a group may be silent. Default 750 ms.
 	ElectionTimeout time.Duration
 
-	// ConfigFile is the .properties file that receives changes made at run time (request 25). Its previous content goes
+	// ConfigFile is the .properties file that receives changes made by tools at run time. Its previous content goes
 	// to FILE.bak. Default: none, and changes last until the broker stops.
 	ConfigFile string
 
@@ -235,7 +236,7 @@ func (o *Options) fillIdentity() {
 	if o.Port = cmp.Or(o.Port, DefaultPort); o.Port > 0 {
 		o.HAPort = cmp.Or(o.HAPort, o.Port+1)
 	}
-	o.Permission = cmp.Or(o.Permission, permRead|permWrite)
+	o.Permission = cmp.Or(o.Permission, config.PermRead|config.PermWrite)
 	o.DefaultTopicQueues = cmp.Or(o.DefaultTopicQueues, 8)
 	o.TraceTopicName = cmp.Or(o.TraceTopicName, systopic.Trace)
 	o.Region = cmp.Or(o.Region, "DefaultRegion")
@@ -282,7 +283,7 @@ func (o *Options) fillTimes() {
 		{&o.ClientTimeout, 120 * time.Second},
 		{&o.ScanEvery, 10 * time.Second},
 		{&o.LockTimeout, time.Minute},
-		{&o.MaxTimerDelay, tenYears},
+		{&o.MaxTimerDelay, time.Duration(timer.MaxDelay) * time.Millisecond},
 		{&o.Idle, 120 * time.Second},
 		{&o.Store.SyncTimeout, 5 * time.Second},
 	} {
@@ -314,7 +315,7 @@ func (o *Options) check() (errs []error) {
 	if o.Port > 65535 {
 		errs = append(errs, fmt.Errorf("port %d is above 65535", o.Port))
 	}
-	if o.Permission&^(permRead|permWrite) != 0 {
+	if o.Permission&^(config.PermRead|config.PermWrite) != 0 {
 		errs = append(errs, fmt.Errorf("permission %d: want 2, 4 or 6", o.Permission))
 	}
 	if o.ACL && o.ACLFile == "" {
@@ -354,4 +355,11 @@ func (o *Options) check() (errs []error) {
 		}
 	}
 	return errs
+}
+
+// nameServerClient returns the options for connections to name servers.
+func (o *Options) nameServerClient() remoting.ClientOptions {
+	c := *cmp.Or(o.Client, &remoting.ClientOptions{})
+	c.TLS, c.Logger, c.OnClose = cmp.Or(o.NameServerTLS, c.TLS), o.Logger, nil
+	return c
 }

@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/properties"
 	"github.com/rocketstore/rocketstore/internal/settings"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 type setting = properties.Setting[Options]
@@ -34,7 +36,7 @@ func supportedSettings() []setting {
 func memberSettings() []setting {
 	return []setting{
 		{Name: "memberPeers", Get: func(o *Options) string { return strings.Join(o.Peers, ",") }, Set: func(o *Options, v string) error {
-			o.Peers = splitList(v)
+			o.Peers = properties.SplitList(v)
 			return nil
 		}},
 		properties.Text("haSecretFile", func(o *Options) *string { return &o.HAProtection.SecretFile }),
@@ -80,7 +82,7 @@ func identitySettings() []setting {
 		haAllowedSetting(),
 		properties.Number("haListenPort", 0, 65535, func(o *Options) *int { return &o.HAPort }),
 		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
-			o.NameServers = splitList(v)
+			o.NameServers = properties.SplitList(v)
 			return nil
 		}},
 		properties.Live(properties.Number("brokerPermission", 2, 6, func(o *Options) *int32 { return &o.Permission })),
@@ -220,12 +222,33 @@ func transactionSettings() []setting {
 	}
 }
 
+func timerSettings() []setting {
+	unless := func(name string, field func(*Options) *bool) setting {
+		return properties.Live(properties.Bool(name, true, field))
+	}
+	return []setting{
+		unless("timerWheelEnable", func(o *Options) *bool { return &o.NoTimers }),
+		unless("recallMessageEnable", func(o *Options) *bool { return &o.NoRecall }),
+		unless("allowRecallWhenBrokerNotWriteable", func(o *Options) *bool { return &o.recallNeedsWrite }),
+		properties.Live(properties.Time("timerMaxDelaySec", time.Second, func(o *Options) *time.Duration { return &o.MaxTimerDelay })),
+	}
+}
+
+func compactionSettings() []setting {
+	return []setting{
+		properties.Bool("enableCompaction", true, func(o *Options) *bool { return &o.noCompaction }),
+		properties.Time("compactionScheduleInternal", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Compaction.Every }),
+		properties.Number("compactionMappedFileSize", 1, 1<<30, func(o *Options) *int64 { return &o.Store.Compaction.SegmentSize }),
+		properties.Number("compactionCqMappedFileSize", 2*compactlog.UnitSize, 1<<28, func(o *Options) *int64 { return &o.Store.Compaction.QueueSegmentSize }),
+	}
+}
+
 // lmqSetting returns enableLmq, which selects the file that holds the progress of all groups.
 func lmqSetting() setting {
 	return setting{Name: "enableLmq", Get: func(o *Options) string {
 		return strconv.FormatBool(o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile)
 	}, Set: func(o *Options, v string) error {
-		on, err := parseSwitch(v)
+		on, err := properties.ParseSwitch(v)
 		if o.Store.ConsumerOffsetsFile = config.ConsumerOffsetsFile; on {
 			o.Store.ConsumerOffsetsFile = config.LMQOffsetsFile
 		}
@@ -233,14 +256,11 @@ func lmqSetting() setting {
 	}}
 }
 
-// logFolder is the commit log's default directory within a store.
-const logFolder = "commitlog"
-
 func defaultLogDir(o *Options) string {
 	if o.Dir == "" {
 		return ""
 	}
-	return filepath.Join(o.Dir, logFolder)
+	return filepath.Join(o.Dir, recovery.CommitLogDir)
 }
 
 // directories returns a setting of comma-separated paths. unset supplies the value to print for an empty list.
@@ -301,7 +321,7 @@ func setForce(o *Options, v string) error {
 // setHours reads a list of hours of the day.
 func setHours(o *Options, v string) error {
 	var hours []int
-	for _, word := range splitList(v) {
+	for _, word := range properties.SplitList(v) {
 		n, err := strconv.Atoi(word)
 		if err != nil || n < 0 || n > 23 {
 			return errors.New("allowed: hours from 00 to 23, separated by ;")
@@ -310,11 +330,6 @@ func setHours(o *Options, v string) error {
 	}
 	o.Store.Retention.Hours = hours
 	return nil
-}
-
-// splitList returns the items of a list that is separated by semicolons, commas or spaces.
-func splitList(v string) []string {
-	return slices.Collect(strings.FieldsFuncSeq(v, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }))
 }
 
 func hoursText(hours []int) string {
@@ -336,7 +351,7 @@ func (o *Options) SetProperties(text string) (unknown []string, err error) {
 		return nil, err
 	}
 	unknown, err = properties.Apply(o, supportedSettings(), text)
-	if dirs := o.Store.LogDirs; len(dirs) == 1 && filepath.Base(dirs[0]) == logFolder {
+	if dirs := o.Store.LogDirs; len(dirs) == 1 && filepath.Base(dirs[0]) == recovery.CommitLogDir {
 		switch home := filepath.Dir(dirs[0]); {
 		case o.Dir == "": // a later source may still set the store directory
 			o.Dir = home

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/testport"
 	"github.com/rocketstore/rocketstore/namesrv"
@@ -74,6 +75,7 @@ func TestRegistrationRecoversSoonAfterTheNetworkHeals(t *testing.T) {
 }
 
 func TestALeaderWithoutANameServerHandsOver(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	names, err := namesrv.New(nil)
 	require.NoError(t, err)

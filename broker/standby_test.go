@@ -10,8 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/broker/internal/remote"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/testport"
 	"github.com/rocketstore/rocketstore/replica"
@@ -167,7 +168,7 @@ func TestAFollowerOnItsClientPort(t *testing.T) {
 	t.Run("refuses every change", func(t *testing.T) {
 		ask(t, pulling{topic: "T", group: "New", flags: 5, commit: 1}.request(), remoting.ServiceNotAvailable)
 		got := map[int32]int32{}
-		for _, code := range broker.RequestCodes() {
+		for _, code := range remote.Codes() {
 			if resp, err := newClient(t).Call(t.Context(), addr, about(code)); err != nil {
 				require.ErrorIs(t, err, remoting.ErrClosed)
 				got[code] = -1
@@ -193,17 +194,8 @@ func TestAFollowerOnItsClientPort(t *testing.T) {
 	})
 }
 
-func TestAFollowerSkipsNothingThatItCannotRead(t *testing.T) {
-	for status, err := range map[rocketstore.GetStatus]error{
-		rocketstore.OffsetTooSmall: nil, rocketstore.MessageWasRemoving: nil, rocketstore.NoMatchedMessage: rocketstore.ErrCorrupt,
-	} {
-		resp := broker.KeepOffset(3, &rocketstore.GetResult{Status: status, Next: 7, Max: 9}, err)
-		require.Equal(t, remoting.ServiceNotAvailable, resp.Code)
-		require.Empty(t, resp.Fields)
-	}
-}
-
 func TestACopyFindsEachLeader(t *testing.T) {
+	longtest.Only(t)
 	g := startMemberSet(t)
 	leader, peers := g.put("T"), slices.Collect(maps.Keys(g.members))
 	follower := peers[(slices.Index(peers, leader)+1)%len(peers)]
@@ -229,6 +221,7 @@ func TestACopyFindsEachLeader(t *testing.T) {
 }
 
 func TestAnUnlockedQueueIsFreeAfterATransfer(t *testing.T) {
+	longtest.Only(t)
 	g := startMemberSet(t)
 	ask := func(code int32, client string) string {
 		req := remoting.NewRequest(code)

@@ -1,14 +1,13 @@
 package broker
 
 import (
-	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/latency"
 )
 
 // Latencies is a histogram. Bucket i counts durations from 2^(i-1) up to 2^i microseconds.
-type Latencies = remoting.Latencies
+type Latencies = latency.Histogram
 
 // Stats is a snapshot of a broker's counters.
 type Stats struct {
@@ -45,44 +44,23 @@ type Stats struct {
 	LogStart, LogEnd int64
 }
 
-// counters holds the live values of Stats.
-type counters struct {
-	sent, sentBytes, sendsRefused, pulled, pulledBytes, busy, denied atomic.Int64
-
-	found, missed          atomic.Int64 // reads of a queue for a pull
-	longestPut, longestGet longest
-	putClasses             putClasses
-
-	puts               remoting.LatencyCounter
-	requests, refusals remoting.CodeCounter
-}
-
-func (f *counters) countRead(found bool, took time.Duration) {
-	if found {
-		f.found.Add(1)
-	} else {
-		f.missed.Add(1)
-	}
-	f.longestGet.add(took)
-}
-
 // Stats returns the current counters.
 func (b *Broker) Stats() Stats {
-	n := b.net.Stats()
+	n, c, t := b.front.Server.Stats(), b.core.Census(), b.core.Traffic()
+	pulled := t.Pulled.Totals()
 	s := Stats{
-		Topics: b.topics.count(), Groups: b.groups.count(), Connections: n.Connections, Accepted: n.Accepted, Refused: n.Refused,
-		FrameErrors: n.FrameErrors, BytesWaiting: n.BytesWaiting,
-		Sent: b.counters.sent.Load(), SentBytes: b.counters.sentBytes.Load(), SendsRefused: b.counters.sendsRefused.Load(), Sends: b.sends.Load(),
-		Pulled: b.counters.pulled.Load(), PulledBytes: b.counters.pulledBytes.Load(), Held: b.held.count.Load(), Busy: b.counters.busy.Load(), Denied: b.counters.denied.Load(),
-		Puts: b.counters.puts.Load(), PutTime: b.counters.puts.Sum(),
-		NameServers: len(b.registrar.servers), Registered: b.registrar.registered(),
+		Topics: c.Topics, Groups: c.Groups, ProducerGroups: c.ProducerGroups, ConsumerGroups: c.ConsumerGroups,
+		Connections: n.Connections, Accepted: n.Accepted, Refused: n.Refused, FrameErrors: n.FrameErrors, BytesWaiting: n.BytesWaiting,
+		Sent: t.Sent.Totals().Messages, SentBytes: t.SentBodies.Load(), SendsRefused: t.SendsRefused.Load(), Sends: c.Sends,
+		Puts: t.Puts.Load(), PutTime: t.Puts.Sum(),
+		Pulled: pulled.Messages, PulledBytes: pulled.Bytes, Held: c.Waiting, Busy: t.Busy.Load(), Denied: t.Denied.Load(),
+		NameServers: len(b.opts.NameServers), Registered: b.registrar.Registered(),
 	}
-	s.ProducerGroups, s.ConsumerGroups = b.clients.counts()
 	s.LogStart, s.LogEnd = b.store.Bounds()
 	for _, f := range b.Followers() {
 		s.Followers++
 		s.FollowerLag = max(s.FollowerLag, s.LogEnd-max(f.From, f.Acknowledged))
 	}
-	s.Requests, s.Refusals = b.counters.requests.Load(), b.counters.refusals.Load()
+	s.Requests, s.Refusals = b.front.Requests.Load(), b.front.Refusals.Load()
 	return s
 }

@@ -57,8 +57,8 @@ func (o *Options) tieredDir() (dir string) {
 	return dir
 }
 
-// logTiered says what becomes of tiered storage, and notes its topics. It returns the entry of the store directory that holds it, if any.
-func (b *Broker) logTiered(store mappedfile.FS) (entry string) {
+// logTiered says what becomes of tiered storage. It returns the entry of the store directory that holds it, if any, and its topics.
+func (b *Broker) logTiered(store mappedfile.FS) (entry string, topics map[string]bool) {
 	const noUploads = "this broker uploads no new messages, and deletes nothing there"
 	log := b.opts.Logger
 	d, err := tiered.Open(store, tiered.Options{Dir: b.opts.tieredDir()})
@@ -66,9 +66,9 @@ func (b *Broker) logTiered(store mappedfile.FS) (entry string) {
 	switch {
 	case d != nil && d.Root() != "":
 		log.Warn("tiered storage is served; "+noUploads, "dir", d.Show(d.Root()), "queues", len(d.Queues()))
-		b.tiered = map[string]bool{}
+		topics = map[string]bool{}
 		for _, q := range d.Queues() {
-			b.tiered[q.Topic] = true
+			topics[q.Topic] = true
 		}
 		if entry = d.Root(); !d.Inside() {
 			entry, _ = filepath.Rel(b.opts.Dir, d.Show(d.Root()))
@@ -80,5 +80,5 @@ func (b *Broker) logTiered(store mappedfile.FS) (entry string) {
 		log.Warn("retention keeps the messages that RocketMQ has yet to upload; set tieredIgnoreUploads=true if it will not return")
 	}
 	entry, _, _ = strings.Cut(filepath.ToSlash(entry), "/")
-	return entry
+	return entry, topics
 }

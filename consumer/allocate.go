@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/share"
 )
 
 // Strategy computes one member's share of a topic's queues. All members of a group must use the same strategy, so that
@@ -37,24 +39,10 @@ func (Average) Name() string { return "AVG" }
 // Allocate implements [Strategy].
 func (Average) Allocate(_, self string, queues []Queue, clients []string) []Queue {
 	k := slices.Index(clients, self)
-	if k < 0 || len(queues) == 0 {
+	if k < 0 {
 		return nil
 	}
-	mod, n := len(queues)%len(clients), 1
-	if len(queues) > len(clients) {
-		n = len(queues) / len(clients)
-		if k < mod {
-			n++
-		}
-	}
-	start := k * n
-	if k >= mod {
-		start += mod
-	}
-	if start >= len(queues) {
-		return nil
-	}
-	return slices.Clone(queues[start : start+min(n, len(queues)-start)])
+	return share.Average(queues, k, len(clients))
 }
 
 // Circle assigns queues round-robin. Java: AllocateMessageQueueAveragelyByCircle.
@@ -64,15 +52,12 @@ type Circle struct{}
 func (Circle) Name() string { return "AVG_BY_CIRCLE" }
 
 // Allocate implements [Strategy].
-func (Circle) Allocate(_, self string, queues []Queue, clients []string) (share []Queue) {
+func (Circle) Allocate(_, self string, queues []Queue, clients []string) []Queue {
 	k := slices.Index(clients, self)
 	if k < 0 {
 		return nil
 	}
-	for i := k; i < len(queues); i += len(clients) {
-		share = append(share, queues[i])
-	}
-	return share
+	return share.Circle(queues, k, len(clients))
 }
 
 // Fixed assigns the listed queues, regardless of other members. Java: AllocateMessageQueueByConfig.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/latency"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -36,7 +37,7 @@ type Stats struct {
 }
 
 // Latencies is a histogram. Bucket i counts durations from 2^(i-1) up to 2^i microseconds.
-type Latencies = remoting.Latencies
+type Latencies = latency.Histogram
 
 // The kinds by which errors are counted.
 const (
@@ -60,7 +61,7 @@ type stats struct {
 	errors                                                   [kinds]atomic.Int64
 	sent, failed, refused, notStored, tries, messages, bytes atomic.Int64
 	checks                                                   atomic.Int64
-	latency                                                  remoting.LatencyCounter
+	latency                                                  latency.Counter
 }
 
 func (s *stats) countStart(mode Mode) { s.begun[mode].Add(1) }

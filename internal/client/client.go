@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/uniqueid"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -38,7 +39,7 @@ type Client struct {
 	id    string
 	rpc   *remoting.Client
 	names *names
-	ids   *IDs
+	ids   *uniqueid.Generator
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -67,7 +68,7 @@ func New(o *Options) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{
-		opts: opts, id: opts.id(), ids: NewIDs(opts.IP), beat: make(chan struct{}, 1),
+		opts: opts, id: opts.id(), ids: uniqueid.New(opts.IP), beat: make(chan struct{}, 1),
 		refreshNow: make(chan struct{}, 1),
 		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
 		handshakes: map[string]chan struct{}{}, followers: map[string]bool{},

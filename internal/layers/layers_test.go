@@ -182,38 +182,52 @@ var table = map[string]layer{
 	"internal/remoting": {[]string{"message", "config", "internal/fastjson"}, above},
 	"internal/protect":  {[]string{"internal/remoting", "internal/fastjson"}, nil},
 	"internal/route":    {[]string{"message", "internal/fastjson"}, above},
-	"internal/client":   {[]string{"internal/remoting", "internal/route", "internal/properties", "internal/fastjson", "message", "dialect"}, above},
+	"internal/client":   {[]string{"internal/uniqueid", "internal/remoting", "internal/route", "internal/properties", "internal/fastjson", "message", "dialect"}, above},
 	"namesrv":           {network, above},
-	"producer":          {network, above},
-	"consumer":          {join(network, "mappedfile"), above}, // for its locks of files
+	"producer":          {join(network, "internal/latency"), above},
+	"consumer":          {join(network, "internal/share", "mappedfile"), above}, // for its locks of files
 	"replica":           {join(network, ".", "internal/progress", "internal/protect", "internal/batchlog", "compactlog", "internal/compactor", "commitlog", "recovery", "mappedfile", "timerlog"), nil},
 	"replicated":        {join(formats, ".", "internal/compactor", "internal/progress", "internal/protect", "replica", "recovery", "internal/mend", "internal/derive", "mappedfile", "internal/tiered", "message", "config", "replicated/internal/raftdir"), []string{raft, hclog, xsys}},
 
 	"replicated/internal/raftdir": {[]string{"internal/mend", "mappedfile"}, []string{raft, raftWAL, hclog}},
 
-	"broker":                   {join(network, ".", "internal/progress", "internal/protect", "replica", "replicated", "recovery", "mappedfile", "internal/tiered", "compactlog", "internal/compactor", "commitlog", "internal/keeper", "internal/recall", "internal/timer", "internal/timerindex", "timerlog"), join(above, yaml)},
-	"rocketstoretest":          {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
-	"examples/embedding":       {[]string{"public"}, nil},
-	"examples/eventlog":        {[]string{"public"}, nil},
-	"examples/workqueue":       {[]string{"public"}, nil},
-	"internal/storetest":       {nil, below},
-	"internal/faults":          {nil, []string{"github.com/anishathalye/porcupine", xsys}},
-	"internal/simulation":      {},
-	"bench":                    {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                 {[]string{"public", "internal/compactor", "internal/erase", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/beyond", "internal/tiered", "internal/transfer", "internal/pending", "internal/resend", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
-	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
-	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, nil},
-	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},
-	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
-	"internal/reporttest":      {[]string{".", "inspect", "message", "report", "internal/golden"}, []string{"github.com/stretchr/testify"}},
-	"internal/testport":        {},
-	"internal/longtest":        {},
-	"internal/layers":          {},
-	"internal/planted":         {[]string{"inspect"}, nil},                                                                            // only test files import it
-	"internal/gapped":          {[]string{"public", "internal/golden", "internal/transfer"}, []string{"github.com/stretchr/testify"}}, // only test files import it
-	"internal/torn":            {[]string{"public", "internal/golden"}, []string{"github.com/stretchr/testify"}},                      // only test files import it
-	"internal/released":        {},                                                                                                    // only test files import it
-	"internal/released/stores": {[]string{"public"}, nil},
+	"broker":                    {[]string{".", "broker/internal/acl", "broker/internal/admission", "broker/internal/core", "broker/internal/meta", "broker/internal/refusal", "broker/internal/register", "broker/internal/remote", "compactlog", "config", "internal/compactor", "internal/latency", "internal/properties", "internal/protect", "internal/remoting", "internal/route", "internal/settings", "internal/tiered", "internal/timer", "mappedfile", "message", "recovery", "replica", "replicated", "timerlog"}, nil},
+	"broker/internal/acl":       {[]string{"internal/properties", "message"}, []string{yaml}},
+	"broker/internal/admission": {[]string{"broker/internal/refusal"}, nil},
+	"broker/internal/clients":   {[]string{".", "internal/filter"}, nil},
+	"broker/internal/core":      {[]string{".", "broker/internal/acl", "broker/internal/admission", "broker/internal/clients", "broker/internal/locks", "broker/internal/meta", "broker/internal/rates", "broker/internal/refusal", "broker/internal/waiting", "commitlog", "compactlog", "config", "dialect", "internal/compactor", "internal/filter", "internal/keeper", "internal/progress", "internal/recall", "internal/share", "internal/timer", "internal/timerindex", "internal/uniqueid", "mappedfile", "message", "recovery", "replicated"}, nil},
+	"broker/internal/locks":     {[]string{".", "broker/internal/meta", "config"}, nil},
+	"broker/internal/meta":      {[]string{".", "broker/internal/refusal", "compactlog", "config", "internal/compactor"}, nil},
+	"broker/internal/rates":     {[]string{"internal/latency"}, nil},
+	"broker/internal/refusal":   {},
+	"broker/internal/register":  {[]string{"broker/internal/meta", "config", "internal/remoting", "internal/route"}, nil},
+	"broker/internal/remote":    {[]string{".", "broker/internal/acl", "broker/internal/admission", "broker/internal/clients", "broker/internal/core", "broker/internal/meta", "broker/internal/rates", "broker/internal/refusal", "broker/internal/register", "config", "internal/fastjson", "internal/filter", "internal/properties", "internal/remoting", "internal/route", "mappedfile", "message", "timerlog"}, nil},
+	"broker/internal/waiting":   {[]string{"internal/filter"}, nil},
+	"internal/latency":          {},
+	"internal/share":            {},
+	"internal/uniqueid":         {},
+	"rocketstoretest":           {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
+	"examples/embedding":        {[]string{"public"}, nil},
+	"examples/eventlog":         {[]string{"public"}, nil},
+	"examples/workqueue":        {[]string{"public"}, nil},
+	"internal/storetest":        {nil, below},
+	"internal/faults":           {nil, []string{"github.com/anishathalye/porcupine", xsys}},
+	"internal/simulation":       {},
+	"bench":                     {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
+	"storectl":                  {[]string{"public", "internal/compactor", "internal/erase", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/beyond", "internal/tiered", "internal/transfer", "internal/pending", "internal/resend", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
+	"internal/golden":           {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
+	"internal/mqtest":           {[]string{"internal/remoting", "internal/route"}, []string{"github.com/stretchr/testify"}},
+	"internal/coldstore":        {[]string{".", "commitlog", "message"}, []string{xsys}},
+	"internal/largestore":       {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
+	"internal/reporttest":       {[]string{".", "inspect", "message", "report", "internal/golden"}, []string{"github.com/stretchr/testify"}},
+	"internal/testport":         {},
+	"internal/longtest":         {},
+	"internal/layers":           {},
+	"internal/planted":          {[]string{"inspect"}, nil},                                                                            // only test files import it
+	"internal/gapped":           {[]string{"public", "internal/golden", "internal/transfer"}, []string{"github.com/stretchr/testify"}}, // only test files import it
+	"internal/torn":             {[]string{"public", "internal/golden"}, []string{"github.com/stretchr/testify"}},                      // only test files import it
+	"internal/released":         {},                                                                                                    // only test files import it
+	"internal/released/stores":  {[]string{"public"}, nil},
 
 	// Only test files import it.
 	"internal/service/servicetest": {join(forServices, "recovery", "dialect", "mappedfile/memfs"), []string{"github.com/stretchr/testify"}},

@@ -1,0 +1,63 @@
+package admission
+
+import (
+	"sync/atomic"
+)
+
+// Conn is a connection whose responses count toward the limit.
+type Conn interface {
+	// Hold adds to the bytes that are reserved for the connection, and returns their sum.
+	Hold(bytes int64) int64
+	// Waiting returns the bytes in its buffer.
+	Waiting() int64
+}
+
+// Responses limits the memory of responses that clients have not read yet.
+type Responses struct {
+	Limit    int64
+	Buffered func() int64 // the bytes in the buffers of all connections
+
+	making atomic.Int64 // bytes of responses being built
+	stuck  atomic.Int64 // bytes of responses that wait for room in a buffer
+}
+
+const (
+	// A connection without a backlog may reserve 1/connShare of the limit, or one response of any size, despite slow
+	// readers.
+	connShare = 16
+	// normalBacklog is the backlog, in bytes, that is normal for a healthy reader: data it has received but that is not yet
+	// counted as written.
+	normalBacklog = 256 << 10
+)
+
+// Reserve reserves bytes for a response, in addition to those it already has. It returns false if responses would use
+// too much memory. Unread responses count only against connections with a backlog, so a slow reader cannot starve the
+// others.
+func (r *Responses) Reserve(c Conn, bytes, already int64) bool {
+	making, here := r.making.Add(bytes), c.Hold(bytes)
+	if making <= r.Limit {
+		reads := c.Waiting() <= normalBacklog && (here == bytes+already || here <= r.Limit/connShare)
+		if reads || making+r.stuck.Load()+r.Buffered() <= r.Limit {
+			return true
+		}
+	}
+	r.Release(c, bytes)
+	return false
+}
+
+// Release reverses Reserve.
+func (r *Responses) Release(c Conn, bytes int64) {
+	r.making.Add(-bytes)
+	c.Hold(-bytes)
+}
+
+// Send calls write, which may wait for room in the connection's buffer, and then releases the reserved bytes.
+func (r *Responses) Send(c Conn, reserved int64, write func() error) error {
+	r.stuck.Add(reserved)
+	r.making.Add(-reserved)
+	defer func() {
+		r.stuck.Add(-reserved)
+		c.Hold(-reserved)
+	}()
+	return write()
+}

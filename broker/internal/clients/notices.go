@@ -1,0 +1,153 @@
+package clients
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+// Notices tracks the consumer groups whose clients must hear of a change. [Notices.Run] tells them.
+type Notices struct {
+	registry *Registry
+	log      *slog.Logger
+	senders  sync.WaitGroup // of the late notices
+	changed  chan struct{}  // holds one token when a group has changed
+
+	mu     sync.Mutex
+	groups map[string]*groupNotice
+	late   map[lateNotice]struct{} // notices that wait for room in a connection's buffer
+}
+
+// groupNotice is the notification state of one group.
+type groupNotice struct {
+	changed bool      // since the last notice
+	next    time.Time // the earliest time for the next notice
+}
+
+type lateNotice struct {
+	session Session
+	group   string
+}
+
+// NewNotices returns the notices for the clients of a registry.
+func NewNotices(r *Registry, log *slog.Logger) *Notices {
+	return &Notices{registry: r, log: log, changed: make(chan struct{}, 1), groups: map[string]*groupNotice{}, late: map[lateNotice]struct{}{}}
+}
+
+// Add notes that a group has changed.
+func (n *Notices) Add(group string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.groups[group] == nil {
+		n.groups[group] = &groupNotice{}
+	}
+	n.groups[group].changed = true
+	select {
+	case n.changed <- struct{}{}:
+	default:
+	}
+}
+
+// due returns the groups to notify now.
+func (n *Notices) due(now time.Time) (groups []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for group, g := range n.groups {
+		switch {
+		case now.Before(g.next):
+		case g.changed:
+			g.changed = false
+			groups = append(groups, group)
+		default:
+			delete(n.groups, group)
+		}
+	}
+	return groups
+}
+
+// pause delays a group's next notice.
+func (n *Notices) pause(group string, until time.Time) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.groups[group].next = until
+}
+
+// wait returns the time until the next pause ends, or false if no group is paused.
+func (n *Notices) wait(now time.Time) (wait time.Duration, ok bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, g := range n.groups {
+		if left := g.next.Sub(now); !ok || left < wait {
+			wait, ok = left, true
+		}
+	}
+	return wait, ok
+}
+
+// addLate records a waiting notice. It returns false if the same notice is already waiting.
+func (n *Notices) addLate(l lateNotice) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_, there := n.late[l]
+	n.late[l] = struct{}{}
+	return !there
+}
+
+func (n *Notices) removeLate(l lateNotice) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.late, l)
+}
+
+const (
+	// noticePause is a group's pause per notified client. Every client fetches the member list after a notice, so the
+	// work is quadratic. Changes during the pause share one notice.
+	noticePause = 2 * time.Millisecond
+	// NoticeTimeout limits how long one notice may wait for a client that does not read.
+	NoticeTimeout = 3 * time.Second
+)
+
+// Run sends the notices until ctx ends.
+func (n *Notices) Run(ctx context.Context) {
+	defer n.senders.Wait()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-n.changed:
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+		for _, group := range n.due(time.Now()) {
+			sessions := n.registry.sessions(group)
+			for _, c := range sessions {
+				n.send(ctx, c, group)
+			}
+			n.pause(group, time.Now().Add(time.Duration(len(sessions))*noticePause))
+		}
+		if wait, ok := n.wait(time.Now()); ok {
+			timer.Reset(wait)
+		}
+	}
+}
+
+// send sends a notice without waiting. If the session's buffer is full, one goroutine waits for room.
+func (n *Notices) send(ctx context.Context, s Session, group string) {
+	now, cancel := context.WithCancel(ctx)
+	cancel()
+	late := lateNotice{s, group}
+	if err := s.GroupChanged(now, group); !errors.Is(err, context.Canceled) || !n.addLate(late) {
+		return
+	}
+	n.senders.Go(func() {
+		defer n.removeLate(late)
+		soon, cancel := context.WithTimeout(ctx, NoticeTimeout)
+		defer cancel()
+		if err := s.GroupChanged(soon, group); err != nil {
+			n.log.Debug("notice not sent", "group", group, "peer", s.RemoteAddr(), "err", err)
+		}
+	})
+}

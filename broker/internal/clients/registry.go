@@ -1,0 +1,217 @@
+package clients
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// MaxGroups limits the groups that one session may join.
+const MaxGroups = 1 << 12
+
+// consumerGroup is the connected part of a consumer group.
+type consumerGroup struct {
+	kind, model, from string
+	members           map[Session]*Member
+	subscriptions     map[string]*Subscription // by topic; replaced, never modified
+	size              int64                    // estimated bytes of the subscriptions
+	list              atomic.Pointer[[]byte]   // cache of MemberList; nil after the members change
+}
+
+// Registry holds the connected clients by group.
+type Registry struct {
+	mu        sync.RWMutex
+	producers map[string]map[Session]*Member
+	counted   map[Session]int // the number of groups of each connection
+	size      int64           // estimated bytes of all subscriptions
+	turns     map[string]int  // the next producer to check, by group
+	consumers map[string]*consumerGroup
+}
+
+// NewRegistry returns a registry without clients.
+func NewRegistry() *Registry {
+	return &Registry{producers: map[string]map[Session]*Member{}, counted: map[Session]int{}, turns: map[string]int{}, consumers: map[string]*consumerGroup{}}
+}
+
+// JoinProducer records a producer's heartbeat. A connection may join at most MaxGroups groups.
+func (r *Registry) JoinProducer(group string, m Member) {
+	c := m.Session
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	members := r.producers[group]
+	if _, there := members[c]; !there && (len(group) > maxProducerGroup || !r.count(c)) {
+		return
+	}
+	if members == nil {
+		members = map[Session]*Member{}
+		r.producers[strings.Clone(group)] = members
+	}
+	members[c] = &m
+}
+
+// maxProducerGroup limits a producer group's name, in bytes. Clients allow 255 characters.
+const maxProducerGroup = 1 << 10
+
+// count counts one more group for a connection. It returns false at the limit.
+func (r *Registry) count(c Session) bool {
+	if r.counted[c] >= MaxGroups {
+		return false
+	}
+	r.counted[c]++
+	return true
+}
+
+// uncount reverses count.
+func (r *Registry) uncount(c Session) {
+	if r.counted[c]--; r.counted[c] == 0 {
+		delete(r.counted, c)
+	}
+}
+
+// maxSubscribed limits the memory of all subscriptions, in bytes.
+const maxSubscribed = 64 << 20
+
+var errTooManySubscriptions = errors.New("too many groups or subscriptions")
+
+// JoinConsumer records a consumer's heartbeat and subscriptions. It reports whether a member joined or the set of
+// topics changed. If a limit would be exceeded, it returns an error and changes nothing.
+func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error) {
+	c := m.Session
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	g, size := r.consumers[h.Group], h.size()
+	if g == nil {
+		g = &consumerGroup{members: map[Session]*Member{}}
+	}
+	if h.Unchanged {
+		size = g.size
+	}
+	before, there := g.members[c]
+	if size > g.size && r.size+size-g.size > maxSubscribed || !there && !r.count(c) {
+		return false, fmt.Errorf("group %s: %w", h.Group, errTooManySubscriptions)
+	}
+	r.consumers[h.Group] = g
+	r.size, g.size = r.size+size-g.size, size
+	g.kind, g.model, g.from = h.Kind, h.Model, h.From
+	changed = !there
+	if !there || before.ID != m.ID {
+		g.list.Store(nil)
+	}
+	g.members[c] = &m
+	if h.Unchanged {
+		return changed, nil
+	}
+	next := make(map[string]*Subscription, len(h.Subscriptions))
+	for topic, s := range h.Subscriptions {
+		before := g.subscriptions[topic]
+		if before == nil {
+			changed = true
+		} else if before.Version > s.Version {
+			s = before
+		}
+		next[topic] = s
+	}
+	for topic := range g.subscriptions {
+		if next[topic] == nil {
+			changed = true
+		}
+	}
+	g.subscriptions = next
+	return changed, nil
+}
+
+// LeaveProducer removes a session from a producer group.
+func (r *Registry) LeaveProducer(group string, c Session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if members := r.producers[group]; members != nil {
+		r.dropProducer(group, members, c)
+	}
+}
+
+func (r *Registry) dropProducer(group string, members map[Session]*Member, c Session) {
+	if _, there := members[c]; there {
+		r.uncount(c)
+	}
+	if delete(members, c); len(members) == 0 {
+		delete(r.producers, group)
+		delete(r.turns, group)
+	}
+}
+
+// LeaveConsumer removes a session from a consumer group, and reports whether it was a member.
+func (r *Registry) LeaveConsumer(group string, c Session) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.dropConsumer(group, c)
+}
+
+func (r *Registry) dropConsumer(group string, c Session) bool {
+	g := r.consumers[group]
+	if g == nil || g.members[c] == nil {
+		return false
+	}
+	r.uncount(c)
+	g.list.Store(nil)
+	if delete(g.members, c); len(g.members) == 0 {
+		r.size -= g.size
+		delete(r.consumers, group)
+	}
+	return true
+}
+
+// Lost removes a connection from all groups and returns the consumer groups that it left.
+func (r *Registry) Lost(c Session) (groups []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for group, members := range r.producers {
+		r.dropProducer(group, members, c)
+	}
+	for group := range r.consumers {
+		if r.dropConsumer(group, c) {
+			groups = append(groups, group)
+		}
+	}
+	slices.Sort(groups)
+	return groups
+}
+
+// Silent returns the connections without a heartbeat since the given time.
+func (r *Registry) Silent(since time.Time) []Session {
+	last := map[Session]time.Time{}
+	note := func(members map[Session]*Member) {
+		for c, m := range members {
+			if m.Seen.After(last[c]) {
+				last[c] = m.Seen
+			}
+		}
+	}
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, members := range r.producers {
+		note(members)
+	}
+	for _, g := range r.consumers {
+		note(g.members)
+	}
+	var silent []Session
+	for c, seen := range last {
+		if seen.Before(since) {
+			silent = append(silent, c)
+		}
+	}
+	slices.SortFunc(silent, func(a, b Session) int { return cmp.Compare(a.RemoteAddr(), b.RemoteAddr()) })
+	return silent
+}
+
+// Counts returns the numbers of connected groups.
+func (r *Registry) Counts() (producers, consumers int) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return len(r.producers), len(r.consumers)
+}

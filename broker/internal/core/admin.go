@@ -1,0 +1,100 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
+)
+
+// Admin holds the operations on the broker as a whole.
+type Admin struct {
+	*state
+	configuring sync.Mutex
+}
+
+// View returns the broker's status, which every account may read.
+func (c *Admin) View(ctx context.Context, who *Caller) (*View, error) {
+	if err := c.admit(ctx, who, anyAccount().readOnly()); err != nil {
+		return nil, err
+	}
+	return &View{c.state, c.store, c.clients}, nil
+}
+
+// Configure applies the text of some properties, all or none.
+func (c *Admin) Configure(ctx context.Context, who *Caller, properties string) error {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return err
+	}
+	c.configuring.Lock()
+	defer c.configuring.Unlock()
+	changed, err := c.host.Reconfigure(properties)
+	if err != nil {
+		return err
+	}
+	was := c.current.Swap(changed)
+	c.audit(who, "configuration changed", "properties", strings.TrimSpace(properties))
+	if err := c.addSystemTopics(); err != nil { // adds or removes TBW102
+		return err
+	}
+	if changed.Permission != was.Permission {
+		err = c.topics.Touch()
+	}
+	c.host.TopicsChanged()
+	return err
+}
+
+// Expire applies the retention rules now, at any hour.
+func (c *Admin) Expire(ctx context.Context, who *Caller) error {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return err
+	}
+	gone, err := c.store.Expire(ctx, rocketstore.ExpireOptions{})
+	if err != nil {
+		return err
+	}
+	c.audit(who, "queues cleaned", "files", len(gone.Files), "queues", len(gone.Queues))
+	return nil
+}
+
+// Rules returns the access rules with their secret keys. They must not be changed.
+func (c *Admin) Rules(ctx context.Context, who *Caller) (*acl.Rules, acl.Version, error) {
+	if err := c.admit(ctx, who, administrator().readOnly()); err != nil {
+		return nil, acl.Version{}, err
+	}
+	if c.acl == nil {
+		return nil, acl.Version{}, errNoACL
+	}
+	return c.currentRules(), c.acl.Version(), nil
+}
+
+var errNoACL = errors.New("access control is off: start the broker with aclEnable=true and aclFile")
+
+// RulesEdit is a change of the access rules.
+type RulesEdit struct {
+	File   string // the file that the caller means; may be empty
+	Entry  string // what changes, for the log
+	Change func(*acl.Rules) error
+}
+
+// EditRules saves a change of the access rules and puts it into force.
+func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) error {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return err
+	}
+	if c.acl == nil {
+		return errNoACL
+	}
+	if path := c.acl.Version().Path; e.File != "" && e.File != path {
+		return fmt.Errorf("this broker has only one file of access rules: %s", path)
+	}
+	if err := c.acl.Edit(e.Change); err != nil {
+		return err
+	}
+	c.audit(who, "access rules changed", "entry", e.Entry)
+	return nil
+}

@@ -1,0 +1,111 @@
+package core
+
+import (
+	"context"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/rates"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// Groups are the operations on the settings of consumer groups.
+type Groups struct{ *state }
+
+// Save creates or updates all groups, or none if one is invalid.
+func (c *Groups) Save(ctx context.Context, who *Caller, list []*config.Group) error {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return err
+	}
+	for _, g := range list {
+		if err := meta.CheckGroup(g); err != nil {
+			return err
+		}
+	}
+	if err := c.groups.Put(list); err != nil {
+		return err
+	}
+	for _, g := range list {
+		c.audit(who, "group saved", "group", g.Name, "enabled", g.ConsumeEnable, "retries", g.RetryMaxTimes)
+	}
+	return nil
+}
+
+// Delete removes a group, and optionally its offsets.
+func (c *Groups) Delete(ctx context.Context, who *Caller, name string, offsets bool) error {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return err
+	}
+	if _, err := c.groups.Remove(name); err != nil {
+		return err
+	}
+	c.traffic.Forget(func(k rates.Key) bool { return k.Group == name })
+	if offsets {
+		c.store.ForgetConsumerOffsets(func(_, group string) bool { return group == name })
+	}
+	c.audit(who, "group deleted", "group", name, "offsets", offsets)
+	return nil
+}
+
+// Read calls read with a group's settings, which read must neither change nor keep. As in RocketMQ, it creates a missing
+// group if automatic creation is on.
+func (c *Groups) Read(ctx context.Context, who *Caller, name string, read func(*config.Group)) (err error) {
+	if err := c.admit(ctx, who, memberOf(name).readOnly()); err != nil {
+		return err
+	}
+	if _, _, err := c.findGroup(name); err != nil {
+		return err
+	}
+	c.groups.Read(func(file *config.SubscriptionGroups) {
+		if g, ok := file.Table.Get(name); ok {
+			read(g)
+		} else {
+			err = refusal.NoGroup.Errorf("subscription group [%s] does not exist", name)
+		}
+	})
+	return err
+}
+
+// Topics returns the topics in which a group has offsets.
+func (c *Groups) Topics(ctx context.Context, who *Caller, name string) ([]string, error) {
+	if err := c.admit(ctx, who, memberOf(name).readOnly()); err != nil {
+		return nil, err
+	}
+	return c.store.ConsumedTopics(name), nil
+}
+
+// MayPull reports whether a group may read a topic. Unless set is nil, it changes that first.
+func (c *Groups) MayPull(ctx context.Context, who *Caller, group, topic string, set *bool) (bool, error) {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return false, err
+	}
+	if set != nil {
+		if err := c.groups.SetMayPull(strings.Clone(group), strings.Clone(topic), *set); err != nil {
+			return false, err
+		}
+		c.audit(who, "group permission changed", "group", group, "topic", topic, "readable", *set)
+	}
+	return c.groups.MayPull(group, topic), nil
+}
+
+// checkGroup refuses a group that cannot have offsets. An existing group keeps working, whatever its name.
+func (c *state) checkGroup(name string) error {
+	err := naming.CheckGroup(name)
+	if err == nil || !systopic.StoreGroup(name) && (!c.groups.Lacks(name) || len(c.store.ConsumedTopics(name)) > 0) {
+		return nil
+	}
+	return refusal.Invalid.Errorf("%v", err)
+}
+
+// findGroup returns a group, which it creates if that is allowed. A follower only assumes the settings of a new group.
+func (c *state) findGroup(name string) (meta.Group, bool, error) {
+	auto := !c.settings().NoAutoGroups
+	g, known, err := c.groups.Find(name, auto && !c.follows())
+	if !known && auto && c.follows() && meta.ValidGroup(name) {
+		return meta.DefaultGroup(), true, nil
+	}
+	return g, known, err
+}

@@ -1,0 +1,116 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/share"
+)
+
+// LockRequest names the queues that an ordered consumer wants or gives back.
+type LockRequest struct {
+	Group, Client string
+	Queues        []meta.BrokerQueue
+}
+
+// Lock locks or renews queues, and returns those that the client now holds. It ignores unknown queues, so that clients cannot
+// fill memory with names.
+func (c *Members) Lock(ctx context.Context, who *Caller, l *LockRequest) ([]meta.BrokerQueue, error) {
+	if err := c.admit(ctx, who, memberOf(l.Group)); err != nil {
+		return nil, err
+	}
+	var known []meta.BrokerQueue
+	_, ok, err := c.groups.Find(l.Group, !c.settings().NoAutoGroups)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range l.Queues {
+		if t, there := c.topics.Get(q.Topic); ok && there && q.ID >= 0 && q.ID < max(t.ReadQueues, t.WriteQueues) {
+			known = append(known, q)
+		}
+	}
+	var got []meta.BrokerQueue
+	if len(known) > 0 {
+		got = c.locks.Acquire(strings.Clone(l.Group), strings.Clone(l.Client), known, time.Now())
+		if err := c.confirmLocks(l.Group); err != nil {
+			return nil, refusal.Invalid.Errorf("no lock is granted or renewed: %v", err)
+		}
+	}
+	return got, nil
+}
+
+// confirmLocks saves the locks, and returns an error if they must not be granted. A member also asks a majority whether it
+// still leads, because a renewal saves nothing.
+func (c *Members) confirmLocks(group string) error {
+	err := c.locks.Save(c.store)
+	switch {
+	case c.term != nil && err == nil:
+		return c.term.Verify()
+	case c.term != nil:
+		return err
+	case err != nil: // a full disk must not keep the group from consuming
+		c.log.Error("queue locks not written: another client may get them after a restart", "group", group, "err", err)
+	}
+	return nil
+}
+
+// Unlock releases the queues that the client holds.
+func (c *Members) Unlock(ctx context.Context, who *Caller, l *LockRequest) error {
+	if err := c.admit(ctx, who, memberOf(l.Group)); err != nil {
+		return err
+	}
+	c.locks.Release(l.Group, l.Client, l.Queues)
+	if c.term != nil { // otherwise the next leader would restore the locks
+		return c.locks.Save(c.store)
+	}
+	return nil
+}
+
+// AssignmentRequest asks for a consumer's queues, or sets how a group gets its messages. The values are spelled as in RocketMQ.
+type AssignmentRequest struct{ Topic, Group, Client, Strategy, Model, Mode string }
+
+// SetMode sets a group's way to consume a topic. PULL is the only mode, so there is nothing to save.
+func (c *Members) SetMode(ctx context.Context, who *Caller, a *AssignmentRequest) error {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return err
+	}
+	if _, ok := c.topics.Get(a.Topic); !ok {
+		return refusal.NoTopic.Errorf("topic[%s] not exist", a.Topic)
+	}
+	if cmp.Or(a.Mode, "PULL") != "PULL" {
+		return fmt.Errorf("consume mode %q is not supported: want PULL", a.Mode)
+	}
+	return nil
+}
+
+// Assign returns a consumer's share of a topic's queues on all brokers: the same that the client would compute itself.
+func (c *Members) Assign(ctx context.Context, who *Caller, a *AssignmentRequest) ([]meta.BrokerQueue, error) {
+	if err := c.admit(ctx, who, readerOf(a.Topic).in(a.Group)); err != nil {
+		return nil, err
+	}
+	queues, alone, err := c.host.QueuesOf(ctx, a.Topic)
+	if t, ok := c.topics.Get(a.Topic); ok && alone {
+		queues = meta.ReadableQueues(c.settings().Name, a.Topic, t.ReadQueues, t.Perm)
+	}
+	if err != nil || a.Model == "BROADCASTING" {
+		return queues, err
+	}
+	_, members := c.clients.Consumers(a.Group)
+	members = slices.CompactFunc(members, func(x, y clients.Member) bool { return x.ID == y.ID })
+	switch i := slices.IndexFunc(members, func(m clients.Member) bool { return m.ID == a.Client }); {
+	case i < 0:
+		return nil, nil
+	case a.Strategy == "AVG":
+		return share.Average(queues, i, len(members)), nil
+	case a.Strategy == "AVG_BY_CIRCLE":
+		return share.Circle(queues, i, len(members)), nil
+	}
+	return nil, fmt.Errorf("strategy %q is not supported: want AVG or AVG_BY_CIRCLE, or clientRebalance=true", a.Strategy)
+}

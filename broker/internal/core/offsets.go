@@ -1,0 +1,146 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/keeper"
+	"github.com/rocketstore/rocketstore/internal/progress"
+)
+
+// Offsets are the operations on the progress of consumer groups.
+type Offsets struct{ *state }
+
+// Committed returns where a group goes on in a queue. Without a committed offset, it returns the start if the whole queue is in
+// memory, unless strict is set. Otherwise ok is false, and the client uses its configured start.
+func (c *Offsets) Committed(ctx context.Context, who *Caller, group string, q meta.Queue, strict bool) (offset int64, ok bool, err error) {
+	if err := c.admit(ctx, who, readerOf(q.Topic).in(group)); err != nil {
+		return 0, false, err
+	}
+	if offset, ok = c.store.ConsumerOffset(q.Topic, group, q.ID); ok || strict {
+		return offset, ok, nil
+	}
+	if offset, err = keeper.Of(c.store).Origin(q.Topic, q.ID); err != nil { // RocketMQ restarts a deleted topic at 0
+		return 0, false, err
+	}
+	ok, err = c.wholeQueueInMemory(ctx, q.Topic, q.ID, offset)
+	return offset, ok, err
+}
+
+// wholeQueueInMemory reports whether a queue is empty, or starts at its origin with a message that counts as in memory.
+func (c *Offsets) wholeQueueInMemory(ctx context.Context, topic string, id int32, origin int64) (bool, error) {
+	res, err := c.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: origin, Max: 1})
+	if errors.Is(err, rocketstore.ErrCorrupt) {
+		return false, nil
+	}
+	if errors.Is(err, rocketstore.ErrDiskFull) { // the queue is empty so far
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer res.Release()
+	switch res.Status {
+	case rocketstore.NoMatchedLogicQueue, rocketstore.NoMessageInQueue, rocketstore.OffsetOverflowOne:
+		return true, nil
+	case rocketstore.Found:
+		_, end := c.store.Bounds()
+		first, whole := res.Records[0].PhysicalOffset, res.Min == origin
+		if c.isArchived(topic) { // as in RocketMQ, the commit log decides
+			first, whole = compactor.Of(c.store).Original(topic, id, origin)
+		}
+		return whole && end-first <= c.settings().Memory/100*int64(c.settings().MemoryRatio), nil
+	}
+	return false, nil
+}
+
+// CommitRequest is a group's new offset in one queue.
+type CommitRequest struct {
+	Group string
+	meta.Queue
+	Offset      int64
+	Unconfirmed bool // the client waits for no answer, so a leader need not wait for a majority
+}
+
+// Commit stores a group's offset.
+func (c *Offsets) Commit(ctx context.Context, who *Caller, r CommitRequest) error {
+	group, topic, id, offset := r.Group, r.Topic, r.ID, r.Offset
+	if err := c.admit(ctx, who, readerOf(topic).in(group)); err != nil {
+		return err
+	}
+	defer c.uses.enter(topic).RUnlock()
+	t, ok := c.topics.Get(topic)
+	switch {
+	case !ok: // unknown topics would fill the offsets file
+		return refusal.NoTopic.Errorf("topic[%s] not exist, apply first please!", topic)
+	case id < 0, id >= max(t.ReadQueues, t.WriteQueues), offset < 0:
+		return refusal.Invalid.Errorf("offset %d of queue %d, group %q: not one of the topic's queues", offset, id, group)
+	}
+	if err := c.checkGroup(group); err != nil {
+		return err
+	}
+	progress.SetUnchecked(c.store, topic, group, id, offset)
+	if c.term != nil && !r.Unconfirmed && c.term.AwaitOffsets() != nil {
+		return refusal.Unavailable.Errorf("this broker has lost the lead: commit the offset again at the next leader")
+	}
+	return nil
+}
+
+// Clone copies one group's offsets to another group: in one topic, or in all if the topic is empty.
+func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string) error {
+	if err := c.admit(ctx, who, administrator()); err != nil {
+		return err
+	}
+	if err := c.checkGroup(to); err != nil {
+		return err
+	}
+	cloned := 0
+	for _, name := range c.store.ConsumedTopics(from) {
+		if topic != "" && topic != name || c.topics.Lacks(name) || meta.Hidden(name) {
+			continue
+		}
+		offsets := c.store.GroupOffsets(name, from)
+		for _, id := range slices.Sorted(maps.Keys(offsets)) {
+			progress.SetUnchecked(c.store, name, to, id, offsets[id])
+			cloned++
+		}
+	}
+	c.audit(who, "offsets cloned", "from", from, "to", to, "topic", topic, "queues", cloned)
+	return nil
+}
+
+// Lowest returns, for each queue, the lowest valid offset of any group that is not ignored. It is MaxInt64 where the group
+// to compare is further behind.
+func (c *Offsets) Lowest(ctx context.Context, who *Caller, topic, compare string, ignored []string) (map[int32]int64, error) {
+	if err := c.admit(ctx, who, anyAccount()); err != nil {
+		return nil, err
+	}
+	lowest := map[int32]int64{}
+	for _, group := range c.store.ConsumerGroups(topic) {
+		if slices.Contains(ignored, group) {
+			continue
+		}
+		for id, offset := range c.store.GroupOffsets(topic, group) {
+			first, _, err := c.bounds(ctx, topic, id)
+			if err != nil {
+				return nil, err
+			}
+			if low, ok := lowest[id]; (offset >= first || c.isCompacted(topic)) && (!ok || offset < low) {
+				lowest[id] = offset
+			}
+		}
+	}
+	for id, low := range lowest {
+		if offset, ok := c.store.ConsumerOffset(topic, compare, id); ok && offset < low {
+			lowest[id] = math.MaxInt64
+		}
+	}
+	return lowest, nil
+}

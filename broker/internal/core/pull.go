@@ -1,0 +1,143 @@
+package core
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/broker/internal/waiting"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/filter"
+	"github.com/rocketstore/rocketstore/internal/progress"
+)
+
+// Reads are the operations that return messages.
+type Reads struct {
+	*state
+	pulled func(group, topic string, queueID int32, messages int) // may be nil
+}
+
+// PullRequest asks for the messages of one queue.
+type PullRequest struct {
+	Group, Topic string
+	QueueID      int32
+	Offset       int64
+	Count        int
+	MaxBytes     int           // the most that the front can send at once; the first message may exceed it
+	Wait         time.Duration // for a message, if there is none
+
+	Commits      bool // the pull also commits CommitOffset
+	CommitOffset int64
+
+	// Without a filter of its own, a pull uses its group's subscription, which must have at least this Version.
+	OwnFilter, SQL bool
+	Expression     string
+	Version        int64
+}
+
+// MaxWait bounds the wait that a client may ask for.
+const MaxWait = 5 * time.Minute
+
+// standbyPullWait limits how long a follower holds a pull, so that the consumer soon returns to a leader.
+const standbyPullWait = 500 * time.Millisecond
+
+// ErrNoSQL refuses a filter in SQL92.
+var ErrNoSQL = refusal.Invalid.Errorf("The broker does not support consumer to filter message by SQL92")
+
+// Pull checks a pull and commits the offset that it carries. The front then reads it, when it has room for the answer.
+func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, error) {
+	if err := c.admit(ctx, who, readerOf(r.Topic).in(r.Group).readOnly()); err != nil {
+		return nil, err
+	}
+	p := &Pull{
+		reads: c, session: who.session, accessKey: who.accessKey, group: r.Group, count: r.Count, maxBytes: r.MaxBytes,
+		wish: waiting.Wish{Topic: r.Topic, QueueID: r.QueueID, From: r.Offset}, wait: min(r.Wait, MaxWait),
+	}
+	if c.follows() {
+		if r.Commits { // clients do not commit at a broker that they know as a slave
+			return nil, refusal.Unavailable.Errorf("the pull commits an offset, but %s", slaveRemark)
+		}
+		p.wait = min(p.wait, standbyPullWait)
+	}
+	if o := c.settings(); o.NoLongPolling {
+		p.wait = min(p.wait, o.ShortPolling)
+	}
+	g, err := c.groupForPull(r)
+	if err != nil {
+		return nil, err
+	}
+	if r.Commits {
+		defer c.uses.enter(r.Topic).RUnlock()
+	}
+	if err := c.checkQueue(r); err != nil {
+		return nil, err
+	}
+	if p.wish.Tags, err = c.pullFilter(r, &g); err != nil {
+		return nil, err
+	}
+	if r.Commits {
+		progress.SetUnchecked(c.store, r.Topic, r.Group, r.QueueID, r.CommitOffset)
+	}
+	return p, nil
+}
+
+// groupForPull returns a group that may read the topic. The order of all checks of a pull is RocketMQ's.
+func (c *Reads) groupForPull(p *PullRequest) (meta.Group, error) {
+	if c.settings().Permission&config.PermRead == 0 {
+		return meta.Group{}, refusal.Forbidden.Errorf("the broker[%s] pulling message is forbidden", c.settings().AdvertisedIP)
+	}
+	g, known, err := c.findGroup(p.Group)
+	switch {
+	case err != nil:
+		return g, err
+	case !known:
+		return g, refusal.NoGroup.Errorf("subscription group [%s] does not exist", p.Group)
+	case !g.Enabled:
+		return g, refusal.Forbidden.Errorf("subscription group no permission, %s", p.Group)
+	case !c.groups.MayPull(p.Group, p.Topic):
+		return g, refusal.Forbidden.Errorf("group %s is forbidden to read topic %s", p.Group, p.Topic)
+	}
+	return g, nil
+}
+
+// checkQueue refuses a queue that cannot be read.
+func (c *Reads) checkQueue(p *PullRequest) error {
+	switch t, exists := c.topics.Get(p.Topic); {
+	case !exists:
+		return refusal.NoTopic.Errorf("topic[%s] not exist, apply first please!", p.Topic)
+	case t.Perm&config.PermRead == 0:
+		return refusal.Forbidden.Errorf("the topic[%s] pulling message is forbidden", p.Topic)
+	case p.QueueID < 0 || p.QueueID >= t.ReadQueues:
+		return refusal.BadName.Errorf("queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", p.QueueID, p.Topic, t.ReadQueues)
+	}
+	return nil
+}
+
+// pullFilter returns the pull's own filter, or else its group's subscription.
+func (c *Reads) pullFilter(p *PullRequest, g *meta.Group) (filter.Codes, error) {
+	if p.OwnFilter {
+		if p.SQL {
+			return nil, ErrNoSQL
+		}
+		if p.Expression != "" && strings.ReplaceAll(p.Expression, "||", "") == "" {
+			return nil, refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", p.Expression)
+		}
+		return filter.Parse(p.Expression), nil
+	}
+	s, broadcast, connected := c.clients.Subscription(p.Group, p.Topic)
+	switch {
+	case !connected:
+		return nil, refusal.NoSubscription.Errorf("the consumer's group info not exist, %s", p.Group)
+	case broadcast && !g.Broadcast:
+		return nil, refusal.Forbidden.Errorf("the consumer group[%s] can not consume by broadcast way", p.Group)
+	case s == nil:
+		return nil, refusal.NoSubscription.Errorf("the consumer's subscription not exist, group %s topic %s", p.Group, p.Topic)
+	case s.Version < p.Version:
+		return nil, refusal.StaleSubscription.Errorf("the consumer's subscription not latest, group %s topic %s", p.Group, p.Topic)
+	case s.SQL:
+		return nil, ErrNoSQL
+	}
+	return s.Filter, nil
+}

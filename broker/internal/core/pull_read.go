@@ -1,0 +1,218 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/broker/internal/waiting"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Pull is a pull that has passed its checks. One goroutine at a time may use it.
+type Pull struct {
+	reads            *Reads
+	session          clients.Session
+	accessKey, group string
+	wish             waiting.Wish
+	count, maxBytes  int
+	wait             time.Duration
+	waiter           *waiting.Waiter // set while the pull is parked
+}
+
+// PullStatus tells a consumer how to go on.
+type PullStatus int
+
+// The outcomes of a read.
+const (
+	Found      PullStatus = iota
+	NothingNew            // the consumer is at the queue's end
+	Skipped               // no message up to Next is for the consumer; it should ask again at once
+	Moved                 // the offset is outside the queue
+)
+
+// Pulled is the result of a read.
+type Pulled struct {
+	Status         PullStatus
+	Reason         string
+	Next, Min, Max int64  // the offset for the next pull, and the queue's bounds
+	Records        []byte // as stored, one after the other
+}
+
+// Read returns what the queue has now. It copies the records into buffer if they fit.
+func (p *Pull) Read(ctx context.Context, buffer []byte) (pulled Pulled, err error) {
+	c, o := p.reads, p.reads.settings()
+	get := rocketstore.GetRequest{
+		Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: min(max(p.count, 1), o.CountInMemory), MaxBytes: o.BytesInMemory,
+	}
+	if p.wish.Tags != nil {
+		get.Filter = p.wish.Tags.Matches
+	}
+	began := time.Now()
+	res, err := c.store.Get(ctx, get)
+	defer res.Release()
+	if found := len(res.Records) > 0; found || p.waiter == nil { // the miss of a parked pull is already counted
+		c.traffic.CountRead(found, time.Since(began))
+	}
+	if errors.Is(err, rocketstore.ErrDiskFull) && get.Offset >= res.Max { // more may come when there is room
+		res.Status, err = rocketstore.OffsetOverflowOne, nil
+	}
+	switch {
+	case c.follows() && !isPlain(&res, err):
+		return keepOffset(get.Offset, &res, err)
+	case errors.Is(err, rocketstore.ErrCorrupt):
+		c.log.Error("messages cannot be read", "topic", get.Topic, "queue", get.QueueID, "from", get.Offset, "err", err)
+		return c.skipDamage(ctx, get, res.Next)
+	case err != nil:
+		return Pulled{}, err
+	}
+	err = mappedfile.Guard(recovery.CommitLogDir, func() error {
+		pulled = p.deliver(res, buffer[:0])
+		return nil
+	})
+	return pulled, cmp.Or(c.closedMeanwhile(ctx), err)
+}
+
+// isPlain reports whether a read has simply gone through messages.
+func isPlain(res *rocketstore.GetResult, err error) bool {
+	return err == nil && (res.Status == rocketstore.Found || res.Status == rocketstore.NoMatchedMessage)
+}
+
+// keepOffset is a follower's answer to any other read. It never moves the consumer, because the leader may have the messages.
+func keepOffset(offset int64, res *rocketstore.GetResult, err error) (Pulled, error) {
+	if err == nil && offset >= res.Max {
+		return Pulled{Status: NothingNew, Reason: res.Status.String(), Next: offset, Min: res.Min, Max: res.Max}, nil
+	}
+	return Pulled{}, refusal.Unavailable.Errorf("cannot read offset %d (%v); %s", offset, cmp.Or[any](err, res.Status), slaveRemark)
+}
+
+// maxSkips limits the damaged records that one pull skips.
+const maxSkips = 800
+
+// skipDamage moves the consumer past the unreadable records from an offset on.
+func (c *Reads) skipDamage(ctx context.Context, get rocketstore.GetRequest, next int64) (Pulled, error) {
+	skipped := Pulled{Status: Skipped, Reason: "messages cannot be read"}
+	for range maxSkips {
+		get.Offset = next
+		res, err := c.store.Get(ctx, get)
+		skipped.Next, skipped.Min, skipped.Max, next = get.Offset, res.Min, res.Max, res.Next
+		res.Release()
+		if !errors.Is(err, rocketstore.ErrCorrupt) {
+			return skipped, err
+		}
+	}
+	return skipped, nil
+}
+
+// deliver copies and counts the records that the consumer may read and that fit into one answer.
+func (p *Pull) deliver(res rocketstore.GetResult, buffer []byte) Pulled {
+	c, topic := p.reads, p.wish.Topic
+	if len(res.Records) > 0 && holdsForwarded(topic) {
+		if a, _ := c.accountOf(p.session, p.accessKey); a != nil { // the rules may have changed during a wait
+			res = readable(a, topic, res)
+		}
+		if len(res.Records) == 0 {
+			return Pulled{Status: Skipped, Reason: "no right to read these messages", Next: res.Next, Min: res.Min, Max: res.Max}
+		}
+	}
+	pulled := Pulled{Status: statusOf(res.Status, p.wish.From), Reason: res.Status.String(), Next: res.Next, Min: res.Min, Max: res.Max}
+	if pulled.Status != Found {
+		return pulled
+	}
+	n, size := c.countFitting(topic, &res, p.maxBytes), 0
+	if n < len(res.Records) {
+		pulled.Next = res.Offsets[n-1] + 1
+	}
+	for i := range n {
+		size += len(res.Raw(i))
+	}
+	pulled.Records = slices.Grow(buffer, size)
+	for i := range n {
+		pulled.Records = append(pulled.Records, res.Raw(i)...)
+	}
+	c.traffic.CountPulled(topic, p.group, n, size)
+	c.traffic.SetPullOffset(topic, p.group, p.wish.QueueID, pulled.Next)
+	if c.pulled != nil {
+		c.pulled(p.group, topic, p.wish.QueueID, n)
+	}
+	return pulled
+}
+
+// countFitting returns how many records fit into maxBytes and the limits for reads from disk.
+func (c *Reads) countFitting(topic string, res *rocketstore.GetResult, maxBytes int) (n int) {
+	o := c.settings()
+	_, end := c.store.Bounds()
+	near := o.Memory / 100 * int64(o.MemoryRatio)
+	if c.isCompacted(topic) { // the records are already read, and their positions tell nothing about their age
+		near = end
+	}
+	size := 0
+	for n < len(res.Records) {
+		if size += len(res.Raw(n)); n > 0 && size > maxBytes {
+			break
+		}
+		onDisk := end-res.Records[n].PhysicalOffset > near
+		if n++; onDisk && (n >= o.CountOnDisk || size >= o.BytesOnDisk) {
+			break
+		}
+	}
+	return n
+}
+
+// statusOf maps the store's outcomes to a consumer's.
+func statusOf(s rocketstore.GetStatus, offset int64) PullStatus {
+	switch s {
+	case rocketstore.Found:
+		return Found
+	case rocketstore.NoMatchedMessage, rocketstore.MessageWasRemoving:
+		return Skipped
+	case rocketstore.NoMatchedLogicQueue, rocketstore.NoMessageInQueue:
+		if offset == 0 {
+			return NothingNew
+		}
+		return Moved
+	case rocketstore.OffsetOverflowOne:
+		return NothingNew
+	case rocketstore.OffsetTooSmall, rocketstore.OffsetOverflowBadly:
+		return Moved
+	}
+	panic(fmt.Sprintf("broker: no code for store status %d", s))
+}
+
+// Queue returns the queue that is read.
+func (p *Pull) Queue() meta.Queue { return meta.Queue{Topic: p.wish.Topic, ID: p.wish.QueueID} }
+
+// MayWait reports whether the pull should be parked if there is nothing new.
+func (p *Pull) MayWait() bool { return p.wait > 0 }
+
+// Park lets later messages wake the pull. The front reads once more, because a message may have come just before.
+// Then it calls Wait or Unpark.
+func (p *Pull) Park() error {
+	p.group, p.wish.Topic, p.accessKey = strings.Clone(p.group), strings.Clone(p.wish.Topic), strings.Clone(p.accessKey) // do not retain the request
+	if p.waiter = p.reads.waiting.Enter(p.wish); p.waiter == nil {
+		p.reads.traffic.Busy.Add(1)
+		return refusal.Busy.Errorf("[OVERLOAD]more than %d pulls are waiting", p.reads.settings().MaxHeld)
+	}
+	return nil
+}
+
+// Unpark reverses Park.
+func (p *Pull) Unpark() {
+	p.waiter.Leave()
+	p.waiter = nil
+}
+
+// Wait blocks until a parked pull should be read for the last time, and unparks it. It returns false if ctx or the session ends.
+func (p *Pull) Wait(ctx context.Context) bool {
+	defer p.Unpark()
+	return p.waiter.Wait(ctx, p.session.Done(), p.wait)
+}

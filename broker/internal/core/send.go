@@ -1,0 +1,268 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/admission"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/batchbody"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/replicated"
+)
+
+// Sends are the operations that store the messages of producers.
+type Sends struct {
+	*state
+	admission *admission.Sends
+	stop      <-chan struct{}
+	clock     func() int64 // may be nil
+	stamp     *stamp
+}
+
+// SendRequest is a message or a batch. Send changes it.
+type SendRequest struct {
+	Group, Topic   string
+	DefaultTopic   string // the template if Topic must be created
+	DefaultQueues  int32  // its number of queues in that case
+	QueueID        int32  // negative: any
+	SysFlag        message.SysFlag
+	Flag           int32
+	Born           int64 // Unix milliseconds
+	Properties     message.Properties
+	Body           []byte
+	Batch          bool // Body holds messages in the form of package batchbody
+	ReconsumeTimes int32
+	MaxRetries     int32 // for a send to a retry topic; negative: the group's limit
+
+	again bool // the message was stored before; set by resend
+	timed bool // the message has a delivery time; set by checkTimer
+}
+
+// Durability says how safe a stored message is.
+type Durability int
+
+// The degrees of safety.
+const (
+	AsConfigured  Durability = iota
+	NotSynced                // the disk did not confirm it in time
+	NotReplicated            // it asked for a slave, and this broker waits for none
+)
+
+// Sent describes a stored message or batch.
+type Sent struct {
+	Durability   Durability
+	IDs          string // the offset ids, separated by commas
+	UniqueKey    string // may be empty
+	QueueID      int32
+	QueueOffset  int64  // of the first message
+	RecallHandle string // only for a message that waits for its time
+}
+
+// Send stores a message, or all messages of a batch. It goes on if ctx ends, because a oneway sender may disconnect right away.
+func (c *Sends) Send(ctx context.Context, who *Caller, s *SendRequest) (Sent, error) {
+	if err := c.admit(ctx, who, c.ruleFor(s)); err != nil {
+		return Sent{}, err
+	}
+	return c.send(ctx, who, s)
+}
+
+func (c *Sends) ruleFor(s *SendRequest) rule {
+	if s.Topic == c.settings().TraceTopicName {
+		return anyAccount()
+	}
+	return senderTo(s.Topic)
+}
+
+// send stores a request if there is room for one more, and counts it.
+func (c *Sends) send(ctx context.Context, who *Caller, s *SendRequest) (Sent, error) {
+	o, began := c.settings(), time.Now()
+	if err := c.admission.Begin(began, o.MaxSends, o.Stalled); err != nil {
+		c.traffic.Busy.Add(1)
+		return Sent{}, err
+	}
+	defer c.admission.End()
+	if !c.admission.TakeWorker(c.stop) {
+		return Sent{}, errStopping
+	}
+	defer c.admission.FreeWorker()
+	sent, err := c.sendChecked(context.WithoutCancel(ctx), who, s)
+	if err != nil {
+		c.traffic.SendsRefused.Add(1)
+		return Sent{}, err
+	}
+	c.traffic.CountPut(time.Since(began))
+	return sent, nil
+}
+
+var (
+	errStopping = refusal.Unavailable.Errorf("service not available now: the broker is shutting down")
+	errMoved    = refusal.Unavailable.Errorf("service not available now: the store's folder was removed, moved or unmounted")
+)
+
+func (c *Sends) sendChecked(ctx context.Context, who *Caller, s *SendRequest) (Sent, error) {
+	if c.moved.Load() {
+		return Sent{}, errMoved
+	}
+	defer c.uses.enter(s.Topic).RUnlock()
+	t, err := c.topicForSend(s)
+	if err != nil {
+		return Sent{}, err
+	}
+	if s.QueueID >= max(t.WriteQueues, t.ReadQueues) {
+		return Sent{}, refusal.BadName.Errorf("request queueId[%d] is illegal, topic %s has %d write and %d read queues", s.QueueID, s.Topic, t.WriteQueues, t.ReadQueues)
+	}
+	if s.QueueID < 0 {
+		if t.WriteQueues <= 0 {
+			return Sent{}, refusal.Invalid.Errorf("topic %s has no queue to write to", s.Topic)
+		}
+		s.QueueID = rand.Int32N(t.WriteQueues)
+	}
+	if t.SysFlag&int32(message.FlagMultiTags) != 0 {
+		s.SysFlag |= message.FlagMultiTags
+	}
+	userQueue := s.QueueID
+	if strings.HasPrefix(s.Topic, systopic.RetryPrefix) {
+		if err := c.resend(s); err != nil {
+			return Sent{}, err
+		}
+	}
+	if err := c.checkProperties(s); err != nil {
+		return Sent{}, err
+	}
+	m := message.Message{
+		Topic: s.Topic, QueueID: s.QueueID, Flag: s.Flag, SysFlag: s.SysFlag, BornTimestamp: s.Born, BornHost: who.host(),
+		StoreHost: *c.address.Load(), ReconsumeTimes: s.ReconsumeTimes, Body: s.Body, Properties: s.Properties,
+	}
+	if s.Batch {
+		return c.sendBatch(ctx, s, m)
+	}
+	return c.sendOne(ctx, s, userQueue, &m)
+}
+
+func (c *Sends) sendOne(ctx context.Context, s *SendRequest, userQueue int32, m *message.Message) (Sent, error) {
+	if err := c.checkKey(m); err != nil {
+		return Sent{}, err
+	}
+	put, drop := c.store.Put, ""
+	lacking := c.lacksSlave(m)
+	if wait, ok := m.Properties.Get(message.PropertyWait); ok && c.dialect.DropsWait && !s.timed && plain(m) {
+		if drop = message.PropertyWait; wait != "true" {
+			put = c.store.PutLoose
+		}
+	}
+	if s.again {
+		put = c.store.PutAgain
+	}
+	var err error
+	if m.Properties, err = c.stamp.apply(m.Properties, drop, !c.settings().NoTrace); err != nil {
+		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
+	}
+	res, err := put(ctx, m)
+	durability, err := outcome(err, lacking)
+	if err != nil {
+		return Sent{}, err
+	}
+	c.traffic.CountSent(m.Topic, 1, len(m.Body), int64(res.Size))
+	sent := Sent{Durability: durability, IDs: res.MessageID(), UniqueKey: m.Property(message.PropertyUniqueKey), QueueID: userQueue, QueueOffset: res.QueueOffset}
+	if s.timed {
+		sent.RecallHandle = c.recallHandle(s.Topic, &res)
+	}
+	return sent, nil
+}
+
+// sendBatch stores a batch, all or none.
+func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common message.Message) (Sent, error) {
+	if strings.HasPrefix(s.Topic, systopic.RetryPrefix) || strings.HasPrefix(s.Topic, systopic.DeadLetterPrefix) {
+		return Sent{}, refusal.IllegalMessage.Errorf("batch request does not support retry group %s", s.Topic)
+	}
+	items, err := batchbody.Decode(s.Body)
+	if err != nil {
+		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
+	}
+	shared, err := c.stamp.apply(s.Properties, "", !c.settings().NoTrace)
+	if err != nil {
+		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
+	}
+	if delay, _ := shared.Get(message.PropertyDelay); delay != "" && delay != "0" {
+		return Sent{}, refusal.IllegalMessage.Errorf("a batch cannot be delayed: %s %s", message.PropertyDelay, delay)
+	}
+	batch, all := make([]*message.Message, len(items)), make([]message.Message, len(items))
+	for i, item := range items {
+		m := &all[i]
+		*m = common
+		m.Flag, m.Body = item.Flag, item.Body
+		m.Properties = message.Properties(item.Properties)
+		if n := len(m.Properties); n > 0 && m.Properties[n-1] != '\x02' {
+			m.Properties += "\x02"
+		}
+		m.Properties += shared
+		if err := c.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
+			return Sent{}, err
+		}
+		batch[i] = m
+	}
+	results, err := c.store.PutBatch(ctx, batch)
+	durability, err := outcome(err, c.lacksSlave(batch[0]))
+	if err != nil {
+		return Sent{}, err
+	}
+	ids, records := make([]string, len(results)), int64(0)
+	for i := range results {
+		ids[i] = results[i].MessageID()
+		records += int64(results[i].Size)
+	}
+	c.traffic.CountSent(common.Topic, int64(len(items)), len(s.Body), records)
+	key, _ := shared.Get(message.PropertyUniqueKey)
+	return Sent{Durability: durability, IDs: strings.Join(ids, ","), UniqueKey: key, QueueID: common.QueueID, QueueOffset: results[0].QueueOffset}, nil
+}
+
+// plain reports whether a message is neither delayed nor prepared. The store rewrites the properties of those
+// messages, including WAIT.
+func plain(m *message.Message) bool {
+	marked, _ := m.Properties.Get(message.PropertyTransactionPrepared)
+	_, delayed := m.Properties.Get(message.PropertyDelay)
+	return !delayed && marked != "true" && m.SysFlag.Transaction() == 0
+}
+
+// lacksSlave reports whether a message asks for replication, which this broker cannot provide.
+func (c *Sends) lacksSlave(m *message.Message) bool {
+	if !c.settings().SyncMaster {
+		return false
+	}
+	wait, ok := m.Properties.Get(message.PropertyWait)
+	return !ok || wait == "true"
+}
+
+// UnknownOutcome is in the refusal of a send that may have been stored. Our producer looks for it.
+const UnknownOutcome = "the outcome is unknown: the message may be stored"
+
+// outcome returns how safe a stored message is, or the reason why it was not stored. As in RocketMQ, a
+// missing slave takes precedence over a flush timeout.
+func outcome(err error, lacksSlave bool) (Durability, error) {
+	switch {
+	case lacksSlave && (err == nil || errors.Is(err, rocketstore.ErrSyncTimeout)):
+		return NotReplicated, nil
+	case err == nil:
+		return AsConfigured, nil
+	case errors.Is(err, rocketstore.ErrSyncTimeout):
+		return NotSynced, nil
+	case errors.Is(err, replicated.ErrUnknownOutcome): // first, because it may wrap any cause
+		return 0, refusal.Unavailable.Errorf("the broker lost the lead of its group during the send; %s", UnknownOutcome)
+	case errors.Is(err, rocketstore.ErrMessageIllegal):
+		return 0, refusal.IllegalMessage.Errorf("the message is illegal: %v", err)
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, rocketstore.ErrDiskFull):
+		return 0, refusal.Unavailable.Errorf("service not available now: the disk is full")
+	case errors.Is(err, replicated.ErrNotLeader):
+		return 0, refusal.Deposed.Errorf(deposedRemark)
+	case errors.Is(err, rocketstore.ErrClosed):
+		return 0, errStopping
+	}
+	return 0, err
+}

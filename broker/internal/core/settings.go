@@ -1,0 +1,74 @@
+package core
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/broker/internal/admission"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/replicated"
+)
+
+// Settings are the options of a broker that the core applies. The fields of the same names in broker.Options describe them.
+type Settings struct {
+	Cluster, Name, Region, AdvertisedIP string
+	ID                                  int64
+	Permission                          int32
+
+	DefaultTopicQueues            int32
+	NoAutoTopics, NoAutoGroups    bool
+	NoClusterTopic, NoBrokerTopic bool
+	NoCompaction                  bool
+	TraceTopic, NoTrace           bool
+	TraceTopicName                string
+
+	SyncMaster, RejectTransactions bool
+	NoTimers, NoRecall             bool
+	RecallNeedsWrite               bool
+	MaxTimerDelay, Stalled         time.Duration
+	MaxSends                       int64
+
+	NoLongPolling, NoNotify    bool
+	ShortPolling, LockTimeout  time.Duration
+	CountInMemory, CountOnDisk int
+	BytesInMemory, BytesOnDisk int
+	MemoryRatio                int
+	Memory, MaxHeld            int64
+}
+
+// Host is the broker around the core.
+type Host interface {
+	// TopicsChanged tells the name servers, and waits a moment until they know.
+	TopicsChanged()
+	// QueuesOf returns a topic's readable queues in the whole cluster. Without name servers, alone is true.
+	QueuesOf(ctx context.Context, topic string) (queues []meta.BrokerQueue, alone bool, err error)
+	// Reconfigure applies and saves the text of some properties, all or none, and returns the new settings.
+	Reconfigure(properties string) (*Settings, error)
+}
+
+// Config holds the parts from which a core is made.
+type Config struct {
+	Settings  *Settings
+	Host      Host
+	Address   message.Host // for records and message ids
+	Admission *admission.Sends
+	Logger    *slog.Logger
+
+	// The rest may be nil.
+	ACL    *acl.File
+	Hook   Hook
+	Pulled func(group, topic string, queueID int32, messages int)
+	Now    func() int64 // the store's clock
+}
+
+// Storage is the open store, and the broker's role for it.
+type Storage struct {
+	Store  *rocketstore.Store
+	Member *replicated.Member // nil unless the store belongs to a member of a group
+	Term   *replicated.Term   // nil unless that member leads
+	Tiered map[string]bool    // the topics in tiered storage
+}

@@ -1,0 +1,122 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// prepareTables adds the topics and groups that a broker starts with. On a full disk, they are saved later.
+func (c *Topics) prepareTables(ctx context.Context) error {
+	c.topics.Attach(c.store)
+	c.groups.Attach(c.store)
+	if c.follows() {
+		return c.refreshTables()
+	}
+	if err := c.restorePolicies(); err != nil {
+		return err
+	}
+	if err := c.adoptTopics(ctx); err != nil {
+		return err
+	}
+	err := errors.Join(c.addSystemTopics(), c.groups.Create(meta.SystemGroups()), c.topics.Save(), c.groups.Save())
+	if errors.Is(err, rocketstore.ErrDiskFull) {
+		c.log.Warn("the disk is full: topics and groups are saved when there is room", "err", err)
+		return nil
+	}
+	return err
+}
+
+// clientDefaultQueues is the number of queues that clients request for a new topic.
+const clientDefaultQueues = 4
+
+// adoptTopics creates topics for the queues of a store that has no topic table, such as one made by an import.
+func (c *Topics) adoptTopics(ctx context.Context) error {
+	if c.topics.Complete() {
+		return nil
+	}
+	queues := map[string]int32{}
+	for q, err := range c.store.Queues(ctx) {
+		if meta.UnlessDiskFull(err) != nil {
+			return err
+		}
+		if message.ValidTopic(q.Topic) && q.QueueID < meta.MaxQueues && !c.isSystemTopic(q.Topic) && !strings.HasPrefix(q.Topic, systopic.LightQueuePrefix) {
+			queues[q.Topic] = max(queues[q.Topic], q.QueueID+1)
+		}
+	}
+	var list []*config.Topic
+	for _, name := range slices.Sorted(maps.Keys(queues)) {
+		if !holdsForwarded(name) {
+			queues[name] = max(queues[name], min(clientDefaultQueues, c.settings().DefaultTopicQueues))
+		}
+		list = append(list, meta.PlainTopic(name, queues[name]))
+	}
+	created, err := c.topics.CreateAll(list)
+	if created {
+		c.log.Warn("the store had no topic settings: created readable and writable topics for its queues", "topics", len(list))
+	}
+	return meta.UnlessDiskFull(err)
+}
+
+// systemTopics returns the topics that a broker creates at startup.
+func systemTopics(o *Settings, rules *dialect.Dialect) []*config.Topic {
+	of := func(name string, queues, perm int32) *config.Topic {
+		t := config.NewTopic(name)
+		t.ReadQueues, t.WriteQueues, t.Perm = queues, queues, perm
+		return t
+	}
+	usable := func(no bool) int32 {
+		if no {
+			return config.PermInherit
+		}
+		return config.PermInherit | config.PermRead | config.PermWrite
+	}
+	const both = config.PermRead | config.PermWrite
+	list := []*config.Topic{of(systopic.SelfTest, 1, both)}
+	if !o.NoAutoTopics {
+		list = append(list, of(systopic.AutoCreate, o.DefaultTopicQueues, config.PermInherit|both))
+	}
+	list = append(list, of(systopic.Benchmark, 1024, both), of(o.Cluster, 16, usable(o.NoClusterTopic)), of(o.Name, 1, usable(o.NoBrokerTopic)),
+		of(systopic.OffsetMoved, 1, both))
+	if rules.HasStateTable { // 3.1 has none of the remaining topics
+		return list
+	}
+	list = append(list, of(systopic.Schedule, 18, both))
+	if rules.ListsInternalTopics {
+		list = append(list, of(systopic.Half, 1, both), of(systopic.Op, 1, both), of(systopic.Timer, 1, both),
+			of(systopic.RevivePrefix+o.Cluster, 8, both), of(systopic.MemberPrefix+o.Name, 1, config.PermInherit))
+	}
+	if o.TraceTopic {
+		list = append(list, of(o.TraceTopicName, 1, both))
+	}
+	return append(list, of(o.Cluster+"_REPLY_TOPIC", 1, both))
+}
+
+// addSystemTopics adds the topics that every broker has. It removes TBW102 if automatic creation is off.
+func (c *state) addSystemTopics() error {
+	o := c.settings()
+	_, err := c.topics.CreateAll(systemTopics(o, c.dialect))
+	if meta.UnlessDiskFull(err) == nil && o.NoAutoTopics {
+		_, err = c.topics.Remove(systopic.AutoCreate)
+	}
+	return err
+}
+
+// isSystemTopic reports whether a topic is reserved. Administrators cannot create or delete reserved topics.
+func (c *Topics) isSystemTopic(name string) bool {
+	for _, t := range systemTopics(c.settings(), c.dialect) {
+		if t.Name == name {
+			return true
+		}
+	}
+	return name == c.settings().TraceTopicName || name != systopic.Trace && systopic.Is(name)
+}

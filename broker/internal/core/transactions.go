@@ -1,0 +1,80 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Transactions are the operations on prepared messages.
+type Transactions struct{ *state }
+
+// EndRequest is a producer's word on a transaction.
+type EndRequest struct {
+	rocketstore.TransactionEnd
+	Unknown bool // the producer does not know the outcome yet
+}
+
+// End commits or rolls back a transaction. It needs the right to send to the prepared message's topic.
+func (c *Transactions) End(ctx context.Context, who *Caller, end EndRequest) error {
+	toSend := func(n *acl.Needs) { n.Topic(c.topicAt(end.PreparedOffset), acl.Pub) }
+	if err := c.admit(ctx, who, anyAccount().and(toSend)); err != nil || end.Unknown {
+		return err
+	}
+	switch _, err := c.store.EndTransaction(context.WithoutCancel(ctx), end.TransactionEnd); { // even if the connection closes
+	case errors.Is(err, rocketstore.ErrTooLate):
+		return refusal.IllegalOperation.Errorf("%v", err)
+	case errors.Is(err, rocketstore.ErrMessageIllegal): // the transaction stays open, and clients ignore the response
+		c.log.Warn("commit refused", "group", end.ProducerGroup, "offset", end.PreparedOffset, "err", err)
+		return refusal.IllegalMessage.Errorf("%v", err)
+	case errors.Is(err, rocketstore.ErrAlreadyEnded), errors.Is(err, rocketstore.ErrSyncTimeout): // a repeated commit succeeds
+	case err != nil:
+		return err
+	}
+	return nil
+}
+
+// topicAt returns the topic to which the message at a physical offset was sent.
+func (c *Transactions) topicAt(offset int64) string {
+	m, err := c.store.MessageAt(offset)
+	if err != nil {
+		return "" // no such message: the account's default right applies
+	}
+	return sentTo(m.Topic, m.Properties)
+}
+
+// Resume reopens a transaction that was given up, so that its producers are checked again. It takes the message's offset id.
+func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error {
+	_, offset, err := message.ParseOffsetID(id)
+	r := administrator()
+	if err == nil {
+		r = r.and(c.toRead(offset))
+	}
+	if err := cmp.Or(c.admit(ctx, who, r), err); err != nil {
+		return err
+	}
+	m, err := c.store.MessageAt(offset)
+	if err != nil {
+		return err
+	}
+	text, _ := m.Properties.Get(message.PropertyRealQueueID)
+	queue, err := strconv.ParseInt(text, 10, 32)
+	if m.Topic != systopic.GiveUp || err != nil {
+		return fmt.Errorf("message %s is not an abandoned transaction: want the offset id of a message in %s", id, systopic.GiveUp)
+	}
+	m.Topic, m.QueueID, m.SysFlag = sentTo(m.Topic, m.Properties), int32(queue), m.SysFlag.WithTransaction(message.FlagPrepared)
+	m.Properties = m.Properties.Delete(message.PropertyTransactionCheckTimes).Delete(message.PropertyPreparedQueueOffset)
+	if _, err := c.store.Put(ctx, m); err != nil {
+		return err
+	}
+	c.audit(who, "transaction reopened", "topic", m.Topic, "offset", offset)
+	return nil
+}

@@ -1,0 +1,147 @@
+// Package locks reserves queues for the ordered consumers of a group.
+package locks
+
+import (
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/config"
+)
+
+// lock reserves a queue for one ordered consumer.
+type lock struct {
+	client string
+	until  time.Time
+}
+
+// Table holds the queue locks by group. Locks survive a restart, because a client keeps consuming while the broker is
+// down. Each lock is saved before it is granted.
+type Table struct {
+	timeout time.Duration
+	file    config.QueueLocks // as loaded at startup
+
+	saveMu  sync.Mutex // held while the file is written; before mu
+	mu      sync.Mutex
+	held    map[string]map[meta.Queue]lock
+	unsaved bool // held differs from the file
+}
+
+// New returns an empty table whose locks last for the timeout.
+func New(timeout time.Duration) *Table {
+	return &Table{timeout: timeout, held: map[string]map[meta.Queue]lock{}}
+}
+
+// File returns the table that the store must load before Restore.
+func (l *Table) File() config.Table { return &l.file }
+
+// clientLockTime is how long clients keep consuming after their last successful lock renewal.
+const clientLockTime = 30 * time.Second
+
+// Restore reinstates the saved locks for as long as their clients may consume without a renewal.
+func (l *Table) Restore(now time.Time) {
+	until := now.Add(min(clientLockTime, l.timeout))
+	for key, client := range l.file.Table.All() {
+		if topic, group, id, ok := config.SplitLockKey(key); ok {
+			l.of(group)[meta.Queue{Topic: topic, ID: id}] = lock{client, until}
+		}
+	}
+}
+
+// Save writes the locks if they have changed.
+func (l *Table) Save(s *rocketstore.Store) error {
+	l.saveMu.Lock()
+	defer l.saveMu.Unlock()
+	table := l.snapshot(time.Now())
+	if table == nil {
+		return nil
+	}
+	err := s.SaveTable(table)
+	if err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.unsaved = true
+	}
+	return err
+}
+
+// snapshot drops expired locks and returns the rest, or nil if the file is up to date.
+func (l *Table) snapshot(now time.Time) *config.QueueLocks {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	table := &config.QueueLocks{}
+	for group, held := range l.held {
+		for q, have := range held {
+			if !now.Before(have.until) {
+				delete(held, q)
+				l.unsaved = true
+				continue
+			}
+			table.Table.Set(config.LockKey(q.Topic, group, q.ID), have.client)
+		}
+		if len(held) == 0 {
+			delete(l.held, group)
+		}
+	}
+	if !l.unsaved {
+		return nil
+	}
+	l.unsaved = false
+	return table
+}
+
+// of returns the locks of a group. The caller holds mu.
+func (l *Table) of(group string) map[meta.Queue]lock {
+	if l.held[group] == nil {
+		l.held[group] = map[meta.Queue]lock{}
+	}
+	return l.held[group]
+}
+
+// Acquire locks or renews queues and returns those that the client now holds. The caller saves the locks before it
+// responds.
+func (l *Table) Acquire(group, client string, queues []meta.BrokerQueue, now time.Time) (got []meta.BrokerQueue) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	held := l.of(group)
+	for _, q := range queues {
+		have := held[q.Queue]
+		holds := now.Before(have.until)
+		if holds && have.client != client {
+			continue
+		}
+		l.unsaved = l.unsaved || !holds
+		held[q.Queue] = lock{client, now.Add(l.timeout)}
+		got = append(got, q)
+	}
+	return got
+}
+
+// Release unlocks the given queues if the client holds them.
+func (l *Table) Release(group, client string, queues []meta.BrokerQueue) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	held := l.held[group]
+	for _, q := range queues {
+		if held[q.Queue].client == client {
+			delete(held, q.Queue)
+			l.unsaved = true
+		}
+	}
+	if len(held) == 0 {
+		delete(l.held, group)
+	}
+}
+
+// InUse reports whether a group holds any lock.
+func (l *Table) InUse(group string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, have := range l.held[group] {
+		if now.Before(have.until) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,186 @@
+package meta
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// Group holds the consumer group settings that operations use.
+type Group struct {
+	Enabled, Broadcast, Notify bool
+	RetryQueues, RetryMax      int32
+}
+
+// Groups is config/subscriptionGroup.json in memory.
+type Groups struct {
+	table[config.Group]
+	forbidden *config.Map[string, *config.Map[string, int32]] // permission bits by group and topic; part of the file
+}
+
+// NewGroups returns an empty table.
+func NewGroups() *Groups {
+	file := &config.SubscriptionGroups{}
+	return &Groups{table[config.Group]{file: file, header: &file.Header, entries: &file.Table}, &file.Forbidden}
+}
+
+// ValidGroup reports whether a group name is valid. The name becomes part of topic names and file keys.
+func ValidGroup(name string) bool { return naming.CheckGroup(name) == nil }
+
+// Limits of a group's settings. Each retry queue takes a directory.
+const (
+	maxRetryQueues = 1 << 10
+	maxRetries     = 1 << 20
+)
+
+// CheckGroup returns what is wrong with the settings that an administrator gives to a group.
+func CheckGroup(g *config.Group) error {
+	named := ValidGroup(g.Name) || systopic.StoreGroup(g.Name)
+	if !named || g.RetryQueues < 0 || g.RetryQueues > maxRetryQueues || g.RetryMaxTimes < -1 || g.RetryMaxTimes > maxRetries {
+		return refusal.Invalid.Errorf("group %q: %d retry queues, %d retries: want a name of 1 to %d letters, digits and %%, |, - or _, "+
+			"0 to %d queues and -1 to %d retries", g.Name, g.RetryQueues, g.RetryMaxTimes, naming.MaxGroup, maxRetryQueues, maxRetries)
+	}
+	return nil
+}
+
+// SystemGroups returns the groups that every broker has.
+func SystemGroups() []string {
+	return []string{
+		"TOOLS_CONSUMER", "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP", "CID_ONS-HTTP-PROXY", "CID_ONSAPI_PULL", "CID_ONSAPI_PERMISSION",
+		"CID_ONSAPI_OWNER",
+	}
+}
+
+// Get returns a group's settings.
+func (g *Groups) Get(name string) (Group, bool) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	c, ok := g.entries.Get(name)
+	if !ok {
+		return Group{}, false
+	}
+	return groupOf(c), true
+}
+
+func groupOf(c *config.Group) Group {
+	return Group{
+		Enabled: c.ConsumeEnable, Broadcast: c.ConsumeBroadcastEnable, Notify: c.NotifyConsumerIDsChanged,
+		RetryQueues: c.RetryQueues, RetryMax: c.RetryMaxTimes,
+	}
+}
+
+// DefaultGroup returns the settings of a new group.
+func DefaultGroup() Group { return groupOf(config.NewGroup("")) }
+
+// Find returns a group. If create is set, it creates a missing one.
+func (g *Groups) Find(name string, create bool) (Group, bool, error) {
+	if found, ok := g.Get(name); ok || !create || !ValidGroup(name) {
+		return found, ok, nil
+	}
+	err := g.Create([]string{name})
+	found, ok := g.Get(name)
+	return found, ok, err
+}
+
+// Create creates the missing groups that have valid names. On a full disk they may consume, and are saved later.
+func (g *Groups) Create(names []string) error {
+	if !slices.ContainsFunc(names, g.Lacks) {
+		return nil
+	}
+	_, err := g.update(func() (changed bool) {
+		for _, name := range names {
+			if ValidGroup(name) {
+				name = strings.Clone(name) // do not retain the request header
+				changed = g.addMissing(name, config.NewGroup(name)) || changed
+			}
+		}
+		return changed
+	})
+	return UnlessDiskFull(err)
+}
+
+// Put creates or updates groups. An existing entry keeps the fields that this broker does not know.
+func (g *Groups) Put(list []*config.Group) error {
+	_, err := g.update(func() bool {
+		for _, c := range list {
+			g.addMissing(c.Name, c)
+			e, _ := g.entries.Get(c.Name)
+			e.ConsumeEnable, e.ConsumeFromMinEnable, e.ConsumeBroadcastEnable = c.ConsumeEnable, c.ConsumeFromMinEnable, c.ConsumeBroadcastEnable
+			e.RetryQueues, e.RetryMaxTimes, e.BrokerID = c.RetryQueues, c.RetryMaxTimes, c.BrokerID
+			e.WhichBrokerWhenConsumeSlowly, e.NotifyConsumerIDsChanged = c.WhichBrokerWhenConsumeSlowly, c.NotifyConsumerIDsChanged
+			e.ConsumeMessageOrderly, e.ConsumeTimeoutMinutes, e.SysFlag = c.ConsumeMessageOrderly, c.ConsumeTimeoutMinutes, c.SysFlag
+			if !c.RetryPolicy.IsZero() {
+				e.RetryPolicy = c.RetryPolicy
+			}
+		}
+		return true
+	})
+	return err
+}
+
+// Names returns the sorted names of all groups.
+func (g *Groups) Names() (names []string) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	for name := range g.entries.All() {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// MayPull reports false if an administrator has forbidden the group to read the topic.
+func (g *Groups) MayPull(name, topic string) bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if topics, ok := g.forbidden.Get(name); ok {
+		bits, _ := topics.Get(topic)
+		return bits&config.PermRead == 0
+	}
+	return true
+}
+
+// SetMayPull allows or forbids a group to read a topic.
+func (g *Groups) SetMayPull(name, topic string, allowed bool) error {
+	_, err := g.update(func() bool {
+		topics, ok := g.forbidden.Get(name)
+		if !ok {
+			topics = &config.Map[string, int32]{}
+			g.forbidden.Set(name, topics)
+		}
+		if allowed {
+			topics.Delete(topic)
+		} else {
+			topics.Set(topic, config.PermRead)
+		}
+		if topics.Len() == 0 {
+			g.forbidden.Delete(name)
+		}
+		return true
+	})
+	return err
+}
+
+// Remove deletes a group and its forbidden topics.
+func (g *Groups) Remove(name string) (existed bool, err error) {
+	g.mu.Lock()
+	g.forbidden.Delete(name)
+	g.mu.Unlock()
+	return g.table.Remove(name)
+}
+
+// Read calls read with the whole file, which read must neither change nor keep.
+func (g *Groups) Read(read func(*config.SubscriptionGroups)) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	read(g.file.(*config.SubscriptionGroups))
+}
+
+// Follow gives a follower the groups that its member has applied.
+func (g *Groups) Follow(textOf func(file string) []byte) error {
+	return follow[config.SubscriptionGroups](&g.table, textOf)
+}

@@ -1,0 +1,157 @@
+// Package meta keeps a broker's topics and consumer groups in memory, and saves them in the store's config folder.
+package meta
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+)
+
+// table is a versioned file of named entries in config/, held in memory.
+type table[T any] struct {
+	store  *rocketstore.Store
+	saveMu sync.Mutex // held while the file is written; before mu
+	saved  int64      // the edits that the file holds; guarded by saveMu
+
+	followMu sync.Mutex // before mu
+	followed []byte     // the text that a follower has decoded
+
+	mu      sync.RWMutex
+	edits   int64 // counts the changes
+	file    config.Table
+	header  *config.Header          // part of file
+	entries *config.Map[string, *T] // part of file
+}
+
+// Attach connects the table to the store that has loaded its file.
+func (t *table[T]) Attach(s *rocketstore.Store) {
+	t.store, t.header.Line = s, s.Dialect().Name
+	if t.header.Version == nil {
+		t.header.Version = &config.DataVersion{Timestamp: time.Now().UnixMilli()}
+	}
+}
+
+// update runs edit under the lock. If edit reports a change, update advances the version and saves the file.
+func (t *table[T]) update(edit func() bool) (changed bool, err error) {
+	t.mu.Lock()
+	if changed = edit(); changed {
+		t.header.Version.Advance(time.Now().UnixMilli())
+		t.edits++
+	}
+	t.mu.Unlock()
+	if !changed {
+		return false, nil
+	}
+	return true, t.SaveEdits()
+}
+
+// SaveEdits writes the file if it lacks an edit.
+func (t *table[T]) SaveEdits() error {
+	t.mu.RLock()
+	edits := t.edits
+	t.mu.RUnlock()
+	t.saveMu.Lock()
+	defer t.saveMu.Unlock()
+	if t.saved >= edits { // concurrent updates share one write
+		return nil
+	}
+	return t.write()
+}
+
+// File returns the table that the store must load before Attach.
+func (t *table[T]) File() config.Table { return t.file }
+
+// Lacks reports whether there is no entry of that name.
+func (t *table[T]) Lacks(name string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	_, exists := t.entries.Get(name)
+	return !exists
+}
+
+// addMissing adds an entry unless its name exists, and reports whether it did. The caller holds mu.
+func (t *table[T]) addMissing(name string, entry *T) bool {
+	_, exists := t.entries.Get(name)
+	if !exists {
+		t.entries.Set(name, entry)
+	}
+	return !exists
+}
+
+// Remove deletes an entry and saves the file.
+func (t *table[T]) Remove(name string) (existed bool, err error) {
+	existed, err = t.update(func() bool {
+		_, exists := t.entries.Get(name)
+		t.entries.Delete(name)
+		return exists
+	})
+	if !existed {
+		err = t.Save() // an earlier attempt may have failed to save
+	}
+	return existed, err
+}
+
+// Save writes the file if its content has changed.
+func (t *table[T]) Save() error {
+	t.saveMu.Lock()
+	defer t.saveMu.Unlock()
+	return t.write()
+}
+
+// write saves a snapshot, so that readers of the table never wait for the disk. The caller holds saveMu.
+func (t *table[T]) write() error {
+	t.mu.RLock()
+	snapshot, edits := config.Freeze(t.file), t.edits
+	t.mu.RUnlock()
+	err := t.store.SaveTable(snapshot)
+	if err == nil {
+		t.saved = edits
+	}
+	return err
+}
+
+// Version returns the version, which each change advances.
+func (t *table[T]) Version() config.DataVersion {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return *t.header.Version
+}
+
+// Count returns the number of entries.
+func (t *table[T]) Count() int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.entries.Len()
+}
+
+// follow replaces the content of a table whose file has the type F, if its text has changed.
+func follow[F, T any](t *table[T], textOf func(file string) []byte) error {
+	t.followMu.Lock()
+	defer t.followMu.Unlock()
+	text := textOf(t.file.File())
+	if bytes.Equal(text, t.followed) {
+		return nil
+	}
+	fresh := new(F)
+	if err := config.Decode(text, any(fresh).(config.Table)); err != nil {
+		return fmt.Errorf("the group's %s: %w", t.file.File(), err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	*any(t.file).(*F), t.followed = *fresh, text
+	t.Attach(t.store)
+	return nil
+}
+
+// UnlessDiskFull returns err, or nil if its cause is a full disk. A table is then saved later, and consumers go on.
+func UnlessDiskFull(err error) error {
+	if errors.Is(err, rocketstore.ErrDiskFull) {
+		return nil
+	}
+	return err
+}

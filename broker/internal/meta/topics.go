@@ -1,0 +1,199 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// MaxTopicLength limits the topic names of clients, in bytes.
+const MaxTopicLength = 127
+
+// MaxQueues bounds the queues of a topic.
+const MaxQueues = 1 << 16
+
+// Topic holds the topic settings that operations use.
+type Topic struct {
+	ReadQueues, WriteQueues, Perm, SysFlag int32
+	Order, Compacted                       bool
+	Unsaved                                bool // see [Topics.Confirm]
+}
+
+// Topics is config/topics.json in memory.
+type Topics struct {
+	table[config.Topic]
+	unsaved  map[string]bool // created for a message, and perhaps not in the file; guarded by mu
+	policyMu sync.Mutex      // held by EditPolicies; before saveMu
+}
+
+// NewTopics returns an empty table.
+func NewTopics() *Topics {
+	file := &config.Topics{}
+	return &Topics{table: table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, unsaved: map[string]bool{}}
+}
+
+// Hidden reports whether no client may read a topic or set offsets in it, even if the table lists it.
+func Hidden(name string) bool {
+	return systopic.Added(name)
+}
+
+// Get returns a topic that clients may use.
+func (t *Topics) Get(name string) (Topic, bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	c, ok := t.entries.Get(name)
+	if !ok || Hidden(name) {
+		return Topic{}, false
+	}
+	view := viewOf(c)
+	view.Unsaved = t.unsaved[name]
+	return view, true
+}
+
+func viewOf(c *config.Topic) Topic {
+	return Topic{ReadQueues: c.ReadQueues, WriteQueues: c.WriteQueues, Perm: c.Perm, SysFlag: c.SysFlag, Order: c.Order, Compacted: compactlog.IsCompacted(c)}
+}
+
+// Ensure returns a topic, and reports whether it had to create it.
+func (t *Topics) Ensure(name string, queues, perm int32) (found Topic, made bool, err error) {
+	if found, ok := t.Get(name); ok && !found.Unsaved {
+		return found, false, nil
+	}
+	c := config.NewTopic(strings.Clone(name)) // do not retain the request header
+	c.ReadQueues, c.WriteQueues, c.Perm = queues, queues, perm
+	return t.add(c)
+}
+
+// PlainTopic returns a readable and writable topic.
+func PlainTopic(name string, queues int32) *config.Topic {
+	c := config.NewTopic(name)
+	c.ReadQueues, c.WriteQueues, c.Perm = queues, queues, config.PermRead|config.PermWrite
+	return c
+}
+
+// CreateAll creates the missing topics and reports whether there were any.
+func (t *Topics) CreateAll(list []*config.Topic) (bool, error) {
+	if !slices.ContainsFunc(list, func(c *config.Topic) bool { return t.Lacks(c.Name) }) {
+		return false, nil // every heartbeat comes here, and waiting for the write lock would hold up sends
+	}
+	return t.update(func() (changed bool) {
+		for _, c := range list {
+			changed = t.addMissing(c.Name, c) || changed
+		}
+		return changed
+	})
+}
+
+// Inherit creates a topic from a template topic. It returns the zero topic if the template does not allow that.
+func (t *Topics) Inherit(name, from string, queues int32) (found Topic, made bool, err error) {
+	parent, ok := t.Get(from)
+	if !ok || parent.Perm&config.PermInherit == 0 || from == name {
+		return Topic{}, false, nil
+	}
+	c := config.NewTopic(strings.Clone(name))
+	n := max(min(queues, parent.WriteQueues), 0)
+	c.ReadQueues, c.WriteQueues, c.Perm, c.SysFlag = n, n, parent.Perm&^config.PermInherit, parent.SysFlag
+	return t.add(c)
+}
+
+// add creates a topic for a message, unless it exists, and saves it.
+func (t *Topics) add(c *config.Topic) (found Topic, made bool, err error) {
+	made, err = t.update(func() bool {
+		t.unsaved[c.Name] = true
+		return t.addMissing(c.Name, c)
+	})
+	if err == nil {
+		err = t.Confirm(c.Name)
+	}
+	if err != nil {
+		err = fmt.Errorf("topic %s: %w", c.Name, err)
+	}
+	found, _ = t.Get(c.Name)
+	return found, made, err
+}
+
+// Confirm saves a new topic. No message may go to it before that, because it would have no route after a crash.
+func (t *Topics) Confirm(name string) error {
+	if err := t.SaveEdits(); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.unsaved, name)
+	return nil
+}
+
+// Touch advances the version, so that name servers read the topics again.
+func (t *Topics) Touch() error {
+	_, err := t.update(func() bool { return true })
+	return err
+}
+
+// SetOrder marks exactly the given topics as ordered.
+func (t *Topics) SetOrder(ordered map[string]string) error {
+	_, err := t.update(func() (changed bool) {
+		for name, c := range t.entries.All() {
+			if _, want := ordered[name]; want != c.Order {
+				c.Order, changed = want, true
+			}
+		}
+		return changed
+	})
+	return err
+}
+
+// Edit runs edit under the lock, and saves the table if edit reports a change.
+func (t *Topics) Edit(edit func(*config.Topics) bool) error {
+	_, err := t.update(func() bool { return edit(t.file.(*config.Topics)) })
+	return err
+}
+
+// EditPolicies is Edit for a change that may begin or end compacted topics. A new policy that is not saved is taken back,
+// because a group that refuses it would refuse every later table.
+func (t *Topics) EditPolicies(edit func(*config.Topics) bool) error {
+	listed := map[string]bool{}
+	t.policyMu.Lock()
+	defer t.policyMu.Unlock()
+	_, err := t.update(func() bool {
+		for name := range t.entries.All() {
+			listed[name] = true
+		}
+		return edit(t.file.(*config.Topics))
+	})
+	if err == nil {
+		return nil
+	}
+	_, _ = t.update(func() bool { // the periodic save tries again
+		var added []string
+		for name, c := range t.entries.All() {
+			if compactlog.IsCompacted(c) && !compactor.Of(t.store).Has(name) {
+				if c.Attributes.Delete(compactlog.PolicyAttribute); !listed[name] {
+					added = append(added, name)
+				}
+			}
+		}
+		for _, name := range added {
+			t.entries.Delete(name)
+		}
+		return true
+	})
+	return err
+}
+
+// Complete reports whether a broker has written the table. Otherwise the store may have topics that it does not list.
+func (t *Topics) Complete() bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.entries.Len() > 0 && !systopic.PartialTable(t.entries.Get)
+}
+
+// Follow gives a follower the topics that its member has applied.
+func (t *Topics) Follow(textOf func(file string) []byte) error {
+	return follow[config.Topics](&t.table, textOf)
+}

@@ -1,0 +1,337 @@
+// Package register keeps a broker and its topics known to the name servers.
+package register
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/route"
+)
+
+// Topics is what a broker registers.
+type Topics interface {
+	// Version changes with the topics.
+	Version() config.DataVersion
+	// Published returns the topics, or why the broker must not register now.
+	Published() (meta.Listing, error)
+	// SetOrder receives the name server's list of ordered topics.
+	SetOrder(ordered map[string]string) error
+}
+
+// Options configure a [Registrar].
+type Options struct {
+	NameServers            []string
+	Client                 remoting.ClientOptions
+	Identity               func() Identity
+	Topics                 Topics
+	Serving                *remoting.Serving // the broker's listeners
+	Every, Timeout         time.Duration     // between two registrations, and for one
+	Compress, NoAttributes bool              // the form of the topics
+	Logger                 *slog.Logger
+}
+
+// Registrar registers the broker with each name server independently, so that a slow one delays no other.
+type Registrar struct {
+	ctx     context.Context // ends when the broker stops
+	opts    Options
+	client  *remoting.Client
+	servers []*nameServer
+}
+
+// nameServer is the registration state for one name server.
+type nameServer struct {
+	addr  string
+	kick  chan struct{} // a token requests an immediate registration
+	tried chan struct{} // closed after the first attempt
+
+	sending    chan struct{} // holds a token while a registration is in progress
+	unanswered atomic.Bool   // the last registration may still be on its way
+
+	mu    sync.Mutex
+	known *config.DataVersion // the last registered version of the topics; nil while unregistered
+}
+
+// New returns a registrar that works until ctx ends.
+func New(ctx context.Context, opts *Options) (*Registrar, error) {
+	n := &Registrar{ctx: ctx, opts: *opts}
+	o := keptAlive(opts.Client)
+	o.OnClose = n.lost
+	var err error
+	n.client, err = remoting.NewClient(o)
+	for _, addr := range opts.NameServers {
+		n.servers = append(n.servers, &nameServer{addr: addr, kick: make(chan struct{}, 1), tried: make(chan struct{}), sending: make(chan struct{}, 1)})
+	}
+	return n, err
+}
+
+// Run keeps the broker registered until the registrar's context ends.
+func (n *Registrar) Run() {
+	var all sync.WaitGroup
+	for _, s := range n.servers {
+		all.Go(func() { n.keepRegistered(s) })
+	}
+	all.Wait()
+}
+
+// startWait limits how long a starting broker waits for the name servers.
+const startWait = 3 * time.Second
+
+// Await waits for the first attempt at each name server, but no longer than startWait.
+func (n *Registrar) Await(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	for _, s := range n.servers {
+		select {
+		case <-s.tried:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// retryFirst is the minimum interval between registrations. After failures, the interval doubles up to the regular
+// period, or up to reachEvery while the name server is unreachable.
+const retryFirst = time.Second
+
+// keepRegistered registers with one name server at startup, periodically, on request and after failures. The backoff
+// also applies to a server that accepts connections and drops them.
+func (n *Registrar) keepRegistered(s *nameServer) {
+	pause := retryFirst
+	var warned time.Time
+	for first := true; ; first = false {
+		wait := n.opts.Every
+		least := min(retryFirst, wait)
+		began := time.Now()
+		err := n.register(n.ctx, s, nil)
+		if first {
+			close(s.tried)
+		}
+		if err != nil && n.ctx.Err() == nil {
+			if time.Since(warned) >= wait {
+				n.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
+				warned = time.Now()
+			}
+			if unreachable(err, time.Since(began)) {
+				pause = min(pause, reachEvery)
+			}
+			wait = min(pause, wait)
+			least, pause = wait, 2*wait
+		} else {
+			pause, warned = retryFirst, time.Time{}
+		}
+		if !sleep(n.ctx, least, nil) || !sleep(n.ctx, wait-least, s.kick) {
+			return
+		}
+	}
+}
+
+// sleep waits for the duration or for a token in kick. It returns false if ctx ends.
+func sleep(ctx context.Context, wait time.Duration, kick <-chan struct{}) bool {
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-kick:
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
+// lost schedules a registration, because a name server drops a broker whose connection closes.
+func (n *Registrar) lost(addr string, _ *remoting.Conn) {
+	for _, s := range n.servers {
+		if s.addr != addr {
+			continue
+		}
+		s.mu.Lock()
+		s.known = nil
+		s.mu.Unlock()
+		if n.ctx.Err() == nil {
+			select {
+			case s.kick <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
+
+// changedWait limits how long a request waits for the name servers to learn of a new topic.
+const changedWait = time.Second
+
+// Changed registers at once after a change of the topics, and returns when all name servers know, or after a second.
+func (n *Registrar) Changed() {
+	if !n.opts.Serving.Ready() || len(n.servers) == 0 {
+		return // the first registration will include the change
+	}
+	version := n.opts.Topics.Version()
+	ctx, cancel := context.WithTimeout(n.ctx, changedWait)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, s := range n.servers {
+		all.Go(func() {
+			if err := n.register(ctx, s, &version); err != nil && n.ctx.Err() == nil {
+				n.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
+				select {
+				case s.kick <- struct{}{}:
+				default:
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+// register sends all topics, unless the name server already has the needed version. A nil version always sends.
+func (n *Registrar) register(ctx context.Context, s *nameServer, needed *config.DataVersion) error {
+	if err := s.lock(ctx); err != nil {
+		return err
+	}
+	defer s.unlock()
+	if n.opts.Serving.Ended() {
+		return nil // the broker may already have unregistered
+	}
+	if known := s.state(); needed != nil && known != nil && known.Counter >= needed.Counter {
+		return nil
+	}
+	version := n.opts.Topics.Version()
+	req, err := n.request()
+	if err != nil {
+		return err
+	}
+	resp, err := n.send(ctx, s, req)
+	if err != nil {
+		return err
+	}
+	if resp.Code != remoting.Success {
+		return fmt.Errorf("name server returned code %d: %s", resp.Code, resp.Remark)
+	}
+	s.mu.Lock()
+	first := s.known == nil
+	s.known = &version
+	s.mu.Unlock()
+	if first {
+		n.opts.Logger.Info("registered", "namesrv", s.addr, "as", n.opts.Identity().Addr)
+	}
+	return n.applyOrder(resp.Body)
+}
+
+// send sends a registration. After a timeout it drops the connection, because TCP's pauses between retransmissions grow to
+// two minutes, and would outlast the outage.
+func (n *Registrar) send(ctx context.Context, s *nameServer, req *remoting.Command) (*remoting.Command, error) {
+	deadline := time.Now().Add(n.opts.Timeout)
+	attempt, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	s.unanswered.Store(true)
+	resp, err := n.client.Call(attempt, s.addr, req)
+	if err == nil {
+		s.unanswered.Store(false)
+	} else if !time.Now().Before(deadline) {
+		n.client.Reset(s.addr)
+	}
+	return resp, err
+}
+
+// applyOrder applies the name server's list of ordered topics.
+func (n *Registrar) applyOrder(body []byte) error {
+	if len(body) == 0 {
+		return nil
+	}
+	ordered, err := route.ParseTable(body)
+	if err != nil {
+		return err
+	}
+	return n.opts.Topics.SetOrder(ordered) // the next registration publishes the change
+}
+
+// lock waits until no other registration is in progress, or until ctx ends.
+func (s *nameServer) lock(ctx context.Context) error {
+	select {
+	case s.sending <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *nameServer) unlock() { <-s.sending }
+
+func (s *nameServer) state() *config.DataVersion {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.known
+}
+
+// Registered returns the number of name servers that know the broker.
+func (n *Registrar) Registered() (count int) {
+	for _, s := range n.servers {
+		if s.state() != nil {
+			count++
+		}
+	}
+	return count
+}
+
+const unregisterTimeout = 3 * time.Second
+
+// Unregister removes the broker from all name servers.
+func (n *Registrar) Unregister(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, unregisterTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, s := range n.servers {
+		if s.state() == nil {
+			continue
+		}
+		all.Go(func() {
+			err := s.lock(ctx)
+			if err == nil {
+				defer s.unlock()
+				_, err = n.client.Call(ctx, s.addr, remoting.NewRequest(remoting.UnregisterBroker, n.opts.Identity().Fields()...))
+			}
+			if err != nil {
+				n.opts.Logger.Warn("cannot unregister", "namesrv", s.addr, "err", err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// Close disconnects. A registration that arrived after that could displace the broker's successor.
+func (n *Registrar) Close() {
+	for _, s := range n.servers {
+		if s.unanswered.Load() {
+			n.client.Reset(s.addr)
+		}
+	}
+	n.client.Close()
+}
+
+// QueuesOf returns a topic's queues from the first name server that knows the topic. Each server gets one second.
+func (n *Registrar) QueuesOf(ctx context.Context, topic string) (queues []route.QueueData, failed error) {
+	for _, s := range n.servers {
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		resp, err := n.client.Call(attempt, s.addr, remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", topic)))
+		cancel()
+		if err == nil && resp.Code != remoting.Success {
+			err = errors.New(resp.Remark)
+		}
+		var t *route.Topic
+		if err == nil {
+			t, err = route.ParseTopic(resp.Body)
+		}
+		if err == nil {
+			return t.Queues, nil
+		}
+		failed = fmt.Errorf("name server %s: %w", s.addr, err)
+	}
+	return nil, failed
+}

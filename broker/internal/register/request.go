@@ -1,0 +1,54 @@
+package register
+
+import (
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/route"
+)
+
+// Identity names a broker in its cluster.
+type Identity struct {
+	Cluster, Name string
+	ID            int64
+	Addr, HAAddr  string // host:port for clients and for slaves
+}
+
+// Fields returns the header fields that identify the broker.
+func (i Identity) Fields() remoting.Fields {
+	return remoting.Fields{
+		remoting.String("brokerName", i.Name), remoting.String("brokerAddr", i.Addr),
+		remoting.String("clusterName", i.Cluster), remoting.Int("brokerId", i.ID),
+	}
+}
+
+// Encode returns topics in the form that name servers, slaves and tools read.
+func Encode(l meta.Listing, form route.RegistrationForm) ([]byte, error) {
+	all := route.Registration{DataVersion: route.DataVersion{Counter: l.Version.Counter, Timestamp: l.Version.Timestamp, StateVersion: l.Version.StateVersion}}
+	for _, t := range l.Topics {
+		all.Topics = append(all.Topics, route.TopicConfig(t))
+	}
+	return all.Append(nil, form)
+}
+
+// request builds a registration. It always lists all topics, so that no change is lost.
+func (n *Registrar) request() (*remoting.Command, error) {
+	all, err := n.opts.Topics.Published()
+	if err != nil {
+		return nil, err
+	}
+	if n.opts.NoAttributes {
+		for i := range all.Topics {
+			all.Topics[i].Attributes = nil
+		}
+	}
+	body, err := Encode(all, route.RegistrationForm{Version: remoting.Version, Compressed: n.opts.Compress})
+	if err != nil {
+		return nil, err
+	}
+	self := n.opts.Identity()
+	req := remoting.NewRequest(remoting.RegisterBroker, self.Fields()...)
+	req.Fields = append(req.Fields, remoting.String("haServerAddr", self.HAAddr),
+		remoting.Bool("compressed", n.opts.Compress), remoting.Int("bodyCrc32", int64(route.Checksum(body))))
+	req.Body = body
+	return req, nil
+}

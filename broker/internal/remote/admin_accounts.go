@@ -1,0 +1,92 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/route"
+)
+
+// editAccount changes one account in the file. If create is set, a missing account starts without rights or secret key.
+func editAccount(ctx context.Context, x *call, key string, create bool, change func(*acl.Account) error) (*remoting.Command, error) {
+	return editRules(ctx, x, key, func(r *acl.Rules) error {
+		if r.Accounts[key] == nil {
+			if !create {
+				return fmt.Errorf("account %q does not exist", key)
+			}
+			r.Accounts[key] = &acl.Account{AccessKey: key}
+		}
+		return change(r.Accounts[key])
+	})
+}
+
+func editRules(ctx context.Context, x *call, entry string, change func(*acl.Rules) error) (*remoting.Command, error) {
+	return x.ok(), x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{Entry: entry, Change: change})
+}
+
+// saveAccount creates or updates an account. Fields that the request omits keep their values.
+func saveAccount(ctx context.Context, x *call) (*remoting.Command, error) {
+	return editAccount(ctx, x, x.field("accessKey"), true, func(a *acl.Account) error {
+		for _, name := range []string{"secretKey", "whiteRemoteAddress", "admin", "defaultTopicPerm", "defaultGroupPerm", "topicPerms", "groupPerms"} {
+			value, ok := x.req.Fields.Lookup(name)
+			if !ok {
+				continue
+			}
+			var values []string
+			if value != "" {
+				values = strings.Split(value, ",")
+			}
+			if err := a.Set(name, values); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		return nil
+	})
+}
+
+func deleteAccount(ctx context.Context, x *call) (*remoting.Command, error) {
+	key := cmp.Or(x.field("accessKey"), x.field("username"))
+	return editRules(ctx, x, key, func(r *acl.Rules) error {
+		if r.Accounts[key] == nil {
+			return fmt.Errorf("account %q does not exist", key)
+		}
+		delete(r.Accounts, key)
+		return nil
+	})
+}
+
+// rulesVersion returns the file's modification time and the number of loads since startup.
+func rulesVersion(ctx context.Context, x *call) (*remoting.Command, error) {
+	_, v, err := x.core.Admin.Rules(ctx, &x.who)
+	if err != nil {
+		return nil, err
+	}
+	version := route.DataVersion{Timestamp: v.Changed.UnixMilli(), Counter: v.Loads}.AppendJSON(nil, false)
+	files := fastjson.OpenObject(nil)
+	files.B = append(files.Key(v.Path), version...)
+	resp := x.ok(x.host.Identity().Fields()...)
+	resp.Fields.Set("version", string(version))
+	resp.Fields.Set("allAclFileVersion", string(files.Close()))
+	return resp, nil
+}
+
+func saveWhiteAddresses(ctx context.Context, x *call) (*remoting.Command, error) {
+	return x.ok(), x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{
+		File: x.field("aclFileFullPath"), Entry: "globalWhiteRemoteAddresses",
+		Change: func(r *acl.Rules) error { return r.SetWhite(x.field("globalWhiteAddrs")) },
+	})
+}
+
+func allRules(ctx context.Context, x *call) (*remoting.Command, error) {
+	rules, _, err := x.core.Admin.Rules(ctx, &x.who)
+	if err != nil {
+		return nil, err
+	}
+	return x.json(rules.Plain())
+}

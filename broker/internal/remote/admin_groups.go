@@ -1,0 +1,175 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// readGroup decodes a group's settings.
+func readGroup(r *fastjson.Reader) *config.Group {
+	g := config.NewGroup("")
+	r.Object(func(key string) {
+		switch key {
+		case "groupName":
+			g.Name = r.Clone()
+		case "consumeEnable":
+			g.ConsumeEnable = r.Bool()
+		case "consumeFromMinEnable":
+			g.ConsumeFromMinEnable = r.Bool()
+		case "consumeBroadcastEnable":
+			g.ConsumeBroadcastEnable = r.Bool()
+		case "consumeMessageOrderly":
+			g.ConsumeMessageOrderly = r.Bool()
+		case "retryQueueNums":
+			g.RetryQueues = r.Int32()
+		case "retryMaxTimes":
+			g.RetryMaxTimes = r.Int32()
+		case "consumeTimeoutMinute":
+			g.ConsumeTimeoutMinutes = r.Int32()
+		case "groupSysFlag":
+			g.SysFlag = r.Int32()
+		case "groupRetryPolicy":
+			if !r.Null() {
+				if err := g.RetryPolicy.UnmarshalJSON([]byte(r.Raw())); err != nil {
+					r.Fail(err)
+				}
+			}
+		case "attributes":
+			r.Object(func(name string) {
+				if strings.HasPrefix(name, "+") || strings.HasPrefix(name, "-") { // without a sign, a tool sends back what it read
+					r.Fail(fmt.Errorf("unsupported group attribute %.80s: RocketMQ 5.3 defines none", name))
+				}
+			})
+		case "brokerId":
+			g.BrokerID = r.Int64()
+		case "whichBrokerWhenConsumeSlowly":
+			g.WhichBrokerWhenConsumeSlowly = r.Int64()
+		case "notifyConsumerIdsChangedEnable":
+			g.NotifyConsumerIDsChanged = r.Bool()
+		}
+	})
+	return g
+}
+
+func appendGroup(text []byte, name string, g *config.Group) []byte {
+	v := fastjson.OpenObject(text)
+	if g.Attributes.Len() > 0 {
+		attributes := fastjson.OpenObject(v.Key("attributes"))
+		for key, value := range g.Attributes.All() {
+			attributes.Text(key, value)
+		}
+		v.B = attributes.Close()
+	}
+	v.Int("brokerId", g.BrokerID)
+	v.Bool("consumeBroadcastEnable", g.ConsumeBroadcastEnable)
+	v.Bool("consumeEnable", g.ConsumeEnable)
+	v.Bool("consumeFromMinEnable", g.ConsumeFromMinEnable)
+	v.Bool("consumeMessageOrderly", g.ConsumeMessageOrderly)
+	v.Int("consumeTimeoutMinute", int64(g.ConsumeTimeoutMinutes))
+	v.Text("groupName", name)
+	if !g.RetryPolicy.IsZero() {
+		v.B = g.RetryPolicy.AppendJSON(v.Key("groupRetryPolicy"))
+	}
+	v.Int("groupSysFlag", int64(g.SysFlag))
+	v.Bool("notifyConsumerIdsChangedEnable", g.NotifyConsumerIDsChanged)
+	v.Int("retryMaxTimes", int64(g.RetryMaxTimes))
+	v.Int("retryQueueNums", int64(g.RetryQueues))
+	v.Int("whichBrokerWhenConsumeSlowly", g.WhichBrokerWhenConsumeSlowly)
+	return v.Close()
+}
+
+// createGroup creates or updates a consumer group.
+func createGroup(ctx context.Context, x *call) (*remoting.Command, error) {
+	r := fastjson.NewReader(string(x.req.Body))
+	g := readGroup(r)
+	x.invalid = r.End()
+	return x.ok(), x.core.Groups.Save(ctx, &x.who, []*config.Group{g})
+}
+
+func createGroupList(ctx context.Context, x *call) (*remoting.Command, error) {
+	var list []*config.Group
+	r := fastjson.NewReader(string(x.req.Body))
+	r.Object(func(key string) {
+		if key == "groupConfigList" {
+			r.Array(func() {
+				g := readGroup(r)
+				if list = append(list, g); g.Name == "" {
+					r.Fail(errors.New("a group has no groupName"))
+				}
+			})
+		}
+	})
+	x.invalid = r.End()
+	return x.ok(), x.core.Groups.Save(ctx, &x.who, list)
+}
+
+func deleteGroup(ctx context.Context, x *call) (*remoting.Command, error) {
+	lenient := x.req.Fields.Reader()
+	offsets := lenient.OptBool("removeOffset") || lenient.OptBool("cleanOffset") // 4.x, 5.x
+	return x.ok(), x.core.Groups.Delete(ctx, &x.who, x.header.Text("groupName"), offsets)
+}
+
+func groupConfig(ctx context.Context, x *call) (*remoting.Command, error) {
+	name, resp := x.field("group"), x.ok()
+	return resp, x.core.Groups.Read(ctx, &x.who, name, func(g *config.Group) { resp.Body = appendGroup(nil, name, g) })
+}
+
+func allGroups(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	o := fastjson.OpenObject(nil)
+	v.ReadGroups(func(file *config.SubscriptionGroups) {
+		o.B = appendVersion(o.Key("dataVersion"), file.Version)
+		if file.Forbidden.Len() > 0 {
+			o.B = appendForbidden(o.Key("forbiddenTable"), &file.Forbidden)
+		}
+		table := fastjson.OpenObject(o.Key("subscriptionGroupTable"))
+		for name, g := range file.Table.All() {
+			table.B = appendGroup(table.Key(name), name, g)
+		}
+		o.B = table.Close()
+	})
+	return x.body(o.Close())
+}
+
+func appendForbidden(text []byte, forbidden *config.Map[string, *config.Map[string, int32]]) []byte {
+	o := fastjson.OpenObject(text)
+	for group, topics := range forbidden.All() {
+		v := fastjson.OpenObject(o.Key(group))
+		for topic, bits := range topics.All() {
+			v.Int(topic, int64(bits))
+		}
+		o.B = v.Close()
+	}
+	return o.Close()
+}
+
+func appendVersion(text []byte, v *config.DataVersion) []byte {
+	o := fastjson.OpenObject(text)
+	o.Int("counter", v.Counter)
+	o.Int("timestamp", v.Timestamp)
+	return o.Close()
+}
+
+// groupForbidden reports, and optionally sets, whether a group may read a topic.
+func groupForbidden(ctx context.Context, x *call) (*remoting.Command, error) {
+	group, topic, readable := x.header.Text("group"), x.header.Text("topic"), x.header.OptBool("readable")
+	var set *bool
+	if x.field("readable") != "" {
+		set = &readable
+	}
+	may, err := x.core.Groups.MayPull(ctx, &x.who, group, topic, set)
+	if err != nil {
+		return nil, err
+	}
+	o := fastjson.OpenObject(nil)
+	o.Text("group", group)
+	o.Bool("readable", may)
+	o.Text("topic", topic)
+	return x.body(o.Close())
+}

@@ -1,0 +1,67 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/properties"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// resetOffsets moves a group, and sends the new offsets to its members and to the caller.
+func resetOffsets(ctx context.Context, x *call) (*remoting.Command, error) {
+	f := &x.header
+	r := core.ResetRequest{
+		Topic: f.Text("topic"), Group: f.Text("group"), Time: f.Int64("timestamp"), Force: f.OptBool("isForce"),
+		Queue: f.OptInt32("queueId", -1), Offset: f.OptInt64("offset", -1),
+		Store: x.field("queueId") != "", // the tools of 5.x always send it, and expect that
+	}
+	positions, members, err := x.core.Offsets.Reset(ctx, &x.who, &r)
+	if err != nil {
+		return nil, err
+	}
+	table, list := encodePositions(x, positions)
+	for _, m := range members {
+		reset := remoting.NewRequest(remoting.ResetConsumerOffset, remoting.String("topic", r.Topic), remoting.String("group", r.Group),
+			remoting.Int("timestamp", r.Time), remoting.Bool("isForce", r.Force))
+		if reset.Body = table; m.Language == remoting.CPP.String() || x.req.Language == remoting.CPP {
+			reset.Body = list
+		}
+		x.tell(m.Session, reset)
+	}
+	return x.body(table)
+}
+
+// encodePositions returns offsets as a table, and as the list that C++ clients need.
+func encodePositions(x *call, positions []core.Position) (table, list []byte) {
+	byQueue := fastjson.OpenObject(nil)
+	for _, p := range positions {
+		byQueue.B = appendInt(x.queueKey(&byQueue, p.Queue), p.Offset)
+	}
+	return fmt.Appendf(nil, `{"offsetTable":%s}`, byQueue.Close()), listIn("offsetTable", positions, func(text []byte, p core.Position) []byte {
+		o := fastjson.OpenObject(text)
+		o.Text("brokerName", x.core.Settings().Name)
+		o.Int("offset", p.Offset)
+		o.Int("queueId", int64(p.ID))
+		o.Text("topic", p.Topic)
+		return o.Close()
+	})
+}
+
+func cloneOffsets(ctx context.Context, x *call) (*remoting.Command, error) {
+	return x.ok(), x.core.Offsets.Clone(ctx, &x.who, x.header.Text("srcGroup"), x.header.Text("destGroup"), x.field("topic"))
+}
+
+// correctionOffsets returns the lowest offsets of a topic's groups.
+func correctionOffsets(ctx context.Context, x *call) (*remoting.Command, error) {
+	topic, compare, ignored := x.header.Text("topic"), x.header.Text("compareGroup"), properties.SplitList(x.field("filterGroups"))
+	lowest, err := x.core.Offsets.Lowest(ctx, &x.who, topic, compare, ignored)
+	if err != nil {
+		return nil, err
+	}
+	o := fastjson.OpenObject(nil)
+	o.B = appendIntTable(o.Key("correctionOffsets"), lowest)
+	return x.body(o.Close())
+}

@@ -1,0 +1,103 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// call is one request while it is served. It implements [core.Request].
+type call struct {
+	*Front
+	conn    *remoting.Conn
+	req     *remoting.Command
+	who     core.Caller
+	header  remoting.FieldReader // keeps the first error
+	invalid error                // any other error in decoding
+}
+
+// Err returns why the request could not be decoded. Operations ask for it, so handlers need not.
+func (x *call) Err() error { return cmp.Or(x.invalid, x.header.Err()) }
+
+// Describe returns the request as hooks see it.
+func (x *call) Describe() core.Description {
+	code, topic, group := x.req.Code, "topic", "consumerGroup"
+	switch code {
+	case remoting.SendMessage, remoting.SendReplyMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessageV2:
+		topic, group = sendTopic.nameIn(code), sendGroup.nameIn(code)
+	case remoting.EndTransaction, remoting.RecallMessage:
+		group = "producerGroup"
+	case remoting.ConsumerSendMessageBack, remoting.InvokeResetOffset, remoting.InvokeConsumerStatus:
+		group = "group"
+	}
+	return core.Description{Code: code, Topic: x.field(topic), Group: x.field(group), Body: x.req.Body, Field: slices.Clone(x.req.Fields).Get}
+}
+
+// serve checks the signature and runs the handler.
+func (x *call) serve(ctx context.Context, handle handler) (resp *remoting.Command, err error) {
+	x.who, err = x.core.Identify(session{x.conn}, x.field(remoting.FieldAccessKey), func(secretKey string, known bool) error {
+		return remoting.Verify(x.req, func(string) (string, bool) { return secretKey, known })
+	})
+	if err != nil {
+		return nil, err
+	}
+	x.who.Request = x
+	err = x.core.Serve(ctx, &x.who, func() (err error) {
+		resp, err = handle(ctx, x)
+		return err
+	})
+	if resp != nil && x.core.Follows() {
+		markFollower(resp)
+	}
+	return resp, err
+}
+
+func markFollower(resp *remoting.Command) { resp.Fields.Set(remoting.FieldFollower, "true") }
+
+// answered tells the hook about the response, which may be nil.
+func (x *call) answered(resp *remoting.Command) {
+	if resp == nil {
+		x.who.Answered(-1)
+	} else {
+		x.who.Answered(resp.Code)
+	}
+}
+
+// field returns an optional field of the header.
+func (x *call) field(name string) string { return x.req.Fields.Get(name) }
+
+// queue returns the queue that the header names.
+func (x *call) queue() meta.Queue {
+	return meta.Queue{Topic: x.header.Text("topic"), ID: x.header.Int32("queueId")}
+}
+
+// wantsV5Fields reports whether a response should have the fields that 5.x added, because the store or the tool is of 5.x.
+func (x *call) wantsV5Fields() bool {
+	return x.core.Dialect().ReportsAsV5 || x.req.Version >= remoting.Version500
+}
+
+// ok returns a successful response. It is dropped if the handler also returns an error.
+func (x *call) ok(fields ...remoting.Field) *remoting.Command {
+	return x.req.Reply(remoting.Success, fields...)
+}
+
+// body returns a successful response with a body.
+func (x *call) body(body []byte) (*remoting.Command, error) {
+	resp := x.ok()
+	resp.Body = body
+	return resp, nil
+}
+
+// json returns a successful response whose body is standard JSON.
+func (x *call) json(v any) (*remoting.Command, error) {
+	body, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	return x.body(body)
+}

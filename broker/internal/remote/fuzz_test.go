@@ -1,0 +1,36 @@
+package remote
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/mqtest"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+func FuzzReadHeartbeat(f *testing.F) {
+	for _, req := range mqtest.Captured(f, "../../../testdata/wire", remoting.Heartbeat) {
+		f.Add(req.Body)
+	}
+	f.Add([]byte(`{"clientID":1,"consumerDataSet":[{"subscriptionDataSet":[{"codeSet":["x"]}]}]}`))
+	f.Fuzz(func(_ *testing.T, b []byte) { _, _ = readHeartbeat(b) })
+}
+
+func FuzzReadLocks(f *testing.F) {
+	f.Add([]byte(`{"consumerGroup":"CG","clientId":"c","mqSet":[{"brokerName":"broker-a","queueId":0,"topic":"T"}]}`))
+	f.Add([]byte(`{"mqSet":[{}]}`))
+	f.Fuzz(func(_ *testing.T, b []byte) { _, _ = readLocks(b) })
+}
+
+func FuzzReadStatus(f *testing.F) {
+	f.Add([]byte(`{"consumerTable":{},"messageQueueTable":{{"brokerName":"b","queueId":0,"topic":"T"}:7}}`))
+	f.Add([]byte(`{"messageQueueTable":7}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if queues, err := readStatus(b); err == nil { // it is put into an object of ours
+			again, err := readStatus([]byte(`{"messageQueueTable":` + queues + `}`))
+			require.NoError(t, err)
+			require.Equal(t, queues, again)
+		}
+	})
+}

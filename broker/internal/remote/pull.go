@@ -1,0 +1,135 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// Bits of a pull's system flag.
+const (
+	pullCommits   = 1
+	pullMayWait   = 2
+	pullSubscribe = 4
+)
+
+// answerHeader is an upper bound for the header of a pull response, in bytes.
+const answerHeader = 1 << 10
+
+func readPull(x *call) core.PullRequest {
+	f := &x.header
+	p := core.PullRequest{
+		Group: f.Text("consumerGroup"), Topic: f.Text("topic"), QueueID: f.Int32("queueId"), Offset: f.Int64("queueOffset"),
+		Count: int(f.Int32("maxMsgNums")), MaxBytes: x.maxFrame - answerHeader,
+	}
+	flags, commit, wait := f.Int32("sysFlag"), f.OptInt64("commitOffset", -1), f.OptInt64("suspendTimeoutMillis", 0)
+	p.Commits, p.CommitOffset, p.Version = flags&pullCommits != 0 && commit >= 0, commit, f.OptInt64("subVersion", 0)
+	if flags&pullMayWait != 0 {
+		p.Wait = time.Duration(min(max(wait, 0), core.MaxWait.Milliseconds())) * time.Millisecond
+	}
+	if flags&pullSubscribe != 0 {
+		p.OwnFilter, p.SQL, p.Expression = true, isSQL(x.field("expressionType")), x.field("subscription")
+	}
+	return p
+}
+
+func isSQL(expressionType string) bool { return expressionType != "" && expressionType != "TAG" }
+
+// pull returns messages, or waits for some. A waiting pull gets no response if its connection closes or the broker stops.
+func pull(ctx context.Context, x *call) (*remoting.Command, error) {
+	r := readPull(x)
+	p, err := x.core.Reads.Pull(ctx, &x.who, &r)
+	if err != nil {
+		return nil, err
+	}
+	if resp, err := answerPull(ctx, x, p); !foundNothing(resp) || !p.MayWait() {
+		return resp, err
+	}
+	if err := p.Park(); err != nil {
+		return nil, err
+	}
+	if resp, err := answerPull(ctx, x, p); !foundNothing(resp) {
+		p.Unpark()
+		return resp, err
+	}
+	// Drop the header's fields, which may be large.
+	req := &remoting.Command{Code: x.req.Code, Version: x.req.Version, Opaque: x.req.Opaque, Flag: x.req.Flag, Codec: x.req.Codec}
+	later := &call{Front: x.Front, conn: x.conn, req: req}
+	x.tasks.Go(func() {
+		if p.Wait(later.running) {
+			answerParked(later.running, later, p)
+		}
+	})
+	return nil, nil
+}
+
+func foundNothing(resp *remoting.Command) bool {
+	return resp != nil && resp.Code == remoting.PullNotFound
+}
+
+func answerParked(ctx context.Context, x *call, p *core.Pull) {
+	resp, err := answerPull(ctx, x, p)
+	switch {
+	case errors.Is(err, context.Canceled), err == nil && resp == nil:
+		return
+	case err != nil:
+		resp = x.note(x.responseTo(err))
+	}
+	if err := x.conn.Respond(ctx, x.req, resp); err != nil && ctx.Err() == nil {
+		x.log.Debug("answer to a held pull dropped", "peer", x.conn.RemoteAddr(), "err", err)
+	}
+}
+
+// maxKeptBody is the largest response buffer that is reused, in bytes.
+const maxKeptBody = 512 << 10
+
+// answerPull reads the queue and builds the response. It sends a response with messages itself and returns nil, so
+// that the memory held for slow readers stays limited.
+func answerPull(ctx context.Context, x *call, p *core.Pull) (*remoting.Command, error) {
+	reserved := int64(x.core.Settings().BytesInMemory)
+	if err := x.reserve(reserved, 0); err != nil {
+		return nil, err
+	}
+	body := x.bodies.Get().(*[]byte)
+	defer func() {
+		x.Responses.Release(x.conn, reserved)
+		if cap(*body) <= maxKeptBody {
+			x.bodies.Put(body) // by now the connection's buffer has a copy
+		}
+	}()
+	pulled, err := p.Read(ctx, *body)
+	if err != nil {
+		return nil, err
+	}
+	resp := encodePulled(x.req, &pulled)
+	if pulled.Status != core.Found {
+		return resp, nil
+	}
+	*body = pulled.Records
+	if more := int64(len(resp.Body)) - reserved; more > 0 { // the first message is always sent, whatever its size
+		if err := x.reserve(more, reserved); err != nil {
+			return nil, err
+		}
+		reserved += more
+	}
+	made := reserved
+	reserved = 0 // respond releases the reservation
+	if err := x.respond(ctx, resp, made); err != nil {
+		x.log.Warn("messages not sent", "topic", p.Queue().Topic, "queue", p.Queue().ID, "peer", x.conn.RemoteAddr(), "err", err)
+	}
+	return nil, nil
+}
+
+// encodePulled never suggests a slave. A Java client would keep asking it, however far it lags.
+func encodePulled(req *remoting.Command, p *core.Pulled) *remoting.Command {
+	codes := [...]int32{
+		core.Found: remoting.Success, core.NothingNew: remoting.PullNotFound, core.Skipped: remoting.PullRetryImmediately, core.Moved: remoting.PullOffsetMoved,
+	}
+	resp := req.Reply(codes[p.Status],
+		remoting.Int("suggestWhichBrokerId", 0), remoting.Int("nextBeginOffset", p.Next), remoting.Int("minOffset", p.Min), remoting.Int("maxOffset", p.Max))
+	resp.Remark, resp.Body = p.Reason, p.Records
+	return resp
+}

@@ -1,0 +1,86 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+func queryMessage(ctx context.Context, x *call) (*remoting.Command, error) {
+	f := &x.header
+	q := rocketstore.QueryRequest{
+		Topic: f.Text("topic"), Key: f.Text("key"), Max: int(f.Int32("maxNum")), Begin: f.Int64("beginTimestamp"), End: f.Int64("endTimestamp"),
+	}
+	found, err := x.core.Reads.Query(ctx, &x.who, q, x.field("_UNIQUE_KEY_QUERY") == "true")
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Records) == 0 {
+		return x.req.Refuse(remoting.QueryNotFound, "can not find message, maybe time range not correct"), nil
+	}
+	resp := x.ok(remoting.Int("indexLastUpdateTimestamp", found.IndexTime), remoting.Int("indexLastUpdatePhyoffset", found.IndexOffset))
+	resp.Body = found.Records
+	return resp, nil
+}
+
+func viewMessage(ctx context.Context, x *call) (*remoting.Command, error) {
+	record, err := x.core.Reads.Record(ctx, &x.who, x.field("topic"), x.header.Int64("offset"))
+	if err != nil {
+		return nil, err
+	}
+	return x.body(record)
+}
+
+func queueUnits(ctx context.Context, x *call) (*remoting.Command, error) {
+	r := core.UnitsRequest{Queue: x.queue(), Offset: x.header.Int64("index"), Count: x.header.Int32("count"), Group: x.field("consumerGroup")}
+	units, err := x.core.Reads.Units(ctx, &x.who, r)
+	if err != nil {
+		return nil, err
+	}
+	o := fastjson.OpenObject(nil)
+	o.Int("maxQueueIndex", units.Max)
+	o.Int("minQueueIndex", units.Min)
+	o.B = fastjson.AppendArray(o.Key("queueData"), units.List, func(text []byte, u core.Unit) []byte {
+		return fmt.Appendf(text, `{"physicOffset":%d,"physicSize":%d,"tagsCode":%d}`, u.PhysicalOffset, u.Size, u.TagsCode)
+	})
+	if units.Subscription != nil {
+		o.B = appendSubscription(o.Key("subscriptionData"), r.Topic, units.Subscription)
+	}
+	return x.body(o.Close())
+}
+
+// queueBound returns a queue's end or its first offset.
+func queueBound(ctx context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	q := x.queue()
+	if err := x.header.Err(); err != nil {
+		return nil, err
+	}
+	offset, end, err := v.QueueBounds(ctx, q)
+	if x.req.Code == remoting.GetMaxOffset {
+		offset = end
+	}
+	return x.ok(remoting.Int("offset", offset)), err
+}
+
+func searchOffset(ctx context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	q, at := x.queue(), x.header.Int64("timestamp")
+	if err := x.header.Err(); err != nil {
+		return nil, err
+	}
+	offset, err := v.Search(ctx, q, at, strings.EqualFold(x.field("boundaryType"), "UPPER"))
+	return x.ok(remoting.Int("offset", offset)), err
+}
+
+func earliestStoreTime(ctx context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	q := x.queue()
+	if err := x.header.Err(); err != nil {
+		return nil, err
+	}
+	at, err := v.Earliest(ctx, q)
+	return x.ok(remoting.Int("timestamp", at)), err
+}

@@ -1,0 +1,153 @@
+package remote
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// handler serves one kind of request. No response and no error mean that the response comes later or never.
+type handler func(ctx context.Context, x *call) (*remoting.Command, error)
+
+// routing says how the front serves a request. Who may send it is not here: each operation of the core states that itself.
+type routing struct {
+	handle handler
+	// place is the goroutine. Quick is the reading one, if the request cannot block: that is faster than waking another.
+	place remoting.Place
+	// follower is the code with which a follower refuses the request, or hangUp. Producers retry after the default, ServiceNotAvailable.
+	follower int32
+	// miss is the code of a lookup that finds nothing, which does not count as a refusal.
+	miss int32
+	// silent closes the connection after a failure, instead of responding.
+	silent bool
+}
+
+// hangUp closes the connection, where clients would misread a refusal.
+const hangUp = -1
+
+var routes = map[int32]routing{
+	// Producers.
+	remoting.SendMessage:        {handle: send, place: remoting.Quick},
+	remoting.SendMessageV2:      {handle: send, place: remoting.Quick},
+	remoting.SendBatchMessage:   {handle: send, place: remoting.Quick},
+	remoting.SendReplyMessage:   {handle: reply},
+	remoting.SendReplyMessageV2: {handle: reply},
+	remoting.EndTransaction:     {handle: endTransaction, follower: remoting.SlaveNotAvailable},
+	remoting.RecallMessage:      {handle: recall, follower: remoting.SlaveNotAvailable},
+
+	// Consumers.
+	remoting.PullMessage:       {handle: pull},
+	remoting.LitePullMessage:   {handle: pull},
+	remoting.Heartbeat:         {handle: heartbeat},
+	remoting.UnregisterClient:  {handle: unregister},
+	remoting.CheckClientConfig: {handle: status(checkFilter)},
+	remoting.LockBatchQueues:   {handle: lock},
+	remoting.UnlockBatchQueues: {handle: unlock},
+	remoting.QueryAssignment:   {handle: assign},
+	// A client that ignores the code would drop the message.
+	remoting.ConsumerSendMessageBack: {handle: sendBack, follower: hangUp},
+	// The Go client reads a refusal as an empty group, and drops its queues.
+	remoting.GetConsumerListByGroup: {handle: consumerList, follower: hangUp, miss: remoting.SystemError},
+	// Java clients read any error as "no offset", and start at the queue's end.
+	remoting.QueryConsumerOffset: {handle: queryOffset, follower: hangUp, silent: true},
+	// A client sends this oneway, and may query the offset right away.
+	remoting.UpdateConsumerOffset: {handle: commit, place: remoting.InOrder},
+
+	// Messages and queues.
+	remoting.QueryMessage:            {handle: queryMessage},
+	remoting.ViewMessageByID:         {handle: viewMessage},
+	remoting.QueryConsumeQueue:       {handle: queueUnits},
+	remoting.ResumeCheckHalfMessage:  {handle: resumeCheck},
+	remoting.GetMinOffset:            {handle: status(queueBound)},
+	remoting.GetMaxOffset:            {handle: status(queueBound)},
+	remoting.SearchOffsetByTimestamp: {handle: status(searchOffset)},
+	remoting.GetEarliestStoreTime:    {handle: status(earliestStoreTime)},
+
+	// Topics.
+	remoting.CreateTopic:               {handle: createTopic, follower: remoting.SystemError},
+	remoting.CreateTopicList:           {handle: createTopicList, follower: remoting.SystemError},
+	remoting.DeleteTopicInBroker:       {handle: deleteTopic, follower: remoting.SystemError},
+	remoting.GetTopicConfig:            {handle: status(topicConfig)},
+	remoting.GetAllTopicConfig:         {handle: status(allTopics)},
+	remoting.GetSystemTopicsFromBroker: {handle: status(systemTopics)},
+	remoting.GetTopicStats:             {handle: status(topicStats)},
+
+	// Groups.
+	remoting.CreateSubscriptionGroup:  {handle: createGroup, follower: remoting.SystemError},
+	remoting.CreateSubscriptionGroups: {handle: createGroupList, follower: remoting.SystemError},
+	remoting.DeleteSubscriptionGroup:  {handle: deleteGroup, follower: remoting.SystemError},
+	remoting.GetSubscriptionGroup:     {handle: groupConfig},
+	remoting.GetAllSubscriptionGroups: {handle: status(allGroups)},
+	remoting.UpdateGroupForbidden:     {handle: groupForbidden},
+	remoting.SetMessageRequestMode:    {handle: setRequestMode},
+
+	// The progress of groups.
+	remoting.InvokeResetOffset:      {handle: resetOffsets},
+	remoting.CloneGroupOffset:       {handle: cloneOffsets},
+	remoting.QueryCorrectionOffset:  {handle: correctionOffsets},
+	remoting.QueryTopicsByConsumer:  {handle: topicsOfGroup},
+	remoting.QueryTopicConsumeByWho: {handle: status(groupsOfTopic)},
+	remoting.GetConsumeStats:        {handle: status(consumeStats)},
+	remoting.GetBrokerConsumeStats:  {handle: status(brokerConsumeStats)},
+	remoting.QueryConsumeTimeSpan:   {handle: status(consumeTimeSpan)},
+
+	// Connected clients.
+	remoting.GetConsumerConnections: {handle: status(consumerConnections), miss: remoting.ConsumerNotOnline},
+	remoting.GetProducerConnections: {handle: status(producerConnections), miss: remoting.SystemError},
+	remoting.GetAllProducers:        {handle: status(allProducers)},
+	remoting.QuerySubscription:      {handle: groupSubscription},
+	remoting.InvokeConsumerStatus:   {handle: consumerStatus},
+	remoting.GetConsumerRunningInfo: {handle: runningInfo},
+	remoting.ConsumeMessageDirectly: {handle: consumeDirectly},
+
+	// The broker.
+	remoting.UpdateBrokerConfig:   {handle: updateConfig},
+	remoting.GetBrokerConfig:      {handle: status(getConfig)},
+	remoting.GetBrokerRuntimeInfo: {handle: status(runtimeInfo)},
+	remoting.ViewBrokerStats:      {handle: status(viewStats), miss: remoting.SystemError},
+	remoting.CleanExpiredQueues:   {handle: expire},
+	remoting.CleanUnusedTopic:     {handle: expire},
+	remoting.DeleteExpiredLog:     {handle: expire},
+
+	// Slaves.
+	remoting.GetBrokerHAStatus:    {handle: status(replicationStatus)},
+	remoting.GetAllConsumerOffset: {handle: status(allConsumerOffsets)},
+	remoting.GetAllDelayOffset:    {handle: status(allDelayOffsets)},
+	remoting.GetAllRequestModes:   {handle: status(allRequestModes)},
+	remoting.GetTimerCheckpoint:   {handle: status(timerCheckpoint)},
+	remoting.GetTimerMetrics:      {handle: status(timerMetrics)},
+
+	// Access rules, as the tools of 4.9 and of 5.3 see them.
+	remoting.UpdateACLConfig:      {handle: saveAccount},
+	remoting.DeleteACLConfig:      {handle: deleteAccount},
+	remoting.UpdateWhiteAddresses: {handle: saveWhiteAddresses},
+	remoting.GetACLVersion:        {handle: rulesVersion},
+	remoting.GetACLConfig:         {handle: allRules},
+	remoting.CreateUser:           {handle: saveUser},
+	remoting.UpdateUser:           {handle: saveUser},
+	remoting.DeleteUser:           {handle: deleteAccount},
+	remoting.GetUser:              {handle: listUsers},
+	remoting.ListUsers:            {handle: listUsers},
+	remoting.CreateACL:            {handle: savePolicies},
+	remoting.UpdateACL:            {handle: savePolicies},
+	remoting.DeleteACL:            {handle: deletePolicies},
+	remoting.GetACL:               {handle: listPolicies},
+	remoting.ListACLs:             {handle: listPolicies},
+}
+
+// Codes returns the codes of all supported requests in ascending order.
+func Codes() []int32 { return slices.Sorted(maps.Keys(routes)) }
+
+// status returns the handler of a request that only reads the broker's status. The function checks the header itself.
+func status(read func(context.Context, *call, *core.View) (*remoting.Command, error)) handler {
+	return func(ctx context.Context, x *call) (*remoting.Command, error) {
+		v, err := x.core.Admin.View(ctx, &x.who)
+		if err != nil {
+			return nil, err
+		}
+		return read(ctx, x, v)
+	}
+}

@@ -1,0 +1,84 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+func send(ctx context.Context, x *call) (*remoting.Command, error) {
+	var s core.SendRequest
+	s, x.invalid = readSend(x.req)
+	return x.sent(x.core.Sends.Send(ctx, &x.who, &s))
+}
+
+// sent encodes the result of a send.
+func (x *call) sent(s core.Sent, err error) (*remoting.Command, error) {
+	if err != nil {
+		return nil, err
+	}
+	fields := make(remoting.Fields, 0, 6)
+	fields = append(fields, remoting.String("msgId", s.IDs), remoting.Int("queueId", int64(s.QueueID)), remoting.Int("queueOffset", s.QueueOffset))
+	if o := x.core.Settings(); x.core.Dialect().NamesCluster {
+		fields = append(fields, remoting.String(core.PropertyRegion, o.Region), remoting.Bool(core.PropertyTrace, !o.NoTrace))
+	}
+	first, _, _ := strings.Cut(s.IDs, ",")
+	fields = append(fields, remoting.String("transactionId", cmp.Or(s.UniqueKey, first)))
+	if s.RecallHandle != "" {
+		fields = append(fields, remoting.String("recallHandle", s.RecallHandle))
+	}
+	codes := [...]int32{core.AsConfigured: remoting.Success, core.NotSynced: remoting.FlushDiskTimeout, core.NotReplicated: remoting.SlaveNotAvailable}
+	return x.req.Reply(codes[s.Durability], fields...), nil
+}
+
+// reply serves a consumer's answer to a message whose sender waits.
+func reply(ctx context.Context, x *call) (*remoting.Command, error) {
+	var s core.SendRequest
+	s, x.invalid = readSend(x.req)
+	return x.sent(x.core.Sends.Reply(ctx, &x.who, &s, func(ctx context.Context, to clients.Session, properties message.Properties, at int64) error {
+		push := remoting.NewRequest(remoting.PushReplyMessage,
+			remoting.String("bornHost", x.conn.RemoteAddr()), remoting.String("storeHost", x.core.Address().String()), remoting.Int("storeTimestamp", at),
+			remoting.String("producerGroup", s.Group), remoting.String("topic", s.Topic), remoting.String("defaultTopic", s.DefaultTopic),
+			remoting.Int("defaultTopicQueueNums", int64(s.DefaultQueues)), remoting.Int("queueId", int64(max(s.QueueID, 0))),
+			remoting.Int("sysFlag", int64(s.SysFlag)), remoting.Int("bornTimestamp", s.Born), remoting.Int("flag", int64(s.Flag)),
+			remoting.String("properties", string(properties)), remoting.Int("reconsumeTimes", int64(s.ReconsumeTimes)), remoting.Bool("unitMode", false))
+		push.Body = s.Body
+		answer, err := ask(ctx, to, push)
+		if err == nil && answer.Code != remoting.Success {
+			err = fmt.Errorf("code %d: %s", answer.Code, answer.Remark)
+		}
+		return err
+	}))
+}
+
+func recall(ctx context.Context, x *call) (*remoting.Command, error) {
+	key, err := x.core.Sends.Recall(ctx, &x.who, x.header.Text("topic"), x.header.Text("recallHandle"))
+	return x.ok(remoting.String("msgId", key), remoting.String(core.PropertyRegion, x.core.Settings().Region)), err
+}
+
+// endTransaction commits or rolls back. An unknown outcome gets no response.
+func endTransaction(ctx context.Context, x *call) (*remoting.Command, error) {
+	end := rocketstore.TransactionEnd{
+		ProducerGroup: x.header.Text("producerGroup"), PreparedOffset: x.header.Int64("commitLogOffset"), Number: x.header.Int64("tranStateTableOffset"),
+		Unasked: !x.header.OptBool("fromTransactionCheck"),
+	}
+	outcome := x.header.Int32("commitOrRollback")
+	const commit, rollback = 8, 12
+	end.Commit = outcome == commit
+	unknown := outcome != commit && outcome != rollback
+	if err := x.core.Transactions.End(ctx, &x.who, core.EndRequest{TransactionEnd: end, Unknown: unknown}); err != nil || unknown {
+		return nil, err
+	}
+	return x.ok(), nil
+}
+
+func resumeCheck(ctx context.Context, x *call) (*remoting.Command, error) {
+	return x.ok(), x.core.Transactions.Resume(ctx, &x.who, x.field("msgId"))
+}

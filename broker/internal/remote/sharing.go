@@ -1,0 +1,90 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// Bounds of one request.
+const (
+	maxLockQueues = 1 << 16
+	maxClientID   = 1 << 10 // bytes
+)
+
+// readLocks decodes the body of a request to lock or unlock. An error matches fastjson.ErrSyntax, or describes the limits.
+func readLocks(body []byte) (core.LockRequest, error) {
+	var l core.LockRequest
+	r := fastjson.NewReader(string(body))
+	r.Object(func(key string) {
+		switch key {
+		case "consumerGroup":
+			l.Group = r.Text()
+		case "clientId":
+			l.Client = r.Text()
+		case "mqSet":
+			r.Array(func() { l.Queues = append(l.Queues, readQueue(r)) })
+		}
+	})
+	if err := r.End(); err != nil {
+		return l, err
+	}
+	if l.Group == "" || l.Client == "" || len(l.Client) > maxClientID || len(l.Queues) > maxLockQueues {
+		return l, fmt.Errorf("locks for %d queues of group %.80q, client %.80q: want both names, at most %d bytes and %d queues", len(l.Queues), l.Group, l.Client,
+			maxClientID, maxLockQueues)
+	}
+	return l, nil
+}
+
+func lock(ctx context.Context, x *call) (*remoting.Command, error) {
+	var l core.LockRequest
+	l, x.invalid = readLocks(x.req.Body)
+	got, err := x.core.Members.Lock(ctx, &x.who, &l)
+	if err != nil {
+		return nil, err
+	}
+	return x.body(listIn("lockOKMQSet", got, appendBrokerQueue))
+}
+
+func unlock(ctx context.Context, x *call) (*remoting.Command, error) {
+	var l core.LockRequest
+	l, x.invalid = readLocks(x.req.Body)
+	return x.ok(), x.core.Members.Unlock(ctx, &x.who, &l)
+}
+
+func readAssignment(x *call) *core.AssignmentRequest {
+	var a core.AssignmentRequest
+	fields := map[string]*string{
+		"topic": &a.Topic, "consumerGroup": &a.Group, "clientId": &a.Client, "strategyName": &a.Strategy,
+		"messageModel": &a.Model, "mode": &a.Mode,
+	}
+	r := fastjson.NewReader(string(x.req.Body))
+	r.Object(func(key string) {
+		if field := fields[key]; field != nil {
+			*field = r.Text()
+		}
+	})
+	x.invalid = r.End()
+	return &a
+}
+
+func setRequestMode(ctx context.Context, x *call) (*remoting.Command, error) {
+	return x.ok(), x.core.Members.SetMode(ctx, &x.who, readAssignment(x))
+}
+
+func assign(ctx context.Context, x *call) (*remoting.Command, error) {
+	queues, err := x.core.Members.Assign(ctx, &x.who, readAssignment(x))
+	if err != nil {
+		return nil, err
+	}
+	return x.body(listIn("messageQueueAssignments", queues, func(text []byte, q meta.BrokerQueue) []byte {
+		v := fastjson.OpenObject(text)
+		v.B = appendBrokerQueue(v.Key("messageQueue"), q)
+		v.Text("mode", "PULL")
+		return v.Close()
+	}))
+}

@@ -1,0 +1,103 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+// Follower is a connection to the HA port; see broker.Follower.
+type Follower struct {
+	Addr               string
+	Since              time.Time
+	From, Acknowledged int64
+}
+
+// maxInSyncGap is the lag in bytes below which a follower counts as in sync. Java: haMaxGapNotInSync.
+const maxInSyncGap = 256 << 20
+
+// replicationStatus reports the followers. The transfer rate is the average since a follower connected.
+func replicationStatus(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	all := x.host.Followers()
+	_, end := v.Bounds()
+	var inSync int64
+	o := fastjson.OpenObject(nil)
+	o.B = fastjson.AppendArray(o.Key("haConnectionInfo"), all, func(text []byte, f Follower) []byte {
+		lag := end - f.Acknowledged
+		if lag < maxInSyncGap {
+			inSync++
+		}
+		entry := fastjson.OpenObject(text)
+		entry.Text("addr", f.Addr)
+		entry.Int("diff", lag)
+		entry.Bool("inSync", lag < maxInSyncGap)
+		entry.Int("slaveAckOffset", f.Acknowledged)
+		entry.Int("transferFromWhere", f.From)
+		entry.Int("transferredByteInSecond", max(f.Acknowledged-f.From, 0)/max(int64(time.Since(f.Since).Seconds()), 1))
+		return entry.Close()
+	})
+	o.Int("inSyncSlaveNums", inSync)
+	if x.core.Follows() {
+		leader, _, _ := v.Peers()
+		own := fastjson.OpenObject(o.Key("haClientRuntimeInfo"))
+		own.Text("masterAddr", leader)
+		own.Int("maxOffset", end)
+		o.B = own.Close()
+	}
+	o.Bool("master", !x.core.Follows())
+	o.Int("masterCommitLogMaxOffset", end)
+	return x.body(o.Close())
+}
+
+func allConsumerOffsets(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	var keys []string
+	tables := map[string]map[int32]int64{}
+	for _, p := range v.ConsumerOffsets() {
+		key := p.Topic + "@" + p.Group
+		if tables[key] == nil {
+			tables[key] = map[int32]int64{}
+			keys = append(keys, key)
+		}
+		tables[key][p.QueueID] = p.Offset
+	}
+	o := fastjson.OpenObject(nil)
+	table := fastjson.OpenObject(o.Key("offsetTable"))
+	for _, key := range keys {
+		table.B = appendIntTable(table.Key(key), tables[key])
+	}
+	o.B = table.Close()
+	return x.body(o.Close())
+}
+
+func allDelayOffsets(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	o := fastjson.OpenObject(nil)
+	o.B = appendIntTable(o.Key("offsetTable"), v.DelayOffsets())
+	return x.body(o.Close())
+}
+
+// allRequestModes is polled by 5.x slaves. The table is empty, because every group pulls.
+func allRequestModes(_ context.Context, x *call, _ *core.View) (*remoting.Command, error) {
+	return x.body([]byte(`{"messageRequestModeMap":{}}`))
+}
+
+// timerCheckpoint is polled by 5.x slaves. It reports the checkpoint that the store keeps for RocketMQ, or zeros.
+// A promoted slave continues there.
+func timerCheckpoint(_ context.Context, x *call, _ *core.View) (*remoting.Command, error) {
+	const wireSize = 7 * 8
+	c, err := x.host.TimerCheckpoint()
+	if err != nil {
+		return nil, fmt.Errorf("read the timer's checkpoint: %w", err)
+	}
+	c = timerlog.Checkpoint{ReadTime: c.ReadTime, QueueOffset: c.QueueOffset, MasterQueueOffset: c.QueueOffset}
+	return x.body(c.Append(nil)[:wireSize])
+}
+
+// timerMetrics is polled by 5.x slaves. The table is empty, because this broker does not count timers by topic.
+func timerMetrics(_ context.Context, x *call, _ *core.View) (*remoting.Command, error) {
+	return x.body([]byte(`{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},"timingCount":{}}`))
+}

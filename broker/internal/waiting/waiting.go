@@ -1,0 +1,125 @@
+// Package waiting wakes consumers when a topic or queue gets a message that they want. All kinds of long polling share it.
+package waiting
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/filter"
+)
+
+// AnyQueue as a queue id waits for all queues of a topic.
+const AnyQueue = -1
+
+// Wish describes the messages that end a wait.
+type Wish struct {
+	Topic   string
+	QueueID int32
+	From    int64 // the lowest queue offset
+	Tags    filter.Codes
+}
+
+// A waiter counts once more for each of this many tags.
+const tagsPerWaiter = 64
+
+func (w *Wish) weight() int64 { return 1 + int64(len(w.Tags)/tagsPerWaiter) }
+
+// Room holds the waiters by queue. The store's dispatcher wakes them.
+type Room struct {
+	limit int64
+	count atomic.Int64
+
+	mu      sync.Mutex
+	waiters map[string]map[int32]map[*Waiter]struct{}
+}
+
+// NewRoom returns a room for a limited number of waiters.
+func NewRoom(limit int64) *Room {
+	return &Room{limit: limit, waiters: map[string]map[int32]map[*Waiter]struct{}{}}
+}
+
+// Count returns how much of the limit is taken.
+func (r *Room) Count() int64 { return r.count.Load() }
+
+// Waiter is a place in the room.
+type Waiter struct {
+	room *Room
+	wish Wish
+	wake chan struct{} // holds a token when a message has arrived
+}
+
+// Enter adds a waiter, or returns nil if the room is full. Earlier messages do not wake it, so the caller must read once more
+// before it waits.
+func (r *Room) Enter(wish Wish) *Waiter {
+	if r.count.Add(wish.weight()) > r.limit {
+		r.count.Add(-wish.weight())
+		return nil
+	}
+	w := &Waiter{r, wish, make(chan struct{}, 1)}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	queues := r.waiters[wish.Topic]
+	if queues == nil {
+		queues = map[int32]map[*Waiter]struct{}{}
+		r.waiters[wish.Topic] = queues
+	}
+	if queues[wish.QueueID] == nil {
+		queues[wish.QueueID] = map[*Waiter]struct{}{}
+	}
+	queues[wish.QueueID][w] = struct{}{}
+	return w
+}
+
+// Leave gives the place back. Call it once.
+func (w *Waiter) Leave() {
+	r := w.room
+	r.count.Add(-w.wish.weight())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	queues := r.waiters[w.wish.Topic]
+	delete(queues[w.wish.QueueID], w)
+	if len(queues[w.wish.QueueID]) == 0 {
+		delete(queues, w.wish.QueueID)
+	}
+	if len(queues) == 0 {
+		delete(r.waiters, w.wish.Topic)
+	}
+}
+
+// Wait blocks until a wanted message has arrived or the time is over. It returns false if ctx ends or the client is gone first.
+func (w *Waiter) Wait(ctx context.Context, gone <-chan struct{}, most time.Duration) bool {
+	timer := time.NewTimer(most)
+	defer timer.Stop()
+	select {
+	case <-w.wake:
+	case <-timer.C:
+	case <-gone:
+		return false
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
+// Queued announces a message that can be read now. It never waits for a consumer.
+func (r *Room) Queued(topic []byte, queueID int32, offset, tagsCode int64) {
+	if r.count.Load() == 0 {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	queues := r.waiters[string(topic)]
+	for _, id := range [...]int32{queueID, AnyQueue} {
+		for w := range queues[id] {
+			if offset < w.wish.From || !w.wish.Tags.Matches(tagsCode) {
+				continue
+			}
+			select {
+			case w.wake <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
