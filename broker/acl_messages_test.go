@@ -176,5 +176,12 @@ func TestAWaitingPullKeepsItsRightToRetries(t *testing.T) {
 		resp := reader(pulling{topic: "%RETRY%CG", flags: subscribes | mayWait, wait: 15 * time.Second}.request())
 		require.Equal(t, remoting.Success, resp.Code, resp.Remark)
 		require.Equal(t, []string{"again"}, bodies(t, resp))
+
+		// A pull whose account goes meanwhile must not move the group past the retry.
+		require.Equal(t, remoting.Success, reader(back).Code)
+		time.AfterFunc(time.Millisecond, func() { _ = os.WriteFile(w.opts.ACLFile, []byte("accounts: []"), 0o600) })
+		resp = reader(pulling{topic: "%RETRY%CG", offset: 1, flags: subscribes | mayWait, wait: 15 * time.Second}.request())
+		require.Equal(t, remoting.SystemError, resp.Code)
+		require.Contains(t, resp.Remark, "not permitted")
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// statsOf asks for one figure of 315.
+// statsOf asks for one figure of the broker's statistics.
 func (p *peer) statsOf(name, key string) string {
 	p.w.t.Helper()
 	return p.body(remoting.ViewBrokerStats, remoting.String("statsName", name), remoting.String("statsKey", key))

@@ -83,8 +83,8 @@ type peer struct {
 	c *remoting.Client
 
 	mu        sync.Mutex
-	notices   []string            // groups that requests 40 named
-	questions []*remoting.Command // requests 39
+	notices   []string            // the groups that have changed
+	questions []*remoting.Command // transaction checks
 }
 
 func (w *world) peer() *peer {
@@ -151,7 +151,7 @@ type outgoing struct {
 	defaultQueues       int32
 }
 
-// request makes request 10, 310 or 320.
+// request makes a send of version 1 or 2, or of a batch.
 func (m outgoing) request(code int32) *remoting.Command {
 	names := strings.Split("a b c d e f g h i j k l", " ")
 	if code == remoting.SendMessage {
@@ -244,7 +244,7 @@ func bodies(t *testing.T, resp *remoting.Command) (list []string) {
 	return list
 }
 
-// heartbeat is the body of request 34 with one consumer group.
+// heartbeat is the body of a heartbeat with one consumer group.
 func heartbeat(client, group, model string, version int64, topicsAndTags ...string) []byte {
 	var subs []string
 	for i := 0; i < len(topicsAndTags); i += 2 {

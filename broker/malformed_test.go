@@ -258,7 +258,7 @@ func rawFrame(codec byte, length, header int, head, body string) []byte {
 	return append(append(b, head...), body...)
 }
 
-// binaryHead is a binary header of request 30 with its parts as they are given.
+// binaryHead is a binary header of GetMaxOffset with its parts as they are given.
 func binaryHead(remark int32, fields ...string) string {
 	b := []byte{0, 30, 0, 1, 0x97, 0, 0, 0, 9, 0, 0, 0, 0}
 	b = binary.BigEndian.AppendUint32(b, uint32(remark))

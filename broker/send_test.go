@@ -131,7 +131,7 @@ func TestWhatWasTriedTooOftenIsADeadLetter(t *testing.T) {
 	})
 }
 
-// batchBody makes the body of 320 from bodies and properties in turn.
+// batchBody makes the body of a batch from bodies and properties in turn.
 func batchBody(parts ...string) []byte {
 	var b []byte
 	for i := 0; i < len(parts); i += 2 {

@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// back makes request 36.
+// back makes a send-back.
 func back(offset int64, group string, level int, more ...remoting.Field) *remoting.Command {
 	return remoting.NewRequest(remoting.ConsumerSendMessageBack, append([]remoting.Field{
 		remoting.Int("offset", offset), remoting.String("group", group), remoting.Int("delayLevel", int64(level)),

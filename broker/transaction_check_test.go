@@ -39,18 +39,18 @@ func (p *peer) prepare(body string, more message.Properties) (number, offset int
 	return f.Int64("queueOffset"), offset
 }
 
-// endOf makes request 37: how is 8 to commit, 12 to roll back, 0 for not known.
+// endOf makes the end of a transaction: how is 8 to commit, 12 to roll back, 0 for not known.
 func endOf(number, offset, how int64) *remoting.Command {
 	return remoting.NewRequest(remoting.EndTransaction, remoting.String("producerGroup", "PG"), remoting.Int("tranStateTableOffset", number),
 		remoting.Int("commitLogOffset", offset), remoting.Int("commitOrRollback", how))
 }
 
-// producerBeat is the body of request 34 of a client that only produces.
+// producerBeat is the heartbeat of a client that only produces.
 func producerBeat(client, group string) []byte {
 	return []byte(`{"clientID":"` + client + `","producerDataSet":[{"groupName":"` + group + `"}],"consumerDataSet":[]}`)
 }
 
-// asked returns the checks (39) received since the last call.
+// asked returns the transaction checks received since the last call.
 func (p *peer) asked() []*remoting.Command {
 	synctest.Wait()
 	p.mu.Lock()

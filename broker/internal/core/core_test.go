@@ -17,11 +17,11 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/filter"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -131,7 +131,7 @@ func TestAMessageIsSentPulledRetriedAndCommittedWithoutASocket(t *testing.T) {
 		require.True(t, retries.Wait(ctx))
 		require.Equal(t, int32(1), read(retries).ReconsumeTimes)
 
-		queue := meta.Queue{Topic: "T"}
+		queue := naming.Queue{Topic: "T"}
 		require.NoError(t, c.Offsets.Commit(ctx, user(), CommitRequest{Group: "G", Queue: queue, Offset: 1}))
 		offset, ok, err := c.Offsets.Committed(ctx, user(), "G", queue, true)
 		require.NoError(t, err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -18,7 +18,7 @@ type Lag struct {
 // Lags returns the lag of each group on each topic for which it has offsets.
 func (c *Core) Lags(ctx context.Context) ([]Lag, error) {
 	var lags []Lag
-	at, ends := map[[2]string]int{}, map[meta.Queue][2]int64{}
+	at, ends := map[[2]string]int{}, map[naming.Queue][2]int64{}
 	for _, p := range c.store.ConsumerOffsets() {
 		if _, known := c.topics.Get(p.Topic); !known || systopic.StoreGroup(p.Group) {
 			continue
@@ -29,7 +29,7 @@ func (c *Core) Lags(ctx context.Context) ([]Lag, error) {
 			i = len(lags)
 			at[key], lags = i, append(lags, Lag{Group: p.Group, Topic: p.Topic})
 		}
-		queue := meta.Queue{Topic: p.Topic, ID: p.QueueID}
+		queue := naming.Queue{Topic: p.Topic, ID: p.QueueID}
 		bounds, ok := ends[queue]
 		if !ok { // a queue may have thousands of groups
 			first, end, err := c.bounds(ctx, p.Topic, p.QueueID)

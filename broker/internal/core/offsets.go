@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/keeper"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/progress"
 )
 
@@ -20,7 +21,7 @@ type Offsets struct{ *state }
 
 // Committed returns where a group goes on in a queue. Without a committed offset, it returns the start if the whole queue is in
 // memory, unless strict is set. Otherwise ok is false, and the client uses its configured start.
-func (c *Offsets) Committed(ctx context.Context, who *Caller, group string, q meta.Queue, strict bool) (offset int64, ok bool, err error) {
+func (c *Offsets) Committed(ctx context.Context, who *Caller, group string, q naming.Queue, strict bool) (offset int64, ok bool, err error) {
 	if err := c.admit(ctx, who, readerOf(q.Topic).in(group)); err != nil {
 		return 0, false, err
 	}
@@ -64,7 +65,7 @@ func (c *Offsets) wholeQueueInMemory(ctx context.Context, topic string, id int32
 // CommitRequest is a group's new offset in one queue.
 type CommitRequest struct {
 	Group string
-	meta.Queue
+	naming.Queue
 	Offset      int64
 	Unconfirmed bool // the client waits for no answer, so a leader need not wait for a majority
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/progress"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
@@ -25,7 +25,7 @@ type ResetRequest struct {
 
 // Position is an offset in a queue.
 type Position struct {
-	meta.Queue
+	naming.Queue
 	Offset int64
 }
 
@@ -60,7 +60,7 @@ func (c *Offsets) resetTopic(ctx context.Context, who *Caller, r *ResetRequest, 
 	stores := known && r.Store
 	list := make([]Position, queues)
 	for id := range queues {
-		q := meta.Queue{Topic: r.Topic, ID: id}
+		q := naming.Queue{Topic: r.Topic, ID: id}
 		committed, ok := c.store.ConsumerOffset(r.Topic, r.Group, id)
 		if !ok && !stores {
 			return nil, refusal.Invalid.Errorf("THe consumer group <%s> not exist", r.Group)
@@ -93,7 +93,7 @@ func (c *Offsets) resetQueue(ctx context.Context, who *Caller, r *ResetRequest) 
 	if err := c.checkGroup(r.Group); err != nil && !systopic.StoreGroup(r.Group) {
 		return nil, err
 	}
-	q, offset := meta.Queue{Topic: r.Topic, ID: r.Queue}, r.Offset
+	q, offset := naming.Queue{Topic: r.Topic, ID: r.Queue}, r.Offset
 	first, end, err := c.bounds(ctx, q.Topic, q.ID)
 	if offset >= 0 && c.isCompacted(q.Topic) { // any round may raise the minimum
 		offset = max(offset, first)
@@ -112,7 +112,7 @@ func (c *Offsets) resetQueue(ctx context.Context, who *Caller, r *ResetRequest) 
 }
 
 // offsetAt returns the offset of the first message stored at or after a time. The time -1 means the end.
-func (c *Offsets) offsetAt(ctx context.Context, q meta.Queue, at int64) (int64, error) {
+func (c *Offsets) offsetAt(ctx context.Context, q naming.Queue, at int64) (int64, error) {
 	if at == -1 {
 		_, end, err := c.bounds(ctx, q.Topic, q.ID)
 		return end, err

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -75,11 +76,28 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (pulled Pulled, err erro
 	case err != nil:
 		return Pulled{}, err
 	}
+	reader, err := p.reader()
+	if err != nil {
+		return Pulled{}, err
+	}
 	err = mappedfile.Guard(recovery.CommitLogDir, func() error {
-		pulled = p.deliver(res, buffer[:0])
+		pulled = p.deliver(reader, res, buffer[:0])
 		return nil
 	})
 	return pulled, cmp.Or(c.closedMeanwhile(ctx), err)
+}
+
+// reader returns the account that needs a right to each single message, or nil. The rules may have changed during a wait.
+// If they no longer allow the pull, it is refused: skipping the messages would take them from the whole group.
+func (p *Pull) reader() (*acl.Account, error) {
+	if !holdsForwarded(p.wish.Topic) {
+		return nil, nil
+	}
+	a, _ := p.reads.accountOf(p.session, p.accessKey)
+	if err := readerOf(p.wish.Topic).in(p.group).check(a); err != nil {
+		return nil, p.reads.deny(err)
+	}
+	return a, nil
 }
 
 // isPlain reports whether a read has simply gone through messages.
@@ -114,13 +132,10 @@ func (c *Reads) skipDamage(ctx context.Context, get rocketstore.GetRequest, next
 }
 
 // deliver copies and counts the records that the consumer may read and that fit into one answer.
-func (p *Pull) deliver(res rocketstore.GetResult, buffer []byte) Pulled {
+func (p *Pull) deliver(reader *acl.Account, res rocketstore.GetResult, buffer []byte) Pulled {
 	c, topic := p.reads, p.wish.Topic
-	if len(res.Records) > 0 && holdsForwarded(topic) {
-		if a, _ := c.accountOf(p.session, p.accessKey); a != nil { // the rules may have changed during a wait
-			res = readable(a, topic, res)
-		}
-		if len(res.Records) == 0 {
+	if len(res.Records) > 0 && reader != nil {
+		if res = readable(reader, topic, res); len(res.Records) == 0 {
 			return Pulled{Status: Skipped, Reason: "no right to read these messages", Next: res.Next, Min: res.Min, Max: res.Max}
 		}
 	}
@@ -189,7 +204,7 @@ func statusOf(s rocketstore.GetStatus, offset int64) PullStatus {
 }
 
 // Queue returns the queue that is read.
-func (p *Pull) Queue() meta.Queue { return meta.Queue{Topic: p.wish.Topic, ID: p.wish.QueueID} }
+func (p *Pull) Queue() naming.Queue { return naming.Queue{Topic: p.wish.Topic, ID: p.wish.QueueID} }
 
 // MayWait reports whether the pull should be parked if there is nothing new.
 func (p *Pull) MayWait() bool { return p.wait > 0 }

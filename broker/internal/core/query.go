@@ -8,9 +8,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -94,7 +94,7 @@ const maxListedUnits = 10_000
 
 // UnitsRequest asks for the units of a queue from an offset on.
 type UnitsRequest struct {
-	meta.Queue
+	naming.Queue
 	Offset int64
 	Count  int32
 	Group  string // may be empty

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/naming"
 )
 
 // bounds returns a queue's first and end offsets, or zeros for a missing queue. It includes every completed put,
@@ -18,7 +19,7 @@ func (c *state) bounds(ctx context.Context, topic string, id int32) (first, end 
 }
 
 // storeTime returns a message's store time in Unix milliseconds, or 0 if the message cannot be read.
-func (c *state) storeTime(ctx context.Context, q meta.Queue, offset int64) int64 {
+func (c *state) storeTime(ctx context.Context, q naming.Queue, offset int64) int64 {
 	if offset < 0 {
 		return 0
 	}

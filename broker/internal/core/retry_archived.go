@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -55,13 +55,13 @@ func (c *Retries) identify(ctx context.Context, s *RetryRequest, topics []string
 		return nil, errUnidentified
 	}
 	type place struct {
-		queue  meta.Queue
+		queue  naming.Queue
 		offset int64
 	}
 	found := map[place]*message.Message{}
 	add := func(r *commitlog.Record) {
 		if m := r.Message(); s.fits(m) && consumable(m) {
-			found[place{meta.Queue{Topic: m.Topic, ID: m.QueueID}, r.QueueOffset}] = m
+			found[place{naming.Queue{Topic: m.Topic, ID: m.QueueID}, r.QueueOffset}] = m
 		}
 	}
 	raw, _ := c.store.RawAt(s.Offset) // usually no record starts there
@@ -72,7 +72,7 @@ func (c *Retries) identify(ctx context.Context, s *RetryRequest, topics []string
 		for _, topic := range topics {
 			t, _ := c.topics.Get(topic)
 			for id := range t.ReadQueues {
-				if err := c.visitPosition(ctx, meta.Queue{Topic: topic, ID: id}, s.Offset, add); err != nil && key == "" {
+				if err := c.visitPosition(ctx, naming.Queue{Topic: topic, ID: id}, s.Offset, add); err != nil && key == "" {
 					return nil, errors.Join(errUnidentified, err)
 				}
 			}
@@ -94,7 +94,7 @@ func (c *Retries) identify(ctx context.Context, s *RetryRequest, topics []string
 }
 
 // visitPosition visits the record that a queue now serves with a physical offset. The positions in an archive rise.
-func (c *Retries) visitPosition(ctx context.Context, q meta.Queue, position int64, visit func(*commitlog.Record)) error {
+func (c *Retries) visitPosition(ctx context.Context, q naming.Queue, position int64, visit func(*commitlog.Record)) error {
 	from, to, err := c.bounds(ctx, q.Topic, q.ID)
 	if c.isCompacted(q.Topic) {
 		to = compactor.Of(c.store).Copied(q.Topic, q.ID)

@@ -57,7 +57,7 @@ func passing(t *testing.T, c *Core, who *Caller) (names []string) {
 				}
 			}
 			results := operation.Call(args)
-			err, _ := results[len(results)-1].Interface().(error)
+			err, _ := reflect.TypeAssert[error](results[len(results)-1])
 			if kind := refusal.KindOf(err); kind != refusal.Denied {
 				require.Equal(t, refusal.Vetoed, kind, "%s must begin with admit", name)
 				names = append(names, name)

@@ -2,17 +2,12 @@ package meta
 
 import (
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/naming"
 )
-
-// Queue names a queue of this broker.
-type Queue struct {
-	Topic string
-	ID    int32
-}
 
 // BrokerQueue is a queue as a client names it.
 type BrokerQueue struct {
-	Queue
+	naming.Queue
 	Broker string
 }
 
@@ -22,7 +17,7 @@ func ReadableQueues(broker, topic string, n, perm int32) (queues []BrokerQueue) 
 		return nil
 	}
 	for id := range min(n, MaxQueues) {
-		queues = append(queues, BrokerQueue{Queue{topic, id}, broker})
+		queues = append(queues, BrokerQueue{naming.Queue{Topic: topic, ID: id}, broker})
 	}
 	return queues
 }

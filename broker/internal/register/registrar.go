@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 )
 
 // Topics is what a broker registers.
@@ -127,23 +128,10 @@ func (n *Registrar) keepRegistered(s *nameServer) {
 		} else {
 			pause, warned = retryFirst, time.Time{}
 		}
-		if !sleep(n.ctx, least, nil) || !sleep(n.ctx, wait-least, s.kick) {
+		if !sleep.For(n.ctx, least) || !sleep.Until(n.ctx, s.kick, wait-least) {
 			return
 		}
 	}
-}
-
-// sleep waits for the duration or for a token in kick. It returns false if ctx ends.
-func sleep(ctx context.Context, wait time.Duration, kick <-chan struct{}) bool {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-kick:
-	case <-ctx.Done():
-		return false
-	}
-	return true
 }
 
 // lost schedules a registration, because a name server drops a broker whose connection closes.

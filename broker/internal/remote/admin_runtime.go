@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -54,7 +54,7 @@ func runtimeInfo(ctx context.Context, x *call, v *core.View) (*remoting.Command,
 	}
 	addDiskRatios(x.host, table)
 	for level, offset := range v.DelayOffsets() {
-		_, end, _ := v.QueueBounds(ctx, meta.Queue{Topic: systopic.Schedule, ID: level - 1}) // 0 if it is unknown
+		_, end, _ := v.QueueBounds(ctx, naming.Queue{Topic: systopic.Schedule, ID: level - 1}) // 0 if it is unknown
 		table[fmt.Sprintf("scheduleMessageOffset_%d", level)] = fmt.Sprintf("%d,%d", offset, end)
 	}
 	resp := x.ok()

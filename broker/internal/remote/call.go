@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -72,8 +72,8 @@ func (x *call) answered(resp *remoting.Command) {
 func (x *call) field(name string) string { return x.req.Fields.Get(name) }
 
 // queue returns the queue that the header names.
-func (x *call) queue() meta.Queue {
-	return meta.Queue{Topic: x.header.Text("topic"), ID: x.header.Int32("queueId")}
+func (x *call) queue() naming.Queue {
+	return naming.Queue{Topic: x.header.Text("topic"), ID: x.header.Int32("queueId")}
 }
 
 // wantsV5Fields reports whether a response should have the fields that 5.x added, because the store or the tool is of 5.x.
