@@ -94,7 +94,7 @@ func TestCarveLimitsWastedReads(t *testing.T) {
 		header, body := image[at:at+88], zeros[:size-at-len(empty)]
 		copy(header, empty)
 		binary.BigEndian.PutUint32(header, uint32(size-at))
-		binary.BigEndian.PutUint32(header[8:], uint32(message.CRC(body)))
+		binary.BigEndian.PutUint32(header[8:], message.CRC(body))
 		binary.BigEndian.PutUint32(header[84:], uint32(len(body)))
 	}
 	copy(image[size-8:], empty[len(empty)-9:])

@@ -34,7 +34,6 @@ type sizedFiles struct {
 
 // kinds returns the segment size fields of s with their files.
 func (d *Dir) kinds(s *Sizes) []sizedFiles {
-
 	folder := func(dir string) func() ([]storefs.Segment, error) {
 		return func() ([]storefs.Segment, error) { return d.ListSegments(dir, finding.Ignore) }
 	}

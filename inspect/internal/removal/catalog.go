@@ -106,10 +106,10 @@ func (c *catalogReader) loadFiles() error {
 // followQueue applies the queued records after Last. It returns false if the queue does not lead to all of them.
 func (c *catalogReader) followQueue(ctx context.Context) bool {
 	units, first, end, err := c.dir.OpenQueue(systopic.Catalog, 0)
-	defer units.Close()
 	if err != nil || first == end || end < c.Last.Next || first > c.Last.Next {
 		return false
 	}
+	defer units.Close()
 	if c.Last.At >= c.LogStart {
 		first = c.Last.Next
 	}
