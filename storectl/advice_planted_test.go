@@ -21,6 +21,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 )
 
 // awkward moves a store to a path that needs quoting, and that has the words of placeholders and options.
@@ -247,8 +249,8 @@ func TestTheCommandThatResumesAnImportNamesItsLogs(t *testing.T) {
 	logs := []string{"/a,b", `/Bob's "log"`}
 	var parsed []string
 	verb := &cobra.Command{}
-	logDirsFlag(verb, &parsed)
-	require.NoError(t, verb.ParseFlags(commandsIn(t, `"storectl `+importJob(&rocketstore.Options{}, logs)+`"`)[0]))
+	flags.AddLogDirs(verb, &parsed)
+	require.NoError(t, verb.ParseFlags(commandsIn(t, `"storectl `+jobdir.ImportJob(&rocketstore.Options{}, logs)+`"`)[0]))
 	require.Equal(t, logs, parsed)
 }
 

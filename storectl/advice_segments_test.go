@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // firstAdvice returns the first thing to do. No later one may be a command, which could drop records.
@@ -33,7 +34,7 @@ func TestARenamedSegmentIsBroughtBackFirst(t *testing.T) {
 		if files[len(files)-1] == planted.Log2 {
 			for _, args := range [][]string{{"recover"}, {"recover", "--on-damage", "skip"}, {"put", "--topic", "T", "--body", "x"}} {
 				status, out, errOut := call(t, append(args, h.Dir)...)
-				require.NotEqual(t, statusFine, status)
+				require.NotEqual(t, cli.StatusFine, status)
 				require.Regexp(t, files[0]+suffix+".*rename or unpack", out+errOut)
 				require.Empty(t, commandsIn(t, out+errOut))
 			}

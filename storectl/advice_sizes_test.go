@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // followRefusals runs recover, and then the command that each refusal recommends, until the store opens. It returns those commands.
@@ -20,7 +21,7 @@ func followRefusals(t *testing.T, dir string) (advised string) {
 	args := []string{"recover", dir}
 	for range 4 {
 		status, out, errOut := call(t, args...)
-		require.NotEqual(t, statusTrouble, status, errOut)
+		require.NotEqual(t, cli.StatusTrouble, status, errOut)
 		if !strings.Contains(out, "refused") {
 			return advised
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,6 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // commandsIn returns the arguments of the commands that a text recommends, split as a shell would.
@@ -44,7 +46,7 @@ func commandsIn(t *testing.T, text string) (commands [][]string) {
 func mustWork(t *testing.T, args ...string) string {
 	t.Helper()
 	status, out, errOut := call(t, args...)
-	require.NotEqual(t, statusTrouble, status, "%v: %s%s", args, out, errOut)
+	require.NotEqual(t, cli.StatusTrouble, status, "%v: %s%s", args, out, errOut)
 	require.NotRegexp(t, `(?m)^refused`, out, args)
 	return out
 }
@@ -100,7 +102,7 @@ func TestADeletedQueueFileNeedsNoBackup(t *testing.T) {
 	require.NotContains(t, out, "backup")
 	followCheck(t, dir)
 	status, out, _ := call(t, "check", dir)
-	require.Equal(t, statusFine, status, out)
+	require.Equal(t, cli.StatusFine, status, out)
 }
 
 func flipBody(h *planted.Harm) { h.Xor(planted.Log0, h.Record(planted.Normal, 3)+90) }
@@ -115,7 +117,7 @@ func TestAdviceWorksAfterOurOwnStopWithTheLogElsewhere(t *testing.T) {
 	})
 	followCheck(t, dir, "--commitlog", log)
 	status, out, _ := call(t, "check", dir, "--commitlog", log)
-	require.Equal(t, statusFine, status, out)
+	require.Equal(t, cli.StatusFine, status, out)
 }
 
 func TestTheCommandsAfterARepairWork(t *testing.T) {
@@ -203,9 +205,13 @@ func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
 
 // Any message of the module that quotes a command on a store must give the verb the arguments and flags that it needs.
 func TestEveryQuotedCommandIsComplete(t *testing.T) {
-	sources, err := filepath.Glob("../*/*.go")
-	require.NoError(t, err)
-	root, err := filepath.Glob("../*.go")
+	var sources []string
+	err := filepath.WalkDir("..", func(name string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
+			sources = append(sources, name)
+		}
+		return err
+	})
 	require.NoError(t, err)
 	onStore, found := regexp.MustCompile(`"storectl ([a-z]+ DIR[^"\\$\n]*)\\?"`), 0
 	inError := regexp.MustCompile(`(Errorf|errors\.New)\(\s*(.*\+\n)*.*"storectl [a-z]+ DIR`)
@@ -214,14 +220,14 @@ func TestEveryQuotedCommandIsComplete(t *testing.T) {
 		words := strings.Split(call[len(`Run("`):len(call)-len(`")`)], `", "`)
 		return remedy.Run(words[0], words[1:]...).TextFor(remedy.Store{})
 	}
-	sources = append(sources, "../internal/remedy/remedy.go")
-	for _, source := range slices.DeleteFunc(append(sources, root...), func(s string) bool { return strings.HasSuffix(s, "_test.go") }) {
+	for _, source := range sources {
 		text, err := os.ReadFile(source)
 		require.NoError(t, err)
-		require.Empty(t, inError.FindString(string(text)), "%s: use remedy.Errorf and remedy.Run, or DIR stays in the message", source)
+		ofStores := strings.ReplaceAll(string(text), "storectl bench DIR", "") // that DIR is any folder, and the user chooses it
+		require.Empty(t, inError.FindString(ofStores), "%s: use remedy.Errorf and remedy.Run, or DIR stays in the message", source)
 		for _, m := range onStore.FindAllStringSubmatch(value.ReplaceAllStringFunc(string(text), spell), -1) {
 			program := &cobra.Command{}
-			for _, g := range newApp(io.Discard, io.Discard).groups() {
+			for _, g := range groups(cli.New(io.Discard, io.Discard)) {
 				program.AddCommand(g.verbs...)
 			}
 			verb, args, err := program.Find(strings.Fields(m[1]))

@@ -18,6 +18,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/opening"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
 )
 
 var agreementSeeds = flag.Uint64("agreement.seeds", 40, "randomly damaged stores on which check and opening must agree")
@@ -51,7 +54,7 @@ func TestCheckNamesTheCauseWhereverOpeningRefuses(t *testing.T) {
 // requireAgreement reports whether opening refuses a store, and then requires check to name the cause.
 func requireAgreement(t *testing.T, dir string) bool {
 	t.Helper()
-	plans, _, _ := rows[planned](t, "plan", dir)
+	plans, _, _ := rows[opening.Plan](t, "plan", dir)
 	refusal := plans[0].Error
 	if refusal == nil {
 		return false
@@ -65,7 +68,7 @@ func requireAgreement(t *testing.T, dir string) bool {
 	}
 	status, out, errOut := call(t, "check", dir)
 	require.Regexp(t, "(?m)^"+want, out+errOut, refusal.Text)
-	require.NotEqual(t, statusFine, status)
+	require.NotEqual(t, cli.StatusFine, status)
 	return true
 }
 
@@ -86,7 +89,7 @@ func TestTheAdviceOfCheckRepairsDamageThatNoChecksumShows(t *testing.T) {
 			require.True(t, requireAgreement(t, s.dir))
 			followCheck(t, s.dir)
 			require.False(t, requireAgreement(t, s.dir))
-			left, _, _ := rows[recordRow](t, "cat", s.dir, "--topic", "T")
+			left, _, _ := rows[records.Row](t, "cat", s.dir, "--topic", "T")
 			require.Len(t, left, 3)
 		})
 	}
@@ -121,7 +124,7 @@ func someStore(t *testing.T, rnd *rand.Rand) string {
 
 // damageRecord overwrites a part of one record.
 func damageRecord(t *testing.T, rnd *rand.Rand, dir string) {
-	all, _, _ := rows[recordRow](t, "cat", dir)
+	all, _, _ := rows[records.Row](t, "cat", dir)
 	r := all[rnd.IntN(len(all))]
 	file := filepath.Join(dir, r.File)
 	b, err := os.ReadFile(file)

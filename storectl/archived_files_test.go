@@ -8,18 +8,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestTheAdviceForACompactionLogWorks(t *testing.T) {
 	dir := golden.Unpack(t, golden.Compacted)
 	require.NoError(t, os.Truncate(filepath.Join(dir, "compaction/compactionLog/AmberPrices/0/00000000000000000000"), 2900))
 	status, out, _ := call(t, "check", dir)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, out, "storectl repair "+dir+" compaction")
 	_, out, _ = call(t, "repair", dir, "compaction")
 	require.Regexp(t, `(?m)^lost .*AmberPrices`, out)
 	status, out, _ = call(t, "check", dir)
-	require.Equal(t, statusFine, status, out)
+	require.Equal(t, cli.StatusFine, status, out)
 }
 
 func TestVerbsOnFilesHonourTiered(t *testing.T) {
@@ -27,7 +28,7 @@ func TestVerbsOnFilesHonourTiered(t *testing.T) {
 	require.NoError(t, os.Rename(filepath.Join(dir, "tiered"), outside))
 	for _, line := range []string{"check DIR", "erase DIR --where true", "snapshot DIR --to NEW", "convert DIR --to NEW"} {
 		status, out, errOut := call(t, append(onStore(t, line, dir), "--tiered", outside)...)
-		require.Equal(t, statusFine, status, out+errOut)
+		require.Equal(t, cli.StatusFine, status, out+errOut)
 		require.Empty(t, errOut, line)
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
 )
 
 var archivedTopics = map[string]string{golden.Compacted: "AmberPrices", golden.Tiered: "AmberOrders"}
@@ -21,7 +23,7 @@ var archivedTopics = map[string]string{golden.Compacted: "AmberPrices", golden.T
 func places(t *testing.T, line, dir string) (list []string) {
 	t.Helper()
 	for text := range strings.Lines(mustWork(t, onStore(t, line+" --json", dir)...)) {
-		var r recordRow
+		var r records.Row
 		require.NoError(t, json.Unmarshal([]byte(text), &r))
 		list = append(list, fmt.Sprintf("%s/%d/%d", r.Topic, r.QueueID, r.QueueOffset))
 	}
@@ -80,19 +82,19 @@ func TestTieredStorageOutsideTheStoreNeedsItsFlag(t *testing.T) {
 		require.Equal(t, want, status, line)
 		require.Regexp(t, "AmberAudit.*--tiered", errOut, line)
 		status, _, errOut = call(t, onStore(t, line+" --tiered "+outside, dir)...)
-		require.Equal(t, statusFine, status, line)
+		require.Equal(t, cli.StatusFine, status, line)
 		require.NotContains(t, errOut, "not read", line)
 	}
 	require.Len(t, places(t, "cat DIR --tiered "+outside, dir), 135)
 	status, _, errOut := call(t, "cat", dir, "--tiered", outside+"x")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "--tiered")
 }
 
 func TestLeftoverCompactionFilesAreNamed(t *testing.T) {
 	dir := plantedStore(t, golden.Compacted, func(h *planted.Harm) { h.Replace("config/topics.json", "COMPACTION", "DELETE") })
 	status, out, errOut := call(t, "export", dir)
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.Equal(t, 71, strings.Count(out, "\n"))
 	require.Regexp(t, "AmberPrices/0.*left over", errOut)
 }
@@ -102,7 +104,7 @@ func importText(t *testing.T, text string) (dir, remarks string) {
 	dir = filepath.Join(golden.TempDir(t), "new")
 	require.NoError(t, os.WriteFile(dir+".in", []byte(text), 0o600))
 	status, _, remarks := call(t, "import", dir, dir+".in", "--segment-size=65536", "--queue-segment-size=4000", "--index-slots=10", "--index-entries=500")
-	require.Equal(t, statusFine, status, remarks)
+	require.Equal(t, cli.StatusFine, status, remarks)
 	return dir, remarks
 }
 
@@ -132,7 +134,7 @@ func TestResendResumesAmongArchivedMessages(t *testing.T) {
 func TestPutContinuesACompactedTopic(t *testing.T) {
 	dir := golden.Unpack(t, golden.Compacted)
 	status, _, errOut := call(t, "put", dir, "--topic", "AmberPrices", "--body", "x")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "key")
 	mustWork(t, onStore(t, "put DIR --topic AmberPrices --queue 1 --key new --body x", dir)...)
 	require.Equal(t, []string{"AmberPrices/1/30"}, places(t, "get DIR --topic AmberPrices --key new", dir))

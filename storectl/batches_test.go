@@ -20,6 +20,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/torn"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
+	"github.com/rocketstore/rocketstore/storectl/internal/verbs/take"
 )
 
 // exits runs a verb, requires its status, and returns standard output.
@@ -30,10 +33,10 @@ func exits(t *testing.T, want int, args ...string) string {
 	return out
 }
 
-func recordRows(t *testing.T, args ...string) (rows []recordRow) {
+func recordRows(t *testing.T, args ...string) (rows []records.Row) {
 	t.Helper()
 	for line := range strings.Lines(exits(t, 0, append(args, "--json")...)) {
-		var row recordRow
+		var row records.Row
 		require.NoError(t, json.Unmarshal([]byte(line), &row))
 		rows = append(rows, row)
 	}
@@ -71,7 +74,7 @@ func TestEveryViewOfARecordNamesItsBatch(t *testing.T) {
 	}
 	require.Equal(t, map[string]int{"/0": 7, "whole/4": 5, "whole/21": 22, "unfinished/21": 16}, counts)
 	require.Equal(t, rows[len(rows)-3:], recordRows(t, "tail", s.Dir, "-n", "3"))
-	require.Equal(t, []recordRow{rows[31], rows[8], rows[12]}, recordRows(t, "get", s.Dir, "--topic", "Out", "--key", "b19", "--key", "a1", "--key", "b0"))
+	require.Equal(t, []records.Row{rows[31], rows[8], rows[12]}, recordRows(t, "get", s.Dir, "--topic", "Out", "--key", "b19", "--key", "a1", "--key", "b0"))
 	last := rows[31]
 	for _, args := range [][]string{
 		{"cat", s.Dir, "--key", "b19"},
@@ -94,7 +97,7 @@ func TestHeadsAndNotesAreShownDecodedAndEscaped(t *testing.T) {
 	require.Contains(t, text, `note: group G reads In/0 from 2, id "b"`)
 	require.Contains(t, text, `\x1b[2J\xff`)
 	note := recordRows(t, "tail", s.Dir, "-n", "1")[0].Note
-	require.Equal(t, []noteOffset{{"In", "G", 0, 3, 2}}, note.Offsets)
+	require.Equal(t, []records.NoteOffset{{"In", "G", 0, 3, 2}}, note.Offsets)
 	require.Equal(t, [][]byte{[]byte("\x1b[2J\xff")}, note.IDsBase64)
 }
 
@@ -253,7 +256,7 @@ func TestACutRemovesAWholeBatchWithItsOffsets(t *testing.T) {
 			mustWork(t, "repair", s.Dir, "cut")
 		},
 		"of a copy": func(t *testing.T, s *torn.Store, at int64) {
-			require.NoError(t, newApp(t.Output(), t.Output()).cutCopyBack(t.Context(), s.Dir, filepath.Join(golden.TempDir(t), "tail"), at))
+			require.NoError(t, take.CutCopyBack(t.Context(), cli.New(t.Output(), t.Output()), s.Dir, filepath.Join(golden.TempDir(t), "tail"), at))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,13 +11,14 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/workload"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestBenchLikeTakesOnlyNumbersAndChangesNothing(t *testing.T) {
 	save := func(args ...string) (comments, settings string) {
 		var out bytes.Buffer
 		file := filepath.Join(golden.TempDir(t), "workload")
-		require.Equal(t, statusFine, run(t.Context(), append([]string{"bench", ".", "--save-workload", file}, args...), &out, &out), out.String())
+		require.Equal(t, cli.StatusFine, run(t.Context(), append([]string{"bench", ".", "--save-workload", file}, args...), &out, &out), out.String())
 		_, err := workload.Load(file)
 		require.NoError(t, err)
 		text, err := os.ReadFile(file)
@@ -56,7 +57,7 @@ func TestBenchRefusesBadTraffic(t *testing.T) {
 		"raise the segment size": {dir, "--workload", file, "--segment-size", "1048576"},
 	} {
 		var out bytes.Buffer
-		require.Equal(t, statusTrouble, run(t.Context(), append([]string{"bench"}, args...), &out, &out), args)
+		require.Equal(t, cli.StatusTrouble, run(t.Context(), append([]string{"bench"}, args...), &out, &out), args)
 		require.Contains(t, out.String(), want)
 	}
 }

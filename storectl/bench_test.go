@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/bench"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // The benchmark prints figures and advice, writes a page, and leaves the directory unchanged.
@@ -19,7 +20,7 @@ func TestBenchMeasuresAndAdvises(t *testing.T) {
 	dir, page := golden.TempDir(t), filepath.Join(golden.TempDir(t), "report.html")
 	var out, errOut bytes.Buffer
 	args := []string{"bench", dir, "--each", "1us", "--segment-size", "1048576", "--pages", "1,2", "--html", page}
-	require.Equal(t, statusFine, run(t.Context(), append(args, "--json"), &out, &errOut), errOut.String())
+	require.Equal(t, cli.StatusFine, run(t.Context(), append(args, "--json"), &out, &errOut), errOut.String())
 	require.Empty(t, errOut.String())
 	results, warnings := 0, ""
 	var tuning *bench.Tuning
@@ -65,7 +66,7 @@ func TestBenchMeasuresAndAdvises(t *testing.T) {
 func TestBenchEndsWithSettingsToPaste(t *testing.T) {
 	var out, errOut bytes.Buffer
 	args := append(strings.Fields("bench --tune-only --each 1ms --segment-size 1048576 --sync group --writers 3 --consumers 0 --rate 1234 --p99 7ms"), golden.TempDir(t))
-	require.Equal(t, statusFine, run(t.Context(), args, &out, &errOut), errOut.String())
+	require.Equal(t, cli.StatusFine, run(t.Context(), args, &out, &errOut), errOut.String())
 	require.Regexp(t, `(?s)writers: 3.*limit 7ms.*1\.2 k/s.*\nrocketstore.Options\{.*SyncGroup,.*storectl broker.*RocketMQ.*\nflushDiskType=SYNC_FLUSH\n$`, out.String())
 }
 
@@ -86,7 +87,7 @@ func TestBenchRefuses(t *testing.T) {
 		{"bench", golden.TempDir(t), "--rate", "1e12"},
 	} {
 		var out, errOut bytes.Buffer
-		require.Equal(t, statusTrouble, run(t.Context(), args, &out, &errOut), args)
+		require.Equal(t, cli.StatusTrouble, run(t.Context(), args, &out, &errOut), args)
 		require.NotEmpty(t, errOut.String())
 	}
 }

@@ -16,17 +16,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
-
-func TestTheCollectorIsLeftToWhoSetIt(t *testing.T) {
-	set := map[string]string{}
-	getenv := func(name string) string { return set[name] }
-	require.Len(t, headroom(getenv), 32<<20)
-	for _, name := range []string{"GOGC", "GOMEMLIMIT"} {
-		set = map[string]string{name: "200"}
-		require.Nil(t, headroom(getenv))
-	}
-}
 
 func TestBrokerServesAndStopsOnSIGTERM(t *testing.T) {
 	names := startNamesrv(t)
@@ -88,8 +79,8 @@ func TestBrokerServesAndStopsOnSIGTERM(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	require.NoError(t, err)
 	require.NoError(t, self.Signal(syscall.SIGTERM)) // both stop
-	require.Equal(t, statusFine, <-status, log.String())
-	require.Equal(t, statusFine, <-names.status, names.log.String())
+	require.Equal(t, cli.StatusFine, <-status, log.String())
+	require.Equal(t, cli.StatusFine, <-names.status, names.log.String())
 	require.NoFileExists(t, filepath.Join(dir, "abort"))
 	require.FileExists(t, filepath.Join(dir, "config", "topics.json"))
 }

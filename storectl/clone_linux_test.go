@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // cloningDisk mounts a small file system that supports clones. It returns false without root, a loop device or mkfs.
@@ -63,7 +64,7 @@ func TestASnapshotOfClonesTakesNoRoom(t *testing.T) {
 	original, before := contents(t, dir), room(t, disk)
 	for _, share := range []string{"clone", "auto"} {
 		status, out, errOut := call(t, "snapshot", dir, "--to", to, "--share", share)
-		require.Equal(t, statusFine, status, out+errOut)
+		require.Equal(t, cli.StatusFine, status, out+errOut)
 		require.Less(t, before-room(t, disk), int64(6<<20), "five files of 2 MiB are shared")
 		for name := range original {
 			if name == "lock" {
@@ -78,7 +79,7 @@ func TestASnapshotOfClonesTakesNoRoom(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, original["commitlog/00000000000000000000"], string(b))
 		status, out, errOut = call(t, "check", to)
-		require.Equal(t, statusFine, status, out+errOut)
+		require.Equal(t, cli.StatusFine, status, out+errOut)
 		f, err := os.OpenFile(first, os.O_WRONLY, 0)
 		require.NoError(t, err)
 		_, err = f.WriteAt([]byte("changed"), 100)

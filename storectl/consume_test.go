@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // exchanged starts the servers, sends n messages m0, m1, … to topic T, and returns the name server's address.
@@ -47,7 +48,7 @@ func exchanged(t *testing.T, n int) string {
 func TestConsumePrintsATopic(t *testing.T) {
 	addr := exchanged(t, 6)
 	status, out, log := consumeVerb(t, "-n", addr, "-t", "T", "--from", "first", "--count", "6", "--json")
-	require.Equal(t, statusFine, status, log)
+	require.Equal(t, cli.StatusFine, status, log)
 	var bodies []string
 	for row := range strings.Lines(out) {
 		var m struct{ Topic, Broker, Body string }
@@ -59,12 +60,12 @@ func TestConsumePrintsATopic(t *testing.T) {
 	require.Contains(t, log, `{"lag":0,"queues":4}`)
 
 	status, out, log = consumeVerb(t, "-n", addr, "-t", "T", "-g", "CG", "--from", "first", "--count", "4")
-	require.Equal(t, statusFine, status, log)
+	require.Equal(t, cli.StatusFine, status, log)
 	require.Equal(t, 1+4, strings.Count(out, "\n"), out)
 	require.Contains(t, log, "lag 2 in 4 queues\n")
 	require.Regexp(t, `(?m)^T/b/[0-3] +0 2.*Z +tag +m[0-5]$`, out)
 	status, out, log = consumeVerb(t, "-n", addr, "-t", "T", "-g", "CG", "--from", "first", "--count", "2")
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.Contains(t, log, "lag 0 in 4 queues\n", "the retry topic is not the topic")
 	require.Equal(t, 1+2, strings.Count(out, "\n"), "the group goes on where it was: %s", out)
 }
@@ -74,7 +75,7 @@ func TestTheLastLagIsWhatWasNotPrinted(t *testing.T) {
 	for i, args := range [][]string{{"-g", "G1"}, {"-g", "G2"}, nil, {"-g", "G4"}} {
 		n := i + 1
 		status, out, log := consumeVerb(t, append([]string{"-n", addr, "-t", "T", "--from", "first", "--lag-every", "0", "--count", strconv.Itoa(n)}, args...)...)
-		require.Equal(t, statusFine, status, log)
+		require.Equal(t, cli.StatusFine, status, log)
 		require.Equal(t, 1+n, strings.Count(out, "\n"), out)
 		require.Equal(t, fmt.Sprintf("lag %d in 4 queues\n", 9-n), log)
 	}
@@ -91,7 +92,7 @@ func TestWithoutAGroupLastIsTheEnd(t *testing.T) {
 	}()
 	require.Eventually(t, func() bool { return strings.Contains(log.String(), "lag 0 in 4 queues\n") }, 30*time.Second, 5*time.Millisecond)
 	cancel() // as a signal does
-	require.Equal(t, statusFine, <-status, log.String())
+	require.Equal(t, cli.StatusFine, <-status, log.String())
 	require.NotContains(t, out.String(), "m0")
 	require.NotContains(t, log.String(), "lag 3", "nothing that was there is waited for")
 }
@@ -106,29 +107,9 @@ func TestAGroupThatWaitsForItsTopicSaysSoOnce(t *testing.T) {
 	}()
 	require.Eventually(t, func() bool { return strings.Contains(log.String(), "lag not known") }, 30*time.Second, 5*time.Millisecond)
 	cancel() // as a signal does
-	require.Equal(t, statusFine, <-status, log.String())
+	require.Equal(t, cli.StatusFine, <-status, log.String())
 	require.LessOrEqual(t, strings.Count(log.String(), "lag not known"), 2, "once, and at the end")
 	require.NotContains(t, log.String(), "lag 0")
-}
-
-func TestWhatIsSaidAgainIsSaidAtGrowingIntervals(t *testing.T) {
-	var q throttle
-	now := time.UnixMilli(0)
-	var times []int
-	for second := range 600 {
-		if q.due("down", now.Add(time.Duration(second)*time.Second)) {
-			times = append(times, second)
-		}
-	}
-	require.Equal(t, []int{0, 30, 90, 210, 450}, times)
-	require.True(t, q.due("another", now))
-	require.False(t, q.due("another", now))
-	q.forget()
-	require.True(t, q.due("another", now), "after things went well")
-	for i := range 1000 {
-		require.True(t, q.due(strconv.Itoa(i), now))
-	}
-	require.LessOrEqual(t, len(q.recent), maxRecent)
 }
 
 func TestConsumeStopsAtASignalAndTellsTheLag(t *testing.T) {
@@ -148,7 +129,7 @@ func TestConsumeStopsAtASignalAndTellsTheLag(t *testing.T) {
 	go func() { _, _ = io.Copy(io.Discard, r) }()
 	require.Eventually(t, func() bool { return strings.Contains(log.String(), "lag 0 in 4 queues\n") }, 30*time.Second, 5*time.Millisecond)
 	cancel() // as the signal does
-	require.Equal(t, statusFine, <-status, log.String())
+	require.Equal(t, cli.StatusFine, <-status, log.String())
 }
 
 func TestConsumeSaysWhatIsWrong(t *testing.T) {
@@ -163,7 +144,7 @@ func TestConsumeSaysWhatIsWrong(t *testing.T) {
 		{"no name server", []string{"-t", "T", "-n", brokenServer(t)}},
 	} {
 		status, _, log := consumeVerb(t, tt.args...)
-		require.Equal(t, statusTrouble, status, tt.want)
+		require.Equal(t, cli.StatusTrouble, status, tt.want)
 		require.Contains(t, log, tt.want)
 	}
 }
@@ -184,7 +165,7 @@ func TestConsumeStopsWhenItIsNotPermitted(t *testing.T) {
 	for _, account := range []string{"--access-key writer1 --secret-key secret123", "--access-key writer1 --secret-key mistyped", ""} {
 		for _, mode := range []string{"-g G", "--from first", "--from last"} {
 			status, _, log := consumeVerb(t, strings.Fields("-t broker-a -n "+mq.NameServerAddr()+" "+account+" "+mode)...)
-			require.Equal(t, statusTrouble, status, "%s %s: %s", account, mode, log)
+			require.Equal(t, cli.StatusTrouble, status, "%s %s: %s", account, mode, log)
 			require.Contains(t, log, "not permitted")
 		}
 	}

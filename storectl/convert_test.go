@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestVerbsWorkInEveryMode(t *testing.T) {
@@ -27,7 +28,7 @@ func TestVerbsWorkInEveryMode(t *testing.T) {
 			for _, q := range want.Opened.AfterStart.Queues {
 				if n := len(q.Entries); n > 0 {
 					status, out, errOut := call(t, "why", dir, q.Topic, strconv.Itoa(int(q.QueueID)), strconv.FormatInt(q.Entries[n-1][0], 10))
-					require.Less(t, status, statusTrouble, errOut)
+					require.Less(t, status, cli.StatusTrouble, errOut)
 					require.Contains(t, out, strconv.FormatInt(q.Entries[n-1][1], 10))
 				}
 			}
@@ -55,11 +56,11 @@ func TestConvertExitStatus(t *testing.T) {
 		status int
 		text   string
 	}{
-		{[]string{"--dialect", "3.1"}, statusTrouble, "want 4.9 or 5.3"},
-		{[]string{"--uncommitted", "yes"}, statusTrouble, "want keep or drop"},
-		{[]string{"--to", filepath.Join(dir, "new")}, statusTrouble, "inside the source"},
-		{[]string{"--dialect", "4.9"}, statusFindings, "lost: messages that POP consumers have not acknowledged"},
-		{nil, statusTrouble, "already exists"},
+		{[]string{"--dialect", "3.1"}, cli.StatusTrouble, "want 4.9 or 5.3"},
+		{[]string{"--uncommitted", "yes"}, cli.StatusTrouble, "want keep or drop"},
+		{[]string{"--to", filepath.Join(dir, "new")}, cli.StatusTrouble, "inside the source"},
+		{[]string{"--dialect", "4.9"}, cli.StatusFindings, "lost: messages that POP consumers have not acknowledged"},
+		{nil, cli.StatusTrouble, "already exists"},
 	} {
 		status, out, errOut := call(t, append([]string{"convert", dir, "--to", dir + ".new"}, tt.args...)...)
 		require.Contains(t, out+errOut, tt.text)

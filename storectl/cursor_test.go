@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestAStoppedCheckGoesOnFromItsCursor(t *testing.T) {
@@ -18,13 +19,13 @@ func TestAStoppedCheckGoesOnFromItsCursor(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	var stdout, stderr bytes.Buffer
-	require.Equal(t, statusTrouble, run(ctx, []string{"check", dir, "--cursor", cursor}, &stdout, &stderr))
+	require.Equal(t, cli.StatusTrouble, run(ctx, []string{"check", dir, "--cursor", cursor}, &stdout, &stderr))
 	stdout.Reset()
-	require.Equal(t, statusFine, run(t.Context(), []string{"check", dir, "--cursor", cursor}, &stdout, &stderr), stderr.String())
+	require.Equal(t, cli.StatusFine, run(t.Context(), []string{"check", dir, "--cursor", cursor}, &stdout, &stderr), stderr.String())
 	require.Contains(t, stdout.String(), "377 records")
 	_, err := os.Stat(cursor)
 	require.ErrorIs(t, err, os.ErrNotExist)
 	require.NoError(t, os.WriteFile(cursor, []byte("x"), 0o600))
-	require.Equal(t, statusTrouble, run(t.Context(), []string{"check", dir, "--cursor", cursor}, &stdout, &stderr))
+	require.Equal(t, cli.StatusTrouble, run(t.Context(), []string{"check", dir, "--cursor", cursor}, &stdout, &stderr))
 	require.Contains(t, stderr.String(), "not a cursor of this verb")
 }

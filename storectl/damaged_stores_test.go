@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/verbs/look"
 )
 
 // If commitlog is a file, no verb may report a healthy store or a missing record.
@@ -18,17 +20,17 @@ func TestAFileInThePlaceOfTheLogIsNoHealthyStore(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "commitlog"), []byte("x"), 0o600))
 	status, out, errOut := call(t, "check", dir)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, out, "error: commitlog: offset 0: damaged file: is a file instead of a folder\n")
 	require.Contains(t, out, "verdict       not healthy, and some files could not be read: 1 errors")
 	require.Contains(t, errOut, "not a directory")
 	status, out, errOut = call(t, "get", dir, "--offset", "0")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.NotContains(t, out+errOut, "no such record")
 	_, _, errOut = call(t, "identify", dir)
 	require.Equal(t, 1, strings.Count(errOut, "commitlog: offset 0: unreadable"))
 	status, _, errOut = call(t, "report", dir, "-o", filepath.Join(golden.TempDir(t), "page"))
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Equal(t, 1, strings.Count(errOut, "open commitlog"), errOut)
 }
 
@@ -38,7 +40,7 @@ func TestALogThatIsGoneIsAnErrorOfItsOwn(t *testing.T) {
 		dir := golden.Unpack(t, name)
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
 		status, out, _ := call(t, "check", dir)
-		require.Equal(t, statusFindings, status)
+		require.Equal(t, cli.StatusFindings, status)
 		require.Regexp(t, `(?m)^error: commitlog: offset 0: empty commit log: the log is empty, but queues, index or redo log refer to records up to \d+$`, out)
 		require.Contains(t, out, "to do: start no broker; bring the log back")
 	}
@@ -51,27 +53,27 @@ func TestARepairThatIsOnlyTriedMakesNoFile(t *testing.T) {
 	before := golden.Snapshot(t, dir)
 	for _, args := range [][]string{{"--list"}, {"skip", "--dry-run"}, {"drop", "--dry-run"}, {"restore", "--dry-run"}, {"cut", "--dry-run"}} {
 		status, _, errOut := call(t, append([]string{"repair", dir}, args...)...)
-		require.NotEqual(t, statusTrouble, status, errOut)
+		require.NotEqual(t, cli.StatusTrouble, status, errOut)
 		require.Equal(t, before, golden.Snapshot(t, dir), args)
 	}
 	status, _, errOut := call(t, "repair", dir, "--undo", "--dry-run")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "--dry-run goes with")
 }
 
 // If the stored progress is unreadable, the half messages are still listed and the file is a finding.
 func TestTransactionsAreListedWithoutTheStoredProgress(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
-	want, _, _ := rows[txRow](t, "tx", dir)
+	want, _, _ := rows[look.TxRow](t, "tx", dir)
 	for _, name := range []string{"consumerOffset.json", "consumerOffset.json.bak"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "config", name), nil, 0o600))
 	}
-	got, findings, status := rows[txRow](t, "tx", dir)
-	require.Equal(t, statusFindings, status)
+	got, findings, status := rows[look.TxRow](t, "tx", dir)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, findings, `"kind":"damaged file"`)
 	require.GreaterOrEqual(t, len(got), len(want))
 	status, out, _ := call(t, "recover", dir)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Equal(t, 1, strings.Count(out, "consumerOffset.json: offset 0"), out)
 }
 
@@ -95,7 +97,7 @@ func TestASnapshotFollowsNoLoop(t *testing.T) {
 		}
 	}
 	status, _, errOut := call(t, "snapshot", dir, "--to", to)
-	require.Equal(t, statusFindings, status, errOut)
+	require.Equal(t, cli.StatusFindings, status, errOut)
 	require.Contains(t, errOut, "a link to one of its parent folders")
 	require.Contains(t, errOut, "c: offset 0: foreign file: a link with a name that no store uses")
 	require.NoDirExists(t, filepath.Join(to, "consumequeue", "a"))
@@ -125,7 +127,7 @@ func TestWhatIsInAnothersPlaceIsAFinding(t *testing.T) {
 			require.NoError(t, os.RemoveAll(file))
 			require.NoError(t, tt.put(file))
 			status, out, errOut := call(t, "check", dir)
-			require.Equal(t, statusFindings, status, errOut)
+			require.Equal(t, cli.StatusFindings, status, errOut)
 			require.Equal(t, 1, strings.Count(out, tt.want), out)
 			require.Contains(t, out, "verdict       not healthy: ")
 		})
@@ -140,7 +142,7 @@ func TestIndexFilesThatWereExchangedAreFound(t *testing.T) {
 	require.NoError(t, os.Rename(second, first))
 	require.NoError(t, os.Rename(first+".x", second))
 	status, out, _ := call(t, "check", dir)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, out, "warning: index/20261129203501297: offset 16: index header does not match: the file starts at log offset 0, before the older file 20261129203500354: were they swapped?")
 }
 
@@ -153,7 +155,7 @@ func TestTheSummaryOfCheckCountsAWrongPlaceInTheMiddle(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 	status, out, _ := call(t, "check", dir)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, out, "(damaged ranges skipped: 1)")
 	require.NotContains(t, out, "0 damaged")
 	require.Contains(t, out, "recover "+dir+" --on-damage skip")
@@ -188,7 +190,7 @@ func TestCheckReportsTheLinksThatOpeningDoesNotFollow(t *testing.T) {
 				return // this system has no links
 			}
 			status, out, errOut := call(t, "check", dir)
-			require.Equal(t, statusFindings, status, errOut)
+			require.Equal(t, cli.StatusFindings, status, errOut)
 			require.Equal(t, 1, strings.Count(out, "warning: "+tt.at+": offset 0: is a symbolic link"), out)
 			_, out, errOut = call(t, "plan", dir)
 			require.Contains(t, out+errOut, tt.plan)
@@ -201,9 +203,9 @@ func TestCheckReportsTheLinksThatOpeningDoesNotFollow(t *testing.T) {
 		return
 	}
 	status, out, errOut := call(t, "check", dir)
-	require.Equal(t, statusFine, status, out+errOut)
+	require.Equal(t, cli.StatusFine, status, out+errOut)
 	status, out, errOut = call(t, "plan", dir)
-	require.Equal(t, statusFine, status, out+errOut)
+	require.Equal(t, cli.StatusFine, status, out+errOut)
 }
 
 func TestUnreadableStorageNeverPassesForEmpty(t *testing.T) {

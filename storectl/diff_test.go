@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestDiffIgnoresAnIndexEntryThatARestartRepeated(t *testing.T) {
@@ -27,7 +28,7 @@ func TestOneMissingIndexEntryIsOneDifference(t *testing.T) {
 	whole, _, _ := importSmall(t, lines)
 	part, _, _ := importSmall(t, lines[1:])
 	status, _, errOut := call(t, "diff", whole, part)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Equal(t, 1, strings.Count(errOut, "warning: index/"), errOut)
 	require.Contains(t, errOut, "entry 0 of the index: the second does not have it")
 }

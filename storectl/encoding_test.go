@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
 )
 
 // gbk is a word in an encoding other than UTF-8.
@@ -20,7 +22,7 @@ func storeWithText(t *testing.T, text string) string {
 	t.Helper()
 	s := openTiny(t)
 	s.stop()
-	output(t, statusFine, "put", s.dir, "--topic", "Text", "--body", text, "--key", text, "--tag", text)
+	output(t, cli.StatusFine, "put", s.dir, "--topic", "Text", "--body", text, "--key", text, "--tag", text)
 	return s.dir
 }
 
@@ -36,7 +38,7 @@ func TestNoVerbChangesOtherEncodingsSilently(t *testing.T) {
 		{"top", dir, "--by", "tag"},
 		{"explain", dir, log, "0"},
 	} {
-		require.Contains(t, output(t, statusFine, args...), `\xb6\xa9\xb5\xa5`, args)
+		require.Contains(t, output(t, cli.StatusFine, args...), `\xb6\xa9\xb5\xa5`, args)
 		_, _, errOut := call(t, append(args, "--json")...)
 		require.Equal(t, 1, strings.Count(errOut, "not UTF-8"), args)
 	}
@@ -51,7 +53,7 @@ func TestJSONAndReportKeepTheBytesOfARecord(t *testing.T) {
 	b, err := os.ReadFile(log)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(log, bytes.Replace(b, []byte("Text"), []byte(gbk), 1), 0o600))
-	found, _, _ := rows[recordRow](t, "cat", dir, "--body", "plain")
+	found, _, _ := rows[records.Row](t, "cat", dir, "--body", "plain")
 	require.Equal(t, gbk, string(found[0].BodyBase64))
 	require.Equal(t, gbk, string(found[0].TopicBase64))
 	require.Equal(t, gbk, string(message.Lookup(found[0].PropertiesBase64, message.PropertyTags)))
@@ -61,7 +63,7 @@ func TestJSONAndReportKeepTheBytesOfARecord(t *testing.T) {
 }
 
 func TestARealReplacementCharacterNeedsNoRemark(t *testing.T) {
-	found, errOut, _ := rows[recordRow](t, "cat", storeWithText(t, "\ufffd"+`\ufffd`), "--body", "text")
+	found, errOut, _ := rows[records.Row](t, "cat", storeWithText(t, "\ufffd"+`\ufffd`), "--body", "text")
 	require.Nil(t, found[0].BodyBase64)
 	require.Empty(t, errOut)
 }
@@ -70,10 +72,10 @@ func TestTheNetworkVerbsReportPropertiesThatAreNotUTF8(t *testing.T) {
 	names := startBroker(t)
 	succeeds(t, "send", "-n", names, "-t", "Text", gbk)
 	status, _, errOut := call(t, "send", "-n", names, "-t", "Text", "--tag", gbk, "x")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "must be UTF-8")
 	status, _, errOut = call(t, "import", "-n", names, exportOf(t, storeWithText(t, gbk)))
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, errOut, "record 1 (Text/0/0 at 0): its properties are not UTF-8")
 }
 
@@ -84,7 +86,7 @@ func TestConsumeKeepsTheBytesOfAMessage(t *testing.T) {
 	retryUntil(t, func() (bool, string) {
 		status, text, errOut := call(t, "consume", "-n", names, "-t", "Text", "--from", "first", "--count", "2", "--json")
 		out = text + errOut
-		return status == statusFine, errOut
+		return status == cli.StatusFine, errOut
 	})
 	require.Contains(t, out, `"bytes":"tqm1pQ==","propertiesBase64":"S0VZUwG2qbWl`)
 	require.Contains(t, out, "not UTF-8")

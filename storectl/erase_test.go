@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestManualOfErase(t *testing.T) { require.Positive(t, runPage(t, "erase.md")) }
@@ -17,12 +18,12 @@ func TestEraseChangesNothingUnlessItMay(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	refused := func(dir, want string, flags ...string) {
 		status, _, errOut := call(t, append([]string{"erase", dir, "--yes"}, flags...)...)
-		require.Equal(t, statusTrouble, status)
+		require.Equal(t, cli.StatusTrouble, status)
 		require.Contains(t, errOut, want)
 	}
 	before := golden.Snapshot(t, dir)
 	status, out, _ := call(t, "erase", dir, "--where", `"retry2" in keys`, "--json")
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.Contains(t, out, `"kind":"dead letter"`)
 	require.NotContains(t, out, "retry2")
 	_, out, _ = call(t, "erase", dir, "--where", `topic == "GoldenZip" && body.id == 1`, "--json")

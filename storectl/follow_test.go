@@ -17,6 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/verbs/take"
 )
 
 func startFollowed(t *testing.T, dir string) *broker.Broker {
@@ -64,14 +66,14 @@ func TestFollowCutsADivergedCopyBackOnRequest(t *testing.T) {
 	putFollowed(t, b.Store(), "T", "KEYS\x01new\x02", 40)
 	putFollowed(t, b.Store(), "U", "", 1)
 	status, _, text := call(t, "follow", b.Addr(), dir)
-	require.Equal(t, statusFindings, status, text)
+	require.Equal(t, cli.StatusFindings, status, text)
 	require.Contains(t, text, fmt.Sprintf("last common record is at %d (topic T, queue 0, queue offset 19)", common))
 	require.Contains(t, text, "--cut-back FILE")
 
 	file := filepath.Join(golden.TempDir(t), "tail.jsonl")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	status, _, _ = call(t, "follow", b.Addr(), dir, "--cut-back", file)
-	require.Equal(t, statusTrouble, status, "the file exists")
+	require.Equal(t, cli.StatusTrouble, status, "the file exists")
 	require.NoError(t, os.Remove(file))
 
 	mustWork(t, "follow", b.Addr(), dir, "--until-caught-up", "--cut-back", file)
@@ -85,7 +87,7 @@ func TestFollowCutsADivergedCopyBackOnRequest(t *testing.T) {
 func TestACutSurvivesAKillAndLowersOffsets(t *testing.T) {
 	b, _, dir, _ := divergedCopy(t)
 	at := b.Stats().LogEnd
-	require.NoError(t, newApp(io.Discard, io.Discard).cutCopyBack(t.Context(), dir, filepath.Join(golden.TempDir(t), "tail"), at))
+	require.NoError(t, take.CutCopyBack(t.Context(), cli.New(io.Discard, io.Discard), dir, filepath.Join(golden.TempDir(t), "tail"), at))
 	s, err := rocketstore.Open(dir, nil)
 	require.NoError(t, err)
 	require.NoError(t, s.Abandon())
@@ -108,7 +110,7 @@ func TestFollowStartsOverOnRequest(t *testing.T) {
 	_, err := b.Store().Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 40_000})
 	require.NoError(t, err)
 	status, _, text := call(t, "follow", b.Addr(), dir)
-	require.Equal(t, statusFindings, status, text)
+	require.Equal(t, cli.StatusFindings, status, text)
 	require.Contains(t, text, "--start-over")
 	require.Contains(t, mustWork(t, "follow", b.Addr(), dir, "--until-caught-up", "--start-over", "--json"), fmt.Sprint(`"synced":`, b.Stats().LogEnd))
 	mustWork(t, "check", dir)
@@ -143,7 +145,7 @@ func TestFollowServesMetricsAndStopsCleanly(t *testing.T) {
 		require.Contains(t, string(text), "rocketstore_follow_"+want)
 	}
 	cancel()
-	require.Equal(t, statusFine, <-status)
+	require.Equal(t, cli.StatusFine, <-status)
 	require.NoFileExists(t, filepath.Join(dir, "abort"))
 }
 
@@ -172,7 +174,7 @@ func TestFollowContinuesASnapshotAndCutsCompactedTopics(t *testing.T) {
 	mustWork(t, "check", dir)
 
 	status, _, text := call(t, "follow", b.Addr(), compacted, "--until-caught-up", "--cut-back", compacted+".tail")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, text, "storectl snapshot")
 	require.Contains(t, mustWork(t, "cat", compacted, "--topic", "T"), "lost")
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/opening"
+	"github.com/rocketstore/rocketstore/storectl/internal/verbs/look"
 )
 
 // output runs a command that must end with the given status, and returns what it printed.
@@ -31,7 +34,7 @@ func TestRebuildMendsTheGapsOfTheLastFormat(t *testing.T) {
 			s := gapped.Whole(t).Damage()
 			s.Dir = golden.Unpack(t, "gaps-43fdf86/"+name)
 			require.Less(t, len(s.Model().Pull("Middle", "")), len(s.Of("Middle")))
-			text := output(t, statusFindings, "check", s.Dir)
+			text := output(t, cli.StatusFindings, "check", s.Dir)
 			require.Contains(t, text, "unit 5 of Middle/0 is a filler, and so RocketMQ passes over the messages that follow")
 			require.Contains(t, text, `"storectl rebuild `)
 
@@ -77,7 +80,7 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 			}
 			command := func(dir string) []string { return slices.Insert(slices.Clone(tt.args), 1, dir) }
 			text := output(t, 0, command(golden.Copy(t, s.Dir))...)
-			var out struct{ Lost []lostRow }
+			var out struct{ Lost []opening.LostRow }
 			require.NoError(t, json.Unmarshal([]byte(output(t, 0, append(command(s.Dir), "--json")...)), &out))
 
 			if slices.Contains(tt.args, "--dry-run") {
@@ -87,7 +90,11 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 			lines := strings.Split(strings.TrimSpace(text), "\n")
 			for i, line := range lines[len(lines)-len(out.Lost):] {
 				l := out.Lost[i]
-				require.Regexp(t, "^(lost|would lose) +"+l.Topic+"/0: "+offsetsOf(l.FromOffset, l.ToOffset)+",", line)
+				offsets := "queue offsets " + itoa(l.FromOffset) + " to " + itoa(l.ToOffset)
+				if l.FromOffset == l.ToOffset {
+					offsets = "queue offset " + itoa(l.FromOffset)
+				}
+				require.Regexp(t, "^(lost|would lose) +"+l.Topic+"/0: "+offsets+",", line)
 			}
 		})
 	}
@@ -95,15 +102,15 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 
 func TestSwapListsTheMessagesThatTheRebuildLeftOut(t *testing.T) {
 	s, made := gapped.Whole(t).Damage(), filepath.Join(golden.TempDir(t), "new")
-	output(t, statusFindings, "rebuild", s.Dir, "--to", made, "queues")
-	var out struct{ Lost []lostRow }
+	output(t, cli.StatusFindings, "rebuild", s.Dir, "--to", made, "queues")
+	var out struct{ Lost []opening.LostRow }
 	require.NoError(t, json.Unmarshal([]byte(output(t, 0, "swap", s.Dir, "--from", made, "--json")), &out))
 	require.ElementsMatch(t, missingMessages(t, gapped.Whole(t), s), listedMessages(out.Lost))
 }
 
 // missingMessages returns the messages of one store that have no unit in another, as topic and queue offset.
 func missingMessages(t *testing.T, had, has *gapped.Store) (missing []string) {
-	units, _, _ := rows[fillerRow](t, "queues", has.Dir)
+	units, _, _ := rows[look.FillerRow](t, "queues", has.Dir)
 	left := make(map[string]bool)
 	for _, u := range units {
 		left[u.Topic+" "+itoa(u.Index)] = !u.Filler
@@ -117,7 +124,7 @@ func missingMessages(t *testing.T, had, has *gapped.Store) (missing []string) {
 	return missing
 }
 
-func listedMessages(lost []lostRow) (listed []string) {
+func listedMessages(lost []opening.LostRow) (listed []string) {
 	for _, l := range lost {
 		for at := l.FromOffset; at <= l.ToOffset; at++ {
 			listed = append(listed, l.Topic+" "+itoa(at))
@@ -132,7 +139,7 @@ func TestReadingVerbsTakeNoFillerForAMessage(t *testing.T) {
 		require.Equal(t, len(s.Of("Middle")), strings.Count(output(t, 0, verb, s.Dir, "--topic", "Middle", "--json"), "\n"), verb)
 	}
 	require.Equal(t, 1, strings.Count(output(t, 0, "queues", s.Dir, "--topic", "Middle"), "filler"))
-	require.Contains(t, output(t, statusFindings, "why", s.Dir, "Middle", "0", "5"), "a filler")
+	require.Contains(t, output(t, cli.StatusFindings, "why", s.Dir, "Middle", "0", "5"), "a filler")
 	require.Contains(t, output(t, 0, "explain", s.Dir, "consumequeue/Middle/0/00000000000000000000", "100"), "a filler")
 	other := *s
 	other.Dir = golden.Copy(t, s.Dir)

@@ -16,6 +16,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
+	"github.com/rocketstore/rocketstore/storectl/internal/verbs/look"
 )
 
 var update = flag.Bool("update", false, "write the golden output of the scripts anew")
@@ -25,7 +28,7 @@ func rows[T any](t *testing.T, args ...string) (rows []T, findings string, statu
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	status = run(t.Context(), append(args, "--json"), &stdout, &stderr)
-	require.Less(t, status, statusTrouble, stderr.String())
+	require.Less(t, status, cli.StatusTrouble, stderr.String())
 	for d := json.NewDecoder(&stdout); ; {
 		d.DisallowUnknownFields()
 		var row T
@@ -55,7 +58,7 @@ func TestVerbsPrintWhatGoldenStoresHold(t *testing.T) {
 			t.Run("index", func(t *testing.T) { compareIndex(t, dir, want) })
 			id, _, _ := rows[inspect.Identity](t, "identify", dir)
 			require.Equal(t, want.Line(), id[0].Dialect)
-			rows[recordRow](t, "get", dir, "--offset", "0")
+			rows[records.Row](t, "get", dir, "--offset", "0")
 			require.Equal(t, before, golden.Snapshot(t, dir))
 		})
 	}
@@ -63,8 +66,8 @@ func TestVerbsPrintWhatGoldenStoresHold(t *testing.T) {
 
 // compareCat compares every field of every record.
 func compareCat(t *testing.T, dir string, want *golden.Expected) {
-	got, findings, status := rows[recordRow](t, "cat", dir)
-	var expect []recordRow
+	got, findings, status := rows[records.Row](t, "cat", dir)
+	var expect []records.Row
 	damage := false
 	for _, r := range want.Records() {
 		damage = damage || !r.Whole()
@@ -77,16 +80,16 @@ func compareCat(t *testing.T, dir string, want *golden.Expected) {
 		damage = damage || s.Why == "bad size"
 	}
 	if damage {
-		require.Equal(t, statusFindings, status)
+		require.Equal(t, cli.StatusFindings, status)
 		require.Contains(t, findings, `{"finding":{"kind":`)
 	} else {
 		require.Empty(t, findings)
-		require.Equal(t, statusFine, status)
+		require.Equal(t, cli.StatusFine, status)
 	}
 }
 
-func goldenRow(r *golden.Record) recordRow {
-	row := recordRow{
+func goldenRow(r *golden.Record) records.Row {
+	row := records.Row{
 		File: r.File, PhysicalOffset: r.PhysicalOffset, StoreSize: r.StoreSize, Magic: fmt.Sprintf("%08x", r.Magic), Topic: r.Topic,
 		QueueID: r.QueueID, QueueOffset: r.QueueOffset, Flag: r.Flag, SysFlag: r.SysFlag, BornTimestamp: r.BornTimestamp,
 		BornHost: host(r.BornHost), StoreTimestamp: r.StoreTimestamp, StoreHost: host(r.StoreHost), ReconsumeTimes: r.ReconsumeTimes,
@@ -106,7 +109,7 @@ func host(a netip.AddrPort) string { return a.String() }
 
 // anyUnit is a row of queues, of either kind.
 type anyUnit struct {
-	unitRow
+	look.UnitRow
 	StoreTime  *int64
 	BaseOffset *int64
 	BatchSize  *int16
@@ -118,20 +121,20 @@ func compareQueues(t *testing.T, dir string, want *golden.Expected) {
 	var expect []anyUnit
 	for _, q := range want.Queues() {
 		for _, u := range q.Units {
-			expect = append(expect, anyUnit{unitRow: unitRow{q.Topic, q.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode}})
+			expect = append(expect, anyUnit{UnitRow: look.UnitRow{q.Topic, q.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode}})
 		}
 	}
 	for _, q := range want.BatchQueues() {
 		for _, u := range q.Units {
 			expect = append(expect, anyUnit{
-				unitRow{q.Topic, q.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode},
+				look.UnitRow{q.Topic, q.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode},
 				&u.StoreTime, &u.BaseOffset, &u.BatchSize,
 			})
 		}
 	}
 	require.Equal(t, expect, got)
 	require.Empty(t, findings)
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 }
 
 // anyIndex is a row of index, of either kind.
@@ -167,7 +170,7 @@ func compareIndex(t *testing.T, dir string, want *golden.Expected) {
 	}
 	require.Equal(t, expect, got)
 	require.Empty(t, findings)
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 }
 
 // If a broker may be running, each read-only verb prints when it read the store, in text and in JSON.

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // importedRow is the JSON output of an import into brokers.
@@ -61,7 +62,7 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 			imported, problems, status := rows[importedRow](t, "import", "-n", ns, exportOf(t, from), "--keep-going")
 			require.Len(t, imported, 1)
 			require.Equal(t, before, golden.Snapshot(t, from))
-			require.Equal(t, imported[0].Failed > 0, status == statusFindings, problems)
+			require.Equal(t, imported[0].Failed > 0, status == cli.StatusFindings, problems)
 			require.EqualValues(t, imported[0].Failed, strings.Count(problems, "\n"))
 
 			names := map[string]bool{}
@@ -152,12 +153,12 @@ func TestAnImportIntoABrokerThatIsStoppedGoesOnFromItsCursor(t *testing.T) {
 	ns := startBroker(t, "--store", to)
 	input, cursor := exportOf(t, from), filepath.Join(golden.TempDir(t), "cursor")
 	stops := 0
-	for status := statusTrouble; status != statusFine; stops++ {
+	for status := cli.StatusTrouble; status != cli.StatusFine; stops++ {
 		require.Less(t, stops, 20)
 		ctx := newCountdown(t.Context(), 300)
 		var out, problems bytes.Buffer
 		status = run(ctx, []string{"import", "-n", ns, input, "--cursor", cursor, "--json"}, &out, &problems)
-		if status != statusFine {
+		if status != cli.StatusFine {
 			require.Contains(t, problems.String(), "stopped before the end")
 		}
 	}
@@ -166,7 +167,7 @@ func TestAnImportIntoABrokerThatIsStoppedGoesOnFromItsCursor(t *testing.T) {
 	again, _, _ := rows[importedRow](t, "import", "-n", ns, input, "--cursor", cursor)
 	require.Zero(t, again[0].Sent)
 	status, _, errOut := call(t, "import", "-n", ns, exportOf(t, source(t, 701), "--from", "100"), "--cursor", cursor)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "belongs to another input")
 }
 
@@ -175,7 +176,7 @@ func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
 	ns := startBroker(t, "--store", to)
 	input := exportOf(t, from)
 	status, out, errOut := call(t, "import", "-n", ns, input, "--queues", "2", "--json", "--keep-going")
-	require.Equal(t, statusFindings, status, errOut)
+	require.Equal(t, cli.StatusFindings, status, errOut)
 	require.Contains(t, errOut, "record 3 (T/2/0 at ")
 	require.Contains(t, errOut, "topic T has no queue 2, only 2 queues: add queues to the topic, or use --any-queue")
 	require.Contains(t, errOut, "record 4 (T/3/0 at ")
@@ -184,18 +185,18 @@ func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
 	require.EqualValues(t, 2, row.Sent)
 	require.EqualValues(t, 2, row.Failed)
 	status, _, errOut = call(t, "import", "-n", ns, input)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "T has no queue")
 	status, out, errOut = call(t, "import", "-n", ns, input, "--any-queue", "--rate", "1000")
 	require.Zero(t, status, errOut)
 	require.Regexp(t, `(?m)^ +4 +0 +0 `, out)
 	status, _, errOut = call(t, "import", "-n", ns, input, "--broker", "other")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "no writable queue on broker other")
 	torn := filepath.Join(golden.TempDir(t), "torn")
 	require.NoError(t, os.WriteFile(torn, []byte(`{"topic":"T","record":"AAAA"}`), 0o600))
 	status, _, errOut = call(t, "import", "-n", ns, torn)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "record 1: ")
 }
 
@@ -210,7 +211,7 @@ func TestImportSaysWhichFlagsDoNotGoTogether(t *testing.T) {
 		"--queues must be at least 1":       {"import", "-n", brokenServer(t), "--queues", "0"},
 	} {
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusTrouble, status, want)
+		require.Equal(t, cli.StatusTrouble, status, want)
 		require.Contains(t, errOut, want)
 	}
 }
@@ -228,7 +229,7 @@ func TestAnImportSendsDelayedMessagesOnRequest(t *testing.T) {
 	ns := startBroker(t, "--store", to)
 	input := exportOf(t, dir)
 	left, _, _ := rows[importedRow](t, "import", "-n", ns, input)
-	require.Equal(t, map[string]int64{ofSystem: 1}, left[0].LeftOut)
+	require.Equal(t, map[string]int64{"a topic of the broker's own": 1}, left[0].LeftOut)
 	sent, _, _ := rows[importedRow](t, "import", "-n", ns, input, "--delayed")
 	require.EqualValues(t, 1, sent[0].Sent)
 	waits := recordsOf(t, to, recovery.ScheduleTopic)

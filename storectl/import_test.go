@@ -13,7 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func tempFile(t *testing.T, content ...string) string {
@@ -68,11 +70,11 @@ func TestAnEditedLineIsFoundWhereItSays(t *testing.T) {
 func TestAFailedImportLeavesNothingBehind(t *testing.T) {
 	lines := exportedLines(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
 	dir, status, errOut := importSmall(t, []string{lines[0], "{"})
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "file: record 2: line 2: ")
 	require.NoDirExists(t, dir)
 	dir, status, errOut = importSmall(t, lines, "--segment-size", "4096")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "raise --segment-size")
 	require.NoDirExists(t, dir)
 }
@@ -84,7 +86,7 @@ func TestImportSendsJoinedPartsInStoredOrder(t *testing.T) {
 	status, _, errOut := call(t, "import", "-n", ns, "--cursor", cursor, tempFile(t, slices.Concat(lines[9:16], lines[:9])...))
 	require.Zero(t, status, errOut)
 	_, _, errOut = call(t, "import", "-n", ns, "--cursor", cursor, tempFile(t, slices.Concat(lines[:3], lines[4:])...))
-	require.Contains(t, errOut, errOtherInput.Error())
+	require.Contains(t, errOut, "the cursor belongs to another input: use the same input, or a new cursor file")
 	status, _, errOut = call(t, "import", "-n", ns, "--cursor", cursor, tempFile(t, lines...))
 	require.Zero(t, status, errOut)
 	require.EqualValues(t, 24, compareSent(t, recordsOf(t, from, "T"), recordsOf(t, to, "T")))
@@ -97,7 +99,7 @@ func TestReleasedCursorsStillWork(t *testing.T) {
 	require.Equal(t, lines[3], out)
 
 	slices.Reverse(lines) // a cursor without "sorted" counts in input order
-	cursor := tempFile(t, `{"records":2,"sent":[3],"first":"`+hashOf(records[3].AppendTo(nil))+`"}`)
+	cursor := tempFile(t, `{"records":2,"sent":[3],"first":"`+transfer.Fingerprint(records[3].AppendTo(nil))+`"}`)
 	status, _, errOut := call(t, "import", "-n", startBroker(t, "--store", to), "--cursor", cursor, tempFile(t, lines...))
 	require.Zero(t, status, errOut)
 	sent := recordsOf(t, to, "T")
@@ -105,14 +107,14 @@ func TestReleasedCursorsStillWork(t *testing.T) {
 	require.Equal(t, records[1].Body, sent[0].Body)
 
 	status, _, errOut = call(t, "export", from, "--cursor", cursor)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "not a cursor of this verb")
 }
 
 func TestAStreamingImportSendsTheRecordsBeforeAnError(t *testing.T) {
 	input := tempFile(t, append(exportedLines(t, source(t, 2)), "{")...)
 	status, out, _ := call(t, "import", "-n", startBroker(t), "--json", "--stream", input)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, out, `"sent":2,`)
 }
 
@@ -138,7 +140,7 @@ func TestAnEmptyInputIsPointedOut(t *testing.T) {
 
 func TestImportReportsBatchesThatConsumersCannotRead(t *testing.T) {
 	_, status, errOut := importSmall(t, exportedLines(t, golden.Unpack(t, "rocketmq-5.3.3/batchcq")), "--dialect", "5.3")
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, errOut, "cannot read 34 batch records")
 	require.Contains(t, errOut, "can read 16 of the 50 records")
 }

@@ -3,15 +3,20 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/verbs/take"
 )
 
 // countdown is a context that simulates Ctrl-C after a number of calls to Err.
@@ -69,7 +74,7 @@ func TestCtrlCEndsVerbsCleanly(t *testing.T) {
 	} {
 		t.Run(args[0], func(t *testing.T) {
 			t.Parallel()
-			whole := statusFine
+			whole := cli.StatusFine
 			for _, asked := range []int{1 << 30, 0, 1, 2, 5, 20, 100} {
 				args := append([]string{}, args...)
 				for i := range args {
@@ -89,7 +94,7 @@ func TestCtrlCEndsVerbsCleanly(t *testing.T) {
 					require.NotContains(t, problems.String(), "stopped")
 					continue // the verb finished first
 				}
-				require.Equal(t, statusTrouble, status, "%d: %s", asked, problems.String())
+				require.Equal(t, cli.StatusTrouble, status, "%d: %s", asked, problems.String())
 				require.Equal(t, 1, strings.Count(problems.String(), "stopped before the end"), "%d: %s", asked, problems.String())
 				require.NotContains(t, problems.String(), "context canceled")
 			}
@@ -106,11 +111,11 @@ func TestAStoppedListGoesOnFromItsCursor(t *testing.T) {
 		cursor := filepath.Join(golden.TempDir(t), "cursor")
 		var all bytes.Buffer
 		stops := 0
-		for status := statusTrouble; status != statusFine; stops++ {
+		for status := cli.StatusTrouble; status != cli.StatusFine; stops++ {
 			require.Less(t, stops, 100)
 			var problems bytes.Buffer
 			status = run(newCountdown(t.Context(), 40), []string{verb, dir, "--json", "--cursor", cursor}, &all, &problems)
-			if status != statusFine {
+			if status != cli.StatusFine {
 				require.Contains(t, problems.String(), "stopped before the end; run the same command to resume ("+cursor+")")
 			}
 		}
@@ -128,15 +133,18 @@ func TestAStoppedImportCanSimplyBeRepeated(t *testing.T) {
 	f, err := os.Open(input)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, f.Close()) }()
-	w := &writing{}
-	w.opts.SegmentSize = 65536
-	var text, problems bytes.Buffer
-	a := newApp(&text, &problems)
-	err = a.newStore(ctx, to, &w.opts, &stopAfter{f, 200_000, stop})
+	importFrom := func(ctx context.Context, in io.Reader) error {
+		program := &cobra.Command{SilenceUsage: true, SilenceErrors: true}
+		program.AddCommand(take.Verbs(cli.New(io.Discard, io.Discard))...)
+		program.SetArgs([]string{"import", to, "--segment-size", "65536"})
+		program.SetIn(in)
+		return program.ExecuteContext(ctx)
+	}
+	err = importFrom(ctx, &stopAfter{f, 200_000, stop})
 	require.ErrorIs(t, err, context.Canceled)
-	require.ErrorIs(t, err, errNothingImported)
+	require.ErrorIs(t, err, jobdir.ErrNothingImported)
 	require.NoDirExists(t, to)
-	require.NoError(t, a.newStore(t.Context(), to, &w.opts, strings.NewReader(out)))
+	require.NoError(t, importFrom(t.Context(), strings.NewReader(out)))
 	status, verdict, errOut := call(t, "check", to)
 	require.Zero(t, status, verdict+errOut)
 	require.Contains(t, verdict, "stopped cleanly")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // holding starts a process that has a file open until the test ends, and returns its id.
@@ -35,7 +36,7 @@ func writingCalls(t *testing.T, dir string) [][]string {
 	t.Helper()
 	made, old := filepath.Join(golden.TempDir(t), "made"), golden.Unpack(t, "rocketmq-3.1.4/mid-transaction")
 	status, _, errOut := call(t, "rebuild", dir, "--to", made)
-	require.Equal(t, statusFine, status, errOut)
+	require.Equal(t, cli.StatusFine, status, errOut)
 	return [][]string{
 		{"put", dir, "--topic", "T"},
 		{"recover", dir},
@@ -56,12 +57,12 @@ func TestVerbsThatWriteRefuseAStoreInUse(t *testing.T) {
 	before := golden.Snapshot(t, dir)
 	for _, args := range calls {
 		status, out, errOut := call(t, args...)
-		require.Equal(t, statusTrouble, status, "%v: %s", args, out)
+		require.Equal(t, cli.StatusTrouble, status, "%v: %s", args, out)
 		require.Contains(t, errOut, "process "+pid+" (cat) writes to its files", args)
 		require.Equal(t, before, golden.Snapshot(t, dir), args)
 	}
 	status, _, errOut := call(t, "expire", dir, "--dry-run")
-	require.Equal(t, statusFine, status, errOut)
+	require.Equal(t, cli.StatusFine, status, errOut)
 }
 
 // A reader, such as tail -f or a backup, does not block writing verbs.
@@ -70,6 +71,6 @@ func TestReadersDoNotKeepAStoreFromBeingWritten(t *testing.T) {
 	holding(t, filepath.Join(dir, "commitlog", "00000000000000000000"), os.O_RDONLY)
 	for _, args := range [][]string{{"recover", dir}, {"put", dir, "--topic", "T"}} {
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusFine, status, errOut)
+		require.Equal(t, cli.StatusFine, status, errOut)
 	}
 }

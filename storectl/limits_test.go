@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
@@ -39,7 +40,7 @@ func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
 				args[i] = strings.NewReplacer("STORE", dir, "FILE", file, "CERT", cert, "KEY", key).Replace(args[i])
 			}
 			status, out, errOut := call(t, args...)
-			require.NotEqual(t, statusFine, status)
+			require.NotEqual(t, cli.StatusFine, status)
 			require.Regexp(t, filepath.Base(file)+".* the limit of "+tt.limit+" MiB", out+errOut)
 		})
 	}

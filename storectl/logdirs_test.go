@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // storeWithLogs creates a store with seven segments in two directories.
@@ -24,7 +25,7 @@ func storeWithLogs(t *testing.T) (dir string, logs []string) {
 				"--index-slots", "20", "--index-entries", "40")
 		}
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusFine, status, errOut)
+		require.Equal(t, cli.StatusFine, status, errOut)
 	}
 	return dir, logs
 }
@@ -43,9 +44,9 @@ func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
 	works := func(args ...string) {
 		t.Helper()
 		status, text, errOut := call(t, args...)
-		want := statusFine
+		want := cli.StatusFine
 		if args[0] == "why" { // no group has read the message
-			want = statusFindings
+			want = cli.StatusFindings
 		}
 		require.Equal(t, want, status, "%s: %s%s", args, text, errOut)
 	}
@@ -93,11 +94,11 @@ func TestSnapshotHoldsTheLogOfAllDirectories(t *testing.T) {
 	for _, share := range []string{"auto", "link", "copy"} {
 		to := filepath.Join(filepath.Dir(logs[0]), share)
 		status, _, errOut := call(t, "snapshot", dir, "--to", to, "--share", share)
-		require.Equal(t, statusFine, status, errOut)
+		require.Equal(t, cli.StatusFine, status, errOut)
 		status, _, errOut = call(t, "put", to, "--topic", "T", "--body", "only here")
-		require.Equal(t, statusFine, status, errOut)
+		require.Equal(t, cli.StatusFine, status, errOut)
 		status, text, errOut := call(t, "check", to)
-		require.Equal(t, statusFine, status, text+errOut)
+		require.Equal(t, cli.StatusFine, status, text+errOut)
 		require.Contains(t, text, "14 records")
 	}
 	_, text, _ := call(t, "check", dir)
@@ -109,7 +110,7 @@ func TestLogDirectoryThatIsGoneIsNamed(t *testing.T) {
 	require.NoError(t, os.Rename(logs[1], logs[1]+"-away"))
 	for _, verb := range []string{"check", "plan", "recover", "cat"} {
 		status, text, errOut := call(t, verb, dir)
-		require.NotEqual(t, statusFine, status, verb)
+		require.NotEqual(t, cli.StatusFine, status, verb)
 		require.Contains(t, text+errOut, logs[1]+" is not there", verb)
 		require.Contains(t, text+errOut, "--commitlog", verb)
 	}

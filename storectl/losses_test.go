@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // tinyStore is an open store with three records in each segment.
@@ -110,7 +111,7 @@ func TestAReadOnlyOpeningWarnsOfALostEnd(t *testing.T) {
 	s := openTiny(t).add("A", 5, "")
 	s.stop().Remove("commitlog/00000000000000004096")
 	status, _, errOut := call(t, "expire", s.dir, "--dry-run")
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, errOut, "2 messages are missing")
 }
 
@@ -118,7 +119,7 @@ func TestADamagedLastRecordIsLostOnlyIfItWasDurable(t *testing.T) {
 	s := openTiny(t).add("A", 3, "")
 	s.kill(s.at[2] + s.at[1])
 	s.poke(s.at[2]+500, 1)
-	require.Regexp(t, "lost +A/0: queue offset 2, the next one is 3", output(t, statusFindings, "recover", s.dir))
+	require.Regexp(t, "lost +A/0: queue offset 2, the next one is 3", output(t, cli.StatusFindings, "recover", s.dir))
 
 	s = openTiny(t).add("A", 3, "")
 	s.kill(s.at[2])
@@ -134,7 +135,7 @@ func TestADryRunOfExpireAdmitsIncompleteCounts(t *testing.T) {
 		output(t, 0, args...)
 		h.Remove("consumequeue/SCHEDULE_TOPIC_XXXX")
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusFindings, status)
+		require.Equal(t, cli.StatusFindings, status)
 		require.Regexp(t, `incomplete.*"storectl recover `, errOut)
 		output(t, 0, "recover", s.dir)
 		require.Contains(t, output(t, 0, args...), "would delete 1 waiting")
@@ -149,7 +150,7 @@ func TestSwapListsAMessageWhoseQueueOffsetAnotherRecordTakes(t *testing.T) {
 		s, made := openTiny(t).add("A", 5, ""), filepath.Join(golden.TempDir(t), "new")
 		s.stop()
 		s.poke(s.at[tt.record]+27, tt.claims)
-		output(t, statusFindings, "rebuild", s.dir, "--to", made)
+		output(t, cli.StatusFindings, "rebuild", s.dir, "--to", made)
 		require.Regexp(t, "lost +A/0: "+tt.want, output(t, 0, "swap", s.dir, "--from", made))
 	}
 }
@@ -163,5 +164,5 @@ func TestCheckAcceptsAGroupAtTheNotedNextOffset(t *testing.T) {
 	output(t, 0, "recover", s.dir)
 	output(t, 0, "check", s.dir)
 	h.Write("config/consumerOffset.json", `{"offsetTable":{"A@G":{0:4}}}`)
-	output(t, statusFindings, "check", s.dir)
+	output(t, cli.StatusFindings, "check", s.dir)
 }

@@ -12,6 +12,8 @@
 //
 // The exit status is 0 on success, 1 if there are findings or a lookup fails, and 2 if the command is wrong or a file
 // could not be read.
+//
+// The verbs are in internal/verbs, in one package for each section of the help. Those packages do not import one another.
 package main
 
 import (

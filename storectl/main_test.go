@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -19,4 +20,11 @@ func TestMain(m *testing.M) {
 		_ = os.Unsetenv(name)
 	}
 	m.Run()
+}
+
+func itoa(n int64) string { return strconv.FormatInt(n, 10) }
+
+func exists(file string) bool {
+	_, err := os.Lstat(file)
+	return err == nil
 }

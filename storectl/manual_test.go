@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // TestManualShowsWhatCommandsPrint runs the commands in docs/storectl.md and compares their output. A comment before a
@@ -92,20 +93,20 @@ func transcript(t *testing.T, command string) (lines []string) {
 		args[i] = strings.Trim(args[i], "'")
 	}
 	status, out, errOut := call(t, args...)
-	require.NotEqual(t, statusTrouble, status, errOut)
+	require.NotEqual(t, cli.StatusTrouble, status, errOut)
 	errOut = regexp.MustCompile(`.*cannot inspect other users' processes.*\n`).ReplaceAllString(errOut, "") // it depends on the machine
 	if redirected {
 		require.NoError(t, os.WriteFile(file, []byte(out), 0o600))
 		out = ""
 	}
 	if piped {
-		out, status = headOrTail(t, filter, out), statusFine
+		out, status = headOrTail(t, filter, out), cli.StatusFine
 	}
 	text := regexp.MustCompile(`looked at [\d-]+T[\d:]+`).ReplaceAllString(errOut+out, "looked at 2026-11-30T09:00:00")
 	for line := range strings.Lines(regexp.MustCompile(`T09:00:00\.\d+`).ReplaceAllString(text, "T09:00:00.000")) {
 		lines = append(lines, wrap(strings.TrimRight(line, " \n"))...)
 	}
-	if status != statusFine {
+	if status != cli.StatusFine {
 		lines = append(lines, fmt.Sprintf("(exit status %d)", status))
 	}
 	return lines
@@ -138,7 +139,7 @@ func wrap(line string) []string {
 func TestManualNamesEveryVerb(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "docs", "storectl.md"))
 	require.NoError(t, err)
-	for _, g := range newApp(nil, nil).groups() {
+	for _, g := range groups(cli.New(nil, nil)) {
 		for _, cmd := range g.verbs {
 			require.Regexp(t, "`"+cmd.Name()+"[ `]", string(text), "the verb %s", cmd.Name())
 		}

@@ -13,6 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/survey"
 )
 
 // awaitProbe waits until a path answers with a status code and a text.
@@ -52,7 +54,7 @@ func TestProbesFailForMissingVotersButNotForAnotherMembersRestart(t *testing.T) 
 	b.awaitProbe(t, "/metrics", http.StatusOK, "\nrocketstore_member_ready 0\n")
 	retryUntil(t, func() (bool, string) {
 		status, out, errOut := call(t, "members", "status", "--peers", a.addr)
-		return status == statusFindings && strings.Contains(out, "2 of 3 voters"), out + errOut
+		return status == cli.StatusFindings && strings.Contains(out, "2 of 3 voters"), out + errOut
 	})
 	b.stop()
 	a.awaitProbe(t, "/readyz", http.StatusServiceUnavailable, "does not follow a leader")
@@ -66,7 +68,7 @@ func TestMembersStatusShowsEachMembersProblem(t *testing.T) {
 		"is stuck": {Stuck: "a write"}, "lags": {Behind: "lags"}, "may have lost": {Abstains: true}, "no name server": {Hidden: true},
 	} {
 		s.Addr, s.Role, s.Leader, s.Voter, s.Peers = "b:1", replicated.Follower, "a:1", true, peers
-		rows := memberSurvey{"a:1": {Status: leader}, "b:1": {Status: s}}.rows()
+		rows := survey.Answers{"a:1": {Status: leader}, "b:1": {Status: s}}.Rows()
 		require.Empty(t, rows[0].Problem)
 		require.Contains(t, rows[1].Problem, want)
 	}
@@ -118,7 +120,7 @@ func TestTheManualsStatefulSetFitsTheBroker(t *testing.T) {
 		require.Contains(t, args, "--http=0.0.0.0:"+strconv.Itoa(yamlAt(container, probe+".httpGet.port").(int)))
 	}
 	status, out, errOut := call(t, append(args, "--print")...)
-	require.Equal(t, statusFine, status, errOut)
+	require.Equal(t, cli.StatusFine, status, errOut)
 	require.Empty(t, errOut)
 	require.Contains(t, out, "memberPeers="+strings.Join(peers, ",")+"\n")
 	require.Contains(t, out, "memberSelf="+peers[1]+"\n")

@@ -14,6 +14,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/testport"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/survey"
 )
 
 // testMember is "storectl broker --peers" in this process.
@@ -33,7 +36,7 @@ func newTestMembers(t *testing.T, n int) (members []*testMember) {
 }
 
 func peersOf(members ...*testMember) string {
-	var list peerList
+	var list flags.Peers
 	for _, m := range members {
 		list = append(list, m.addr)
 	}
@@ -51,7 +54,7 @@ func (m *testMember) start(t *testing.T, peers string, more ...string) {
 	}()
 	m.stop = sync.OnceFunc(func() {
 		cancel()
-		require.Equal(t, statusFine, <-status, log.String())
+		require.Equal(t, cli.StatusFine, <-status, log.String())
 		if t.Failed() {
 			t.Log(log.String())
 		}
@@ -81,22 +84,22 @@ func awaitMembers(t *testing.T, members ...*testMember) {
 	t.Helper()
 	retryUntil(t, func() (bool, string) {
 		status, out, errOut := call(t, "members", "status", "--json", "--peers", members[0].addr)
-		var addrs peerList
+		var addrs flags.Peers
 		for line := range strings.Lines(out) {
-			var row memberRow
+			var row survey.Row
 			require.NoError(t, json.Unmarshal([]byte(line), &row))
 			if row.Voter && row.Lag == 0 && row.LogEnd > 0 {
 				addrs = append(addrs, row.Addr)
 			}
 		}
-		return status == statusFine && addrs.String() == peersOf(members...), out + errOut
+		return status == cli.StatusFine && addrs.String() == peersOf(members...), out + errOut
 	})
 }
 
 func succeeds(t *testing.T, args ...string) string {
 	t.Helper()
 	status, out, errOut := call(t, args...)
-	require.Equal(t, statusFine, status, errOut)
+	require.Equal(t, cli.StatusFine, status, errOut)
 	return out
 }
 
@@ -114,7 +117,7 @@ func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
 		status, out, errOut := call(t, "members", "transfer", c.addr, "--peers", a.addr)
 		metrics := c.metrics(t)
 		lacks := func(metric string) bool { return !strings.Contains(metrics, "\nrocketstore_"+metric) }
-		return status == statusFine && strings.Contains(out, c.addr+" leader") && !slices.ContainsFunc([]string{
+		return status == cli.StatusFine && strings.Contains(out, c.addr+" leader") && !slices.ContainsFunc([]string{
 			"member_leader 1\n", "member_voters 3\n", "member_term ", `member_lag_bytes{member="` + a.addr + "\"} 0\n", "broker_topics ",
 		}, lacks), out + errOut + metrics
 	})
@@ -122,14 +125,14 @@ func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
 	a.stop()
 	retryUntil(t, func() (bool, string) {
 		status, out, errOut := call(t, "members", "status", "--peers", b.addr)
-		return status == statusFindings && strings.Contains(out, a.addr+" unreachable yes"), out + errOut
+		return status == cli.StatusFindings && strings.Contains(out, a.addr+" unreachable yes"), out + errOut
 	})
 	succeeds(t, "members", "remove", a.addr, "--peers", peersOf(a, b))
 	a.start(t, peersOf(a, b, c))
 	retryUntil(t, func() (bool, string) {
 		status, out, errOut := call(t, "members", "status", "--peers", a.addr)
 		log := a.log.String()
-		return status == statusFindings && strings.Contains(out, "was removed:") && strings.Contains(log, "was removed"), out + errOut + log
+		return status == cli.StatusFindings && strings.Contains(out, "was removed:") && strings.Contains(log, "was removed"), out + errOut + log
 	})
 	succeeds(t, "members", "add", a.addr, "--peers", b.addr)
 	awaitMembers(t, a, b, c)
@@ -169,7 +172,7 @@ func requireWritersRefuse(t *testing.T, dir string) {
 		{"broker", "--store", dir, "--port", "0"},
 	} {
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusTrouble, status, args)
+		require.Equal(t, cli.StatusTrouble, status, args)
 		require.Contains(t, errOut, "member of a replicated broker", args)
 	}
 	succeeds(t, "check", dir)
@@ -193,18 +196,18 @@ func TestMembersExplainsWrongCommands(t *testing.T) {
 		"broker --self a:1":                        "go with --peers",
 	} {
 		status, _, errOut := call(t, strings.Fields(command)...)
-		require.Equal(t, statusTrouble, status, command)
+		require.Equal(t, cli.StatusTrouble, status, command)
 		require.Contains(t, errOut, want, command)
 	}
 }
 
 func TestPeersSkipsEmptyEntries(t *testing.T) {
 	for _, list := range []string{"a:1,b:2,", ",a:1,,b:2", " a:1; ,b:2;\n"} {
-		var p peerList
+		var p flags.Peers
 		require.NoError(t, p.Set(list))
-		require.Equal(t, peerList{"a:1", "b:2"}, p)
+		require.Equal(t, flags.Peers{"a:1", "b:2"}, p)
 	}
-	require.ErrorContains(t, new(peerList).Set(" , "), "empty")
+	require.ErrorContains(t, new(flags.Peers).Set(" , "), "empty")
 }
 
 func TestMembersSaysThatItsAddressIsRefused(t *testing.T) {

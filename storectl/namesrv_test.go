@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // runningNamesrv is the namesrv command, running in this process.
@@ -110,7 +111,7 @@ func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	require.NoError(t, err)
 	require.NoError(t, self.Signal(syscall.SIGTERM))
-	require.Equal(t, statusFine, <-n.status, n.log.String())
+	require.Equal(t, cli.StatusFine, <-n.status, n.log.String())
 	require.Contains(t, n.log.String(), "have no effect here")
 	require.Contains(t, n.log.String(), "serverWorkerThreads")
 	_, err = c.Call(ctx, n.namesrv, remoting.NewRequest(remoting.GetClusterInfo))
@@ -121,7 +122,7 @@ func TestNamesrvHomeComesFromTheEnvironment(t *testing.T) {
 	t.Setenv("ROCKETMQ_HOME", "/opt/from-env")
 	for want, args := range map[string][]string{"/opt/from-env": nil, "/opt/from-flag": {"--home", "/opt/from-flag"}} {
 		var out, errOut bytes.Buffer
-		require.Equal(t, statusFine, run(t.Context(), append([]string{"namesrv", "-p"}, args...), &out, &errOut), errOut.String())
+		require.Equal(t, cli.StatusFine, run(t.Context(), append([]string{"namesrv", "-p"}, args...), &out, &errOut), errOut.String())
 		require.Contains(t, out.String(), "rocketmqHome="+want+"\n")
 	}
 }

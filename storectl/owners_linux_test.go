@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // site is a folder with volumes that belong to a broker's account. Without root, that account is the test's own, and
@@ -106,7 +107,7 @@ func TestVerbsWorkOnVolumesAndLeaveTheFilesToTheOwner(t *testing.T) {
 				require.NoError(t, os.WriteFile(filepath.Join(s.dir, "lines"), lines, 0o600))
 				require.NoError(t, os.Chown(filepath.Join(s.dir, "lines"), s.uid, s.gid))
 				for args := range strings.SplitSeq(c.verbs, "; ") {
-					require.NotContains(t, s.start(args).ends(statusFine), "/lost+found")
+					require.NotContains(t, s.start(args).ends(cli.StatusFine), "/lost+found")
 					s.requireOwned()
 				}
 			})
@@ -117,7 +118,7 @@ func TestVerbsWorkOnVolumesAndLeaveTheFilesToTheOwner(t *testing.T) {
 func TestARejectedPutLeavesAVolumeEmpty(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "rocketmq-4.9.7/clean", false)
-	s.start("put empty --topic T --max-message-size 200 --body " + strings.Repeat("x", 300) + tinySizes).ends(statusTrouble)
+	s.start("put empty --topic T --max-message-size 200 --body " + strings.Repeat("x", 300) + tinySizes).ends(cli.StatusTrouble)
 	require.NoDirExists(t, filepath.Join(s.dir, "empty", "config"))
 	s.requireOwned()
 }
@@ -128,7 +129,7 @@ func TestBrokersWorkOnVolumesAndLeaveTheFilesToTheOwner(t *testing.T) {
 		s := newSite(t, "rocketmq-4.9.7/clean", sudo)
 		single := s.start("broker --store parts --port 0" + tinyBroker)
 		single.await("broker on")
-		require.NotContains(t, single.signal(syscall.SIGTERM).ends(statusFine), "lost+found")
+		require.NotContains(t, single.signal(syscall.SIGTERM).ends(cli.StatusFine), "lost+found")
 		s.requireOwned()
 
 		group := newTestMembers(t, 3)
@@ -138,13 +139,13 @@ func TestBrokersWorkOnVolumesAndLeaveTheFilesToTheOwner(t *testing.T) {
 		}
 		retryUntil(t, func() (bool, string) {
 			status, out, problems := call(t, "members", "status", "--peers", peersOf(group...))
-			return status == statusFine, out + problems + running[0].output.String()
+			return status == cli.StatusFine, out + problems + running[0].output.String()
 		})
 		for _, p := range running {
-			p.signal(syscall.SIGTERM).ends(statusFine)
+			p.signal(syscall.SIGTERM).ends(cli.StatusFine)
 		}
 		s.requireOwned()
-		s.start("members recover parts --new-group").ends(statusFine)
+		s.start("members recover parts --new-group").ends(cli.StatusFine)
 		s.requireOwned()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestPendingPrintsKindRealTopicAndKeys(t *testing.T) {
@@ -13,7 +14,7 @@ func TestPendingPrintsKindRealTopicAndKeys(t *testing.T) {
 	require.Regexp(t, `^\{"kind":"dead","topic":"GoldenRetry",.*"keys":\["retry2"\].*\n$`,
 		succeed(t, "pending", dir, "--json", "--group", "GoldenRetryGroup", "--limit", "1"))
 	status, _, errOut := call(t, "pending", dir, "--kind", "timers")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "use one of timer, delay")
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // After a clean stop, plan and recover do not read the middle of the log. Both say so, and check finds the damage.
@@ -30,20 +31,20 @@ func TestPlanAndRecoverSayWhatTheyDoNotLookAt(t *testing.T) {
 
 	const believed = `(?m)^believed +the log from 0 to \d+ and its derived files, since the last stop was clean: damage there does not show here; "storectl check .+" reads everything$`
 	status, out, _ := call(t, "plan", dir)
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.Regexp(t, believed, out)
 	status, out, _ = call(t, "plan", "--json", dir)
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.Regexp(t, `"believed":[1-9]\d+,`, out)
 	status, out, _ = call(t, "check", dir)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, out, "offset 0: wrong CRC")
 	status, out, _ = call(t, "recover", dir)
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.Regexp(t, believed, out)
 
 	// The note is absent when the whole log is read.
 	status, out, _ = call(t, "plan", golden.Unpack(t, "rocketmq-4.9.7/clean"))
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.NotContains(t, out, "believed")
 }

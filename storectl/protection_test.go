@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestMembersShowsTheSwitchToASecretAndThenNeedsIt(t *testing.T) {
@@ -24,11 +26,11 @@ func TestMembersShowsTheSwitchToASecretAndThenNeedsIt(t *testing.T) {
 		m.start(t, peers, flag)
 		retryUntil(t, func() (bool, string) {
 			status, out, errOut := call(t, "members", "status", "--peers", peers, flag)
-			return status == statusFine && strings.Contains(errOut, "is switching") == (i < 2), out + errOut
+			return status == cli.StatusFine && strings.Contains(errOut, "is switching") == (i < 2), out + errOut
 		})
 	}
 	status, _, errOut := call(t, "members", "remove", all[2].addr, "--peers", peers)
-	require.NotEqual(t, statusFine, status)
+	require.NotEqual(t, cli.StatusFine, status)
 	require.Contains(t, errOut, "the group is protected")
 	require.Contains(t, all[0].metrics(t), "rocketstore_member_protected 1")
 	retryUntil(t, func() (bool, string) {

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // noteOf returns the store's note without its record of the last shutdown.
@@ -35,7 +36,7 @@ func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 				for range 3 {
 					status, _, errOut := call(t, "put", dir, "--topic", "T", "--body", "hello", "--dialect", dialect, "--segment-size", "65536",
 						"--queue-segment-size", "600", "--index-slots", "100", "--index-entries", "50", "--state-segment-size", "2400", "--redo-segment-size", "2000")
-					require.Equal(t, statusFine, status, errOut)
+					require.Equal(t, cli.StatusFine, status, errOut)
 				}
 				before := noteOf(t, dir)
 				if lost != "" {
@@ -43,7 +44,7 @@ func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 				}
 				for _, args := range [][]string{{"rebuild", dir, "--to", made}, {"swap", dir, "--from", made}, {"check", dir}, {"recover", dir}, {"put", dir, "--topic", "T", "--key", "k"}, {"check", dir}} {
 					status, out, errOut := call(t, args...)
-					require.Equal(t, statusFine, status, "%v: %s%s", args, out, errOut)
+					require.Equal(t, cli.StatusFine, status, "%v: %s%s", args, out, errOut)
 				}
 				require.Equal(t, before, noteOf(t, dir))
 			})
@@ -57,9 +58,9 @@ func TestSwapRefusesTheResultOfAnInterruptedRebuild(t *testing.T) {
 	before := golden.Snapshot(t, dir)
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	require.Equal(t, statusTrouble, run(ctx, []string{"rebuild", dir, "--to", made}, io.Discard, io.Discard))
+	require.Equal(t, cli.StatusTrouble, run(ctx, []string{"rebuild", dir, "--to", made}, io.Discard, io.Discard))
 	status, out, errOut := call(t, "swap", dir, "--from", made)
-	require.Equal(t, statusTrouble, status, out)
+	require.Equal(t, cli.StatusTrouble, status, out)
 	require.Contains(t, errOut, "did not finish")
 	delete(before, "lock")
 	after := golden.Snapshot(t, dir)
@@ -68,22 +69,22 @@ func TestSwapRefusesTheResultOfAnInterruptedRebuild(t *testing.T) {
 
 	again := made + ".again"
 	status, _, errOut = call(t, "rebuild", dir, "--to", again)
-	require.Equal(t, statusFine, status, errOut)
+	require.Equal(t, cli.StatusFine, status, errOut)
 	status, _, errOut = call(t, "swap", dir, "--from", again)
-	require.Equal(t, statusFine, status, errOut)
+	require.Equal(t, cli.StatusFine, status, errOut)
 }
 
 func TestARepeatedRebuildSaysWhatToDo(t *testing.T) {
 	dir, made := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	mustWork(t, "rebuild", dir, "--to", made)
 	status, _, errOut := call(t, "rebuild", dir, "--to", made)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "a finished rebuild")
 }
 
 func TestRebuildSaysWhenTheLogLacksItsTopic(t *testing.T) {
 	dir, made := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	status, _, errOut := call(t, "rebuild", dir, "--to", made, "queues", "--topic", "Absent")
-	require.Equal(t, statusFine, status)
+	require.Equal(t, cli.StatusFine, status)
 	require.Contains(t, errOut, "no queue was rebuilt")
 }

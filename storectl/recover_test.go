@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/opening"
 )
 
 // A file of the wrong size causes a refusal that names the file, with exit status 1. Nothing is changed.
@@ -24,7 +26,7 @@ func TestRecoverRefusesAFileOfNoSize(t *testing.T) {
 	}
 	for _, verb := range []string{"plan", "recover"} {
 		var stdout, stderr bytes.Buffer
-		require.Equal(t, statusFindings, run(t.Context(), []string{verb, "--json", dir}, &stdout, &stderr), stderr.String())
+		require.Equal(t, cli.StatusFindings, run(t.Context(), []string{verb, "--json", dir}, &stdout, &stderr), stderr.String())
 		var out struct {
 			Open  string
 			Error struct{ File, Text string }
@@ -38,13 +40,13 @@ func TestRecoverRefusesAFileOfNoSize(t *testing.T) {
 }
 
 func TestALongListOfQueuesDoesNotHideTheWarnings(t *testing.T) {
-	out := &outcome{Queues: map[string]*queueRow{}, Warnings: []warningRow{{Text: "look here"}}}
+	out := &opening.Outcome{Queues: map[string]*opening.QueueRow{}, Warnings: []opening.WarningRow{{Text: "look here"}}}
 	for i := range 100 {
-		out.Queues[strconv.Itoa(i)] = &queueRow{}
+		out.Queues[strconv.Itoa(i)] = &opening.QueueRow{}
 	}
 	var text bytes.Buffer
-	a := newApp(&text, &text)
-	a.outcome(out)
-	require.NoError(t, a.out.Flush())
+	a := cli.New(&text, &text)
+	opening.PrintOutcome(a, out)
+	require.NoError(t, a.Out.Flush())
 	require.Regexp(t, "look here\n$", text.String())
 }

@@ -13,11 +13,12 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/released"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestReleasedVerbsAndFlagsAreStillThere(t *testing.T) {
 	var today []string
-	for _, g := range newApp(io.Discard, io.Discard).groups() {
+	for _, g := range groups(cli.New(io.Discard, io.Discard)) {
 		for _, verb := range g.verbs {
 			today = append(today, interfaceOf(verb)...)
 		}

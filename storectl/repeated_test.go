@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
 )
 
 func TestARepeatedFilterSelectsBothValues(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
-	first, _, _ := rows[recordRow](t, "cat", dir, "--limit", "2")
+	first, _, _ := rows[records.Row](t, "cat", dir, "--limit", "2")
 	const topics = "--topic GoldenTx GoldenZip"
 	ids := "--id " + first[0].MsgID + " " + first[1].Properties["UNIQ_KEY"]
 	selecting := []string{topics, ids, "--queue 0 1", "--key key0 key1", "--tag TagA bt0", "--transaction none commit", "--property TAGS=TagA TAGS=bt0"}
@@ -48,10 +50,10 @@ func TestARepeatedFilterSelectsBothValues(t *testing.T) {
 }
 
 func TestGetNamesTheOneKeyOfSeveralThatItMisses(t *testing.T) {
-	found, errOut, status := rows[recordRow](t, "get", golden.Unpack(t, "rocketmq-4.9.7/clean"), "--topic", "GoldenNormal", "--key", "none", "--key", "key0")
+	found, errOut, status := rows[records.Row](t, "get", golden.Unpack(t, "rocketmq-4.9.7/clean"), "--topic", "GoldenNormal", "--key", "none", "--key", "key0")
 	require.NotEmpty(t, found)
 	require.Contains(t, errOut, "--key none: no such record")
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 }
 
 func TestAFlagWithOneValueDropsNoneSilently(t *testing.T) {
@@ -63,10 +65,10 @@ func TestAFlagWithOneValueDropsNoneSilently(t *testing.T) {
 		{"rebuild", dir, "queues", "--to", newPath(t), "--topic", "A", "--topic", "B"},
 	} {
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusTrouble, status)
+		require.Equal(t, cli.StatusTrouble, status)
 		require.Contains(t, errOut, "is given twice")
 	}
-	found, errOut, status := rows[recordRow](t, "cat", dir, "--limit", "1", "--limit", "2", "--from", "0", "--from", "0")
+	found, errOut, status := rows[records.Row](t, "cat", dir, "--limit", "1", "--limit", "2", "--from", "0", "--from", "0")
 	require.Len(t, found, 2)
 	require.Contains(t, errOut, "--limit is given more than once")
 	require.Zero(t, status)
@@ -82,7 +84,7 @@ func TestConsumeReadsSeveralTopicsAndTags(t *testing.T) {
 		retryUntil(t, func() (bool, string) { // the new topics get their routes in the background
 			status, text, errOut := call(t, "consume", "-n", names, "-g", group, "-t", "A", "-t", "B", "--tag", "x", "--tag", "y", "--from", "first", "--count", "2")
 			out = text
-			return status == statusFine, errOut
+			return status == cli.StatusFine, errOut
 		})
 		require.Contains(t, out, "bodyAx")
 		require.Contains(t, out, "bodyBy")

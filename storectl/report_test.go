@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestServeAnswersUntilItIsStopped(t *testing.T) {
@@ -36,5 +37,5 @@ func TestServeAnswersUntilItIsStopped(t *testing.T) {
 	require.NoError(t, answer.Body.Close())
 	require.Contains(t, string(text), "Healthy.")
 	stop()
-	require.Equal(t, statusFine, <-status, stderr.String())
+	require.Equal(t, cli.StatusFine, <-status, stderr.String())
 }

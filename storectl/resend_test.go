@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestResendResumesAndRefusesDoubtfulCommands(t *testing.T) {
@@ -30,7 +31,7 @@ func TestResendResumesAndRefusesDoubtfulCommands(t *testing.T) {
 		"use either --namesrv": {"resend", dir, "--key", "k"},
 	} {
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusTrouble, status)
+		require.Equal(t, cli.StatusTrouble, status)
 		require.Contains(t, errOut, want)
 	}
 }

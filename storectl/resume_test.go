@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"maps"
 	"os"
@@ -21,6 +20,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 )
 
 // idleStore returns a store whose files were last modified long ago.
@@ -47,14 +48,14 @@ func countSteps(t *testing.T, args ...string) int {
 	t.Helper()
 	const many = 1 << 30
 	ctx := newCountdown(t.Context(), many)
-	require.Equal(t, statusFine, run(ctx, args, io.Discard, t.Output()))
+	require.Equal(t, cli.StatusFine, run(ctx, args, io.Discard, t.Output()))
 	return many - ctx.left
 }
 
 func interruptAt(t *testing.T, step int, args ...string) {
 	t.Helper()
 	var problems bytes.Buffer
-	require.Equal(t, statusTrouble, run(newCountdown(t.Context(), step), args, io.Discard, &problems))
+	require.Equal(t, cli.StatusTrouble, run(newCountdown(t.Context(), step), args, io.Discard, &problems))
 	require.Contains(t, problems.String(), "run the same command to resume")
 }
 
@@ -117,9 +118,9 @@ func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
 						use = []string{"swap", golden.Copy(t, dir), "--from", to}
 					}
 					status, out, _ := call(t, use...)
-					require.Equal(t, statusTrouble, status, out)
+					require.Equal(t, cli.StatusTrouble, status, out)
 					status, _, errOut := call(t, args(to)...)
-					require.Equal(t, statusFine, status, errOut)
+					require.Equal(t, cli.StatusFine, status, errOut)
 					if verb != "rebuild" || how != "kill" { // this log is too short for a periodic save
 						require.Contains(t, errOut, "resumed an interrupted "+verb)
 					}
@@ -137,19 +138,19 @@ func TestAResumedSnapshotCopiesOnlyWhatChanged(t *testing.T) {
 	args := []string{"snapshot", dir, "--share", "copy", "--to"}
 	interruptAt(t, countSteps(t, append(args, newPath(t))...)-1, append(args, to)...)
 	kept := newPath(t)
-	require.NoError(t, os.Link(filepath.Join(to+".partial", resultFolder, first), kept))
+	require.NoError(t, os.Link(filepath.Join(to+".partial", jobdir.ResultFolder, first), kept))
 
 	status, _, errOut := call(t, "snapshot", idleStore(t), "--to", to)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "holds an unfinished snapshot of")
 	status, _, errOut = call(t, "check", to+".partial")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 	require.Contains(t, errOut, "holds an unfinished snapshot of")
 
 	planted.New(t, dir).Xor(second, 500)
 	require.NoError(t, os.Chtimes(filepath.Join(dir, second), time.Time{}, time.Unix(1e9+1, 0)))
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue", "GoldenTiny")))
-	planted.New(t, filepath.Join(to+".partial", resultFolder)).Cut("checkpoint", 1)
+	planted.New(t, filepath.Join(to+".partial", jobdir.ResultFolder)).Cut("checkpoint", 1)
 	mustWork(t, append(args, to)...)
 	mustWork(t, append(args, whole)...)
 	requireSameFiles(t, whole, to)
@@ -175,7 +176,7 @@ func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
 		"holds an unfinished import": append(args(lines...), "--dialect", "5.3"),
 	} {
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusTrouble, status)
+		require.Equal(t, cli.StatusTrouble, status)
 		require.Contains(t, errOut, refusal)
 	}
 	mustWork(t, args(lines...)...)
@@ -186,34 +187,23 @@ func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 	input, to, whole := exportOf(t, idleStore(t)), newPath(t), newPath(t)
 	interruptAt(t, 300, importArgs(to, input)...)
 	h := planted.New(t, to)
-	h.Move(derive.ImportDir+"/"+resultFolder+"/commitlog", "commitlog")
+	h.Move(derive.ImportDir+"/"+jobdir.ResultFolder+"/commitlog", "commitlog")
 	_, _, errOut := call(t, importArgs(to, input)...)
-	require.Contains(t, errOut, errNotNew.Error()) // it could be the log of a broker that was started there
-	h.Write(derive.ImportDir+"/"+movingFile, "")
+	require.Contains(t, errOut, "the directory is not empty: import creates a new store") // it could be the log of a broker that was started there
+	h.Write(derive.ImportDir+"/moving", "")
 	mustWork(t, importArgs(to, input)...)
 	mustWork(t, importArgs(whole, input)...)
 	requireSameFiles(t, whole, to)
 }
 
 func TestAWorkDirectoryHasOneUser(t *testing.T) {
-	w, err := openWorkDir(newPath(t), "job")
+	w, err := jobdir.OpenWork(newPath(t), "job")
 	require.NoError(t, err)
-	_, err = openWorkDir(w.path, "job")
+	_, err = jobdir.OpenWork(w.Path, "job")
 	require.ErrorIs(t, err, rocketstore.ErrLocked)
-	require.NoError(t, w.remove())
-	_, err = openWorkDir(idleStore(t), "job")
+	require.NoError(t, w.Remove())
+	_, err = jobdir.OpenWork(idleStore(t), "job")
 	require.ErrorContains(t, err, "cannot be resumed")
-}
-
-func TestASignalEndsTheWaitForInput(t *testing.T) {
-	silent, w := io.Pipe()
-	defer w.Close()
-	ctx, cancel := context.WithCancel(t.Context())
-	in, release := interruptible(ctx, silent)
-	defer release()
-	cancel()
-	_, err := io.ReadAll(in)
-	require.ErrorIs(t, err, context.Canceled)
 }
 
 func TestASnapshotOfAMemberIsAnOrdinaryStore(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // startBroker starts a name server and a broker, and returns the name server's address.
@@ -77,10 +78,10 @@ func TestSendSaysWhereTheMessageIsAndTraceShowsItsWay(t *testing.T) {
 	require.Equal(t, "Pub", record.Kind)
 	require.True(t, record.Success)
 	status, _, errOut = call(t, "trace", "-n", ns, strings.Repeat("0", 32))
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, errOut, "no trace of message")
 	status, _, _ = call(t, "trace", "-n", ns, "--topic", "none", row.MsgID)
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 }
 
 func TestSendTakesLinesCountsAndARate(t *testing.T) {
@@ -120,7 +121,7 @@ func TestSendSaysWhatIsWrong(t *testing.T) {
 		"property's name and valu":   {"send", "-n", brokenServer(t), "-t", "T", "-k", "a b", "x"},
 	} {
 		status, _, errOut := call(t, args...)
-		require.Equal(t, statusTrouble, status, want)
+		require.Equal(t, cli.StatusTrouble, status, want)
 		require.Contains(t, errOut, want)
 	}
 }

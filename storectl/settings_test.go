@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/rocketstoretest"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestNameServersComeFromTheEnvironment(t *testing.T) {
@@ -16,7 +17,7 @@ func TestNameServersComeFromTheEnvironment(t *testing.T) {
 	t.Setenv("NAMESRV_ADDR", mq.NameServerAddr())
 	var out bytes.Buffer
 	log := &guarded{}
-	require.Equal(t, statusFine, run(t.Context(), []string{"broker", "--print"}, &out, log))
+	require.Equal(t, cli.StatusFine, run(t.Context(), []string{"broker", "--print"}, &out, log))
 	require.Contains(t, out.String(), "namesrvAddr="+mq.NameServerAddr())
-	require.Equal(t, statusFine, run(t.Context(), []string{"send", "-t", "Orders", "hello"}, &out, log), log.String())
+	require.Equal(t, cli.StatusFine, run(t.Context(), []string{"send", "-t", "Orders", "hello"}, &out, log), log.String())
 }

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"io"
 	"os"
 	"os/signal"
@@ -13,8 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/outlet"
-	"github.com/rocketstore/rocketstore/internal/where"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // handleSignals returns a context that ends with SIGINT, SIGTERM or SIGHUP. SIGQUIT prints all stacks and stops nothing,
@@ -38,19 +35,19 @@ func handleSignals() (context.Context, context.CancelFunc) {
 }
 
 // guardOutput protects a verb from a reader of its output that stalls or goes away. Call release after the last write.
-func (a *app) guardOutput(cmd *cobra.Command, stdout io.Writer) (release func()) {
+func guardOutput(a *cli.App, cmd *cobra.Command, stdout io.Writer) (release func()) {
 	switch strings.TrimPrefix(cmd.CommandPath(), "storectl ") {
 	case "broker", "namesrv", "dev", "follow", "serve":
 		if flagText(cmd, "print") != "true" {
 			surviveClosedPipes()
-			return a.queueOutput(cmd, stdout)
+			return cli.QueueOutput(a, stdout, flagText(cmd, "log-format"))
 		}
 	case "put", "import", "recover", "repair", "swap", "expire", "rebuild", "snapshot", "convert", "tx export",
 		"members recover", "demo", "bench", "consume":
 		surviveClosedPipes()
 	default: // nothing needs closing, so SIGPIPE may end the verb quietly, as in a pipe to head
 	}
-	return a.interruptOutput(cmd.Context(), stdout)
+	return cli.InterruptOutput(cmd.Context(), a, stdout)
 }
 
 // surviveClosedPipes turns SIGPIPE into an error of the write.
@@ -62,53 +59,4 @@ func flagText(cmd *cobra.Command, name string) string {
 		return f.Value.String()
 	}
 	return ""
-}
-
-// queueOutput makes both streams drop lines instead of waiting.
-func (a *app) queueOutput(cmd *cobra.Command, stdout io.Writer) (release func()) {
-	errOut := &outlet.Queue{To: a.errOut}
-	out := &outlet.Queue{To: stdout, After: errOut}
-	format := "text"
-	if a.json {
-		format = "json"
-	}
-	log, err := newLogger(errOut, "warn", cmp.Or(flagText(cmd, "log-format"), format))
-	if err != nil {
-		return func() {} // the verb refuses the flag
-	}
-	report := func(n int64) { log.Warn("lines were dropped, because the output was not read", "lines", n) }
-	out.Resumed, errOut.Resumed = report, report
-	a.out.Reset(out)
-	a.errOut, a.outlets = errOut, []*outlet.Queue{out, errOut}
-	if err := where.CheckTimeZone(); err != nil {
-		log.Warn("log times and the hours of deleteWhen are in UTC", "err", err)
-	}
-	return func() {
-		out.Drain()
-		errOut.Drain()
-	}
-}
-
-// droppedLines returns how many lines queueOutput has lost.
-func (a *app) droppedLines() (n float64) {
-	for _, q := range a.outlets {
-		n += float64(q.Dropped())
-	}
-	return n
-}
-
-// interruptOutput lets a signal end a write that waits for its reader.
-func (a *app) interruptOutput(ctx context.Context, stdout io.Writer) (release func()) {
-	out, errOut := outlet.Interruptible(stdout, ctx.Done()), outlet.Interruptible(a.errOut, ctx.Done())
-	a.out.Reset(out)
-	a.errOut = errOut
-	return func() { _, _ = out.Close(), errOut.Close() } // they cannot fail
-}
-
-// unlessStopped returns nil for the error of a server's start that a signal has ended.
-func unlessStopped(ctx context.Context, err error) error {
-	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
-		return nil
-	}
-	return err
 }

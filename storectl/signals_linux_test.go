@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/testport"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // serverArgs returns a command for each kind of server that has metrics. The store is in the folder "store".
@@ -47,7 +48,7 @@ func TestServersSurviveOrStopCleanlyOnEverySignal(t *testing.T) {
 				p := newProcess(t, dir, args).start()
 				p.await(ready)
 				p.signal(syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGQUIT).await("goroutine ")
-				p.signal(stop).ends(statusFine)
+				p.signal(stop).ends(cli.StatusFine)
 				require.NoFileExists(t, filepath.Join(dir, "store", "abort"))
 			}
 		})
@@ -93,7 +94,7 @@ func TestServersOutliveTheReaderOfTheirOutput(t *testing.T) {
 			p.signal(syscall.SIGTERM)
 		}
 		for name, p := range running {
-			p.ends(statusFine)
+			p.ends(cli.StatusFine)
 			require.NoFileExists(t, filepath.Join(p.Dir, "store", "abort"), name)
 		}
 	}
@@ -105,7 +106,7 @@ func TestAClosedPipeLeavesTheStoreClean(t *testing.T) {
 		p := newProcess(t, golden.Unpack(t, "rocketmq-4.9.7/abort"), args)
 		p.Stdout = deadPipe(t, true)
 		p.Stderr = p.Stdout
-		p.start().ends(statusTrouble)
+		p.start().ends(cli.StatusTrouble)
 		require.NoFileExists(t, filepath.Join(p.Dir, "abort"))
 	}
 }
@@ -138,7 +139,7 @@ func TestOneSignalEndsAVerbWhoseReaderStalls(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			log := &guarded{}
-			require.Equal(t, statusTrouble, run(ctx, append(args, dir), stalledReader{t, cancel}, log))
+			require.Equal(t, cli.StatusTrouble, run(ctx, append(args, dir), stalledReader{t, cancel}, log))
 			require.Equal(t, 1, strings.Count(log.String(), "nobody reads the output"), log.String())
 			require.NoFileExists(t, cursor)
 		})
@@ -153,14 +154,14 @@ func (c cancelOnWrite) Write(b []byte) (int, error) { c.cancel(); return len(b),
 func TestAStopAtAnyMomentLeavesACleanStoreClean(t *testing.T) {
 	t.Parallel()
 	dir := golden.TempDir(t)
-	newProcess(t, dir, "put . --topic T"+tinySizes).start().ends(statusFine)
+	newProcess(t, dir, "put . --topic T"+tinySizes).start().ends(cli.StatusFine)
 	for _, args := range []string{"recover %s", "put %s --topic T", "expire %s --older-than 1h", "broker --port 0 --store %s" + tinyBroker} {
 		for step := range 16 {
 			ctx := newCountdown(t.Context(), step)
 			log := &guarded{}
 			status := run(ctx, strings.Fields(fmt.Sprintf(args, dir)), cancelOnWrite{ctx}, log)
 			require.NoFileExists(t, filepath.Join(dir, "abort"), "%s at step %d: %s", args, step, log)
-			require.True(t, status == statusFine || !strings.HasPrefix(args, "broker"), log.String())
+			require.True(t, status == cli.StatusFine || !strings.HasPrefix(args, "broker"), log.String())
 		}
 	}
 }
@@ -173,13 +174,13 @@ func TestTheZoneInTZIsUsedOrNamed(t *testing.T) {
 		p.Env = append(p.Env, "TZ="+zone)
 		return p.start()
 	}
-	require.Contains(t, in("Asia/Shanghai", "cat . --until 1999-06-02").ends(statusTrouble), "1999-06-01T16:00:00Z")
-	require.Contains(t, in("Asia/Nowhere", "cat . --until 2001-06-02").ends(statusTrouble), "TZ=Asia/Nowhere")
-	in("Asia/Nowhere", "cat . --until 2001-06-02T00:00Z").ends(statusFine)
-	in("Etc/UTC", "cat . --until 2001-06-02").ends(statusFine)
+	require.Contains(t, in("Asia/Shanghai", "cat . --until 1999-06-02").ends(cli.StatusTrouble), "1999-06-01T16:00:00Z")
+	require.Contains(t, in("Asia/Nowhere", "cat . --until 2001-06-02").ends(cli.StatusTrouble), "TZ=Asia/Nowhere")
+	in("Asia/Nowhere", "cat . --until 2001-06-02T00:00Z").ends(cli.StatusFine)
+	in("Etc/UTC", "cat . --until 2001-06-02").ends(cli.StatusFine)
 	server := in("CST-8", "namesrv --port 0")
 	server.await("name server on")
-	require.Contains(t, server.signal(syscall.SIGTERM).ends(statusFine), "TZ=CST-8")
+	require.Contains(t, server.signal(syscall.SIGTERM).ends(cli.StatusFine), "TZ=CST-8")
 }
 
 func TestTheProgramContainsTheTimeZones(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // contents returns the content of every file in a directory.
@@ -79,7 +80,7 @@ func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
 				to := filepath.Join(work, strconv.Itoa(i))
 				before = append(before, acknowledged.Load())
 				var out, problems bytes.Buffer
-				require.Equal(t, statusFine, run(t.Context(), []string{"snapshot", dir, "--to", to, "--share", share}, &out, &problems), problems.String())
+				require.Equal(t, cli.StatusFine, run(t.Context(), []string{"snapshot", dir, "--to", to, "--share", share}, &out, &problems), problems.String())
 				made = append(made, to)
 			}
 			close(stop)
@@ -92,7 +93,7 @@ func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
 					continue
 				}
 				var out, problems bytes.Buffer
-				require.Equal(t, statusFine, run(t.Context(), []string{"check", to}, &out, &problems), out.String())
+				require.Equal(t, cli.StatusFine, run(t.Context(), []string{"check", to}, &out, &problems), out.String())
 				copied, err := rocketstore.Open(to, nil)
 				require.NoError(t, err)
 				n := int64(0)
@@ -127,7 +128,7 @@ func TestASnapshotOfAnIncompleteLogSaysSo(t *testing.T) {
 			require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog", "00000000000000786432"))) // preallocated
 			require.NoError(t, damage(filepath.Join(dir, "commitlog", segment)))
 			status, _, errOut := call(t, "snapshot", dir, "--to", to)
-			require.Equal(t, statusFindings, status, errOut)
+			require.Equal(t, cli.StatusFindings, status, errOut)
 			require.Contains(t, errOut, "the backup is incomplete")
 			require.DirExists(t, to)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // lines is a writer that passes on its input line by line.
@@ -56,7 +57,7 @@ func TestTailPrintsWhatComes(t *testing.T) {
 		}
 	}
 	stop()
-	require.Equal(t, statusFine, <-status)
+	require.Equal(t, cli.StatusFine, <-status)
 	require.Empty(t, problems.String())
 	require.NoError(t, s.Close(t.Context()))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/where"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
 
 func TestTimesAreReadAsPeopleWriteThem(t *testing.T) {
@@ -27,15 +28,15 @@ func TestTimesAreReadAsPeopleWriteThem(t *testing.T) {
 	}
 	for _, text := range []string{"", "01/02/2026", "2026-13-01", "ago", "-2h ago", "NaN", "1e30d ago", "2 months ago"} {
 		_, err := where.ParseTime(text, now)
-		require.ErrorContains(t, err, timeForms, text)
+		require.ErrorContains(t, err, where.TimeForms, text)
 	}
 }
 
 func TestAnAgeIsADurationOrATime(t *testing.T) {
 	for _, text := range []string{"72h", "3d", "3 days ago"} {
-		var a age
+		var a flags.Age
 		require.NoError(t, a.Set(text))
-		require.Equal(t, age(72*time.Hour), a)
+		require.Equal(t, flags.Age(72*time.Hour), a)
 	}
-	require.ErrorContains(t, new(age).Set("72"), "such as 72h")
+	require.ErrorContains(t, new(flags.Age).Set("72"), "such as 72h")
 }

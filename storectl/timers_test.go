@@ -165,7 +165,7 @@ func TestImportSendsWaitingTimersWithTheirTime(t *testing.T) {
 	var sent []string
 	for r, err := range transfer.Read(strings.NewReader(succeed(t, "export", from))) {
 		require.NoError(t, err)
-		if m, _, why := (&brokerImport{importSend: &importSend{}}).message(r); why == "" {
+		if m, _, why := transfer.MessageOf(r, false); why == "" {
 			sent = append(sent, fmt.Sprint(m.Topic, " ", string(r.Body), " ", m.Property(message.PropertyTimerDeliverMillis) != ""))
 			require.Empty(t, m.Property(timerindex.PropertyOut))
 		}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // loopbackCertificate returns the PEM files of a certificate for 127.0.0.1.
@@ -32,11 +34,11 @@ func TestClientsAndBrokersReachServersThatEnforceTLS(t *testing.T) {
 	} {
 		retryUntil(t, func() (bool, string) {
 			status, _, errOut := call(t, append(args, "-n", ns, "--tls-trust", cert)...)
-			return status == statusFine, errOut
+			return status == cli.StatusFine, errOut
 		})
 	}
 	status, _, _ := call(t, "send", "-n", ns, "-t", "T", "plain")
-	require.Equal(t, statusTrouble, status)
+	require.Equal(t, cli.StatusTrouble, status)
 }
 
 func TestHalfATLSKeyPairNamesTheMissingSetting(t *testing.T) {

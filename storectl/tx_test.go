@@ -11,7 +11,10 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/verbs/look"
 )
 
 // For each store of 3.1.4, the listed state table and redo log match RocketMQ's. An export leaves the store unchanged
@@ -22,7 +25,7 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 			t.Parallel()
 			dir, want := golden.Unpack(t, name), golden.Load(t, name)
 			before := golden.Snapshot(t, dir)
-			list, _, _ := rows[txRow](t, "tx", dir)
+			list, _, _ := rows[look.TxRow](t, "tx", dir)
 			var table []golden.StateRecord
 			for _, r := range list {
 				table = append(table, golden.StateRecord{
@@ -30,7 +33,7 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 				})
 			}
 			require.ElementsMatch(t, want.StateTable(), table)
-			redo, _, _ := rows[redoRow](t, "tx", dir, "--redo")
+			redo, _, _ := rows[look.RedoRow](t, "tx", dir, "--redo")
 			var units []golden.Unit
 			for _, r := range redo {
 				units = append(units, golden.Unit{Index: r.Index, PhysicalOffset: r.Offset, Size: r.Size, TagsCode: r.TagsCode})
@@ -38,11 +41,11 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 			require.ElementsMatch(t, want.RedoLog(), units)
 
 			out := filepath.Join(golden.TempDir(t), "out")
-			moved, _, _ := rows[txExported](t, "tx", "export", "--half", dir, out, "--segment-size", "65536", "--index-slots", "100", "--index-entries", "400")
+			moved, _, _ := rows[transfer.CopiedTransaction](t, "tx", "export", "--half", dir, out, "--segment-size", "65536", "--index-slots", "100", "--index-entries", "400")
 			require.Equal(t, before, golden.Snapshot(t, dir))
 			var stdout, stderr bytes.Buffer
 			status := run(t.Context(), []string{"tx", "export", "--half", dir, dir}, &stdout, &stderr) // refused before it is recovered
-			require.Equal(t, statusTrouble, status)
+			require.Equal(t, cli.StatusTrouble, status)
 			require.Contains(t, stderr.String(), "kept in a state table")
 			require.Equal(t, before, golden.Snapshot(t, dir))
 			var open []int64
@@ -62,11 +65,11 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 // A store upgraded from 3.1 to 4.x has a state table and half messages. Both are listed.
 func TestTransactionsOfAStoreThatWasMovedAreListedFromBoth(t *testing.T) {
 	old, dir := golden.Unpack(t, "rocketmq-3.1.4/mid-transaction"), golden.Unpack(t, "rocketmq-4.9.7/clean")
-	halves, _, _ := rows[txRow](t, "tx", dir)
+	halves, _, _ := rows[look.TxRow](t, "tx", dir)
 	require.NotEmpty(t, halves)
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "transaction"), os.DirFS(filepath.Join(old, "transaction"))))
-	table, _, _ := rows[txRow](t, "tx", old)
-	both, _, _ := rows[txRow](t, "tx", dir)
+	table, _, _ := rows[look.TxRow](t, "tx", old)
+	both, _, _ := rows[look.TxRow](t, "tx", dir)
 	require.Len(t, both, len(table)+len(halves))
 	for i, r := range both[len(table):] {
 		require.True(t, r.Half)
@@ -75,19 +78,19 @@ func TestTransactionsOfAStoreThatWasMovedAreListedFromBoth(t *testing.T) {
 	for _, r := range both[:len(table)] {
 		require.False(t, r.Half)
 	}
-	open, _, _ := rows[txRow](t, "tx", dir, "--open")
+	open, _, _ := rows[look.TxRow](t, "tx", dir, "--open")
 	require.Less(t, len(open), len(both))
 	_, text, _ := call(t, "tx", dir)
 	require.Regexp(t, `Z half +`, text)
 	require.Regexp(t, `Z committed +`, text)
 }
 
-func commitExported(t *testing.T, out string, moved []txExported, want *golden.Expected) {
+func commitExported(t *testing.T, out string, moved []transfer.CopiedTransaction, want *golden.Expected) {
 	t.Helper()
 	s, err := rocketstore.Open(out, &rocketstore.Options{HoldDelayed: true})
 	require.NoError(t, err)
 	for _, r := range moved {
-		if r.Result != txDone {
+		if r.Result != transfer.TxCopied {
 			require.Empty(t, r.Group)
 			continue
 		}
@@ -125,11 +128,11 @@ func TestALostTransactionFolderIsToldAndMadeAgain(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-3.1.4/mid-transaction")
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "transaction")))
 	status, out, errOut := call(t, "tx", dir, "--open")
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, out+errOut, "is open according to the log, but there is neither a state table nor a redo log")
 	require.NotContains(t, errOut, "not stopped cleanly")
 	status, _, _ = call(t, "check", dir)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	made, _, _ := rows[inspect.Rebuilt](t, "rebuild", dir, "--to", filepath.Join(golden.TempDir(t), "new"))
 	require.Len(t, made, 1)
 	require.Positive(t, made[0].States)

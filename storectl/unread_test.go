@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/planted"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // onStore splits a command line, and replaces DIR with a store and NEW with a new path.
@@ -38,7 +39,7 @@ func TestASelectionOfUnaffectedMessagesIsComplete(t *testing.T) {
 		"get DIR --topic AmberPlain --time 2020-01-01", "tx DIR",
 	} {
 		status, _, errOut := call(t, onStore(t, line, dir)...)
-		require.Equal(t, statusFine, status, line)
+		require.Equal(t, cli.StatusFine, status, line)
 		require.Empty(t, errOut, line)
 	}
 }
@@ -49,7 +50,7 @@ func TestAnEmptyCompactionFolderIsQuiet(t *testing.T) {
 	planted.New(t, dir).Write("compaction/position-checkpoint", `{"empty":true,"queueOffsetMap":{}}`)
 	for _, line := range []string{"cat DIR", "check DIR", "stat DIR", "snapshot DIR --to NEW", "diff DIR DIR", "recover DIR", "put DIR --topic T --body x"} {
 		status, out, errOut := call(t, onStore(t, line, dir)...)
-		require.Equal(t, statusFine, status, line)
+		require.Equal(t, cli.StatusFine, status, line)
 		require.NotRegexp(t, "compacted|not read", out+errOut, line)
 	}
 }
@@ -57,7 +58,7 @@ func TestAnEmptyCompactionFolderIsQuiet(t *testing.T) {
 func TestASnapshotWithoutItsTieredStorageIsIncomplete(t *testing.T) {
 	dir := plantedStore(t, golden.Tiered, func(h *planted.Harm) { h.Remove("tiered") })
 	status, _, errOut := call(t, onStore(t, "snapshot DIR --to NEW", dir)...)
-	require.Equal(t, statusFindings, status)
+	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, errOut, "tieredStoreFilePath")
 }
 
@@ -83,7 +84,7 @@ func TestEveryVerbSaysThatTheLogIsMissing(t *testing.T) {
 		dir := plantedStore(t, planted.Store49, do)
 		for _, line := range readingVerbs {
 			status, out, errOut := call(t, onStore(t, line, dir)...)
-			require.NotEqual(t, statusFine, status, "%s: %s", name, line)
+			require.NotEqual(t, cli.StatusFine, status, "%s: %s", name, line)
 			if !strings.HasPrefix(line, "plan") && !strings.HasPrefix(line, "recover") {
 				out = "" // only their reports hold refusals
 			}
@@ -127,14 +128,14 @@ func TestAFolderThatLooksLikeTheLogIsNamedWithItsFlag(t *testing.T) {
 				_, _, errOut := call(t, verb, dir)
 				require.Contains(t, errOut, name+" look")
 				status, out, errOut := call(t, "cat", dir, "--commitlog", flag.FindStringSubmatch(errOut)[1])
-				require.Equal(t, statusFine, status, errOut)
+				require.Equal(t, cli.StatusFine, status, errOut)
 				require.Equal(t, whole, out)
 			}
 			_, out, _ := call(t, "recover", dir)
 			require.Contains(t, out, name+" look")
 			mustWork(t, commandsIn(t, out)[0]...)
 			status, out, errOut := call(t, "cat", dir)
-			require.Equal(t, statusFine, status, errOut)
+			require.Equal(t, cli.StatusFine, status, errOut)
 			require.Equal(t, whole, out)
 		})
 	}
@@ -158,7 +159,7 @@ func TestAStoreThatNeverHadAMessageLacksNoLog(t *testing.T) {
 		status, out, errOut := call(t, onStore(t, line, dir)...)
 		require.NotContains(t, out+errOut, "the log is missing", line)
 		if !slices.Contains([]string{"get", "why", "convert"}, strings.Fields(line)[0]) { // these need a message
-			require.Equal(t, statusFine, status, "%s: %s%s", line, out, errOut)
+			require.Equal(t, cli.StatusFine, status, "%s: %s%s", line, out, errOut)
 		}
 	}
 }
@@ -203,7 +204,7 @@ func TestALogDirectoryThatDoesNotExistIsNamed(t *testing.T) {
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Move("commitlog", "old") })
 	for _, verb := range []string{"cat", "check", "queues"} {
 		status, out, errOut := call(t, verb, dir, "--commitlog", "no-such-disk")
-		require.NotEqual(t, statusFine, status, verb)
+		require.NotEqual(t, cli.StatusFine, status, verb)
 		require.Contains(t, out+errOut, "no-such-disk", verb)
 	}
 }

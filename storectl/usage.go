@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -13,9 +11,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/rocketstore/rocketstore/internal/safefile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // version describes this build. In a checkout, Go derives the module version from the commit.
@@ -95,27 +90,4 @@ func requiredArguments(cmd *cobra.Command) (names []string) {
 		}
 	}
 	return names
-}
-
-// withStoreHint adds the right directory to an error about a path that is inside a store, or just above one. For a
-// workDir, it names the unfinished command instead.
-func withStoreHint(path string, err error) error {
-	const hint = "give the folder that holds commitlog"
-	if errors.Is(err, fs.ErrPermission) || strings.Contains(err.Error(), hint) {
-		return err
-	}
-	if job, readErr := safefile.ReadFile(filepath.Join(path, jobFile), maxJobFile); readErr == nil && exists(filepath.Join(path, jobLockFile)) {
-		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, job)
-	}
-	candidates := []string{filepath.Join(path, "store")}
-	for range 4 { // the depth of consumequeue/TOPIC/QUEUE/FILE
-		path = filepath.Join(path, "..")
-		candidates = append(candidates, path)
-	}
-	for _, dir := range candidates {
-		if exists(filepath.Join(dir, recovery.CommitLogDir)) {
-			return fmt.Errorf("%w\n%s: %s", err, hint, dir)
-		}
-	}
-	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 const shopStore = "shop-4.9.7/orders"
@@ -45,7 +46,7 @@ func TestEveryListingVerbWritesCSVAndBodies(t *testing.T) {
 	require.Empty(t, csvColumn(t, succeed(t, "cat", dir, "--where=false", "--format=csv"), "keys"))
 	require.Equal(t, 4, strings.Count(succeed(t, "export", dir, `--where=tag == "paid" && body.amount > 100`), "\n"))
 	for _, wrong := range []string{"cat --where=", "cat --where=true --where=false", "cat --format=csv --json", "top --by=lag --where=true"} {
-		exits(t, statusTrouble, append(strings.Fields(wrong), dir)...)
+		exits(t, cli.StatusTrouble, append(strings.Fields(wrong), dir)...)
 	}
 }
 
@@ -68,10 +69,10 @@ func TestWhereSeesEachMessageOfABatch(t *testing.T) {
 func TestConsumeCountsMatchesAndWarnsAGroup(t *testing.T) {
 	args := []string{"-n", exchanged(t, 5), "-t", "T", "--from", "first", "--count", "1", "--where", `body == "m4"`}
 	status, out, log := consumeVerb(t, append(args, "--format", "csv")...)
-	require.Equal(t, statusFine, status, log)
+	require.Equal(t, cli.StatusFine, status, log)
 	require.Equal(t, "m4", csvColumn(t, out, "body"))
 	status, out, log = consumeVerb(t, append(args, "--format", "body", "-g", "CG")...)
-	require.Equal(t, statusFine, status, log)
+	require.Equal(t, cli.StatusFine, status, log)
 	require.Equal(t, "m4\n", out)
 	require.Contains(t, log, "the group CG also consumes")
 }

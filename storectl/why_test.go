@@ -15,21 +15,23 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
 )
 
 func TestEveryMessageOfABatchQueueIsFound(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	for offset := range int64(9) { // three batches, a single message, and the start of another batch
-		found, _, _ := rows[recordRow](t, "get", dir, "--topic", "GoldenBcq", "--queue", "1", "--queue-offset", itoa(offset), "--scan", "1")
+		found, _, _ := rows[records.Row](t, "get", dir, "--topic", "GoldenBcq", "--queue", "1", "--queue-offset", itoa(offset), "--scan", "1")
 		require.Len(t, found, 1)
 		m := found[0]
 		require.Equal(t, offset, m.QueueOffset)
 		require.Equal(t, offset != 5, m.InBatch)
 		id := m.Properties["UNIQ_KEY"]
 		for _, filter := range []string{"--id=" + id, "--key=" + cmp.Or(m.Properties["KEYS"], id)} {
-			again, _, _ := rows[recordRow](t, "get", dir, "--topic", "GoldenBcq", filter)
+			again, _, _ := rows[records.Row](t, "get", dir, "--topic", "GoldenBcq", filter)
 			require.Equal(t, found, again)
-			listed, _, _ := rows[recordRow](t, "cat", dir, filter, "--tag", m.Properties["TAGS"], "--from-queue-offset", itoa(offset))
+			listed, _, _ := rows[records.Row](t, "cat", dir, filter, "--tag", m.Properties["TAGS"], "--from-queue-offset", itoa(offset))
 			require.Len(t, listed, 1)
 			require.Equal(t, m.PhysicalOffset, listed[0].PhysicalOffset)
 		}
@@ -39,8 +41,8 @@ func TestEveryMessageOfABatchQueueIsFound(t *testing.T) {
 			require.NotContains(t, out, "broken")
 		}
 	}
-	require.Contains(t, output(t, statusFindings, "why", dir, "GoldenBcq", "1", "9999"), "the queue ends at")
-	require.Empty(t, output(t, statusFine, "cat", dir, "--key", "bcq0_0", "--from-queue-offset", "1"), "one message must match all filters")
+	require.Contains(t, output(t, cli.StatusFindings, "why", dir, "GoldenBcq", "1", "9999"), "the queue ends at")
+	require.Empty(t, output(t, cli.StatusFine, "cat", dir, "--key", "bcq0_0", "--from-queue-offset", "1"), "one message must match all filters")
 }
 
 func TestAHitInTheIndexDoesNotHideAMessageInsideABatch(t *testing.T) {
@@ -54,24 +56,24 @@ func TestAHitInTheIndexDoesNotHideAMessageInsideABatch(t *testing.T) {
 	require.NoError(t, err)
 	copy(b, inspect.WithPlainBody(&r, r.Body))
 	require.NoError(t, os.WriteFile(log, b, 0o600))
-	found, _, _ := rows[recordRow](t, "get", dir, "--id", single)
+	found, _, _ := rows[records.Row](t, "get", dir, "--id", single)
 	require.Len(t, found, 2)
 }
 
 func TestAMessageOfAClientBatchIsFoundByItsOwnID(t *testing.T) {
 	const id = "7F0000013E565FFD2B27949CCCEA00F0" // the first of two
 	dir := golden.Unpack(t, "rocketmq-5.3.3/clean")
-	found, _, _ := rows[recordRow](t, "get", dir, "--id", id)
+	found, _, _ := rows[records.Row](t, "get", dir, "--id", id)
 	require.Len(t, found, 1)
 	_, out, _ := call(t, "why", dir, id)
 	require.Contains(t, out, fmt.Sprintf("/%d at %d,", found[0].QueueOffset, found[0].PhysicalOffset))
-	require.Equal(t, 1, strings.Count(output(t, statusFine, "trace", dir, id), " stored "))
+	require.Equal(t, 1, strings.Count(output(t, cli.StatusFine, "trace", dir, id), " stored "))
 }
 
 func TestWhyFollowsARetryOfARealPOPGroup(t *testing.T) {
 	dir := golden.UnpackMode(t, "pop-5.3.3")
 	for _, group := range []string{"", "AmberWorkers"} {
-		out := output(t, statusFindings, "why", dir, "AmberTasks", "1", "1", "--group", group)
+		out := output(t, cli.StatusFindings, "why", dir, "AmberTasks", "1", "1", "--group", group)
 		require.Contains(t, out, "group AmberWorkers did not acknowledge it (1 times): %RETRY%AmberWorkers_AmberTasks/0/")
 	}
 }
@@ -88,16 +90,16 @@ func TestWhyFindsTheGroupInEachFormOfRetryTopic(t *testing.T) {
 	} {
 		s := openTiny(t).add("c_d", 1, id).add("%RETRY%1234567", 1, id+tt.mark)
 		s.stop()
-		raw := strings.Replace(output(t, statusFine, "export", s.dir, "--format", "raw"), "%1234567", "%"+tt.name, 1) // a put refuses "+"
+		raw := strings.Replace(output(t, cli.StatusFine, "export", s.dir, "--format", "raw"), "%1234567", "%"+tt.name, 1) // a put refuses "+"
 		dir, status, errOut := importSmall(t, []string{raw})
 		require.Zero(t, status, errOut)
-		for next, status := range []int{statusFindings, statusFine} {
+		for next, status := range []int{cli.StatusFindings, cli.StatusFine} {
 			offsets := fmt.Appendf(nil, `{"offsetTable":{"c_d@%s":{0:1},"c_d@%s":{0:1},"%%RETRY%%%s@%[1]s":{0:%[4]d}}}`, tt.group, tt.other, tt.name, next)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "config", "consumerOffset.json"), offsets, 0o600))
 			require.Contains(t, output(t, status, "why", dir, "id"), "group "+tt.group+" ")
 			require.Contains(t, output(t, status, "why", dir, "c_d", "0", "0", "--group", tt.group), tt.name+"/0/0")
-			require.NotContains(t, output(t, statusFine, "why", dir, "id", "--group", tt.other), "RETRY")
+			require.NotContains(t, output(t, cli.StatusFine, "why", dir, "id", "--group", tt.other), "RETRY")
 		}
-		require.Regexp(t, "retried +%RETRY%", output(t, statusFine, "trace", dir, "id"))
+		require.Regexp(t, "retried +%RETRY%", output(t, cli.StatusFine, "trace", dir, "id"))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/testport"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestFollowExplainsAWrongPort(t *testing.T) {
@@ -15,7 +16,7 @@ func TestFollowExplainsAWrongPort(t *testing.T) {
 	ns := startBroker(t, "--set", "haListenPort="+port)
 	for addr, want := range map[string]string{ns: "name server", ha: "HA port"} {
 		status, _, errOut := call(t, "follow", addr, newPath(t))
-		require.Equal(t, statusTrouble, status)
+		require.Equal(t, cli.StatusTrouble, status)
 		require.Contains(t, errOut, want)
 	}
 }

@@ -145,7 +145,7 @@ var table = map[string]layer{
 	".":                        {join(slices.Concat(formats, services), "internal/archive", "recovery", "internal/service", "internal/reader", "internal/logdirs", "internal/watch", "internal/snapshot", "internal/change", "internal/progress", "internal/mend", "internal/derive", "internal/tiered", "internal/moved", "mappedfile", "message", "dialect", "config"), below},
 	"internal/dledger":         {[]string{"mappedfile"}, nil},
 	"internal/rocksdb":         {[]string{"mappedfile"}, above},
-	"internal/transfer":        {join(formats, "config", "internal/timerindex", ".", "internal/derive", "message"), above},
+	"internal/transfer":        {[]string{".", "commitlog", "compactlog", "config", "consumequeue", "inspect", "internal/beyond", "internal/catalog", "internal/derive", "internal/resend", "internal/timerindex", "mappedfile", "message", "producer", "recovery"}, []string{compress, btree}},
 	"internal/resend":          {[]string{"internal/beyond", "inspect", "commitlog", "message", "producer", "internal/pending", "internal/remoting", "internal/timerindex"}, nil},
 	"internal/pending":         {join(formats, "inspect", "config", "recovery", "mappedfile", "message", "internal/derive", "internal/jobs", "internal/rocksdb", "internal/revive", "internal/timerindex"), nil},
 	"convert":                  {join(formats, "internal/tiered", "internal/timerindex", "inspect", "recovery", "internal/derive", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
@@ -214,20 +214,35 @@ var table = map[string]layer{
 	"internal/faults":           {nil, []string{"github.com/anishathalye/porcupine", xsys}},
 	"internal/simulation":       {},
 	"bench":                     {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
-	"storectl":                  {[]string{"public", "internal/compactor", "internal/erase", "internal/body", "internal/where", "internal/sheet", "internal/workload", "internal/snapshot", "internal/settings", "internal/properties", "internal/derive", "internal/beyond", "internal/tiered", "internal/transfer", "internal/pending", "internal/resend", "internal/batchlog", "internal/catalog", "internal/timerindex"}, join(above, cobra, pflag, prometheus, progress)},
-	"internal/golden":           {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
-	"internal/mqtest":           {[]string{"internal/remoting", "internal/route"}, []string{"github.com/stretchr/testify"}},
-	"internal/coldstore":        {[]string{".", "commitlog", "message"}, []string{xsys}},
-	"internal/largestore":       {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
-	"internal/reporttest":       {[]string{".", "inspect", "message", "report", "internal/golden"}, []string{"github.com/stretchr/testify"}},
-	"internal/testport":         {},
-	"internal/longtest":         {},
-	"internal/layers":           {},
-	"internal/planted":          {[]string{"inspect"}, nil},                                                                            // only test files import it
-	"internal/gapped":           {[]string{"public", "internal/golden", "internal/transfer"}, []string{"github.com/stretchr/testify"}}, // only test files import it
-	"internal/torn":             {[]string{"public", "internal/golden"}, []string{"github.com/stretchr/testify"}},                      // only test files import it
-	"internal/released":         {},                                                                                                    // only test files import it
-	"internal/released/stores":  {[]string{"public"}, nil},
+
+	"storectl":                        {[]string{"inspect", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/verbs/find", "storectl/internal/verbs/fix", "storectl/internal/verbs/look", "storectl/internal/verbs/operate", "storectl/internal/verbs/take"}, []string{cobra}},
+	"storectl/internal/cli":           {[]string{".", "inspect", "internal/where", "mappedfile"}, []string{cobra, progress}},
+	"storectl/internal/flags":         {[]string{"consumequeue", "inspect", "internal/body", "internal/where", "message", "producer", "recovery", "replica", "replicated", "storectl/internal/cli"}, []string{cobra, pflag}},
+	"storectl/internal/jobdir":        {[]string{".", "config", "inspect", "internal/derive", "internal/snapshot", "mappedfile", "recovery"}, nil},
+	"storectl/internal/metrics":       {[]string{".", "broker", "namesrv", "replica", "replicated"}, []string{prometheus}},
+	"storectl/internal/opening":       {[]string{".", "mappedfile", "recovery", "storectl/internal/cli", "storectl/internal/stores"}, nil},
+	"storectl/internal/records":       {[]string{"commitlog", "inspect", "internal/batchlog", "internal/body", "internal/catalog", "internal/pending", "internal/sheet", "internal/timerindex", "internal/transfer", "message", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/stores"}, []string{cobra}},
+	"storectl/internal/stores":        {[]string{".", "commitlog", "inspect", "internal/derive", "internal/pending", "mappedfile", "recovery", "repair", "replicated", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir"}, []string{cobra}},
+	"storectl/internal/survey":        {[]string{"replicated"}, nil},
+	"storectl/internal/verbs/find":    {[]string{"inspect", "internal/pending", "internal/transfer", "internal/where", "producer", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/records", "storectl/internal/stores", "trace"}, []string{cobra}},
+	"storectl/internal/verbs/fix":     {[]string{".", "inspect", "internal/erase", "internal/where", "mappedfile", "recovery", "repair", "replicated", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/opening", "storectl/internal/stores"}, []string{cobra}},
+	"storectl/internal/verbs/look":    {[]string{".", "consumequeue", "inspect", "internal/beyond", "internal/transfer", "report", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/opening", "storectl/internal/stores"}, []string{cobra}},
+	"storectl/internal/verbs/operate": {[]string{".", "bench", "broker", "commitlog", "consumer", "inspect", "internal/settings", "internal/transfer", "internal/where", "internal/workload", "message", "namesrv", "producer", "replicated", "rocketstoretest", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/metrics", "storectl/internal/records", "storectl/internal/stores", "storectl/internal/survey"}, []string{cobra, progress}},
+	"storectl/internal/verbs/take":    {[]string{".", "commitlog", "convert", "dialect", "inspect", "internal/batchlog", "internal/compactor", "internal/pending", "internal/resend", "internal/snapshot", "internal/transfer", "message", "producer", "repair", "replica", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/metrics", "storectl/internal/records", "storectl/internal/stores"}, []string{cobra, pflag}},
+
+	"internal/golden":          {[]string{"mappedfile"}, nil}, // only test files import it and mqtest
+	"internal/mqtest":          {[]string{"internal/remoting", "internal/route"}, []string{"github.com/stretchr/testify"}},
+	"internal/coldstore":       {[]string{".", "commitlog", "message"}, []string{xsys}},
+	"internal/largestore":      {join(formats, "recovery", "mappedfile", "message", "dialect"), nil},
+	"internal/reporttest":      {[]string{".", "inspect", "message", "report", "internal/golden"}, []string{"github.com/stretchr/testify"}},
+	"internal/testport":        {},
+	"internal/longtest":        {},
+	"internal/layers":          {},
+	"internal/planted":         {[]string{"inspect"}, nil},                                                                            // only test files import it
+	"internal/gapped":          {[]string{"public", "internal/golden", "internal/transfer"}, []string{"github.com/stretchr/testify"}}, // only test files import it
+	"internal/torn":            {[]string{"public", "internal/golden"}, []string{"github.com/stretchr/testify"}},                      // only test files import it
+	"internal/released":        {},                                                                                                    // only test files import it
+	"internal/released/stores": {[]string{"public"}, nil},
 
 	// Only test files import it.
 	"internal/service/servicetest": {join(forServices, "recovery", "dialect", "mappedfile/memfs"), []string{"github.com/stretchr/testify"}},
@@ -275,7 +290,8 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 		{"standard library", imported{pkg: "message", path: "net/netip"}, true},
 		{"between formats", imported{pkg: "commitlog", path: module + "/consumequeue"}, false},
 		{"upwards to the root", imported{pkg: "inspect", path: module}, false},
-		{"the root from the program", imported{pkg: "storectl", path: module}, true},
+		{"the root from the program", imported{pkg: "storectl/internal/stores", path: module}, true},
+		{"between sections of verbs", imported{pkg: "storectl/internal/verbs/find", path: module + "/storectl/internal/verbs/look"}, false},
 		{"internal from the program", imported{pkg: "storectl", path: module + "/internal/remoting"}, false},
 		{"system calls outside of mappedfile", imported{pkg: "recovery", path: "golang.org/x/sys/unix"}, false},
 		{"system calls in mappedfile", imported{pkg: "mappedfile/internal/osfs", path: "golang.org/x/sys/unix"}, true},

@@ -1,0 +1,34 @@
+package transfer
+
+import (
+	"errors"
+	"io"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Finish completes the files of the closed store.
+func Finish(dir string, done Result) error {
+	fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = fsys.(io.Closer).Close() }() // the files are synced by then
+	if len(done.Emptied) > 0 {
+		err = config.SaveIdleQueues[mappedfile.File](fsys, done.Emptied)
+	}
+	return errors.Join(err, clampCheckpoint(fsys, done.Latest))
+}
+
+// clampCheckpoint limits the checkpoint's times to the latest store time. Imported records were stored in the past, and
+// a later checkpoint would make recovery start too late.
+func clampCheckpoint(fsys mappedfile.FS, latest int64) error {
+	c, damaged, err := recovery.ReadCheckpoint(fsys)
+	if err = errors.Join(err, damaged); err != nil {
+		return err
+	}
+	c.Physic, c.Logics, c.Index = min(c.Physic, latest), min(c.Logics, latest), min(c.Index, latest)
+	return recovery.WriteCheckpoint(fsys, c, 0o640)
+}

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/outlet"
+)
+
+// The exit statuses.
+const (
+	StatusFine = iota
+	StatusFindings
+	StatusTrouble
+)
+
+// App holds the output streams and the exit status of one run.
+type App struct {
+	Out         *bufio.Writer  // standard output; flushed when the verb ends
+	Err         io.Writer      // standard error
+	OutTerminal bool           // standard output is a terminal
+	ErrTerminal bool           // standard error is a terminal
+	JSON        bool           // the value of --json
+	Tiered      string         // the value of --tiered
+	Verb        *cobra.Command // the running command
+
+	status  int // the highest exit status so far
+	shown   map[inspect.Finding]bool
+	notUTF8 sync.Once       // guards the remark about bytes that JSON cannot hold
+	outlets []*outlet.Queue // the streams of a server
+}
+
+// New returns the console for two streams.
+func New(stdout, stderr io.Writer) *App {
+	return &App{Out: bufio.NewWriterSize(stdout, 64<<10), Err: stderr, ErrTerminal: isTerminal(stderr), OutTerminal: isTerminal(stdout)}
+}
+
+// Status returns the highest exit status so far.
+func (a *App) Status() int { return a.status }
+
+// Raise makes the exit status at least status.
+func (a *App) Raise(status int) { a.status = max(a.status, status) }
+
+// JoinOnce adds next to err unless err has it already. A buffered writer repeats its first error.
+func JoinOnce(err, next error) error {
+	if errors.Is(err, next) {
+		return err
+	}
+	return errors.Join(err, next)
+}

@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/rocketstore/rocketstore/internal/naming"
+)
+
+// Line prints v as one line of JSON on standard output.
+func (a *App) Line(v any) error { return a.writeJSON(a.Out, v, unicode.IsPrint) }
+
+// ASCIILine is like [App.Line], but escapes every character that is not ASCII.
+func (a *App) ASCIILine(v any) error { return a.writeJSON(a.Out, v, func(rune) bool { return false }) }
+
+// Note prints v as one line of JSON on standard error.
+func (a *App) Note(v any) {
+	_ = a.writeJSON(a.Err, v, unicode.IsPrint) // there is nowhere left to report an error
+}
+
+// writeJSON writes v as one line. It escapes each character from U+007F up unless keep accepts it.
+func (a *App) writeJSON(w io.Writer, v any, keep func(rune) bool) error {
+	escaper := &jsonEscaper{w: w, value: v, keep: keep}
+	e := json.NewEncoder(escaper)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	if escaper.replaced {
+		a.notUTF8.Do(func() {
+			a.Remark("some text is not UTF-8, and JSON shows U+FFFD for those bytes; " + exactBytesHint(v))
+		})
+	}
+	return err
+}
+
+// UserData marks a JSON row that holds users' data. Other rows are searched for escaped names of topics and groups. This one is
+// printed as it is, so it must already show the original names.
+type UserData interface {
+	// ExactBytes tells the user which fields keep the bytes that are not UTF-8. With "", the user is sent to the table.
+	ExactBytes() string
+}
+
+// exactBytesHint says where to find the bytes that the JSON text of v has lost.
+func exactBytesHint(v any) string {
+	if row, ok := v.(UserData); ok && row.ExactBytes() != "" {
+		return row.ExactBytes()
+	}
+	return `without --json they appear as \xNN`
+}
+
+// UnlessUTF8 returns b, or nil if a JSON string can hold it.
+func UnlessUTF8(b []byte) []byte {
+	if utf8.Valid(b) {
+		return nil
+	}
+	return b
+}
+
+// hasReplacement reports whether package json has replaced an invalid byte. It writes an escape only for those, and leaves
+// a real U+FFFD as it is.
+func hasReplacement(text []byte) bool {
+	for {
+		_, escape, _ := bytes.Cut(text, []byte(`\`))
+		if len(escape) == 0 || bytes.HasPrefix(escape, []byte("ufffd")) {
+			return len(escape) > 0
+		}
+		text = escape[1:]
+	}
+}
+
+// jsonEscaper rewrites characters of JSON text as \uXXXX. Package json leaves DEL, C1 controls and direction overrides
+// raw, and terminals act on them.
+type jsonEscaper struct {
+	w        io.Writer
+	value    any
+	keep     func(rune) bool
+	replaced bool // the value had bytes that are not UTF-8
+}
+
+// Write implements io.Writer. The text must consist of whole characters.
+func (e *jsonEscaper) Write(text []byte) (int, error) {
+	size := len(text)
+	text = showNamesInJSON(e.value, text)
+	e.replaced = e.replaced || hasReplacement(text)
+	if !slices.ContainsFunc(text, func(c byte) bool { return c >= unicode.MaxASCII }) {
+		_, err := e.w.Write(text)
+		return size, err
+	}
+	escaped := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		if r < unicode.MaxASCII || e.keep(r) {
+			escaped = utf8.AppendRune(escaped, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		}
+	}
+	if _, err := e.w.Write(escaped); err != nil {
+		return 0, err
+	}
+	return size, nil
+}
+
+// showNamesInJSON puts the original names into the JSON text of v.
+func showNamesInJSON(v any, text []byte) []byte {
+	if _, ok := v.(UserData); ok {
+		return text
+	}
+	return []byte(naming.ReplaceAll(string(text), func(stored string) string {
+		quoted := strconv.Quote(naming.Show(stored)) // Go and JSON quote printable text alike
+		return quoted[1 : len(quoted)-1]
+	}))
+}

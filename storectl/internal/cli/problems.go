@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Finding prints a finding once and raises the exit status.
+func (a *App) Finding(f inspect.Finding) {
+	a.Found(f)
+	if a.shown == nil {
+		a.shown = make(map[inspect.Finding]bool)
+	}
+	if a.shown[f] {
+		return // a verb may read the same file twice
+	}
+	if len(a.shown) < maxShown {
+		a.shown[f] = true
+	}
+	a.Show(f)
+}
+
+// maxShown bounds the number of findings remembered as printed.
+const maxShown = 1 << 12
+
+// Show prints a finding without changing the exit status.
+func (a *App) Show(f inspect.Finding) {
+	if a.JSON {
+		a.Note(struct {
+			Finding inspect.Finding `json:"finding"`
+		}{f})
+		return
+	}
+	fmt.Fprintln(a.Err, Printable(f.String()))
+}
+
+// Found raises the exit status for a finding: to 2 for an unreadable file, otherwise to 1.
+func (a *App) Found(f inspect.Finding) {
+	if f.Kind == inspect.Unreadable {
+		a.status = StatusTrouble
+	}
+	a.Raise(StatusFindings)
+}
+
+// Trouble prints an error and sets the exit status to 2.
+func (a *App) Trouble(err error) {
+	a.status = StatusTrouble
+	a.Complain(err)
+}
+
+// Missing prints an error and raises the exit status to 1.
+func (a *App) Missing(err error) {
+	a.Raise(StatusFindings)
+	a.Complain(err)
+}
+
+// Remark prints a hint without changing the exit status.
+func (a *App) Remark(text string) {
+	if a.JSON {
+		a.Note(map[string]map[string]string{"remark": {"text": text}})
+		return
+	}
+	fmt.Fprintln(a.Err, "storectl:", Printable(text))
+}
+
+// problem is an error in JSON.
+type problem struct {
+	File   string `json:"file,omitempty"` // path inside the store directory
+	Offset int64  `json:"offset,omitempty"`
+	Text   string `json:"text"`
+}
+
+// ErrorText returns the text of an error, with advice for the verb's store and plain words for a cancellation by Ctrl-C.
+func (a *App) ErrorText(err error) string {
+	text := a.Store().ErrorText(err)
+	if !errors.Is(err, context.Canceled) {
+		return text
+	}
+	return strings.ReplaceAll(text, context.Canceled.Error(), "stopped before the end")
+}
+
+// Complain prints an error without changing the exit status.
+func (a *App) Complain(err error) {
+	p := problem{Text: a.ErrorText(err)}
+	if errors.Is(err, rocketstore.ErrDiskFull) {
+		p.Text = "disk full: " + strings.TrimPrefix(p.Text, "disk full: ") +
+			"\nfree some space on that disk; storectl expire deletes the oldest messages of a store"
+	}
+	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
+		p.File, p.Offset = c.File, c.Offset
+	}
+	if a.JSON {
+		a.Note(struct {
+			Error problem `json:"error"`
+		}{p})
+		return
+	}
+	for line := range strings.SplitSeq(p.Text, "\n") {
+		fmt.Fprintln(a.Err, "storectl:", Printable(line))
+	}
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"github.com/rocketstore/rocketstore/internal/outlet"
+	"github.com/rocketstore/rocketstore/internal/where"
+)
+
+// Interruptible returns a reader that fails when ctx ends, even while in waits for a silent pipe or terminal. Call release
+// when done.
+func Interruptible(ctx context.Context, in io.Reader) (_ io.Reader, release func()) {
+	ctx, release = context.WithCancel(ctx)
+	r, w := io.Pipe()
+	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	go func() {
+		_, err := io.Copy(w, in)
+		w.CloseWithError(err)
+	}()
+	return r, release
+}
+
+// QueueOutput makes both streams drop lines instead of waiting. It logs the losses in logFormat, or as --json says.
+func QueueOutput(a *App, stdout io.Writer, logFormat string) (release func()) {
+	errOut := &outlet.Queue{To: a.Err}
+	out := &outlet.Queue{To: stdout, After: errOut}
+	log, err := NewLogger(errOut, "warn", cmp.Or(logFormat, a.LogFormat()))
+	if err != nil {
+		return func() {} // the verb refuses the flag
+	}
+	report := func(n int64) { log.Warn("lines were dropped, because the output was not read", "lines", n) }
+	out.Resumed, errOut.Resumed = report, report
+	a.Out.Reset(out)
+	a.Err, a.outlets = errOut, []*outlet.Queue{out, errOut}
+	if err := where.CheckTimeZone(); err != nil {
+		log.Warn("log times and the hours of deleteWhen are in UTC", "err", err)
+	}
+	return func() {
+		out.Drain()
+		errOut.Drain()
+	}
+}
+
+// DroppedLines returns how many lines QueueOutput has lost.
+func (a *App) DroppedLines() (n float64) {
+	for _, q := range a.outlets {
+		n += float64(q.Dropped())
+	}
+	return n
+}
+
+// InterruptOutput lets a signal end a write that waits for its reader.
+func InterruptOutput(ctx context.Context, a *App, stdout io.Writer) (release func()) {
+	out, errOut := outlet.Interruptible(stdout, ctx.Done()), outlet.Interruptible(a.Err, ctx.Done())
+	a.Out.Reset(out)
+	a.Err = errOut
+	return func() { _, _ = out.Close(), errOut.Close() } // they cannot fail
+}

@@ -1,0 +1,57 @@
+package flags
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+)
+
+// Check runs before each verb. It warns of times that cannot match, refuses contradicting repeats of a flag, and turns
+// the values of --topic and --group into stored names. args is the whole command line.
+func Check(a *cli.App, cmd *cobra.Command, args []string) error {
+	warnOfFutureStart(a, cmd)
+	warnOfEmptyRange(a, cmd)
+	return errors.Join(checkRepeats(a, cmd, args), parseNames(cmd))
+}
+
+// checkRepeats looks for flags that hold one value but were given different ones. It refuses a flag that names data. For a
+// setting, the last value overrides the others, which wrapper scripts rely on.
+func checkRepeats(a *cli.App, cmd *cobra.Command, args []string) error {
+	set := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	set.AddFlagSet(cmd.Flags())
+	seen := make(map[string]string)
+	return set.ParseAll(args, func(f *pflag.Flag, value string) error {
+		switch f.Value.(type) {
+		case pflag.SliceValue, *Peers, *Several[string], *Several[int32], *Several[int64]:
+			return nil
+		}
+		earlier, repeated := seen[f.Name]
+		seen[f.Name] = value
+		switch {
+		case !repeated || earlier == value:
+		case namesData(cmd, f.Name):
+			return fmt.Errorf("--%s is given twice, as %q and %q: %s takes one value, so run it once for each", f.Name, earlier, value, cmd.Name())
+		default: // the values may be secrets
+			a.Remark(fmt.Sprintf("--%s is given more than once: only the last value counts", f.Name))
+		}
+		return nil
+	})
+}
+
+// namesData reports whether a flag says which data a verb reads, writes or deletes.
+func namesData(cmd *cobra.Command, flag string) bool {
+	switch flag {
+	case "topic", "queue", "key", "tag", "group", "file", "by", "from", "from-queue-offset", "to-queue-offset",
+		"since", "until", "time", "older-than", "max-bytes", "to-group", "to-topic":
+		return true
+	case "to": // a bound in the log, not the directory for a result
+		return cmd.Flag(flag).Value.Type() == "int64"
+	}
+	return flag == "body" && cmd.Name() == "put"
+}

@@ -1,0 +1,113 @@
+package jobdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/snapshot"
+	"github.com/rocketstore/rocketstore/internal/volume"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Fresh records the state of a directory before a store is created in it, so that the creation can be undone.
+type Fresh struct {
+	dir  string
+	made []string // folders that did not exist, innermost first
+	held bool     // the directory was not empty
+	logs []string // log directories that did not exist
+}
+
+// emptyStoreNames returns the names that an empty store may have in its root.
+func emptyStoreNames() []string {
+	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, "config"}
+}
+
+// FreshAt examines a directory. It refuses one that has files but no store, because the path is probably a mistake.
+func FreshAt(dir string, logDirs []string) (*Fresh, error) {
+	n := &Fresh{dir: filepath.Clean(dir)}
+	for _, d := range logDirs {
+		if _, err := os.Stat(d); errors.Is(err, fs.ErrNotExist) {
+			n.logs = append(n.logs, d)
+		}
+	}
+	entries, err := volume.List(os.ReadDir, dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		for at := n.dir; errors.Is(err, fs.ErrNotExist); at = filepath.Dir(at) {
+			n.made = append(n.made, at)
+			_, err = os.Stat(filepath.Dir(at))
+		}
+		return n, err
+	}
+	if err != nil || len(entries) == 0 {
+		return n, err
+	}
+	n.held = true
+	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: logDirs})
+	if err != nil {
+		return nil, err
+	}
+	id, err := recovery.Identify(fsys)
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		return n, nil // opening the store reports the damage
+	}
+	if err != nil || !id.Empty {
+		return n, err
+	}
+	for _, e := range entries {
+		if e.Name() == recovery.IndexDir {
+			if files, err := fsys.ReadDir(e.Name()); err == nil && len(files) == 0 {
+				continue // a volume of its own
+			}
+		}
+		if !slices.Contains(emptyStoreNames(), e.Name()) && !strings.HasPrefix(e.Name(), recovery.LostAndFound) {
+			return nil, WithStoreHint(dir, fmt.Errorf("%s holds other files (%s) but no store: give an empty or new directory", dir, e.Name()))
+		}
+	}
+	return n, nil
+}
+
+// Undo removes the store if the directory was empty or missing before. The store must be closed.
+func (n *Fresh) Undo() error {
+	if n.held {
+		return nil
+	}
+	var errs []error
+	for _, name := range append(emptyStoreNames(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, filepath.Dir(recovery.StateTableDir)) {
+		errs = append(errs, os.RemoveAll(filepath.Join(n.dir, name)))
+	}
+	for _, dir := range n.logs {
+		errs = append(errs, os.RemoveAll(dir))
+	}
+	return errors.Join(append(errs, n.removeFolders())...)
+}
+
+// removeFolders removes the folders that did not exist before. They must be empty.
+func (n *Fresh) removeFolders() error {
+	var errs []error
+	for _, dir := range n.made {
+		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// MakeStoreDir durably creates a missing directory for the account of another store. Without an account it leaves that
+// to the opening.
+func MakeStoreDir(account owner.Account, dir string) error {
+	if account == (owner.Account{}) {
+		return nil
+	}
+	if err := account.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	return snapshot.SyncFolder(filepath.Dir(filepath.Clean(dir)))
+}

@@ -1,0 +1,108 @@
+package jobdir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/safefile"
+	"github.com/rocketstore/rocketstore/internal/snapshot"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Names inside a Work.
+const (
+	jobFile      = "job" // describes the command, so that no other command resumes its work
+	jobLockFile  = "job.lock"
+	ResultFolder = "incomplete"
+)
+
+// Work holds the result of a snapshot or an import until it is complete. It survives an interruption, and is not
+// itself a store.
+type Work struct {
+	Path    string
+	Resumed bool // an earlier run left it
+	fsys    mappedfile.FS
+	lock    io.Closer
+}
+
+// OpenWork creates and locks a work directory, or reopens that of the same job.
+func OpenWork(path, job string) (*Work, error) {
+	entries, _ := os.ReadDir(path) // creating the directory reports an error
+	foreign := func(e fs.DirEntry) bool { return e.Name() != jobLockFile && e.Name() != jobFile+".tmp" }
+	if !exists(filepath.Join(path, jobFile)) && slices.ContainsFunc(entries, foreign) {
+		return nil, fmt.Errorf("%s already exists and cannot be resumed: remove it", path)
+	}
+	if err := os.Mkdir(path, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
+	fsys, err := mappedfile.OpenDir(path, nil)
+	if err != nil {
+		return nil, err
+	}
+	w := &Work{Path: path, fsys: fsys}
+	if err := w.claim(job); err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	return w, nil
+}
+
+// maxJobFile bounds the bytes of the file that names the unfinished command.
+const maxJobFile = 1 << 20
+
+func (w *Work) claim(job string) error {
+	lock, err := w.fsys.Lock(jobLockFile)
+	if err != nil {
+		return fmt.Errorf("%s: %w", w.Path, err)
+	}
+	w.lock = lock
+	saved, err := safefile.ReadFile(w.file(jobFile), maxJobFile)
+	switch w.Resumed = err == nil; {
+	case errors.Is(err, fs.ErrNotExist):
+		err = safefile.WriteFile(w.file(jobFile), []byte(job), 0o640)
+	case w.Resumed && string(saved) != job:
+		err = fmt.Errorf("%s holds an unfinished %s: repeat that command, or remove the folder", w.Path, saved)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(w.fsys.MkdirAll(ResultFolder, 0o750), snapshot.SyncFolder(w.Path), snapshot.SyncFolder(filepath.Dir(w.Path)))
+}
+
+// Result returns the path of the folder in which the result grows.
+func (w *Work) Result() string { return w.file(ResultFolder) }
+
+// file returns the path of a name inside the directory.
+func (w *Work) file(name string) string { return filepath.Join(w.Path, name) }
+
+// Close releases the directory and keeps its content. It may be called twice.
+func (w *Work) Close() (err error) {
+	if w.lock != nil {
+		err = w.lock.Close()
+	}
+	if w.fsys != nil {
+		err = errors.Join(err, w.fsys.(io.Closer).Close())
+	}
+	w.lock, w.fsys = nil, nil
+	return err
+}
+
+// Remove deletes the directory.
+func (w *Work) Remove() error {
+	return errors.Join(os.RemoveAll(w.Result()), w.Close(), os.RemoveAll(w.Path))
+}
+
+// Resumable adds to an error that the work so far is kept in dir.
+func Resumable(err error, dir string) error {
+	return fmt.Errorf("%w; run the same command to resume, or remove %s", err, dir)
+}
+
+// unfinished returns the job of the work directory at path, if there is one.
+func unfinished(path string) (job string, ok bool) {
+	text, err := safefile.ReadFile(filepath.Join(path, jobFile), maxJobFile)
+	return string(text), err == nil && exists(filepath.Join(path, jobLockFile))
+}

@@ -1,0 +1,109 @@
+package opening
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/remedy"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+)
+
+// LostRow is an inclusive range of queue offsets whose messages are lost.
+type LostRow struct {
+	Topic        string `json:"topic"`
+	QueueID      int32  `json:"queueId"`
+	FromOffset   int64  `json:"fromOffset"`
+	ToOffset     int64  `json:"toOffset"`
+	NextReadable int64  `json:"nextReadable"`
+}
+
+// WarningRow is a warning of recovery, or its reason to refuse a store.
+type WarningRow struct {
+	Kind       string `json:"kind"`
+	File       string `json:"file"`
+	Offset     int64  `json:"offset"`
+	FromOffset int64  `json:"fromOffset,omitempty"`
+	ToOffset   int64  `json:"toOffset,omitempty"`
+	Text       string `json:"text"`
+}
+
+// LostUnasked reports whether messages were lost other than by an --on-damage choice.
+func LostUnasked(lost []LostRow, warnings []WarningRow) bool {
+	return len(lost) > 0 && !slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == recovery.KindCut || w.Kind == recovery.KindSkipped })
+}
+
+// Refusal describes why a store does not open, with the way out.
+func Refusal(a *cli.App, err error) *WarningRow {
+	if r, ok := errors.AsType[*recovery.RefusedError](err); ok {
+		return &WarningRow{Kind: r.Kind, File: r.File, Offset: r.Offset, Text: a.ErrorText(r)}
+	}
+	row := &WarningRow{Kind: "contradiction", Text: a.ErrorText(err)}
+	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
+		row.File, row.Offset = c.File, c.Offset
+		row.Text += adviceForFile(a, c)
+	}
+	return row
+}
+
+// adviceForFile returns the way out when opening refuses a log, queue or index file, unless the error has its own.
+func adviceForFile(a *cli.App, c *mappedfile.CorruptError) string {
+	_, advised := remedy.Find[remedy.Phrase](c)
+	switch top, _, below := strings.Cut(c.File, "/"); {
+	case !below || advised:
+	case top == recovery.CommitLogDir, top == recovery.QueueDir, top == recovery.IndexDir, top == "transaction":
+		return "; " + remedy.Run("check").TextFor(a.Store()) + " names the repair"
+	}
+	return ""
+}
+
+// unseen returns the number of bytes at the start of the log that opening does not read.
+func unseen(r *recovery.Report) int64 {
+	if r.Trusted {
+		return r.LogEnd - r.LogStart
+	}
+	return r.Start - r.LogStart
+}
+
+// believed explains why opening does not read a range of the log.
+func believed(a *cli.App, from, bytes int64, unclean bool) string {
+	why := "since the last stop was clean"
+	if unclean {
+		why = "since the checkpoint vouches for it"
+	}
+	return fmt.Sprintf("the log from %d to %d and its derived files, %s: damage there does not show here; "+
+		"%s reads everything", from, from+bytes, why, remedy.Run("check").TextFor(a.Store()))
+}
+
+func printLastStop(a *cli.App, unclean bool) {
+	stop := "clean"
+	if unclean {
+		stop = "unclean"
+	}
+	a.Labeled("last stop", "%s", stop)
+}
+
+// PrintLost prints one line for each range of lost messages.
+func PrintLost(a *cli.App, label string, lost []LostRow) {
+	for _, l := range lost {
+		a.Labeled(label, "%s/%d: %s, the next one is %d", l.Topic, l.QueueID, offsetsOf(l.FromOffset, l.ToOffset), l.NextReadable)
+	}
+}
+
+// offsetsOf formats an inclusive range of queue offsets.
+func offsetsOf(from, to int64) string {
+	if from == to {
+		return fmt.Sprintf("queue offset %d", from)
+	}
+	return fmt.Sprintf("queue offsets %d to %d", from, to)
+}
+
+func printLosses(a *cli.App, lost []LostRow, warnings []WarningRow) {
+	PrintLost(a, "lost", lost)
+	for _, w := range warnings {
+		a.Labeled("warning", "%s: %s: offset %d: %s", w.Kind, w.File, w.Offset, w.Text)
+	}
+}

@@ -1,0 +1,128 @@
+package records
+
+import (
+	"crypto/md5"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/batchlog"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+)
+
+// Row is a record of the commit log in JSON.
+type Row struct {
+	File                      string            `json:"file"`
+	PhysicalOffset            int64             `json:"physicalOffset"`
+	StoreSize                 int32             `json:"storeSize"`
+	Magic                     string            `json:"magic"` // 8 hex digits
+	Topic                     string            `json:"topic"`
+	QueueID                   int32             `json:"queueId"`
+	QueueOffset               int64             `json:"queueOffset"`
+	Flag                      int32             `json:"flag"`
+	SysFlag                   int32             `json:"sysFlag"`
+	BornTimestamp             int64             `json:"bornTimestamp"`
+	BornHost                  string            `json:"bornHost"`
+	StoreTimestamp            int64             `json:"storeTimestamp"`
+	StoreHost                 string            `json:"storeHost"`
+	ReconsumeTimes            int32             `json:"reconsumeTimes"`
+	PreparedTransactionOffset int64             `json:"preparedTransactionOffset"`
+	BodyCRC                   uint32            `json:"bodyCRC"`
+	BodyLength                int               `json:"bodyLength"`
+	BodyMD5                   string            `json:"bodyMd5"` // of the body as stored
+	MsgID                     string            `json:"msgId"`
+	Properties                map[string]string `json:"properties"`
+	Body                      *string           `json:"body,omitempty"`
+	Damaged                   string            `json:"damaged,omitempty"`
+	InBatch                   bool              `json:"inBatch,omitempty"`
+	Batch                     inspect.Batch     `json:"batch,omitzero"`
+	Note                      *NoteRow          `json:"batchNote,omitempty"`
+	Catalog                   string            `json:"catalog,omitempty"`    // the content of a record of the catalog
+	RemovedAt                 int64             `json:"removedAt,omitempty"`  // physical offset of the trim or deletion
+	Archive                   string            `json:"archive,omitempty"`    // "compaction" or "tiered"; physicalOffset is then -1
+	FileOffset                *int64            `json:"fileOffset,omitempty"` // of an archived record
+	HeaderFields
+
+	// The exact bytes of the fields that are not UTF-8.
+	TopicBase64      []byte `json:"topicBase64,omitempty"`
+	PropertiesBase64 []byte `json:"propertiesBase64,omitempty"`
+	BodyBase64       []byte `json:"bodyBase64,omitempty"`
+}
+
+// ExactBytes implements [cli.UserData].
+func (Row) ExactBytes() string {
+	return "bodyBase64, propertiesBase64 and topicBase64 keep them, and --body plain-base64 encodes every body"
+}
+
+// NoteRow is the note of an atomic batch in JSON.
+type NoteRow struct {
+	Offsets   []NoteOffset `json:"offsets,omitempty"`
+	IDs       []string     `json:"ids,omitempty"`
+	IDsBase64 [][]byte     `json:"idsBase64,omitempty"` // all ids, if one is not UTF-8
+	Window    int64        `json:"windowMs"`
+	Invalid   string       `json:"invalid,omitempty"` // why the note cannot be decoded
+}
+
+// NoteOffset is a consumer offset that an atomic batch commits.
+type NoteOffset struct {
+	Topic   string `json:"topic"`
+	Group   string `json:"group"`
+	QueueID int32  `json:"queueId"`
+	Offset  int64  `json:"offset"`
+	Before  int64  `json:"before"`
+}
+
+// decodeNote decodes the note of a batch. It returns nil for any other record.
+func decodeNote(r *inspect.LogRecord) *NoteRow {
+	if !batchlog.IsNote(&r.Record) {
+		return nil
+	}
+	note, err := batchlog.DecodeNote(r.Body)
+	if err != nil {
+		return &NoteRow{Invalid: err.Error()}
+	}
+	row := &NoteRow{IDs: note.IDs, Window: note.Window}
+	for _, o := range note.Offsets {
+		o.Topic, o.Group = naming.Show(o.Topic), naming.Show(o.Group)
+		row.Offsets = append(row.Offsets, NoteOffset(o))
+	}
+	if slices.ContainsFunc(note.IDs, func(id string) bool { return !utf8.ValidString(id) }) {
+		for _, id := range note.IDs {
+			row.IDsBase64 = append(row.IDsBase64, []byte(id))
+		}
+	}
+	return row
+}
+
+// Row returns a record's JSON row.
+func (p *Printer) Row(r *inspect.LogRecord, batch inspect.Batch) Row {
+	sum := md5.Sum(r.Body)
+	row := Row{
+		File: r.File, PhysicalOffset: r.PhysicalOffset, StoreSize: r.Size, Magic: fmt.Sprintf("%08x", r.Magic),
+		Topic: naming.Show(string(r.Topic)), QueueID: r.QueueID, QueueOffset: r.QueueOffset, Flag: r.Flag, SysFlag: int32(r.SysFlag),
+		BornTimestamp: r.BornTimestamp, BornHost: r.BornHost.String(), StoreTimestamp: r.StoreTimestamp,
+		StoreHost: r.StoreHost.String(), ReconsumeTimes: r.ReconsumeTimes,
+		PreparedTransactionOffset: r.PreparedTransactionOffset, BodyCRC: r.BodyCRC, BodyLength: len(r.Body),
+		BodyMD5: hex.EncodeToString(sum[:]), MsgID: r.ID(), Properties: p.properties(r), Damaged: r.Damaged,
+		InBatch: r.InBatch, TopicBase64: cli.UnlessUTF8(r.Topic), PropertiesBase64: cli.UnlessUTF8(r.Properties),
+		Batch: batch, Note: decodeNote(r), Catalog: naming.ShowAll(catalog.Describe(&r.Record)), HeaderFields: HeadersOf(message.Properties(r.Properties)),
+	}
+	if row.Archive = r.Archive; r.Archive != "" {
+		row.FileOffset = new(r.FileOffset)
+	}
+	if e, removed := p.Removals.RemovalOf(&r.Record); removed {
+		row.RemovedAt = e.At
+	}
+	if p.BodyForm != "" {
+		body := string(p.Body(r))
+		if row.Body = &body; !utf8.ValidString(body) {
+			row.BodyBase64 = []byte(body)
+		}
+	}
+	return row
+}

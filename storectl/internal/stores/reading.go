@@ -1,0 +1,156 @@
+package stores
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/pending"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+)
+
+// Reading holds the flags that the read-only verbs share: the log's directories and the expected file sizes.
+type Reading struct {
+	LogDirs []string
+	Sizes   inspect.Sizes
+}
+
+// AddTo adds the flags to a verb.
+func (r *Reading) AddTo(cmd *cobra.Command) {
+	flags.AddLogDirs(cmd, &r.LogDirs)
+	f := cmd.Flags()
+	f.Int64Var(&r.Sizes.CommitLog, "segment-size", 0, "fail unless the commit log files have this many bytes")
+	f.Int64Var(&r.Sizes.Queue, "queue-segment-size", 0, "fail unless the consume queue files have this many bytes")
+	f.Int32Var(&r.Sizes.IndexSlots, "index-slots", 0, "fail unless the index files have this many slots")
+	f.Int32Var(&r.Sizes.IndexEntries, "index-entries", 0, "fail unless the index files have room for this many entries")
+}
+
+// PrintReadTime prints when a store was read, if a broker may be running on it. Later changes are not in the output.
+func PrintReadTime(a *cli.App, d *inspect.Dir, at time.Time) {
+	switch {
+	case d.Clean():
+	case a.JSON:
+		a.Note(map[string]map[string]int64{"looked": {"at": at.UnixMilli()}}) // ms
+	default:
+		fmt.Fprintf(a.Err, "looked at %s: not stopped cleanly, or running\n", cli.Clock(at.UnixMilli()))
+	}
+}
+
+// Read is [WithDir] that first reports a missing commit log. The verb still runs, and shows what is left.
+func Read(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) error {
+	return WithDir(a, r, name, func(d *inspect.Dir) error {
+		reportMissingLog(a, d, name)
+		return f(d)
+	})
+}
+
+// ReadAll is [Read] for a verb that describes the whole store. It also warns of the parts that are not read.
+func ReadAll(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) error {
+	return Read(a, r, name, func(d *inspect.Dir) error {
+		WarnOfUnread(a, d, "", nil)
+		return f(d)
+	})
+}
+
+// ReadDerived is [Read] for a verb that can work on the result of a rebuild, which has no log.
+func ReadDerived(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) error {
+	return WithDir(a, r, name, func(d *inspect.Dir) error {
+		if !IsRebuilt(d) {
+			reportMissingLog(a, d, name)
+		}
+		return f(d)
+	})
+}
+
+// WithDir opens a store directory, or a zip or tar archive of one, and calls f with it.
+func WithDir(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) (err error) {
+	info, err := os.Stat(name)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(a.Tiered); a.Tiered != "" && err != nil {
+		return fmt.Errorf("--tiered: %w: mount its disk or correct the path", err)
+	}
+	store := a.Store()
+	store.Dir, store.LogDirs, store.Archive, store.Reading = name, r.LogDirs, info.Mode().IsRegular(), true
+	store.GuessSizes = func() map[string]int64 { return guessSizes(a.Verb.Context(), name, r.LogDirs) }
+	logs, err := r.Logs(name)
+	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok { // print it now, because a verb may read several stores
+		err = &mappedfile.CorruptError{File: c.File, Offset: c.Offset, Err: errors.New(store.ErrorText(c.Err))}
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	fsys := mappedfile.ReadFS(name, recovery.QueueDir)
+	if info.Mode().IsRegular() {
+		archive, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, archive.Close()) }()
+		if fsys, err = inspect.OpenArchive(archive, info.Size()); err != nil {
+			return jobdir.WithStoreHint(name, fmt.Errorf("%s: %w", name, err))
+		}
+	}
+	d, err := inspect.Open(withLogs(fsys, logs))
+	if err != nil {
+		return jobdir.WithStoreHint(name, fmt.Errorf("%s: %w", name, err))
+	}
+	if err := d.Require(r.Sizes); err != nil {
+		return err
+	}
+	d.Store, d.TieredDir = store, a.Tiered
+	resolveRetriesIn(a, d)
+	return f(d)
+}
+
+// Logs returns the commit log directories outside the store.
+func (r *Reading) Logs(name string) ([]string, error) {
+	for _, dir := range r.LogDirs {
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf(`--commitlog: the directory %s is not there: mount its disk or correct the path; write a path with a comma as '"a,b"'`, dir)
+		}
+	}
+	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // an archive
+		return r.LogDirs, nil
+	}
+	return rocketstore.FindLog(name, &rocketstore.Options{LogDirs: r.LogDirs})
+}
+
+func withLogs(fsys fs.FS, dirs []string) fs.FS {
+	logs := make([]fs.FS, len(dirs))
+	for i, dir := range dirs {
+		logs[i] = os.DirFS(dir)
+	}
+	return inspect.WithLog(fsys, logs...)
+}
+
+// Catalog reads the trims, deleted topics and values of a store, and reports what it cannot read.
+func Catalog(ctx context.Context, a *cli.App, d *inspect.Dir) *inspect.Catalog {
+	c, err := d.Catalog(ctx, a.Finding)
+	if err != nil && ctx.Err() == nil {
+		a.Trouble(fmt.Errorf("removed messages may look as if they were still served: %w", err))
+	}
+	return c
+}
+
+// resolveRetriesIn lets --where use the tables of a store to find the real topic of a POP retry.
+func resolveRetriesIn(a *cli.App, d *inspect.Dir) {
+	if e := flags.WhereExpr(a); e != nil {
+		tables := sync.OnceValue(func() *pending.Tables { return pending.LoadTables(d, a.Finding) })
+		e.PopTopic = func(r *commitlog.Record) string { return tables().Origin(&inspect.LogRecord{Record: *r}).Topic }
+	}
+}

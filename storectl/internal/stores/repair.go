@@ -1,0 +1,53 @@
+package stores
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+)
+
+// Repair locks an unused store and calls f with it. If f finds nothing to repair, that is printed and is not an error.
+func Repair(a *cli.App, dir string, o *rocketstore.Options, dry bool, f func(*repair.Repair) error) (err error) {
+	if _, err := os.Stat(dir); err != nil {
+		return err
+	}
+	checkStore := CheckUnused
+	if dry {
+		checkStore = CheckNoWriter
+	}
+	if err := checkStore(a, dir, o); err != nil {
+		return err
+	}
+	_, r, err := Lock(dir, o, dry)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	if err = f(r); errors.Is(err, repair.ErrNothing) {
+		fmt.Fprintln(a.Err, "storectl:", a.ErrorText(err))
+		return nil
+	}
+	return err
+}
+
+// Lock opens the files of a store for a repair, or for its dry run. The caller closes the repair.
+func Lock(dir string, o *rocketstore.Options, dry bool) (mappedfile.FS, *repair.Repair, error) {
+	fsys, err := rocketstore.OpenDir(dir, o)
+	if err != nil {
+		return nil, nil, err
+	}
+	open := repair.Open
+	if dry {
+		open = repair.OpenDry
+	}
+	r, err := open(fsys)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	return fsys, r, nil
+}

@@ -1,0 +1,138 @@
+package stores
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/volume"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+)
+
+// IsRebuilt reports whether a directory holds nothing but files that rebuild writes.
+func IsRebuilt(d *inspect.Dir) bool {
+	written := []string{recovery.QueueDir, recovery.IndexDir, "transaction", recovery.CheckpointFile}
+	entries, err := volume.ReadDir(d.FS(), ".")
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return !slices.Contains(written, e.Name()) && !strings.HasPrefix(e.Name(), "rebuild")
+	})
+}
+
+func reportMissingLog(a *cli.App, d *inspect.Dir, name string) {
+	if f, missing := d.MissingLog(a.Verb.Context()); missing {
+		if a.Verb.Name() == "diff" {
+			f.Text = name + ": " + f.Text
+		}
+		a.Finding(f)
+	}
+}
+
+// WarnOfUnread warns of the unread parts that concern a topic and queue, and reports whether a broker may serve such messages from
+// them. "" means any topic, and nil any queue.
+func WarnOfUnread(a *cli.App, d *inspect.Dir, topic string, queue *int32) (holds bool) {
+	set := d.Archives()
+	defer set.Close()
+	for _, p := range set.Unread {
+		if p.Holds(topic, queue) {
+			WarnOfPart(a, p.File, p.Text)
+			holds = holds || p.Served
+		}
+	}
+	return holds
+}
+
+// RemarkOnArchives names the archives of the chosen queues, for a verb that leaves them out. format has one %s. It reports whether
+// there are any.
+func RemarkOnArchives(a *cli.App, d *inspect.Dir, c *flags.Queues, format string) (found bool) {
+	set := d.Archives()
+	defer set.Close()
+	for _, p := range c.Places() {
+		if names := set.Describe(p.Topic, p.Queue); names != "" {
+			found = true
+			a.Remark(fmt.Sprintf(format, names))
+		}
+	}
+	return found
+}
+
+// WarnOfChosen is WarnOfUnread for all chosen queues.
+func WarnOfChosen(a *cli.App, d *inspect.Dir, c *flags.Queues) (holds bool) {
+	for _, p := range c.Places() {
+		holds = WarnOfUnread(a, d, p.Topic, p.Queue) || holds
+	}
+	return holds
+}
+
+// WarnOfPart prints a warning without changing the exit status.
+func WarnOfPart(a *cli.App, file, text string) {
+	a.Show(inspect.Finding{Kind: inspect.NotRead, Severity: inspect.Warning, File: file, Text: text})
+}
+
+// ReportOmitted warns of unread parts that may hold messages of the chosen queues from a physical offset and time on. It raises the exit
+// status unless the selection begins inside the log, which has every message from its first record on.
+func ReportOmitted(ctx context.Context, a *cli.App, d *inspect.Dir, c *flags.Queues, from, since int64) {
+	if WarnOfChosen(a, d, c) && !beginsInLog(ctx, d, from, since) {
+		a.Raise(cli.StatusFindings)
+	}
+}
+
+// beginsInLog reports whether the log reaches back to a physical offset, or to before a store time in ms. 0 means no bound.
+func beginsInLog(ctx context.Context, d *inspect.Dir, from, since int64) bool {
+	if from <= 0 && since <= 0 {
+		return false
+	}
+	for r, err := range d.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
+		return err == nil && r.Damaged == "" && (from > 0 && from >= r.PhysicalOffset || since > r.StoreTimestamp)
+	}
+	return false
+}
+
+// warnOfOpened prints the warnings of an opening about messages that the store cannot show. The reports of recover include them.
+func warnOfOpened(a *cli.App, r *recovery.Report, readOnly bool) {
+	for _, w := range r.Warnings {
+		text := w.Text
+		if w.Refused != nil {
+			text = w.Refused.TextFor(a.Store())
+		}
+		switch {
+		case w.Kind == recovery.KindNotRead && (a.Verb == nil || a.Verb.Name() != "recover"):
+			WarnOfPart(a, w.File, w.Text)
+		case w.Kind == recovery.KindMissing && readOnly && !r.Unclean:
+			a.Finding(inspect.Finding{Kind: recovery.KindMissing, Severity: inspect.Error, File: w.File, Text: text})
+		case w.Kind == recovery.KindEmptyLog && readOnly:
+			a.Finding(inspect.Finding{Kind: inspect.EmptyLog, Severity: inspect.Error, File: w.File, Text: text})
+		}
+	}
+}
+
+// ReportArchivedCopies warns of retries and dead letters that only tiered storage has. No groups means all.
+func ReportArchivedCopies(a *cli.App, d *inspect.Dir, groups []string) {
+	WarnOfUnread(a, d, "", nil)
+	set := d.Archives()
+	defer set.Close()
+	for _, q := range set.Queues {
+		ofGroup := func(group string) bool { return strings.Contains(q.Topic, "%"+group) }
+		if !systopic.OfGroup([]byte(q.Topic)) || len(groups) > 0 && !slices.ContainsFunc(groups, ofGroup) {
+			continue
+		}
+		if HasOlder(a.Verb.Context(), d, inspect.ArchiveOptions{Filter: inspect.Filter{Topic: q.Topic, Queue: &q.QueueID}}) {
+			a.Missing(fmt.Errorf("left out: the messages that are only in %s; cat and resend take them with --topic", set.Describe(q.Topic, &q.QueueID)))
+		}
+	}
+}
+
+// HasOlder reports whether an archive has a selected message that is older than the log.
+func HasOlder(ctx context.Context, d *inspect.Dir, o inspect.ArchiveOptions) bool {
+	o.OlderOnly = true
+	for _, err := range d.WithArchived(ctx, nil, o, func(inspect.Finding) {}) {
+		return !errors.Is(err, context.Canceled) // an unreadable archive may have one
+	}
+	return false
+}

@@ -1,0 +1,139 @@
+package stores
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+)
+
+// Writing holds the store options that the writing verbs share.
+type Writing struct {
+	Options rocketstore.Options
+}
+
+// AddTo adds the flags that configure a new store. For an existing store they must match its files.
+func (w *Writing) AddTo(cmd *cobra.Command) {
+	flags.AddLogDirs(cmd, &w.Options.LogDirs)
+	f := cmd.Flags()
+	f.Int64Var(&w.Options.SegmentSize, "segment-size", 0, "size of a commit log segment in bytes")
+	f.Int64Var(&w.Options.QueueSegmentSize, "queue-segment-size", 0, "size of a consume queue segment in bytes")
+	f.Int64Var(&w.Options.StateSegmentSize, "state-segment-size", 0, "size of a transaction state table segment in bytes (3.1)")
+	f.Int64Var(&w.Options.RedoSegmentSize, "redo-segment-size", 0, "size of a transaction redo log segment in bytes (3.1)")
+	f.Int32Var(&w.Options.IndexSlots, "index-slots", 0, "slots of an index file")
+	f.Int32Var(&w.Options.IndexEntries, "index-entries", 0, "entries of an index file")
+	f.Int32Var(&w.Options.MaxMessageSize, "max-message-size", 0, "maximum size of a new message in bytes")
+	f.StringVar(&w.Options.Recovery.DelayLevels, "delay-levels", "", "the broker's messageDelayLevel (default: detected from the store)")
+	f.StringVar(&w.Options.Dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: detected from the store, or 4.9 for a new one)")
+}
+
+// CheckUnused returns an error if the store belongs to a replicated broker, or if another process writes to it.
+func CheckUnused(a *cli.App, dir string, o *rocketstore.Options) error {
+	if replicated.IsMember(dir) {
+		return fmt.Errorf("%s belongs to a member of a replicated broker, and only \"storectl broker --peers\" may write to it\n"+
+			"to repair a member, start it on an empty directory; if most members are lost, see \"storectl help members recover\"", dir)
+	}
+	return CheckNoWriter(a, dir, o)
+}
+
+// CheckNoWriter returns an error if another process writes to the store. It prints a hint if it cannot be sure.
+func CheckNoWriter(a *cli.App, dir string, o *rocketstore.Options) error {
+	logs, err := rocketstore.FindLog(dir, o)
+	if err != nil {
+		return err
+	}
+	sure, err := repair.CheckUnused(dir, logs...)
+	if err == nil && !sure {
+		a.Remark(dir + ": cannot inspect other users' processes; make sure that none of them has this store open")
+	}
+	return err
+}
+
+// Open opens a store and shows the progress of recovery. It refuses to write to a store that is in use.
+func Open(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options) (*rocketstore.Store, error) {
+	if !o.ReadOnly {
+		if err := CheckUnused(a, dir, o); err != nil {
+			return nil, err
+		}
+	}
+	o.TieredDir = cmp.Or(o.TieredDir, a.Tiered)
+	bar := cli.WatchRecovery(a, o)
+	s, err := rocketstore.OpenContext(ctx, dir, o)
+	bar.Clear()
+	if err == nil {
+		warnOfOpened(a, s.Report(), o.ReadOnly)
+	}
+	return s, err
+}
+
+// AddChoices adds the flags that override a refusal to open a store.
+func (w *Writing) AddChoices(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.Var((*onDamage)(&w.Options.Recovery.OnDamage), "on-damage",
+		"what to do about damage inside the log: skip (keep the later records), cut-and-keep (end the log there) or refuse")
+	f.BoolVar(&w.Options.Recovery.StartAnew, "start-anew", false, "if the log is empty, discard the remaining queues, index and transactions")
+}
+
+// onDamage is the value of --on-damage.
+type onDamage recovery.OnDamage
+
+func onDamageNames() []string { return []string{"refuse", "cut-and-keep", "skip"} }
+
+// String implements pflag.Value.
+func (o *onDamage) String() string { return onDamageNames()[*o] }
+
+// Type implements pflag.Value.
+func (o *onDamage) Type() string { return "choice" }
+
+// Set implements pflag.Value.
+func (o *onDamage) Set(s string) error {
+	i := slices.Index(onDamageNames(), s)
+	if i < 0 {
+		return errors.New("must be skip, cut-and-keep or refuse")
+	}
+	*o = onDamage(i)
+	return nil
+}
+
+// RequireStore returns an error unless dir holds a store. It keeps repairing verbs from creating one.
+func (w *Writing) RequireStore(dir string) error {
+	if _, err := os.Stat(dir); err != nil {
+		return err
+	}
+	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: w.Options.LogDirs})
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		return nil // opening the store reports the missing log
+	}
+	if err != nil {
+		return jobdir.WithStoreHint(dir, err)
+	}
+	id, err := recovery.Identify(fsys)
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		return nil // opening the store reports the damage
+	}
+	if err == nil && id.Empty && !errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) {
+		err = jobdir.WithStoreHint(dir, fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir))
+	}
+	return err
+}
+
+// IsRefusal reports whether opening failed because of the store's content.
+func IsRefusal(err error) bool {
+	var refused *recovery.RefusedError
+	return errors.As(err, &refused) || errors.Is(err, mappedfile.ErrCorrupt) && !errors.Is(err, fs.ErrPermission)
+}

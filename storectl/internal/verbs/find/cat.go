@@ -1,0 +1,59 @@
+package find
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+func catVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	var s records.Selection
+	var body, format string
+	cmd := &cobra.Command{
+		Use:   "cat DIR",
+		Short: "List the records of the commit log in log order",
+		Long: `List the records of the commit log in log order.
+
+The list continues after damage. A record with a wrong body CRC is marked "damaged":"crc". Other
+damage is reported as a finding. Records after damage may be leftovers from before an earlier cut.
+
+Messages that only a compaction log or tiered storage has come first, queue by queue. They are marked
+"compaction" or "tiered", and have no physical offset. Such a copy also replaces a damaged record.
+
+The records of an atomic batch show "batch at OFFSET", the physical offset of its head.
+
+With --cursor FILE, the next call continues where this one stopped, and lists only new records. If a
+broker may be running on the store, standard error shows when the store was read.
+
+` + flags.WhereHelp,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := s.Prepare(); err != nil {
+				return err
+			}
+			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				p, err := s.NewPrinter(a, d, format, body)
+				if err != nil {
+					return err
+				}
+				defer p.Warn()
+				began := time.Now()
+				err = s.Each(cmd.Context(), a, d, s.Print)
+				stores.PrintReadTime(a, d, began)
+				return err
+			})
+		},
+	}
+	r.AddTo(cmd)
+	s.AddTo(cmd)
+	records.AddBodyFlag(cmd, &body)
+	records.AddFormatFlag(cmd, &format)
+	return cmd
+}

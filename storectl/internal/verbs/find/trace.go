@@ -1,0 +1,153 @@
+package find
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/producer"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+	"github.com/rocketstore/rocketstore/trace"
+)
+
+func traceVerb(a *cli.App) *cobra.Command {
+	var n flags.Network
+	var r stores.Reading
+	var topic string
+	var limit int
+	var since time.Duration
+	cmd := &cobra.Command{
+		Use:   "trace [DIR] MSGID",
+		Short: "Show when a message was sent, stored and consumed",
+		Long: `Fetch a message's trace from the brokers and print it in time order: the send, the end of its
+transaction, and each delivery. MSGID is the unique id that send prints. Only clients with tracing
+enabled leave a trace. The exit status is 1 if there is none.
+
+With DIR, trace reads that store instead of asking brokers. It then also shows the message's own
+records in every topic that it passed through.`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				return traceStore(a, cmd, &r, args[0], args[1], topic)
+			}
+			begin := int64(0)
+			if since != 0 {
+				begin = time.Now().Add(-since).UnixMilli()
+			}
+			t, err := findTrace(cmd.Context(), n.ClientOptions(), topic, args[0], limit, begin)
+			if err != nil {
+				return err
+			}
+			return showTrace(a, t, topic)
+		},
+	}
+	n.AddTo(cmd)
+	flags.AddLogDirs(cmd, &r.LogDirs)
+	f := cmd.Flags()
+	f.StringVar(&topic, "topic", trace.Topic, "the topic of trace messages")
+	f.IntVar(&limit, "limit", 64, "maximum trace messages per broker")
+	f.Var((*flags.Age)(&since), "since", "only traces of this recent period, such as 24h, or since a time")
+	return cmd
+}
+
+// findTrace queries the brokers for a message's trace.
+func findTrace(ctx context.Context, o producer.ClientOptions, topic, id string, limit int, begin int64) (*trace.Timeline, error) {
+	c, err := producer.NewClient(&o)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	messages, err := c.Query(ctx, topic, id, limit, begin, 0)
+	if err != nil && len(messages) == 0 {
+		return nil, err
+	}
+	var records []trace.Context
+	for _, m := range messages {
+		for r, err := range trace.Decode(m.Body) {
+			if err == nil { // an unreadable record must not hide the others
+				records = append(records, r)
+			}
+		}
+	}
+	return trace.NewTimeline(id, records), nil
+}
+
+// showTrace prints a timeline.
+func showTrace(a *cli.App, t *trace.Timeline, topic string) error {
+	if t.Empty() {
+		a.Missing(fmt.Errorf("no trace of message %s in topic %s", t.ID, topic))
+		return nil
+	}
+	if !a.JSON {
+		return t.WriteText(a.Out)
+	}
+	all := slices.Concat(t.Sends, t.Ends, t.Recalls)
+	for _, c := range t.Consumes {
+		for _, half := range []*trace.Context{c.Before, c.After} {
+			if half != nil {
+				all = append(all, *half)
+			}
+		}
+	}
+	for i := range all {
+		if err := a.Line(traceRow(&all[i])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// traceRow returns the JSON row of a trace record.
+func traceRow(c *trace.Context) any {
+	b := &c.Beans[0]
+	return struct {
+		Kind          string `json:"kind"`
+		Time          int64  `json:"time"`
+		Group         string `json:"group"`
+		Topic         string `json:"topic,omitempty"`
+		MsgID         string `json:"msgId"`
+		OffsetMsgID   string `json:"offsetMsgId,omitempty"`
+		StoreHost     string `json:"storeHost,omitempty"`
+		Cost          int64  `json:"cost"`
+		Success       bool   `json:"success"`
+		RequestID     string `json:"requestId,omitempty"`
+		RetryTimes    int    `json:"retryTimes,omitempty"`
+		State         string `json:"state,omitempty"`
+		FromCheck     bool   `json:"fromCheck,omitempty"`
+		TransactionID string `json:"transactionId,omitempty"`
+	}{
+		c.Kind.String(), c.Time, c.Group, b.Topic, b.MessageID, b.OffsetID, b.StoreHost, c.Cost, c.Success, c.RequestID, b.RetryTimes, b.State,
+		b.FromCheck, b.TransactionID,
+	}
+}
+
+// traceStore prints a message's history from a store directory.
+func traceStore(a *cli.App, cmd *cobra.Command, r *stores.Reading, dir, id, topic string) error {
+	return stores.ReadAll(a, r, dir, func(d *inspect.Dir) error {
+		stores.RemarkOnArchives(a, d, &flags.Queues{}, "the trace leaves out the messages that are only in %s; why and get find them")
+		defer stores.PrintReadTime(a, d, time.Now())
+		events, err := d.Trace(cmd.Context(), id, inspect.TraceOptions{Topic: topic, MaxScan: defaultScan}, a.Finding)
+		if err != nil {
+			return err
+		}
+		if len(events) == 0 {
+			a.Missing(fmt.Errorf("message %s was not found in the store", id))
+			return nil
+		}
+		t := a.Table(cli.Left("TIME", 24), cli.Left("EVENT", 20), cli.Left("WHAT", 0))
+		for _, e := range events {
+			if err := t.Row(e, cli.Clock(e.Time), e.What, fmt.Sprintf("%s (%s, offset %d)", e.Text, e.File, e.Offset)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

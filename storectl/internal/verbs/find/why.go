@@ -1,0 +1,131 @@
+package find
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+var errWhy = errors.New("name the message after DIR: either TOPIC QUEUE OFFSET, or MSGID")
+
+func whyVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	var q inspect.WhyRequest
+	var groups flags.Several[string]
+	cmd := &cobra.Command{
+		Use:   "why DIR TOPIC QUEUE OFFSET | why DIR MSGID",
+		Short: "Find out why a message has not reached its consumers",
+		Long: `Follow a message from its record to its consumers: transaction, delay, queue unit, tags code, topic
+and group settings, the group's offset, and retries. Each step is ok, waiting or broken, and names
+the file and offset that show it. The message stops at the first step that is not ok. MSGID is the
+broker's id or the client's id (UNIQ_KEY).
+
+Subscriptions are not stored, so compare the tag with the group's subscription yourself. The exit
+status is 0 if every known group has received the message, and 1 otherwise.`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 && len(args) != 4 {
+				return errWhy
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				q.ID = args[1]
+			} else if err := placeArgs(args[1:], &q); err != nil {
+				return err
+			}
+			q.Topic = flags.ParseTopic(args[0], q.Topic)
+			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				if q.ID == "" {
+					stores.WarnOfUnread(a, d, q.Topic, &q.QueueID)
+				} else {
+					stores.WarnOfUnread(a, d, "", nil)
+				}
+				for _, q.Group = range groups.OrZero() {
+					if len(groups) > 1 && !a.JSON {
+						fmt.Fprintf(a.Out, "group %s:\n", cli.Printable(q.Group))
+					}
+					if err := answerWhy(cmd.Context(), a, d, q); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		},
+	}
+	r.AddTo(cmd)
+	f := cmd.Flags()
+	flags.AddSeveral(cmd, &groups, "group", "consumer group that waits for the message (default: all with a stored offset)")
+	f.StringVar(&q.DelayLevels, "delay-levels", "", "messageDelayLevel of the broker")
+	f.Int64Var(&q.MaxScan, "scan", defaultScan, "bytes at the end of the log to search if the index has no match (0: all)")
+	f.Var((*flags.Time)(&q.Now), "now", "time at which to evaluate delays (default: now)")
+	return cmd
+}
+
+// answerWhy prints the answer to one request.
+func answerWhy(ctx context.Context, a *cli.App, d *inspect.Dir, q inspect.WhyRequest) error {
+	w, err := d.Why(ctx, q, a.Finding)
+	if err != nil {
+		return err
+	}
+	if w.Break == 0 && q.ID != "" && !looksLikeID(q.ID) {
+		a.Remark(fmt.Sprintf("%q was read as a message id; if it is a topic, add QUEUE and OFFSET", q.ID))
+	}
+	if w.Break >= 0 {
+		a.Raise(cli.StatusFindings)
+	}
+	if a.JSON {
+		return a.Line(w)
+	}
+	whyText(a, w)
+	return nil
+}
+
+// looksLikeID reports whether s has the form of a generated message id. Clients may also choose other ids.
+func looksLikeID(s string) bool {
+	return len(s) >= 32 && strings.Trim(s, "0123456789ABCDEFabcdef") == ""
+}
+
+// placeArgs reads TOPIC QUEUE OFFSET.
+func placeArgs(args []string, q *inspect.WhyRequest) error {
+	queue, err := strconv.ParseInt(args[1], 10, 32)
+	if err != nil || queue < 0 {
+		return fmt.Errorf("QUEUE %s must be a number, 0 or more", args[1])
+	}
+	offset, err := strconv.ParseInt(args[2], 10, 64)
+	if err != nil || offset < 0 {
+		return fmt.Errorf("OFFSET %s must be a number, 0 or more", args[2])
+	}
+	q.Topic, q.QueueID, q.QueueOffset = args[0], int32(queue), offset
+	return nil
+}
+
+// whyText prints the steps.
+func whyText(a *cli.App, w *inspect.Why) {
+	for i, s := range w.Steps {
+		mark := "  "
+		if i == w.Break {
+			mark = "=>"
+		}
+		fmt.Fprintf(a.Out, "%s %-8s %-24s %s\n", mark, s.State, cli.Printable(s.What), cli.Printable(s.Text))
+		if s.File != "" {
+			fmt.Fprintf(a.Out, "%-37s %s, offset %d\n", "", cli.Printable(s.File), s.Offset)
+		}
+	}
+	if w.Break < 0 {
+		fmt.Fprintln(a.Out, "nothing holds it up")
+	} else {
+		fmt.Fprintf(a.Out, "it stops at: %s\n", cli.Printable(w.Steps[w.Break].What))
+	}
+	fmt.Fprintf(a.Err, "looked at %s\n", time.UnixMilli(w.At).UTC().Format(time.RFC3339))
+}

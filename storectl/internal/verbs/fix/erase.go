@@ -1,0 +1,218 @@
+package fix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/erase"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/where"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+// The procedures for stores that erase refuses.
+const (
+	eraseRunning = "to erase in a running store: stop its broker, erase, and start it again; then do the same on each slave and copy"
+	eraseMember  = `to erase in a group:
+  1. stop the producers, then all members, the leader last
+  2. run "storectl members recover DIR --plain" and then erase, both on the leader's directory
+  3. empty the directories of the other members, and start all members as before`
+	eraseDLedger = `to erase in a DLedger group:
+  1. stop the producers, then all members
+  2. run "storectl convert DIR --to NEW" on the last leader's store, and erase in NEW
+  3. start a broker on NEW with enableDLegerCommitLog=false, and delete the stores of all members`
+)
+
+const eraseEffect = "still get each message at its offset, with its id and tag; body, keys and user properties are asterisks"
+
+// erasing holds the flags of erase.
+type erasing struct {
+	flags.Where
+	logDirs []string
+	yes     bool
+}
+
+func eraseVerb(a *cli.App) *cobra.Command {
+	var e erasing
+	cmd := &cobra.Command{
+		Use:   "erase DIR --where EXPR [--yes]",
+		Short: "Blank chosen messages and all their copies, for good",
+		Long: `Overwrite the body, keys and user properties of the matching messages with asterisks. This cannot be undone.
+Without --yes, it only shows what it would do.
+
+It covers retries, dead letters, delayed, timed and half messages, traces, compaction logs, tiered storage and lost+found.
+Offsets, ids and tags stay. Each changed file is replaced with a copy, so the disk needs room for one segment.
+After an interruption, run it again; it then needs no --where.
+The exit status is 1 if it names something that it cannot reach, such as a snapshot.
+
+` + eraseRunning + "\n" + eraseMember,
+		Example: `  storectl erase store --where 'body.customer == "c-1042"'
+  storectl erase store --where 'body.customer == "c-1042"' --yes --json > receipt.json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch err := runErase(cmd.Context(), a, args[0], &e); {
+			case errors.Is(err, mappedfile.ErrLocked):
+				return fmt.Errorf("%w\n%s", err, eraseRunning)
+			case errors.Is(err, erase.ErrDLedger):
+				return fmt.Errorf("%s: %w\n%s", args[0], err, eraseDLedger)
+			case errors.Is(err, erase.ErrNothing):
+				return fmt.Errorf("want --where EXPR to choose the messages; %w", err)
+			default:
+				return err
+			}
+		},
+	}
+	e.AddTo(cmd)
+	flags.AddLogDirs(cmd, &e.logDirs)
+	cmd.Flags().BoolVar(&e.yes, "yes", false, "really erase")
+	return cmd
+}
+
+func (e *erasing) selection(dir string) (erase.Options, error) {
+	if err := e.Prepare(new(inspect.Filter)); err != nil || e.Expr == nil {
+		return erase.Options{Dir: dir}, err
+	}
+	probe, err := where.Compile(e.Text, e.Decoder) // its skipped messages are not reported
+	return erase.Options{Dir: dir, Match: e.Expr.Match, Probe: probe.Match, Terms: erase.Terms(e.Text), Bodies: e.Decoder}, err
+}
+
+func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) (err error) {
+	o, err := e.selection(dir)
+	if err != nil {
+		return err
+	}
+	if err := checkErasable(ctx, a, dir, e.logDirs); err != nil {
+		return err
+	}
+	fsys, lock, err := stores.Lock(dir, &rocketstore.Options{LogDirs: e.logDirs}, !e.yes)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	bar := a.Progress()
+	defer bar.Clear()
+	o.Progress, o.Tiered = bar.Update, a.Tiered
+	p, err := erase.Prepare(ctx, fsys, o)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, p.Close()) }()
+	if e.yes {
+		if _, err := repair.CheckUnused(dir, e.logDirs...); err != nil { // 3.1 ignores the lock, and may have started since
+			return err
+		}
+		if err := p.Apply(ctx); err != nil {
+			bar.Clear()
+			a.Remark("the erase is not finished, and no message is damaged: run the same command again")
+			return err
+		}
+	}
+	bar.Clear()
+	if e.Expr != nil {
+		p.Skipped = e.Expr.Skipped()
+	}
+	return printReceipt(a, &p.Receipt, e.yes)
+}
+
+// checkErasable refuses an archive, a member, a running store, and a store whose log is somewhere else.
+func checkErasable(ctx context.Context, a *cli.App, dir string, logDirs []string) error {
+	switch info, err := os.Stat(dir); {
+	case err != nil:
+		return err
+	case !info.IsDir():
+		return fmt.Errorf("%s is not a directory: unpack an archive, erase there, and pack it again", dir)
+	case replicated.IsMember(dir):
+		return fmt.Errorf("%s belongs to a member of a group, and the other members would restore the messages\n%s", dir, eraseMember)
+	}
+	if err := stores.CheckNoWriter(a, dir, &rocketstore.Options{LogDirs: logDirs}); err != nil {
+		return err
+	}
+	return stores.WithDir(a, &stores.Reading{LogDirs: logDirs}, dir, func(d *inspect.Dir) error {
+		if f, missing := d.MissingLog(ctx); missing {
+			return fmt.Errorf("%s: %s", dir, f.Text)
+		}
+		return nil
+	})
+}
+
+func printReceipt(a *cli.App, r *erase.Receipt, done bool) error {
+	if len(r.Unreachable) > 0 {
+		a.Raise(cli.StatusFindings)
+	}
+	kinds := map[string]int{}
+	for i, c := range r.Records {
+		kinds[c.Kind]++
+		r.Records[i].Topic = naming.Show(c.Topic)
+	}
+	now := time.Now().UnixMilli()
+	if a.JSON {
+		return a.Line(struct {
+			Done bool  `json:"done"`
+			At   int64 `json:"at"`
+			*erase.Receipt
+			Consumers string `json:"consumers"`
+		}{done, now, r, eraseEffect})
+	}
+	t := a.Table(cli.Left("KIND", 11), cli.Left("TOPIC", 26), cli.Right("QUEUE", 5), cli.Right("QOFFSET", 9), cli.Right("OFFSET", 10), cli.Left("IN FILE", 0))
+	for _, c := range r.Records[:min(len(r.Records), maxSteps)] {
+		if err := t.Row(c, c.Kind, c.Topic, c.QueueID, c.QueueOffset, c.Offset, c.File); err != nil {
+			return err
+		}
+	}
+	if more := len(r.Records) - maxSteps; more > 0 {
+		fmt.Fprintf(a.Out, "and %d more records; --json lists all\n", more)
+	}
+	label := "would erase"
+	if done {
+		label = "erased"
+		a.Labeled("receipt", "%s", cli.Clock(now))
+	}
+	if r.Resumed {
+		a.Labeled("resumed", "this includes what an interrupted erase has left")
+	}
+	a.Labeled(label, "messages: %d, records: %d, index entries: %d, files: %d", r.Messages, len(r.Records), r.IndexEntries, len(r.Files))
+	if len(kinds) > 0 {
+		var counts []string
+		for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+			counts = append(counts, fmt.Sprintf("%s: %d", kind, kinds[kind]))
+		}
+		a.Labeled("records", "%s", strings.Join(counts, ", "))
+		a.Labeled("consumers", eraseEffect)
+	}
+	printNotErased(a, r)
+	if !done {
+		fmt.Fprintln(a.Out, "nothing was changed; add --yes to erase, which cannot be undone")
+	}
+	return nil
+}
+
+func printNotErased(a *cli.App, r *erase.Receipt) {
+	for _, p := range r.Unreachable {
+		a.Labeled("cannot reach", "%s: %s", p.File, p.Why)
+	}
+	for _, l := range r.Leftovers[:min(len(r.Leftovers), maxSteps)] {
+		a.Labeled("stays", "%s: offset %d: a quoted text of the expression; places in this file: %d", l.File, l.Offset, l.Places)
+	}
+	if more := len(r.Leftovers) - maxSteps; more > 0 {
+		a.Labeled("stays", "%d more; --json lists all", more)
+	}
+	if r.Skipped > 0 {
+		a.Labeled("skipped", `records that the expression could not judge: %d; search them with text contains "word"`, r.Skipped)
+	}
+	a.Labeled("not covered", "backups, exports, slaves, and what consumers have stored")
+}

@@ -1,0 +1,177 @@
+package fix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/remedy"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+// expired is the JSON output of expire.
+type expired struct {
+	DryRun   bool         `json:"dryRun"`
+	LogStart int64        `json:"logStart"`         // physical offset of the log's new start
+	Bytes    int64        `json:"bytes"`            // total size of the files
+	Messages int64        `json:"messages"`         // queue offsets that are no longer readable
+	Files    []expiredRow `json:"files"`            // in order of deletion
+	Queues   []string     `json:"queues"`           // queue folders that are removed entirely
+	Kept     owedRow      `json:"kept,omitzero"`    // in segments that are due, but stay
+	Dropped  owedRow      `json:"dropped,omitzero"` // deleted by --force
+}
+
+// owedRow counts messages that no consumer could read yet, and the remembered ids of batches.
+type owedRow struct {
+	Delayed      int64 `json:"delayed"`
+	Transactions int64 `json:"transactions"`
+	IDs          int64 `json:"ids,omitempty"`
+	Jobs         int64 `json:"jobs,omitempty"`
+}
+
+func (o owedRow) String() string {
+	return fmt.Sprintf("%d waiting delayed messages and %d open transactions", o.Delayed, o.Transactions)
+}
+
+type expiredRow struct {
+	File  string `json:"file"`
+	Bytes int64  `json:"bytes"`
+}
+
+func expireVerb(a *cli.App) *cobra.Command {
+	var w stores.Writing
+	var o rocketstore.ExpireOptions
+	var queues bool
+	cmd := &cobra.Command{
+		Use:   "expire DIR [--older-than 72h] [--max-bytes N] [--dry-run]",
+		Short: "Delete the oldest segments and the files that depend on them",
+		Long: `Delete the oldest segments of the commit log while they are older than --older-than or the log
+exceeds --max-bytes. A segment's age is that of its last record. The last segment is always kept.
+
+Deletion stops at a segment with a delayed message that still waits, or with an open transaction.
+--force deletes such segments too, and their messages are never delivered. Add --dry-run to see
+how many. The same holds for the ids of atomic batches that the store still remembers.
+
+Queue, index, state table and redo log files that refer only to deleted messages are deleted too.
+Without either flag, expire deletes only such files.
+
+--queues also removes queues that have no messages left. rocketstore continues such a queue at its
+old offset, but RocketMQ restarts it at 0.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := w.RequireStore(args[0]); err != nil {
+				return err
+			}
+			w.Options.HoldDelayed, w.Options.ReadOnly, w.Options.Retention.KeepQueues = true, o.DryRun, !queues
+			done, err := expireStore(cmd.Context(), a, args[0], &w.Options, o)
+			if err != nil && len(done.Files) > 0 {
+				return errors.Join(printExpired(a, done, o.DryRun), err)
+			}
+			if err != nil && !stores.IsRefusal(err) {
+				return err
+			}
+			if err != nil {
+				a.Missing(err)
+				return nil
+			}
+			return printExpired(a, done, o.DryRun)
+		},
+	}
+	w.AddTo(cmd)
+	f := cmd.Flags()
+	f.Var((*flags.Age)(&o.OlderThan), "older-than", "delete segments whose last record is older than this, such as 72h or 3d")
+	f.Int64Var(&o.MaxBytes, "max-bytes", 0, "delete segments until the commit log has at most this many bytes")
+	f.BoolVar(&o.DryRun, "dry-run", false, "list the files without deleting them")
+	f.BoolVar(&o.Force, "force", false, "also delete waiting delayed messages, open transactions and remembered ids")
+	f.BoolVar(&w.Options.Retention.IgnoreUploads, "ignore-uploads", false, "also delete what RocketMQ has yet to upload to tiered storage")
+	f.BoolVar(&queues, "queues", false, "remove queues that have no message left")
+	return cmd
+}
+
+func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.Options, o rocketstore.ExpireOptions) (done rocketstore.Expired, err error) {
+	if o.OlderThan < 0 || o.MaxBytes < 0 {
+		return done, errors.New("--older-than and --max-bytes must not be negative")
+	}
+	s, err := stores.Open(ctx, a, dir, opts)
+	if err != nil {
+		return done, err
+	}
+	done, err = s.Expire(ctx, o)
+	report := s.Report()
+	if err = errors.Join(err, s.Close(context.WithoutCancel(ctx))); err == nil && o.DryRun && !report.Trusted && report.Start < done.LogStart {
+		err = warnOfStaleCounts(ctx, a, dir, opts)
+	}
+	return done, err
+}
+
+// warnOfStaleCounts warns if recovery would change the files from which a dry run counts. The real run recovers first.
+func warnOfStaleCounts(ctx context.Context, a *cli.App, dir string, opts *rocketstore.Options) error {
+	if pid, err := repair.InUse(dir); err == nil && pid != 0 {
+		return nil // a running store is always a little behind its log
+	}
+	d, changes, err := rocketstore.Plan(ctx, dir, opts)
+	if stores.IsRefusal(err) {
+		return nil // recovery never changes this store
+	}
+	if err != nil {
+		return err
+	}
+	if d.Refused != nil || slices.ContainsFunc(changes, func(c recovery.Change) bool {
+		return strings.HasPrefix(c.File, recovery.QueueDir) || strings.HasPrefix(c.File, path.Dir(recovery.StateTableDir))
+	}) {
+		a.Missing(remedy.Errorf("the counts may be incomplete, because the store needs recovery; more delayed messages and "+
+			"transactions may wait: run %v first, then repeat the dry run", remedy.Run("recover")))
+	}
+	return nil
+}
+
+func printExpired(a *cli.App, done rocketstore.Expired, dryRun bool) error {
+	row := expired{dryRun, done.LogStart, done.Bytes, done.Messages, []expiredRow{}, append([]string{}, done.Queues...), owedRow(done.Kept), owedRow(done.Dropped)}
+	for _, f := range done.Files {
+		row.Files = append(row.Files, expiredRow{f.Name, f.Bytes})
+	}
+	if a.JSON {
+		return a.Line(row)
+	}
+	for _, f := range row.Files {
+		fmt.Fprintf(a.Out, "%12d %s\n", f.Bytes, cli.Printable(f.File))
+	}
+	for _, q := range row.Queues {
+		fmt.Fprintf(a.Out, "%12s %s\n", "queue", cli.Printable(q))
+	}
+	verb := "deleted"
+	if dryRun {
+		verb = "would delete"
+	}
+	if row.Kept.Delayed+row.Kept.Transactions > 0 {
+		fmt.Fprintf(a.Out, "more segments are due, but stay for %v; --force deletes them\n", row.Kept)
+	}
+	if row.Kept.Jobs > 0 {
+		fmt.Fprintf(a.Out, "more segments are due, but stay for %d unacknowledged jobs; --force deletes them\n", row.Kept.Jobs)
+	}
+	if row.Dropped.Jobs > 0 {
+		fmt.Fprintf(a.Out, "%s %d unacknowledged jobs; they never come again\n", verb, row.Dropped.Jobs)
+	}
+	if row.Kept.IDs > 0 {
+		fmt.Fprintf(a.Out, "more segments are due, but stay for %d remembered ids of batches; --force deletes them\n", row.Kept.IDs)
+	}
+	if row.Dropped.IDs > 0 {
+		fmt.Fprintf(a.Out, "%s %d remembered ids; their batches may be committed again\n", verb, row.Dropped.IDs)
+	}
+	if row.Dropped.Delayed+row.Dropped.Transactions > 0 {
+		fmt.Fprintf(a.Out, "%s %v; no consumer gets them\n", verb, row.Dropped)
+	}
+	fmt.Fprintf(a.Out, "%s %d files of %d bytes and %d queues; %d queue offsets; the log begins at %d\n",
+		verb, len(row.Files), row.Bytes, len(row.Queues), row.Messages, row.LogStart)
+	return nil
+}

@@ -1,0 +1,125 @@
+package fix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/volume"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+func rebuildVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	var to string
+	var o inspect.RebuildOptions
+	kinds := []string{"queues", "index", "states", "redo", "checkpoint", "all", "timers"}
+	var queue *int32
+	cmd := &cobra.Command{
+		Use:   "rebuild DIR --to NEW [queues|index|states|redo|timers|checkpoint|all]",
+		Short: "Rebuild queues, index and transaction files from the commit log into another directory",
+		Long: `Rebuild consume queues and index from the commit log of DIR into the new or empty directory NEW. DIR is
+only read. Queues can be limited to a topic, a queue or a range of the log.
+
+For a 3.1 store, "all" includes the state table and the redo log, and transactions keep their numbers. If the
+store has lost its folder "transaction", it may not be recognized as 3.1: name "states" and "redo" then.
+"timers" is part of "all". It makes timerwheel, timerlog and config/timercheck if the store has timers.
+"checkpoint" is not part of "all"; it declares everything up to the last record durable.
+
+The same command resumes an interrupted rebuild. It refuses if the records already read have changed.
+
+Compare the result with "storectl diff DIR NEW" and install it with "storectl swap DIR --from NEW".`,
+		Args:      cobra.RangeArgs(1, 2),
+		ValidArgs: kinds,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			what := "all"
+			if len(args) == 2 {
+				what = args[1]
+			}
+			if !slices.Contains(kinds, what) {
+				return fmt.Errorf("%q: want %s", what, strings.Join(kinds, ", "))
+			}
+			o.Sizes = r.Sizes
+			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				all := what == "all"
+				o.Derived = inspect.Derived{
+					Queues: all || what == "queues", Index: all || what == "index",
+					States: all && d.HasStateTable() || what == "states", Redo: all && d.HasStateTable() || what == "redo",
+					Timers: all || what == "timers", Checkpoint: what == "checkpoint",
+				}
+				if *queue >= 0 {
+					o.Queue = queue
+				}
+				return rebuildInto(cmd.Context(), a, d, to, owner.OfStore(args[0]), o)
+			})
+		},
+	}
+	r.AddTo(cmd)
+	cmd.Flags().StringVar(&to, "to", "", "new or empty directory for the rebuilt files")
+	cmd.Flags().StringVar(&o.Dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: as the directory shows)")
+	cmd.Flags().StringVar(&o.DelayLevels, "delay-levels", "", "messageDelayLevel of the broker (default: as the store's note or the waiting messages show)")
+	queue = partFlags(cmd, &o.RebuiltPart)
+	_ = cmd.MarkFlagRequired("to")
+	return cmd
+}
+
+// rebuildInto runs or resumes a rebuild, and prints its totals.
+func rebuildInto(ctx context.Context, a *cli.App, d *inspect.Dir, to string, account owner.Account, o inspect.RebuildOptions) error {
+	if err := account.MkdirAll(to, 0o750); err != nil {
+		return err
+	}
+	fsys, err := mappedfile.OpenDir(to, nil)
+	if err != nil {
+		return err
+	}
+	made, err := d.Rebuild(ctx, fsys, o, a.Finding)
+	if err == nil {
+		err = giveEntries(account, to)
+	}
+	if errors.Is(err, context.Canceled) {
+		err = jobdir.Resumable(err, to)
+	}
+	if err != nil {
+		return fmt.Errorf("rebuild into %s: %w", to, err)
+	}
+	if made.ResumedAt > 0 {
+		a.Remark(fmt.Sprintf("resumed an interrupted rebuild at offset %d", made.ResumedAt))
+	}
+	if made.Timers > 0 {
+		a.Remark(fmt.Sprintf("timers that wait in the rebuilt files: %d", made.Timers))
+	}
+	if o.Topic != "" && made.Queues == 0 {
+		a.Remark("no queue was rebuilt, because no record matches; check --topic and --queue")
+	}
+	return a.Table(cli.Right("RECORDS", 10), cli.Right("QUEUES", 8), cli.Right("UNITS", 10), cli.Right("INDEX FILES", 11), cli.Right("KEYS", 10),
+		cli.Right("STATES", 8), cli.Right("REDO UNITS", 10)).
+		Row(made, made.Records, made.Queues, made.Units, made.IndexFiles, made.Keys, made.States, made.RedoUnits)
+}
+
+// giveEntries gives the content of a folder to an account. The folder itself may be somebody else's.
+func giveEntries(account owner.Account, dir string) error {
+	entries, err := volume.List(os.ReadDir, dir)
+	for _, e := range entries {
+		err = errors.Join(err, account.GiveTree(dir, e.Name()))
+	}
+	return err
+}
+
+// partFlags adds the flags that bound a rebuild.
+func partFlags(cmd *cobra.Command, p *inspect.RebuiltPart) *int32 {
+	f := cmd.Flags()
+	f.Int64Var(&p.From, "from", 0, "rebuild only the queue units of records from this physical offset on")
+	f.Int64Var(&p.To, "until", 0, "rebuild only the queue units of records before this physical offset (0: to the end)")
+	f.StringVar(&p.Topic, "topic", "", "rebuild only the queues of this topic")
+	return f.Int32("queue", -1, "with --topic: this queue only")
+}

@@ -1,0 +1,59 @@
+package fix
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+)
+
+func swapVerb(a *cli.App) *cobra.Command {
+	var from string
+	var dry bool
+	var logDirs []string
+	cmd := &cobra.Command{
+		Use:   "swap DIR --from NEW",
+		Short: "Replace files of a store with rebuilt ones, with a journal for undoing it",
+		Long: `Replace files of DIR with those that rebuild wrote to NEW. NEW is only read, and DIR must not be in use.
+The old files move to a journal, lost+found/repair.<number>; "storectl repair DIR --undo" restores them.
+A rebuild of one topic, queue or log range replaces only that part. An interrupted rebuild is refused.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if same, err := sameFolder(args[0], from); err != nil {
+				return err
+			} else if same {
+				return fmt.Errorf("--from %s is DIR itself; want the directory that rebuild --to made", from)
+			}
+			made, err := mappedfile.OpenDir(from, &mappedfile.DirOptions{ReadOnly: true})
+			if err != nil {
+				return err
+			}
+			return repairing(cmd.Context(), a, args[0], logDirs, dry, func(r *repair.Repair) (*repair.Journal, error) {
+				return r.Swap(cmd.Context(), made)
+			})
+		},
+	}
+	flags.AddLogDirs(cmd, &logDirs)
+	cmd.Flags().StringVar(&from, "from", "", "directory that rebuild made")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "print the steps and change nothing")
+	_ = cmd.MarkFlagRequired("from")
+	return cmd
+}
+
+// sameFolder reports whether two paths name the same folder.
+func sameFolder(one, other string) (bool, error) {
+	a, err := os.Stat(one)
+	if err != nil {
+		return false, err
+	}
+	b, err := os.Stat(other)
+	if err != nil {
+		return false, err
+	}
+	return os.SameFile(a, b), nil
+}

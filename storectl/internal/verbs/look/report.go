@@ -1,0 +1,61 @@
+package look
+
+import (
+	"bufio"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/report"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+func reportVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	var to string
+	cmd := &cobra.Command{
+		Use:   "report DIR -o PAGE.html",
+		Short: "Write an HTML report about a store",
+		Long: `Write a self-contained HTML page about a store: findings, segments, topics, hours, holes, consumer
+lag, index usage and open transactions. The page contains the names of topics, groups and files, but
+no message bodies. The exit status is the same as for check.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
+				data, err := report.Collect(cmd.Context(), d, filepath.ToSlash(args[0]))
+				if err != nil {
+					return err
+				}
+				if len(data.Findings) > 0 {
+					a.Raise(cli.StatusFindings)
+				}
+				for _, text := range data.Errors {
+					a.Trouble(errors.New(text))
+				}
+				return writePage(a, to, data)
+			})
+		},
+	}
+	r.AddTo(cmd)
+	cmd.Flags().StringVarP(&to, "output", "o", "", "file to write, or - for standard output")
+	_ = cmd.MarkFlagRequired("output")
+	return cmd
+}
+
+// writePage writes a page to a file.
+func writePage(a *cli.App, to string, data *report.Data) (err error) {
+	if to == "-" {
+		return report.Write(a.Out, data)
+	}
+	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o640)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	w := bufio.NewWriter(f)
+	return errors.Join(report.Write(w, data), w.Flush())
+}

@@ -1,0 +1,66 @@
+package look
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/report"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+func serveVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	var addr string
+	var bodies flags.Decoding
+	cmd := &cobra.Command{
+		Use:   "serve DIR",
+		Short: "Browse a store in a web browser",
+		Long: `Serve a message browser on a loopback address until Ctrl-C. Search by key, id, text or an expression
+as for --where, and follow a message to its consumers. Other pages show topics, groups with their lag,
+pending messages, the store's report, queues and annotated bytes. Every view has its own address.
+serve changes nothing and can run beside a broker.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
+				s, err := report.NewServer(d, filepath.ToSlash(args[0]))
+				if err != nil {
+					return err
+				}
+				if err := s.DecodeBodies(report.BodyOptions(bodies.Options)); err != nil {
+					return err
+				}
+				return serveHTTP(cmd.Context(), a, s.HTTPServer(), addr)
+			})
+		},
+	}
+	r.AddTo(cmd)
+	bodies.AddTo(cmd)
+	cmd.Flags().StringVar(&addr, "listen", "127.0.0.1:8810", "loopback address to listen on (port 0: any free port)")
+	return cmd
+}
+
+// serveHTTP serves HTTP until ctx ends.
+func serveHTTP(ctx context.Context, a *cli.App, s *http.Server, addr string) error {
+	l, err := report.Listen(ctx, addr)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.Out, "http://%s/\n", l.Addr())
+	if err := a.Out.Flush(); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
+	defer stop()
+	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,198 @@
+package look
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/beyond"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+// statFlags adds the flags that stat and top share.
+func statFlags(cmd *cobra.Command, o *inspect.StatOptions) {
+	var topics flags.Several[string]
+	cmd.PreRun = func(*cobra.Command, []string) { flags.RequireOneOf(&o.Filter, topics, flags.OfTopic) }
+	flags.AddSeveral(cmd, &topics, "topic", "only records of this topic")
+	flags.AddTimeRange(cmd, &o.Filter)
+}
+
+// readStat reads the store.
+func readStat(a *cli.App, cmd *cobra.Command, d *inspect.Dir, o inspect.StatOptions) (*inspect.Stat, error) {
+	bar := a.Progress()
+	o.Progress = bar.Update
+	s, err := d.Stat(cmd.Context(), o, func(f inspect.Finding) {
+		bar.Clear()
+		a.Finding(f)
+	})
+	bar.Clear()
+	return s, err
+}
+
+func statVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	var o inspect.StatOptions
+	cmd := &cobra.Command{
+		Use:   "stat DIR",
+		Short: "Show what uses the space in a store",
+		Long: `Show what uses the space in the log, the queues and the index. Also show the largest topics, tags
+and hours, and the groups with the most lag. "storectl top" lists each of these in full. stat reads
+the whole log once.
+
+Blanks pad the ends of segments. Slack is the unused space after the last record. Zeros and damaged
+bytes are ranges between records. Lag is based on the groups' stored offsets.
+
+Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of the whole queue.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
+				s, err := readStat(a, cmd, d, o)
+				if err != nil {
+					return err
+				}
+				if a.JSON {
+					return a.Line(s)
+				}
+				return statText(a, s)
+			})
+		},
+	}
+	r.AddTo(cmd)
+	statFlags(cmd, &o)
+	return cmd
+}
+
+// statTop is the number of rows in each table of stat.
+const statTop = 5
+
+func statText(a *cli.App, s *inspect.Stat) error {
+	l, q := s.Log, s.Queues
+	stopped := "stopped cleanly"
+	if !s.Clean {
+		stopped = "not stopped cleanly, or running; looked at " + cli.Clock(s.At)
+	}
+	a.Labeled("store", "line %s, %s", s.Line, stopped)
+	a.Labeled("commit log", "%d files, %d bytes, offsets %d to %d; %d records counted", l.Files, l.Bytes, l.Start, l.End, s.Records-s.Archived.Records)
+	a.Labeled("", "%d bytes records, %d blanks, %d slack, %d zeros, %d damaged, %d missing between files", l.Records, l.Blanks, l.Slack, l.Zeros, l.Damaged, l.Missing)
+	if l.Removed > 0 {
+		a.Labeled("", "%d bytes of the records are trimmed or deleted; the tables of space include them", l.Removed)
+	}
+	a.Labeled("queues", "%d queues, %d files, %d bytes; %d units, %d fillers, %d bytes slack, %d holes", q.Queues, q.Files, q.Bytes, q.Units, q.Fillers, q.Slack, q.Holes)
+	for _, x := range s.Index {
+		a.Labeled("index", "%s: %d of %d keys (%.0f%%), %d of %d slots, longest chain %d", x.File, x.Keys, x.Room, 100*x.Fill, x.UsedSlots, x.Slots, x.LongestChain)
+	}
+	if err := archivesText(a, &s.Archived); err != nil {
+		return err
+	}
+	for _, part := range []struct {
+		head   string
+		shares []inspect.Share
+	}{{"TOPIC", s.Topics}, {"TAG", s.Tags}, {"HOUR", bySize(s.Hours)}, {"BODY BYTES", s.Sizes}} {
+		fmt.Fprintln(a.Out)
+		if err := printShares(a, part.head, part.shares, statTop, s.RecordBytes()); err != nil {
+			return err
+		}
+	}
+	if len(s.Lags) > 0 {
+		fmt.Fprintln(a.Out)
+		return printLags(a, s.Lags, statTop)
+	}
+	return nil
+}
+
+// archivesText prints the totals of the compaction logs and of tiered storage, and their largest queues.
+func archivesText(a *cli.App, s *inspect.Archived) error {
+	if len(s.Queues) == 0 {
+		return nil
+	}
+	for _, kind := range []string{beyond.Compaction, beyond.Tiered} {
+		var sum inspect.ArchiveUse
+		queues := 0
+		for _, q := range s.Queues {
+			if q.Kind == kind {
+				queues, sum.Files, sum.Bytes, sum.Records = queues+1, sum.Files+q.Files, sum.Bytes+q.Bytes, sum.Records+q.Records
+			}
+		}
+		if queues > 0 {
+			a.Labeled(kind, "%d queues, %d files, %d bytes; %d records", queues, sum.Files, sum.Bytes, sum.Records)
+		}
+	}
+	if s.IndexFiles > 0 {
+		a.Labeled("", "%d index files, %d bytes", s.IndexFiles, s.IndexBytes)
+	}
+	a.Labeled("", "%d records with %d bytes are not in the commit log; the tables include them", s.Records, s.Bytes)
+	fmt.Fprintln(a.Out)
+	return archiveTable(a, s.Queues, statTop)
+}
+
+// archiveTable prints the n largest archives, or all if n is 0.
+func archiveTable(a *cli.App, queues []inspect.ArchiveUse, n int) error {
+	t := a.Table(cli.Left("ARCHIVE", 10), cli.Left("TOPIC", 25), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10), cli.Right("BYTES", 14), cli.Right("MIN", 10), cli.Right("MAX", 10))
+	for q := range firstRows(a, slices.SortedStableFunc(slices.Values(queues), func(x, y inspect.ArchiveUse) int { return cmp.Compare(y.Bytes, x.Bytes) }), n) {
+		if err := t.Row(q, q.Kind, q.Topic, q.QueueID, q.Records, q.Bytes, q.MinOffset, q.MaxOffset); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bySize orders shares by bytes, the largest first.
+func bySize(shares []inspect.Share) []inspect.Share {
+	sorted := slices.Clone(shares)
+	slices.SortStableFunc(sorted, func(x, y inspect.Share) int { return cmp.Compare(y.Bytes, x.Bytes) })
+	return sorted
+}
+
+// keyShare is a share whose name is a user's key, and never an escaped topic.
+type keyShare inspect.Share
+
+// ExactBytes implements [cli.UserData].
+func (keyShare) ExactBytes() string { return "" }
+
+// printShares prints the first n shares, or all if n is 0.
+func printShares(a *cli.App, head string, shares []inspect.Share, n int, all int64) error {
+	t := a.Table(cli.Left(head, 36), cli.Right("RECORDS", 10), cli.Right("BYTES", 14), cli.Right("BODIES", 14), cli.Right("%", 5))
+	for s := range firstRows(a, shares, n) {
+		var row any = s
+		if head == "KEY" {
+			row = keyShare(s)
+		}
+		part := fmt.Sprintf("%.1f", 100*float64(s.Bytes)/float64(max(all, 1)))
+		if err := t.Row(row, s.Name, s.Records, s.Bytes, s.BodyBytes, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printLags prints the first n lags, or all if n is 0.
+func printLags(a *cli.App, lags []inspect.GroupLag, n int) error {
+	t := a.Table(cli.Left("GROUP", 28), cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("OFFSET", 10), cli.Right("END", 10), cli.Right("LAG", 10))
+	for l := range firstRows(a, lags, n) {
+		if err := t.Row(l, l.Group, l.Topic, l.QueueID, l.Offset, l.End, l.Lag); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// firstRows yields the first n rows, and then prints how many it has left out. It yields all unless n is positive.
+func firstRows[T any](a *cli.App, rows []T, n int) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for i, row := range rows {
+			if i == n && n > 0 {
+				fmt.Fprintf(a.Out, "and %d more\n", len(rows)-n)
+				return
+			}
+			if !yield(row) {
+				return
+			}
+		}
+	}
+}

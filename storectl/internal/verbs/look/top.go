@@ -1,0 +1,95 @@
+package look
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+func topVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	var o inspect.StatOptions
+	var c flags.Where
+	var by string
+	var n int
+	sorts := []string{"topic", "queue", "hour", "size", "tag", "producer", "key", "lag", "index", "archive"}
+	cmd := &cobra.Command{
+		Use:   "top DIR [--by topic|queue|hour|size|tag|producer|key|lag|index|archive]",
+		Short: "Rank topics, queues, hours, tags, producers or keys by the space they use",
+		Long: `Rank topics, queues, hours, body sizes, tags, producers or keys by the space they use. --by lag ranks
+consumer groups by lag, and --by index shows how full the index files are. --by archive lists the queues
+of compaction logs and tiered storage. top reads the whole log and those archives once.
+
+A producer is the sender's address without its port. A message counts for each of its keys. Among more
+than 65536 keys, top keeps the largest, and says how many bytes their figures may lack.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !slices.Contains(sorts, by) {
+				return fmt.Errorf("--by %s: must be one of %s", by, strings.Join(sorts, ", "))
+			}
+			if c.Given && (by == "lag" || by == "index" || by == "archive") {
+				return fmt.Errorf("--where selects messages, and --by %s does not count messages: leave one out", by)
+			}
+			if err := c.Prepare(&o.Filter); err != nil {
+				return err
+			}
+			o.LogOnly, o.Producers, o.Keys = by != "index", by == "producer", by == "key"
+			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
+				s, err := readStat(a, cmd, d, o)
+				if err != nil {
+					return err
+				}
+				return topText(a, s, by, n)
+			})
+		},
+	}
+	r.AddTo(cmd)
+	statFlags(cmd, &o)
+	c.AddTo(cmd)
+	cmd.Flags().StringVar(&by, "by", "topic", strings.Join(sorts, ", "))
+	cmd.Flags().IntVarP(&n, "number", "n", 20, "number of rows (0: all)")
+	return cmd
+}
+
+func topText(a *cli.App, s *inspect.Stat, by string, n int) error {
+	if a.JSON {
+		n = 0
+	}
+	if s.Uncounted > 0 {
+		a.Remark(fmt.Sprintf("too many %ss to count all: a row may lack up to %d bytes, and a %[1]s with less may be left out", by, s.Uncounted))
+	}
+	switch by {
+	case "topic":
+		return printShares(a, "TOPIC", s.Topics, n, s.RecordBytes())
+	case "queue":
+		return printShares(a, "QUEUE", s.ByQueue, n, s.RecordBytes())
+	case "hour":
+		return printShares(a, "HOUR", bySize(s.Hours), n, s.RecordBytes())
+	case "size":
+		return printShares(a, "BODY BYTES", bySize(s.Sizes), n, s.RecordBytes())
+	case "tag":
+		return printShares(a, "TAG", s.Tags, n, s.RecordBytes())
+	case "producer":
+		return printShares(a, "PRODUCER", s.Producers, n, s.RecordBytes())
+	case "key":
+		return printShares(a, "KEY", s.Keys, n, s.RecordBytes())
+	case "archive":
+		return archiveTable(a, s.Archived.Queues, n)
+	case "lag":
+		return printLags(a, s.Lags, n)
+	}
+	t := a.Table(cli.Left("FILE", 26), cli.Right("KEYS", 10), cli.Right("ROOM", 10), cli.Right("FILL %", 6), cli.Right("SLOTS", 10), cli.Right("USED", 10), cli.Right("CHAIN", 6))
+	for _, x := range s.Index {
+		if err := t.Row(x, x.File, x.Keys, x.Room, fmt.Sprintf("%.1f", 100*x.Fill), x.Slots, x.UsedSlots, x.LongestChain); err != nil {
+			return err
+		}
+	}
+	return nil
+}

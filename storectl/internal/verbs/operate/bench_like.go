@@ -1,0 +1,129 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/workload"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+// trafficFlags choose the traffic of a benchmark.
+type trafficFlags struct {
+	like, save string
+	reading    stores.Reading
+	options    *bench.Options
+}
+
+// withWorkload adds the workload flags to the bench command, and prepares o.Workload before the command runs.
+func withWorkload(a *cli.App, cmd *cobra.Command, o *bench.Options) *cobra.Command {
+	f, measure := &trafficFlags{options: o}, cmd.RunE
+	cmd.Flags().StringVar(&f.like, "like", "", "imitate the traffic of this store; it is only read, and no content is taken")
+	cmd.Flags().StringVar(&o.Workload, "workload", "", "take the traffic from this workload file")
+	cmd.Flags().StringVar(&f.save, "save-workload", "", "write the workload to this new file for editing, and measure nothing")
+	cmd.Flags().StringSliceVar(&f.reading.LogDirs, "commitlog", nil, "commit log directories outside the store of --like, separated by commas")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := f.validate(cmd, args[0]); err != nil {
+			return err
+		}
+		if f.like == "" && f.save == "" && o.Workload == "" {
+			return measure(cmd, args)
+		}
+		return runWorkload(cmd.Context(), a, f, args[0], func() error { return measure(cmd, args) })
+	}
+	return cmd
+}
+
+func (f *trafficFlags) validate(cmd *cobra.Command, dir string) error {
+	for _, name := range []string{"like", "workload", "save-workload"} {
+		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
+			return fmt.Errorf("--%s is empty: give a path", name)
+		}
+	}
+	storeDirs := append([]string{f.like, filepath.Join(f.like, "commitlog")}, f.reading.LogDirs...)
+	switch _, err := os.Lstat(f.save); {
+	case err == nil:
+		return fmt.Errorf("--save-workload: %s exists: remove it or choose another name", f.save)
+	case f.like != "" && f.options.Workload != "":
+		return errors.New("--like and --workload both describe the traffic: give only one")
+	case f.like == "" && len(f.reading.LogDirs) > 0:
+		return errors.New("--commitlog names the log of the store to imitate: add --like STORE")
+	case f.like != "" && f.save == "" && slices.ContainsFunc(storeDirs, func(root string) bool { return liesIn(dir, root) }):
+		return fmt.Errorf("the benchmark writes to %s, which is in the store of --like: name another directory on that disk", dir)
+	}
+	return nil
+}
+
+// liesIn reports whether an existing directory is root or lies below it.
+func liesIn(dir, root string) bool {
+	paths := []string{root, dir}
+	for i, path := range paths {
+		absolute, err := filepath.Abs(path)
+		if err == nil {
+			paths[i], err = filepath.EvalSymlinks(absolute)
+		}
+		if err != nil {
+			return false
+		}
+	}
+	return jobdir.IsBelow(paths[1], paths[0])
+}
+
+// runWorkload saves the workload, or measures with it.
+func runWorkload(ctx context.Context, a *cli.App, f *trafficFlags, dir string, measure func() error) (err error) {
+	p, notes, err := readWorkload(ctx, a, f)
+	if err != nil {
+		return err
+	}
+	for _, note := range append(notes, p.String()) {
+		if a.JSON {
+			a.Note(map[string]string{"workload": note})
+		} else {
+			fmt.Fprintln(a.Err, "workload:", note)
+		}
+	}
+	if f.save != "" {
+		return p.Save(f.save)
+	}
+	if err := errors.Join(p.Fits(f.options.SegmentSize), stores.CheckUnused(a, dir, nil)); err != nil {
+		return err
+	}
+	// The cases read a copy, because the user's file may be a pipe or may be edited during the run.
+	scratch, err := os.MkdirTemp(dir, "storectl-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	f.options.Workload = filepath.Join(scratch, "workload")
+	if err := p.Save(f.options.Workload); err != nil {
+		return err
+	}
+	return measure()
+}
+
+func readWorkload(ctx context.Context, a *cli.App, f *trafficFlags) (p *workload.Profile, notes []string, err error) {
+	if f.like == "" {
+		p, err = workload.Load(f.options.Workload)
+		return p, nil, err
+	}
+	err = stores.WithDir(a, &f.reading, f.like, func(d *inspect.Dir) (err error) {
+		if missing, ok := d.MissingLog(ctx); ok {
+			return fmt.Errorf("--like %s: %s", f.like, missing.Text)
+		}
+		if p, notes, err = workload.Sample(ctx, d); err != nil {
+			return fmt.Errorf("--like %s: %w", f.like, err)
+		}
+		return nil
+	})
+	return p, notes, err
+}

@@ -1,0 +1,211 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"runtime"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/settings"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+type brokerFlags struct {
+	serverFlags
+	trust               flags.Trust
+	advertise           string
+	port                int
+	name, namesrv       string
+	dir, dialect        string
+	delayLevels         string
+	logDirs             []string
+	tiered              string
+	peers               flags.Peers
+	protection          broker.Protection
+	self                string
+	election, startTime time.Duration
+}
+
+func brokerVerb(a *cli.App) *cobra.Command {
+	var f brokerFlags
+	cmd := &cobra.Command{
+		Use:   "broker",
+		Short: "Run a broker on a store directory",
+		Long: `Run a broker for RocketMQ clients on a store directory.
+
+Settings use RocketMQ's property names. Later sources override earlier ones: the defaults,
+NAMESRV_ADDR, ROCKETMQ_HOME, -D options in JAVA_OPT and JAVA_OPT_EXT, --config, --tls-config,
+--set, the other flags. A setting that promises what this broker does not do stops the start.
+
+The default address is 127.0.0.1:10911.
+With --bind 0.0.0.0, also give the address that clients connect to (--advertise, brokerIP1).
+Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
+
+With --peers, three or five brokers of one name keep the same log and elect a leader, which alone
+serves clients. A send succeeds once most of them have it on disk. Give each the same --name and
+--peers. They talk to each other on their port plus 3. See also "storectl help members".
+--ha-secret-file (haSecretFile) or --ha-tls-dir (haTLSDir) protects that port and the HA port.
+
+On SIGTERM, SIGINT or SIGHUP the broker unregisters, finishes pending requests, closes the store and
+exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
+until recovery is complete, and for a member that lags, is stuck, or lacks a leader or voters.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runBroker(a, cmd, &f) },
+	}
+	f.flags(cmd)
+	set := cmd.Flags()
+	set.Var(&f.trust, "tls-trust", "use TLS with the name servers, and trust this PEM file")
+	set.StringVar(&f.dir, "store", "", "the store directory (storePathRootDir)")
+	flags.AddLogDirs(cmd, &f.logDirs)
+	set.StringVar(&f.tiered, "tiered", "", "also serve the tiered storage in this folder (tieredStoreFilePath)")
+	set.StringVar(&f.dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: the store's dialect, or 4.9 for a new store)")
+	set.StringVar(&f.delayLevels, "delay-levels", "", "the delays of new delayed messages (messageDelayLevel; default: the store's current levels)")
+	set.StringVar(&f.name, "name", "", "the broker's name (default: the host name)")
+	set.StringVarP(&f.namesrv, "namesrv", "n", "", "register with these name servers, HOST:PORT;…")
+	set.IntVar(&f.port, "port", 0, "listen on this port, 0: any (default 10911)")
+	set.StringVar(&f.advertise, "advertise", "", "the IP address or host name that clients connect to (default: --bind)")
+	set.Var(&f.peers, "peers", "replicate among these brokers, including this one: HOST:PORT,…")
+	set.StringVar(&f.self, "self", "", "this broker's entry in --peers (default: found by address and port)")
+	set.DurationVar(&f.election, "election-timeout", 0, "with --peers: replace a leader that is silent for this long (default 750ms)")
+	flags.AddProtection(cmd, &f.protection)
+	set.DurationVar(&f.startTime, "start-time", time.Hour, "time limit for recovering the store; with --peers, for its own DNS name to appear")
+	return cmd
+}
+
+func runBroker(a *cli.App, cmd *cobra.Command, f *brokerFlags) error {
+	o, log, err := loadServerOptions(a, cmd, &f.serverFlags, f.options)
+	if err != nil || f.print {
+		return err
+	}
+	if o.Dir == "" {
+		return errors.New("no store directory is named: want --store DIR, or storePathRootDir in the file of --config")
+	}
+	checkStore := stores.CheckUnused
+	if len(o.Peers) > 0 {
+		checkStore = stores.CheckNoWriter
+	}
+	if err := checkStore(a, o.Dir, &o.Store); err != nil {
+		return err
+	}
+	o.Logger = log
+	room := headroom(os.Getenv)
+	defer runtime.KeepAlive(room)
+	ctx, stop := cli.UntilSignal(cmd.Context())
+	defer stop()
+	return serveBroker(ctx, a, o, f, log)
+}
+
+// headroom returns a ballast that is never touched, and so uses no physical memory. Without it, the broker's small
+// heap is collected every few megabytes, and each collection shrinks the stacks of idle workers. headroom returns nil
+// if the environment tunes the collector.
+func headroom(getenv func(name string) string) []byte {
+	if getenv("GOGC") != "" || getenv("GOMEMLIMIT") != "" {
+		return nil
+	}
+	return make([]byte, 32<<20)
+}
+
+// options gathers the settings from all sources.
+func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Options, error) {
+	var pairs []string
+	if f.namesrv != "" {
+		pairs = append(pairs, "namesrvAddr="+f.namesrv)
+	}
+	if f.trust.File != "" {
+		pairs = append(pairs, "useTLS=true", "tls.client.trustCertPath="+f.trust.File)
+	}
+	o := &broker.Options{ConfigFile: f.config, VIP: true, HA: true}
+	if err := settings.Broker().Load(f.sources(pairs...), o.SetProperties, log); err != nil {
+		return nil, err
+	}
+	if len(f.peers) > 0 {
+		o.Peers = f.peers
+	}
+	o.Self, o.ElectionTimeout = cmp.Or(f.self, o.Self), cmp.Or(f.election, o.ElectionTimeout)
+	if len(o.Peers) == 0 && (o.Self != "" || o.ElectionTimeout != 0) {
+		return nil, errors.New("--self and --election-timeout go with --peers")
+	}
+	o.HAProtection = cmp.Or(f.protection, o.HAProtection)
+	o.Dir = cmp.Or(f.dir, o.Dir)
+	if len(f.logDirs) > 0 {
+		o.Store.LogDirs = f.logDirs
+	}
+	o.Store.TieredDir = cmp.Or(f.tiered, o.Store.TieredDir)
+	o.Store.Dialect = cmp.Or(f.dialect, o.Store.Dialect)
+	o.Store.DelayLevels = cmp.Or(f.delayLevels, o.Store.DelayLevels)
+	o.Name = cmp.Or(f.name, o.Name)
+	o.BindAddress = cmp.Or(f.bind, o.BindAddress)
+	o.AdvertisedIP = cmp.Or(f.advertise, o.AdvertisedIP)
+	if cmd.Flags().Changed("port") {
+		o.Port = cmp.Or(f.port, -1)
+	}
+	return o, nil
+}
+
+// serveBroker runs the broker until ctx ends, and then stops it within the grace period.
+func serveBroker(ctx context.Context, a *cli.App, o *broker.Options, f *brokerFlags, log *slog.Logger) error {
+	collector := &metrics.Broker{}
+	probes, err := metrics.Serve(ctx, f.http, collector, a.DroppedLines)
+	if err != nil {
+		return err
+	}
+	starting, cancel := context.WithTimeout(ctx, f.startTime)
+	b, err := startBrokerService(starting, o, collector)
+	cancel()
+	if err != nil {
+		return errors.Join(unlessStopped(ctx, err), probes.Stop(context.WithoutCancel(ctx)))
+	}
+	if err := cli.Announce(a, "broker", b.Addr(), probes.Addr); err != nil {
+		return errors.Join(err, b.Shutdown(ctx), probes.Stop(ctx))
+	}
+	var failure error
+	select {
+	case <-ctx.Done():
+		log.Info("asked to stop", "cause", context.Cause(ctx))
+	case <-b.Done():
+		failure = b.Err()
+	}
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.grace)
+	defer cancel()
+	err = b.Shutdown(grace)
+	if errors.Is(err, context.DeadlineExceeded) {
+		log.Warn("requests aborted after the grace period", "err", err)
+		err = nil
+	}
+	return errors.Join(cmp.Or(failure, err), probes.Stop(context.WithoutCancel(ctx)))
+}
+
+// brokerService is a single broker or a member of a replicated one. Done and Err report that it stopped by itself.
+type brokerService interface {
+	Addr() string
+	Done() <-chan struct{}
+	Err() error
+	Shutdown(ctx context.Context) error
+}
+
+// singleBroker is a broker without peers. It never stops by itself.
+type singleBroker struct{ *broker.Broker }
+
+func (singleBroker) Done() <-chan struct{} { return nil }
+
+func (singleBroker) Err() error { return nil }
+
+func startBrokerService(ctx context.Context, o *broker.Options, collector *metrics.Broker) (brokerService, error) {
+	if len(o.Peers) > 0 {
+		m, err := broker.StartMember(ctx, o)
+		collector.SetMember(m)
+		return m, err
+	}
+	b, err := broker.Start(ctx, o)
+	collector.SetBroker(b)
+	return singleBroker{b}, err
+}

@@ -1,0 +1,181 @@
+package take
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/transfer"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+var (
+	errExportBody   = errors.New("--body must be stored, plain or redacted")
+	errExportFormat = errors.New("--format must be lines, raw, csv or body")
+)
+
+func exportVerb(a *cli.App) *cobra.Command {
+	var r stores.Reading
+	s := records.Selection{MessagesOnly: true}
+	var body, format string
+	var removed bool
+	cmd := &cobra.Command{
+		Use:   "export DIR",
+		Short: "Write records in a lossless format that import reads",
+		Long: `Write the records of the commit log as JSON lines for "storectl import". Each line holds the whole
+record in base64. It also shows the topic, queue, offsets, store time, tags and keys as plain
+fields. --format raw writes only the records' bytes. Damaged records are skipped and reported as
+findings. Of an atomic batch, only the messages are written, and none if it is unfinished.
+The line of a delivered or cancelled timer has "timer":"finished", so that import leaves it out.
+
+Messages that only a compaction log or tiered storage has come first, with "physicalOffset":-1.
+
+Trimmed messages and those of deleted topics are left out, unless you add --removed. Values and
+removals travel as records of the topic rmq_sys_CATALOG.
+
+--body plain decompresses bodies. --body redacted replaces each body with "redacted: SIZE bytes,
+xxh64 HASH", except for the broker's own marks that end transactions. Both update the lengths and
+CRCs and keep the properties.
+
+--format csv and --format body decode the bodies for people and other tools. import cannot read them.
+
+To resume after an interruption, pass the same --cursor FILE each time. Alternatively, set --from to
+the last line's physicalOffset plus 1.`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := s.Prepare(); err != nil {
+				return err
+			}
+			if format != "lines" && format != "raw" && !records.ListsMessages(format) {
+				return errExportFormat
+			}
+			if body != "stored" && body != "plain" && body != "redacted" {
+				return errExportBody
+			}
+			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				began := time.Now()
+				x := exporting{app: a, dir: d, chosen: &s, body: body, format: format, withRemoved: removed}
+				defer stores.PrintReadTime(a, d, began)
+				if records.ListsMessages(format) {
+					return x.list(cmd.Context(), cmd.Flags().Changed("body"))
+				}
+				return x.run(cmd.Context())
+			})
+		},
+	}
+	r.AddTo(cmd)
+	s.AddTo(cmd)
+	cmd.Flags().StringVar(&body, "body", "stored", "form of the bodies: stored, plain (decompressed) or redacted (size and hash)")
+	cmd.Flags().StringVar(&format, "format", "lines", "lines (JSON) or raw (the records' bytes) for import; csv (for a spreadsheet) or body (the decoded bodies alone)")
+	cmd.Flags().BoolVar(&removed, "removed", false, "also write trimmed messages and those of deleted topics, while the log has them")
+	return cmd
+}
+
+// exporting is one run of export.
+type exporting struct {
+	app          *cli.App
+	dir          *inspect.Dir
+	chosen       *records.Selection
+	body, format string
+	withRemoved  bool
+}
+
+// run writes the records for import, and names what the export lacks.
+func (x *exporting) run(ctx context.Context) error {
+	a, s := x.app, x.chosen
+	e := transfer.NewExporter(x.dir, stores.Catalog(ctx, a, x.dir), exportWriter(a, x.body, x.format), transfer.ExportOptions{
+		Filter: s.Filter, Topics: s.Topics, Range: s.Range, Incremental: s.Cursor != "", WithRemoved: x.withRemoved, Timers: x.timerStates,
+	})
+	defer e.Close()
+	if err := e.Begin(ctx); err != nil {
+		return err
+	}
+	if err := s.Each(ctx, a, x.dir, func(r *inspect.LogRecord, _ inspect.Batch) error { return e.Write(ctx, r) }); err != nil {
+		return err
+	}
+	lacks := e.Omissions()
+	x.reportRemoved(lacks.Removed)
+	if len(lacks.Compacted) > 0 {
+		a.Remark("--format raw does not mark compacted topics, so import makes them ordinary: " + strings.Join(lacks.Compacted, ", "))
+	}
+	if keys := lacks.Values; len(keys) > 0 {
+		a.Remark(fmt.Sprintf(`values that were left out: %d, such as "%s" (they are the bodies in the topic %s)`, len(keys), keys[0], systopic.Catalog))
+	}
+	return nil
+}
+
+func (x *exporting) reportRemoved(n int64) {
+	if n > 0 {
+		x.app.Remark(fmt.Sprintf("trimmed or deleted messages that were left out: %d (--removed exports them)", n))
+	}
+}
+
+// list writes the messages as CSV or as bare bodies.
+func (x *exporting) list(ctx context.Context, hasBodyFlag bool) error {
+	form := ""
+	if hasBodyFlag {
+		form = strings.Replace(x.body, "stored", "text", 1)
+	}
+	p, err := x.chosen.NewPrinter(x.app, x.dir, x.format, form)
+	if err != nil {
+		return err
+	}
+	defer p.Warn()
+	var leftOut int64
+	defer func() { x.reportRemoved(leftOut) }()
+	return x.chosen.Each(ctx, x.app, x.dir, func(r *inspect.LogRecord, batch inspect.Batch) error {
+		if r.Damaged != "" {
+			return transfer.ErrLeftOut
+		}
+		if _, removed := p.Removals.RemovalOf(&r.Record); removed && !x.withRemoved {
+			leftOut++
+			return transfer.ErrLeftOut
+		}
+		return x.chosen.Print(r, batch)
+	})
+}
+
+// timerStates reads the log from a physical offset on, to tell the waiting timers from the finished ones.
+func (x *exporting) timerStates(ctx context.Context, from int64) (transfer.TimerStates, error) {
+	finished, err := x.dir.FinishedTimers(ctx, from)
+	if ctx.Err() != nil {
+		return nil, x.chosen.Cursor.Resumable(ctx.Err())
+	}
+	if err != nil {
+		x.app.Trouble(fmt.Errorf("finished timers are not marked, so an import may deliver them again: %w", err))
+	}
+	return func(r *commitlog.Record) transfer.TimerState {
+		switch {
+		case err != nil:
+			return ""
+		case finished(r):
+			return transfer.TimerFinished
+		}
+		return transfer.TimerWaiting
+	}, nil
+}
+
+// exportWriter returns a writer to standard output, in the format "lines" or "raw".
+func exportWriter(a *cli.App, body, format string) *transfer.Writer {
+	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
+	w := &transfer.Writer{Body: body, Warn: a.Missing, Line: func(l transfer.Line) error { return a.ASCIILine(exportLine{l}) }}
+	if format == "raw" {
+		w.Raw = a.Out
+	}
+	return w
+}
+
+// exportLine is a line of an export as a JSON row.
+type exportLine struct{ transfer.Line }
+
+// ExactBytes implements [cli.UserData].
+func (exportLine) ExactBytes() string { return `the field "record" keeps them for import` }

@@ -1,0 +1,136 @@
+package take
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/owner"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/transfer"
+	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/replica"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+// resolveFollowStop applies the remedy that the flags allow, or recommends one. It reports whether to follow again. Each
+// remedy applies once.
+func resolveFollowStop(ctx context.Context, a *cli.App, f *followFlags, cause error) (again bool, err error) {
+	diverged, _ := errors.AsType[*replica.DivergedError](cause)
+	switch behind := errors.Is(cause, replica.ErrBehind); {
+	case behind && f.startOver:
+		f.startOver = false
+		return true, moveCopyAside(a, f.Dir)
+	case behind:
+		a.Missing(fmt.Errorf("%w\nadd --start-over to keep this copy under another name and start a new one", cause))
+	case diverged == nil:
+		return false, cause
+	case diverged.Common == nil:
+		a.Missing(fmt.Errorf("%w\ncheck that %s is the right broker; to copy it, use an empty directory", cause, f.Master))
+	case f.cutBack == "":
+		a.Missing(fmt.Errorf("%w\nthey may be messages that the master lost; add --cut-back FILE to export them, cut them off and continue", cause))
+	default:
+		file := f.cutBack
+		f.cutBack = ""
+		a.Remark(cause.Error())
+		return true, CutCopyBack(ctx, a, f.Dir, file, diverged.Common.PhysicalOffset+int64(diverged.Common.Size))
+	}
+	return false, nil
+}
+
+func moveCopyAside(a *cli.App, dir string) error {
+	dir = filepath.Clean(dir)
+	account := owner.OfStore(dir)
+	if err := os.Rename(dir, dir+".old"); err != nil { // it never replaces a directory
+		return fmt.Errorf("%w; move the copy away yourself, or use an empty directory", err)
+	}
+	a.Remark("the old copy is now " + dir + ".old")
+	return jobdir.MakeStoreDir(account, dir)
+}
+
+// CutCopyBack exports the records from a physical offset on, and then cuts them off. That is journaled, unless a topic is compacted.
+func CutCopyBack(ctx context.Context, a *cli.App, dir, file string, at int64) error {
+	s, err := stores.Open(ctx, a, dir, &rocketstore.Options{HoldDelayed: true})
+	if err != nil {
+		return err
+	}
+	err = exportTail(a, s, file, owner.OfStore(dir), at)
+	compacted := len(compactor.Of(s).Topics()) > 0
+	if err == nil && compacted { // a repair would keep their copies of the tail
+		err = truncateCopy(ctx, a, s, file, at)
+	} else if err == nil {
+		err = lowerOffsetsToCut(s, at)
+	}
+	if err := errors.Join(err, s.Close(context.WithoutCancel(ctx))); err != nil || compacted {
+		return err
+	}
+	return stores.Repair(a, dir, &rocketstore.Options{}, false, func(r *repair.Repair) error {
+		_, err := r.Cut(ctx, at)
+		if err == nil {
+			a.Remark(fmt.Sprintf(cutRemark, at, file))
+		}
+		return stores.WithRepairAdvice(err)
+	})
+}
+
+const cutRemark = "cut the copy back to offset %d; its tail is in %s"
+
+func truncateCopy(ctx context.Context, a *cli.App, s *rocketstore.Store, file string, at int64) error {
+	if err := s.Truncate(ctx, at); err != nil {
+		return fmt.Errorf("%w\nthe tail is in %s; begin a new copy from `storectl snapshot` of the master", err, file)
+	}
+	a.Remark(fmt.Sprintf(cutRemark, at, file))
+	return nil
+}
+
+// exportTail writes the records from a physical offset on to a new file, in the format of export.
+func exportTail(a *cli.App, s *rocketstore.Store, file string, account owner.Account, from int64) (err error) {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return fmt.Errorf("--cut-back: %w", err)
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	to := cli.New(f, a.Err)
+	w := exportWriter(to, "stored", "lines")
+	for r, err := range s.Records(from) {
+		if err != nil {
+			return err
+		}
+		if err := w.Write(&inspect.LogRecord{Record: *r}, transfer.Marks{}); err != nil {
+			return err
+		}
+	}
+	return errors.Join(to.Out.Flush(), account.Give(f), f.Sync())
+}
+
+// lowerOffsetsToCut moves each group back to the first message that a cut will remove, because the master reuses those
+// queue offsets. The store lowers the delay progress itself when it opens, and the repair handles the notes of batches.
+func lowerOffsetsToCut(s *rocketstore.Store, at int64) error {
+	type queue struct {
+		topic string
+		id    int32
+	}
+	firstCut := map[queue]int64{}
+	for r, err := range s.Records(at) {
+		if err != nil {
+			return err
+		}
+		q := queue{string(r.Topic), r.QueueID}
+		if _, seen := firstCut[q]; !seen && r.SysFlag.Queued() {
+			firstCut[q] = r.QueueOffset
+		}
+	}
+	for _, p := range s.ConsumerOffsets() {
+		if end, ok := firstCut[queue{p.Topic, p.QueueID}]; ok && p.Offset > end && p.Group != systopic.BatchGroup {
+			s.SetConsumerOffset(p.Topic, p.Group, p.QueueID, end)
+		}
+	}
+	return nil
+}

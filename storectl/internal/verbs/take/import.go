@@ -1,0 +1,200 @@
+package take
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/transfer"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+const importHelp = `Import the output of "storectl export" from FILE or standard input. It may be JSON lines, a JSON
+array or raw records, in UTF-8 or UTF-16, compressed with gzip or zstd. A message may have up to 64
+MiB. You may edit topic, queueId, tags and keys in a line; "" removes tags or keys.
+
+Parts may be joined in any order and may overlap. import first checks and sorts the whole input in a
+temporary file of about the same size. That file is in DIR, or with --namesrv in TMPDIR.
+
+With DIR, import creates a new store. Records keep their content and store time, but get new
+physical offsets. A message keeps its queue offset, unless it was moved to another queue, the offset
+is taken, or a large gap precedes it. The store appears only when it is complete. The same command
+with the same input resumes an interrupted import. A topic whose lines have "compacted":true becomes
+compacted.
+
+With --namesrv, import sends the messages to brokers, in order within each queue. A message keeps
+its topic, queue id, properties, flag, born time and body. If it has no unique key, its old message
+id becomes one. The broker assigns new offsets, hosts and store time, and resets the retry count
+outside %RETRY% topics. Properties of a completed delay or transaction are removed.
+
+A waiting timer keeps its delivery time, and a finished one is left out. RocketMQ 3 and 4 have no
+timers and deliver such a message at once.
+
+These records are counted but not sent: system topics, prepared and rollback records of 3.1,
+replies, and batches of 5.x. --delayed also sends the records of the schedule topic and restarts
+their delay, so export only those that were still waiting.
+
+Sending stops at the first record that no broker accepts. --keep-going reports and skips such
+records, with exit status 1. With --cursor FILE, the next call with the same input resumes. After a
+kill, up to 256 records may be sent twice.`
+
+func importVerb(a *cli.App) *cobra.Command {
+	var w stores.Writing
+	var s importSend
+	cmd := &cobra.Command{
+		Use:   "import DIR [FILE] | import -n HOST:PORT [FILE]",
+		Short: "Create a store from an export, or send an export to brokers",
+		Long:  importHelp,
+		Args:  cobra.MaximumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dirs := 1
+			if s.NameServers != "" {
+				dirs = 0
+			}
+			switch err := s.check(cmd); {
+			case err != nil:
+				return err
+			case len(args) < dirs:
+				return errors.New("missing DIR: name the new store, or use --namesrv to send to brokers")
+			case len(args) > dirs+1:
+				return errors.New("with --namesrv there is no DIR, only one FILE")
+			}
+			in := cmd.InOrStdin()
+			if len(args) == dirs+1 && args[dirs] != "-" {
+				f, err := os.Open(args[dirs])
+				if err != nil {
+					return err
+				}
+				defer func() { _ = f.Close() }() // read-only
+				in = f
+			}
+			in, release := cli.Interruptible(cmd.Context(), in)
+			defer release()
+			var err error
+			if dirs == 0 {
+				err = toBrokers(cmd.Context(), a, &s, in)
+			} else {
+				err = newStore(cmd.Context(), a, args[0], &w.Options, in)
+			}
+			if err != nil && len(args) > dirs {
+				err = fmt.Errorf("import %s: %w", args[dirs], err)
+			}
+			return err
+		},
+	}
+	w.AddTo(cmd)
+	s.flags(cmd)
+	return cmd
+}
+
+// newStore creates a store from an export. A failed import leaves nothing behind; an interrupted one can be resumed.
+func newStore(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options, in io.Reader) error {
+	o.SegmentSize, o.HoldDelayed = cmp.Or(o.SegmentSize, 1<<30), true
+	t, err := jobdir.OpenImport(dir, o)
+	if err != nil {
+		return err
+	}
+	records, err := transfer.NewSpool(ctx, in, t.Path)
+	if err != nil {
+		return t.Abandon(err)
+	}
+	done, err := fillStore(ctx, a, t, o, records)
+	switch err = errors.Join(err, records.Close()); {
+	case err == nil:
+		err = t.Publish()
+	case !errors.Is(err, context.Canceled):
+		return t.Abandon(err)
+	}
+	if err != nil {
+		return errors.Join(jobdir.Resumable(err, dir), t.Close())
+	}
+	if done.ResumedAt > 0 {
+		a.Remark(fmt.Sprintf("resumed an interrupted import at offset %d", done.ResumedAt))
+	}
+	reportSkipped(a, records)
+	return printImported(a, done, o)
+}
+
+// printImported prints the totals of a new store, and points out where it differs from its source.
+func printImported(a *cli.App, done transfer.Result, o *rocketstore.Options) error {
+	if done.Batches > 0 {
+		a.Missing(fmt.Errorf("consumers cannot read %d batch records of 5.x, because import writes no batch queues: "+
+			"copy such a store with storectl snapshot instead", done.Batches))
+	}
+	if d, _ := dialect.Parse(cmp.Or(o.Dialect, "4.9")); done.Prepared > 0 && !d.HasStateTable { // opening has checked the name
+		a.Remark(fmt.Sprintf("open transactions of 3.1 that this store will never check or commit: %d (to keep them, import again with --dialect 3.1)",
+			done.Prepared))
+	}
+	if done.Records == 0 {
+		a.Remark("the input has no records, so the new store is empty: check that the export succeeded")
+	}
+	if done.Marks > 0 {
+		a.Remark(fmt.Sprintf("heads and notes of atomic batches that were left out: %d", done.Marks))
+	}
+	if done.Finished > 0 {
+		a.Remark(fmt.Sprintf("finished timers and recalls that were left out: %d", done.Finished))
+	}
+	if done.Renumbered > 0 {
+		a.Remark(fmt.Sprintf("messages with a new queue offset: %d (old consumer offsets do not apply to their queues)", done.Renumbered))
+	}
+	if done.Gaps > 0 {
+		a.Remark(fmt.Sprintf("queue offsets without a message: %d (for each, RocketMQ may deliver the next message once more; "+
+			"import --namesrv leaves no gaps)", done.Gaps))
+	}
+	if done.Delayed > 0 && o.Recovery.DelayLevels == "" {
+		a.Remark("delayed messages got the default delays; if the source broker had its own messageDelayLevel, import again with --delay-levels")
+	}
+	if done.Catalog > 0 {
+		a.Remark(fmt.Sprintf("records with values, trims or deleted topics: %d", done.Catalog))
+	}
+	if done.Keyless > 0 {
+		a.Remark(fmt.Sprintf("messages that consumers do not get, because their topic is compacted and they have no key: %d", done.Keyless))
+	}
+	if done.Readable+done.Catalog+done.Keyless < done.Records {
+		a.Remark(fmt.Sprintf("consumers can read %d of the %d records; %d serve transactions and delays",
+			done.Readable, done.Records, done.Records-done.Readable-done.Batches-done.Catalog-done.Keyless))
+	}
+	return a.Table(cli.Right("RECORDS", 10), cli.Right("END", 12)).Row(struct {
+		Records int64 `json:"records"`
+		End     int64 `json:"end"`
+	}{done.Records, done.End}, done.Records, done.End)
+}
+
+// fillStore opens the store in the work directory, writes the records that it lacks, and closes it.
+func fillStore(ctx context.Context, a *cli.App, t *jobdir.Import, o *rocketstore.Options, records *transfer.Spool) (transfer.Result, error) {
+	s, err := stores.Open(ctx, a, t.Result(), o)
+	if err != nil {
+		return transfer.Result{}, err
+	}
+	closeStore := func() error { return s.Close(context.WithoutCancel(ctx)) }
+	if _, end := s.Bounds(); end > 0 && !t.Resumed { // --commitlog names an existing log
+		return transfer.Result{}, errors.Join(t.NotEmpty(), closeStore())
+	}
+	done, err := transfer.Build(ctx, s, o.SegmentSize, records)
+	if err = errors.Join(err, closeStore()); err != nil {
+		return done, err
+	}
+	return done, transfer.Finish(t.Result(), done)
+}
+
+func reportSkipped(a *cli.App, records *transfer.Spool) {
+	if records.Duplicates > 0 {
+		a.Remark(fmt.Sprintf("repeated records that were skipped: %d", records.Duplicates))
+	}
+	if records.Removed > 0 {
+		a.Remark(fmt.Sprintf("messages that the input trims or deletes later: %d (to keep them, remove those lines of %s)", records.Removed, systopic.Catalog))
+	}
+	if records.IgnoredRemovals > 0 {
+		a.Remark(fmt.Sprintf("trims and deletions that were not applied, because the input mixes stores: %d", records.IgnoredRemovals))
+	}
+}

@@ -1,0 +1,257 @@
+package take
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/pending"
+	"github.com/rocketstore/rocketstore/internal/resend"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/internal/transfer"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+)
+
+const resendHelp = `Send stored messages again. --group selects a group's dead letters, and the filters narrow them.
+Without --group, the filters select among all messages.
+
+The messages go to their original topic, where every group receives them. With --to-group, only
+that group does. They keep their body, keys, tag, unique key and user properties. They arrive at
+once, with a retry count of 0.
+
+--namesrv sends through brokers, and DIR may be in use. --in-place appends to the stopped store in
+DIR. --dry-run only lists the messages.
+
+Dead letters stay where they are, so a second run sends them again. With --cursor FILE, the same
+command resumes instead, and sends nothing once it is complete. After a kill, up to 256 messages
+may be sent twice. Messages that were stored after the first call are never sent.`
+
+// resending holds the flags of resend.
+type resending struct {
+	reading          stores.Reading
+	selection        records.Selection
+	brokers          importSend
+	groups           flags.Several[string]
+	toGroup, toTopic string
+	inPlace, dryRun  bool
+	filterFlags      []string // the names of the flags that select messages
+	cursor           resendCursor
+}
+
+// resendCursor is the content of the cursor file.
+type resendCursor struct {
+	Command string `json:"command"` // hash of the selection and the destination
+	resend.Cursor
+}
+
+func resendVerb(a *cli.App) *cobra.Command {
+	r := &resending{brokers: importSend{group: "storectl", route: transfer.Route{AnyQueue: true}, queues: 8}}
+	cmd := &cobra.Command{
+		Use:   "resend DIR [--group G] (-n HOST:PORT | --in-place | --dry-run)",
+		Short: "Send dead letters or other messages again",
+		Long:  resendHelp,
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch err := r.prepare(cmd.Flags()); {
+			case err != nil:
+				return err
+			case r.dryRun:
+				return resendDry(cmd.Context(), a, r, args[0])
+			case r.inPlace:
+				return resendInPlace(cmd.Context(), a, r, args[0])
+			}
+			return resendToBrokers(cmd.Context(), a, r, args[0])
+		},
+	}
+	f := cmd.Flags()
+	r.selection.AddTo(cmd)
+	flags.AddSeveral(cmd, &r.groups, "group", "the dead letters of this consumer group")
+	f.VisitAll(func(f *pflag.Flag) {
+		if f.Name != "cursor" && f.Name != "limit" {
+			r.filterFlags = append(r.filterFlags, f.Name)
+		}
+	})
+	r.reading.AddTo(cmd)
+	r.brokers.sendFlags(cmd)
+	f.StringVar(&r.toGroup, "to-group", "", "deliver to this group alone, through its retry topic")
+	f.StringVar(&r.toTopic, "to-topic", "", "use this topic instead of the original one")
+	f.BoolVar(&r.inPlace, "in-place", false, "append to the stopped store in DIR")
+	f.BoolVar(&r.dryRun, "dry-run", false, "list the messages and their destinations, and send nothing")
+	return cmd
+}
+
+// prepare checks the flags and reads the cursor.
+func (r *resending) prepare(f *pflag.FlagSet) error {
+	for name, value := range map[string]*string{"to-group": &r.toGroup, "to-topic": &r.toTopic} {
+		if *value != "" {
+			*value = naming.Parse(*value)
+		} else if f.Changed(name) {
+			return fmt.Errorf("--%s is empty: give a name", name)
+		}
+	}
+	chosen, err := r.describeFilters(f)
+	switch {
+	case err != nil:
+		return err
+	case r.inPlace && r.brokers.NameServers != "", !r.inPlace && r.brokers.NameServers == "" && !r.dryRun:
+		return errors.New("use either --namesrv to send through brokers, or --in-place to append to the stopped store; --dry-run needs neither")
+	case r.brokers.rate < 0, r.selection.Limit < 0:
+		return errors.New("--rate and --limit must not be negative")
+	case systopic.OfGroup([]byte(r.toTopic)), systopic.Is(r.toTopic):
+		return fmt.Errorf("--to-topic %s belongs to the broker: name an ordinary topic, or use --to-group", r.toTopic)
+	}
+	r.brokers.cursor, r.selection.Cursor = r.selection.Cursor, ""
+	command := transfer.Fingerprint(fmt.Appendf(nil, "%q %q %q", chosen, r.toGroup, r.toTopic))
+	if found, err := r.brokers.cursor.Load(&r.cursor); err != nil {
+		return err
+	} else if found && r.cursor.Command != command {
+		return fmt.Errorf("%s belongs to another selection or destination: use the same flags, or a new cursor file", r.brokers.cursor)
+	}
+	r.cursor.Command = command
+	return r.selection.Prepare()
+}
+
+// describeFilters lists the given filters with their values. It refuses flags that would select everything by accident.
+func (r *resending) describeFilters(f *pflag.FlagSet) (list []string, err error) {
+	selects := false
+	for _, name := range r.filterFlags {
+		if !f.Changed(name) {
+			continue
+		}
+		values := []string{f.Lookup(name).Value.String()}
+		switch v := f.Lookup(name).Value.(type) {
+		case *flags.Several[string]:
+			values = *v
+		case *flags.Several[int32]:
+			values = []string{fmt.Sprint([]int32(*v))}
+		}
+		if slices.Contains(values, "") {
+			return nil, fmt.Errorf("--%s is empty: give a value", name)
+		}
+		if name == "since" || name == "until" { // the cursor keeps them
+			values = nil
+		}
+		selects = selects || !slices.Contains([]string{"charset", "proto", "proto-type"}, name)
+		list = append(list, fmt.Sprintf("%s %q", name, values))
+	}
+	if !selects {
+		return nil, errors.New("nothing is selected: use --group for dead letters, or a filter such as --topic or --key")
+	}
+	return list, nil
+}
+
+func resendDry(ctx context.Context, a *cli.App, r *resending, dir string) error {
+	t := a.Table(cli.Right("OFFSET", 12), cli.Left("STORED", 24), cli.Left("TOPIC", 24), cli.Left("TO", 24), cli.Left("KEYS", 20))
+	return runResend(ctx, a, r, dir, resend.Job{
+		Send: func(_ context.Context, from *pending.Item, m *message.Message) error {
+			row := records.PendingRowOf(from)
+			row.To = naming.Show(m.Topic)
+			return t.Row(row, records.OffsetCell(&from.Record), cli.Clock(row.StoreTimestamp), string(from.Record.Topic), m.Topic, strings.Join(row.Keys, " "))
+		},
+		Save: func(resend.Cursor) error { return nil },
+	})
+}
+
+func resendInPlace(ctx context.Context, a *cli.App, r *resending, dir string) error {
+	w := stores.Writing{Options: rocketstore.Options{LogDirs: r.reading.LogDirs, HoldDelayed: true}}
+	if err := w.RequireStore(dir); err != nil {
+		return err
+	}
+	s, err := stores.Open(ctx, a, dir, &w.Options)
+	if err != nil {
+		return err
+	}
+	err = runResend(ctx, a, r, dir, resend.Job{
+		Send: r.paced(func(ctx context.Context, m *message.Message) error {
+			_, err := s.PutAgain(context.WithoutCancel(ctx), m)
+			return err
+		}),
+		Save: func(c resend.Cursor) error {
+			if err := s.Sync(); err != nil {
+				return err
+			}
+			return r.save(c)
+		},
+	})
+	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
+}
+
+func resendToBrokers(ctx context.Context, a *cli.App, r *resending, dir string) error {
+	p, stop, err := r.brokers.startProducer(ctx)
+	if err != nil {
+		return err
+	}
+	b := &resend.Brokers{Producer: p, Select: r.brokers.route.Select, Timeout: r.brokers.timeout}
+	err = runResend(ctx, a, r, dir, resend.Job{Send: r.paced(b.Send), Save: r.save})
+	reportUnsafe(a, b.Unsafe)
+	if b.Unchecked > 0 {
+		a.Missing(fmt.Errorf("%d messages were sent, but could not be read back: if the group consumes in order, they are dead letters again", b.Unchecked))
+	}
+	return errors.Join(err, stop())
+}
+
+// paced applies --rate.
+func (r *resending) paced(send func(context.Context, *message.Message) error) func(context.Context, *pending.Item, *message.Message) error {
+	var last time.Time
+	return func(ctx context.Context, _ *pending.Item, m *message.Message) error {
+		if err := transfer.Pace(ctx, last, 1, r.brokers.rate); err != nil {
+			return err
+		}
+		last = time.Now() // a long search must not earn a burst
+		return send(ctx, m)
+	}
+}
+
+func (r *resending) save(c resend.Cursor) error {
+	return r.brokers.cursor.Save(resendCursor{r.cursor.Command, c})
+}
+
+// runResend completes a job from the flags, runs it and prints the totals.
+func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j resend.Job) error {
+	s, c := &r.selection, r.cursor.Cursor
+	j.DeadOf, j.Filter, j.Range, j.Limit, j.InPlace = r.groups, s.Filter, s.Range, s.Limit, r.inPlace
+	if j.ToGroup, j.ToTopic, j.Report = r.toGroup, r.toTopic, a.Finding; r.brokers.keepGoing {
+		j.Skip = a.Missing
+	}
+	if c.Complete {
+		a.Remark(fmt.Sprintf("the run of %s is complete: name a new cursor file to begin another", r.brokers.cursor))
+	} else if !c.IsZero() && (c.Since != s.Filter.Since || c.Until != s.Filter.Until) {
+		a.Remark("resuming with the --since and --until of the first call")
+	}
+	return stores.Read(a, &r.reading, dir, func(d *inspect.Dir) error {
+		if len(r.groups) == 0 {
+			stores.ReportOmitted(ctx, a, d, &s.Queues, s.Range.From, s.Filter.Since)
+		} else {
+			stores.ReportArchivedCopies(a, d, r.groups)
+		}
+		totals, err := resend.Run(ctx, d, j, c)
+		if err != nil && !r.dryRun && (totals.Failed > 0 || ctx.Err() != nil) {
+			err = r.brokers.cursor.Resumable(err)
+		}
+		for _, why := range slices.Sorted(maps.Keys(totals.LeftOut)) {
+			a.Remark(fmt.Sprintf("left out: %d of %s", totals.LeftOut[why], why))
+		}
+		if err == nil && totals.Sent+totals.Failed == 0 && len(r.groups) > 0 && c.IsZero() {
+			a.Remark("no dead letter matches; " + records.GroupsHint)
+		}
+		if r.dryRun {
+			a.Remark(fmt.Sprintf("messages that would be sent: %d", totals.Sent))
+			return err
+		}
+		return errors.Join(err, a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7)).Row(totals, totals.Sent, totals.Failed))
+	})
+}
