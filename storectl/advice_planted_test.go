@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -166,6 +167,8 @@ func requireServed(t *testing.T, dir string, want map[string]bool) {
 }
 
 func TestTheAdviceOfCheckRepairsEveryPlantedDamage(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for store, damages := range planted.All() {
 		replica := golden.Unpack(t, store)
 		stored := intactMessages(t, replica)
@@ -183,6 +186,7 @@ func TestTheAdviceOfCheckRepairsEveryPlantedDamage(t *testing.T) {
 }
 
 func TestAllAdviseOnlyRecoverForATornEnd(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"3.1.4", "4.9.7", "5.3.3"} {
 		dir := awkward(t, golden.Unpack(t, "rocketmq-"+version+"/abort-torn"))
 		good := intactMessages(t, dir)
@@ -192,6 +196,7 @@ func TestAllAdviseOnlyRecoverForATornEnd(t *testing.T) {
 }
 
 func TestAllAdviseConvertForADLedgerStore(t *testing.T) {
+	t.Parallel()
 	dir := awkward(t, golden.UnpackMode(t, "dledger-mixed-4.9.7"))
 	good := intactMessages(t, dir)
 	for u, err := range inspected(t, dir).Queues(t.Context(), inspect.QueueFilter{}, func(inspect.Finding) {}) {
@@ -205,6 +210,8 @@ func TestAllAdviseConvertForADLedgerStore(t *testing.T) {
 
 // Recovery trusts more of a log that this library has synced.
 func TestTheAdviceForADamagedLastRecordWorksAfterEveryKindOfStop(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for _, store := range []string{planted.Store49, "rocketmq-4.9.7/abort", "rocketstore-43fdf86/4.9-clean", "rocketstore-43fdf86/4.9-killed", "synced"} {
 		for field, at := range map[string]int64{"magic": 4, "place": 35, "body": 88} {
 			t.Run(store+", "+field, func(t *testing.T) {
@@ -231,6 +238,7 @@ func TestTheAdviceForADamagedLastRecordWorksAfterEveryKindOfStop(t *testing.T) {
 
 // Every verb that writes refuses a member's directory.
 func TestAMemberIsAdvisedToRejoin(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { flipBody(h); h.Write(rocketstore.MemberFile, "{}") })
 	todo := strings.Join(agreedAdvice(t, dir, faultsOf(t, dir)), "\n")
 	require.Contains(t, todo, "start it on an empty directory")
@@ -238,6 +246,7 @@ func TestAMemberIsAdvisedToRejoin(t *testing.T) {
 }
 
 func TestARefusalLeavesTheWordsOfAPathAlone(t *testing.T) {
+	t.Parallel()
 	dir := awkward(t, plantedStore(t, planted.Store49, flipBody))
 	_, _, errOut := call(t, "put", dir, "--topic", "T", "--body", "x")
 	require.Equal(t, []string{"recover", dir, "--on-damage", "skip"}, commandsIn(t, errOut)[0])
@@ -246,6 +255,7 @@ func TestARefusalLeavesTheWordsOfAPathAlone(t *testing.T) {
 }
 
 func TestTheCommandThatResumesAnImportNamesItsLogs(t *testing.T) {
+	t.Parallel()
 	logs := []string{"/a,b", `/Bob's "log"`}
 	var parsed []string
 	verb := &cobra.Command{}
@@ -256,6 +266,8 @@ func TestTheCommandThatResumesAnImportNamesItsLogs(t *testing.T) {
 
 // Recover refuses some damage outside the log, so that must be repaired first.
 func TestTheAdviceForTwoDamagesComesInAnOrderThatWorks(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	replica, named := golden.Unpack(t, planted.Store49), map[string]planted.Damage{}
 	for _, d := range planted.All()[planted.Store49] {
 		named[d.Name] = d

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -67,6 +68,8 @@ func cutLog(lengths ...int64) func(*planted.Harm) {
 const whole = 262144 // bytes of a segment in planted.Store49
 
 func TestTheSegmentSizeComesFromAllEvidence(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for name, do := range map[string]func(*planted.Harm){
 		"second cut":              cutLog(whole, 30_001, -1),
 		"second cut to a divisor": cutLog(whole, 32768, -1),
@@ -102,6 +105,8 @@ func TestTheSegmentSizeComesFromAllEvidence(t *testing.T) {
 }
 
 func TestTheAdvisedSizeFitsTheNameOfTheOnlySegment(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for _, length := range []int64{30_001, 32768, 5} {
 		for _, way := range []string{"recover", "recover after a crash", "check"} {
 			t.Run(fmt.Sprint(length, ", ", way), func(t *testing.T) {
@@ -123,6 +128,7 @@ func TestTheAdvisedSizeFitsTheNameOfTheOnlySegment(t *testing.T) {
 
 // The length of a cut file must not become the segment size, and the broker's real size must be accepted.
 func TestTheOnlySegmentNeedsASizeAfterACrashToo(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { cutLog(30_001, -1, -1)(h); h.Write("abort", "") })
 	_, out, _ := call(t, "recover", dir)
 	require.Equal(t, [][]string{{"recover", dir, "--segment-size", "1073741824"}}, commandsIn(t, out))
@@ -149,6 +155,8 @@ func keepFiles(t *testing.T, h *planted.Harm, folder string, lengths ...int64) {
 }
 
 func TestTheAdviceForTheSizeOfDerivedFilesWorks(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	const queue = "consumequeue/GoldenNormal/1"
 	onlyQueue := func(h *planted.Harm) {
 		h.Move(queue, "kept")

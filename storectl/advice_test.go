@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -97,6 +98,7 @@ func plantedStore(t *testing.T, name string, do func(*planted.Harm)) string {
 }
 
 func TestADeletedQueueFileNeedsNoBackup(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove("consumequeue/GoldenNormal/1/00000000000000001000") })
 	_, out, _ := call(t, "check", dir)
 	require.NotContains(t, out, "backup")
@@ -109,6 +111,7 @@ func flipBody(h *planted.Harm) { h.Xor(planted.Log0, h.Record(planted.Normal, 3)
 
 // Recover trusts a clean stop of this library, and a log elsewhere needs its flag in every command.
 func TestAdviceWorksAfterOurOwnStopWithTheLogElsewhere(t *testing.T) {
+	t.Parallel()
 	log := filepath.Join(golden.TempDir(t), "log")
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) {
 		mustWork(t, "recover", h.Dir)
@@ -121,6 +124,8 @@ func TestAdviceWorksAfterOurOwnStopWithTheLogElsewhere(t *testing.T) {
 }
 
 func TestTheCommandsAfterARepairWork(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for name, do := range map[string]func(*planted.Harm){
 		"damaged body":            flipBody,
 		"cut inside a record":     func(h *planted.Harm) { h.Cut(planted.Log1, 200_000) },
@@ -153,6 +158,8 @@ func TestTheCommandsAfterARepairWork(t *testing.T) {
 }
 
 func TestEveryChoiceInARefusalWorks(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for kind, tt := range map[string]struct {
 		do      func(*planted.Harm)
 		choices int
@@ -180,6 +187,7 @@ func TestEveryChoiceInARefusalWorks(t *testing.T) {
 }
 
 func TestTheCommandsAfterAnInterruptedRebuildWork(t *testing.T) {
+	t.Parallel()
 	dir, made := plantedStore(t, planted.Store49, func(*planted.Harm) {}), golden.TempDir(t)
 	planted.New(t, made).Write(inspect.RebuiltFile, `{"unfinished":true}`)
 	_, _, errOut := call(t, "swap", dir, "--from", made)
@@ -191,6 +199,7 @@ func TestTheCommandsAfterAnInterruptedRebuildWork(t *testing.T) {
 }
 
 func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
+	t.Parallel()
 	var packed bytes.Buffer
 	w, archive := zip.NewWriter(&packed), filepath.Join(golden.TempDir(t), "store.zip")
 	require.NoError(t, w.AddFS(os.DirFS(plantedStore(t, planted.Store49, flipBody))))
@@ -205,6 +214,7 @@ func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
 
 // Any message of the module that quotes a command on a store must give the verb the arguments and flags that it needs.
 func TestEveryQuotedCommandIsComplete(t *testing.T) {
+	t.Parallel()
 	var sources []string
 	err := filepath.WalkDir("..", func(name string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
@@ -241,6 +251,7 @@ func TestEveryQuotedCommandIsComplete(t *testing.T) {
 }
 
 func TestTheConvertCommandOfARefusalWorks(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"dledger-mixed-4.9.7", "rocksdb-double-5.3.3"} {
 		dir := filepath.Join(golden.TempDir(t), "store")
 		require.NoError(t, os.Rename(golden.UnpackMode(t, name), dir))
@@ -253,6 +264,7 @@ func TestTheConvertCommandOfARefusalWorks(t *testing.T) {
 }
 
 func TestAdviceNamesTheSegmentSizeIfTheOnlyLogFileWasCut(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) {
 		h.Remove(planted.Log1)
 		h.Remove(planted.Log2)
@@ -269,6 +281,7 @@ func TestAdviceNamesTheSegmentSizeIfTheOnlyLogFileWasCut(t *testing.T) {
 }
 
 func TestASecondLogFolderIsNamedAndNeverGivenUp(t *testing.T) {
+	t.Parallel()
 	dir := golden.UnpackMode(t, "paths-4.9.7")
 	_, out, _ := call(t, "recover", dir, "--on-damage", "cut-and-keep")
 	require.Contains(t, out, recovery.KindPartOfLog+": commitlog2")
@@ -283,6 +296,7 @@ func TestASecondLogFolderIsNamedAndNeverGivenUp(t *testing.T) {
 }
 
 func TestCutEndsTheLogAtAGap(t *testing.T) {
+	t.Parallel()
 	for _, offset := range [][]string{nil, {"262144"}} {
 		dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log1) })
 		mustWork(t, append([]string{"repair", dir, "cut"}, offset...)...)
@@ -292,6 +306,7 @@ func TestCutEndsTheLogAtAGap(t *testing.T) {
 }
 
 func TestAdviceWorksFromTopToBottom(t *testing.T) {
+	t.Parallel()
 	for _, do := range []func(*planted.Harm){
 		func(h *planted.Harm) { h.Remove(planted.Log2) },
 		func(h *planted.Harm) { h.Cut(planted.Log1, 1500) },

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -26,6 +27,8 @@ import (
 var agreementSeeds = flag.Uint64("agreement.seeds", 40, "randomly damaged stores on which check and opening must agree")
 
 func TestCheckNamesTheCauseWhereverOpeningRefuses(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for seed := range *agreementSeeds {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 0))
@@ -73,6 +76,7 @@ func requireAgreement(t *testing.T, dir string) bool {
 }
 
 func TestTheAdviceOfCheckRepairsDamageThatNoChecksumShows(t *testing.T) {
+	t.Parallel()
 	for name, damage := range map[string]func(log []byte, to int64){
 		"torn properties":  func(log []byte, to int64) { clear(log[(to-1)&^511 : to]) },
 		"false blank":      func(log []byte, _ int64) { copy(log, commitlog.AppendBlank(nil, len(log))) },
@@ -96,6 +100,7 @@ func TestTheAdviceOfCheckRepairsDamageThatNoChecksumShows(t *testing.T) {
 }
 
 func TestCheckNamesAFileThatOpeningCannotUse(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"lock", "abort", "config/rocketstore.json", "config/topics.json.bak"} {
 		s := openTiny(t).add("T", 1, "")
 		file := s.stop().Path(name)

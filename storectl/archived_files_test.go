@@ -12,6 +12,7 @@ import (
 )
 
 func TestTheAdviceForACompactionLogWorks(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, golden.Compacted)
 	require.NoError(t, os.Truncate(filepath.Join(dir, "compaction/compactionLog/AmberPrices/0/00000000000000000000"), 2900))
 	status, out, _ := call(t, "check", dir)
@@ -24,6 +25,7 @@ func TestTheAdviceForACompactionLogWorks(t *testing.T) {
 }
 
 func TestVerbsOnFilesHonourTiered(t *testing.T) {
+	t.Parallel()
 	dir, outside := golden.Unpack(t, golden.Tiered), filepath.Join(golden.TempDir(t), "outside")
 	require.NoError(t, os.Rename(filepath.Join(dir, "tiered"), outside))
 	for _, line := range []string{"check DIR", "erase DIR --where true", "snapshot DIR --to NEW", "convert DIR --to NEW"} {

@@ -32,6 +32,7 @@ func places(t *testing.T, line, dir string) (list []string) {
 }
 
 func TestVerbsListArchivedMessages(t *testing.T) {
+	t.Parallel()
 	for store, counts := range map[string][2]int{golden.Compacted: {104, 33}, golden.Tiered: {135, 89}} {
 		dir, topic := golden.Unpack(t, store), archivedTopics[store]
 		all := places(t, "cat DIR", dir)
@@ -54,6 +55,7 @@ func TestVerbsListArchivedMessages(t *testing.T) {
 }
 
 func TestEachVerbKnowsTheArchivesOrNamesThem(t *testing.T) {
+	t.Parallel()
 	for store, topic := range archivedTopics {
 		dir := golden.Unpack(t, store)
 		for line, want := range map[string]string{
@@ -72,6 +74,7 @@ func TestEachVerbKnowsTheArchivesOrNamesThem(t *testing.T) {
 }
 
 func TestTieredStorageOutsideTheStoreNeedsItsFlag(t *testing.T) {
+	t.Parallel()
 	outside := filepath.Join(golden.TempDir(t), "cold")
 	dir := plantedStore(t, golden.Tiered, func(h *planted.Harm) { require.NoError(t, os.Rename(h.Path("tiered"), outside)) })
 	for line, want := range map[string]int{
@@ -92,6 +95,7 @@ func TestTieredStorageOutsideTheStoreNeedsItsFlag(t *testing.T) {
 }
 
 func TestLeftoverCompactionFilesAreNamed(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, golden.Compacted, func(h *planted.Harm) { h.Replace("config/topics.json", "COMPACTION", "DELETE") })
 	status, out, errOut := call(t, "export", dir)
 	require.Equal(t, cli.StatusFine, status)
@@ -109,6 +113,7 @@ func importText(t *testing.T, text string) (dir, remarks string) {
 }
 
 func TestImportJoinsArchivedMessagesWithThoseOfTheLog(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, golden.Tiered)
 	all, early := places(t, "cat DIR", dir), mustWork(t, "export", dir)
 	h := planted.New(t, dir)
@@ -124,6 +129,7 @@ func TestImportJoinsArchivedMessagesWithThoseOfTheLog(t *testing.T) {
 }
 
 func TestResendResumesAmongArchivedMessages(t *testing.T) {
+	t.Parallel()
 	dir, cursor := golden.Unpack(t, golden.Tiered), filepath.Join(golden.TempDir(t), "cursor")
 	for range 4 {
 		mustWork(t, onStore(t, "resend DIR --in-place --topic AmberOrders --limit 40 --cursor "+cursor, dir)...)
@@ -132,6 +138,7 @@ func TestResendResumesAmongArchivedMessages(t *testing.T) {
 }
 
 func TestPutContinuesACompactedTopic(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, golden.Compacted)
 	status, _, errOut := call(t, "put", dir, "--topic", "AmberPrices", "--body", "x")
 	require.Equal(t, cli.StatusTrouble, status)

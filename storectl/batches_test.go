@@ -62,6 +62,7 @@ func editRecord(t *testing.T, s *torn.Store, at int64, edit func(*commitlog.Reco
 }
 
 func TestEveryViewOfARecordNamesItsBatch(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	s.With(func(store *rocketstore.Store) { putFollowed(t, store, "Plain", "", 1) })
 	rows := recordRows(t, "cat", s.Tear(15).Dir)
@@ -90,6 +91,7 @@ func TestEveryViewOfARecordNamesItsBatch(t *testing.T) {
 }
 
 func TestHeadsAndNotesAreShownDecodedAndEscaped(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "5.3")
 	s.With(func(store *rocketstore.Store) { s.Commit(store, "\x1b[2J\xff", 0) })
 	text := exits(t, 0, "cat", s.Dir, "--topic", systopic.Batch)
@@ -102,6 +104,7 @@ func TestHeadsAndNotesAreShownDecodedAndEscaped(t *testing.T) {
 }
 
 func TestWholeBatchesCheckCleanAlsoWithoutTheirHeads(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	requireNoFinding(t, s.Dir)
 	exits(t, 0, "expire", s.Dir, "--max-bytes", "17000", "--force")
@@ -112,6 +115,7 @@ func TestWholeBatchesCheckCleanAlsoWithoutTheirHeads(t *testing.T) {
 }
 
 func TestExpireCountsRememberedIDs(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	require.Contains(t, exits(t, 0, "expire", s.Dir, "--max-bytes", "1"), "stay for 1 remembered ids")
 	require.Contains(t, exits(t, 0, "expire", s.Dir, "--max-bytes", "1", "--json"), `"ids":1`)
@@ -119,6 +123,7 @@ func TestExpireCountsRememberedIDs(t *testing.T) {
 }
 
 func TestCheckKnowsAnUnfinishedBatch(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{0, 1, 19} {
 		s := torn.New(t, "4.9").Tear(n)
 		text := exits(t, 0, "check", s.Dir)
@@ -133,6 +138,7 @@ func TestCheckKnowsAnUnfinishedBatch(t *testing.T) {
 }
 
 func TestCheckWarnsOfABrokenBatch(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9").Tear(15)
 	editRecord(t, s, s.Batches[2][14].PhysicalOffset, func(r *commitlog.Record) { r.StoreTimestamp++ })
 	s.Require(38, 2)
@@ -141,6 +147,7 @@ func TestCheckWarnsOfABrokenBatch(t *testing.T) {
 }
 
 func TestSkippedDamageBreaksABatchAndKeepsTheRest(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	s.Patch(s.Batches[1][5].PhysicalOffset+200, []byte("x"))
 	require.Equal(t, 22, strings.Count(exits(t, 1, "export", s.Dir, "--topic", "Out"), "\n"))
@@ -151,6 +158,7 @@ func TestSkippedDamageBreaksABatchAndKeepsTheRest(t *testing.T) {
 }
 
 func TestCheckWarnsOfAnInvalidNote(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	editRecord(t, s, recordRows(t, "tail", s.Dir, "-n", "1")[0].PhysicalOffset, func(r *commitlog.Record) { r.Body[0] = 9 })
 	require.Contains(t, exits(t, 1, "check", s.Dir), "not the note of a batch: version 9")
@@ -158,6 +166,7 @@ func TestCheckWarnsOfAnInvalidNote(t *testing.T) {
 }
 
 func TestToolsSeeWholeBatchesBesideAWriter(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	s.With(func(store *rocketstore.Store) {
 		done := make(chan struct{})
@@ -177,6 +186,7 @@ func TestToolsSeeWholeBatchesBesideAWriter(t *testing.T) {
 }
 
 func TestNoVerbMakesAnUnfinishedBatchReadable(t *testing.T) {
+	t.Parallel()
 	for _, verb := range []string{"rebuild", "convert", "snapshot"} {
 		t.Run(verb, func(t *testing.T) {
 			s, to := torn.New(t, "4.9").Tear(15), filepath.Join(golden.TempDir(t), "new")
@@ -194,6 +204,7 @@ func TestNoVerbMakesAnUnfinishedBatchReadable(t *testing.T) {
 }
 
 func TestExportHoldsOnlyTheMessagesOfFinishedBatches(t *testing.T) {
+	t.Parallel()
 	s, work := torn.New(t, "4.9").Tear(15), golden.TempDir(t)
 	lines := exits(t, 0, "export", s.Dir)
 	require.Equal(t, 29, strings.Count(lines, "\n"))
@@ -209,6 +220,7 @@ func TestExportHoldsOnlyTheMessagesOfFinishedBatches(t *testing.T) {
 }
 
 func TestACursorStaysBeforeAnUnfinishedBatch(t *testing.T) {
+	t.Parallel()
 	for _, verb := range [][]string{{"cat"}, {"export"}, {"tail", "-n", "100"}} {
 		s := torn.New(t, "4.9").Tear(15)
 		args := append(verb, s.Dir, "--json", "--topic", "Out", "--cursor", filepath.Join(golden.TempDir(t), "cursor"))
@@ -219,6 +231,7 @@ func TestACursorStaysBeforeAnUnfinishedBatch(t *testing.T) {
 }
 
 func TestOffsetsThatOnlyANoteHoldsCount(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9").Kill()
 	for _, to := range []string{filepath.Join(golden.TempDir(t), "undispatched"), filepath.Join(golden.TempDir(t), "dispatched")} {
 		require.Contains(t, exits(t, 0, "why", s.Dir, "In", "0", "2"), "3: it is past the message")
@@ -238,12 +251,14 @@ func TestOffsetsThatOnlyANoteHoldsCount(t *testing.T) {
 }
 
 func TestAnUnfinishedBatchIsNoLag(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	s.With(func(store *rocketstore.Store) { store.SetConsumerOffset(torn.Out, "Reader", 0, 12) })
 	require.Contains(t, exits(t, 0, "stat", s.Tear(15).Dir, "--json", "--topic", "Out"), `"lag":0`)
 }
 
 func TestACutRemovesAWholeBatchWithItsOffsets(t *testing.T) {
+	t.Parallel()
 	for name, cut := range map[string]func(*testing.T, *torn.Store, int64){
 		"at an offset": func(t *testing.T, s *torn.Store, at int64) {
 			mustWork(t, "repair", s.Dir, "cut", offsetText(at))
@@ -271,6 +286,7 @@ func TestACutRemovesAWholeBatchWithItsOffsets(t *testing.T) {
 }
 
 func TestFollowCopiesBatchesWithOffsetsAndIDs(t *testing.T) {
+	t.Parallel()
 	s := torn.New(t, "4.9")
 	b := startFollowed(t, golden.TempDir(t))
 	s.Dir, s.Options, s.Batches = golden.TempDir(t), rocketstore.Options{}, nil

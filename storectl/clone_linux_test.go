@@ -49,6 +49,7 @@ func room(t *testing.T, dir string) int64 {
 
 // Cloned files take no space and are complete. A write to one copy does not change the other.
 func TestASnapshotOfClonesTakesNoRoom(t *testing.T) {
+	t.Parallel()
 	disk, ok := cloningDisk(t)
 	if !ok {
 		return // cloningDisk logged the reason

@@ -46,6 +46,7 @@ func exchanged(t *testing.T, n int) string {
 }
 
 func TestConsumePrintsATopic(t *testing.T) {
+	t.Parallel()
 	addr := exchanged(t, 6)
 	status, out, log := consumeVerb(t, "-n", addr, "-t", "T", "--from", "first", "--count", "6", "--json")
 	require.Equal(t, cli.StatusFine, status, log)
@@ -71,6 +72,7 @@ func TestConsumePrintsATopic(t *testing.T) {
 }
 
 func TestTheLastLagIsWhatWasNotPrinted(t *testing.T) {
+	t.Parallel()
 	addr := exchanged(t, 9)
 	for i, args := range [][]string{{"-g", "G1"}, {"-g", "G2"}, nil, {"-g", "G4"}} {
 		n := i + 1
@@ -82,6 +84,7 @@ func TestTheLastLagIsWhatWasNotPrinted(t *testing.T) {
 }
 
 func TestWithoutAGroupLastIsTheEnd(t *testing.T) {
+	t.Parallel()
 	addr := exchanged(t, 3)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -98,6 +101,7 @@ func TestWithoutAGroupLastIsTheEnd(t *testing.T) {
 }
 
 func TestAGroupThatWaitsForItsTopicSaysSoOnce(t *testing.T) {
+	t.Parallel()
 	addr := exchanged(t, 0)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -113,6 +117,7 @@ func TestAGroupThatWaitsForItsTopicSaysSoOnce(t *testing.T) {
 }
 
 func TestConsumeStopsAtASignalAndTellsTheLag(t *testing.T) {
+	t.Parallel()
 	addr := exchanged(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -133,6 +138,7 @@ func TestConsumeStopsAtASignalAndTellsTheLag(t *testing.T) {
 }
 
 func TestConsumeSaysWhatIsWrong(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		want string
 		args []string
@@ -160,6 +166,7 @@ func consumeVerb(t *testing.T, args ...string) (status int, out, log string) {
 }
 
 func TestConsumeStopsWhenItIsNotPermitted(t *testing.T) {
+	t.Parallel()
 	rules := tempFile(t, "accounts:\n- accessKey: writer1\n  secretKey: secret123\n  defaultTopicPerm: PUB\n  defaultGroupPerm: SUB\n")
 	mq := rocketstoretest.StartWith(t, &rocketstoretest.Options{Broker: broker.Options{ACL: true, ACLFile: rules}})
 	for _, account := range []string{"--access-key writer1 --secret-key secret123", "--access-key writer1 --secret-key mistyped", ""} {

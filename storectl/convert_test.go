@@ -9,10 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestVerbsWorkInEveryMode(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for _, name := range golden.Modes() {
 		t.Run(name, func(t *testing.T) {
 			dir, want := golden.UnpackMode(t, name), golden.LoadMode(t, name)
@@ -37,6 +40,7 @@ func TestVerbsWorkInEveryMode(t *testing.T) {
 }
 
 func TestConvertExplainsItsChoiceAndKeepsOldIDs(t *testing.T) {
+	t.Parallel()
 	const name = "dledger-killed-4.9.7"
 	to := filepath.Join(golden.TempDir(t), "plain")
 	out := mustWork(t, "convert", golden.UnpackMode(t, name), "--to", to)
@@ -50,6 +54,7 @@ func TestConvertExplainsItsChoiceAndKeepsOldIDs(t *testing.T) {
 }
 
 func TestConvertExitStatus(t *testing.T) {
+	t.Parallel()
 	dir := golden.UnpackMode(t, "pop-kv-5.3.3")
 	for _, tt := range []struct {
 		args   []string
@@ -69,6 +74,7 @@ func TestConvertExitStatus(t *testing.T) {
 }
 
 func TestWhyKnowsPoppedAndRecalledMessages(t *testing.T) {
+	t.Parallel()
 	_, out, _ := call(t, "why", golden.UnpackMode(t, "pop-kv-5.3.3"), "AmberTasks", "0", "5")
 	require.Contains(t, out, "not acknowledged")
 	_, out, _ = call(t, "why", golden.UnpackMode(t, "timer-waiting-5.3.3"), "rmq_sys_wheel_timer", "0", "3")

@@ -14,6 +14,7 @@ import (
 )
 
 func TestAStoppedCheckGoesOnFromItsCursor(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	cursor := filepath.Join(golden.TempDir(t), "cursor")
 	ctx, stop := context.WithCancel(t.Context())

@@ -16,6 +16,7 @@ import (
 
 // If commitlog is a file, no verb may report a healthy store or a missing record.
 func TestAFileInThePlaceOfTheLogIsNoHealthyStore(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "commitlog"), []byte("x"), 0o600))
@@ -36,6 +37,7 @@ func TestAFileInThePlaceOfTheLogIsNoHealthyStore(t *testing.T) {
 
 // A missing log must be reported, because opening would discard everything that points to it.
 func TestALogThatIsGoneIsAnErrorOfItsOwn(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"rocketmq-3.1.4/mid-transaction", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/clean"} {
 		dir := golden.Unpack(t, name)
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
@@ -48,6 +50,7 @@ func TestALogThatIsGoneIsAnErrorOfItsOwn(t *testing.T) {
 
 // Read-only verbs create no file, not even the lock file.
 func TestARepairThatIsOnlyTriedMakesNoFile(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-3.1.4/abort")
 	require.NoFileExists(t, filepath.Join(dir, "lock"))
 	before := golden.Snapshot(t, dir)
@@ -63,6 +66,7 @@ func TestARepairThatIsOnlyTriedMakesNoFile(t *testing.T) {
 
 // If the stored progress is unreadable, the half messages are still listed and the file is a finding.
 func TestTransactionsAreListedWithoutTheStoredProgress(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	want, _, _ := rows[look.TxRow](t, "tx", dir)
 	for _, name := range []string{"consumerOffset.json", "consumerOffset.json.bak"} {
@@ -79,6 +83,7 @@ func TestTransactionsAreListedWithoutTheStoredProgress(t *testing.T) {
 
 // Damage in one of two stores is reported once and names the store.
 func TestADiffSaysInWhichStoreTheDamageIs(t *testing.T) {
+	t.Parallel()
 	good, bad := golden.Unpack(t, "rocketmq-4.9.7/abort"), golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")
 	_, _, errOut := call(t, "diff", good, bad)
 	require.Equal(t, 1, strings.Count(errOut, "in the second: body CRC does not match"), errOut)
@@ -88,6 +93,7 @@ func TestADiffSaysInWhichStoreTheDamageIs(t *testing.T) {
 
 // Links to parent folders must not make a snapshot loop or copy files twice.
 func TestASnapshotFollowsNoLoop(t *testing.T) {
+	t.Parallel()
 	dir, to := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "to")
 	for _, folder := range []string{"", "consumequeue", "config"} {
 		for name, target := range map[string]string{"a": ".", "b": ".", "c": ".."} {
@@ -106,6 +112,7 @@ func TestASnapshotFollowsNoLoop(t *testing.T) {
 
 // A file of the wrong type or a broken link is a finding, and the check continues.
 func TestWhatIsInAnothersPlaceIsAFinding(t *testing.T) {
+	t.Parallel()
 	const queue = "consumequeue/GoldenTiny/0/00000000000000000000"
 	for _, tt := range []struct {
 		name, at, want string
@@ -136,6 +143,7 @@ func TestWhatIsInAnothersPlaceIsAFinding(t *testing.T) {
 
 // Swapped index files are recognized by their first offsets.
 func TestIndexFilesThatWereExchangedAreFound(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	first, second := filepath.Join(dir, "index", "20261129203500354"), filepath.Join(dir, "index", "20261129203501297")
 	require.NoError(t, os.Rename(first, first+".x"))
@@ -148,6 +156,7 @@ func TestIndexFilesThatWereExchangedAreFound(t *testing.T) {
 
 // The summary counts skipped damage and gives the same advice as plan and recover.
 func TestTheSummaryOfCheckCountsAWrongPlaceInTheMiddle(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	f, err := os.OpenFile(filepath.Join(dir, "commitlog", "00000000000000000000"), os.O_WRONLY, 0)
 	require.NoError(t, err)
@@ -163,6 +172,7 @@ func TestTheSummaryOfCheckCountsAWrongPlaceInTheMiddle(t *testing.T) {
 
 // Opening for writing follows neither links to data files nor links out of the store. Both check and plan report them.
 func TestCheckReportsTheLinksThatOpeningDoesNotFollow(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		at   string
 		away bool // the link leads out of the store
@@ -209,6 +219,7 @@ func TestCheckReportsTheLinksThatOpeningDoesNotFollow(t *testing.T) {
 }
 
 func TestUnreadableStorageNeverPassesForEmpty(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ mode, files, reason, verbs string }{
 		{"dledger-4.9.7", "dledger-*/data/*", "dledger", "check cat export snapshot"},
 		{"rocksdb-5.3.3", "consumequeue/MANIFEST-*", "rocksdb", "check queues snapshot"},

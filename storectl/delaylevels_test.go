@@ -51,6 +51,7 @@ func dueIn(t *testing.T, dir string) (due []int64) {
 // No verb changes a waiting message's delivery time, even without knowing the delay levels. With --delay-levels, each
 // verb can rebuild missing units, and refuses levels that contradict the store.
 func TestVerbsKeepDeliveryTimes(t *testing.T) {
+	t.Parallel()
 	for name, args := range map[string]func(dir string) []string{
 		"recover": func(dir string) []string { return []string{"recover", dir} },
 		"put":     func(dir string) []string { return []string{"put", dir, "--topic", "T"} },
@@ -86,6 +87,7 @@ func TestVerbsKeepDeliveryTimes(t *testing.T) {
 
 // A verb warns when it must compute a delivery time from the default levels.
 func TestGuessedDeliveryTimesAreToldOf(t *testing.T) {
+	t.Parallel()
 	for _, verb := range []string{"plan", "recover", "rebuild"} {
 		dir, _ := waitingStore(t)
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, filepath.FromSlash(levelFolder))))
@@ -101,6 +103,7 @@ func TestGuessedDeliveryTimesAreToldOf(t *testing.T) {
 }
 
 func TestImportKeepsDelaysOrPointsOutTheDefaults(t *testing.T) {
+	t.Parallel()
 	from, due := waitingStore(t)
 	_, status, errOut := importSmall(t, exportedLines(t, from))
 	require.Zero(t, status, errOut)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestDiffIgnoresAnIndexEntryThatARestartRepeated(t *testing.T) {
+	t.Parallel()
 	dir, to := golden.UnpackMode(t, "controller-5.3.3"), filepath.Join(golden.TempDir(t), "new")
 	status, _, errOut := call(t, "convert", dir, "--to", to)
 	require.Zero(t, status, errOut)
@@ -21,6 +22,7 @@ func TestDiffIgnoresAnIndexEntryThatARestartRepeated(t *testing.T) {
 }
 
 func TestOneMissingIndexEntryIsOneDifference(t *testing.T) {
+	t.Parallel()
 	lines := exportedLines(t, source(t, 8))
 	for i := range lines {
 		lines[i] = strings.Replace(lines[i], `"keys":"k"`, fmt.Sprintf(`"keys":"k%d"`, i), 1)

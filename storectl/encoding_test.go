@@ -27,6 +27,7 @@ func storeWithText(t *testing.T, text string) string {
 }
 
 func TestNoVerbChangesOtherEncodingsSilently(t *testing.T) {
+	t.Parallel()
 	const log = "commitlog/00000000000000000000"
 	dir := storeWithText(t, gbk)
 	for _, args := range [][]string{
@@ -45,6 +46,7 @@ func TestNoVerbChangesOtherEncodingsSilently(t *testing.T) {
 }
 
 func TestJSONAndReportKeepTheBytesOfARecord(t *testing.T) {
+	t.Parallel()
 	_, lines, errOut := call(t, "export", storeWithText(t, gbk))
 	require.Contains(t, errOut, "not UTF-8")
 	dir, status, errOut := importSmall(t, []string{lines})
@@ -63,12 +65,14 @@ func TestJSONAndReportKeepTheBytesOfARecord(t *testing.T) {
 }
 
 func TestARealReplacementCharacterNeedsNoRemark(t *testing.T) {
+	t.Parallel()
 	found, errOut, _ := rows[records.Row](t, "cat", storeWithText(t, "\ufffd"+`\ufffd`), "--body", "text")
 	require.Nil(t, found[0].BodyBase64)
 	require.Empty(t, errOut)
 }
 
 func TestTheNetworkVerbsReportPropertiesThatAreNotUTF8(t *testing.T) {
+	t.Parallel()
 	names := startBroker(t)
 	succeeds(t, "send", "-n", names, "-t", "Text", gbk)
 	status, _, errOut := call(t, "send", "-n", names, "-t", "Text", "--tag", gbk, "x")
@@ -80,6 +84,7 @@ func TestTheNetworkVerbsReportPropertiesThatAreNotUTF8(t *testing.T) {
 }
 
 func TestConsumeKeepsTheBytesOfAMessage(t *testing.T) {
+	t.Parallel()
 	names := startBroker(t, "--store", storeWithText(t, gbk), "--set", "mappedFileSizeCommitLog="+itoa(tinySegment), "--set", "maxHashSlotNum=10", "--set", "maxIndexNum=40")
 	succeeds(t, "send", "-n", names, "-t", "Text", "creates the route")
 	var out string

@@ -15,6 +15,7 @@ import (
 func TestManualOfErase(t *testing.T) { require.Positive(t, runPage(t, "erase.md")) }
 
 func TestEraseChangesNothingUnlessItMay(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	refused := func(dir, want string, flags ...string) {
 		status, _, errOut := call(t, append([]string{"erase", dir, "--yes"}, flags...)...)

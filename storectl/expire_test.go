@@ -12,6 +12,7 @@ import (
 )
 
 func TestExpireSaysWhatIsOwed(t *testing.T) {
+	t.Parallel()
 	dir := golden.TempDir(t)
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 10, IndexEntries: 40})
 	require.NoError(t, err)

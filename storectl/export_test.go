@@ -15,6 +15,7 @@ import (
 
 // Only physical offsets change. The new store is healthy, and the source is untouched.
 func TestExportAndImportKeepAllButThePlaces(t *testing.T) {
+	t.Parallel()
 	for name, dialect := range map[string]string{"rocketmq-3.1.4/clean": "3.1", "rocketmq-4.9.7/clean": "4.9", "rocketmq-5.3.3/crc": "5.3", "rocketmq-4.9.7/ipv6": "4.9"} {
 		t.Run(name, func(t *testing.T) {
 			dir, to := golden.Unpack(t, name), filepath.Join(golden.TempDir(t), "new")

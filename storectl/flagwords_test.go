@@ -12,6 +12,7 @@ import (
 
 // Messages name flags and commands, never the Go options behind them.
 func TestOptionsAreNamedAsFlags(t *testing.T) {
+	t.Parallel()
 	goName := regexp.MustCompile(`\b(OnDamage|StartAnew|CutAndKeep|(Queue|State|Redo)?SegmentSize|Index(Slots|Entries)|MaxMessageSize)\b`)
 	bad := golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")
 	fine := golden.Unpack(t, "rocketmq-4.9.7/clean")

@@ -62,6 +62,7 @@ func divergedCopy(t *testing.T) (b *broker.Broker, masterDir, dir string, common
 }
 
 func TestFollowCutsADivergedCopyBackOnRequest(t *testing.T) {
+	t.Parallel()
 	b, masterDir, dir, common := divergedCopy(t)
 	putFollowed(t, b.Store(), "T", "KEYS\x01new\x02", 40)
 	putFollowed(t, b.Store(), "U", "", 1)
@@ -85,6 +86,7 @@ func TestFollowCutsADivergedCopyBackOnRequest(t *testing.T) {
 }
 
 func TestACutSurvivesAKillAndLowersOffsets(t *testing.T) {
+	t.Parallel()
 	b, _, dir, _ := divergedCopy(t)
 	at := b.Stats().LogEnd
 	require.NoError(t, take.CutCopyBack(t.Context(), cli.New(io.Discard, io.Discard), dir, filepath.Join(golden.TempDir(t), "tail"), at))
@@ -103,6 +105,7 @@ func TestACutSurvivesAKillAndLowersOffsets(t *testing.T) {
 }
 
 func TestFollowStartsOverOnRequest(t *testing.T) {
+	t.Parallel()
 	b, dir := startFollowed(t, golden.TempDir(t)), filepath.Join(golden.TempDir(t), "copy")
 	putFollowed(t, b.Store(), "T", "", 3)
 	mustWork(t, "follow", b.Addr(), dir, "--until-caught-up")
@@ -118,6 +121,7 @@ func TestFollowStartsOverOnRequest(t *testing.T) {
 }
 
 func TestFollowServesMetricsAndStopsCleanly(t *testing.T) {
+	t.Parallel()
 	b, dir := startFollowed(t, golden.TempDir(t)), golden.TempDir(t)
 	putFollowed(t, b.Store(), "T", "", 3)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -150,6 +154,7 @@ func TestFollowServesMetricsAndStopsCleanly(t *testing.T) {
 }
 
 func TestFollowContinuesASnapshotAndCutsCompactedTopics(t *testing.T) {
+	t.Parallel()
 	original, folder := golden.TempDir(t), golden.TempDir(t)
 	older, dir, compacted := filepath.Join(folder, "older"), filepath.Join(folder, "copy"), filepath.Join(folder, "compacted")
 	b := startFollowed(t, original)

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/gapped"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -29,6 +30,7 @@ func output(t *testing.T, status int, args ...string) string {
 }
 
 func TestRebuildMendsTheGapsOfTheLastFormat(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"skip", "import"} {
 		t.Run(name, func(t *testing.T) {
 			s := gapped.Whole(t).Damage()
@@ -54,6 +56,8 @@ func TestRebuildMendsTheGapsOfTheLastFormat(t *testing.T) {
 }
 
 func TestRepairsEndWithTheLostMessages(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	damaged := func() *gapped.Store { return gapped.Whole(t).Damage() }
 	withGaps := func() *gapped.Store { return damaged().Skip().Recover(recovery.Skip) }
 	for _, tt := range []struct {
@@ -101,6 +105,7 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 }
 
 func TestSwapListsTheMessagesThatTheRebuildLeftOut(t *testing.T) {
+	t.Parallel()
 	s, made := gapped.Whole(t).Damage(), filepath.Join(golden.TempDir(t), "new")
 	output(t, cli.StatusFindings, "rebuild", s.Dir, "--to", made, "queues")
 	var out struct{ Lost []opening.LostRow }
@@ -134,6 +139,7 @@ func listedMessages(lost []opening.LostRow) (listed []string) {
 }
 
 func TestReadingVerbsTakeNoFillerForAMessage(t *testing.T) {
+	t.Parallel()
 	s := gapped.Whole(t).Damage().Skip().Recover(recovery.Skip)
 	for _, verb := range []string{"cat", "export"} {
 		require.Equal(t, len(s.Of("Middle")), strings.Count(output(t, 0, verb, s.Dir, "--topic", "Middle", "--json"), "\n"), verb)
@@ -147,6 +153,7 @@ func TestReadingVerbsTakeNoFillerForAMessage(t *testing.T) {
 }
 
 func TestOurBrokerServesEachMessageAroundGapsOnce(t *testing.T) {
+	t.Parallel()
 	s := gapped.Whole(t).Damage().Skip()
 	mq := rocketstoretest.StartWith(t, &rocketstoretest.Options{Topics: []string{"Many"}, Broker: broker.Options{Dir: s.Dir}})
 	want := gapped.Bodies(s.Of("Many"))
@@ -156,6 +163,7 @@ func TestOurBrokerServesEachMessageAroundGapsOnce(t *testing.T) {
 }
 
 func TestImportCountsTheOffsetsWithoutAMessage(t *testing.T) {
+	t.Parallel()
 	_, status, errOut := importSmall(t, slices.Delete(exportedLines(t, source(t, 12)), 5, 6))
 	require.Zero(t, status)
 	require.Contains(t, errOut, "queue offsets without a message: 1 (for each, RocketMQ may deliver the next message once more")

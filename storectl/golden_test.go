@@ -49,6 +49,7 @@ func withoutLooked(text string) string {
 // TestVerbsPrintWhatGoldenStoresHold compares the verbs' JSON with what RocketMQ read from each golden store. It also
 // checks that no verb changes a file's content or time.
 func TestVerbsPrintWhatGoldenStoresHold(t *testing.T) {
+	t.Parallel()
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
 			dir, want := golden.Unpack(t, name), golden.Load(t, name)
@@ -175,6 +176,7 @@ func compareIndex(t *testing.T, dir string, want *golden.Expected) {
 
 // If a broker may be running, each read-only verb prints when it read the store, in text and in JSON.
 func TestALiveStoreIsLookedAtAtAMoment(t *testing.T) {
+	t.Parallel()
 	live, stopped := golden.Unpack(t, "rocketmq-4.9.7/abort"), golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, args := range [][]string{
 		{"cat"}, {"export"}, {"tail"}, {"check"}, {"get", "--offset", "0"}, {"get", "--topic", "T", "--key", "none"}, {"trace", "none"}, {"tx"},

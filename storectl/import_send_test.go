@@ -54,6 +54,7 @@ func recordsOf(t *testing.T, dir string, topics ...string) (all []commitlog.Reco
 
 // Messages keep their topic, queue, order, properties, flag, born time and body.
 func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/crc"} {
 		t.Run(name, func(t *testing.T) {
 			from, to := golden.Unpack(t, name), filepath.Join(golden.TempDir(t), "to")
@@ -149,6 +150,7 @@ func source(t *testing.T, messages int) string {
 }
 
 func TestAnImportIntoABrokerThatIsStoppedGoesOnFromItsCursor(t *testing.T) {
+	t.Parallel()
 	from, to := source(t, 700), filepath.Join(golden.TempDir(t), "to")
 	ns := startBroker(t, "--store", to)
 	input, cursor := exportOf(t, from), filepath.Join(golden.TempDir(t), "cursor")
@@ -172,6 +174,7 @@ func TestAnImportIntoABrokerThatIsStoppedGoesOnFromItsCursor(t *testing.T) {
 }
 
 func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
+	t.Parallel()
 	from, to := source(t, 4), filepath.Join(golden.TempDir(t), "to")
 	ns := startBroker(t, "--store", to)
 	input := exportOf(t, from)
@@ -201,6 +204,7 @@ func TestAnImportNamesTheRecordThatNoBrokerTakes(t *testing.T) {
 }
 
 func TestImportSaysWhichFlagsDoNotGoTogether(t *testing.T) {
+	t.Parallel()
 	for want, args := range map[string][]string{
 		"missing DIR":                       {"import"},
 		"with --namesrv there is no DIR":    {"import", "-n", brokenServer(t), "a", "b"},
@@ -218,6 +222,7 @@ func TestImportSaysWhichFlagsDoNotGoTogether(t *testing.T) {
 
 // A waiting message is skipped by default. With --delayed it is sent with its delay level.
 func TestAnImportSendsDelayedMessagesOnRequest(t *testing.T) {
+	t.Parallel()
 	dir, to := filepath.Join(golden.TempDir(t), "from"), filepath.Join(golden.TempDir(t), "to")
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 1 << 20, HoldDelayed: true})
 	require.NoError(t, err)

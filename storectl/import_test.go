@@ -42,6 +42,7 @@ func importSmall(t *testing.T, lines []string, more ...string) (dir string, stat
 }
 
 func TestImportRestoresTheOrderOfRealStores(t *testing.T) {
+	t.Parallel()
 	for name, dialect := range map[string]string{"rocketmq-3.1.4/clean": "3.1", "rocketmq-4.9.7/clean": "4.9", "rocketmq-5.3.3/lmq": "5.3"} {
 		from := golden.Unpack(t, name)
 		lines := exportedLines(t, from)
@@ -54,6 +55,7 @@ func TestImportRestoresTheOrderOfRealStores(t *testing.T) {
 }
 
 func TestAnEditedLineIsFoundWhereItSays(t *testing.T) {
+	t.Parallel()
 	lines := exportedLines(t, golden.Unpack(t, "rocketmq-5.3.3/crc"))
 	lines[5] = strings.TrimSuffix(lines[5], "}\n") + `,"topic":"Orders","queueId":11,"tags":"paid","keys":"a b"}`
 	dir, status, errOut := importSmall(t, lines, "--dialect", "5.3")
@@ -68,6 +70,7 @@ func TestAnEditedLineIsFoundWhereItSays(t *testing.T) {
 }
 
 func TestAFailedImportLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
 	lines := exportedLines(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))
 	dir, status, errOut := importSmall(t, []string{lines[0], "{"})
 	require.Equal(t, cli.StatusTrouble, status)
@@ -80,6 +83,7 @@ func TestAFailedImportLeavesNothingBehind(t *testing.T) {
 }
 
 func TestImportSendsJoinedPartsInStoredOrder(t *testing.T) {
+	t.Parallel()
 	from, to := source(t, 24), filepath.Join(golden.TempDir(t), "to")
 	lines, cursor := exportedLines(t, from), filepath.Join(golden.TempDir(t), "cursor")
 	ns := startBroker(t, "--store", to)
@@ -93,6 +97,7 @@ func TestImportSendsJoinedPartsInStoredOrder(t *testing.T) {
 }
 
 func TestReleasedCursorsStillWork(t *testing.T) {
+	t.Parallel()
 	from, to := source(t, 4), filepath.Join(golden.TempDir(t), "to")
 	records, lines := recordsOf(t, from), exportedLines(t, from)
 	_, out, _ := call(t, "export", from, "--cursor", tempFile(t, fmt.Sprintf(`{"next":%d}`, records[3].PhysicalOffset)))
@@ -112,6 +117,7 @@ func TestReleasedCursorsStillWork(t *testing.T) {
 }
 
 func TestAStreamingImportSendsTheRecordsBeforeAnError(t *testing.T) {
+	t.Parallel()
 	input := tempFile(t, append(exportedLines(t, source(t, 2)), "{")...)
 	status, out, _ := call(t, "import", "-n", startBroker(t), "--json", "--stream", input)
 	require.Equal(t, cli.StatusTrouble, status)
@@ -119,6 +125,7 @@ func TestAStreamingImportSendsTheRecordsBeforeAnError(t *testing.T) {
 }
 
 func TestAConsumerReceivesEverythingThatWasImported(t *testing.T) {
+	t.Parallel()
 	lines := exportedLines(t, source(t, 12))
 	lines[4] = strings.Replace(lines[4], `"queueId":0`, `"queueId":11`, 1)
 	dir, status, errOut := importSmall(t, slices.Concat(lines[9:], lines[:9]))
@@ -133,12 +140,14 @@ func TestAConsumerReceivesEverythingThatWasImported(t *testing.T) {
 }
 
 func TestAnEmptyInputIsPointedOut(t *testing.T) {
+	t.Parallel()
 	_, status, errOut := importSmall(t, nil)
 	require.Zero(t, status)
 	require.Contains(t, errOut, "the input has no records")
 }
 
 func TestImportReportsBatchesThatConsumersCannotRead(t *testing.T) {
+	t.Parallel()
 	_, status, errOut := importSmall(t, exportedLines(t, golden.Unpack(t, "rocketmq-5.3.3/batchcq")), "--dialect", "5.3")
 	require.Equal(t, cli.StatusFindings, status)
 	require.Contains(t, errOut, "cannot read 34 batch records")

@@ -46,6 +46,7 @@ func (c *countdown) Err() error {
 // After Ctrl-C at any moment, a verb exits with 2 and one line of explanation. Its output ends with a whole line, and
 // the source is unchanged.
 func TestCtrlCEndsVerbsCleanly(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	before := golden.Snapshot(t, dir)
 	input := exportOf(t, dir)
@@ -105,6 +106,7 @@ func TestCtrlCEndsVerbsCleanly(t *testing.T) {
 
 // An interrupted run and its resumptions together print the same as one run.
 func TestAStoppedListGoesOnFromItsCursor(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, verb := range []string{"cat", "export"} {
 		_, whole, _ := call(t, verb, dir, "--json")
@@ -125,6 +127,7 @@ func TestAStoppedListGoesOnFromItsCursor(t *testing.T) {
 }
 
 func TestAStoppedImportCanSimplyBeRepeated(t *testing.T) {
+	t.Parallel()
 	dir, to := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	_, out, _ := call(t, "export", dir)
 	ctx, stop := context.WithCancel(t.Context())

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
+	t.Parallel()
 	cert, key := loopbackCertificate(t)
 	const tls = "namesrv --port 0 --set tls.server.mode=enforcing --set tls.server.certPath="
 	for _, tt := range []struct{ command, file, limit string }{

@@ -32,6 +32,7 @@ func storeWithLogs(t *testing.T) (dir string, logs []string) {
 
 // Each verb finds a log outside the store, through the flag or through the store's note.
 func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
+	t.Parallel()
 	dir, logs := storeWithLogs(t)
 	for _, log := range logs {
 		entries, err := os.ReadDir(log)
@@ -39,7 +40,7 @@ func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
 		require.GreaterOrEqual(t, len(entries), 3)
 	}
 	require.NoDirExists(t, filepath.Join(dir, "commitlog"))
-	out := t.TempDir()
+	out := golden.TempDir(t)
 	flags := []string{"--commitlog", logs[0], "--commitlog", logs[1]}
 	works := func(args ...string) {
 		t.Helper()
@@ -90,6 +91,7 @@ func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
 
 // A snapshot is a store of its own: it has the whole log, and opening it touches no file of the original.
 func TestSnapshotHoldsTheLogOfAllDirectories(t *testing.T) {
+	t.Parallel()
 	dir, logs := storeWithLogs(t)
 	for _, share := range []string{"auto", "link", "copy"} {
 		to := filepath.Join(filepath.Dir(logs[0]), share)
@@ -106,6 +108,7 @@ func TestSnapshotHoldsTheLogOfAllDirectories(t *testing.T) {
 }
 
 func TestLogDirectoryThatIsGoneIsNamed(t *testing.T) {
+	t.Parallel()
 	dir, logs := storeWithLogs(t)
 	require.NoError(t, os.Rename(logs[1], logs[1]+"-away"))
 	for _, verb := range []string{"check", "plan", "recover", "cat"} {

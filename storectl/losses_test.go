@@ -74,6 +74,7 @@ func (s *tinyStore) poke(at int64, b ...byte) {
 }
 
 func TestReadersReportALogThatLostItsEnd(t *testing.T) {
+	t.Parallel()
 	const last = "commitlog/00000000000000004096"
 	zeros := make([]byte, tinySegment)
 	for name, tt := range map[string]struct {
@@ -108,6 +109,7 @@ func TestReadersReportALogThatLostItsEnd(t *testing.T) {
 }
 
 func TestAReadOnlyOpeningWarnsOfALostEnd(t *testing.T) {
+	t.Parallel()
 	s := openTiny(t).add("A", 5, "")
 	s.stop().Remove("commitlog/00000000000000004096")
 	status, _, errOut := call(t, "expire", s.dir, "--dry-run")
@@ -116,6 +118,7 @@ func TestAReadOnlyOpeningWarnsOfALostEnd(t *testing.T) {
 }
 
 func TestADamagedLastRecordIsLostOnlyIfItWasDurable(t *testing.T) {
+	t.Parallel()
 	s := openTiny(t).add("A", 3, "")
 	s.kill(s.at[2] + s.at[1])
 	s.poke(s.at[2]+500, 1)
@@ -128,6 +131,7 @@ func TestADamagedLastRecordIsLostOnlyIfItWasDurable(t *testing.T) {
 }
 
 func TestADryRunOfExpireAdmitsIncompleteCounts(t *testing.T) {
+	t.Parallel()
 	for _, stop := range []func(*tinyStore) *planted.Harm{(*tinyStore).stop, func(s *tinyStore) *planted.Harm { return s.kill(0) }} {
 		s := openTiny(t).add("D", 1, "DELAY\x0118").add("A", 4, "")
 		args := []string{"expire", s.dir, "--max-bytes", "1", "--force", "--dry-run"}
@@ -143,6 +147,7 @@ func TestADryRunOfExpireAdmitsIncompleteCounts(t *testing.T) {
 }
 
 func TestSwapListsAMessageWhoseQueueOffsetAnotherRecordTakes(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		record, claims byte
 		want           string
@@ -156,6 +161,7 @@ func TestSwapListsAMessageWhoseQueueOffsetAnotherRecordTakes(t *testing.T) {
 }
 
 func TestCheckAcceptsAGroupAtTheNotedNextOffset(t *testing.T) {
+	t.Parallel()
 	s := openTiny(t).add("B", 2, "").add("A", 3, "")
 	h := s.stop()
 	h.Write("config/consumerOffset.json", `{"offsetTable":{"A@G":{0:3}}}`)

@@ -137,6 +137,7 @@ func wrap(line string) []string {
 }
 
 func TestManualNamesEveryVerb(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("..", "docs", "storectl.md"))
 	require.NoError(t, err)
 	for _, g := range groups(cli.New(nil, nil)) {

@@ -36,6 +36,7 @@ func (m *testMember) awaitProbe(t *testing.T, path string, code int, text string
 }
 
 func TestProbesFailForMissingVotersButNotForAnotherMembersRestart(t *testing.T) {
+	t.Parallel()
 	all := newTestMembers(t, 3)
 	a, b, c := all[0], all[1], all[2]
 	small := strings.Fields("--set mappedFileSizeCommitLog=1048576 --set maxMessageSize=65536 --set maxHashSlotNum=100 --set maxIndexNum=400")
@@ -62,6 +63,7 @@ func TestProbesFailForMissingVotersButNotForAnotherMembersRestart(t *testing.T) 
 }
 
 func TestMembersStatusShowsEachMembersProblem(t *testing.T) {
+	t.Parallel()
 	peers := []replicated.Peer{{Addr: "a:1", Voter: true}, {Addr: "b:1", Voter: true}}
 	leader := replicated.Status{Addr: "a:1", Role: replicated.Leader, Serving: true, Voter: true, Findable: true, Peers: peers}
 	for want, s := range map[string]replicated.Status{
@@ -87,6 +89,7 @@ func yamlAt(v any, path string) any {
 }
 
 func TestTheManualsStatefulSetFitsTheBroker(t *testing.T) {
+	t.Parallel()
 	manual, err := os.ReadFile(filepath.Join("..", "docs", "groups.md"))
 	require.NoError(t, err)
 	_, text, _ := strings.Cut(string(manual), "```yaml\n")

@@ -104,6 +104,7 @@ func succeeds(t *testing.T, args ...string) string {
 }
 
 func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
+	t.Parallel()
 	all := newTestMembers(t, 4)
 	a, b, c, d := all[0], all[1], all[2], all[3]
 	succeeds(t, "put", b.dir, "--topic", "Orders", "--body", "x", "--tag", "first", "--segment-size", "65536", "--queue-segment-size", "2000",
@@ -182,6 +183,7 @@ func requireWritersRefuse(t *testing.T, dir string) {
 }
 
 func TestMembersExplainsWrongCommands(t *testing.T) {
+	t.Parallel()
 	for command, want := range map[string]string{
 		"members":                                  "want status, add, remove, transfer or recover",
 		"members list":                             "want status, add, remove, transfer or recover",
@@ -202,6 +204,7 @@ func TestMembersExplainsWrongCommands(t *testing.T) {
 }
 
 func TestPeersSkipsEmptyEntries(t *testing.T) {
+	t.Parallel()
 	for _, list := range []string{"a:1,b:2,", ",a:1,,b:2", " a:1; ,b:2;\n"} {
 		var p flags.Peers
 		require.NoError(t, p.Set(list))
@@ -211,6 +214,7 @@ func TestPeersSkipsEmptyEntries(t *testing.T) {
 }
 
 func TestMembersSaysThatItsAddressIsRefused(t *testing.T) {
+	t.Parallel()
 	all := newTestMembers(t, 3)
 	all[0].start(t, peersOf(all...), "--set", "haAllowedAddresses=127.0.0.2")
 	retryUntil(t, func() (bool, string) {

@@ -38,6 +38,7 @@ func withOpenTransaction(t *testing.T) (dir string, prepared int64) {
 }
 
 func TestRepairsNameALostPreparedMessage(t *testing.T) {
+	t.Parallel()
 	for _, line := range []string{"repair DIR skip", "repair DIR cut", "recover DIR --on-damage skip", "recover DIR --on-damage cut-and-keep"} {
 		dir, at := withOpenTransaction(t)
 		log := filepath.Join(dir, planted.Log0)
@@ -53,6 +54,7 @@ func TestRepairsNameALostPreparedMessage(t *testing.T) {
 }
 
 func TestImportSaysThatOpenTransactionsNeedTheirDialect(t *testing.T) {
+	t.Parallel()
 	dir, _ := withOpenTransaction(t)
 	lines := exportedLines(t, dir)
 	_, _, errOut := importSmall(t, lines)
@@ -63,6 +65,7 @@ func TestImportSaysThatOpenTransactionsNeedTheirDialect(t *testing.T) {
 }
 
 func TestRedactionKeepsTheEndsOfTransactions(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(*planted.Harm) {})
 	ops := func(flags ...string) string {
 		return output(t, 0, slices.Concat([]string{"export", dir, "--topic", systopic.Op}, flags)...)

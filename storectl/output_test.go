@@ -30,6 +30,7 @@ func (f *fullDisk) Write(b []byte) (int, error) {
 }
 
 func TestOutputThatCannotBeWrittenIsTrouble(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, args := range [][]string{{"cat", dir}, {"cat", "--json", dir}, {"queues", dir}, {"index", dir}, {"index", "--json", dir}, {"identify", dir}} {
 		for _, left := range []int{0, 4096} {
@@ -44,6 +45,7 @@ func TestOutputThatCannotBeWrittenIsTrouble(t *testing.T) {
 }
 
 func TestAZipArchiveOfAStoreIsRead(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-5.3.3/lmq")
 	want, _, status := rows[records.Row](t, "cat", dir)
 	require.Equal(t, cli.StatusFine, status)
@@ -64,6 +66,7 @@ func TestAZipArchiveOfAStoreIsRead(t *testing.T) {
 }
 
 func TestALogThatCannotBeReadIsTroubleToIdentify(t *testing.T) {
+	t.Parallel()
 	archive := filepath.Join(golden.TempDir(t), "store.zip")
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)

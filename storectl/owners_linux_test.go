@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -84,6 +85,7 @@ func (s *site) start(args string) *process {
 }
 
 func TestVerbsWorkOnVolumesAndLeaveTheFilesToTheOwner(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const clean, damaged = "rocketmq-4.9.7/clean", "rocketmq-4.9.7/abort-badcrc"
 	lines, err := os.ReadFile(exportOf(t, golden.Unpack(t, clean)))
@@ -124,6 +126,7 @@ func TestARejectedPutLeavesAVolumeEmpty(t *testing.T) {
 }
 
 func TestBrokersWorkOnVolumesAndLeaveTheFilesToTheOwner(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, sudo := range []bool{false, true} {
 		s := newSite(t, "rocketmq-4.9.7/clean", sudo)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestPendingPrintsKindRealTopicAndKeys(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	require.Regexp(t, `^\{"kind":"dead","topic":"GoldenRetry",.*"keys":\["retry2"\].*\n$`,
 		succeed(t, "pending", dir, "--json", "--group", "GoldenRetryGroup", "--limit", "1"))

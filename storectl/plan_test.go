@@ -15,6 +15,7 @@ import (
 
 // After a clean stop, plan and recover do not read the middle of the log. Both say so, and check finds the damage.
 func TestPlanAndRecoverSayWhatTheyDoNotLookAt(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(golden.TempDir(t), "store")
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 64 << 10})
 	require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestMembersShowsTheSwitchToASecretAndThenNeedsIt(t *testing.T) {
+	t.Parallel()
 	all, file := newTestMembers(t, 3), filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(file, []byte(strings.Repeat("sesame", 6)), 0o600))
 	peers, flag := peersOf(all...), "--ha-secret-file="+file

@@ -9,6 +9,7 @@ import (
 )
 
 func TestQueuesSaysWhenItsFilterMatchesNothing(t *testing.T) {
+	t.Parallel()
 	name := golden.Modes()[0]
 	dir, records := golden.UnpackMode(t, name), golden.LoadMode(t, name).Raw.CommitLog.Records
 	for filter, empty := range map[string]bool{"--topic=Absent": true, "--queue=999": true, "--topic=" + records[len(records)-1].Topic: false} {

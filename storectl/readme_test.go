@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
 
@@ -18,6 +19,8 @@ import (
 var program = regexp.MustCompile("(?s)```go\n(package main\n.*?)```\n\n```text\n(.*?)```\n")
 
 func TestTheProgramsOfTheReadmePrintWhatItSays(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	readme, err := os.ReadFile(filepath.Join("..", "README.md"))
 	require.NoError(t, err)
 	programs := program.FindAllSubmatch(readme, -1)

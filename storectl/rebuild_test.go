@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -28,6 +29,8 @@ func noteOf(t *testing.T, dir string) config.Marker {
 
 // If a store has no files of some kind, only its note records their size.
 func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		for name, lost := range map[string]string{"all files are there": "", "no queues": "consumequeue", "no index": "index", "no transactions": "transaction"} {
 			t.Run(dialect+", "+name, func(t *testing.T) {
@@ -54,6 +57,7 @@ func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 
 // An interrupted rebuild is incomplete, so swap refuses it and says what to do.
 func TestSwapRefusesTheResultOfAnInterruptedRebuild(t *testing.T) {
+	t.Parallel()
 	dir, made := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	before := golden.Snapshot(t, dir)
 	ctx, stop := context.WithCancel(t.Context())
@@ -75,6 +79,7 @@ func TestSwapRefusesTheResultOfAnInterruptedRebuild(t *testing.T) {
 }
 
 func TestARepeatedRebuildSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	dir, made := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	mustWork(t, "rebuild", dir, "--to", made)
 	status, _, errOut := call(t, "rebuild", dir, "--to", made)
@@ -83,6 +88,7 @@ func TestARepeatedRebuildSaysWhatToDo(t *testing.T) {
 }
 
 func TestRebuildSaysWhenTheLogLacksItsTopic(t *testing.T) {
+	t.Parallel()
 	dir, made := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")
 	status, _, errOut := call(t, "rebuild", dir, "--to", made, "queues", "--topic", "Absent")
 	require.Equal(t, cli.StatusFine, status)

@@ -18,6 +18,7 @@ import (
 
 // A file of the wrong size causes a refusal that names the file, with exit status 1. Nothing is changed.
 func TestRecoverRefusesAFileOfNoSize(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	files, err := filepath.Glob(filepath.Join(dir, "index", "*"))
 	require.NoError(t, err)
@@ -40,6 +41,7 @@ func TestRecoverRefusesAFileOfNoSize(t *testing.T) {
 }
 
 func TestALongListOfQueuesDoesNotHideTheWarnings(t *testing.T) {
+	t.Parallel()
 	out := &opening.Outcome{Queues: map[string]*opening.QueueRow{}, Warnings: []opening.WarningRow{{Text: "look here"}}}
 	for i := range 100 {
 		out.Queues[strconv.Itoa(i)] = &opening.QueueRow{}

@@ -17,6 +17,7 @@ import (
 )
 
 func TestReleasedVerbsAndFlagsAreStillThere(t *testing.T) {
+	t.Parallel()
 	var today []string
 	for _, g := range groups(cli.New(io.Discard, io.Discard)) {
 		for _, verb := range g.verbs {
@@ -66,6 +67,7 @@ var releasedCalls = map[string][]string{
 }
 
 func TestReleasedExitStatusesAreKept(t *testing.T) {
+	t.Parallel()
 	var today []string
 	for name, calls := range releasedCalls {
 		for _, words := range calls {
@@ -82,6 +84,7 @@ func TestReleasedExitStatusesAreKept(t *testing.T) {
 }
 
 func TestEachKindOfBreakOfAVerbIsFound(t *testing.T) {
+	t.Parallel()
 	verb := func(change func(verb, below *cobra.Command)) []string {
 		v, below := &cobra.Command{Use: "find DIR", Aliases: []string{"search"}}, &cobra.Command{Use: "key"}
 		v.Flags().IntP("limit", "l", 10, "")

@@ -145,6 +145,7 @@ func (r *removedStore) imported(parts ...string) *removedStore {
 }
 
 func TestReadingVerbsAgreeWithTheStoreAboutRemovals(t *testing.T) {
+	t.Parallel()
 	for _, lost := range [][]string{{}, {catalog.CacheFile}, {catalog.CacheFile, "consumequeue/" + systopic.Catalog}} {
 		r := newRemovedStore(t, "4.9")
 		require.Equal(t, servedAfter, r.served())
@@ -173,6 +174,7 @@ func TestReadingVerbsAgreeWithTheStoreAboutRemovals(t *testing.T) {
 }
 
 func TestToolsSeeTheRemovalsOfARunningStore(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "5.3")
 	r.with(func(s *rocketstore.Store) {
 		require.NoError(t, s.DeleteTopic(t.Context(), "Cut"))
@@ -185,6 +187,7 @@ func TestToolsSeeTheRemovalsOfARunningStore(t *testing.T) {
 }
 
 func TestExportAndImportKeepRemovalsAndValues(t *testing.T) {
+	t.Parallel()
 	cursor, early := newPath(t), ""
 	r := newRemovedStore(t, "4.9", func(r *removedStore) { early = succeed(t, "export", r.dir, "--cursor", cursor) })
 	require.Equal(t, servedBefore, r.imported(early).served())
@@ -211,6 +214,7 @@ func TestExportAndImportKeepRemovalsAndValues(t *testing.T) {
 }
 
 func TestImportDoesNotDeliverATrimmedMessageAgain(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "3.1")
 	r.with(func(s *rocketstore.Store) {
 		r.put(s, "Cut", 1, "DELAY\x011\x02")
@@ -233,6 +237,7 @@ func TestImportDoesNotDeliverATrimmedMessageAgain(t *testing.T) {
 }
 
 func TestWritingVerbsKeepRemovalsAndValues(t *testing.T) {
+	t.Parallel()
 	for _, want := range []string{servedAfter, servedExpired} {
 		r := newRemovedStore(t, "5.3")
 		if want == servedExpired {
@@ -262,6 +267,7 @@ func TestWritingVerbsKeepRemovalsAndValues(t *testing.T) {
 }
 
 func TestAConversionThatMovesRecordsKeepsRemovalsOrNamesThem(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "5.3")
 	rows := recordRows(t, "cat", r.dir)
 	r.damage(rows[1].PhysicalOffset)
@@ -273,6 +279,7 @@ func TestAConversionThatMovesRecordsKeepsRemovalsOrNamesThem(t *testing.T) {
 }
 
 func TestCheckOfTheCatalog(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "4.9")
 	const readable = `{"perm":6,"readQueueNums":1,"writeQueueNums":1}`
 	require.NoError(t, os.WriteFile(filepath.Join(r.dir, "config/topics.json"),
@@ -304,6 +311,7 @@ func TestCheckOfTheCatalog(t *testing.T) {
 }
 
 func TestRepairsSayWhatTheyTakeBack(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "4.9")
 	out := succeed(t, "repair", r.dir, "cut", offsetText(r.removals))
 	for _, text := range []string{"Cut/0 trimmed to 3", "topic Gone deleted", `value "a" goes back`, `value "c" goes back`} {
@@ -322,6 +330,7 @@ func TestRepairsSayWhatTheyTakeBack(t *testing.T) {
 }
 
 func TestACutDoesNotRestartAResumedQueue(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "4.9")
 	r.expire()
 	var put rocketstore.PutResult
@@ -334,6 +343,7 @@ func TestACutDoesNotRestartAResumedQueue(t *testing.T) {
 }
 
 func TestCuttingBackADeletionBringsItsTimersBack(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "5.3")
 	s := openAt(t, r.dir, time.Now().UnixMilli(), rocketstore.Options{HoldDelayed: true})
 	require.NoError(t, errors.Join(s.Truncate(t.Context(), r.removals), s.Close(t.Context())))
@@ -342,12 +352,14 @@ func TestCuttingBackADeletionBringsItsTimersBack(t *testing.T) {
 }
 
 func TestExportBringsBackATimerThatANoteHasEndedAfterTheDeletion(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "5.3")
 	deliverUntil(t, r.dir, time.Now().UnixMilli()+2*hour, 0)
 	require.Equal(t, 1, waitingTimers(t, r.imported(succeed(t, "export", r.dir, "--removed")).dir))
 }
 
 func TestServeMarksRemovedMessages(t *testing.T) {
+	t.Parallel()
 	r := newRemovedStore(t, "4.9")
 	server, err := report.NewServer(inspected(t, r.dir), r.dir)
 	require.NoError(t, err)

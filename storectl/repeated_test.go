@@ -13,6 +13,7 @@ import (
 )
 
 func TestARepeatedFilterSelectsBothValues(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	first, _, _ := rows[records.Row](t, "cat", dir, "--limit", "2")
 	const topics = "--topic GoldenTx GoldenZip"
@@ -50,6 +51,7 @@ func TestARepeatedFilterSelectsBothValues(t *testing.T) {
 }
 
 func TestGetNamesTheOneKeyOfSeveralThatItMisses(t *testing.T) {
+	t.Parallel()
 	found, errOut, status := rows[records.Row](t, "get", golden.Unpack(t, "rocketmq-4.9.7/clean"), "--topic", "GoldenNormal", "--key", "none", "--key", "key0")
 	require.NotEmpty(t, found)
 	require.Contains(t, errOut, "--key none: no such record")
@@ -57,6 +59,7 @@ func TestGetNamesTheOneKeyOfSeveralThatItMisses(t *testing.T) {
 }
 
 func TestAFlagWithOneValueDropsNoneSilently(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, args := range [][]string{
 		{"cat", dir, "--from", "1", "--from=2"},
@@ -75,6 +78,7 @@ func TestAFlagWithOneValueDropsNoneSilently(t *testing.T) {
 }
 
 func TestConsumeReadsSeveralTopicsAndTags(t *testing.T) {
+	t.Parallel()
 	names := startBroker(t)
 	for _, m := range [][2]string{{"A", "z"}, {"A", "x"}, {"B", "y"}} {
 		succeeds(t, "send", "-n", names, "-t", m[0], "--tag", m[1], "body"+m[0]+m[1])

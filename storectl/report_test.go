@@ -16,6 +16,7 @@ import (
 )
 
 func TestServeAnswersUntilItIsStopped(t *testing.T) {
+	t.Parallel()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	out, in := io.Pipe()

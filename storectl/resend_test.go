@@ -12,6 +12,7 @@ import (
 )
 
 func TestResendResumesAndRefusesDoubtfulCommands(t *testing.T) {
+	t.Parallel()
 	dir, cursor := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(t.TempDir(), "cursor")
 	args := []string{"resend", dir, "--group", "GoldenRetryGroup", "--in-place", "--cursor", cursor, "--json"}
 	before := golden.Snapshot(t, dir)

@@ -133,6 +133,7 @@ func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
 }
 
 func TestAResumedSnapshotCopiesOnlyWhatChanged(t *testing.T) {
+	t.Parallel()
 	const first, second = "commitlog/00000000000000000000", "commitlog/00000000000000262144"
 	dir, to, whole := idleStore(t), newPath(t), newPath(t)
 	args := []string{"snapshot", dir, "--share", "copy", "--to"}
@@ -163,6 +164,7 @@ func TestAResumedSnapshotCopiesOnlyWhatChanged(t *testing.T) {
 }
 
 func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
+	t.Parallel()
 	dir, to := idleStore(t), newPath(t)
 	lines, log := exportedLines(t, dir), "--commitlog="+newPath(t)
 	args := func(lines ...string) []string { return append(importArgs(to, tempFile(t, lines...)), log) }
@@ -184,6 +186,7 @@ func TestAnImportResumesOnlyWithTheSameInput(t *testing.T) {
 }
 
 func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
+	t.Parallel()
 	input, to, whole := exportOf(t, idleStore(t)), newPath(t), newPath(t)
 	interruptAt(t, 300, importArgs(to, input)...)
 	h := planted.New(t, to)
@@ -197,6 +200,7 @@ func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 }
 
 func TestAWorkDirectoryHasOneUser(t *testing.T) {
+	t.Parallel()
 	w, err := jobdir.OpenWork(newPath(t), "job")
 	require.NoError(t, err)
 	_, err = jobdir.OpenWork(w.Path, "job")
@@ -207,6 +211,7 @@ func TestAWorkDirectoryHasOneUser(t *testing.T) {
 }
 
 func TestASnapshotOfAMemberIsAnOrdinaryStore(t *testing.T) {
+	t.Parallel()
 	dir, to := idleStore(t), newPath(t)
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "raft"), 0o750))
 	require.NotContains(t, mustWork(t, "check", dir, "--all"), "raft")

@@ -22,6 +22,7 @@ import (
 //
 // "go test ./storectl -update" rewrites the expected output in the scripts.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata/script",
 		WorkdirRoot:   golden.TempDir(t), // links and clones need the same file system as the stores

@@ -54,6 +54,7 @@ func call(t *testing.T, args ...string) (status int, out, errOut string) {
 }
 
 func TestSendSaysWhereTheMessageIsAndTraceShowsItsWay(t *testing.T) {
+	t.Parallel()
 	ns := startBroker(t)
 	status, out, errOut := call(t, "send", "-n", ns, "-t", "T", "-k", "order-1", "--tag", "A", "--trace", "--json", "hello")
 	require.Zero(t, status, errOut)
@@ -85,6 +86,7 @@ func TestSendSaysWhereTheMessageIsAndTraceShowsItsWay(t *testing.T) {
 }
 
 func TestSendTakesLinesCountsAndARate(t *testing.T) {
+	t.Parallel()
 	ns := startBroker(t)
 	file := filepath.Join(golden.TempDir(t), "lines")
 	require.NoError(t, os.WriteFile(file, []byte("one\ntwo\nthree\n"), 0o600))
@@ -103,6 +105,7 @@ func TestSendTakesLinesCountsAndARate(t *testing.T) {
 }
 
 func TestSendDeletesAKeyInTheNamedQueue(t *testing.T) {
+	t.Parallel()
 	args := []string{"send", "-n", startBroker(t), "-t", "T", "-k", "k", "--json", ""}
 	_, _, text := call(t, args...)
 	require.Contains(t, text, "name that with --queue")
@@ -110,6 +113,7 @@ func TestSendDeletesAKeyInTheNamedQueue(t *testing.T) {
 }
 
 func TestSendSaysWhatIsWrong(t *testing.T) {
+	t.Parallel()
 	for want, args := range map[string][]string{
 		"either a BODY or --file":    {"send", "-n", brokenServer(t), "-t", "T"},
 		"--count must be at least 1": {"send", "-n", brokenServer(t), "-t", "T", "--count", "0", "x"},

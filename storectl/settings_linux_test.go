@@ -39,6 +39,7 @@ func pinnedFile(t *testing.T, text string, writable bool) string {
 }
 
 func TestServersChangeFilesThatCannotBeReplaced(t *testing.T) {
+	t.Parallel()
 	for name, writable := range map[string]bool{"writable": true, "read-only": false} {
 		t.Run(name, func(t *testing.T) {
 			conf, acl := pinnedFile(t, "brokerPermission = 6\n", writable), pinnedFile(t, "globalWhiteRemoteAddresses: [127.0.0.1]\n", writable)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/testport"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -72,6 +73,7 @@ func deadPipe(t *testing.T, gone bool) *os.File {
 }
 
 func TestServersOutliveTheReaderOfTheirOutput(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, gone := range []bool{true, false} {
 		running := map[string]*process{}
@@ -152,6 +154,7 @@ type cancelOnWrite struct{ *countdown }
 func (c cancelOnWrite) Write(b []byte) (int, error) { c.cancel(); return len(b), nil }
 
 func TestAStopAtAnyMomentLeavesACleanStoreClean(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir := golden.TempDir(t)
 	newProcess(t, dir, "put . --topic T"+tinySizes).start().ends(cli.StatusFine)
@@ -184,6 +187,7 @@ func TestTheZoneInTZIsUsedOrNamed(t *testing.T) {
 }
 
 func TestTheProgramContainsTheTimeZones(t *testing.T) {
+	t.Parallel()
 	program, err := build.ImportDir(".", 0)
 	require.NoError(t, err)
 	require.Contains(t, program.Imports, "time/tzdata")

@@ -41,6 +41,7 @@ func contents(t *testing.T, dir string) map[string]string {
 // A snapshot of a busy store opens and holds every message acknowledged before it. Changing it affects neither the
 // source nor later snapshots.
 func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
+	t.Parallel()
 	for _, share := range []string{"link", "copy", "auto"} {
 		t.Run(share, func(t *testing.T) {
 			dir, work := filepath.Join(golden.TempDir(t), "live"), golden.TempDir(t)
@@ -122,6 +123,7 @@ func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
 }
 
 func TestASnapshotOfAnIncompleteLogSaysSo(t *testing.T) {
+	t.Parallel()
 	for _, segment := range []string{"00000000000000262144", "00000000000000524288"} {
 		for _, damage := range []func(string) error{os.Remove, func(name string) error { return os.Truncate(name, 1500) }} {
 			dir, to := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(golden.TempDir(t), "new")

@@ -34,6 +34,7 @@ func (l *lines) Write(b []byte) (int, error) {
 }
 
 func TestTailPrintsWhatComes(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(golden.TempDir(t), "live")
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 1000, IndexSlots: 100, IndexEntries: 200})
 	require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestTimesAreReadAsPeopleWriteThem(t *testing.T) {
+	t.Parallel()
 	want := time.Date(2026, 11, 29, 20, 35, 0, 0, time.FixedZone("", 8*3600))
 	now := want.Add(48 * time.Hour)
 	for _, text := range []string{
@@ -33,6 +34,7 @@ func TestTimesAreReadAsPeopleWriteThem(t *testing.T) {
 }
 
 func TestAnAgeIsADurationOrATime(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{"72h", "3d", "3 days ago"} {
 		var a flags.Age
 		require.NoError(t, a.Set(text))

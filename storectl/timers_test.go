@@ -106,6 +106,7 @@ func requireNoWarning(t *testing.T, dir string) {
 }
 
 func TestEveryVerbKeepsTimersExactlyOnce(t *testing.T) {
+	t.Parallel()
 	for name, commands := range map[string]string{
 		"open":     "recover DIR; put DIR --topic U --body x; expire DIR --older-than 1000h",
 		"rebuild":  "rebuild DIR --to NEW; swap DIR --from NEW",
@@ -131,6 +132,7 @@ func TestEveryVerbKeepsTimersExactlyOnce(t *testing.T) {
 }
 
 func TestOurTimerFilesDoNotChangeTheDialect(t *testing.T) {
+	t.Parallel()
 	for _, dialect := range []string{"3.1", "4.9"} {
 		dir, _ := storeWithTimers(t, dialect)
 		requireNoWarning(t, dir)
@@ -141,6 +143,7 @@ func TestOurTimerFilesDoNotChangeTheDialect(t *testing.T) {
 }
 
 func TestImportDeliversOnlyTheWaitingTimers(t *testing.T) {
+	t.Parallel()
 	from, _ := storeWithTimers(t, "4.9")
 	imported := func(parts ...string) string {
 		dir, status, errOut := importSmall(t, parts)
@@ -161,6 +164,7 @@ func TestImportDeliversOnlyTheWaitingTimers(t *testing.T) {
 }
 
 func TestImportSendsWaitingTimersWithTheirTime(t *testing.T) {
+	t.Parallel()
 	from, _ := storeWithTimers(t, "4.9")
 	var sent []string
 	for r, err := range transfer.Read(strings.NewReader(succeed(t, "export", from))) {
@@ -190,6 +194,7 @@ func liveUnit(t *testing.T, dir string) (file string, offset, slot int64) {
 }
 
 func TestCheckFindsDamagedTimerFilesAndRebuildMendsThem(t *testing.T) {
+	t.Parallel()
 	sound := golden.UnpackMode(t, realTimers)
 	requireNoWarning(t, sound)
 	want := waitingTimers(t, sound)
@@ -231,6 +236,7 @@ func TestCheckFindsDamagedTimerFilesAndRebuildMendsThem(t *testing.T) {
 }
 
 func TestSwapKeepsNewerProgressOfRocketMQ(t *testing.T) {
+	t.Parallel()
 	dir, made := golden.UnpackMode(t, realTimers), filepath.Join(golden.TempDir(t), "new")
 	succeed(t, "rebuild", dir, "--to", made)
 	planted.New(t, dir).Put64(timerlog.CheckpointFile, 0, 1<<42)
@@ -241,6 +247,7 @@ func TestSwapKeepsNewerProgressOfRocketMQ(t *testing.T) {
 }
 
 func TestReadTimeAheadOfTheLogLosesNoTimer(t *testing.T) {
+	t.Parallel()
 	dir, made := golden.UnpackMode(t, realTimers), filepath.Join(golden.TempDir(t), "new")
 	want := waitingTimers(t, dir)
 	planted.New(t, dir).Put64(timerlog.CheckpointFile, 0, 1<<42)
@@ -257,6 +264,7 @@ func TestReadTimeAheadOfTheLogLosesNoTimer(t *testing.T) {
 }
 
 func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
+	t.Parallel()
 	dir := golden.UnpackMode(t, realTimers)
 	file, unit, _ := liveUnit(t, dir)
 	planted.New(t, dir).Put64(file, unit+28, 1<<30)
@@ -288,6 +296,7 @@ func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
 }
 
 func TestConvertKeepsTheTimersProgress(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{realTimers, "rocksdbstore-5.5.0"} {
 		for _, dialect := range []string{"4.9", "5.3"} {
 			dir, made := golden.UnpackMode(t, name), filepath.Join(golden.TempDir(t), "new")
@@ -299,6 +308,7 @@ func TestConvertKeepsTheTimersProgress(t *testing.T) {
 }
 
 func TestSnapshotOfARunningStoreHasOneVersionOfTheTimerFiles(t *testing.T) {
+	t.Parallel()
 	dir, _ := storeWithTimers(t, "4.9")
 	for _, name := range []string{"abort", "timerwheel.tmp"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
@@ -316,6 +326,7 @@ func TestSnapshotOfARunningStoreHasOneVersionOfTheTimerFiles(t *testing.T) {
 }
 
 func TestExplainAndWhyKnowTimers(t *testing.T) {
+	t.Parallel()
 	own, _ := storeWithTimers(t, "4.9")
 	theirs := golden.UnpackMode(t, realTimers)
 	_, _, slot := liveUnit(t, theirs)
@@ -336,12 +347,14 @@ func TestExplainAndWhyKnowTimers(t *testing.T) {
 }
 
 func TestRebuildMakesNoWheelBesideRocksDB(t *testing.T) {
+	t.Parallel()
 	made := filepath.Join(golden.TempDir(t), "new")
 	succeed(t, "rebuild", golden.UnpackMode(t, "rocksdbstore-5.5.0"), "--to", made)
 	require.NoFileExists(t, filepath.Join(made, timerlog.WheelFile))
 }
 
 func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
+	t.Parallel()
 	from, _ := storeWithTimers(t, "4.9")
 	before := succeed(t, "export", from)
 	s := openAt(t, from, time.Now().UnixMilli()-7*hour, rocketstore.Options{})
@@ -362,6 +375,7 @@ func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
 }
 
 func TestCheckFindsAnInvalidNote(t *testing.T) {
+	t.Parallel()
 	dir, _ := storeWithTimers(t, "4.9")
 	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)

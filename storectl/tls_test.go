@@ -23,6 +23,7 @@ func loopbackCertificate(t *testing.T) (cert, key string) {
 }
 
 func TestClientsAndBrokersReachServersThatEnforceTLS(t *testing.T) {
+	t.Parallel()
 	cert, key := loopbackCertificate(t)
 	enforce := []string{"--set", "tls.server.mode=enforcing", "--set", "tls.server.certPath=" + cert, "--set", "tls.server.keyPath=" + key}
 	ns := startNamesrv(t, enforce...).namesrv
@@ -42,6 +43,7 @@ func TestClientsAndBrokersReachServersThatEnforceTLS(t *testing.T) {
 }
 
 func TestHalfATLSKeyPairNamesTheMissingSetting(t *testing.T) {
+	t.Parallel()
 	for given, missing := range map[string]string{"certPath": "keyPath", "keyPath": "certPath"} {
 		_, _, errOut := call(t, "namesrv", "--port", "0", "--set", "tls.server."+given+"=a.pem")
 		require.Contains(t, errOut, "set tls.server."+missing)

@@ -20,6 +20,7 @@ import (
 // For each store of 3.1.4, the listed state table and redo log match RocketMQ's. An export leaves the store unchanged
 // and writes half messages that can be committed.
 func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
+	t.Parallel()
 	for _, name := range golden.Names("3.1.4") {
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			t.Parallel()
@@ -64,6 +65,7 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 
 // A store upgraded from 3.1 to 4.x has a state table and half messages. Both are listed.
 func TestTransactionsOfAStoreThatWasMovedAreListedFromBoth(t *testing.T) {
+	t.Parallel()
 	old, dir := golden.Unpack(t, "rocketmq-3.1.4/mid-transaction"), golden.Unpack(t, "rocketmq-4.9.7/clean")
 	halves, _, _ := rows[look.TxRow](t, "tx", dir)
 	require.NotEmpty(t, halves)
@@ -125,6 +127,7 @@ func commitExported(t *testing.T, out string, moved []transfer.CopiedTransaction
 // A 3.1 store without its transaction folder is recognized: tx lists the open transactions, and rebuild restores the
 // files.
 func TestALostTransactionFolderIsToldAndMadeAgain(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-3.1.4/mid-transaction")
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "transaction")))
 	status, out, errOut := call(t, "tx", dir, "--open")

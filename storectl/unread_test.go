@@ -32,6 +32,7 @@ func onStore(t *testing.T, line, dir string) []string {
 }
 
 func TestASelectionOfUnaffectedMessagesIsComplete(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, golden.Compacted)
 	for _, line := range []string{
 		"cat DIR --topic AmberPlain", "export DIR --topic AmberPlain", "tail DIR --topic AmberPlain -n 1000", "queues DIR --topic AmberPlain",
@@ -45,6 +46,7 @@ func TestASelectionOfUnaffectedMessagesIsComplete(t *testing.T) {
 }
 
 func TestAnEmptyCompactionFolderIsQuiet(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-5.3.3/clean")
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "compaction", "compactionLog"), 0o750))
 	planted.New(t, dir).Write("compaction/position-checkpoint", `{"empty":true,"queueOffsetMap":{}}`)
@@ -56,6 +58,7 @@ func TestAnEmptyCompactionFolderIsQuiet(t *testing.T) {
 }
 
 func TestASnapshotWithoutItsTieredStorageIsIncomplete(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, golden.Tiered, func(h *planted.Harm) { h.Remove("tiered") })
 	status, _, errOut := call(t, onStore(t, "snapshot DIR --to NEW", dir)...)
 	require.Equal(t, cli.StatusFindings, status)
@@ -70,6 +73,7 @@ var readingVerbs = []string{
 }
 
 func TestEveryVerbSaysThatTheLogIsMissing(t *testing.T) {
+	t.Parallel()
 	empty := func(h *planted.Harm) { h.Remove("commitlog"); require.NoError(t, os.Mkdir(h.Path("commitlog"), 0o750)) }
 	for name, do := range map[string]func(*planted.Harm){
 		"absent":     func(h *planted.Harm) { h.Remove("commitlog") },
@@ -100,6 +104,7 @@ func TestEveryVerbSaysThatTheLogIsMissing(t *testing.T) {
 }
 
 func TestAFolderThatLooksLikeTheLogIsNamedWithItsFlag(t *testing.T) {
+	t.Parallel()
 	moveTo := func(name string) func(*planted.Harm) {
 		return func(h *planted.Harm) {
 			h.Move("commitlog", "moving")
@@ -142,6 +147,7 @@ func TestAFolderThatLooksLikeTheLogIsNamedWithItsFlag(t *testing.T) {
 }
 
 func TestOtherFoldersWithRecordsDoNotPassForTheLog(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, golden.Compacted, func(h *planted.Harm) {
 		require.NoError(t, os.Mkdir(h.Path("lost+found"), 0o750))
 		h.Move("commitlog", "lost+found/commitlog")
@@ -153,6 +159,7 @@ func TestOtherFoldersWithRecordsDoNotPassForTheLog(t *testing.T) {
 }
 
 func TestAStoreThatNeverHadAMessageLacksNoLog(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Move("commitlog", "old") })
 	mustWork(t, "recover", dir, "--start-anew")
 	for _, line := range readingVerbs {
@@ -165,6 +172,7 @@ func TestAStoreThatNeverHadAMessageLacksNoLog(t *testing.T) {
 }
 
 func TestRepairsRefuseAStoreWithoutItsLog(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { require.NoError(t, os.Rename(h.Path("commitlog"), h.Path("old"))) })
 	for _, repair := range []string{"cut", "skip", "drop"} {
 		status, _, errOut := call(t, "repair", dir, repair)
@@ -178,6 +186,7 @@ func TestRepairsRefuseAStoreWithoutItsLog(t *testing.T) {
 
 // The flag --commitlog splits its value at commas, and reads double quotes as CSV does.
 func TestAdviceNamesALogWhosePathHasACommaOrAQuote(t *testing.T) {
+	t.Parallel()
 	flag := regexp.MustCompile(`like the log: add --commitlog ('[^']*'|[^\s;]+)`)
 	for _, name := range []string{"orders,2026", `the "old" store`} {
 		dir := filepath.Join(golden.TempDir(t), name)
@@ -201,6 +210,7 @@ func TestAdviceNamesALogWhosePathHasACommaOrAQuote(t *testing.T) {
 }
 
 func TestALogDirectoryThatDoesNotExistIsNamed(t *testing.T) {
+	t.Parallel()
 	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Move("commitlog", "old") })
 	for _, verb := range []string{"cat", "check", "queues"} {
 		status, out, errOut := call(t, verb, dir, "--commitlog", "no-such-disk")

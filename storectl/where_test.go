@@ -34,6 +34,7 @@ func csvColumn(t *testing.T, text, head string) string {
 }
 
 func TestEveryListingVerbWritesCSVAndBodies(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, shopStore)
 	for _, verb := range []string{"cat", "export", "tail", "get"} {
 		out := succeed(t, verb, dir, "--topic=Reviews", "--key=9007199254740993", "--format=csv")
@@ -51,12 +52,14 @@ func TestEveryListingVerbWritesCSVAndBodies(t *testing.T) {
 }
 
 func TestTailCountsMatchesAcrossSegments(t *testing.T) {
+	t.Parallel()
 	_, out, errOut := call(t, "tail", golden.Unpack(t, shopStore), "-n3", "--where=body.amount > 150", "--format=csv")
 	require.Equal(t, "order-2 order-4 order-7", csvColumn(t, out, "keys"))
 	require.Contains(t, errOut, "skipped 9 messages whose body has no fields", "each is counted once")
 }
 
 func TestWhereSeesEachMessageOfABatch(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	const some = `--where=offset == 37599 && "bcq39_4" not in keys`
 	require.Equal(t, "bcq39_3 bcq39_5", csvColumn(t, succeed(t, "tail", dir, some, "-n2", "--format=csv"), "keys"))
@@ -67,6 +70,7 @@ func TestWhereSeesEachMessageOfABatch(t *testing.T) {
 }
 
 func TestConsumeCountsMatchesAndWarnsAGroup(t *testing.T) {
+	t.Parallel()
 	args := []string{"-n", exchanged(t, 5), "-t", "T", "--from", "first", "--count", "1", "--where", `body == "m4"`}
 	status, out, log := consumeVerb(t, append(args, "--format", "csv")...)
 	require.Equal(t, cli.StatusFine, status, log)

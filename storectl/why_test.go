@@ -20,6 +20,7 @@ import (
 )
 
 func TestEveryMessageOfABatchQueueIsFound(t *testing.T) {
+	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	for offset := range int64(9) { // three batches, a single message, and the start of another batch
 		found, _, _ := rows[records.Row](t, "get", dir, "--topic", "GoldenBcq", "--queue", "1", "--queue-offset", itoa(offset), "--scan", "1")
@@ -46,6 +47,7 @@ func TestEveryMessageOfABatchQueueIsFound(t *testing.T) {
 }
 
 func TestAHitInTheIndexDoesNotHideAMessageInsideABatch(t *testing.T) {
+	t.Parallel()
 	const single, inner = "7F00000176A95FFD2B2794A02DB10015", "7F00000176A95FFD2B2794A02D560001"
 	dir := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	log := filepath.Join(dir, "commitlog", "00000000000000000000")
@@ -61,6 +63,7 @@ func TestAHitInTheIndexDoesNotHideAMessageInsideABatch(t *testing.T) {
 }
 
 func TestAMessageOfAClientBatchIsFoundByItsOwnID(t *testing.T) {
+	t.Parallel()
 	const id = "7F0000013E565FFD2B27949CCCEA00F0" // the first of two
 	dir := golden.Unpack(t, "rocketmq-5.3.3/clean")
 	found, _, _ := rows[records.Row](t, "get", dir, "--id", id)
@@ -71,6 +74,7 @@ func TestAMessageOfAClientBatchIsFoundByItsOwnID(t *testing.T) {
 }
 
 func TestWhyFollowsARetryOfARealPOPGroup(t *testing.T) {
+	t.Parallel()
 	dir := golden.UnpackMode(t, "pop-5.3.3")
 	for _, group := range []string{"", "AmberWorkers"} {
 		out := output(t, cli.StatusFindings, "why", dir, "AmberTasks", "1", "1", "--group", group)
@@ -79,6 +83,7 @@ func TestWhyFollowsARetryOfARealPOPGroup(t *testing.T) {
 }
 
 func TestWhyFindsTheGroupInEachFormOfRetryTopic(t *testing.T) {
+	t.Parallel()
 	const id = "UNIQ_KEY\x01id\x02"
 	for _, tt := range []struct {
 		name, group, other string

@@ -11,6 +11,7 @@ import (
 )
 
 func TestFollowExplainsAWrongPort(t *testing.T) {
+	t.Parallel()
 	ha := testport.Addr(t)
 	_, port, _ := strings.Cut(ha, ":")
 	ns := startBroker(t, "--set", "haListenPort="+port)
