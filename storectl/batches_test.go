@@ -99,7 +99,7 @@ func TestHeadsAndNotesAreShownDecodedAndEscaped(t *testing.T) {
 	require.Contains(t, text, `note: group G reads In/0 from 2, id "b"`)
 	require.Contains(t, text, `\x1b[2J\xff`)
 	note := recordRows(t, "tail", s.Dir, "-n", "1")[0].Note
-	require.Equal(t, []records.NoteOffset{{"In", "G", 0, 3, 2}}, note.Offsets)
+	require.Equal(t, []records.NoteOffset{{Topic: "In", Group: "G", QueueID: 0, Offset: 3, Before: 2}}, note.Offsets)
 	require.Equal(t, [][]byte{[]byte("\x1b[2J\xff")}, note.IDsBase64)
 }
 

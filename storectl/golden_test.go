@@ -122,13 +122,13 @@ func compareQueues(t *testing.T, dir string, want *golden.Expected) {
 	var expect []anyUnit
 	for _, q := range want.Queues() {
 		for _, u := range q.Units {
-			expect = append(expect, anyUnit{UnitRow: look.UnitRow{q.Topic, q.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode}})
+			expect = append(expect, anyUnit{UnitRow: look.UnitRow{Topic: q.Topic, QueueID: q.QueueID, Index: u.Index, Offset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode}})
 		}
 	}
 	for _, q := range want.BatchQueues() {
 		for _, u := range q.Units {
 			expect = append(expect, anyUnit{
-				look.UnitRow{q.Topic, q.QueueID, u.Index, u.PhysicalOffset, u.Size, u.TagsCode},
+				look.UnitRow{Topic: q.Topic, QueueID: q.QueueID, Index: u.Index, Offset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode},
 				&u.StoreTime, &u.BaseOffset, &u.BatchSize,
 			})
 		}

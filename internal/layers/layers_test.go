@@ -220,7 +220,7 @@ var table = map[string]layer{
 	"storectl/internal/flags":         {[]string{"consumequeue", "inspect", "internal/body", "internal/where", "message", "producer", "recovery", "replica", "replicated", "storectl/internal/cli"}, []string{cobra, pflag}},
 	"storectl/internal/jobdir":        {[]string{".", "config", "inspect", "internal/derive", "internal/snapshot", "mappedfile", "recovery"}, nil},
 	"storectl/internal/metrics":       {[]string{".", "broker", "namesrv", "replica", "replicated"}, []string{prometheus}},
-	"storectl/internal/opening":       {[]string{".", "mappedfile", "recovery", "storectl/internal/cli", "storectl/internal/stores"}, nil},
+	"storectl/internal/opening":       {[]string{".", "internal/derive", "mappedfile", "recovery", "storectl/internal/cli", "storectl/internal/stores"}, nil},
 	"storectl/internal/records":       {[]string{"commitlog", "inspect", "internal/batchlog", "internal/body", "internal/catalog", "internal/pending", "internal/sheet", "internal/timerindex", "internal/transfer", "message", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/stores"}, []string{cobra}},
 	"storectl/internal/stores":        {[]string{".", "commitlog", "inspect", "internal/derive", "internal/pending", "mappedfile", "recovery", "repair", "replicated", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir"}, []string{cobra}},
 	"storectl/internal/survey":        {[]string{"replicated"}, nil},

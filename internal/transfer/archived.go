@@ -11,6 +11,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/naming"
 )
 
 // Archived reports whether the record was exported from a compaction log or tiered storage. It then has no physical offset.
@@ -30,19 +31,19 @@ func (s *Spool) noteArchived(r *Record, from, to, previous int64) {
 // archivedQueue holds the runs of one queue. The first of them begins with the queue's next record.
 type archivedQueue struct {
 	runHeap
-	key  queueKey
+	key  naming.Queue
 	last run // begins with the record that was read last; zero before the first
 }
 
 func (q *archivedQueue) before(other *archivedQueue) bool {
 	return cmp.Or(cmp.Compare(q.runs[0].storeTime, other.runs[0].storeTime),
-		cmp.Compare(q.key.topic, other.key.topic), cmp.Compare(q.key.id, other.key.id)) < 0
+		q.key.Compare(other.key)) < 0
 }
 
 // archiveMerge places archived records among those of the log: by queue offset within a queue, and otherwise by store time.
 type archiveMerge struct {
 	*Spool
-	queues        map[queueKey]*archivedQueue
+	queues        map[naming.Queue]*archivedQueue
 	waiting       *btree.BTreeG[*archivedQueue]
 	yield         func(*Record, error) bool
 	record, other Record
@@ -50,7 +51,7 @@ type archiveMerge struct {
 }
 
 func (s *Spool) newArchiveMerge(yield func(*Record, error) bool) *archiveMerge {
-	m := &archiveMerge{Spool: s, queues: map[queueKey]*archivedQueue{}, waiting: btree.NewG(16, (*archivedQueue).before), yield: yield}
+	m := &archiveMerge{Spool: s, queues: map[naming.Queue]*archivedQueue{}, waiting: btree.NewG(16, (*archivedQueue).before), yield: yield}
 	for key, runs := range s.archived {
 		q := &archivedQueue{runHeap: runHeap{runs: slices.Clone(runs)}, key: key}
 		heap.Init(q)

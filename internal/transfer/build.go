@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -53,7 +54,7 @@ const batchSize = 1 << 20
 func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, records *Spool) (Result, error) {
 	b := &builder{
 		store: store, segmentSize: segmentSize, first: records.first, compacted: records.compacted, topics: make(map[string]bool),
-		queues: make(map[queueKey]*queueEnd), prepared: make(map[int64]preparedPlace),
+		queues: make(map[naming.Queue]*queueEnd), prepared: make(map[int64]preparedPlace),
 	}
 	for _, topic := range records.Compacted() { // first, because a message without a key would prevent it
 		if err := store.SetCompacted(topic); err != nil {
@@ -90,8 +91,8 @@ type builder struct {
 	store       *rocketstore.Store
 	segmentSize int64
 	batch       []byte // not yet appended; it ends at End
-	first       map[queueKey]int64
-	queues      map[queueKey]*queueEnd
+	first       map[naming.Queue]int64
+	queues      map[naming.Queue]*queueEnd
 	compacted   map[string]bool
 	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
@@ -167,35 +168,35 @@ func (b *builder) assignQueueOffset(r *Record) error {
 	key := queueOf(r)
 	end := b.queues[key]
 	if end == nil {
-		if err := consumequeue.CheckName(key.topic, key.id); err != nil {
+		if err := consumequeue.CheckName(key.Topic, key.ID); err != nil {
 			return fmt.Errorf(`%w; correct "topic" or "queueId" in its line`, err)
 		}
 		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
 		b.queues[key] = end
 	}
-	if b.noteTopic(r); key.topic == systopic.Timer || key.topic == systopic.Catalog {
+	if b.noteTopic(r); key.Topic == systopic.Timer || key.Topic == systopic.Catalog {
 		r.QueueOffset = end.offset // no consumer knows the old one
 	}
 	usable := r.keepsOffset() && r.QueueOffset > end.offset && derive.HoleFits(r.QueueOffset-end.offset, end.physical, r.PhysicalOffset)
 	if r.QueueOffset != end.offset && !usable {
-		if _, hasOps := b.first[queueKey{topic: systopic.Op}]; hasOps && key.topic == systopic.Half {
+		if _, hasOps := b.first[naming.Queue{Topic: systopic.Op}]; hasOps && key.Topic == systopic.Half {
 			return errHalfOffset
 		}
 		r.QueueOffset = end.offset
 		b.Renumbered++
 	}
-	if !b.compacted[key.topic] { // consumers expect gaps there
+	if !b.compacted[key.Topic] { // consumers expect gaps there
 		b.Gaps += r.QueueOffset - end.offset
 	}
 	end.offset, end.physical = r.QueueOffset+1, r.PhysicalOffset+int64(r.Size)
 	switch {
 	case r.SysFlag.Has(message.FlagInnerBatch):
 		b.Batches++
-	case b.compacted[key.topic] && compactlog.Key(&r.Record) == nil:
+	case b.compacted[key.Topic] && compactlog.Key(&r.Record) == nil:
 		b.Keyless++
-	case key.topic == systopic.Schedule:
+	case key.Topic == systopic.Schedule:
 		b.Delayed++
-	case !systopic.ReadByStore(key.topic) && key.topic != systopic.Timer:
+	case !systopic.ReadByStore(key.Topic) && key.Topic != systopic.Timer:
 		b.Readable++
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -45,7 +46,7 @@ func (s *Spool) findRemovals(ctx context.Context) error {
 // applyRemovals makes each queue begin after its removed messages.
 func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) error {
 	clear(s.first)
-	ends := map[queueKey]int64{}
+	ends := map[naming.Queue]int64{}
 	for r, err := range s.All() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err
@@ -57,7 +58,7 @@ func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) erro
 		}
 	}
 	for _, e := range removals.Removals() {
-		if key := (queueKey{e.Name, e.QueueID}); e.Kind == catalog.Trim && derive.InRange(e.Before) {
+		if key := (naming.Queue{Topic: e.Name, ID: e.QueueID}); e.Kind == catalog.Trim && derive.InRange(e.Before) {
 			ends[key] = max(ends[key], e.Before)
 		}
 	}
@@ -84,7 +85,7 @@ func (r *Record) isRemovedBy(removals *catalog.Table) bool {
 func (b *builder) keepEntries(r *Record) bool {
 	decoded, _ := catalog.Decode(&r.Record) // the spool has checked it
 	entries := slices.DeleteFunc(decoded.Entries, func(e catalog.Entry) bool {
-		return e.Kind == catalog.Trim && b.queues[queueKey{e.Name, e.QueueID}] != nil || e.Kind == catalog.DeleteTopic && b.topics[e.Name]
+		return e.Kind == catalog.Trim && b.queues[naming.Queue{Topic: e.Name, ID: e.QueueID}] != nil || e.Kind == catalog.DeleteTopic && b.topics[e.Name]
 	})
 	setBody(&r.Record, catalog.AppendBody(nil, entries))
 	r.QueueID = 0
@@ -106,8 +107,8 @@ func (b *builder) noteTopic(r *Record) {
 func (b *builder) emptied() config.IdleQueues {
 	next := config.IdleQueues{}
 	for key, first := range b.first {
-		if b.queues[key] == nil && !systopic.OfStore(key.topic) {
-			next[config.IdleKey(key.topic, key.id)] = first
+		if b.queues[key] == nil && !systopic.OfStore(key.Topic) {
+			next[config.IdleKey(key.Topic, key.ID)] = first
 		}
 	}
 	return next

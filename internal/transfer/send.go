@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/beyond"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -137,10 +137,10 @@ func (s *Sender) refuse(o *outgoing, err error) error {
 
 // send sends a chunk and advances the cursor to record next.
 func (s *Sender) send(ctx context.Context, chunk []outgoing, next int64) error {
-	byQueue := make(map[string][]*outgoing)
+	byQueue := make(map[naming.Queue][]*outgoing)
 	for k := range chunk {
 		o := &chunk[k]
-		q := o.msg.Topic + "/" + strconv.Itoa(int(o.queue))
+		q := naming.Queue{Topic: o.msg.Topic, ID: o.queue}
 		byQueue[q] = append(byQueue[q], o)
 	}
 	var all sync.WaitGroup

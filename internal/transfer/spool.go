@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -35,11 +36,11 @@ type Spool struct {
 
 	file   *os.File
 	runs   []run
-	byTime bool               // the records come from several stores, so their physical offsets are not comparable
-	first  map[queueKey]int64 // the lowest queue offset in each queue, ignoring moved records
+	byTime bool                   // the records come from several stores, so their physical offsets are not comparable
+	first  map[naming.Queue]int64 // the lowest queue offset in each queue, ignoring moved records
 
-	archived  map[queueKey][]run // of records without a physical offset; their queue offsets ascend
-	compacted map[string]bool    // the topics that the input marks as compacted
+	archived  map[naming.Queue][]run // of records without a physical offset; their queue offsets ascend
+	compacted map[string]bool        // the topics that the input marks as compacted
 
 	hasTimers      bool           // that the export has not marked as finished
 	finishedTimers map[int64]bool // by Number
@@ -54,12 +55,7 @@ const (
 	flagFinished = 2
 )
 
-type queueKey struct {
-	topic string
-	id    int32
-}
-
-func queueOf(r *Record) queueKey { return queueKey{string(r.Topic), r.QueueID} }
+func queueOf(r *Record) naming.Queue { return naming.Queue{Topic: string(r.Topic), ID: r.QueueID} }
 
 // keepsOffset reports whether the record brings a usable queue offset.
 func (r *Record) keepsOffset() bool {
@@ -81,7 +77,7 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 		return nil, err
 	}
 	_ = os.Remove(file.Name()) // so that a kill leaves nothing behind; on Windows, Close removes the file
-	s := &Spool{file: file, first: make(map[queueKey]int64), archived: map[queueKey][]run{}, compacted: map[string]bool{}}
+	s := &Spool{file: file, first: make(map[naming.Queue]int64), archived: map[naming.Queue][]run{}, compacted: map[string]bool{}}
 	if err = s.fill(ctx, in); err == nil && len(s.runs) > 1 {
 		s.byTime, err = s.mixesStores(ctx)
 	}
@@ -164,7 +160,7 @@ func (s *Spool) noteFirst(r *Record) {
 // mixesStores reports whether the records cannot come from one log. In one log, no two records share a physical offset,
 // and the offsets of each queue ascend.
 func (s *Spool) mixesStores(ctx context.Context) (bool, error) {
-	last := make(map[queueKey]int64)
+	last := make(map[naming.Queue]int64)
 	physical := int64(-1)
 	for r, err := range s.ofLog() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/snapshot"
 	"github.com/rocketstore/rocketstore/internal/volume"
@@ -27,7 +28,7 @@ type Fresh struct {
 
 // emptyStoreNames returns the names that an empty store may have in its root.
 func emptyStoreNames() []string {
-	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, "config"}
+	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, derive.ConfigDir}
 }
 
 // FreshAt examines a directory. It refuses one that has files but no store, because the path is probably a mistake.
@@ -80,7 +81,7 @@ func (n *Fresh) Undo() error {
 		return nil
 	}
 	var errs []error
-	for _, name := range append(emptyStoreNames(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, filepath.Dir(recovery.StateTableDir)) {
+	for _, name := range append(emptyStoreNames(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, derive.TransactionDir) {
 		errs = append(errs, os.RemoveAll(filepath.Join(n.dir, name)))
 	}
 	for _, dir := range n.logs {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -54,7 +55,7 @@ func adviceForFile(a *cli.App, c *mappedfile.CorruptError) string {
 	_, advised := remedy.Find[remedy.Phrase](c)
 	switch top, _, below := strings.Cut(c.File, "/"); {
 	case !below || advised:
-	case top == recovery.CommitLogDir, top == recovery.QueueDir, top == recovery.IndexDir, top == "transaction":
+	case top == recovery.CommitLogDir, top == recovery.QueueDir, top == recovery.IndexDir, top == derive.TransactionDir:
 		return "; " + remedy.Run("check").TextFor(a.Store()) + " names the repair"
 	}
 	return ""

@@ -46,7 +46,10 @@ func AddBodyFlag(cmd *cobra.Command, body *string) {
 
 // NewTable returns a printer for a verb without --format. form is the value of --body. d is nil for records from outside a store.
 func NewTable(a *cli.App, d *inspect.Dir, form string, leading ...cli.Column) (*Printer, error) {
-	columns := []cli.Column{cli.Right("OFFSET", 12), cli.Right("SIZE", 7), cli.Left("TOPIC", 24), cli.Right("QUEUE", 5), cli.Right("QOFFSET", 9), cli.Left("STORED", 24), cli.Left("TAG", 10), cli.Left("KEYS", 20), cli.Left("STATE", 8)}
+	columns := []cli.Column{
+		cli.Right("OFFSET", 12), cli.Right("SIZE", 7), cli.Left("TOPIC", 24),
+		cli.Right("QUEUE", 5), cli.Right("QOFFSET", 9), cli.Left("STORED", 24), cli.Left("TAG", 10), cli.Left("KEYS", 20), cli.Left("STATE", 8),
+	}
 	switch form {
 	case "":
 	case "text", "base64", "plain", "plain-base64", "decoded", "redacted":

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/transfer"
+	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -119,7 +119,11 @@ func (s *Selection) printTail(ctx context.Context, a *cli.App, d *inspect.Dir, o
 	}
 	defer func() { err = errors.Join(err, save()) }()
 	if o.Wait == nil {
-		o.Wait = func(ctx context.Context) error { return errors.Join(save(), transfer.Sleep(ctx, tailInterval)) }
+		o.Wait = func(ctx context.Context) error {
+			err := save()
+			sleep.For(ctx, tailInterval)
+			return errors.Join(err, ctx.Err())
+		}
 	}
 	n := int64(0)
 	batches := d.BatchFinder()

@@ -44,7 +44,8 @@ func PrintIdentity(a *cli.App, id *inspect.Identity) {
 	for _, name := range id.Other {
 		a.Labeled("unknown", "%s", name)
 	}
-	t := a.Table(cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10), cli.Right("UNITS", 10), cli.Right("MIN", 10), cli.Right("MAX", 10), cli.Left("", 0))
+	t := a.Table(cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10), cli.Right("UNITS", 10),
+		cli.Right("MIN", 10), cli.Right("MAX", 10), cli.Left("", 0))
 	for _, q := range id.Queues {
 		state := ""
 		if q.Deleted {

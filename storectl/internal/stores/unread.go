@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/volume"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -18,7 +19,7 @@ import (
 
 // IsRebuilt reports whether a directory holds nothing but files that rebuild writes.
 func IsRebuilt(d *inspect.Dir) bool {
-	written := []string{recovery.QueueDir, recovery.IndexDir, "transaction", recovery.CheckpointFile}
+	written := []string{recovery.QueueDir, recovery.IndexDir, derive.TransactionDir, recovery.CheckpointFile}
 	entries, err := volume.ReadDir(d.FS(), ".")
 	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return !slices.Contains(written, e.Name()) && !strings.HasPrefix(e.Name(), "rebuild")

@@ -168,7 +168,8 @@ func printReceipt(a *cli.App, r *erase.Receipt, done bool) error {
 			Consumers string `json:"consumers"`
 		}{done, now, r, eraseEffect})
 	}
-	t := a.Table(cli.Left("KIND", 11), cli.Left("TOPIC", 26), cli.Right("QUEUE", 5), cli.Right("QOFFSET", 9), cli.Right("OFFSET", 10), cli.Left("IN FILE", 0))
+	t := a.Table(cli.Left("KIND", 11), cli.Left("TOPIC", 26), cli.Right("QUEUE", 5), cli.Right("QOFFSET", 9),
+		cli.Right("OFFSET", 10), cli.Left("IN FILE", 0))
 	for _, c := range r.Records[:min(len(r.Records), maxSteps)] {
 		if err := t.Row(c, c.Kind, c.Topic, c.QueueID, c.QueueOffset, c.Offset, c.File); err != nil {
 			return err

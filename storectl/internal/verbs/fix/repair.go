@@ -159,7 +159,7 @@ func printJournal(a *cli.App, j *repair.Journal, dry bool) error {
 // printGivenUp lists the messages that a repair loses.
 func printGivenUp(a *cli.App, label string, j *repair.Journal) {
 	for _, l := range j.Lost {
-		opening.PrintLost(a, label, []opening.LostRow{{l.Topic, l.QueueID, l.From, l.To, l.NextReadable}})
+		opening.PrintLost(a, label, []opening.LostRow{{Topic: l.Topic, QueueID: l.QueueID, FromOffset: l.From, ToOffset: l.To, NextReadable: l.NextReadable}})
 	}
 	for _, at := range j.LostPrepared {
 		a.Labeled(label, "the prepared message at %d, whose transaction was open", at)

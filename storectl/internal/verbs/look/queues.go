@@ -89,7 +89,8 @@ code -9223372036854775808 + extOffset.`,
 }
 
 func printUnits(a *cli.App, cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
-	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("INDEX", 9), cli.Right("OFFSET", 14), cli.Right("SIZE", 10), cli.Right("TAGSCODE", 20), cli.Left("", 0))
+	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("INDEX", 9), cli.Right("OFFSET", 14),
+		cli.Right("SIZE", 10), cli.Right("TAGSCODE", 20), cli.Left("", 0))
 	empty, removals := true, stores.Catalog(cmd.Context(), a, d)
 	for u, err := range inPlaces(cmd.Context(), d.Queues, places, a.Finding) {
 		empty = false
@@ -136,7 +137,8 @@ func describeUnit(u *inspect.QueueUnit, removed bool) string {
 }
 
 func printExtensions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
-	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("EXTOFFSET", 10), cli.Right("SIZE", 5), cli.Right("TAGSCODE", 12), cli.Left("STORED", 24), cli.Left("BITMAP", 0))
+	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("EXTOFFSET", 10), cli.Right("SIZE", 5),
+		cli.Right("TAGSCODE", 12), cli.Left("STORED", 24), cli.Left("BITMAP", 0))
 	for u, err := range inPlaces(cmd.Context(), d.Extensions, places, a.Finding) {
 		if err != nil {
 			a.Trouble(err)

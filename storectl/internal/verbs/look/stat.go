@@ -133,7 +133,8 @@ func archivesText(a *cli.App, s *inspect.Archived) error {
 
 // archiveTable prints the n largest archives, or all if n is 0.
 func archiveTable(a *cli.App, queues []inspect.ArchiveUse, n int) error {
-	t := a.Table(cli.Left("ARCHIVE", 10), cli.Left("TOPIC", 25), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10), cli.Right("BYTES", 14), cli.Right("MIN", 10), cli.Right("MAX", 10))
+	t := a.Table(cli.Left("ARCHIVE", 10), cli.Left("TOPIC", 25), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10),
+		cli.Right("BYTES", 14), cli.Right("MIN", 10), cli.Right("MAX", 10))
 	for q := range firstRows(a, slices.SortedStableFunc(slices.Values(queues), func(x, y inspect.ArchiveUse) int { return cmp.Compare(y.Bytes, x.Bytes) }), n) {
 		if err := t.Row(q, q.Kind, q.Topic, q.QueueID, q.Records, q.Bytes, q.MinOffset, q.MaxOffset); err != nil {
 			return err
@@ -173,7 +174,8 @@ func printShares(a *cli.App, head string, shares []inspect.Share, n int, all int
 
 // printLags prints the first n lags, or all if n is 0.
 func printLags(a *cli.App, lags []inspect.GroupLag, n int) error {
-	t := a.Table(cli.Left("GROUP", 28), cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("OFFSET", 10), cli.Right("END", 10), cli.Right("LAG", 10))
+	t := a.Table(cli.Left("GROUP", 28), cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("OFFSET", 10),
+		cli.Right("END", 10), cli.Right("LAG", 10))
 	for l := range firstRows(a, lags, n) {
 		if err := t.Row(l, l.Group, l.Topic, l.QueueID, l.Offset, l.End, l.Lag); err != nil {
 			return err

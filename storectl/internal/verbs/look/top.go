@@ -85,7 +85,8 @@ func topText(a *cli.App, s *inspect.Stat, by string, n int) error {
 	case "lag":
 		return printLags(a, s.Lags, n)
 	}
-	t := a.Table(cli.Left("FILE", 26), cli.Right("KEYS", 10), cli.Right("ROOM", 10), cli.Right("FILL %", 6), cli.Right("SLOTS", 10), cli.Right("USED", 10), cli.Right("CHAIN", 6))
+	t := a.Table(cli.Left("FILE", 26), cli.Right("KEYS", 10), cli.Right("ROOM", 10), cli.Right("FILL %", 6),
+		cli.Right("SLOTS", 10), cli.Right("USED", 10), cli.Right("CHAIN", 6))
 	for _, x := range s.Index {
 		if err := t.Row(x, x.File, x.Keys, x.Room, fmt.Sprintf("%.1f", 100*x.Fill), x.Slots, x.UsedSlots, x.LongestChain); err != nil {
 			return err

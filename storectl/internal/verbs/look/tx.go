@@ -84,7 +84,8 @@ for "states" or "redo".`,
 func printTransactions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, onlyOpen bool) error {
 	now := time.Now()
 	both := d.HasStateTable() && d.HasHalfTopic()
-	t := a.Table(cli.Right("INDEX", 8), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Left("STORED", 24), cli.Left("STATE", 11), cli.Left("GROUP", 20),
+	t := a.Table(cli.Right("INDEX", 8), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Left("STORED", 24),
+		cli.Left("STATE", 11), cli.Left("GROUP", 20),
 		cli.Left("TOPIC", 20), cli.Left("MSGID", 32), cli.Left("AGE", 0))
 	row := func(tx inspect.Transaction, half bool) error {
 		if onlyOpen && !tx.Open() {

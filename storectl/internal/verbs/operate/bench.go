@@ -176,7 +176,8 @@ func benchReport(a *cli.App, r *bench.Report) error {
 		}
 		fmt.Fprintf(a.Out, "segment: %d\n\n", r.Segment)
 	}
-	t := a.Table(cli.Left("case", 60), cli.Right("ops/s", 12), cli.Right("MB/s", 8), cli.Right("p50", 10), cli.Right("p99", 10), cli.Right("p999", 10), cli.Right("syncs/op", 8))
+	t := a.Table(cli.Left("case", 60), cli.Right("ops/s", 12), cli.Right("MB/s", 8), cli.Right("p50", 10),
+		cli.Right("p99", 10), cli.Right("p999", 10), cli.Right("syncs/op", 8))
 	for _, x := range r.Results {
 		if x.Refused != "" && !a.JSON {
 			continue // a warning names it

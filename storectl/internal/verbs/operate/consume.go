@@ -101,7 +101,8 @@ func (c *consuming) run(ctx context.Context) error {
 	ctx, stop := cli.UntilSignal(ctx)
 	defer stop()
 	defer c.printer.Warn()
-	c.rows = c.app.Table(cli.Left("queue", 24), cli.Right("offset", 8), cli.Left("stored", 24), cli.Left("tag", 10), cli.Left("key", 16), cli.Left("body", 0))
+	c.rows = c.app.Table(cli.Left("queue", 24), cli.Right("offset", 8), cli.Left("stored", 24), cli.Left("tag", 10),
+		cli.Left("key", 16), cli.Left("body", 0))
 	consume := c.consumeInGroup
 	if c.group == "" {
 		consume = c.consumeWithoutGroup

@@ -177,7 +177,8 @@ func sendAll(ctx context.Context, a *cli.App, s *sending, stdin io.Reader, args 
 
 // sentRow prints where a message was stored.
 func sentRow(a *cli.App, r producer.Result) error {
-	return a.Table(cli.Left("STATUS", 20), cli.Left("BROKER", 12), cli.Right("QUEUE", 6), cli.Right("QOFFSET", 9), cli.Left("ID", 33), cli.Left("OFFSET ID", 32)).Row(struct {
+	return a.Table(cli.Left("STATUS", 20), cli.Left("BROKER", 12), cli.Right("QUEUE", 6), cli.Right("QOFFSET", 9),
+		cli.Left("ID", 33), cli.Left("OFFSET ID", 32)).Row(struct {
 		Status      string `json:"status"`
 		Broker      string `json:"broker"`
 		QueueID     int32  `json:"queueId"`
@@ -249,7 +250,8 @@ func sendMany(ctx context.Context, a *cli.App, p *producer.Producer, s *sending,
 func sentSummary(a *cli.App, stats producer.Stats, took time.Duration) error {
 	rate := float64(stats.Sent) / max(took.Seconds(), 1e-6)
 	p50, p99 := stats.Latency.Percentile(0.5), stats.Latency.Percentile(0.99)
-	return a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("SECONDS", 8), cli.Right("PER SECOND", 11), cli.Right("P50", 9), cli.Right("P99", 9)).Row(struct {
+	return a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("SECONDS", 8),
+		cli.Right("PER SECOND", 11), cli.Right("P50", 9), cli.Right("P99", 9)).Row(struct {
 		Sent      int64   `json:"sent"`
 		Failed    int64   `json:"failed"`
 		Seconds   float64 `json:"seconds"`

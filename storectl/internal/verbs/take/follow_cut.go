@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/owner"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/transfer"
@@ -113,22 +114,18 @@ func exportTail(a *cli.App, s *rocketstore.Store, file string, account owner.Acc
 // lowerOffsetsToCut moves each group back to the first message that a cut will remove, because the master reuses those
 // queue offsets. The store lowers the delay progress itself when it opens, and the repair handles the notes of batches.
 func lowerOffsetsToCut(s *rocketstore.Store, at int64) error {
-	type queue struct {
-		topic string
-		id    int32
-	}
-	firstCut := map[queue]int64{}
+	firstCut := map[naming.Queue]int64{}
 	for r, err := range s.Records(at) {
 		if err != nil {
 			return err
 		}
-		q := queue{string(r.Topic), r.QueueID}
+		q := naming.Queue{Topic: string(r.Topic), ID: r.QueueID}
 		if _, seen := firstCut[q]; !seen && r.SysFlag.Queued() {
 			firstCut[q] = r.QueueOffset
 		}
 	}
 	for _, p := range s.ConsumerOffsets() {
-		if end, ok := firstCut[queue{p.Topic, p.QueueID}]; ok && p.Offset > end && p.Group != systopic.BatchGroup {
+		if end, ok := firstCut[naming.Queue{Topic: p.Topic, ID: p.QueueID}]; ok && p.Offset > end && p.Group != systopic.BatchGroup {
 			s.SetConsumerOffset(p.Topic, p.Group, p.QueueID, end)
 		}
 	}

@@ -33,7 +33,7 @@ type importSend struct {
 
 // sendFlags adds the flags that import and resend share.
 func (s *importSend) sendFlags(cmd *cobra.Command) {
-	s.Network.AddTo(cmd)
+	s.AddTo(cmd)
 	f := cmd.Flags()
 	n := f.Lookup("namesrv")
 	n.Usage, n.DefValue, s.NameServers = "send to the brokers of these name servers, HOST:PORT;…", "", ""
@@ -115,7 +115,7 @@ func toBrokers(ctx context.Context, a *cli.App, s *importSend, in io.Reader) (er
 
 // startProducer starts a producer for stored messages. The caller calls stop.
 func (s *importSend) startProducer(ctx context.Context) (p *producer.Producer, stop func() error, err error) {
-	return s.Network.StartProducer(ctx, producer.Options{
+	return s.StartProducer(ctx, producer.Options{
 		Group: s.group, SendTimeout: s.timeout, RetrySameQueue: true, KeepBorn: true,
 		MaxMessageSize: transfer.MaxRecord, DefaultTopicQueues: s.queues,
 	})

@@ -54,7 +54,8 @@ open the backup, use --share clone or --share copy.`,
 				if err != nil {
 					return fmt.Errorf("snapshot of %s: %w", args[0], err)
 				}
-				return a.Table(cli.Right("LOG END", 14), cli.Right("SHARED", 8), cli.Right("COPIED", 8), cli.Right("BYTES", 14), cli.Right("LEFT OUT", 10), cli.Left("LOOKED AT", 0)).
+				return a.Table(cli.Right("LOG END", 14), cli.Right("SHARED", 8), cli.Right("COPIED", 8),
+					cli.Right("BYTES", 14), cli.Right("LEFT OUT", 10), cli.Left("LOOKED AT", 0)).
 					Row(s, s.LogEnd, s.Shared, s.Copied, s.Bytes, s.LeftOut, cli.Clock(s.At))
 			})
 		},
