@@ -215,7 +215,7 @@ var table = map[string]layer{
 	"internal/simulation":       {},
 	"bench":                     {join(formats, ".", "internal/histogram", "internal/tune", "internal/workload", "recovery", "mappedfile", "mappedfile/memfs", "mappedfile/crashfs", "message", "dialect"), above},
 
-	"storectl":                        {[]string{"inspect", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/verbs/find", "storectl/internal/verbs/fix", "storectl/internal/verbs/look", "storectl/internal/verbs/operate", "storectl/internal/verbs/take"}, []string{cobra}},
+	"storectl":                        {[]string{"inspect", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/verbs/find", "storectl/internal/verbs/fix", "storectl/internal/verbs/look", "storectl/internal/verbs/operate", "storectl/internal/verbs/take"}, []string{cobra, pflag}},
 	"storectl/internal/cli":           {[]string{".", "inspect", "internal/where", "mappedfile"}, []string{cobra, progress}},
 	"storectl/internal/flags":         {[]string{"consumequeue", "inspect", "internal/body", "internal/where", "message", "producer", "recovery", "replica", "replicated", "storectl/internal/cli"}, []string{cobra, pflag}},
 	"storectl/internal/jobdir":        {[]string{".", "config", "inspect", "internal/derive", "internal/snapshot", "mappedfile", "recovery"}, nil},

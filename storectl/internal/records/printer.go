@@ -27,9 +27,9 @@ type Printer struct {
 	app      *cli.App
 	table    *cli.Table
 	Dir      *inspect.Dir
-	Removals *inspect.Catalog
-	BodyForm string // the value of --body; empty omits bodies
-	format   string // the value of --format
+	Removals *inspect.Catalog // nil if Dir is
+	BodyForm string           // the value of --body; empty omits bodies
+	format   string           // the value of --format
 	sheet    *sheet.Writer
 	bodies   *body.Reader
 
@@ -57,7 +57,7 @@ func NewTable(a *cli.App, d *inspect.Dir, form string, leading ...cli.Column) (*
 	default:
 		return nil, errBody
 	}
-	removals := &inspect.Catalog{Table: catalog.NewTable()}
+	var removals *inspect.Catalog
 	if d != nil {
 		removals = stores.Catalog(a.Verb.Context(), a, d)
 	}
@@ -127,8 +127,12 @@ func OffsetCell(r *inspect.LogRecord) any {
 
 // states returns all that is special about a record.
 func (p *Printer) states(r *inspect.LogRecord, batch inspect.Batch) string {
+	removal := ""
+	if p.Removals != nil {
+		removal = p.Removals.DescribeRemoval(&r.Record)
+	}
 	states := slices.DeleteFunc([]string{
-		state(r), r.Archive, p.Removals.DescribeRemoval(&r.Record), batch.String(),
+		state(r), r.Archive, removal, batch.String(),
 		batchlog.Describe(&r.Record), timerindex.Describe(&r.Record), catalog.Describe(&r.Record),
 	}, func(s string) bool { return s == "" })
 	return strings.Join(states, "; ")

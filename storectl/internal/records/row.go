@@ -115,8 +115,10 @@ func (p *Printer) Row(r *inspect.LogRecord, batch inspect.Batch) Row {
 	if row.Archive = r.Archive; r.Archive != "" {
 		row.FileOffset = new(r.FileOffset)
 	}
-	if e, removed := p.Removals.RemovalOf(&r.Record); removed {
-		row.RemovedAt = e.At
+	if p.Removals != nil {
+		if e, removed := p.Removals.RemovalOf(&r.Record); removed {
+			row.RemovedAt = e.At
+		}
 	}
 	if p.BodyForm != "" {
 		body := string(p.Body(r))
