@@ -4,9 +4,9 @@ package remoting
 const (
 	// FieldFollower is in the responses of a member that does not lead. That member has stored nothing of the request.
 	FieldFollower = "memberFollows"
-	// FieldPeers lists the members' addresses, separated by commas, in the responses to requests 26 and 28.
+	// FieldPeers lists the members' addresses, separated by commas, in the responses to GetBrokerConfig and GetBrokerRuntimeInfo.
 	FieldPeers = "memberPeers"
-	// FieldVerify in request 26 makes a leader ask a majority whether it still leads.
+	// FieldVerify in GetBrokerConfig makes a leader ask a majority whether it still leads.
 	FieldVerify = "memberVerify"
 )
 
