@@ -25,12 +25,18 @@ func (d *Dir) Catalog(ctx context.Context, report func(Finding)) (*Catalog, erro
 
 // Floors returns, by queue id, the queue offset below which a topic's messages are removed or expired. It is empty in a store
 // that has never used the catalog. It leaves out unreadable queues, which [Dir.Check] reports. Do not change the result.
-func (c *Catalog) Floors(topic string) map[int32]int64 { return c.removals.Floors(topic) }
+func (c *Catalog) Floors(topic string) map[int32]int64 { return c.current().Floors(topic) }
 
 // RemovalOf returns the entry that has removed a record, if there is one. The record may come from an archive.
 func (c *Catalog) RemovalOf(r *commitlog.Record) (catalog.Entry, bool) {
-	return c.removals.RemovalOf(r)
+	return c.current().RemovalOf(r)
 }
 
 // DescribeRemoval describes the result of [Catalog.RemovalOf], or returns "".
-func (c *Catalog) DescribeRemoval(r *commitlog.Record) string { return c.removals.DescribeRemoval(r) }
+func (c *Catalog) DescribeRemoval(r *commitlog.Record) string { return c.current().DescribeRemoval(r) }
+
+// current returns the removals by the field Table, which the caller may have set.
+func (c *Catalog) current() *removal.Catalog {
+	c.removals.Table = c.Table
+	return &c.removals
+}

@@ -1,0 +1,16 @@
+package inspect_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/catalog"
+)
+
+func TestACatalogWorksWithOnlyATable(t *testing.T) {
+	c := &inspect.Catalog{Table: catalog.NewTable()}
+	require.Empty(t, c.DescribeRemoval(&commitlog.Record{Topic: []byte("T")}))
+}
