@@ -51,7 +51,7 @@ With --bind 0.0.0.0, also give the address that clients connect to (--advertise,
 Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
 
 With --peers, three or five brokers of one name keep the same log and elect a leader, which alone
-serves clients. A send succeeds once most of them have it on disk. Give each the same --name and
+accepts writes. A send succeeds once most of them have it on disk. Give each the same --name and
 --peers. They talk to each other on their port plus 3. See also "storectl help members".
 --ha-secret-file (haSecretFile) or --ha-tls-dir (haTLSDir) protects that port and the HA port.
 
