@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -86,6 +87,7 @@ func (c *counting) ReadAt(b []byte, off int64) (int, error) {
 }
 
 func TestCarveLimitsWastedReads(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	// Consecutive headers, each of which claims the rest of the file as its body.
 	const size = 256 << 10

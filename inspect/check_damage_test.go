@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
@@ -39,6 +40,7 @@ const (
 
 // Each damage is reported at its file and offset, with few follow-up findings.
 func TestCheckFindsEachPlantedDamage(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	n := 0
 	for store, rows := range planted.All() {

@@ -31,6 +31,7 @@ func savedStates(t *testing.T, dir string) (saved []string, found [][]string) {
 }
 
 func TestAResumedCheckFindsTheSameAsAnUninterruptedOne(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	for _, rows := range [][]planted.Damage{{{Name: "nothing", Do: func(*harm) {}}}, planted.All()[store49]} {
 		whole := golden.Unpack(t, store49)

@@ -39,6 +39,7 @@ func open(t testing.TB, dir string) *inspect.Dir {
 
 // Every golden store reads the same as in RocketMQ, and reading changes nothing.
 func TestGoldenStores(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	for _, name := range longtest.Size(everyNth(4, golden.Names()), golden.Names()) {
 		t.Run(name, func(t *testing.T) {

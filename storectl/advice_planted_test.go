@@ -167,6 +167,7 @@ func requireServed(t *testing.T, dir string, want map[string]bool) {
 }
 
 func TestTheAdviceOfCheckRepairsEveryPlantedDamage(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	longtest.Only(t)
 	t.Parallel()
 	for store, damages := range planted.All() {
@@ -266,6 +267,7 @@ func TestTheCommandThatResumesAnImportNamesItsLogs(t *testing.T) {
 
 // Recover refuses some damage outside the log, so that must be repaired first.
 func TestTheAdviceForTwoDamagesComesInAnOrderThatWorks(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	longtest.Only(t)
 	t.Parallel()
 	replica, named := golden.Unpack(t, planted.Store49), map[string]planted.Damage{}

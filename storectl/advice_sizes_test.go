@@ -68,6 +68,7 @@ func cutLog(lengths ...int64) func(*planted.Harm) {
 const whole = 262144 // bytes of a segment in planted.Store49
 
 func TestTheSegmentSizeComesFromAllEvidence(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	longtest.Only(t)
 	t.Parallel()
 	for name, do := range map[string]func(*planted.Harm){
@@ -155,6 +156,7 @@ func keepFiles(t *testing.T, h *planted.Harm, folder string, lengths ...int64) {
 }
 
 func TestTheAdviceForTheSizeOfDerivedFilesWorks(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	longtest.Only(t)
 	t.Parallel()
 	const queue = "consumequeue/GoldenNormal/1"

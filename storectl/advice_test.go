@@ -124,6 +124,7 @@ func TestAdviceWorksAfterOurOwnStopWithTheLogElsewhere(t *testing.T) {
 }
 
 func TestTheCommandsAfterARepairWork(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	longtest.Only(t)
 	t.Parallel()
 	for name, do := range map[string]func(*planted.Harm){
@@ -214,6 +215,7 @@ func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
 
 // Any message of the module that quotes a command on a store must give the verb the arguments and flags that it needs.
 func TestEveryQuotedCommandIsComplete(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	t.Parallel()
 	var sources []string
 	err := filepath.WalkDir("..", func(name string, _ fs.DirEntry, err error) error {

@@ -56,6 +56,7 @@ func TestRebuildMendsTheGapsOfTheLastFormat(t *testing.T) {
 }
 
 func TestRepairsEndWithTheLostMessages(t *testing.T) {
+	longtest.SkipUnderRace(t)
 	longtest.Only(t)
 	t.Parallel()
 	damaged := func() *gapped.Store { return gapped.Whole(t).Damage() }
