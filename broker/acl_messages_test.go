@@ -185,3 +185,16 @@ func TestAWaitingPullKeepsItsRightToRetries(t *testing.T) {
 		require.Contains(t, resp.Remark, "not permitted")
 	})
 }
+
+func TestAGroupDoesNotSkipARetryInSilence(t *testing.T) {
+	var log bytes.Buffer
+	o, _ := guarded(t)
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	inWorld(t, o, func(t *testing.T, w *world) {
+		user, retries := signing(w.peer(), "RocketMQ"), pulling{topic: "%RETRY%CG", flags: subscribes}
+		user(retries.request()) // creates the group
+		require.Equal(t, remoting.Success, user(outgoing{topic: "%RETRY%CG", body: "x", properties: "RETRY_TOPIC\x01In\x02"}.request(remoting.SendMessageV2)).Code)
+		require.Equal(t, remoting.PullRetryImmediately, user(retries.request()).Code)
+	})
+	require.Contains(t, log.String(), "group=CG accessKey=RocketMQ topic=%RETRY%CG queue=0 from=0 to=1")
+}

@@ -136,6 +136,8 @@ func (p *Pull) deliver(reader *acl.Account, res rocketstore.GetResult, buffer []
 	c, topic := p.reads, p.wish.Topic
 	if len(res.Records) > 0 && reader != nil {
 		if res = readable(reader, topic, res); len(res.Records) == 0 {
+			c.log.Warn("a group skips messages, because its account has no right to their original topic", "group", p.group,
+				"accessKey", p.accessKey, "topic", topic, "queue", p.wish.QueueID, "from", p.wish.From, "to", res.Next)
 			return Pulled{Status: Skipped, Reason: "no right to read these messages", Next: res.Next, Min: res.Min, Max: res.Max}
 		}
 	}
