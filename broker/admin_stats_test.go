@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -20,6 +21,7 @@ func (p *peer) statsOf(name, key string) string {
 }
 
 func TestFlowsAreCountedByMinuteHourAndDay(t *testing.T) {
+	longtest.Only(t)
 	o := small("4.9")
 	o.Idle = 100 * time.Hour
 	inWorld(t, o, func(t *testing.T, w *world) {

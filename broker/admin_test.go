@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/fastjson"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -170,6 +171,7 @@ func TestConfigurationThatCannotBeWrittenIsNotChanged(t *testing.T) {
 }
 
 func TestRuntimeInfoHasWhatTheToolsRead(t *testing.T) {
+	longtest.Only(t)
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		stored := time.Now()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -44,6 +45,7 @@ func deaf(t *testing.T, addr string, times int, req *remoting.Command) {
 }
 
 func TestThoseWhoNeverReadShareABound(t *testing.T) {
+	longtest.Only(t)
 	o := small("4.9")
 	o.MaxPullBytes = 16 << 20
 	o.Store.SegmentSize = 16 << 20
@@ -88,6 +90,7 @@ func settled(t *testing.T, b *broker.Broker) {
 }
 
 func TestHeldPullsKeepNothingOfTheirRequests(t *testing.T) {
+	longtest.Only(t)
 	o := small("4.9")
 	o.MaxHeld = 1000
 	b := onLoopback(t, o)
@@ -150,6 +153,7 @@ func TestAHeartbeatOfManyGroupsWritesEachFileOnce(t *testing.T) {
 }
 
 func TestWhatConsumersSubscribeToIsBounded(t *testing.T) {
+	longtest.Only(t)
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		var topics []string

@@ -128,6 +128,7 @@ func refusedByFollowers() map[int32]int32 {
 }
 
 func TestAFollowerOnItsClientPort(t *testing.T) {
+	longtest.Only(t)
 	g := startMemberSet(t)
 	addr := g.loneFollower()
 	require.Nil(t, g.members[addr].Broker())

@@ -40,6 +40,7 @@ const (
 
 // Each damage is reported at its file and offset, with few follow-up findings.
 func TestCheckFindsEachPlantedDamage(t *testing.T) {
+	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	t.Parallel()
 	n := 0

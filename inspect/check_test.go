@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // check returns all findings of a directory.
@@ -75,6 +76,7 @@ func known() map[string]map[inspect.Kind]int {
 
 // Check reports only the known problems and writes nothing.
 func TestCheckFindsNothingWrongInGoldenStoresThatAreWhole(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
@@ -101,6 +103,7 @@ func TestCheckFindsNothingWrongInGoldenStoresThatAreWhole(t *testing.T) {
 }
 
 func TestCheckOfStoresThatTheRealProgramRecovered(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	// After a crash, RocketMQ rebuilds only part of the index and leaves bad records past the end. It rebuilds only the
 	// tail of a missing queue, and 4.9 loses the delivery times there.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -50,6 +51,7 @@ func hashFiles(t *testing.T, fsys mappedfile.FS, dir string, sums map[string]uin
 }
 
 func TestARebuildResumesAfterPowerCuts(t *testing.T) {
+	longtest.Only(t)
 	for name, harm := range map[string]func(*planted.Harm){
 		planted.Store31:               func(h *planted.Harm) { h.Zero(log0, 3000, 2000) },
 		planted.Store49:               func(h *planted.Harm) { h.Remove(log0) }, // the queues begin with fillers

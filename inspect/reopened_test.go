@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // reopened is what expected.json says of a store that the real program opened and stopped again.
@@ -30,6 +31,7 @@ type reopened struct {
 
 // RocketMQ's recovery leaves queues with leading fillers, stale bytes after the log, and new index files.
 func TestStoresThatTheRealProgramRecoveredAreListed(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, name := range golden.Names("4.9.7", "5.3.3") {
 		base := filepath.Base(name)

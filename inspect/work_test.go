@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
 	"github.com/rocketstore/rocketstore/internal/largestore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -185,6 +186,7 @@ func TestAKeyLookupReadsLittleBesidesItsHits(t *testing.T) {
 }
 
 func TestAKeyLookupDoesNotDecompressAFilePerJump(t *testing.T) {
+	longtest.Only(t)
 	for slots, passes := range map[int32]int{3 << 20: 1, 17 << 20: 2} { // the larger index is not kept in memory
 		m := newMeter(zipped(t, keyedStore(t, 1, 3000, slots)))
 		require.Equal(t, 100, countHot(t, m))

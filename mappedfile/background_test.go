@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -284,6 +285,7 @@ func TestPagesAreFaultedInAPartAtATime(t *testing.T) {
 
 // Even when pages come more slowly than the appends, zeros are never written over appended bytes.
 func TestZerosAreWrittenWherePagesComeSlowly(t *testing.T) {
+	longtest.Only(t)
 	const size, chunk = 64 << 20, 100_000
 	for _, reserve := range []mappedfile.Reserve{mappedfile.ReserveWhole, mappedfile.ReserveStep} {
 		synctest.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -143,6 +144,7 @@ func TestAnAppendPreparesAGapWhileItsHelperMakesSlowPages(t *testing.T) {
 
 // The helper comes and goes, so the appends meet huge pages, zeros, gaps and unprepared pages.
 func TestRealFilesKeepEveryAppendHoweverTheirPagesWereMade(t *testing.T) {
+	longtest.Only(t)
 	const size = 9*mib + 100
 	q, r := open(t, openDir(t, t.TempDir()), "log", populated(size, 4*mib)), rand.New(rand.NewPCG(1, 2))
 	var helpers sync.WaitGroup

@@ -64,6 +64,7 @@ func tree(t *testing.T, fsys mappedfile.FS, dir string, into map[string]string) 
 
 // After a power cut at any step, a repair can be finished and undone. A repair that never began leaves no change.
 func TestAPowerCutAtAnyStepCanBeFinishedOrUndone(t *testing.T) {
+	longtest.Only(t)
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	at := place(t, dir, "GoldenNormal", 3)
 	write(t, dir, log0, at+4, []byte{0})

@@ -93,6 +93,7 @@ func TestAMemberThatHasForgottenEntriesDoesNotVote(t *testing.T) {
 }
 
 func TestAMemberWhoseRaftFolderIsOldDoesNotVote(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 10)
 	g.requireEqual(0, 1, 2)
@@ -113,6 +114,7 @@ func TestAMemberWhoseRaftFolderIsOldDoesNotVote(t *testing.T) {
 
 // After a power cut, a torn write looks like damage, and all members may have one.
 func TestTornWritesOnAllMembersNeedNoOperator(t *testing.T) {
+	longtest.Only(t)
 	g := stopWithALaggard(t)
 	for i := range 3 {
 		require.NoError(t, os.RemoveAll(filepath.Join(g.opts[i].Dir, raftdir.Name, "witness")))
@@ -129,6 +131,7 @@ func TestTornWritesOnAllMembersNeedNoOperator(t *testing.T) {
 }
 
 func TestAGroupThatHasLostEntriesWaitsForTheOperator(t *testing.T) {
+	longtest.Only(t)
 	g := stopWithALaggard(t)
 	rewrite(t, g.raftFile(1, "*.wal"), walHarms()["cut"])
 	require.NoError(t, os.RemoveAll(g.opts[0].Dir))
@@ -156,6 +159,7 @@ func TestRecoverSaysWhatItCannotKnow(t *testing.T) {
 
 // Without its log, a young founder takes itself for the only voter. Each of its elections would depose the real leader.
 func TestAnAbstainingFounderDoesNotKeepRaisingItsTerm(t *testing.T) {
+	longtest.Only(t)
 	g := newGroup(t)
 	require.NoError(t, newMember(t.Context(), *g.opts[0]).found())
 	rewrite(t, g.raftFile(0, "witness"), func([]byte) []byte { return (&raftdir.Testimony{Last: raftdir.Position{Term: 1, Index: 9}}).Encode() })

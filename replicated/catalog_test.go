@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -102,6 +103,7 @@ func (g *group) wipe(i int) {
 }
 
 func TestRemovalsAndValuesOutliveLeadersAndRestarts(t *testing.T) {
+	longtest.Only(t)
 	g := newTimedGroup(t).startAll()
 	g.put("T", 10)
 	g.put("Gone", 3)
@@ -159,6 +161,7 @@ func TestAnOlderMemberAndAFollowerRefuseRemovalsAndValues(t *testing.T) {
 }
 
 func TestMembersThatMissedExpiredRecordsGetTheCatalog(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	expire := func() {
 		g.put("T", 130)
@@ -188,6 +191,7 @@ func TestMembersThatMissedExpiredRecordsGetTheCatalog(t *testing.T) {
 }
 
 func TestValuesThatOnlyTheFoundersFileHasReachAllMembers(t *testing.T) {
+	longtest.Only(t)
 	g := newGroup(t)
 	g.opts[0].Store.HoldDelayed = true // such a store does not write its values again
 	g.plain(0, func(s *rocketstore.Store) {
@@ -214,6 +218,7 @@ func TestValuesThatOnlyTheFoundersFileHasReachAllMembers(t *testing.T) {
 }
 
 func TestAFullGroupRemovesMessagesAndDeletesDeadSegments(t *testing.T) {
+	longtest.Only(t)
 	const total = 1 << 40
 	var used atomic.Int64
 	g := startGroup(t, func(_ int, o *Options) {
@@ -237,6 +242,7 @@ func TestAFullGroupRemovesMessagesAndDeletesDeadSegments(t *testing.T) {
 }
 
 func TestTheLeaderAppliesTopicAgeAndKeepsWhatIsUnconsumed(t *testing.T) {
+	longtest.Only(t)
 	g := newTimedGroup(t)
 	for _, o := range g.opts {
 		o.Store.Retention.KeepUnconsumed = true
@@ -262,6 +268,7 @@ func TestTheLeaderAppliesTopicAgeAndKeepsWhatIsUnconsumed(t *testing.T) {
 }
 
 func TestADamagedRecordOfTheCatalogIsMended(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 1)
 	g.put("Gone", 1)

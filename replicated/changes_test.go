@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -39,6 +40,7 @@ func TestNothingIsStoredWithoutAMajority(t *testing.T) {
 }
 
 func TestStoreTimeNeverGoesBack(t *testing.T) {
+	longtest.Only(t)
 	var now atomic.Int64
 	now.Store(1_800_000_000_000)
 	g := startGroup(t, func(_ int, o *Options) { o.Store.Now = now.Load })
@@ -110,6 +112,7 @@ func TestLeaderChecksAndGivesUpForAll(t *testing.T) {
 }
 
 func TestDelayedMessagesArriveOnceAcrossLeaders(t *testing.T) {
+	longtest.Only(t)
 	var now atomic.Int64
 	now.Store(1_800_000_000_000)
 	g := startGroup(t, func(_ int, o *Options) { o.Store.Now = now.Load })
@@ -131,6 +134,7 @@ func TestDelayedMessagesArriveOnceAcrossLeaders(t *testing.T) {
 }
 
 func TestOffsetsAndTablesReachAllMembers(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	topics := &config.Topics{}
 	topics.Table.Set("Orders", config.NewTopic("Orders"))

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/compactor"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -104,6 +105,7 @@ func TestCompactedTopicsOutliveLeadersAndReplayedTables(t *testing.T) {
 }
 
 func TestMembersThatMissedExpiredRecordsGetTheCompactionLogs(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t, smallCompaction)
 	for _, topic := range []string{"K", "Gone", "Trimmed", "Again"} {
 		g.change(compacting(topic))
@@ -163,6 +165,7 @@ func (g *group) compactedRecords(s *rocketstore.Store) (list []string) {
 }
 
 func TestAGroupSharesRocketMQsCompactionLogsAndReplacesLostOnes(t *testing.T) {
+	longtest.Only(t)
 	g := newGroup(t, func(_ int, o *Options) { o.Store = rocketstore.Options{} })
 	g.opts[0].Dir = golden.UnpackMode(t, golden.Compacted)
 	var want []string

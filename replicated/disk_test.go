@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
@@ -61,6 +62,7 @@ func TestSnapshotSyncsTheStore(t *testing.T) {
 }
 
 func TestLeaderThatCannotWriteItsIndexMakesWay(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	leader := g.leader()
 	require.NoError(t, os.RemoveAll(filepath.Join(g.opts[leader].Dir, "index")))
@@ -89,6 +91,7 @@ func TestLeaderKeepsTheEntriesThatAJoinerNeeds(t *testing.T) {
 }
 
 func TestMemberWhoseRaftFolderIsRemovedStops(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	leader := g.leader()
 	require.NoError(t, os.Rename(filepath.Join(g.opts[leader].Dir, raftdir.Name), filepath.Join(golden.TempDir(t), "gone")))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/testport"
 )
 
@@ -66,6 +67,7 @@ func TestConflictsAreExplained(t *testing.T) {
 }
 
 func TestWipedMemberNeitherFoundsNorStandsInForItsPredecessor(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 1)
 	old := g.members[0].Status().ID

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -32,6 +33,7 @@ func TestQueuesAreNotRebuiltFromADamagedSegment(t *testing.T) {
 }
 
 func TestDeletedSegmentsAreReportedAndCopiedAtTheNextStart(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 330)
 	g.cutRaftLog()
 	for i := range g.members {
@@ -54,6 +56,7 @@ func TestAFollowerWithoutItsOldestSegmentIsNotReady(t *testing.T) {
 }
 
 func TestARecordThatNobodyHasHoldsUpOnlyTheNewMember(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 130)
 	at, _ := g.recordPlace(7)
 	g.cutRaftLog()

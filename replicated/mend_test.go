@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/mend"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -89,6 +90,7 @@ func fileContent(t require.TestingT, name string) []byte {
 }
 
 func TestReaderGetsEachKindOfDamageMended(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 130)
 	at, end := g.recordPlace(7)
 	for i := range g.members {
@@ -161,6 +163,7 @@ func firstError[T any](values func(func(T, error) bool)) error {
 }
 
 func TestMessageIsSkippedOnlyIfNoMemberHasIt(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 400)
 	at, _ := g.recordPlace(7)
 	lost, _ := g.recordPlace(9)
@@ -216,6 +219,7 @@ func TestMembersWithDifferentDamageStartTogether(t *testing.T) {
 }
 
 func TestQueueThatLostItsEndWhileStoppedIsMended(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 30)
 	g.put("Idle", 30)
 	g.put("T", 400)
@@ -227,6 +231,7 @@ func TestQueueThatLostItsEndWhileStoppedIsMended(t *testing.T) {
 }
 
 func TestBackgroundPassMendsWhatNoReaderNotices(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 130)
 	last := g.store(with(t, "T", "color", "green"))
 	g.put("T", 1)
@@ -314,6 +319,7 @@ func TestDamagedDelayedAndPreparedMessagesArrive(t *testing.T) {
 }
 
 func TestLogVerbOfOlderReleasesIsASource(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 130)
 	m, source := g.members[0], g.members[1].Status()
 	for _, at := range []int64{0, 70_000} {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 func newSecret(t *testing.T) Protection {
@@ -42,6 +44,7 @@ func (g *group) requireRefused(i int, verbs ...string) {
 }
 
 func TestAGroupSwitchesItsProtectionOnByARollingRestart(t *testing.T) {
+	longtest.Only(t)
 	g, secret := startGroup(t), newSecret(t)
 	for i := range 2 {
 		g.restartWith(i, secret)
@@ -85,6 +88,7 @@ func TestAGroupSwitchesItsProtectionOnByARollingRestart(t *testing.T) {
 }
 
 func TestAProtectedGroupAdmitsOnlyItsOwnSecret(t *testing.T) {
+	longtest.Only(t)
 	secret, other := newSecret(t), newSecret(t)
 	g := startGroup(t, func(_ int, o *Options) { o.Protection = secret })
 	peers := g.opts[0].Peers

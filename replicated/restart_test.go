@@ -89,6 +89,7 @@ func TestMemberCopiesWhatItLacks(t *testing.T) {
 }
 
 func TestMemberReturnsAfterItsMessagesHaveExpired(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("Idle", 10)
 	idle := g.queueEnd("Idle")
@@ -159,6 +160,7 @@ func TestDamageThatRecoveryMissesIsRepaired(t *testing.T) {
 }
 
 func TestDamageIsNotCopiedToANewMember(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 130)
 	g.cutRaftLog()
@@ -263,6 +265,7 @@ func rewrite(t *testing.T, pattern string, change func([]byte) []byte) {
 }
 
 func TestSurvivorFoundsANewGroup(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 70)
 	g.requireEqual(1)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -86,6 +87,7 @@ func (g *timedGroup) requireDelivered() {
 }
 
 func TestTimersArriveOnceAndCancelsHoldWhileLeadersDie(t *testing.T) {
+	longtest.Only(t)
 	g := newTimedGroup(t).startAll()
 	for round := range 3 {
 		for i := range 20 {
@@ -137,6 +139,7 @@ func TestRolledTimersReachAMemberThatJoinsByCopy(t *testing.T) {
 }
 
 func TestAGroupFoundedOnARealStoreDeliversEachWaitingTimerOnce(t *testing.T) {
+	longtest.Only(t)
 	const name = "timer-waiting-5.3.3"
 	g := newTimedGroup(t)
 	for _, o := range g.opts {
@@ -181,6 +184,7 @@ func TestTheFirstTimerOrCheckPointNeedsEveryMember(t *testing.T) {
 
 // Quick jobs need no record, so the first one may be due when the leader has died and cannot confirm the kind.
 func TestAWorkQueueRecordsItsFirstJobWhileAMemberIsDown(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("Jobs", 10)
 	work := func(settle func(*workqueue.Job) error) (err error) {

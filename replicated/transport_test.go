@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -50,6 +51,7 @@ func TestACallTimesOutOnlyWithoutProgress(t *testing.T) {
 }
 
 func TestAPutSaysWhetherItMayBeStored(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.await("a put that reaches raft before the leader notices its loss", func() bool {
 		leader, term := g.term()

@@ -88,6 +88,7 @@ func TestALeaderWhoseDiskHangsIsReplacedAndRejoins(t *testing.T) {
 }
 
 func TestAStuckLeaderStopsConfirmingConsumerOffsets(t *testing.T) {
+	longtest.Only(t)
 	d := startDisks(t)
 	commitLate := func(t *Term, offset int64) error {
 		t.Store().SetConsumerOffset("T", "G", 0, offset)
@@ -108,6 +109,7 @@ func TestAStuckLeaderStopsConfirmingConsumerOffsets(t *testing.T) {
 }
 
 func TestAStuckFollowerIsNotReadyAndCannotTakeTheLead(t *testing.T) {
+	longtest.Only(t)
 	d := startDisks(t)
 	i := (d.leader() + 1) % 3
 	d.hang(i, workLog)
@@ -177,6 +179,7 @@ func TestToleranceGrowsAfterSlowWritesButNotAfterHangs(t *testing.T) {
 }
 
 func TestAHiddenLeaderHandsOverOnlyToAMemberThatClientsFind(t *testing.T) {
+	longtest.Only(t)
 	var findable [3]atomic.Bool
 	g := startGroup(t, func(i int, o *Options) { o.patience, o.Findable = testPatience, findable[i].Load })
 	g.awaitReady(0, 1, 2)

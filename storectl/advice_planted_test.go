@@ -187,6 +187,7 @@ func TestTheAdviceOfCheckRepairsEveryPlantedDamage(t *testing.T) {
 }
 
 func TestAllAdviseOnlyRecoverForATornEnd(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, version := range []string{"3.1.4", "4.9.7", "5.3.3"} {
 		dir := awkward(t, golden.Unpack(t, "rocketmq-"+version+"/abort-torn"))

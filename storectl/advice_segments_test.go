@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -21,6 +22,7 @@ func firstAdvice(t *testing.T, dir string) string {
 }
 
 func TestARenamedSegmentIsBroughtBackFirst(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for suffix, files := range map[string][]string{
 		".bak": {planted.Log2}, " copy": {planted.Log1}, "~": {planted.Log0}, ".gz": {planted.Log0, planted.Log1, planted.Log2},

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/torn"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -62,6 +63,7 @@ func editRecord(t *testing.T, s *torn.Store, at int64, edit func(*commitlog.Reco
 }
 
 func TestEveryViewOfARecordNamesItsBatch(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	s := torn.New(t, "4.9")
 	s.With(func(store *rocketstore.Store) { putFollowed(t, store, "Plain", "", 1) })
@@ -166,6 +168,7 @@ func TestCheckWarnsOfAnInvalidNote(t *testing.T) {
 }
 
 func TestToolsSeeWholeBatchesBesideAWriter(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	s := torn.New(t, "4.9")
 	s.With(func(store *rocketstore.Store) {

@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/workload"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestBenchLikeTakesOnlyNumbersAndChangesNothing(t *testing.T) {
+	longtest.Only(t)
 	save := func(args ...string) (comments, settings string) {
 		var out bytes.Buffer
 		file := filepath.Join(golden.TempDir(t), "workload")

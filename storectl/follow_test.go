@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/take"
@@ -105,6 +106,7 @@ func TestACutSurvivesAKillAndLowersOffsets(t *testing.T) {
 }
 
 func TestFollowStartsOverOnRequest(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	b, dir := startFollowed(t, golden.TempDir(t)), filepath.Join(golden.TempDir(t), "copy")
 	putFollowed(t, b.Store(), "T", "", 3)

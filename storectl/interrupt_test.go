@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/take"
@@ -46,6 +47,7 @@ func (c *countdown) Err() error {
 // After Ctrl-C at any moment, a verb exits with 2 and one line of explanation. Its output ends with a whole line, and
 // the source is unchanged.
 func TestCtrlCEndsVerbsCleanly(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	before := golden.Snapshot(t, dir)

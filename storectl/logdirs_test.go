@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -32,6 +33,7 @@ func storeWithLogs(t *testing.T) (dir string, logs []string) {
 
 // Each verb finds a log outside the store, through the flag or through the store's note.
 func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir, logs := storeWithLogs(t)
 	for _, log := range logs {
@@ -108,6 +110,7 @@ func TestSnapshotHoldsTheLogOfAllDirectories(t *testing.T) {
 }
 
 func TestLogDirectoryThatIsGoneIsNamed(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir, logs := storeWithLogs(t)
 	require.NoError(t, os.Rename(logs[1], logs[1]+"-away"))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/replicated"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/survey"
@@ -36,6 +37,7 @@ func (m *testMember) awaitProbe(t *testing.T, path string, code int, text string
 }
 
 func TestProbesFailForMissingVotersButNotForAnotherMembersRestart(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	all := newTestMembers(t, 3)
 	a, b, c := all[0], all[1], all[2]

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/testport"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -104,6 +105,7 @@ func succeeds(t *testing.T, args ...string) string {
 }
 
 func TestAStoreGrowsToThreeMembersAndOutlivesTwoOfThem(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	all := newTestMembers(t, 4)
 	a, b, c, d := all[0], all[1], all[2], all[3]

@@ -8,10 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestMembersShowsTheSwitchToASecretAndThenNeedsIt(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	all, file := newTestMembers(t, 3), filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(file, []byte(strings.Repeat("sesame", 6)), 0o600))

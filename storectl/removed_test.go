@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/catalog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -214,6 +215,7 @@ func TestExportAndImportKeepRemovalsAndValues(t *testing.T) {
 }
 
 func TestImportDoesNotDeliverATrimmedMessageAgain(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	r := newRemovedStore(t, "3.1")
 	r.with(func(s *rocketstore.Store) {
@@ -237,6 +239,7 @@ func TestImportDoesNotDeliverATrimmedMessageAgain(t *testing.T) {
 }
 
 func TestWritingVerbsKeepRemovalsAndValues(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, want := range []string{servedAfter, servedExpired} {
 		r := newRemovedStore(t, "5.3")

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
 )
 
 func TestARepeatedFilterSelectsBothValues(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	first, _, _ := rows[records.Row](t, "cat", dir, "--limit", "2")

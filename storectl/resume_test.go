@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
@@ -95,6 +96,7 @@ func requireSameFiles(t *testing.T, wantDir, gotDir string) {
 }
 
 func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
+	longtest.Only(t)
 	if job := os.Getenv(killedVerb); job != "" {
 		runUntilKilled(t, strings.Split(job, "\n"))
 		return

@@ -35,6 +35,7 @@ func serverArgs(t *testing.T) map[string]string {
 }
 
 func TestServersSurviveOrStopCleanlyOnEverySignal(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup the children would ignore it
 	servers := serverArgs(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -41,6 +42,7 @@ func contents(t *testing.T, dir string) map[string]string {
 // A snapshot of a busy store opens and holds every message acknowledged before it. Changing it affects neither the
 // source nor later snapshots.
 func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, share := range []string{"link", "copy", "auto"} {
 		t.Run(share, func(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
@@ -194,6 +195,7 @@ func liveUnit(t *testing.T, dir string) (file string, offset, slot int64) {
 }
 
 func TestCheckFindsDamagedTimerFilesAndRebuildMendsThem(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	sound := golden.UnpackMode(t, realTimers)
 	requireNoWarning(t, sound)

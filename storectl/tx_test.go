@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -20,6 +21,7 @@ import (
 // For each store of 3.1.4, the listed state table and redo log match RocketMQ's. An export leaves the store unchanged
 // and writes half messages that can be committed.
 func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, name := range golden.Names("3.1.4") {
 		t.Run(filepath.Base(name), func(t *testing.T) {

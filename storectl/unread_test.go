@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -73,6 +74,7 @@ var readingVerbs = []string{
 }
 
 func TestEveryVerbSaysThatTheLogIsMissing(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	empty := func(h *planted.Harm) { h.Remove("commitlog"); require.NoError(t, os.Mkdir(h.Path("commitlog"), 0o750)) }
 	for name, do := range map[string]func(*planted.Harm){
@@ -104,6 +106,7 @@ func TestEveryVerbSaysThatTheLogIsMissing(t *testing.T) {
 }
 
 func TestAFolderThatLooksLikeTheLogIsNamedWithItsFlag(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	moveTo := func(name string) func(*planted.Harm) {
 		return func(h *planted.Harm) {

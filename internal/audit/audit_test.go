@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/audit"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -173,6 +174,7 @@ func TestRealStoresHaveNoFinding(t *testing.T) {
 }
 
 func TestFaultsOfCompactionAreFoundAndRepaired(t *testing.T) {
+	longtest.Only(t)
 	all := unpack(t, golden.Compacted).served()
 	for name, tt := range map[string]struct {
 		kind string

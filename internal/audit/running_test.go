@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -106,6 +107,7 @@ func (s store) requireNoAlarm(d *inspect.Dir) {
 }
 
 func TestARoundAtAnyMomentOfASnapshotOrCheck(t *testing.T) {
+	longtest.Only(t)
 	w := newWriter(t, rocketstore.Options{})
 	for at, reached := 0, true; reached; at += 7 {
 		files := &interrupted{os.DirFS(w.dir), at, func() { w.work(1 + at%window) }}
@@ -121,6 +123,7 @@ func TestARoundAtAnyMomentOfASnapshotOrCheck(t *testing.T) {
 }
 
 func TestSnapshotsBesideRounds(t *testing.T) {
+	longtest.Only(t)
 	for _, o := range []rocketstore.Options{{}, {FS: memfs.New()}} {
 		w := newWriter(t, o)
 		var done atomic.Bool

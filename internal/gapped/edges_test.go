@@ -34,6 +34,7 @@ func harmful(t *testing.T, s *gapped.Store) map[string]string {
 }
 
 func TestCheckReportsPlainFillersWhereRocketMQMissesMessages(t *testing.T) {
+	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	plain := func() *gapped.Store { return gapped.Whole(t).Damage().Skip().PlainFillers().WithoutLastFillers() }
 	for name, s := range map[string]*gapped.Store{

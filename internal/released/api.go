@@ -9,6 +9,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -51,15 +52,26 @@ func API(root, module string) ([]string, error) {
 	return lines, nil
 }
 
-// standard reads the standard library from its sources, each package once.
+// standard reads the standard library from the compiler's output, which is much quicker than its sources. It knows the
+// packages that this module depends on.
 var standard = sync.OnceValues(func() (types.Importer, error) {
-	goroot, err := exec.Command("go", "env", "GOROOT").Output()
+	list := func(args ...string) ([]string, error) {
+		out, err := exec.Command("go", append([]string{"list", "-e"}, args...)...).Output()
+		return strings.FieldsFunc(string(out), func(r rune) bool { return r == '\n' }), err
+	}
+	lines, err := list("-deps", "-f", "{{if .Standard}}{{.ImportPath}}{{end}}", "work")
+	if err == nil {
+		lines, err = list(append([]string{"-export", "-f", "{{.ImportPath}} {{.Export}}"}, lines...)...)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("find the standard library: %w", err)
 	}
-	build.Default.GOROOT = strings.TrimSpace(string(goroot))                                     // empty in a test that was built with -trimpath
-	build.Default.GOOS, build.Default.GOARCH, build.Default.CgoEnabled = "linux", "amd64", false // the same list everywhere
-	return importer.ForCompiler(token.NewFileSet(), "source", nil), nil
+	files := map[string]string{}
+	for _, line := range lines {
+		name, file, _ := strings.Cut(line, " ")
+		files[name] = file
+	}
+	return importer.ForCompiler(token.NewFileSet(), "gc", func(name string) (io.ReadCloser, error) { return os.Open(files[name]) }), nil
 })
 
 // publicDirs lists the folders of a module whose packages others can import.
@@ -103,7 +115,9 @@ func (l *loader) Import(name string) (*types.Package, error) {
 		pkg.MarkComplete()
 		return pkg, nil
 	}
-	p, err := build.ImportDir(filepath.Join(l.root, filepath.FromSlash(dir)), 0)
+	linux := build.Default
+	linux.GOOS, linux.GOARCH, linux.CgoEnabled = "linux", "amd64", false // the same list everywhere
+	p, err := linux.ImportDir(filepath.Join(l.root, filepath.FromSlash(dir)), 0)
 	if err != nil {
 		return nil, err
 	}

@@ -107,6 +107,7 @@ func TestBatchStoresItsMessagesUnchangedInEveryMode(t *testing.T) {
 }
 
 func TestBatchDeliversItsDelayedMessages(t *testing.T) {
+	longtest.Only(t)
 	s := newBatcher(t, func(o *rocketstore.Options) { o.HoldDelayed = false })
 	b := s.step(1, 1)
 	b.Put(&message.Message{Topic: "B", Body: []byte("later"), Properties: "DELAY\x011"})

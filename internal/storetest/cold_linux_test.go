@@ -110,6 +110,7 @@ func TestColdReadsTakeFewBytesAndWaitInNoPageFault(t *testing.T) {
 }
 
 func TestColdReadsMeetDamageRetentionAndACut(t *testing.T) {
+	longtest.Only(t)
 	d, topic, ctx := newColdDir(t), coldstore.Topic(64), t.Context()
 	s := d.open(t, false)
 	damaged, err := s.Message(ctx, topic, 0, 70)

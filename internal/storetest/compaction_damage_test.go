@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/archive"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -31,6 +32,7 @@ func amberPrices(t *testing.T, s *rocketstore.Store) (all []string) {
 }
 
 func TestWhatRocketMQMayLeaveOfACompactedTopicIsServedWhole(t *testing.T) {
+	longtest.Only(t)
 	log := func(start int64) string {
 		return compactlog.LogRoot + "/AmberPrices/0/" + mappedfile.SegmentName(start)
 	}

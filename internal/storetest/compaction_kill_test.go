@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -84,6 +85,7 @@ func (v *victim) compactForever(l *ledger) error {
 }
 
 func TestAKillDuringRoundsLosesNoKey(t *testing.T) {
+	longtest.Only(t)
 	v, repaired := victim{Dir: golden.TempDir(t), Compact: true}, 0
 	for v.Round = range *killRounds {
 		v.patience = rand.N(20 * time.Millisecond)

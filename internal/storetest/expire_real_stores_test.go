@@ -11,10 +11,12 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // After the oldest files of a real store are deleted, the minimum offsets equal those that RocketMQ computes.
 func TestExpireOfRealStores(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/clean", "rocketmq-5.3.3/lmq"} {
 		t.Run(name, func(t *testing.T) {

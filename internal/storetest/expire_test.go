@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -219,6 +220,7 @@ func merged(all, now map[string]map[int64]int64) map[string]map[int64]int64 {
 
 // A kill between two steps of a deletion needs no repair, and the next run deletes the rest.
 func TestKillBetweenTheStepsOfDeletion(t *testing.T) {
+	longtest.Only(t)
 	dir := golden.TempDir(t)
 	var copies []string
 	o := small()
@@ -259,6 +261,7 @@ func copyOf(all map[string]map[int64]int64) map[string]map[int64]int64 {
 // State table and redo log files are deleted with their messages, but never while they hold a live open transaction.
 // Numbers and open transactions survive a clean stop and a kill.
 func TestExpireKeepsOpenTransactionsOfTheStateTable(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for segments := range int64(4) {
 		t.Run(strconv.FormatInt(segments+1, 10), func(t *testing.T) { expireTransactions(t, (segments+1)*4096) })
@@ -359,6 +362,7 @@ func expireTransactions(t *testing.T, keep int64) {
 
 // During a deletion, readers get whole messages or the new minimum, and borrowed records stay valid.
 func TestReadersAndExpirySideBySide(t *testing.T) {
+	longtest.Only(t)
 	s, err := rocketstore.Open("", &rocketstore.Options{
 		FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 50, IndexEntries: 40, MaxMapped: 16,
 	})

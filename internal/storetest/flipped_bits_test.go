@@ -15,12 +15,14 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Only the body of a record has a checksum. After any other bit flips, the other messages reach their queues, folder
 // names stay readable, and inspection works.
 func TestAFlippedBitOutsideOfTheBodyHarmsNoOtherMessage(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const seed = 17
 	rng := rand.New(rand.NewPCG(seed, seed))

@@ -10,11 +10,13 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // The queues of the half and op topics define the open transactions. After any damage they are rebuilt, and the same
 // transactions are open.
 func TestDamagedQueuesOfHalfAndOpTopicChangeNoTransaction(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, topic := range []string{"RMQ_SYS_TRANS_HALF_TOPIC", "RMQ_SYS_TRANS_OP_HALF_TOPIC"} {
 		other := map[bool]string{true: "RMQ_SYS_TRANS_OP_HALF_TOPIC", false: "RMQ_SYS_TRANS_HALF_TOPIC"}[topic == "RMQ_SYS_TRANS_HALF_TOPIC"]

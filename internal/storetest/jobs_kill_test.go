@@ -152,6 +152,7 @@ func TestKilledWorkersStoreEachResultExactlyOnce(t *testing.T) {
 }
 
 func TestJobThatKillsItsProcessReachesMaxAttempts(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for name, ordered := range map[string]bool{"unordered": false, "ordered": true} {
 		t.Run(name, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -73,6 +74,7 @@ func namesOfLog(t *testing.T, dirs ...string) (names []string) {
 }
 
 func TestLogOnADiskOfItsOwnLivesAsAnyOther(t *testing.T) {
+	longtest.Only(t)
 	for name, layout := range logLayouts {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(golden.TempDir(t), "store")
@@ -195,6 +197,7 @@ func TestLogDirectoryIsAddedToOthers(t *testing.T) {
 }
 
 func TestFilesOfAReadOnlyLogDirectoryAreReadAndExpire(t *testing.T) {
+	longtest.Only(t)
 	dir, disk := filepath.Join(golden.TempDir(t), "store"), golden.TempDir(t)
 	old, log := filepath.Join(disk, "old"), filepath.Join(disk, "log")
 	o := small()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -119,6 +120,7 @@ func TestDamagedOwedMessagesDoNotStopRetention(t *testing.T) {
 }
 
 func TestUnmountedDiskWithTheOldestSegmentsIsNotTakenForRetention(t *testing.T) {
+	longtest.Only(t)
 	root, o := golden.TempDir(t), small()
 	dir, old, next := filepath.Join(root, "store"), filepath.Join(root, "old"), filepath.Join(root, "next")
 	o.LogDirs = []string{old}

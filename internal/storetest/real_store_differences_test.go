@@ -14,11 +14,13 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // testdata/differences.md lists every difference between how RocketMQ and this library open the golden stores.
 func TestDifferencesFromTheRealStoresAreListed(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	var rows []string
 	for _, name := range golden.Names() {

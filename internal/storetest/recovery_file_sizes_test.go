@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -17,6 +18,7 @@ import (
 // A queue or index file of the wrong length is refused by name, and nothing changes. The last file of a queue and an
 // empty index file are exceptions.
 func TestFilesOfOddLength(t *testing.T) {
+	longtest.Only(t)
 	const queue = "consumequeue/GoldenNormal/1/"
 	shape := &rocketstore.Options{IndexSlots: 100, IndexEntries: 400, HoldDelayed: true}
 	index := func(t *testing.T, dir string) string {

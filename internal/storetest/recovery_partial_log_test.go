@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -50,6 +51,7 @@ func TestAGapThatWasChosenStaysChosen(t *testing.T) {
 // A store with only part of its log cannot be opened for writing, because its queues would lose units. It can still be
 // read.
 func TestAPartOfTheLogIsNotWrittenTo(t *testing.T) {
+	longtest.Only(t)
 	const size = 4096
 	files := func(t *testing.T, dir string, gone func(segment int64) bool) {
 		for n := range int64(8) {

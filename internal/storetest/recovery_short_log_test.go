@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -60,6 +61,7 @@ func (c *cutShort) checkNext(t *testing.T, s *rocketstore.Store) {
 // A log that is shorter than at its clean stop is refused, with a description of the loss. That works with or without
 // the store's note. On request the store continues.
 func TestALogCutShortAfterACleanStopNeedsAChoice(t *testing.T) {
+	longtest.Only(t)
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
 		for _, noted := range []bool{true, false} {
 			for _, choice := range []recovery.OnDamage{recovery.CutAndKeep, recovery.Skip} {

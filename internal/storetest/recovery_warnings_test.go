@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -102,6 +103,7 @@ func flip(t *testing.T, name string, at int64) {
 
 // TestEachWarning provokes each warning of recovery, and checks its file and the matching choice.
 func TestEachWarning(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const log0 = "commitlog/00000000000000000000"
 	for _, tt := range []struct {

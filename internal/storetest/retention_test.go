@@ -120,6 +120,7 @@ func TestZeroRetentionDeletesNothing(t *testing.T) {
 
 // Old segments are deleted in the configured hours, except the segment that is being written.
 func TestAgedFilesGoAtTheirHours(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	type look struct {
 		at   time.Duration

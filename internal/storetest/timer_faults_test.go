@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -150,6 +151,7 @@ func (d *drainer) run(s *rocketstore.Store, l *ledger) (err error) {
 }
 
 func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const total, kills = 30_000, 12
 	d := &drainer{}

@@ -225,6 +225,7 @@ func cutWorkload(s *rocketstore.Store, rnd *rand.Rand) error {
 
 // After any power cut, the open transactions match the surviving log.
 func TestPowerCutsLeaveTheOpenSetOfTheLog(t *testing.T) {
+	longtest.Only(t)
 	seed := *txSeed
 	if seed == 0 {
 		seed = rand.Uint64()
@@ -378,6 +379,7 @@ func TestEndsAndChecksMayMeet(t *testing.T) {
 // Segments may be deleted while their transactions are ended and checked. Afterwards the open transactions match the
 // remaining log.
 func TestEndsChecksAndDeletionMayMeet(t *testing.T) {
+	longtest.Only(t)
 	eachEngine(t, func(t *testing.T, line string) {
 		fsys, n := memfs.New(), newNotebook()
 		s := checked(t, fsys, line, rocketstore.Checks{Checker: n, Max: -1, Every: 10 * time.Millisecond, MinAge: time.Millisecond, InFlight: 50})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/catalog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -132,6 +133,7 @@ func TestValuesAreNotRolledWithoutEnd(t *testing.T) {
 }
 
 func TestValuesHaveLimits(t *testing.T) {
+	longtest.Only(t)
 	s := newBatcher(t, func(o *rocketstore.Options) { o.SegmentSize = 4 << 20 })
 	try := func(key string, size int) error {
 		b := s.NewBatch()
