@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/rocketstore/rocketstore/internal/ordered"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -38,7 +39,7 @@ type Table struct {
 
 	mu      sync.RWMutex
 	topics  map[string]map[int32]*Queue // for lookups without allocation; guarded by mu
-	order   *btree.BTreeG[*Queue]       // the same queues by topic and id; guarded by mu
+	order   ordered.Set[*Queue]         // the same queues by topic and id; guarded by mu
 	notices []mappedfile.Notice         // guarded by mu
 
 	recent [recentQueues]atomic.Pointer[Queue] // recently used queues at the index that Slot returns; found without a lock; may include removed queues
@@ -361,8 +362,8 @@ func (t *Table) Queues(topic string) iter.Seq[*Queue] {
 }
 
 // snapshot returns a copy of the ordered registry.
-func (t *Table) snapshot() *btree.BTreeG[*Queue] {
+func (t *Table) snapshot() ordered.Set[*Queue] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.order.Clone()
+	return ordered.Clone(t.order)
 }

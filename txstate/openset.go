@@ -2,6 +2,8 @@ package txstate
 
 import (
 	"github.com/google/btree"
+
+	"github.com/rocketstore/rocketstore/internal/ordered"
 )
 
 // degree is the degree of the trees: a node has up to 127 items.
@@ -17,9 +19,9 @@ func (p place) less(q place) bool {
 // openSet holds the numbers of the prepared records. The records from loaded up to tail were there when the table was opened
 // and have not been read yet; all others are known.
 type openSet struct {
-	numbers *btree.BTreeG[int64]
+	numbers ordered.Set[int64]
 	// places is the same set by commit log offset. FindByOffset builds it when it needs it.
-	places       *btree.BTreeG[place]
+	places       ordered.Set[place]
 	loaded, tail int64
 	damaged      int64
 }

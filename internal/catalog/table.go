@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/ordered"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 )
@@ -23,7 +24,7 @@ type Table struct {
 	prunedTo   int64 // removals before this physical offset may be missing
 	trims      map[naming.Queue]Entry
 	deleted    map[string]Entry
-	values     *btree.BTreeG[Entry]
+	values     ordered.Set[Entry]
 	valueBytes int64
 	// earlier holds the values that count instead, while the log starts before the physical offset in their field Before.
 	earlier []Entry
@@ -40,7 +41,7 @@ func NewTable() *Table {
 // Clone returns an independent copy.
 func (t *Table) Clone() *Table {
 	c := *t
-	c.trims, c.deleted, c.values = maps.Clone(t.trims), maps.Clone(t.deleted), t.values.Clone()
+	c.trims, c.deleted, c.values = maps.Clone(t.trims), maps.Clone(t.deleted), ordered.Clone(t.values)
 	return &c
 }
 

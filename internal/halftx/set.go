@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/ordered"
 	"github.com/rocketstore/rocketstore/internal/transaction"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -97,7 +98,7 @@ func (h *half) original() int64 {
 type halfSet struct {
 	mu       sync.Mutex // guards all below
 	loaded   bool       // both topics have been read once
-	open     *btree.BTreeG[*half]
+	open     ordered.Set[*half]
 	byKey    map[string]*half
 	byAt     map[int64]*half // by physical offset
 	byFirst  map[int64]*half

@@ -23,7 +23,7 @@ var (
 	formats   = []string{"commitlog", "consumequeue", "index", "txstate", "timerlog", "compactlog", "redolog", "internal/batchlog", "internal/catalog"}
 	machinery = []string{"internal/client", "internal/remoting", "internal/route", "internal/fastjson", "internal/properties", "internal/settings", "internal/invariant"}
 	// leaves import only other leaves and message, so every package may import them.
-	leaves  = []string{"advice", "internal/batchbody", "internal/fileinfo", "internal/naming", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/sleep", "internal/stall", "internal/systopic"}
+	leaves  = []string{"advice", "internal/ordered", "internal/batchbody", "internal/fileinfo", "internal/naming", "internal/ownaddr", "internal/owner", "internal/volume", "internal/outlet", "internal/remedy", "internal/safefile", "internal/sleep", "internal/stall", "internal/systopic"}
 	network = join(machinery, "internal/filter", "message", "dialect", "config", "trace")
 
 	services = []string{"internal/compactor", "internal/keeper", "internal/jobs", "internal/delay", "internal/ledger", "internal/timer", "internal/halftx", "internal/statetx", "internal/transaction", "internal/checkback"}
@@ -205,6 +205,7 @@ var table = map[string]layer{
 	"broker/internal/waiting":   {[]string{"internal/filter"}, nil},
 	"internal/latency":          {},
 	"internal/share":            {},
+	"internal/ordered":          {nil, []string{btree}},
 	"internal/uniqueid":         {},
 	"rocketstoretest":           {[]string{".", "broker", "namesrv", "internal/remoting", "mappedfile/memfs"}, nil},
 	"examples/embedding":        {[]string{"public"}, nil},
