@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/bench"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // The names of cases are of keys and values, and none comes twice.
@@ -34,6 +35,7 @@ func TestCasesHaveNames(t *testing.T) {
 
 // Each case of the matrix runs.
 func TestCasesRun(t *testing.T) {
+	longtest.Only(t)
 	var groups []string
 	// Tests run before the benchmarks, and must not use up their time.
 	all := flag.Lookup("test.bench").Value.String() == ""

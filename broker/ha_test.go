@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -123,6 +124,7 @@ func TestASlaveFindsTheRegisteredHAPortAndIsListed(t *testing.T) {
 }
 
 func TestAProtectedHAPortFeedsOnlyCopiesWithItsSecret(t *testing.T) {
+	longtest.Only(t)
 	secret := func(word string) replica.Protection {
 		file := filepath.Join(t.TempDir(), word)
 		require.NoError(t, os.WriteFile(file, []byte(strings.Repeat(word, 8)), 0o600))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -212,6 +213,7 @@ func TestAPullThatDoesNotWaitCommitsToo(t *testing.T) {
 
 // What a request quotes is neither answered nor logged at its full length.
 func TestRefusalsAreShort(t *testing.T) {
+	longtest.Only(t)
 	var log bytes.Buffer
 	o := small("4.9")
 	o.Logger = slog.New(slog.NewTextHandler(&lockedWriter{w: &log}, nil))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/route"
 	"github.com/rocketstore/rocketstore/internal/testport"
@@ -18,6 +19,7 @@ import (
 )
 
 func TestClientsFindTheNextLeaderWithItsTopics(t *testing.T) {
+	longtest.Only(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	names, err := namesrv.New(nil)

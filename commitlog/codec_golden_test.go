@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -39,6 +40,7 @@ func base(t testing.TB, file string) int64 {
 
 // Records from real 3.1, 4.9 and 5.3 brokers decode field by field and encode to the same bytes.
 func TestEveryRecordOfEveryGoldenStore(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
 			e, store := golden.Load(t, name), golden.Unpack(t, name)

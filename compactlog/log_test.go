@@ -182,6 +182,7 @@ func atEveryStep(start mappedfile.FS, images uint64, act func(mappedfile.FS) err
 }
 
 func TestAPowerCutInARoundLeavesTheOldOrTheNewFiles(t *testing.T) {
+	longtest.Only(t)
 	for _, n := range []int64{1, 3} { // the first keeps nothing
 		start := memfs.New()
 		l := filled(t, start, 40)

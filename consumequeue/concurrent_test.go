@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -18,6 +19,7 @@ import (
 // One goroutine appends to all queues, others read, one syncs, and the budget unmaps all the while: readers see whole units
 // only, in order. It runs on the heap, where the race detector sees every byte.
 func TestReadersSeeWholeUnitsWhileOneAppends(t *testing.T) {
+	longtest.Only(t)
 	const queues, perQueue, readers = 8, 600, 4
 	budget := mappedfile.NewBudget(4)
 	table := openTable(t, memfs.New(), &consumequeue.Options{SegmentSize: 100 * consumequeue.UnitSize, Budget: budget})

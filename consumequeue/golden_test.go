@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -43,6 +44,7 @@ func scanFiles[E any](t *testing.T, dir string, scan func(file string, base int6
 // Each unit of each golden store is read as the real program reads it, by the scans
 // and by the table, and nothing is changed by that.
 func TestGoldenStoresAreReadAsJavaReadsThem(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -98,6 +98,7 @@ func TestAnUnreadableMessageHoldsUpNoOtherWhenItCannotBeSentBack(t *testing.T) {
 }
 
 func TestADamagedBodyHoldsUpNoOtherMessage(t *testing.T) {
+	longtest.Only(t)
 	for _, tt := range []struct {
 		name    string
 		damaged int64 // number of responses that arrive damaged

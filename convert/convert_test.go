@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/convert"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -127,6 +128,7 @@ func requireSettings(t *testing.T, source, dir string, want *golden.Mode) {
 }
 
 func TestEveryModeBecomesAPlainStoreOfEitherLine(t *testing.T) {
+	longtest.Only(t)
 	lost := map[string]string{
 		"timer-waiting-5.3.3 4.9": "wait in the timer", "default-5.5.0 4.9": "wait in the timer: 3",
 		"pop-5.3.3 4.9": "POP", "pop-kv-5.3.3 4.9": "POP",

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -160,6 +161,7 @@ func losses(t *testing.T, how kind, prepare func(*crashfs.FS)) (found string, im
 // After a power cut at any moment, dropping and a replay from where the index says give the files of a
 // run without a cut: every key is there, none twice.
 func TestPowerCutsLoseNoKey(t *testing.T) {
+	longtest.Only(t)
 	for _, how := range []kind{dropTorn, takeUpTorn} {
 		found, images := losses(t, how, func(*crashfs.FS) {})
 		require.Empty(t, found)
@@ -169,6 +171,7 @@ func TestPowerCutsLoseNoKey(t *testing.T) {
 
 // The same test sees when files are kept that may be torn, and when a sync is left out.
 func TestPowerCutTestSeesPlantedBugs(t *testing.T) {
+	longtest.Only(t)
 	for name, bug := range map[string]func(*crashfs.FS){
 		"files of the directory not synced": func(f *crashfs.FS) { f.Ignore(crashfs.OpSyncDir, "index") },
 		"full files not synced": func(f *crashfs.FS) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -31,6 +32,7 @@ func made() []string {
 }
 
 func TestIndexesOfRealStores(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
 			e, store := golden.Load(t, name), golden.Unpack(t, name)

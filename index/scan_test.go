@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -195,6 +196,7 @@ func (hugeSlots) ReadAt(b []byte, off int64) (int, error) {
 }
 
 func TestCheckOfVeryManySlotsGoesInRounds(t *testing.T) {
+	longtest.Only(t)
 	s := index.Shape{Slots: 70_000_000, Entries: 2}
 	d, err := index.ScanFile("index/f", hugeSlots{}, s.Size(), s.Slots)
 	require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -66,6 +67,7 @@ func TestBodiesOfAllCompressorsAreUnpacked(t *testing.T) {
 }
 
 func TestABodyThatUnpacksToTooMuchIsRefused(t *testing.T) {
+	longtest.Only(t)
 	for _, kind := range []string{"zlib", "lz4", "zstd"} {
 		_, err := inspect.PlainBody(packed(t, kind, make([]byte, inspect.MaxPlainBody+1)))
 		require.ErrorIs(t, err, inspect.ErrBody, kind)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 var long = flag.Bool("check.long", false, "check a store of 4 GiB of bodies of 200 bytes, which takes minutes and 8 GiB of disk")
@@ -32,6 +33,7 @@ func peak(t *testing.T) int64 {
 
 // With -check.long, a check of 4 GiB of small messages must stay below 256 MiB.
 func TestMemoryOfACheckIsBounded(t *testing.T) {
+	longtest.Only(t)
 	bytes := int64(4 << 20)
 	if *long {
 		bytes = 4 << 30

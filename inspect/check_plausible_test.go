@@ -7,11 +7,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 )
 
 // These values are valid in isolation and wrong only in comparison with the rest of the store.
 func TestCheckFindsWhatIsPlausibleByItself(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for store, rows := range planted.Plausible() {
 		whole := golden.Unpack(t, store)

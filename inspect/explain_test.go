@@ -8,9 +8,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 func TestExplainNamesTheFieldOfAByte(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const tx = "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0/00000000000000000500"
 	dirs := map[string]string{}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -37,6 +38,7 @@ func sums(t *testing.T, dir, folder string) map[string]string {
 // For a clean store, the rebuilt state table and redo log equal Java's byte for byte. After a crash, exactly the
 // open transactions are open, each under the number in its message.
 func TestTransactionFilesAreMadeAsJavaWroteThem(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	equal := 0
 	for _, name := range golden.Names("3.1.4") {

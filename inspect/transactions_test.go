@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -74,6 +75,7 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 
 // The half and op messages yield the same open transactions as the store itself.
 func TestHalfTransactionsOfGoldenStores(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	open49 := 0
 	for _, name := range golden.Names("4.9.7", "5.3.3") {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // deniedFS denies access to one file or folder.
@@ -107,6 +108,7 @@ func TestExtensionsContinueAfterAnUnlistableFolder(t *testing.T) {
 
 // An unreadable file is reported once and causes no follow-up findings.
 func TestCheckReportsAnUnreadableFileOnce(t *testing.T) {
+	longtest.Only(t)
 	for store, names := range map[string][]string{
 		store49: {
 			log0, log1, log2, "commitlog", normal, normal2, "consumequeue/GoldenTiny/0", "consumequeue/GoldenTiny", "consumequeue", idx1, idx2, "index",

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -80,6 +81,7 @@ func TestWhyNamesTheFirstPlaceWhereTheWayBreaks(t *testing.T) {
 
 // Why finds a sample of the records in each store, and writes nothing.
 func TestWhySaysSomethingOfEveryRecord(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range []string{"rocketmq-3.1.4/abort-torn", "rocketmq-4.9.7/ext", "rocketmq-5.3.3/batchcq", "rocketmq-5.3.3/timer"} {
 		dir := golden.Unpack(t, name)
 		before := golden.Snapshot(t, dir)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -207,6 +208,7 @@ var crashModes = map[string]mappedfile.Options{
 // What was synced is there after any power cut, and nothing is there
 // that was never written.
 func TestSyncedBytesSurviveAnyPowerCut(t *testing.T) {
+	longtest.Only(t)
 	rounds := *roundsFlag
 	if testing.Short() {
 		rounds = min(rounds, 2)

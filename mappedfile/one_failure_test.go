@@ -184,9 +184,10 @@ func (h *history) run() {
 
 // Whichever call fails, an operation either takes effect or leaves nothing behind, and a successful sync covers it.
 func TestOneFailedCallLosesNoAppendedBytes(t *testing.T) {
+	longtest.Only(t)
 	for name, mode := range map[string]mappedfile.WriteMode{"mapped": mappedfile.Mapped, "pwrite": mappedfile.Pwrite, "staged": mappedfile.Staged} {
 		for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOSPC, syscall.EIO, syscall.ENOMEM} {
-			for call, hit := int64(1), true; hit; call += longtest.Size[int64](5, 1) {
+			for call, hit := int64(1), true; hit; call++ {
 				hit = false
 				t.Run(fmt.Sprintf("%s/errno=%d/call=%d", name, errno, call), func(t *testing.T) {
 					disk := &flakyFS{FS: crashfs.New(memfs.New()), err: errno}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -89,6 +90,7 @@ func TestTruncateWritesNothingWhereAllIsZero(t *testing.T) {
 
 // A large range is truncated instead, which is safe only without mappings.
 func TestTruncateOfMuchRespectsViews(t *testing.T) {
+	longtest.Only(t)
 	onLayers(t, func(t *testing.T, fsys mappedfile.FS) {
 		for _, reserve := range []mappedfile.Reserve{mappedfile.ReserveStep, mappedfile.ReserveWhole, mappedfile.ReserveZero} {
 			q := open(t, fsys, path.Join("log", string(rune('0'+reserve))), mappedfile.Options{SegmentSize: 4 << 20, Reserve: reserve})

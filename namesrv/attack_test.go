@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -61,6 +62,7 @@ func TestRegistrationsThatLieAboutTypes(t *testing.T) {
 
 // What is kept of a registration keeps nothing of the header that it came in, and a refusal does not quote all of it.
 func TestRegistrationsKeepNothingOfTheirHeaders(t *testing.T) {
+	longtest.Only(t)
 	inWorld(t, nil, func(t *testing.T, w *world) {
 		p := w.peer()
 		heap := func() int64 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -17,6 +18,7 @@ import (
 
 // The checkpoints of all golden stores decode to the values that RocketMQ reads.
 func TestGoldenCheckpoints(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names() {
 		exp := golden.Load(t, name)
 		fsys, err := mappedfile.OpenDir(golden.Unpack(t, name), &mappedfile.DirOptions{ReadOnly: true})

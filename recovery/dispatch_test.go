@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -197,6 +198,7 @@ func newFeed(t *testing.T) *feed {
 // The batch size changes neither the bytes of queues and index nor the warnings. The records include holes, repeated
 // and impossible offsets, delayed messages, light queues and segment boundaries.
 func TestBatchesMakeWhatRecordsOneByOneMake(t *testing.T) {
+	longtest.Only(t)
 	for range 4 {
 		f, d := newFeed(t), newDerived(t)
 		live := recovery.NewDispatcher(f.log, d.derive, 0, d.queue, d.index)
@@ -249,6 +251,7 @@ func TestOneRecordIsDispatchedAtOnce(t *testing.T) {
 
 // On a full disk the dispatch stops before the failed record. With more room it reaches the usual result.
 func TestBatchThatFailsIsTakenUpAgain(t *testing.T) {
+	longtest.Only(t)
 	f := newFeed(t)
 	f.put(t, 800)
 	failures := 0

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -144,6 +145,7 @@ func TestCutRefusesAPlaceInsideARecord(t *testing.T) {
 }
 
 func TestSkipMakesTheLogReadableAfterDamage(t *testing.T) {
+	longtest.Only(t)
 	for name, topic := range stores() {
 		for what, harm := range map[string][]byte{"body": {1}, "magic": {0}, "zeros": make([]byte, 60)} {
 			t.Run(name+"/"+what, func(t *testing.T) {

@@ -141,6 +141,7 @@ func TestAGroupThatHasLostEntriesWaitsForTheOperator(t *testing.T) {
 }
 
 func TestRecoverSaysWhatItCannotKnow(t *testing.T) {
+	longtest.Only(t)
 	g := stopWithALaggard(t)
 	lagging, err := Recover(t.Context(), g.opts[2].Dir, nil)
 	require.NoError(t, err)

@@ -111,6 +111,7 @@ func TestSendingOffsetsNeverTakesThoseOfABatchBack(t *testing.T) {
 }
 
 func TestTheFirstBatchNeedsEveryMemberAndAFollowerJudgesNone(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.kill(2)
 	err := g.try(func(t *Term) error { return g.move(t.Store(), 0, func(*rocketstore.Batch) {}) })

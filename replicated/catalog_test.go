@@ -133,6 +133,7 @@ func TestRemovalsAndValuesOutliveLeadersAndRestarts(t *testing.T) {
 }
 
 func TestAnOlderMemberAndAFollowerRefuseRemovalsAndValues(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t, func(i int, o *Options) {
 		if i == 2 {
 			o.kinds = []string{kindBatches, kindTimers}
@@ -294,6 +295,7 @@ func TestADamagedRecordOfTheCatalogIsMended(t *testing.T) {
 }
 
 func TestANewLeaderKnowsTheSubscribersThatRetentionWaitsFor(t *testing.T) {
+	longtest.Only(t)
 	g := newTimedGroup(t)
 	for _, o := range g.opts {
 		o.Store.Retention.KeepUnconsumed = true

@@ -69,6 +69,7 @@ func TestRefusedChangesLeaveTheLogsEqual(t *testing.T) {
 }
 
 func TestTransactionsEndOnceAcrossLeaders(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, line := range []string{"3.1", "4.9", "5.3"} {
 		t.Run(line, func(t *testing.T) {
@@ -100,6 +101,7 @@ type silentProducer struct{}
 func (silentProducer) Check(context.Context, rocketstore.CheckRequest) error { return nil }
 
 func TestLeaderChecksAndGivesUpForAll(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t, func(_ int, o *Options) {
 		o.Store.Checks = rocketstore.Checks{Checker: silentProducer{}, Every: 20 * time.Millisecond, MinAge: 1, Max: 2}
 	})
@@ -163,6 +165,7 @@ func TestOffsetsAndTablesReachAllMembers(t *testing.T) {
 }
 
 func TestRoomGoesByTheMajorityAndRetentionByTheFullest(t *testing.T) {
+	longtest.Only(t)
 	const total = 1 << 30
 	var used [3]atomic.Int64
 	g := startGroup(t, func(i int, o *Options) {

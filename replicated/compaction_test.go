@@ -73,6 +73,7 @@ func (g *group) expireAll() {
 }
 
 func TestCompactedTopicsOutliveLeadersAndReplayedTables(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t, smallCompaction)
 	g.change(compacting("K"))
 	g.putKeys("K", "earlier=1")

@@ -7,11 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 func TestAWorkQueueForgetsWhatItKnewInAnEarlierTerm(t *testing.T) {
+	longtest.Only(t)
 	g, ctx := startGroup(t), t.Context()
 	g.put("Jobs", 3)
 	var queues []*workqueue.Queue

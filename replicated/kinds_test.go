@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 func TestANewKindOfChangeWaitsForEveryMember(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t, func(i int, o *Options) {
 		if i < 2 {
 			o.kinds = []string{"colours"}

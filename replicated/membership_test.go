@@ -30,6 +30,7 @@ func (g *group) awaitWaiting(i int, text string) {
 }
 
 func TestMemberWithDataFoundsOnceAllHaveAnswered(t *testing.T) {
+	longtest.Only(t)
 	g := newGroup(t)
 	g.opts[0].Store, g.opts[1].Store.Dialect = rocketstore.Options{}, "5.3"
 	g.fill(1)
@@ -45,6 +46,7 @@ func TestMemberWithDataFoundsOnceAllHaveAnswered(t *testing.T) {
 }
 
 func TestConflictsAreExplained(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for want, change := range map[string]func(g *group){
 		"each have data":        func(g *group) { g.fill(1); g.fill(2) },
@@ -83,6 +85,7 @@ func TestWipedMemberNeitherFoundsNorStandsInForItsPredecessor(t *testing.T) {
 }
 
 func TestMembersAreReplaced(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 70)
 	via, fresh := g.opts[0].Peers, testport.Addr(t)

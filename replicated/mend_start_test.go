@@ -21,6 +21,7 @@ func (g *group) awaitProblem(i int, text string) {
 }
 
 func TestQueuesAreNotRebuiltFromADamagedSegment(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 130)
 	_, end := g.recordPlace(7)
 	g.cutRaftLog()
@@ -46,6 +47,7 @@ func TestDeletedSegmentsAreReportedAndCopiedAtTheNextStart(t *testing.T) {
 }
 
 func TestAFollowerWithoutItsOldestSegmentIsNotReady(t *testing.T) {
+	longtest.Only(t)
 	g := filledGroup(t, 130)
 	g.cutRaftLog()
 	g.kill(2)

@@ -197,6 +197,7 @@ func TestMessageIsSkippedOnlyIfNoMemberHasIt(t *testing.T) {
 }
 
 func TestMembersWithDifferentDamageStartTogether(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for name, position := range map[string]int64{"body": inBody, "flag": 16} {
 		t.Run(name, func(t *testing.T) {
@@ -285,6 +286,7 @@ func (p countingProducer) Check(context.Context, rocketstore.CheckRequest) error
 }
 
 func TestDamagedDelayedAndPreparedMessagesArrive(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, line := range []string{"3.1", "5.3"} {
 		t.Run(line, func(t *testing.T) {

@@ -36,6 +36,7 @@ func TestLeadersDieUnderLoad(t *testing.T) {
 }
 
 func TestReplayWritesNothingTwice(t *testing.T) {
+	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 100)
 	g.cutRaftLog()
@@ -200,6 +201,7 @@ func (g *group) writeAlone(i int) {
 }
 
 func TestMemberWithOtherBytesStops(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for name, next := range map[string]func(g *group){
 		"at an entry": func(g *group) { g.put("T", 1); g.start(2) },

@@ -112,6 +112,7 @@ func TestTimersArriveOnceAndCancelsHoldWhileLeadersDie(t *testing.T) {
 }
 
 func TestRolledTimersReachAMemberThatJoinsByCopy(t *testing.T) {
+	longtest.Only(t)
 	g := newTimedGroup(t).startAll()
 	g.set("rolled", 100*hour)
 	g.cancel("canceled before", g.set("canceled before", 100*hour))

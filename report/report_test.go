@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/internal/reporttest"
 	"github.com/rocketstore/rocketstore/internal/torn"
@@ -87,6 +88,7 @@ func get(t testing.TB, s http.Handler, target, host string) (int, string, http.H
 
 // Every linked page exists, and no text from the store is interpreted as markup.
 func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
+	longtest.Only(t)
 	for name, dir := range map[string]string{"evil": reporttest.EvilStore(t), "damaged": golden.Unpack(t, "rocketmq-3.1.4/rebuilt")} {
 		t.Run(name, func(t *testing.T) {
 			s := reporttest.Server(t, dir)

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
@@ -73,6 +74,7 @@ func TestTheEndOfATestLeavesNoServerAndNoFile(t *testing.T) {
 }
 
 func TestTheLargestMessagesFit(t *testing.T) {
+	longtest.Only(t)
 	mq := rocketstoretest.Start(t)
 	body := make([]byte, 4<<20-8<<10)
 	_, err := rand.Read(body)

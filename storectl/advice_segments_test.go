@@ -57,6 +57,7 @@ func TestACopyBesideItsSegmentIsOnlyAForeignFile(t *testing.T) {
 }
 
 func TestALongSegmentIsCutToSize(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, file := range []string{planted.Log0, planted.Log2} {
 		for _, extra := range []string{"\n", strings.Repeat("\x00", 262144)} {

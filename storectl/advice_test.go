@@ -215,6 +215,7 @@ func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
 
 // Any message of the module that quotes a command on a store must give the verb the arguments and flags that it needs.
 func TestEveryQuotedCommandIsComplete(t *testing.T) {
+	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	t.Parallel()
 	var sources []string
@@ -298,6 +299,7 @@ func TestASecondLogFolderIsNamedAndNeverGivenUp(t *testing.T) {
 }
 
 func TestCutEndsTheLogAtAGap(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, offset := range [][]string{nil, {"262144"}} {
 		dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log1) })
@@ -308,6 +310,7 @@ func TestCutEndsTheLogAtAGap(t *testing.T) {
 }
 
 func TestAdviceWorksFromTopToBottom(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, do := range []func(*planted.Harm){
 		func(h *planted.Harm) { h.Remove(planted.Log2) },

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
@@ -32,6 +33,7 @@ func places(t *testing.T, line, dir string) (list []string) {
 }
 
 func TestVerbsListArchivedMessages(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for store, counts := range map[string][2]int{golden.Compacted: {104, 33}, golden.Tiered: {135, 89}} {
 		dir, topic := golden.Unpack(t, store), archivedTopics[store]

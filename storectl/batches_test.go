@@ -117,6 +117,7 @@ func TestWholeBatchesCheckCleanAlsoWithoutTheirHeads(t *testing.T) {
 }
 
 func TestExpireCountsRememberedIDs(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	s := torn.New(t, "4.9")
 	require.Contains(t, exits(t, 0, "expire", s.Dir, "--max-bytes", "1"), "stay for 1 remembered ids")

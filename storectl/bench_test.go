@@ -12,11 +12,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/bench"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // The benchmark prints figures and advice, writes a page, and leaves the directory unchanged.
 func TestBenchMeasuresAndAdvises(t *testing.T) {
+	longtest.Only(t)
 	dir, page := golden.TempDir(t), filepath.Join(golden.TempDir(t), "report.html")
 	var out, errOut bytes.Buffer
 	args := []string{"bench", dir, "--each", "1us", "--segment-size", "1048576", "--pages", "1,2", "--html", page}

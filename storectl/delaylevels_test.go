@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -51,6 +52,7 @@ func dueIn(t *testing.T, dir string) (due []int64) {
 // No verb changes a waiting message's delivery time, even without knowing the delay levels. With --delay-levels, each
 // verb can rebuild missing units, and refuses levels that contradict the store.
 func TestVerbsKeepDeliveryTimes(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for name, args := range map[string]func(dir string) []string{
 		"recover": func(dir string) []string { return []string{"recover", dir} },

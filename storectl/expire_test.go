@@ -8,10 +8,12 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 func TestExpireSaysWhatIsOwed(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir := golden.TempDir(t)
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 10, IndexEntries: 40})

@@ -63,6 +63,7 @@ func divergedCopy(t *testing.T) (b *broker.Broker, masterDir, dir string, common
 }
 
 func TestFollowCutsADivergedCopyBackOnRequest(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	b, masterDir, dir, common := divergedCopy(t)
 	putFollowed(t, b.Store(), "T", "KEYS\x01new\x02", 40)

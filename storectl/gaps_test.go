@@ -30,6 +30,7 @@ func output(t *testing.T, status int, args ...string) string {
 }
 
 func TestRebuildMendsTheGapsOfTheLastFormat(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, name := range []string{"skip", "import"} {
 		t.Run(name, func(t *testing.T) {
@@ -140,6 +141,7 @@ func listedMessages(lost []opening.LostRow) (listed []string) {
 }
 
 func TestReadingVerbsTakeNoFillerForAMessage(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	s := gapped.Whole(t).Damage().Skip().Recover(recovery.Skip)
 	for _, verb := range []string{"cat", "export"} {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/look"
@@ -49,6 +50,7 @@ func withoutLooked(text string) string {
 // TestVerbsPrintWhatGoldenStoresHold compares the verbs' JSON with what RocketMQ read from each golden store. It also
 // checks that no verb changes a file's content or time.
 func TestVerbsPrintWhatGoldenStoresHold(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {

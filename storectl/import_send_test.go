@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -54,6 +55,7 @@ func recordsOf(t *testing.T, dir string, topics ...string) (all []commitlog.Reco
 
 // Messages keep their topic, queue, order, properties, flag, born time and body.
 func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, name := range []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-5.3.3/crc"} {
 		t.Run(name, func(t *testing.T) {

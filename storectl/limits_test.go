@@ -9,10 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func TestAHugeFileIsRefusedWithItsNameAndLimit(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	cert, key := loopbackCertificate(t)
 	const tls = "namesrv --port 0 --set tls.server.mode=enforcing --set tls.server.certPath="

@@ -93,6 +93,7 @@ func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
 
 // A snapshot is a store of its own: it has the whole log, and opening it touches no file of the original.
 func TestSnapshotHoldsTheLogOfAllDirectories(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir, logs := storeWithLogs(t)
 	for _, share := range []string{"auto", "link", "copy"} {

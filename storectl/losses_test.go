@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -74,6 +75,7 @@ func (s *tinyStore) poke(at int64, b ...byte) {
 }
 
 func TestReadersReportALogThatLostItsEnd(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const last = "commitlog/00000000000000004096"
 	zeros := make([]byte, tinySegment)

@@ -188,6 +188,7 @@ func TestToolsSeeTheRemovalsOfARunningStore(t *testing.T) {
 }
 
 func TestExportAndImportKeepRemovalsAndValues(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	cursor, early := newPath(t), ""
 	r := newRemovedStore(t, "4.9", func(r *removedStore) { early = succeed(t, "export", r.dir, "--cursor", cursor) })
@@ -282,6 +283,7 @@ func TestAConversionThatMovesRecordsKeepsRemovalsOrNamesThem(t *testing.T) {
 }
 
 func TestCheckOfTheCatalog(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	r := newRemovedStore(t, "4.9")
 	const readable = `{"perm":6,"readQueueNums":1,"writeQueueNums":1}`
@@ -333,6 +335,7 @@ func TestRepairsSayWhatTheyTakeBack(t *testing.T) {
 }
 
 func TestACutDoesNotRestartAResumedQueue(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	r := newRemovedStore(t, "4.9")
 	r.expire()

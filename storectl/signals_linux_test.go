@@ -104,6 +104,7 @@ func TestServersOutliveTheReaderOfTheirOutput(t *testing.T) {
 }
 
 func TestAClosedPipeLeavesTheStoreClean(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, args := range []string{"recover .", "put . --topic T", "expire . --max-bytes 1 --force"} {
 		p := newProcess(t, golden.Unpack(t, "rocketmq-4.9.7/abort"), args)

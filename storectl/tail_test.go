@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -34,6 +35,7 @@ func (l *lines) Write(b []byte) (int, error) {
 }
 
 func TestTailPrintsWhatComes(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir := filepath.Join(golden.TempDir(t), "live")
 	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 1000, IndexSlots: 100, IndexEntries: 200})

@@ -107,6 +107,7 @@ func requireNoWarning(t *testing.T, dir string) {
 }
 
 func TestEveryVerbKeepsTimersExactlyOnce(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for name, commands := range map[string]string{
 		"open":     "recover DIR; put DIR --topic U --body x; expire DIR --older-than 1000h",
@@ -266,6 +267,7 @@ func TestReadTimeAheadOfTheLogLosesNoTimer(t *testing.T) {
 }
 
 func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir := golden.UnpackMode(t, realTimers)
 	file, unit, _ := liveUnit(t, dir)

@@ -189,6 +189,7 @@ func TestRepairsRefuseAStoreWithoutItsLog(t *testing.T) {
 
 // The flag --commitlog splits its value at commas, and reads double quotes as CSV does.
 func TestAdviceNamesALogWhosePathHasACommaOrAQuote(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	flag := regexp.MustCompile(`like the log: add --commitlog ('[^']*'|[^\s;]+)`)
 	for _, name := range []string{"orders,2026", `the "old" store`} {

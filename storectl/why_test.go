@@ -14,12 +14,14 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
 )
 
 func TestEveryMessageOfABatchQueueIsFound(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	for offset := range int64(9) { // three batches, a single message, and the start of another batch

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -181,6 +182,7 @@ func TestOpenRefusesByName(t *testing.T) {
 }
 
 func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
+	longtest.Only(t)
 	for n, pause := range map[int]time.Duration{5000: 0, 60: 700 * time.Millisecond} {
 		inBothOrders(t, func(r *rig) {
 			r.start()

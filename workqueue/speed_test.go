@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -66,6 +67,7 @@ func BenchmarkReceiveAndAck(b *testing.B) {
 }
 
 func TestAStuckJobHoldsUpNoOtherAndTakesNoMemory(t *testing.T) {
+	longtest.Only(t)
 	const n = 100_000
 	q := backlog(t, n+1, 1)
 	stuck, err := q.Receive(t.Context(), 1)

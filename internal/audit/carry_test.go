@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/erase"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/snapshot"
 	"github.com/rocketstore/rocketstore/internal/tiered"
 	"github.com/rocketstore/rocketstore/repair"
@@ -49,6 +50,7 @@ func (s store) convert(dialect string) (store, *convert.Report) {
 }
 
 func TestCopiesServeTheSameMessages(t *testing.T) {
+	longtest.Only(t)
 	for i, s := range []store{unpack(t, golden.Compacted), unpack(t, golden.Tiered), unpack(t, golden.Tiered).outside(brokerFolder)} {
 		plain, report := s.convert("")
 		require.Empty(t, report.Lost)
@@ -66,6 +68,7 @@ func TestCopiesServeTheSameMessages(t *testing.T) {
 }
 
 func TestRepairsOfTheCommitLogKeepTheArchives(t *testing.T) {
+	longtest.Only(t)
 	for name, segment := range map[string]string{golden.Compacted: "commitlog/00000000000000049152", golden.Tiered: "commitlog/00000000000000032768"} {
 		s := unpack(t, name)
 		want, made := s.served(), store{T: t, dir: golden.TempDir(t)}.fs()

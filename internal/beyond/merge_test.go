@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/planted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -146,6 +147,7 @@ func TestTheListHasWhatRocketMQServesAndTheWholeLog(t *testing.T) {
 }
 
 func TestSearchesAgreeWithTheList(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range stores {
 		s := unpack(t, name)
 		all := s.all()

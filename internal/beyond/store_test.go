@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/transfer"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -55,6 +56,7 @@ func (s *store) kept(topic string, queueID int32) (offsets []int64) {
 }
 
 func TestRemovalsHideArchivedMessagesAsTheStoreDoes(t *testing.T) {
+	longtest.Only(t)
 	for name, topics := range map[string][2]string{golden.Compacted: {"AmberPrices", "AmberPlain"}, golden.Tiered: {"AmberOrders", "AmberAudit"}} {
 		s := unpack(t, name)
 		engine, trimmed, deleted := run(t, s.Path("."), nil), topics[0], topics[1]

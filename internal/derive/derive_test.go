@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/derive"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -157,6 +158,7 @@ func TestDerivingDoesNotAllocate(t *testing.T) {
 
 // Each golden directory shows the line that wrote it and the sizes of its files.
 func TestIdentifyGoldenStores(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names() {
 		exp := golden.Load(t, name)
 		fsys, err := mappedfile.OpenDir(golden.Unpack(t, name), &mappedfile.DirOptions{ReadOnly: true})

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/derive"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -65,6 +66,7 @@ func requireErased(t *testing.T, fsys mappedfile.FS, before []record) {
 }
 
 func TestAPowerCutAtEveryStep(t *testing.T) {
+	longtest.Only(t)
 	start := filledDisk(t)
 	before := logOf(t, filesOf(t, start))
 	var seen []fstest.MapFS

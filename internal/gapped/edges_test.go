@@ -97,6 +97,7 @@ func TestCheckReportsAPlainFillerAtTheEndOfAQueueFile(t *testing.T) {
 }
 
 func TestRecoveryThatStoppedAfterFillingTheLogIsCompleted(t *testing.T) {
+	longtest.Only(t)
 	s := gapped.Whole(t).Damage().Kill()
 	queues := golden.Copy(t, filepath.Join(s.Dir, recovery.QueueDir))
 	s.Recover(recovery.Skip)
@@ -107,6 +108,7 @@ func TestRecoveryThatStoppedAfterFillingTheLogIsCompleted(t *testing.T) {
 }
 
 func TestSegmentThatComesBackReplacesItsFillers(t *testing.T) {
+	longtest.Only(t)
 	s := gapped.Whole(t).Damage().Skip().Recover(recovery.Skip)
 	name := filepath.Join(s.Dir, recovery.CommitLogDir, mappedfile.SegmentName(gapped.SegmentSize))
 	segment, err := os.ReadFile(name)

@@ -11,9 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 func TestEveryStoreUnpacksToTheFilesItsAccountLists(t *testing.T) {
+	longtest.Only(t)
 	require.Len(t, golden.Names(), 45)
 	require.Len(t, golden.Names("3.1.4"), 16)
 	for _, name := range golden.Names() {
@@ -39,6 +41,7 @@ func TestEveryStoreUnpacksToTheFilesItsAccountLists(t *testing.T) {
 }
 
 func TestBothFormsOfAccountsGiveTheSameView(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names() {
 		t.Run(name, func(t *testing.T) {
 			e := golden.Load(t, name)

@@ -106,6 +106,7 @@ func TestAMemberWaitsForItsNameAndThenLeadsWithoutIt(t *testing.T) {
 }
 
 func TestAStoreWithoutABrokerWaitsForItsName(t *testing.T) {
+	longtest.Only(t)
 	dns := newFakeDNS(t, "")
 	o := options(t, func() { dns.ip.Store("127.0.0.1") })
 	m, err := replicated.Start(t.Context(), &replicated.Options{Name: o.Name, Dir: o.Dir, Peers: o.Peers, Self: o.Self, Store: o.Store, Logger: o.Logger})

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 const mib = 1 << 20
@@ -123,6 +125,7 @@ func TestAUserWhoMayNotWriteLoadsAllTheSame(t *testing.T) {
 
 // A reader goes through 96 MiB, of which the last 8 are cached.
 func TestAReaderThatCatchesUpKeepsToTheWindow(t *testing.T) {
+	longtest.Only(t)
 	patiently(t, func(c require.TestingT) {
 		const size, old = 96 * mib, 88 * mib
 		for step, end := range map[int]int{64 << 10: size, 128 << 10: 0} { // with the kernel's read-ahead, and with none

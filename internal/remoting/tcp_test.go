@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -89,6 +90,7 @@ func TestWhatAPeerSentBeforeItClosedIsHandled(t *testing.T) {
 
 // All together may have so much waiting, and each a little: who reads is served all the same (slow reader protection).
 func TestThoseWhoDoNotReadShareWhatMayWait(t *testing.T) {
+	longtest.Only(t)
 	const many, most, each = 40, 1 << 20, 2 * 64 << 10 // what is being written, and what waits behind it
 	var asked atomic.Int64
 	s, err := remoting.NewServer(&remoting.ServerOptions{MaxWaiting: most, MaxInFlightPerConn: 4, Handler: func(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {

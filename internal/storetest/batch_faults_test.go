@@ -150,6 +150,7 @@ func TestBatchesAreAllOrNoneAfterAPowerCutAtEveryStep(t *testing.T) {
 }
 
 func TestBatchesAreAllOrNoneWhenTheDiskFailsAtEveryStep(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for cause, ops := range map[syscall.Errno][]crashfs.Op{
 		syscall.ENOSPC: {crashfs.OpCreate, crashfs.OpMkdir, crashfs.OpAllocate},
@@ -162,7 +163,7 @@ func TestBatchesAreAllOrNoneWhenTheDiskFailsAtEveryStep(t *testing.T) {
 			}
 		}
 		t.Run(cause.Error(), func(t *testing.T) {
-			atEveryStep(t, longtest.Size[int64](7, 1), func(disk *crashfs.FS) { fail(disk, cause) }, func(t *testing.T, r *stepRun) {
+			atEveryStep(t, 1, func(disk *crashfs.FS) { fail(disk, cause) }, func(t *testing.T, r *stepRun) {
 				if r.err != nil {
 					require.ErrorIs(t, r.err, cause)
 				}

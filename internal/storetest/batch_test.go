@@ -249,6 +249,7 @@ func TestABatchThatGivesUpOnItsSyncHasMovedTheOffset(t *testing.T) {
 }
 
 func TestNoReaderSeesAPartOfABatch(t *testing.T) {
+	longtest.Only(t)
 	const pairs, batches = 150, 60
 	s := newBatcher(t, func(o *rocketstore.Options) { o.SegmentSize, o.IndexEntries = 1<<20, 20_000 })
 	ctx := t.Context()

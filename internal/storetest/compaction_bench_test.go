@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/invariant"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -39,6 +40,7 @@ func manyKeys(tb testing.TB) *rocketstore.Store {
 }
 
 func TestARoundOverManyKeysNeedsLittleMemory(t *testing.T) {
+	longtest.Only(t)
 	s, ctx, keys := manyKeys(t), t.Context(), *compactedKeys
 	require.NoError(t, s.Checkpoint(ctx))
 	memory := func() int64 {

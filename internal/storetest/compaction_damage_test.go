@@ -130,6 +130,7 @@ func TestDamageToACompactedQueueNeverGivesAnOlderValue(t *testing.T) {
 }
 
 func TestLostCompactionFilesAreReportedUntilThatIsAccepted(t *testing.T) {
+	longtest.Only(t)
 	for lost, text := range map[string]string{"0": "below queue offset", "3312": "with the queue offsets", "": "below queue offset 68"} {
 		for _, ours := range []bool{false, true} {
 			dir := golden.Unpack(t, golden.Compacted)

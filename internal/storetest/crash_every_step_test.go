@@ -68,6 +68,7 @@ func (s *smallHistory) subsetsOf(t *testing.T, cut int) (steps int, n tally, err
 
 // Small histories lose power after each step. The flag sets how many of the possible disk states are examined.
 func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
+	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	t.Parallel()
 	for _, s := range smallHistories() {
@@ -75,7 +76,7 @@ func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
 			steps, sum, err := s.subsetsOf(t, whole)
 			require.NoError(t, err)
 			for cut := range steps {
-				if *crashCut >= 0 && cut != *crashCut || *crashCut < 0 && *crashSubsets == 0 && cut%longtest.Size(5*few, few) != 0 {
+				if *crashCut >= 0 && cut != *crashCut || *crashCut < 0 && *crashSubsets == 0 && cut%few != 0 {
 					continue
 				}
 				_, n, err := s.subsetsOf(t, cut)

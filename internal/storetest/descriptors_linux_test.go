@@ -13,11 +13,13 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // A process with fewer file descriptors than the store has queues can fill it, close it and open it again. The log says once
 // that fewer files stay open.
 func TestMoreQueuesThanFileDescriptors(t *testing.T) {
+	longtest.Only(t)
 	const variable = "ROCKETSTORE_FEW_DESCRIPTORS"
 	if os.Getenv(variable) == "" {
 		self, err := os.Executable()

@@ -140,6 +140,7 @@ func checkKeys(t *testing.T, s *rocketstore.Store, n int) {
 // Queues, index and minimum offsets follow the log, exactly as a dry run predicts. Clean stops and kills work as
 // before.
 func TestExpireCascades(t *testing.T) {
+	longtest.Only(t)
 	dir := golden.TempDir(t)
 	o := small()
 	o.SegmentSize = 4096

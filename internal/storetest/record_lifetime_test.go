@@ -10,10 +10,12 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 // Records that an iterator yielded stay as they were when their files are deleted and the store is closed.
 func TestKeptRecordsOutliveTheStore(t *testing.T) {
+	longtest.Only(t)
 	s := open(t, golden.TempDir(t), small())
 	for i := range 60 {
 		_, err := s.Put(t.Context(), msg("T", 0, fmt.Sprintf("%0400d", i), "tag", "key"))

@@ -13,11 +13,13 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // A file or folder of the wrong type is refused by name before anything changes. A named pipe does not block opening.
 func TestWhatStandsInThePlaceOfAFileIsRefused(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	things := map[string]func(name string) error{
 		"folder": func(name string) error { return os.Mkdir(name, 0o700) },

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -25,6 +26,7 @@ import (
 // No checksum covers a queue offset. An impossibly large one moves neither the record nor the queue's end, and does not
 // fill the disk.
 func TestAWildQueueOffsetLeavesTheQueueAsItIs(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, wild := range []uint64{2000, 100_000, 10_000_000, 1 << 24, 1 << 48, 1<<48 + 1, math.MaxInt64, 1 << 63} {
 		for _, clean := range []bool{true, false} {

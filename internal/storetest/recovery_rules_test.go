@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -22,6 +23,7 @@ import (
 // Rebuilt queues equal the real broker's byte for byte, including delivery times. After a kill, 4.9.7 itself restores
 // only 112 of 401 units, with tag hashes instead of times.
 func TestQueuesRebuiltAreTheRealOnes(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, line := range []string{"rocketmq-4.9.7/", "rocketmq-5.3.3/"} {
 		for harmed, whole := range map[string]string{"missing-cq": "clean", "missing-cq-abort": "abort", "abort-cqbehind": "abort"} {
@@ -114,6 +116,7 @@ func TestLogThatEndsWithABlankContinuesInTheNextSegment(t *testing.T) {
 // Intact stores that RocketMQ stopped cleanly cause no warning. Extension addresses and the slightly inexact delivery
 // times of 3.1 are valid.
 func TestWholeRealStoresGiveNoWarning(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names() {
 		switch filepath.Base(name) {
 		case "clean", "ext", "lmq", "ipv6", "crc", "mid-transaction", "abort", "abort-lag":

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -18,6 +19,7 @@ import (
 // TestStartOfTheWalk checks where recovery starts to read the log, and why. The store has six segments, 100 s apart,
 // and a checkpoint in the fourth.
 func TestStartOfTheWalk(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	const size = 4096
 	type store struct {

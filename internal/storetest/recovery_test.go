@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -73,6 +74,7 @@ func writeAt(t *testing.T, name string, offset int64, b []byte) {
 
 // Damaged or missing derived files are rebuilt from the log after either kind of stop.
 func TestDerivedFilesAreRebuilt(t *testing.T) {
+	longtest.Only(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name string

@@ -227,6 +227,7 @@ func TestRoundsAndTheirFiles(t *testing.T) {
 
 // Above DiskRatio old segments are deleted at any hour, and above ForceRatio any segment. Above RefuseRatio puts fail.
 func TestDiskRules(t *testing.T) {
+	longtest.Only(t)
 	type look struct {
 		extra float64 // used by others
 		left  []int

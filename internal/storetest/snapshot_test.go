@@ -147,10 +147,11 @@ func TestSnapshotWithRetentionBetweenItsSteps(t *testing.T) {
 }
 
 func TestSnapshotsBesidePutsAndRetention(t *testing.T) {
+	longtest.Only(t)
 	ctx, o, home := t.Context(), small(), golden.TempDir(t)
 	o.Retention.MaxBytes = 6 * o.SegmentSize
 	s := &journal{Store: open(t, home, o)}
-	for round := range longtest.Size(2, 10) {
+	for round := range 10 {
 		least, dir, written := s.n.Load(), filepath.Join(golden.TempDir(t), "backup"), make(chan error, 1)
 		go func() { written <- s.write(ctx, 150) }()
 		if round%2 == 0 {

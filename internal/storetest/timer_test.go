@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/internal/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -271,6 +272,7 @@ func TestTimersWaitWhileTheStoreRefusesPuts(t *testing.T) {
 }
 
 func TestTakeoverDeliversEachTimerOfRocketMQOnce(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range []string{"timer-waiting-5.3.3", "default-5.5.0", "rocksdbstore-5.5.0"} {
 		for _, checkpoint := range []string{"kept", "lost", "far ahead"} {
 			synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 func openSet(t *testing.T, s *rocketstore.Store) []golden.OpenTransaction {
@@ -22,6 +23,7 @@ func openSet(t *testing.T, s *rocketstore.Store) []golden.OpenTransaction {
 
 // In the 3.1.4 stores every open transaction keeps the number in its message, even where RocketMQ renumbered it.
 func TestGoldenTransactionsKeepTheirNumbers(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Names("3.1.4") {
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			t.Parallel()

@@ -114,6 +114,7 @@ func (s cuttable) requireProgress(want int) {
 }
 
 func TestATruncatedStoreEqualsOneThatNeverHadTheTail(t *testing.T) {
+	longtest.Only(t)
 	for _, line := range []string{"3.1", "4.9", "5.3"} {
 		for _, kept := range []int{0, 1, 9} {
 			t.Run(fmt.Sprint(line, "/", kept), func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -201,6 +202,7 @@ func TestWaitDurableInAGroupNeedsNoSync(t *testing.T) {
 
 // Other callers sync in the middle of batches, and wait for offsets that Truncate removes.
 func TestWaitDurableBesideOtherWaiters(t *testing.T) {
+	longtest.Only(t)
 	disk := crashfs.New(memfs.New())
 	s := open(t, "", neverSyncing(disk))
 	ctx, cancel := context.WithCancel(t.Context())

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 )
 
@@ -25,6 +26,7 @@ func build(t *testing.T, input string) (*rocketstore.Store, Result, error) {
 }
 
 func TestConsumersReachEveryImportedMessageInOrder(t *testing.T) {
+	longtest.Only(t)
 	lines := func(numbers ...int64) string {
 		var text strings.Builder
 		for _, n := range numbers {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -137,6 +138,7 @@ type endless struct{}
 func (endless) Read(p []byte) (int, error) { return copy(p, bytes.Repeat([]byte("A"), len(p))), nil }
 
 func TestAnOversizedMessageIsRefusedBeforeItsEnd(t *testing.T) {
+	longtest.Only(t)
 	for _, start := range []string{`[{"record":"`, "\x40\x00\x00\x00\xda\xa3\x20\xa7"} {
 		_, err := readAll(io.MultiReader(strings.NewReader(start), endless{}))
 		require.ErrorIs(t, err, ErrTooLarge)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/workload"
 )
 
@@ -28,6 +29,7 @@ func openRig(t *testing.T) *rig {
 }
 
 func TestEveryCandidateRunsInARealStore(t *testing.T) {
+	longtest.Only(t)
 	r := openRig(t)
 	for g, s := range everyAdvice {
 		r.Sync = g.Sync
@@ -73,6 +75,7 @@ func TestPutsWaitForADiskThatIsFarBehind(t *testing.T) {
 }
 
 func TestAnInterruptLeavesNothing(t *testing.T) {
+	longtest.Only(t)
 	for _, after := range []time.Duration{0, 20 * ms} {
 		ctx, cancel := context.WithCancel(t.Context())
 		c := small(t)

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/golden"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 )
 
 func TestStoresOfEarlierReleasesOpenWholeAndGoOn(t *testing.T) {
@@ -56,6 +57,7 @@ func TestStoresOfEarlierReleasesOpenWholeAndGoOn(t *testing.T) {
 }
 
 func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Releases() {
 		t.Run(name, func(t *testing.T) {
 			dir, o := golden.Unpack(t, name), &rocketstore.Options{HoldDelayed: true}
@@ -88,6 +90,7 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 }
 
 func TestATopicOfAnEarlierStoreBecomesCompacted(t *testing.T) {
+	longtest.Only(t)
 	for _, name := range golden.Releases() {
 		t.Run(name, func(t *testing.T) {
 			dir, o := golden.Unpack(t, name), &rocketstore.Options{HoldDelayed: true}
