@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// call is one request while it is served. It implements [core.Request].
+// call is one request while it is served. It implements [core.Request]. It is reused once its handler has returned.
 type call struct {
 	*Front
 	conn    *remoting.Conn

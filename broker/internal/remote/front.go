@@ -52,6 +52,7 @@ type Front struct {
 	routes     map[int32]routing
 	maxFrame   int
 	quickSends bool
+	calls      sync.Pool // *call
 	bodies     sync.Pool // *[]byte for the records of a pull
 
 	running context.Context // ends when the broker stops
@@ -61,6 +62,7 @@ type Front struct {
 // New returns a front whose own goroutines run until ctx ends.
 func New(ctx context.Context, o *Options) (f *Front, err error) {
 	f = &Front{core: o.Core, host: o.Host, log: o.Server.Logger, routes: routes, maxFrame: o.Server.MaxFrame, quickSends: o.QuickSends, running: ctx}
+	f.calls.New = func() any { return new(call) }
 	f.bodies.New = func() any { return new([]byte) }
 	server := o.Server
 	server.Handler, server.Place = f.handle, f.placeOf
@@ -92,7 +94,12 @@ func (f *Front) placeOf(req *remoting.Command) remoting.Place {
 func (f *Front) handle(ctx context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command {
 	r, known := f.routes[req.Code]
 	f.Requests.Add(req.Code, known)
-	x := &call{Front: f, conn: c, req: req, header: *req.Fields.Reader()}
+	x := f.calls.Get().(*call)
+	x.Front, x.conn, x.req, x.header = f, c, req, *req.Fields.Reader()
+	defer func() {
+		*x = call{}
+		f.calls.Put(x)
+	}()
 	if !known {
 		return x.note(remoting.NotSupported(req))
 	}
