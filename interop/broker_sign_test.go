@@ -62,7 +62,7 @@ func (s *signed) refused(p *javaProcess, why string, words ...string) {
 }
 
 // The real 4.9.7 clients sign with AclClientRPCHook. Unsigned, wrongly signed and forbidden requests get code 1, as from
-// the real broker. That includes requests 320, 325, 37 and 222, which 4.9.7 does not check.
+// the real broker. That includes batches, replies, ends of transactions and resets, which 4.9.7 does not check.
 func TestSignedJavaClientsAreServed(t *testing.T) {
 	if !inNamespace(t) {
 		return
@@ -116,7 +116,7 @@ func signedFlow(s *signed, topic, group string) {
 	for _, body := range []string{"sync-3", "async-3", "batch-3", "oneway-3", "tx0"} {
 		require.Contains(s.t, rows, " "+body)
 	}
-	// Our broker forwards request 223 to the client and relays the response.
+	// Our broker forwards the question about offsets to the client and relays the response.
 	eventually(s.t, patience, s.client, "what the consumer says", func() bool {
 		return strings.Contains(strings.Join(s.tool.do(s.t, "ext", s.addr, "getConsumeStatus", topic, group, "-"), "\n"),
 			"@c={MessageQueue [topic="+topic+", brokerName=broker-ours, queueId=0]=17}")

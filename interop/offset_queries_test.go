@@ -59,7 +59,7 @@ func requireClientFindsNextMessage(t *testing.T, nameServer string, times []int6
 	}
 }
 
-// offsetAnswers returns a broker's answers to requests 14 and 29, by question. Queue 1 is empty.
+// offsetAnswers returns a broker's answers to offset queries and searches by time, by question. Queue 1 is empty.
 func offsetAnswers(t *testing.T, addr string, times []int64) map[string]string {
 	t.Helper()
 	answers := map[string]string{}

@@ -169,7 +169,7 @@ func TestRefusedPropertiesAreNamedWithWhatIsAllowed(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestConfigurationChangesWhileRunning(t *testing.T) { // requests 318 and 319,
+func TestConfigurationChangesWhileRunning(t *testing.T) {
 	home := t.TempDir()
 	stored := filepath.Join(home, "namesrv", "namesrv.properties")
 	inWorld(t, &namesrv.Options{Home: home}, func(t *testing.T, w *world) {
