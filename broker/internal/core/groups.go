@@ -63,7 +63,7 @@ func (c *Groups) Read(ctx context.Context, who *Caller, name string, read func(*
 		if g, ok := file.Table.Get(name); ok {
 			read(g)
 		} else {
-			err = refusal.NoGroup.Errorf("subscription group [%s] does not exist", name)
+			err = noGroup(name)
 		}
 	})
 	return err
@@ -108,4 +108,8 @@ func (c *state) findGroup(name string) (meta.Group, bool, error) {
 		return meta.DefaultGroup(), true, nil
 	}
 	return g, known, err
+}
+
+func noGroup(name string) error {
+	return refusal.NoGroup.Errorf("subscription group [%s] does not exist", name)
 }

@@ -82,7 +82,7 @@ func (c *Members) SetMode(ctx context.Context, who *Caller, a *AssignmentRequest
 		return err
 	}
 	if _, ok := c.topics.Get(a.Topic); !ok {
-		return refusal.NoTopic.Errorf("topic[%s] not exist", a.Topic)
+		return noTopic(a.Topic)
 	}
 	if cmp.Or(a.Mode, "PULL") != "PULL" {
 		return fmt.Errorf("consume mode %q is not supported: want PULL", a.Mode)

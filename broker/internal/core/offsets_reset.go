@@ -88,7 +88,7 @@ func (c *Offsets) resetTopic(ctx context.Context, who *Caller, r *ResetRequest, 
 // resetQueue resets one queue. It stores the offset itself, so the group need not be online.
 func (c *Offsets) resetQueue(ctx context.Context, who *Caller, r *ResetRequest) ([]Position, error) {
 	if _, ok := c.groups.Get(r.Group); !ok {
-		return nil, refusal.NoGroup.Errorf("subscription group [%s] does not exist", r.Group)
+		return nil, noGroup(r.Group)
 	}
 	if err := c.checkGroup(r.Group); err != nil && !systopic.StoreGroup(r.Group) {
 		return nil, err

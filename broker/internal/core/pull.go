@@ -93,7 +93,7 @@ func (c *Reads) groupForPull(p *PullRequest) (meta.Group, error) {
 	case err != nil:
 		return g, err
 	case !known:
-		return g, refusal.NoGroup.Errorf("subscription group [%s] does not exist", p.Group)
+		return g, noGroup(p.Group)
 	case !g.Enabled:
 		return g, refusal.Forbidden.Errorf("subscription group no permission, %s", p.Group)
 	case !c.groups.MayPull(p.Group, p.Topic):
