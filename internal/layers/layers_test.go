@@ -53,6 +53,8 @@ const (
 	yaml       = "go.yaml.in/yaml/v3"
 	raft       = "github.com/hashicorp/raft"
 	raftWAL    = "github.com/hashicorp/raft-wal"
+	grpc       = "google.golang.org/grpc"
+	protobuf   = "google.golang.org/protobuf"
 	hclog      = "github.com/hashicorp/go-hclog"
 )
 
@@ -150,6 +152,8 @@ var table = map[string]layer{
 	"internal/pending":         {join(formats, "inspect", "config", "recovery", "mappedfile", "message", "internal/derive", "internal/jobs", "internal/rocksdb", "internal/revive", "internal/timerindex"), nil},
 	"convert":                  {join(formats, "internal/tiered", "internal/timerindex", "inspect", "recovery", "internal/derive", "internal/moved", "internal/rocksdb", "mappedfile", "message", "dialect", "config"), above},
 
+	"broker/internal/messaging/pb": {nil, []string{grpc, protobuf}},
+
 	"inspect":                       {[]string{"inspect/internal/archivefs", "inspect/internal/backup", "inspect/internal/carve", "inspect/internal/check", "inspect/internal/diff", "inspect/internal/explain", "inspect/internal/find", "inspect/internal/finding", "inspect/internal/identify", "inspect/internal/indexfile", "inspect/internal/read", "inspect/internal/rebuild", "inspect/internal/removal", "inspect/internal/stat", "inspect/internal/storefs", "inspect/internal/timers", "inspect/internal/transactions", "inspect/internal/why", "commitlog", "compactlog", "config", "internal/audit", "internal/beyond", "internal/catalog", "internal/snapshot", "internal/tiered", "mappedfile", "recovery"}, []string{xxhash, compress, lz4}}, // these three in tests
 	"inspect/internal/archivefs":    {nil, nil},
 	"inspect/internal/backup":       {[]string{"inspect/internal/finding", "inspect/internal/indexfile", "inspect/internal/read", "inspect/internal/storefs", "index", "internal/derive", "internal/rocksdb", "internal/snapshot", "internal/tiered", "mappedfile"}, nil},
@@ -197,6 +201,7 @@ var table = map[string]layer{
 	"broker/internal/clients":   {[]string{".", "internal/filter"}, nil},
 	"broker/internal/core":      {[]string{".", "broker/internal/acl", "broker/internal/admission", "broker/internal/clients", "broker/internal/locks", "broker/internal/meta", "broker/internal/rates", "broker/internal/refusal", "broker/internal/waiting", "commitlog", "compactlog", "config", "dialect", "internal/compactor", "internal/filter", "internal/keeper", "internal/progress", "internal/recall", "internal/share", "internal/timer", "internal/timerindex", "internal/uniqueid", "mappedfile", "message", "recovery", "replicated"}, nil},
 	"broker/internal/locks":     {[]string{".", "broker/internal/meta", "config"}, nil},
+	"broker/internal/messaging": {[]string{".", "broker/internal/clients", "broker/internal/core", "broker/internal/messaging/pb", "broker/internal/meta", "broker/internal/refusal", "commitlog", "config", "internal/body", "internal/filter", "internal/remoting", "message"}, []string{grpc, protobuf, compress}},
 	"broker/internal/meta":      {[]string{".", "broker/internal/refusal", "compactlog", "config", "internal/compactor"}, nil},
 	"broker/internal/rates":     {[]string{"internal/latency"}, nil},
 	"broker/internal/refusal":   {},

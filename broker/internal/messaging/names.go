@@ -1,0 +1,33 @@
+package messaging
+
+import (
+	"strings"
+
+	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// checkTopic refuses a name that gRPC clients may not use.
+func checkTopic(name string) error {
+	switch {
+	case name == "" || len(name) > meta.MaxTopicLength || !message.ValidTopic(name):
+		return refuse(pb.Code_ILLEGAL_TOPIC, "invalid topic %.140q: want 1 to %d letters, digits or characters of %%|_-", name, meta.MaxTopicLength)
+	case systopic.BrokerOnly(name), name == systopic.AutoCreate, strings.HasPrefix(name, "rmq_sys_"):
+		return refuse(pb.Code_ILLEGAL_TOPIC, "cannot access system topic %s", name)
+	}
+	return nil
+}
+
+// checkGroup refuses a name that gRPC consumers may not use.
+func checkGroup(name string) error {
+	if err := naming.CheckGroup(name); err != nil {
+		return refuse(pb.Code_ILLEGAL_CONSUMER_GROUP, "%v", err)
+	}
+	if strings.HasPrefix(name, "CID_RMQ_SYS_") {
+		return refuse(pb.Code_ILLEGAL_CONSUMER_GROUP, "cannot use system consumer group %s", name)
+	}
+	return nil
+}

@@ -1,0 +1,31 @@
+package messaging
+
+import (
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+)
+
+// Limits of the transport.
+const (
+	maxRequest = 8 << 20  // bytes; refused by the length that precedes the request
+	maxHeaders = 16 << 10 // bytes
+	maxStreams = 2048     // of one connection; a FIFO consumer has a long poll for each queue
+	// Static windows save the pings with which gRPC would estimate the bandwidth.
+	streamWindow, connWindow = 1 << 20, 4 << 20
+	// workers keep their grown stacks between calls. If all are busy, a call gets a new goroutine.
+	workers = 256
+)
+
+// ServerOptions returns what a server of a [Service] needs, apart from its credentials.
+func ServerOptions() []grpc.ServerOption {
+	return []grpc.ServerOption{
+		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxHeaderListSize(maxHeaders), grpc.MaxConcurrentStreams(maxStreams),
+		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
+		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true),
+		// Clients ping even while no call runs. By default gRPC would disconnect them for that.
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: 2 * time.Minute, Time: 2 * time.Minute, Timeout: time.Minute}),
+	}
+}

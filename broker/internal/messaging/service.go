@@ -1,0 +1,40 @@
+package messaging
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+
+	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+)
+
+// Options configure a [Service].
+type Options struct {
+	// Core must be open.
+	Core *core.Core
+	// Logger receives failures and refusals. Default: discard.
+	Logger *slog.Logger
+}
+
+// Service serves one core. Its methods may be called from many goroutines.
+type Service struct {
+	pb.UnimplementedMessagingServiceServer
+
+	opts Options
+	core *core.Core
+	log  *slog.Logger
+
+	running context.Context // ends with Drain
+	drain   context.CancelFunc
+}
+
+// New returns a service. The end of ctx has the effect of [Service.Drain].
+func New(ctx context.Context, o *Options) *Service {
+	s := &Service{opts: *o, core: o.Core, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
+	s.running, s.drain = context.WithCancel(ctx)
+	return s
+}
+
+// Drain ends long polls and telemetry streams, also later ones, so that the server can stop gracefully. It does not wait.
+func (s *Service) Drain() { s.drain() }
