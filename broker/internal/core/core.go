@@ -59,6 +59,8 @@ type state struct {
 	waiting *waiting.Room
 	traffic *rates.Traffic
 
+	selectors selectorCache
+
 	// Set by Open.
 	store   *rocketstore.Store
 	dialect *dialect.Dialect

@@ -33,6 +33,7 @@ type Settings struct {
 	MaxSends                       int64
 
 	NoLongPolling, NoNotify    bool
+	NoPropertyFilter           bool
 	ShortPolling, LockTimeout  time.Duration
 	CountInMemory, CountOnDisk int
 	BytesInMemory, BytesOnDisk int
