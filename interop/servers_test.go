@@ -122,7 +122,14 @@ func (l wireLine) startJava(t *testing.T, home string, stdio bool, class string,
 		words = append(words, "--add-exports="+export+"=ALL-UNNAMED")
 	}
 	words = append(words, "-cp", filepath.Join(dir, l.module, "classes")+string(os.PathListSeparator)+string(classpath), class)
-	p := &javaProcess{cmd: exec.Command(words[0], append(words[1:], args...)...), log: &tail{}, gone: make(chan struct{})}
+	return startProcess(t, exec.Command(words[0], append(words[1:], args...)...), stdio)
+}
+
+// startProcess starts a program, with pipes for commands and answers if stdio is set. The test's end kills it.
+func startProcess(t *testing.T, cmd *exec.Cmd, stdio bool) *javaProcess {
+	t.Helper()
+	var err error
+	p := &javaProcess{cmd: cmd, log: &tail{}, gone: make(chan struct{})}
 	p.cmd.Stderr, p.cmd.Stdout = p.log, p.log
 	if stdio {
 		p.cmd.Stdout = nil

@@ -12,9 +12,11 @@
 
   <modules>
     <module>driver</module>
+    <module>grpc50</module>
     <module>line31</module>
     <module>line49</module>
     <module>line53</module>
+    <module>proxy53</module>
     <module>spring22</module>
     <module>spring23</module>
     <module>wire31</module>
