@@ -30,6 +30,8 @@ func (o *Options) forCore() *core.Settings {
 		NoClusterTopic: o.NoClusterTopic, NoBrokerTopic: o.NoBrokerTopic, NoCompaction: o.noCompaction,
 		TraceTopic: o.TraceTopic, NoTrace: o.NoTrace, TraceTopicName: o.TraceTopicName,
 
+		DefaultMode: o.defaultMode, NoBalancing: o.noBalancing,
+
 		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
 		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
 
@@ -45,7 +47,7 @@ func remoteSettings() []setting {
 	fixed := func(name, value string) setting {
 		return setting{Name: name, Get: func(*Options) string { return value }}
 	}
-	return append(slices.Concat(identitySettings(), serviceSettings(), storeSettings()),
+	return append(slices.Concat(identitySettings(), serviceSettings(), assignmentSettings(), storeSettings()),
 		setting{Name: "haProtected", Get: func(o *Options) string { return strconv.FormatBool(o.haKeys != nil) }},
 		fixed("filterServerNums", "0"),
 		fixed("slaveReadEnable", "false"),

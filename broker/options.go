@@ -174,6 +174,8 @@ type Options struct {
 	useTLS             bool   // NameServerTLS defaults to clientFiles
 	clientFiles        remoting.CertificateFiles
 	verifyCRC          bool
+	defaultMode        config.RequestMode
+	noBalancing        bool
 	recallNeedsWrite   bool
 	disk               diskSettings
 	logSize, queueSize spellings

@@ -29,7 +29,7 @@ const (
 
 // supportedSettings returns the properties, under RocketMQ's names where it has one.
 func supportedSettings() []setting {
-	return slices.Concat(identitySettings(), serviceSettings(), timerSettings(), storeSettings(), memberSettings(), tieredSettings(), homeSettings())
+	return slices.Concat(identitySettings(), serviceSettings(), assignmentSettings(), timerSettings(), storeSettings(), memberSettings(), tieredSettings(), homeSettings())
 }
 
 // memberSettings returns the settings of replication that the client port neither shows nor changes.
@@ -231,6 +231,27 @@ func timerSettings() []setting {
 		unless("recallMessageEnable", func(o *Options) *bool { return &o.NoRecall }),
 		unless("allowRecallWhenBrokerNotWriteable", func(o *Options) *bool { return &o.recallNeedsWrite }),
 		properties.Live(properties.Time("timerMaxDelaySec", time.Second, func(o *Options) *time.Duration { return &o.MaxTimerDelay })),
+	}
+}
+
+// assignmentSettings returns the settings for consumers that ask the broker for their queues.
+func assignmentSettings() []setting {
+	const pull, pop = "PULL", "POP"
+	return []setting{
+		properties.Live(setting{Name: "defaultMessageRequestMode", Get: func(o *Options) string {
+			if o.defaultMode.Pop {
+				return pop
+			}
+			return pull
+		}, Set: func(o *Options, v string) error {
+			if v = strings.ToUpper(v); v != pull && v != pop {
+				return fmt.Errorf("allowed: %s, %s", pull, pop)
+			}
+			o.defaultMode.Pop = v == pop
+			return nil
+		}}),
+		properties.Live(properties.Number("defaultPopShareQueueNum", -1, maxInt32, func(o *Options) *int32 { return &o.defaultMode.Share })),
+		properties.Live(properties.Bool("serverLoadBalancerEnable", true, func(o *Options) *bool { return &o.noBalancing })),
 	}
 }
 

@@ -14,6 +14,7 @@
 //	consumerOffset.json       ConsumerOffsets
 //	lmqConsumerOffset.json    ConsumerOffsets of a broker with enableLmq
 //	delayOffset.json          DelayOffsets
+//	messageRequestMode.json   RequestModes
 //	rocketstore.json          Marker; RocketMQ ignores it
 //	rocketstoreLocks.json     QueueLocks; RocketMQ ignores it
 //	rocketstoreQueues.json    IdleQueues; RocketMQ ignores it

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets] or [*QueueLocks].
+// Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets], [*RequestModes] or [*QueueLocks].
 type Table interface {
 	// File returns the table's slash-separated path inside the store directory.
 	File() string

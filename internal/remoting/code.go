@@ -115,6 +115,14 @@ const (
 	DeleteACL                 int32 = 3008 // B
 	GetACL                    int32 = 3009 // B
 	ListACLs                  int32 = 3010 // B
+
+	PopMessage          int32 = 200050 // B, 5.x like all that follow
+	AckMessage          int32 = 200051
+	PeekMessage         int32 = 200052
+	ChangeInvisibleTime int32 = 200053
+	Notification        int32 = 200054
+	PollingInfo         int32 = 200055
+	BatchAckMessage     int32 = 200151
 )
 
 // Response codes.
@@ -149,6 +157,8 @@ const (
 	ConsumerNotOnline         int32 = 206
 	ConsumeMessageTimeout     int32 = 207
 	NoMessage                 int32 = 208
+	PollingFull               int32 = 209
+	PollingTimeout            int32 = 210
 	FlowControl               int32 = 215
 	NotLeaderForQueue         int32 = 501
 	IllegalOperation          int32 = 604

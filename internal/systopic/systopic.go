@@ -111,3 +111,14 @@ func PartialTable[T any](get func(topic string) (T, bool)) bool {
 func OfGroup(topic []byte) bool {
 	return bytes.HasPrefix(topic, []byte(RetryPrefix)) || bytes.HasPrefix(topic, []byte(DeadLetterPrefix))
 }
+
+// CutPopRetry returns TOPIC for a group's retry topic of POP, %RETRY%GROUP_TOPIC or %RETRY%GROUP+TOPIC. It returns any other
+// name unchanged, and false.
+func CutPopRetry(name, group string) (topic string, ok bool) {
+	rest, retry := strings.CutPrefix(name, RetryPrefix)
+	rest, own := strings.CutPrefix(rest, group)
+	if !retry || !own || len(rest) < 2 || rest[0] != '_' && rest[0] != '+' {
+		return name, false
+	}
+	return rest[1:], true
+}

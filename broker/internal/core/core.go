@@ -54,8 +54,10 @@ type state struct {
 	topics  *meta.Topics
 	uses    topicUses
 	groups  *meta.Groups
+	modes   *meta.Modes
 	locks   *locks.Table
 	clients *clients.Registry
+	poppers *clients.Poppers
 	waiting *waiting.Room
 	traffic *rates.Traffic
 
@@ -73,8 +75,8 @@ type state struct {
 func New(ctx context.Context, o *Config) *Core {
 	s := &state{
 		host: o.Host, log: o.Logger, began: time.Now(), acl: o.ACL, hook: o.Hook,
-		topics: meta.NewTopics(), groups: meta.NewGroups(), locks: locks.New(o.Settings.LockTimeout),
-		clients: clients.NewRegistry(), waiting: waiting.NewRoom(o.Settings.MaxHeld), traffic: rates.New(),
+		topics: meta.NewTopics(), groups: meta.NewGroups(), modes: meta.NewModes(), locks: locks.New(o.Settings.LockTimeout),
+		clients: clients.NewRegistry(), poppers: clients.NewPoppers(), waiting: waiting.NewRoom(o.Settings.MaxHeld), traffic: rates.New(),
 	}
 	s.current.Store(o.Settings)
 	s.address.Store(&o.Address)
@@ -89,7 +91,7 @@ func New(ctx context.Context, o *Config) *Core {
 
 // Tables returns the files that must be loaded before Open.
 func (c *Core) Tables() []config.Table {
-	return []config.Table{c.topics.File(), c.groups.File(), c.locks.File()}
+	return []config.Table{c.topics.File(), c.groups.File(), c.modes.File(), c.locks.File()}
 }
 
 // Wire adds the core's tables and callbacks to the options of its store. A callback in Queued is kept.
@@ -122,7 +124,7 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 
 // Save writes the consumer offsets, the queue locks, and the tables whose last save has failed.
 func (c *Core) Save() error {
-	return errors.Join(c.topics.SaveEdits(), c.groups.SaveEdits(), c.store.SaveConsumerOffsets(), c.locks.Save(c.store))
+	return errors.Join(c.topics.SaveEdits(), c.groups.SaveEdits(), c.modes.SaveEdits(), c.store.SaveConsumerOffsets(), c.locks.Save(c.store))
 }
 
 // Close saves what the broker's role must save. The store stays open.
@@ -134,7 +136,7 @@ func (c *Core) Close() error {
 	if c.term != nil {
 		return c.locks.Save(c.store)
 	}
-	return errors.Join(c.topics.Save(), c.groups.Save(), c.locks.Save(c.store), c.store.SaveConsumerOffsets())
+	return errors.Join(c.topics.Save(), c.groups.Save(), c.modes.SaveEdits(), c.locks.Save(c.store), c.store.SaveConsumerOffsets())
 }
 
 func (c *state) settings() *Settings { return c.current.Load() }

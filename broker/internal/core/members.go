@@ -192,8 +192,12 @@ func (c *Members) Direct(ctx context.Context, who *Caller, d DirectRequest) (m c
 	return m, record, err
 }
 
+// Poppers returns the list in which a front notes the pops that the core has accepted.
+func (c *Core) Poppers() *clients.Poppers { return c.poppers }
+
 // Disconnected takes a session that has ended out of all groups.
 func (c *Core) Disconnected(s clients.Session) {
+	c.poppers.Lost(s)
 	for _, group := range c.clients.Lost(s) {
 		c.Members.notify(group, true)
 	}
@@ -201,6 +205,7 @@ func (c *Core) Disconnected(s clients.Session) {
 
 // CloseSilent ends the sessions that have sent no heartbeat for some time.
 func (c *Core) CloseSilent(timeout time.Duration) {
+	c.poppers.Expire(time.Now().Add(-timeout))
 	for _, s := range c.clients.Silent(time.Now().Add(-timeout)) {
 		c.log.Warn("closing a client that sends no heartbeats", "peer", s.RemoteAddr())
 		s.Close()

@@ -1,17 +1,12 @@
 package core
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
-	"github.com/rocketstore/rocketstore/internal/share"
 )
 
 // LockRequest names the queues that an ordered consumer wants or gives back.
@@ -71,46 +66,4 @@ func (c *Members) Unlock(ctx context.Context, who *Caller, l *LockRequest) error
 		return c.locks.Save(c.store)
 	}
 	return nil
-}
-
-// AssignmentRequest asks for a consumer's queues, or sets how a group gets its messages. The values are spelled as in RocketMQ.
-type AssignmentRequest struct{ Topic, Group, Client, Strategy, Model, Mode string }
-
-// SetMode sets a group's way to consume a topic. PULL is the only mode, so there is nothing to save.
-func (c *Members) SetMode(ctx context.Context, who *Caller, a *AssignmentRequest) error {
-	if err := c.admit(ctx, who, administrator()); err != nil {
-		return err
-	}
-	if _, ok := c.topics.Get(a.Topic); !ok {
-		return noTopic(a.Topic)
-	}
-	if cmp.Or(a.Mode, "PULL") != "PULL" {
-		return fmt.Errorf("consume mode %q is not supported: want PULL", a.Mode)
-	}
-	return nil
-}
-
-// Assign returns a consumer's share of a topic's queues on all brokers: the same that the client would compute itself.
-func (c *Members) Assign(ctx context.Context, who *Caller, a *AssignmentRequest) ([]meta.BrokerQueue, error) {
-	if err := c.admit(ctx, who, readerOf(a.Topic).in(a.Group)); err != nil {
-		return nil, err
-	}
-	queues, alone, err := c.host.QueuesOf(ctx, a.Topic)
-	if t, ok := c.topics.Get(a.Topic); ok && alone {
-		queues = meta.ReadableQueues(c.settings().Name, a.Topic, t.ReadQueues, t.Perm)
-	}
-	if err != nil || a.Model == "BROADCASTING" {
-		return queues, err
-	}
-	_, members := c.clients.Consumers(a.Group)
-	members = slices.CompactFunc(members, func(x, y clients.Member) bool { return x.ID == y.ID })
-	switch i := slices.IndexFunc(members, func(m clients.Member) bool { return m.ID == a.Client }); {
-	case i < 0:
-		return nil, nil
-	case a.Strategy == "AVG":
-		return share.Average(queues, i, len(members)), nil
-	case a.Strategy == "AVG_BY_CIRCLE":
-		return share.Circle(queues, i, len(members)), nil
-	}
-	return nil, fmt.Errorf("strategy %q is not supported: want AVG or AVG_BY_CIRCLE, or clientRebalance=true", a.Strategy)
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
@@ -38,8 +39,12 @@ type RetryRequest struct {
 // message to its retry topic itself.
 func (c *Retries) Retry(ctx context.Context, who *Caller, s *RetryRequest) error {
 	toRead := func(n *acl.Needs) {
-		if len(c.archivesOf(s.Group, s.Topic)) == 0 { // otherwise the right is checked when the message is found
-			c.toRead(s.Offset)(n)
+		if len(c.archivesOf(s.Group, s.Topic)) > 0 {
+			return // the right is checked when the message is found
+		}
+		if m, err := c.store.MessageAt(s.Offset); err == nil {
+			restoreTopic(m, s.Group)
+			n.Topic(sentTo(m.Topic, m.Properties), acl.Sub)
 		}
 	}
 	if err := c.admit(ctx, who, memberOf(s.Group).and(toRead)); err != nil {
@@ -76,6 +81,7 @@ func (c *Retries) retry(ctx context.Context, who *Caller, s *RetryRequest) error
 	if m == nil || err != nil {
 		return err
 	}
+	restoreTopic(m, s.Group)
 	if !mayRead(who.account, m.Topic, m.Properties) {
 		return refusal.Forbidden.Errorf("no right to read this message")
 	}
@@ -117,6 +123,20 @@ func (c *Retries) failed(ctx context.Context, s *RetryRequest) (*message.Message
 		return nil, nil // after an error, the client would store its own copy
 	}
 	return m, err
+}
+
+// restoreTopic gives a group's copy in a retry topic of POP the topic that its consumer saw. Other messages stay as they are.
+// The name alone is no proof: %RETRY%a_b_c may also belong to the groups a_b and a_b_c.
+func restoreTopic(m *message.Message, group string) {
+	topic, ok := systopic.CutPopRetry(m.Topic, group)
+	if owner, named := m.Properties.Get(propertyPopOwner); named {
+		ok = ok && strings.HasPrefix(owner, group+" ")
+	} else { // RocketMQ wrote it
+		ok = ok && m.Property(propertyFirstPop) != "" && m.Property(message.PropertyRetryTopic) == ""
+	}
+	if ok {
+		m.Topic, m.Properties = topic, m.Properties.Delete(propertyPopOwner)
+	}
 }
 
 // wasRemoved reports whether a message is known to be trimmed, or deleted with its topic.
@@ -207,6 +227,8 @@ func setOrigin(m *message.Message, id string) (err error) {
 // Properties of a retried message.
 const (
 	propertyOriginID = "ORIGIN_MESSAGE_ID"
+	propertyFirstPop = "1ST_POP_TIME"
+	propertyPopOwner = "POP_OWNER" // the group, a space and the first queue id
 	waitNot          = "false"
 )
 

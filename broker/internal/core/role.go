@@ -21,9 +21,9 @@ func (c *state) follows() bool { return c.member != nil && c.term == nil }
 // Follows reports whether the broker serves for a member that does not lead.
 func (c *Core) Follows() bool { return c.follows() }
 
-// refreshTables gives a follower the topics and groups that its member has applied.
+// refreshTables gives a follower the tables that its member has applied.
 func (c *state) refreshTables() error {
-	return errors.Join(c.topics.Follow(c.member.Table), c.groups.Follow(c.member.Table))
+	return errors.Join(c.topics.Follow(c.member.Table), c.groups.Follow(c.member.Table), c.modes.Follow(c.member.Table))
 }
 
 // closedMeanwhile returns an error if a follower's store is closed. A follower may close it and cut the files at any time, so

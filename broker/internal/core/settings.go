@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -25,6 +26,9 @@ type Settings struct {
 	NoCompaction                  bool
 	TraceTopic, NoTrace           bool
 	TraceTopicName                string
+
+	DefaultMode config.RequestMode
+	NoBalancing bool
 
 	SyncMaster, RejectTransactions bool
 	NoTimers, NoRecall             bool

@@ -19,6 +19,7 @@ import (
 func (c *Topics) prepareTables(ctx context.Context) error {
 	c.topics.Attach(c.store)
 	c.groups.Attach(c.store)
+	c.modes.Attach(c.store)
 	if c.follows() {
 		return c.refreshTables()
 	}

@@ -30,10 +30,20 @@ type storeStatus interface {
 
 // connected is the part of the clients that a View shows.
 type connected interface {
-	Consumers(group string) (clients.Consumer, []clients.Member)
 	ProducerGroups() []string
 	Producers(group string) []clients.Member
 }
+
+// Consumers returns a group's subscriptions and members. For a group without heartbeats, it returns the connections that pop.
+func (c *View) Consumers(group string) (clients.Consumer, []clients.Member) {
+	if g, members := c.clients.Consumers(group); len(members) > 0 {
+		return g, members
+	}
+	return c.poppers.Consumers(group)
+}
+
+// RequestModes returns the text of messageRequestMode.json.
+func (c *View) RequestModes() ([]byte, error) { return c.modes.Text() }
 
 // Topic describes one topic.
 func (c *View) Topic(name string) (meta.TopicSpec, error) {

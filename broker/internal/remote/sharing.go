@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
@@ -54,37 +53,4 @@ func unlock(ctx context.Context, x *call) (*remoting.Command, error) {
 	var l core.LockRequest
 	l, x.invalid = readLocks(x.req.Body)
 	return x.ok(), x.core.Members.Unlock(ctx, &x.who, &l)
-}
-
-func readAssignment(x *call) *core.AssignmentRequest {
-	var a core.AssignmentRequest
-	fields := map[string]*string{
-		"topic": &a.Topic, "consumerGroup": &a.Group, "clientId": &a.Client, "strategyName": &a.Strategy,
-		"messageModel": &a.Model, "mode": &a.Mode,
-	}
-	r := fastjson.NewReader(string(x.req.Body))
-	r.Object(func(key string) {
-		if field := fields[key]; field != nil {
-			*field = r.Text()
-		}
-	})
-	x.invalid = r.End()
-	return &a
-}
-
-func setRequestMode(ctx context.Context, x *call) (*remoting.Command, error) {
-	return x.ok(), x.core.Members.SetMode(ctx, &x.who, readAssignment(x))
-}
-
-func assign(ctx context.Context, x *call) (*remoting.Command, error) {
-	queues, err := x.core.Members.Assign(ctx, &x.who, readAssignment(x))
-	if err != nil {
-		return nil, err
-	}
-	return x.body(listIn("messageQueueAssignments", queues, func(text []byte, q meta.BrokerQueue) []byte {
-		v := fastjson.OpenObject(text)
-		v.B = appendBrokerQueue(v.Key("messageQueue"), q)
-		v.Text("mode", "PULL")
-		return v.Close()
-	}))
 }

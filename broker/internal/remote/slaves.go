@@ -81,8 +81,12 @@ func allDelayOffsets(_ context.Context, x *call, v *core.View) (*remoting.Comman
 }
 
 // allRequestModes is polled by 5.x slaves. The table is empty, because every group pulls.
-func allRequestModes(_ context.Context, x *call, _ *core.View) (*remoting.Command, error) {
-	return x.body([]byte(`{"messageRequestModeMap":{}}`))
+func allRequestModes(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
+	text, err := v.RequestModes()
+	if err != nil {
+		return nil, err
+	}
+	return x.body(text)
 }
 
 // timerCheckpoint is polled by 5.x slaves. It reports the checkpoint that the store keeps for RocketMQ, or zeros.
