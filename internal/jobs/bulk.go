@@ -70,16 +70,19 @@ func (b *bulk) copyTo(list []Delivery, topic string) {
 	properties.Grow(size)
 	bodies := bytes.Join(b.bodies, nil) // unlike make, it does not clear the memory first
 	for i := range list {
-		r, m, from := &b.records[i], &list[i].Message, properties.Len()
+		r, from := &b.records[i], properties.Len()
 		properties.Write(r.Properties)
-		setHeader(m, r, topic, list[i].queueID)
+		m := list[i].setHeader(r, topic, list[i].queueID)
 		m.Body, bodies = bodies[:len(r.Body):len(r.Body)], bodies[len(r.Body):]
 		m.Properties = message.Properties(properties.String()[from:])
 	}
 }
 
-// setHeader sets all fields of a message except its body and its properties.
-func setHeader(m *message.Message, r *commitlog.Record, topic string, queueID int32) {
+// setHeader sets all fields of a message except its body and its properties, and returns it.
+func (s *Stored) setHeader(r *commitlog.Record, topic string, queueID int32) *message.Message {
+	m := &s.Message
 	m.Topic, m.QueueID, m.Flag, m.SysFlag, m.ReconsumeTimes = topic, queueID, r.Flag, r.SysFlag, r.ReconsumeTimes
 	m.BornTimestamp, m.BornHost, m.StoreHost, m.PreparedTransactionOffset = r.BornTimestamp, r.BornHost, r.StoreHost, r.PreparedTransactionOffset
+	s.StoreTimestamp = r.StoreTimestamp
+	return m
 }

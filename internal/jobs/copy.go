@@ -36,13 +36,13 @@ func unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
 }
 
 // readUnit copies a message out of the log, as its worker sees it. It does not need mu.
-func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consumequeue.Unit, m *message.Message) error {
+func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consumequeue.Unit, to *Stored) error {
 	r, v, err := g.store.Reader().RecordOf(q, at, u)
 	if err != nil {
 		return err
 	}
 	defer v.Release()
-	setHeader(m, &r, g.topic, q.ID())
+	m := to.setHeader(&r, g.topic, q.ID())
 	err = mappedfile.Guard("commitlog", func() error {
 		m.Body, m.Properties = append([]byte(nil), r.Body...), message.Properties(r.Properties)
 		return nil
@@ -65,7 +65,7 @@ func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consum
 }
 
 // readJob reads the message of a job.
-func (g *group) readJob(j *job, m *message.Message) error {
+func (g *group) readJob(j *job, to *Stored) error {
 	if j.removed || g.isRemoved(j) {
 		return errRemoved
 	}
@@ -77,8 +77,8 @@ func (g *group) readJob(j *job, m *message.Message) error {
 	if err != nil {
 		return err
 	}
-	if err = g.readUnit(j.lane.source, q, j.offset, &u, m); err == nil {
-		j.learn(&u, m)
+	if err = g.readUnit(j.lane.source, q, j.offset, &u, to); err == nil {
+		j.learn(&u, &to.Message)
 	}
 	return err
 }
@@ -90,6 +90,9 @@ func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
 	}
 }
 
+// ErrSkipped reports a damaged message, which is logged too. The next Receive continues after it.
+var ErrSkipped = errors.New("skips the job")
+
 // reportLoss reports a message that the group passes over because it is damaged or deleted.
 func (g *group) reportLoss(l *lane, at int64, err error) {
 	if errors.Is(err, errForeign) || errors.Is(err, errRemoved) {
@@ -97,7 +100,7 @@ func (g *group) reportLoss(l *lane, at int64, err error) {
 	}
 	g.logger.Error("a job is skipped, because its message is damaged or deleted", "topic", l.topic, "group", g.name, "queue", l.id, "offset", at, "err", err)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		g.damage = fmt.Errorf("group %s skips the job at topic %s, queue %d, offset %d: %w", g.name, l.topic, l.id, at, err)
+		g.damage = fmt.Errorf("group %s %w at topic %s, queue %d, offset %d: %w", g.name, ErrSkipped, l.topic, l.id, at, err)
 		g.queue.wake()
 	}
 }
@@ -134,10 +137,10 @@ func (e *edit) addRetryCopy(j *job, m *message.Message, id int32, attempts int) 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
 // After an error the edit is as before.
 func (e *edit) move(j *job, reject bool) error {
-	var m message.Message
+	var read Stored
 	g := e.g
-	err := g.readJob(j, &m)
-	switch {
+	err := g.readJob(j, &read)
+	switch m := read.Message; {
 	case reader.IsGone(err):
 		e.finish(j)
 		e.then(func() { g.reportLoss(j.lane, j.offset, err) })
@@ -155,7 +158,7 @@ func (e *edit) move(j *job, reject bool) error {
 }
 
 func (g *group) exhausted(j *job) bool {
-	return g.queue != nil && j.attempt() >= g.queue.config.MaxAttempts
+	return g.queue != nil && int64(j.attempt()) >= g.queue.maxAttempts.Load()
 }
 
 // hasDue reports whether expire has work.

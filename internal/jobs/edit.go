@@ -23,6 +23,7 @@ type edit struct {
 	marks   []mark
 	revives []reviveRecord
 	bytes   int      // of the copies
+	issued  int64    // ms: the time of a new receipt, which its check point needs too
 	effects []func() // change the memory once the edit is stored
 }
 
@@ -103,7 +104,7 @@ func (e *edit) record(j *job, deadline int64) {
 // addPoint enters a job into the edit's last check point if it fits there, or else into a new one.
 func (e *edit) addPoint(j *job, deadline int64) *point {
 	l := j.lane
-	pop := revive.Pop{Topic: l.topic, Group: e.g.name, QueueID: l.id, StartOffset: j.offset, Time: max(j.since, l.minPop)}
+	pop := revive.Pop{Topic: l.topic, Group: e.g.name, QueueID: l.id, StartOffset: j.offset, Time: max(j.since, l.minPop, e.issued)}
 	for _, old := range j.points {
 		pop.Time = max(pop.Time, old.Time+1)
 	}

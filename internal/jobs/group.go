@@ -99,7 +99,10 @@ type job struct {
 	lane             *lane
 	offset, physical int64 // physical is -1 if the message is gone
 	since, deadline  int64 // ms
+	issued           int64 // ms: the time in its Receipt; 0 if the job was read from the log, -1 if it has none
 	points           []*point
+	former           []position // its keys in group.parked
+	renewal          *renewal   // or nil
 	attemptID        string
 	index            int    // in group.timeline, or -1
 	size             int32  // bytes of the record
@@ -147,7 +150,8 @@ type group struct {
 	queue    *Queue // nil unless the group is open
 	lanes    []*lane
 	byKey    map[laneKey]*lane
-	cursor   int // index of the lane that is read next
+	parked   map[position]*job // by the places that receipts may still name
+	cursor   int               // index of the lane that is read next
 	timeline timeline
 	spares   []*job // acknowledged jobs, to be used again
 	damage   error  // for the next Receive
@@ -241,6 +245,9 @@ func (g *group) remove(j *job) {
 	g.unschedule(j)
 	if j.finished = true; j.lane.jobs[j.offset] == j {
 		delete(j.lane.jobs, j.offset)
+	}
+	for _, at := range j.former {
+		delete(g.parked, at)
 	}
 	if g.ordered() {
 		g.queue.wake()

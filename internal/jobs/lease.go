@@ -21,16 +21,22 @@ var (
 	ErrInUse   = errors.New("the work queue is already open")
 )
 
+// Stored is a message as it was read from the log.
+type Stored struct {
+	Message        message.Message
+	StoreTimestamp int64 // ms
+}
+
 // Delivery is one attempt at a job.
 type Delivery struct {
 	Lease
-	Message message.Message
+	Stored
 	Attempt int
 
-	source source
-	since  int64
-	unread *consumequeue.Queue // set if the round reads the message after it has released the lock
-	unit   consumequeue.Unit
+	source          source
+	since, deadline int64
+	unread          *consumequeue.Queue // set if the round reads the message after it has released the lock
+	unit            consumequeue.Unit
 }
 
 // Lease is the right to settle a job.
@@ -68,7 +74,7 @@ func (l Lease) check(now int64) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", g.topic, g.name, l.queueID, l.offset, ErrExpired, why)
+	return g.expired(l.queueID, l.offset, why)
 }
 
 // admit waits until the jobs of some leases can be edited, and checks the leases at the time of the caller's request. The caller
@@ -106,10 +112,10 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	return f(l.group, l.job)
 }
 
-// Ack finishes the job. It writes only if the log knows the job.
+// Ack finishes the job. It writes only if the log knows the job, or the job overtakes another of its run.
 func (l Lease) Ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
-		if !j.marked && len(j.points) == 0 {
+		if !j.marked && len(j.points) == 0 && !g.overtakes(j) {
 			if g.remove(j); len(g.spares) < maxSpares {
 				g.spares = append(g.spares, j)
 			}
@@ -127,7 +133,7 @@ func (l Lease) Retry(ctx context.Context, after time.Duration) error {
 		e := g.newEdit()
 		if moves := g.exhausted(j) || after == 0 && !g.staysInPlace(j); !moves || e.move(j, false) != nil {
 			e.record(j, g.store.Now()+millis(after))
-			e.then(func() { j.lease, j.attemptID = j.lease+1, "" })
+			e.then(func() { j.lease, j.issued, j.attemptID, j.renewal = j.lease+1, -1, "", nil })
 			e.then(l.queue.wake)
 		}
 		return e.commit(ctx)

@@ -23,18 +23,23 @@ type Config struct {
 	Ordered     bool
 	// Cluster and Broker go into check points. Default: the names in the store.
 	Cluster, Broker string
+	// LongNames accepts a group whose retry topic would be too long for the dialect. Its jobs come again in place.
+	LongNames bool
 }
 
 // Queue is an open group. It outlives books.
 type Queue struct {
-	service *Service
-	key     groupKey
-	config  Config
-	names   names
-	open    context.Context // ends when the queue closes
-	close   context.CancelCauseFunc
-	group   atomic.Pointer[group]
-	woken   chan struct{} // capacity 1; each woken receiver wakes the next
+	service  *Service
+	key      groupKey
+	config   Config
+	names    names
+	open     context.Context // ends when the queue closes
+	close    context.CancelCauseFunc
+	group    atomic.Pointer[group]
+	woken    chan struct{}                 // capacity 1; each woken receiver wakes the next
+	wokenAll atomic.Pointer[chan struct{}] // closed for the picky receivers; nil without them
+
+	maxAttempts atomic.Int64
 
 	resets    sync.Map // laneKey to the offset that was set from outside
 	hasResets atomic.Bool
@@ -43,9 +48,10 @@ type Queue struct {
 // Open opens a group.
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: groupKey{topic, name}, config: c, woken: make(chan struct{}, 1)}
+	q.SetMaxAttempts(c.MaxAttempts)
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
-		if err := cmp.Or(s.store.Refusal(), s.checkNames(q), s.checkTakeover(q), s.checkInLog(q.key)); err != nil {
+		if err := cmp.Or(s.store.Refusal(), s.Check(topic, name, c), s.checkInLog(q.key)); err != nil {
 			return err
 		}
 		if s.queueOf(q.key) != nil {
@@ -69,6 +75,34 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	return q, nil
 }
 
+// Check returns why a group can never be opened as the store is set up, or nil.
+func (s *Service) Check(topic, name string, c Config) error {
+	return cmp.Or(s.checkNames(groupKey{topic, name}, c), s.checkTakeover(c))
+}
+
+// SetMaxAttempts replaces Config.MaxAttempts.
+func (q *Queue) SetMaxAttempts(n int) { q.maxAttempts.Store(int64(n)) }
+
+// Load returns the number of the group's jobs, and of the messages and retries that a request has yet to look at.
+func (q *Queue) Load(r *Request) (jobs int, unread int64) {
+	g := q.group.Load()
+	if g == nil {
+		return 0, 0
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, l := range g.lanes {
+		if jobs += len(l.jobs); l.watched && r.reads(l) {
+			first, end := g.store.Reader().QueueBounds(l.topic, l.id)
+			unread += max(0, end-max(first, l.next))
+		}
+	}
+	return jobs, unread
+}
+
+// RetryTopic returns the topic to which a group's retries go.
+func RetryTopic(topic, group string) string { return groupKey{topic, group}.topicOf(fromRetry) }
+
 // checkInLog refuses a group that would skip messages, because jobs are read from the commit log.
 func (s *Service) checkInLog(k groupKey) error {
 	if s.CheckInLog == nil {
@@ -88,15 +122,15 @@ func (s *Service) queueOf(k groupKey) *Queue {
 	return q
 }
 
-func (s *Service) checkNames(q *Queue) error {
-	k, encoder := q.key, s.store.Encoder()
+func (s *Service) checkNames(k groupKey, c Config) error {
+	encoder := s.store.Encoder()
 	_, from := keyOf(k.topic, k.name)
 	switch err := s.store.Progress().CheckGroup(k.name); {
 	case err != nil:
 		return err
-	case !message.ValidTopic(k.topic) || !message.ValidTopic(k.name) || !message.ValidTopic(systopic.RevivePrefix+q.config.Cluster):
+	case !message.ValidTopic(k.topic) || !message.ValidTopic(k.name) || !message.ValidTopic(systopic.RevivePrefix+c.Cluster):
 		return errors.New("invalid topic, group or cluster: " + naming.Want)
-	case strings.ContainsFunc(q.config.Broker, unicode.IsControl) || len(q.config.Broker) > 255:
+	case strings.ContainsFunc(c.Broker, unicode.IsControl) || len(c.Broker) > 255:
 		return errors.New("invalid broker name: want at most 255 bytes without control characters")
 	case systopic.ReadByStore(k.topic) || strings.HasPrefix(k.topic, systopic.SystemPrefix):
 		return errors.New("the topic is reserved for the store")
@@ -105,16 +139,21 @@ func (s *Service) checkNames(q *Queue) error {
 	case from != fromTopic || k.topic == k.deadLetters():
 		return errors.New("a group cannot work on its own retry topic or dead letters; use another group")
 	}
-	for i, topic := range []string{k.topicOf(fromRetry), k.deadLetters(), systopic.RevivePrefix + q.config.Cluster} {
+	for i, topic := range []string{k.topicOf(fromRetry), k.deadLetters(), systopic.RevivePrefix + c.Cluster} {
 		limit, hint := encoder.Dialect.MaxTopicLength, ""
 		if i == 0 {
 			limit, hint = encoder.Dialect.MaxRetryTopicLength, `; in a store of Options.Dialect "5.3", every valid topic and group fit`
 		}
-		if len(topic) > limit {
+		if len(topic) > limit && (i > 0 || !c.LongNames) {
 			return fmt.Errorf("it needs the topic %s of %d bytes, but the limit is %d; use shorter names%s", topic, len(topic), limit, hint)
 		}
 	}
 	return nil
+}
+
+// hasRetryTopic reports whether the dialect can store a group's retry copies.
+func (s *Service) hasRetryTopic(k groupKey) bool {
+	return len(k.topicOf(fromRetry)) <= s.store.Encoder().Dialect.MaxRetryTopicLength
 }
 
 // attach gives a queue its group, as the log has it now. The caller holds the turn.
@@ -220,9 +259,25 @@ func (q *Queue) watch(term context.Context, topic string, id int32) {
 
 // wake lets a receiver look for jobs. The queue may be nil.
 func (q *Queue) wake() {
-	if q != nil {
-		signal(q.woken)
+	if q == nil {
+		return
 	}
+	if signal(q.woken); q.wokenAll.Load() != nil {
+		if all := q.wokenAll.Swap(nil); all != nil {
+			close(*all)
+		}
+	}
+}
+
+// alarm returns the channel that wakes a request if its next round finds nothing.
+func (q *Queue) alarm(r *Request) <-chan struct{} {
+	for r.Picky && !r.NoWait {
+		if all := q.wokenAll.Load(); all != nil {
+			return *all
+		}
+		q.wokenAll.CompareAndSwap(nil, new(make(chan struct{})))
+	}
+	return q.woken
 }
 
 func signal(c chan<- struct{}) {
@@ -232,9 +287,9 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-func (q *Queue) sleep(ctx context.Context, g *group) {
+func (q *Queue) sleep(ctx context.Context, g *group, woken <-chan struct{}) {
 	select {
-	case <-q.woken:
+	case <-woken:
 	case <-ctx.Done():
 	case <-q.open.Done():
 	case <-g.term.Done():

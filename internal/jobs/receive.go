@@ -22,6 +22,23 @@ type Request struct {
 	Match func(*message.Message) bool
 	// AttemptID makes a request of an ordered group repeatable: the same id gets the same jobs while they are in flight.
 	AttemptID string
+	// Runs lets an ordered group hand out several jobs of a queue together. The queue then waits for all of them.
+	Runs bool
+	// The request reads the topic's queues with ids from FirstQueue up to, but without, EndQueue. EndQueue 0 means all.
+	// Retries go to any request.
+	FirstQueue, EndQueue int32
+	// MaxBytes ends the search after the record that reaches it. Default: 64 MiB.
+	MaxBytes int
+	// NoWait returns no jobs if there are none now.
+	NoWait bool
+	// Holder, if set, has the invisible time renewed until it ends, for up to three hours.
+	Holder context.Context
+	// Picky must be set if other waiting requests may read other queues. Every change then wakes this one.
+	Picky bool
+}
+
+func (r *Request) reads(l *lane) bool {
+	return l.source != fromTopic || r.EndQueue == 0 || r.FirstQueue <= l.id && l.id < r.EndQueue
 }
 
 const (
@@ -29,7 +46,7 @@ const (
 	window = 512
 	// maxSkips limits the messages that one round passes over, because it holds the group's lock.
 	maxSkips = 4096
-	// maxRoundBytes ends a round after the record that reaches it.
+	// maxRoundBytes is the default of Request.MaxBytes.
 	maxRoundBytes = 64 << 20
 )
 
@@ -40,17 +57,20 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		if err != nil {
 			return nil, err
 		}
-		if req.Max > 1 {
+		if req.Max > 1 || req.NoWait {
 			_ = g.store.WaitReadable(ctx) // what is in the queues stays readable
 		}
-		r := round{group: g, Request: *req, got: room[:0]}
+		r, woken := round{group: g, Request: *req, got: room[:0]}, q.alarm(req)
 		g.lockSoon()
 		err = r.run(ctx, q)
 		g.reading.RLock()
 		g.mu.Unlock()
 		failed := r.readMessages()
 		g.reading.RUnlock()
-		if r.takeBack(failed); len(r.got) > 0 {
+		for _, l := range failed {
+			l.Undo() // the next round reads the message again, and reports the failure
+		}
+		if len(r.got) > 0 {
 			q.wake() // there may be more
 			return r.got, nil
 		}
@@ -58,8 +78,12 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 			q.wake()
 			return nil, err
 		}
-		if !r.again {
-			q.sleep(ctx, g)
+		switch {
+		case r.again:
+		case !req.NoWait:
+			q.sleep(ctx, g, woken)
+		case len(failed) == 0:
+			return nil, nil
 		}
 	}
 }
@@ -70,7 +94,8 @@ type round struct {
 	Request
 	now          int64
 	got          []Delivery
-	counted      []*job // their attempts must be stored first
+	counted      []*job   // their attempts must be stored first
+	renewal      *renewal // of the Holder
 	bytes, skips int
 	again        bool  // the next round may find something without a wait
 	failure      error // of a lane that cannot be read now
@@ -115,7 +140,7 @@ func (r *round) readMessages() (failed []Lease) {
 	for i := 0; i < len(r.got); {
 		if n := r.readBulk(r.got[i:]); n > 0 {
 			i += n
-		} else if d := &r.got[i]; d.unread == nil || r.readUnit(d.source, d.unread, d.offset, &d.unit, &d.Message) == nil {
+		} else if d := &r.got[i]; d.unread == nil || r.readUnit(d.source, d.unread, d.offset, &d.unit, &d.Stored) == nil {
 			i++
 		} else {
 			failed = append(failed, d.Lease)
@@ -123,19 +148,6 @@ func (r *round) readMessages() (failed []Lease) {
 		}
 	}
 	return failed
-}
-
-// takeBack undoes attempts that have not begun. The next round reads their messages again, and reports the failure.
-func (r *round) takeBack(leases []Lease) {
-	for _, l := range leases {
-		r.mu.Lock()
-		if j := l.job; j.lease == l.number && !j.busy { // else it comes again at its time
-			j.tries--
-			r.release(j)
-			j.deadline = r.now // or recording it would hide it
-		}
-		r.mu.Unlock()
-	}
 }
 
 // next returns the empty place after the round's deliveries. It counts once deliver is called.
@@ -146,16 +158,7 @@ func (r *round) next() *Delivery {
 }
 
 func (r *round) full() bool {
-	return len(r.got) >= r.Max || r.bytes >= maxRoundBytes || r.skips >= maxSkips || r.damage != nil
-}
-
-// repeat hands out the jobs of the request's attempt id again.
-func (r *round) repeat() {
-	for _, j := range r.selectJobs(func(j *job) bool { return j.attemptID == r.AttemptID && j.index >= 0 }) {
-		if d := r.next(); r.readJob(j, &d.Message) == nil {
-			r.deliver(j, d)
-		}
-	}
+	return len(r.got) >= r.Max || r.bytes >= cmp.Or(r.MaxBytes, maxRoundBytes) || r.skips >= maxSkips || r.damage != nil
 }
 
 // collect reads the lanes in turn. An ordered group first finishes its retry copies, which are older than the rest.
@@ -166,7 +169,7 @@ func (r *round) collect() {
 		if r.cursor++; r.cursor == len(r.lanes) {
 			r.cursor = 0
 		}
-		if retriesFirst && l.source == fromTopic {
+		if retriesFirst && l.source == fromTopic || !r.reads(l) || r.Runs && r.ordered() && !l.beginRun() {
 			continue
 		}
 		if r.takeReady(l); l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
@@ -176,21 +179,14 @@ func (r *round) collect() {
 	r.again = r.again || retriesFirst && !r.hasRetries()
 }
 
-func (g *group) hasRetries() bool {
-	return slices.ContainsFunc(g.lanes, func(l *lane) bool {
-		if l.source == fromTopic || !l.watched {
-			return false
-		}
-		_, end := g.store.Reader().QueueBounds(l.topic, l.id)
-		return l.next < end || len(l.jobs) > 0
-	})
-}
-
 // takeReady hands out the jobs that come again in place.
 func (r *round) takeReady(l *lane) {
 	for i := 0; i < len(l.ready) && !r.full(); {
 		j := l.ready[i]
 		if !j.finished && j.index < 0 && j.lane == l && !r.takeAgain(j) {
+			if r.Runs && r.staysInPlace(j) {
+				return
+			}
 			i++
 		} else if i == 0 {
 			l.ready = l.ready[1:]
@@ -210,7 +206,7 @@ func (r *round) takeAgain(j *job) bool {
 		return false
 	}
 	d := r.next()
-	switch err := r.readJob(j, &d.Message); {
+	switch err := r.readJob(j, &d.Stored); {
 	case reader.IsGone(err) && len(j.points) > 0:
 		r.schedule(j, r.now+retryPause) // its check point needs an acknowledgement
 	case reader.IsGone(err):
@@ -223,18 +219,6 @@ func (r *round) takeAgain(j *job) bool {
 		r.handOut(j, d, true)
 	}
 	return true
-}
-
-// blocked reports whether an ordered lane waits for a job.
-func (r *round) blocked(l *lane) bool {
-	if r.ordered() {
-		for at, j := range l.jobs {
-			if at < l.next && len(j.points) == 0 {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // takeNew hands out the messages from l.next on.
@@ -285,9 +269,9 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 	d := r.next()
 	d.unit = u
 	count := r.unclean && (!fresh || l.next < l.suspect && u.PhysicalOffset < r.started.Load())
-	if fresh && r.Match == nil && !count && u.Valid() {
+	if fresh && r.Match == nil && !count && !r.Runs && u.Valid() {
 		d.unread = q
-	} else if err := r.readUnit(l.source, q, l.next, &d.unit, &d.Message); err != nil {
+	} else if err := r.readUnit(l.source, q, l.next, &d.unit, &d.Stored); err != nil {
 		return err
 	}
 	if fresh && r.Match != nil && !r.Match(&d.Message) {
@@ -302,7 +286,7 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 
 // handOut starts the next attempt of a job, or makes an exhausted job due.
 func (r *round) handOut(j *job, d *Delivery, count bool) {
-	if j.since = r.now; r.exhausted(j) && !j.unfit {
+	if j.since, j.issued, j.renewal = r.now, r.now, nil; r.exhausted(j) && !j.unfit {
 		r.schedule(j, r.now)
 		r.skips, r.again = r.skips+1, true
 		return
@@ -321,7 +305,12 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 
 func (r *round) deliver(j *job, d *Delivery) {
 	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.lane.id}
-	d.source, d.since = j.lane.source, j.since
+	d.source, d.since, d.deadline = j.lane.source, j.since, j.deadline
+	d.unit.PhysicalOffset, d.unit.Size = j.physical, j.size
+	if r.Holder != nil && r.renewal == nil {
+		r.renewal = &renewal{r.Holder, millis(r.Invisible)}
+	}
+	j.renewal = r.renewal
 	r.got, r.bytes = r.got[:len(r.got)+1], r.bytes+int(j.size)
 }
 

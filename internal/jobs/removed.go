@@ -46,7 +46,7 @@ func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(top
 			if name := k.topicOf(fromRetryV2); s.store.Reader().Queue(name, 0) != nil {
 				topics = append(topics, name)
 			}
-			if !s.sharesRetries(k, all) {
+			if stored := s.store.Reader().Queue(k.topicOf(fromRetry), 0) != nil; (stored || s.hasRetryTopic(k)) && !s.sharesRetries(k, all) {
 				topics = append(topics, k.topicOf(fromRetry))
 			}
 		}

@@ -225,8 +225,8 @@ func (g *group) roll(ctx context.Context, before int64) error {
 func (g *group) park(ctx context.Context, jobs []*job) error {
 	copies := map[*job]*job{}
 	err := g.editEach(ctx, jobs, func(e *edit, j *job) {
-		var m message.Message
-		if n := len(e.jobs); g.readJob(j, &m) == nil && e.addRetryCopy(j, &m, parkingQueue, max(0, j.attempt()-1)) == nil {
+		var read Stored
+		if n := len(e.jobs); g.readJob(j, &read) == nil && e.addRetryCopy(j, &read.Message, parkingQueue, max(0, j.attempt()-1)) == nil {
 			e.claim(j, func() {
 				results, _ := e.draft.Stored()
 				c := *j
@@ -244,6 +244,8 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 			e.leave(j)
 			e.claim(j, func() {
 				delete(j.lane.jobs, j.offset)
+				c.former = append(c.former, position{j.lane.laneKey, j.offset})
+				g.parked[c.former[len(c.former)-1]] = j
 				c.index = j.index
 				*j, c.lane.jobs[c.offset] = *c, j
 			})

@@ -113,7 +113,7 @@ func (s *Service) scan(ctx context.Context, evenStalled bool) (*scan, error) {
 func (c *scan) group(k groupKey) *group {
 	g := c.groups[k]
 	if g == nil {
-		g = &group{groupKey: k, Service: c.Service, byKey: map[laneKey]*lane{}, announcedAt: -1}
+		g = &group{groupKey: k, Service: c.Service, byKey: map[laneKey]*lane{}, parked: map[position]*job{}, announcedAt: -1}
 		g.lane(laneKey{source: fromRetry})
 		g.lane(laneKey{source: fromRetryV2})
 		c.groups[k] = g

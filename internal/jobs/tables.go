@@ -22,12 +22,12 @@ import (
 type names struct{ reviveTopic, broker string }
 
 // checkTakeover refuses a group whose state cannot be read.
-func (s *Service) checkTakeover(q *Queue) (err error) {
+func (s *Service) checkTakeover(c Config) (err error) {
 	if files, _ := s.FS.ReadDir("kvStore"); len(files) > 0 {
 		return errors.New("RocketMQ keeps this store's POP state in kvStore (RocksDB, popConsumerKVServiceEnable), which is not supported: " +
 			"let RocketMQ's consumers finish the popped messages, then remove that folder")
 	}
-	if q.config.Ordered {
+	if c.Ordered {
 		_, err = s.loadOrders()
 	}
 	return err
@@ -75,13 +75,16 @@ func (s *Service) warnOfClash(k groupKey) {
 // The caller holds the turn.
 func (s *Service) register(g *group) error {
 	rd := s.store.Reader()
-	needed := map[string]int32{g.topicOf(fromRetry): 1}
+	needed := map[string]int32{}
+	if s.hasRetryTopic(g.groupKey) {
+		needed[g.topicOf(fromRetry)] = 1
+	}
 	for _, topic := range []string{g.topic, g.deadLetters()} {
 		for q := range rd.Queues(topic) {
 			needed[topic] = max(q.ID(), q.ID()+1)
 		}
 	}
-	if maps.Equal(needed, g.listed) {
+	if g.listed != nil && maps.Equal(needed, g.listed) {
 		return nil
 	}
 	s.Tables.Lock()

@@ -54,7 +54,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 			u.complain(g.poll(ctx))
 		}
 		if g.queue != nil && tick {
-			u.complain(g.exclusively(ctx, func() error { return g.flush(ctx, false) }))
+			u.complain(g.exclusively(ctx, func() error { return cmp.Or(g.flush(ctx, false), g.renew(ctx)) }))
 			if !u.SharedTables {
 				u.complain(u.register(g))
 			}

@@ -1,0 +1,118 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Receipt names an attempt for a worker in another process, in the terms of RocketMQ's receipt handle. Unlike a [Lease], it
+// outlasts its queue, its process and its leader, if the job was recorded.
+type Receipt struct {
+	Source          int8 // 0: the topic, 1 and 2: the two forms of the retry topic
+	Ordered         bool
+	QueueID         int32
+	Offset          int64
+	Time, Invisible int64 // ms; they add up to the deadline, unless the job is renewed
+}
+
+// Reasons why a receipt has no job. Both come with [ErrExpired].
+var (
+	ErrSettled   = errors.New("it was settled before")
+	ErrNoMessage = errors.New("the queue has no such offset")
+)
+
+// Handle returns the attempt's receipt.
+func (d *Delivery) Handle() Receipt {
+	return Receipt{int8(d.source), d.queue.config.Ordered, d.queueID, d.offset, d.since, d.deadline - d.since}
+}
+
+// PhysicalOffset returns the place of the message, or of its retry copy, in the log.
+func (d *Delivery) PhysicalOffset() int64 { return d.unit.PhysicalOffset }
+
+// Size returns the bytes of that record.
+func (d *Delivery) Size() int32 { return d.unit.Size }
+
+// position is the place of a message in a group's lanes.
+type position struct {
+	laneKey
+	offset int64
+}
+
+// Find returns the lease that a receipt stands for.
+func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
+	g, err := q.current(ctx)
+	if err != nil {
+		return Lease{}, err
+	}
+	g.lockSoon()
+	defer g.mu.Unlock()
+	at := position{laneKey{source(r.Source), r.QueueID}, r.Offset}
+	l, j := g.byKey[at.laneKey], g.parked[at]
+	if l != nil && l.jobs[r.Offset] != nil {
+		j = l.jobs[r.Offset]
+	}
+	if j != nil && j.index >= 0 && g.answersTo(j, r.Time) {
+		return Lease{q, g, j, r.Offset, j.lease, r.QueueID}, nil
+	}
+	switch first, end := g.store.Reader().QueueBounds(g.topicOf(at.source), r.QueueID); {
+	case l == nil || r.Offset < first || r.Offset >= end:
+		err = ErrNoMessage
+	case j == nil && (r.Offset < l.next || l.done[r.Offset]) && g.store.Now()-r.Time < r.Invisible:
+		err = ErrSettled
+	default:
+		err = errors.New("its invisible time is over, or a newer receipt has replaced it")
+	}
+	return Lease{}, g.expired(r.QueueID, r.Offset, err)
+}
+
+func (g *group) expired(queueID int32, offset int64, why error) error {
+	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", g.topic, g.name, queueID, offset, ErrExpired, why)
+}
+
+// maxDrift is how far a check point's time may be after its receipt's, in ms. Each renewal adds one.
+const maxDrift = 500
+
+// answersTo reports whether a receipt of some time is the job's present one.
+func (g *group) answersTo(j *job, time int64) bool {
+	if j.issued != 0 {
+		return time == j.issued
+	}
+	if len(j.points) == 0 || time >= j.since || time < j.since-maxDrift {
+		return time == j.since
+	}
+	var read Stored // after a cut of the log, an old receipt names a newer message
+	return g.readJob(j, &read) == nil && read.StoreTimestamp <= time
+}
+
+// Change makes the job come again d from now, unless it is settled with the new receipt. It ends the lease and the renewal.
+// As in RocketMQ, an ordered job keeps the time of its receipt, so its old receipt stays valid.
+func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err error) {
+	err = l.settle(ctx, func(g *group, j *job) error {
+		now, e := g.store.Now(), g.newEdit()
+		r = Receipt{int8(j.lane.source), g.ordered(), j.lane.id, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
+		if g.staysInPlace(j) {
+			r.Time, r.Invisible = j.since, now+millis(d)-j.since
+		}
+		e.issued = r.Time
+		e.record(j, now+millis(d))
+		e.then(func() { j.lease, j.issued, j.attemptID, j.renewal = j.lease+1, r.Time, "", nil })
+		e.then(l.queue.wake)
+		return e.commit(ctx)
+	})
+	return r, err
+}
+
+// Undo takes back an attempt that has not reached its worker. The job comes again at once.
+func (l Lease) Undo() {
+	g, j := l.group, l.job
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.admit(g.term, 0, l) == nil { // else it is settled, or comes again at its time
+		j.tries--
+		g.release(j)
+		j.deadline = j.since // or recording it would hide it
+		j.issued, j.attemptID, j.renewal = -1, "", nil
+	}
+}
