@@ -12,11 +12,13 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/locks"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/compactor"
+	"github.com/rocketstore/rocketstore/internal/jobs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -29,6 +31,7 @@ type Core struct {
 	Sends        *Sends
 	Transactions *Transactions
 	Reads        *Reads
+	Pops         *Pops
 	Retries      *Retries
 	Offsets      *Offsets
 	Members      *Members
@@ -65,6 +68,7 @@ type state struct {
 
 	// Set by Open.
 	store   *rocketstore.Store
+	popping *pop.Table
 	dialect *dialect.Dialect
 	member  *replicated.Member
 	term    *replicated.Term
@@ -84,6 +88,7 @@ func New(ctx context.Context, o *Config) *Core {
 		state:        s,
 		Sends:        &Sends{state: s, admission: o.Admission, stop: ctx.Done(), clock: o.Now},
 		Reads:        &Reads{s, o.Pulled},
+		Pops:         &Pops{s, o.Pulled},
 		Members:      &Members{s, clients.NewNotices(s.clients, s.log)},
 		Transactions: &Transactions{s}, Retries: &Retries{s}, Offsets: &Offsets{s}, Topics: &Topics{s}, Groups: &Groups{s}, Admin: &Admin{state: s},
 	}
@@ -113,6 +118,7 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 	if err := c.Topics.prepareTables(ctx); err != nil {
 		return err
 	}
+	c.popping = pop.NewTable(jobs.Of(c.store), c.settings().Cluster, c.settings().Name, c.log)
 	c.locks.Restore(time.Now())
 	c.Sends.stamp = newStamp(c.settings(), c.dialect, c.Address().Addr)
 	if !c.follows() {
@@ -133,6 +139,7 @@ func (c *Core) Close() error {
 		return nil
 	}
 	c.disown()
+	c.popping.Close()
 	if c.term != nil {
 		return c.locks.Save(c.store)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
@@ -42,6 +43,7 @@ func (c *Groups) Delete(ctx context.Context, who *Caller, name string, offsets b
 	if _, err := c.groups.Remove(name); err != nil {
 		return err
 	}
+	c.popping.Drop(func(k pop.Key) bool { return k.Group == name })
 	c.traffic.Forget(func(k rates.Key) bool { return k.Group == name })
 	if offsets {
 		c.store.ForgetConsumerOffsets(func(_, group string) bool { return group == name })

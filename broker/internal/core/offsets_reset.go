@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/progress"
@@ -57,7 +58,7 @@ func (c *Offsets) Reset(ctx context.Context, who *Caller, r *ResetRequest) (list
 // resetTopic resets all queues to a time.
 func (c *Offsets) resetTopic(ctx context.Context, who *Caller, r *ResetRequest, queues int32) ([]Position, error) {
 	_, known := c.groups.Get(r.Group)
-	stores := known && r.Store
+	stores := known && (r.Store || c.popping.Has(pop.Key{Topic: r.Topic, Group: r.Group})) // POP consumers keep no offsets
 	list := make([]Position, queues)
 	for id := range queues {
 		q := naming.Queue{Topic: r.Topic, ID: id}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
@@ -69,6 +70,8 @@ func (c *Topics) Delete(ctx context.Context, who *Caller, name string) (warning 
 	lock := c.uses.of(name)
 	lock.Lock()
 	defer lock.Unlock()
+	c.popping.Drop(func(k pop.Key) bool { return k.Topic == name })
+	groups := c.store.ConsumerGroups(name)
 	was := !c.topics.Lacks(name)  // the store removes the entry of a compacted topic
 	if message.ValidTopic(name) { // an edited table may list any name
 		err = c.store.DeleteTopic(context.WithoutCancel(ctx), name)
@@ -78,6 +81,9 @@ func (c *Topics) Delete(ctx context.Context, who *Caller, name string) (warning 
 		c.log.Warn(kept, "topic", name, "err", err)
 		warning = kept + ": " + err.Error()
 	} else if err != nil {
+		return "", err
+	}
+	if err := c.unlistRetries(name, groups); err != nil {
 		return "", err
 	}
 	if _, err := c.topics.Remove(name); err != nil {

@@ -13,6 +13,7 @@ import (
 // Group holds the consumer group settings that operations use.
 type Group struct {
 	Enabled, Broadcast, Notify bool
+	Ordered                    bool // for gRPC consumers
 	RetryQueues, RetryMax      int32
 }
 
@@ -68,7 +69,7 @@ func (g *Groups) Get(name string) (Group, bool) {
 
 func groupOf(c *config.Group) Group {
 	return Group{
-		Enabled: c.ConsumeEnable, Broadcast: c.ConsumeBroadcastEnable, Notify: c.NotifyConsumerIDsChanged,
+		Enabled: c.ConsumeEnable, Broadcast: c.ConsumeBroadcastEnable, Notify: c.NotifyConsumerIDsChanged, Ordered: c.ConsumeMessageOrderly,
 		RetryQueues: c.RetryQueues, RetryMax: c.RetryMaxTimes,
 	}
 }

@@ -20,6 +20,8 @@ const (
 	IllegalOperation              // a recall or the end of a transaction is wrong or too late
 	Unidentified                  // a retry names no single message
 	NoTopic                       // the topic does not exist
+	NoMessage                     // a receipt names an offset outside its queue
+	Expired                       // a receipt comes too late, or was replaced
 	NoGroup                       // the consumer group does not exist
 	NoSubscription                // no connected member of the group subscribes to the topic
 	StaleSubscription             // the broker knows only an older subscription

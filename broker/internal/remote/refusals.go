@@ -20,6 +20,8 @@ var responseCodes = [refusal.Kinds]int32{
 	refusal.IllegalOperation:  remoting.IllegalOperation,
 	refusal.Unidentified:      remoting.SystemError,
 	refusal.NoTopic:           remoting.TopicNotExist,
+	refusal.NoMessage:         remoting.SystemError,
+	refusal.Expired:           remoting.SystemError,
 	refusal.NoGroup:           remoting.SubscriptionGroupNotExist,
 	refusal.NoSubscription:    remoting.SubscriptionNotExist,
 	refusal.StaleSubscription: remoting.SubscriptionNotLatest,

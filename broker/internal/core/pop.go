@@ -1,0 +1,230 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/broker/internal/waiting"
+	"github.com/rocketstore/rocketstore/internal/filter"
+	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Pops are the operations of POP consumers, who take messages for a time and acknowledge each one.
+type Pops struct {
+	*state
+	pulled func(group, topic string, queueID int32, messages int) // may be nil
+}
+
+// Popped is a message that is handed out. A retry has the topic and the queue id of its original.
+type Popped = jobs.Delivery
+
+// Limits of a pop.
+const (
+	MaxPop       = 32 // messages
+	maxInvisible = 3653 * 24 * time.Hour
+	maxAttemptID = 255 // bytes
+)
+
+// PopRequest asks for messages of a topic.
+type PopRequest struct {
+	Group, Topic    string
+	QueueID         int32 // negative: all queues
+	Count           int
+	MaxBytes        int // the last message may exceed it
+	Invisible, Wait time.Duration
+	Expression      string
+	SQL             bool
+	FromStart       bool // a new group begins with the oldest message
+	Ordered         bool
+	AttemptID       string // an ordered pop that repeats it gets the same messages
+
+	// ByGroup takes the order and the limit of attempts from the group's settings. Otherwise attempts have no limit.
+	ByGroup bool
+	// Holder, if set, has the invisible time renewed until it ends.
+	Holder context.Context
+}
+
+// Pop is a pop that has passed its checks. One goroutine at a time may use it.
+type Pop struct {
+	pops        *Pops
+	key         pop.Key
+	request     jobs.Request
+	wait        time.Duration
+	maxAttempts int
+	fromStart   bool
+}
+
+// Pop checks a pop. The front then takes the messages, when it has room for the answer.
+func (c *Pops) Pop(ctx context.Context, who *Caller, r *PopRequest) (*Pop, error) {
+	if err := c.admit(ctx, who, readerOf(r.Topic).in(r.Group)); err != nil {
+		return nil, err
+	}
+	switch {
+	case r.Count < 1 || r.Count > MaxPop:
+		return nil, refusal.BadName.Errorf("the pop asks for %d messages: want 1 to %d", r.Count, MaxPop)
+	case len(r.AttemptID) > maxAttemptID:
+		return nil, refusal.Invalid.Errorf("the attempt id has %d bytes: want at most %d", len(r.AttemptID), maxAttemptID)
+	}
+	reads, asPull := Reads{state: c.state}, PullRequest{Group: r.Group, Topic: r.Topic, QueueID: max(0, r.QueueID)}
+	if err := cmp.Or(checkInvisible(r.Invisible), reads.checkQueue(&asPull)); err != nil {
+		return nil, err
+	}
+	g, err := reads.groupForPull(&asPull)
+	if err != nil {
+		return nil, err
+	}
+	t, _ := c.topics.Get(r.Topic)
+	p := &Pop{
+		pops: c, key: pop.Key{Topic: strings.Clone(r.Topic), Group: strings.Clone(r.Group)},
+		wait: min(r.Wait, MaxWait), maxAttempts: math.MaxInt, fromStart: r.FromStart,
+		request: jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder, Runs: r.Ordered, EndQueue: t.ReadQueues},
+	}
+	if r.ByGroup {
+		if p.request.Runs = g.Ordered; g.RetryMax >= 0 {
+			p.maxAttempts = int(g.RetryMax) + 1
+		}
+	}
+	if r.QueueID >= 0 {
+		p.request.FirstQueue, p.request.EndQueue, p.request.Picky = r.QueueID, r.QueueID+1, true
+	}
+	if p.request.Runs { // an abandoned pop with the same attempt id may still wait
+		p.request.AttemptID, p.request.Picky = strings.Clone(r.AttemptID), true
+	}
+	if err := p.setFilter(r); err != nil {
+		return nil, err
+	}
+	if who.account != nil && holdsForwarded(r.Topic) {
+		p.limitTo(who.account)
+	}
+	return p, nil
+}
+
+func checkInvisible(d time.Duration) error {
+	if d < 0 || d > maxInvisible {
+		return refusal.Invalid.Errorf("the invisible time is %v: want 0 to ten years", d)
+	}
+	return nil
+}
+
+func (p *Pop) setFilter(r *PopRequest) error {
+	if r.SQL && r.Expression != "" {
+		s, err := p.pops.selector(r.Expression)
+		p.request.Match = func(m *message.Message) bool { return s.Matches(m.Properties) }
+		return err
+	}
+	if filter.All(r.Expression) {
+		return nil
+	}
+	if strings.ReplaceAll(r.Expression, "||", "") == "" {
+		return refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", r.Expression)
+	}
+	if tags := slices.Collect(filter.Tags(strings.Clone(r.Expression))); len(tags) > 0 {
+		p.request.Code = filter.Parse(r.Expression).Matches
+		p.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
+	}
+	return nil
+}
+
+// limitTo makes the group pass over the forwarded messages that an account may not read, as a pull does.
+func (p *Pop) limitTo(a *acl.Account) {
+	match := p.request.Match
+	warn := sync.OnceFunc(func() {
+		p.pops.log.Warn("a group skips messages, because its account has no right to their original topic", "group", p.key.Group, "topic", p.key.Topic)
+	})
+	p.request.Match = func(m *message.Message) bool {
+		if !mayRead(a, m.Topic, m.Properties) {
+			warn()
+			return false
+		}
+		return match == nil || match(m)
+	}
+}
+
+// Take returns the messages that are there now. Their receipts have the same time.
+func (p *Pop) Take(ctx context.Context) ([]Popped, error) { return p.receive(ctx, false) }
+
+// Wait is Take with a long poll. It returns nothing when the time is over, ctx ends, or the group's queue is closed.
+func (p *Pop) Wait(ctx context.Context) ([]Popped, error) {
+	deadline := time.Now().Add(p.wait)
+	if got, err := p.Take(ctx); len(got) > 0 || err != nil || p.wait <= 0 {
+		return got, err
+	}
+	c := p.pops
+	place := c.waiting.Enter(waiting.Wish{}) // it only counts; the work queue wakes the pop
+	if place == nil {
+		c.traffic.Busy.Add(1)
+		return nil, refusal.Busy.Errorf("[OVERLOAD]more than %d pulls and pops are waiting", c.settings().MaxHeld)
+	}
+	defer place.Leave()
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if holder := p.request.Holder; holder != nil {
+		defer context.AfterFunc(holder, cancel)()
+	}
+	return p.receive(ctx, true)
+}
+
+func (p *Pop) receive(ctx context.Context, wait bool) ([]Popped, error) {
+	q, err := p.queue(ctx)
+	if err != nil {
+		return nil, popRefusal(err)
+	}
+	defer q.Release()
+	if q.Crowded() {
+		return nil, refusal.Busy.Errorf("group %s has %d unacknowledged messages of topic %s, which is the limit", q.Group, pop.MaxJobs, q.Topic)
+	}
+	q.SetMaxAttempts(p.maxAttempts)
+	p.request.NoWait = !wait
+	_, unread := q.Load(&p.request)
+	room := make([]Popped, 0, min(int64(p.request.Max), unread))
+	for {
+		switch got, err := q.Receive(ctx, &p.request, room); {
+		case err == nil:
+			p.count(got)
+			return got, nil
+		case ctx.Err() != nil || q.Closed():
+			return nil, nil
+		case !errors.Is(err, jobs.ErrSkipped):
+			return nil, popRefusal(err)
+		}
+	}
+}
+
+func (p *Pop) count(got []Popped) {
+	c, k, n, bytes := p.pops, p.key, 0, 0
+	for i := range got {
+		n, bytes = n+1, bytes+int(got[i].Size())
+		if id := got[i].Message.QueueID; i+1 == len(got) || got[i+1].Message.QueueID != id {
+			if c.traffic.CountPulled(k.Topic, k.Group, n, bytes); c.pulled != nil {
+				c.pulled(k.Group, k.Topic, id, n)
+			}
+			n, bytes = 0, 0
+		}
+	}
+}
+
+// Undo lets messages come again at once, because the answer could not be sent. The attempt does not count.
+func (*Pop) Undo(got []Popped) {
+	for i := range got {
+		got[i].Undo()
+	}
+}
+
+// Rest returns how many messages the group has yet to look at in the pop's queues.
+func (p *Pop) Rest() (n int64) {
+	if q := p.pops.popping.Use(p.key); q != nil {
+		_, n = q.Load(&p.request)
+		q.Release()
+	}
+	return n
+}

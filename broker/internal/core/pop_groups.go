@@ -1,0 +1,121 @@
+package core
+
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/internal/keeper"
+	"github.com/rocketstore/rocketstore/internal/progress"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+)
+
+// queue begins a use of the pop's work queue.
+func (p *Pop) queue(ctx context.Context) (*pop.Queue, error) {
+	c := p.pops
+	if q := c.popping.Use(p.key); q != nil {
+		if q.Ordered == p.request.Runs {
+			return q, nil
+		}
+		q.Release()
+	}
+	defer c.uses.enter(p.key.Topic).RUnlock()
+	return c.popping.Open(p.key, p.request.Runs, func(k pop.Key) error { return c.begin(context.WithoutCancel(ctx), k, p.fromStart) })
+}
+
+// queueOf begins a use of a receipt's work queue. After a restart, a receipt may come before any pop.
+func (c *Pops) queueOf(k pop.Key, r Receipt) (*pop.Queue, error) {
+	if q := c.popping.Use(k); q != nil {
+		return q, nil
+	}
+	defer c.uses.enter(k.Topic).RUnlock()
+	return c.popping.Open(k, r.Ordered, func(k pop.Key) error {
+		if c.groups.Lacks(k.Group) || len(c.store.GroupOffsets(k.Topic, k.Group)) == 0 {
+			return refusal.Expired.Errorf("the receipt is not valid: group %s has popped nothing from topic %s", k.Group, k.Topic)
+		}
+		return nil
+	})
+}
+
+// begin gives a new group its offsets. They are made durable, because a later beginning would skip messages.
+// A queue that the topic gets later is read from its start.
+func (c *Pops) begin(ctx context.Context, k pop.Key, fromStart bool) (err error) {
+	t, exists := c.topics.Get(k.Topic)
+	switch {
+	case !exists:
+		return noTopic(k.Topic)
+	case c.groups.Lacks(k.Group):
+		return noGroup(k.Group)
+	case len(c.store.GroupOffsets(k.Topic, k.Group)) > 0:
+		return nil
+	}
+	offsets := make([]int64, t.ReadQueues)
+	for id := range t.ReadQueues {
+		if offsets[id], err = c.beginning(ctx, k.Topic, id, fromStart); err != nil {
+			return err
+		}
+	}
+	for id := range t.ReadQueues {
+		progress.SetUnchecked(c.store, k.Topic, k.Group, id, offsets[id])
+	}
+	if c.term != nil {
+		return c.term.AwaitOffsets()
+	}
+	return meta.UnlessDiskFull(c.store.SaveConsumerOffsets())
+}
+
+// beginning returns where a new group begins. As in RocketMQ, it gets all of a young queue, and the last message of an old one.
+func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart bool) (int64, error) {
+	first, end, err := c.bounds(ctx, topic, id)
+	if err != nil || fromStart {
+		return first, err
+	}
+	origin, err := keeper.Of(c.store).Origin(topic, id)
+	if err != nil {
+		return 0, err
+	}
+	if young, err := (&Offsets{c.state}).wholeQueueInMemory(ctx, topic, id, origin); young || err != nil {
+		return first, err
+	}
+	return max(first, end-1), nil
+}
+
+// TendPops closes the idle work queues, and lists the topics that the others have begun. Call it each second.
+func (c *Core) TendPops() {
+	for _, k := range c.popping.Sweep() {
+		c.listCopies(k)
+	}
+}
+
+// listCopies creates the topics of a group's retries and dead letters once they have messages.
+func (c *state) listCopies(k pop.Key) {
+	for _, topic := range [...]string{jobs.RetryTopic(k.Topic, k.Group), systopic.DeadLetterPrefix + k.Group} {
+		lock := c.uses.enter(topic)
+		if c.topics.Lacks(topic) && !c.isEmpty(topic) {
+			if _, err := c.ensureTopic(topic, 1); err != nil {
+				c.log.Warn("cannot list a topic of a POP group; will retry", "topic", topic, "err", err)
+			}
+		}
+		lock.RUnlock()
+	}
+}
+
+// unlistRetries removes the retry topics that the store has deleted together with a topic.
+func (c *state) unlistRetries(topic string, groups []string) error {
+	for _, group := range groups {
+		if retries := jobs.RetryTopic(topic, group); keeper.Of(c.store).DeletedAt(retries) > 0 && c.isEmpty(retries) {
+			if _, err := c.topics.Remove(retries); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// isEmpty reports whether a topic's queue 0 has no message.
+func (c *state) isEmpty(topic string) bool {
+	first, end, err := c.bounds(context.Background(), topic, 0)
+	return err == nil && first >= end
+}

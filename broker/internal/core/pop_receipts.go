@@ -1,0 +1,104 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/replicated"
+)
+
+// Receipt is a consumer's right to settle a popped message.
+type Receipt = jobs.Receipt
+
+// Ack finishes messages. Unless all succeed, each has a result for every receipt. It may be repeated within the invisible time.
+func (c *Pops) Ack(ctx context.Context, who *Caller, group, topic string, receipts []Receipt) (each []error, err error) {
+	if err := c.admitReceipts(ctx, who, group, topic); err != nil {
+		return nil, err
+	}
+	for i, r := range receipts {
+		err := c.settle(ctx, pop.Key{Topic: topic, Group: group}, r, func(l jobs.Lease) error { return l.Ack(ctx) })
+		if err == nil || errors.Is(err, jobs.ErrSettled) {
+			continue
+		}
+		if each == nil {
+			each = make([]error, len(receipts))
+		}
+		each[i] = popRefusal(err)
+	}
+	return each, nil
+}
+
+// Change makes a message come again after a time, unless it is acknowledged with the new receipt. It ends a renewal.
+func (c *Pops) Change(ctx context.Context, who *Caller, group, topic string, r Receipt, invisible time.Duration) (next Receipt, err error) {
+	if err := cmp.Or(c.admitReceipts(ctx, who, group, topic), checkInvisible(invisible)); err != nil {
+		return next, err
+	}
+	err = c.settle(ctx, pop.Key{Topic: topic, Group: group}, r, func(l jobs.Lease) (err error) {
+		next, err = l.Change(ctx, invisible)
+		return err
+	})
+	return next, popRefusal(err)
+}
+
+// Reject finishes a message and stores its dead letter, both or neither.
+func (c *Pops) Reject(ctx context.Context, who *Caller, group, topic string, r Receipt) error {
+	if err := c.admitReceipts(ctx, who, group, topic); err != nil {
+		return err
+	}
+	k := pop.Key{Topic: topic, Group: group}
+	if err := c.settle(ctx, k, r, func(l jobs.Lease) error { return l.Reject(ctx) }); err != nil {
+		return popRefusal(err)
+	}
+	c.listCopies(k)
+	return nil
+}
+
+func (c *Pops) admitReceipts(ctx context.Context, who *Caller, group, topic string) error {
+	err := c.admit(ctx, who, readerOf(topic).in(group))
+	if err == nil && c.topics.Lacks(topic) {
+		return noTopic(topic)
+	}
+	return err
+}
+
+// settle calls f with the lease of a receipt.
+func (c *Pops) settle(ctx context.Context, k pop.Key, r Receipt, f func(jobs.Lease) error) error {
+	for {
+		q, err := c.queueOf(k, r)
+		if err != nil {
+			return err
+		}
+		l, err := q.Find(ctx, r)
+		overtaken := false // by another request with the same receipt
+		if err == nil {
+			err = f(l)
+			overtaken = errors.Is(err, jobs.ErrExpired)
+		}
+		if overtaken {
+			_, why := q.Find(ctx, r)
+			err = cmp.Or(why, err)
+		}
+		if q.Release(); !q.Closed() || !errors.Is(err, rocketstore.ErrClosed) {
+			return err
+		}
+	}
+}
+
+// popRefusal gives an error of a work queue its kind.
+func popRefusal(err error) error {
+	switch {
+	case errors.Is(err, replicated.ErrNotLeader):
+		return refusal.Deposed.Errorf(deposedRemark)
+	case errors.Is(err, jobs.ErrNoMessage):
+		return refusal.NoMessage.Errorf("%v", err)
+	case errors.Is(err, jobs.ErrExpired):
+		return refusal.Expired.Errorf("%v", err)
+	}
+	return err
+}

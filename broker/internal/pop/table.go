@@ -1,0 +1,173 @@
+// Package pop keeps a work queue open for each topic and group that POP consumers use.
+package pop
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Limits that keep clients from filling the memory.
+const (
+	maxQueues = 10_000
+	// MaxJobs is the number of unacknowledged messages at which a group is Crowded.
+	MaxJobs = 1_000_000
+)
+
+const (
+	idleSweeps = 60              // after that many sweeps without use or jobs, a queue is closed
+	closeTime  = 5 * time.Second // for the last write of a queue
+)
+
+// Key names a consumer group in one topic.
+type Key struct{ Topic, Group string }
+
+// Queue is an open work queue. [Table.Drop] may close it at any time.
+type Queue struct {
+	*jobs.Queue
+	Key
+	Ordered bool
+
+	users, idle     atomic.Int32
+	crowded, closed atomic.Bool
+}
+
+// Release ends a use that the table has begun.
+func (q *Queue) Release() {
+	q.idle.Store(0)
+	q.users.Add(-1)
+}
+
+// Crowded reports whether the group had MaxJobs at the last sweep.
+func (q *Queue) Crowded() bool { return q.crowded.Load() }
+
+// Closed reports whether the table has closed the queue.
+func (q *Queue) Closed() bool { return q.closed.Load() }
+
+// Table holds the open queues.
+type Table struct {
+	service *jobs.Service
+	config  jobs.Config
+	log     *slog.Logger
+
+	changing sync.Mutex // held while a queue opens or closes, which may wait for the disk; guards closed
+	closed   bool
+	mu       sync.RWMutex // taken after changing
+	queues   map[Key]*Queue
+}
+
+// NewTable returns an empty table for the broker of these names. Its queues begin without a limit of attempts.
+func NewTable(s *jobs.Service, cluster, broker string, log *slog.Logger) *Table {
+	config := jobs.Config{MaxAttempts: math.MaxInt, Cluster: cluster, Broker: broker, LongNames: true}
+	return &Table{service: s, config: config, log: log, queues: map[Key]*Queue{}}
+}
+
+// Use begins a use of an open queue, or returns nil.
+func (t *Table) Use(k Key) *Queue {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	q := t.queues[k]
+	if q != nil {
+		q.users.Add(1)
+	}
+	return q
+}
+
+// Has reports whether a queue is open.
+func (t *Table) Has(k Key) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.queues[k] != nil
+}
+
+// Open begins a use of a queue. If that is closed or has the other order, it calls prepare and opens it. Receipts stay valid.
+func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, error) {
+	t.changing.Lock()
+	defer t.changing.Unlock()
+	t.drop(func(q *Queue) bool { return q.Key == k && q.Ordered != ordered })
+	switch q := t.Use(k); {
+	case q != nil:
+		return q, nil
+	case t.closed:
+		return nil, mappedfile.ErrClosed
+	case len(t.queues) >= maxQueues:
+		return nil, refusal.Busy.Errorf("%d pairs of topic and group pop already, which is the limit; try again later", maxQueues)
+	}
+	k, config := Key{strings.Clone(k.Topic), strings.Clone(k.Group)}, t.config // do not retain the request
+	config.Ordered = ordered
+	if err := t.service.Check(k.Topic, k.Group, config); err != nil {
+		return nil, refusal.Invalid.Errorf("group %s cannot pop topic %s: %v", k.Group, k.Topic, err)
+	}
+	if err := prepare(k); err != nil {
+		return nil, err
+	}
+	opened, err := t.service.Open(k.Topic, k.Group, config)
+	if err != nil {
+		return nil, fmt.Errorf("group %s cannot pop topic %s: %w", k.Group, k.Topic, err)
+	}
+	t.mu.Lock()
+	t.queues[k] = &Queue{Queue: opened, Key: k, Ordered: ordered}
+	t.mu.Unlock()
+	return t.Use(k), nil
+}
+
+// Sweep closes the idle queues, and returns the keys of the others. Call it each second.
+func (t *Table) Sweep() []Key {
+	t.changing.Lock()
+	defer t.changing.Unlock()
+	for _, q := range t.queues {
+		open, _ := q.Load(&jobs.Request{})
+		if q.crowded.Store(open >= MaxJobs); open > 0 {
+			q.idle.Store(0)
+		}
+	}
+	t.drop(func(q *Queue) bool { return q.users.Load() == 0 && q.idle.Add(1) > idleSweeps })
+	return slices.Collect(maps.Keys(t.queues))
+}
+
+// Drop closes some queues.
+func (t *Table) Drop(match func(Key) bool) {
+	t.changing.Lock()
+	defer t.changing.Unlock()
+	t.drop(func(q *Queue) bool { return match(q.Key) })
+}
+
+// Close closes all queues for good.
+func (t *Table) Close() {
+	t.changing.Lock()
+	defer t.changing.Unlock()
+	t.closed = true
+	t.drop(func(*Queue) bool { return true })
+}
+
+// drop needs the lock changing.
+func (t *Table) drop(match func(*Queue) bool) {
+	var dropped []*Queue
+	t.mu.Lock()
+	for k, q := range t.queues {
+		if match(q) {
+			delete(t.queues, k)
+			dropped = append(dropped, q)
+		}
+	}
+	t.mu.Unlock()
+	for _, q := range dropped {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+		q.closed.Store(true)
+		if err := q.Close(ctx); err != nil {
+			t.log.Warn("the last acknowledged messages of a POP group may come again", "topic", q.Topic, "group", q.Group, "err", err)
+		}
+		cancel()
+	}
+}
