@@ -2,6 +2,6 @@
 FROM scratch
 ARG TARGETARCH
 COPY dist/linux_${TARGETARCH:-amd64}/storectl LICENSE /
-# The name server and the broker.
-EXPOSE 9876 10911
+# The name server, the broker, and its gRPC port.
+EXPOSE 9876 10911 8081
 ENTRYPOINT ["/storectl"]

@@ -36,6 +36,7 @@ type Broker struct {
 	core      *core.Core
 	sends     *admission.Sends
 	front     *remote.Front
+	grpc      grpcService
 	registrar *register.Registrar
 	followers followers
 
@@ -177,7 +178,10 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		b.registrar.Close() // first, because the rest may wait for a hung disk
 	}
 	over := context.AfterFunc(ctx, b.cancel) // releases the sends that wait for a worker
+	var fronts sync.WaitGroup
+	fronts.Go(func() { b.stopGRPC(ctx) })
 	err := b.front.Server.Shutdown(ctx)
+	fronts.Wait()
 	over()
 	b.cancel()
 	b.front.Wait()

@@ -29,6 +29,7 @@ func (h host) Identity() register.Identity {
 	}
 	return register.Identity{
 		Cluster: o.Cluster, Name: o.Name, ID: o.ID, Addr: addr, HAAddr: joinHostPort(o.AdvertisedHA, cmp.Or(o.HAPort, int(own.Port)+1)),
+		GRPC: h.grpc.port.Load().endpoint(),
 	}
 }
 

@@ -9,7 +9,19 @@ import (
 
 // Start listens, opens the store and serves until [Broker.Shutdown]. It waits up to three seconds for registration
 // with the name servers, and keeps trying in the background after that.
-func Start(ctx context.Context, o *Options) (*Broker, error) { return start(ctx, o, New) }
+func Start(ctx context.Context, o *Options) (*Broker, error) {
+	port, err := listenGRPC(ctx, o, nil)
+	if err != nil {
+		return nil, err
+	}
+	opts := *o
+	opts.grpcPort = port
+	b, err := start(ctx, &opts, New)
+	if err != nil {
+		port.close()
+	}
+	return b, err
+}
 
 func start(ctx context.Context, o *Options, open func(context.Context, *Options) (*Broker, error)) (*Broker, error) {
 	listeners, err := listen(ctx, o)
@@ -38,6 +50,7 @@ func start(ctx context.Context, o *Options, open func(context.Context, *Options)
 	if ha != nil {
 		b.tasks.Go(func() { b.serveHA(ha) })
 	}
+	_ = b.serveGRPC(ctx) // only opening the port can fail, and it is open
 	for _, l := range listeners {
 		b.serving.Enter()
 		b.own.Go(func() {
@@ -95,14 +108,18 @@ func (b *Broker) Addr() string {
 }
 
 // Serve handles connections on l and returns nil after [Broker.Shutdown]. If ctx ends first, Serve shuts the broker
-// down at once. Serve closes l. It may be called for several listeners; the first call starts registration and the
-// timers.
+// down at once. Serve closes l. It may be called for several listeners; the first call opens the gRPC port, if any,
+// and starts registration and the timers.
 func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
 	if !b.serving.Enter() {
 		return errors.Join(ErrClosed, l.Close())
 	}
 	if tcp, ok := l.Addr().(*net.TCPAddr); ok && b.opts.Port < 0 {
 		b.core.SetPort(int32(tcp.Port))
+	}
+	if err := b.serveGRPC(context.WithoutCancel(ctx)); err != nil {
+		b.serving.Leave()
+		return errors.Join(err, l.Close())
 	}
 	b.start.Do(b.startTimers)
 	err := b.serve(ctx, l)

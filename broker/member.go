@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ type Member struct {
 	group   *replicated.Member
 	serving atomic.Pointer[Broker]
 	hooks   atomic.Pointer[rocketstore.Options] // the store's callbacks into the newest Broker
+	started atomic.Bool                         // group is set
 	reach   register.Reach
 	done    chan struct{}
 
@@ -40,6 +42,14 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	if err := m.checkCanServe(ctx); err != nil {
 		return nil, err
 	}
+	port, err := listenGRPC(ctx, &opts, m.relay)
+	if err != nil {
+		return nil, err
+	}
+	var relayed func(net.Conn)
+	if port != nil {
+		m.opts.grpcPort, m.live.grpcPort, relayed = port, port, port.Adopt
+	}
 	var findable func() bool
 	if len(opts.NameServers) > 0 {
 		findable = m.reach.Answering
@@ -50,13 +60,23 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
 		Store:      m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
-		Findable: findable,
+		Findable: findable, Relayed: relayed,
 	})
 	if err != nil {
+		port.close()
 		return nil, err
 	}
+	m.started.Store(true)
 	go m.standBy()
 	return m, nil
+}
+
+// relay passes a gRPC client to the leader.
+func (m *Member) relay(ctx context.Context, client net.Conn) error {
+	if !m.started.Load() {
+		return replicated.ErrNotLeader
+	}
+	return m.group.Relay(ctx, client)
 }
 
 // checkCanServe finds the mistakes that would otherwise show only at a failover.
@@ -110,6 +130,7 @@ func (m *Member) Err() error { return m.group.Err() }
 
 // Shutdown stops the member and closes its store. Unless ctx ends, a leader finishes its requests and hands over first.
 func (m *Member) Shutdown(ctx context.Context) error {
+	m.opts.grpcPort.close() // first, so that clients go to another member
 	err := m.group.Close(ctx)
 	<-m.done
 	return err
@@ -153,6 +174,7 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 // standBy serves as a slave between its terms.
 func (m *Member) standBy() {
 	defer close(m.done)
+	defer m.opts.grpcPort.close()
 	defer m.reach.Start(m.opts.NameServers, m.opts.nameServerClient())()
 	tick := time.NewTicker(time.Second / 10)
 	defer tick.Stop()

@@ -56,6 +56,20 @@ type Options struct {
 	// NameServers are the host:port of all name servers to register with. Java: namesrvAddr.
 	NameServers []string
 
+	// GRPC, set to grpcfront.New(), opens a port for the gRPC clients of RocketMQ 5.
+	GRPC GRPCFront
+	// GRPCBindAddress and GRPCPort say where. Default BindAddress and 8081; a negative port means any. Settings:
+	// grpcBindAddress, grpcServerPort.
+	GRPCBindAddress string
+	GRPCPort        int
+	// GRPCEndpoint is the host:port that all routes give for this broker. Default: the address that the client has used, and
+	// in the answers of other brokers AdvertisedIP and GRPCPort. Setting: grpcEndpoint.
+	GRPCEndpoint string
+	// GRPCAutoTopics creates a topic for all message types when a gRPC client asks for one that no broker has, unless
+	// NoAutoTopics is set. Setting: grpcAutoCreateTopicEnable.
+	GRPCAutoTopics bool
+	grpcPort       *grpcPort // opened by Start or StartMember
+
 	// Peers lists the host:port of all brokers of a group, for [StartMember]. Self is this broker's entry; by default it is
 	// found by address and port. BindAddress, AdvertisedIP and Port default to that entry. Members talk on Port+3, to which
 	// HAAllowed also applies.
@@ -154,7 +168,7 @@ type Options struct {
 	// MaxConns limits the connections, MaxFrame a frame in bytes. Default 10 000 and 16 MiB. Java:
 	// com.rocketmq.remoting.frameMaxLength.
 	MaxConns, MaxFrame int
-	// TLS configures encrypted connections. The zero value refuses them.
+	// TLS configures encrypted connections. The zero value refuses them, except on the gRPC port.
 	TLS TLS
 	// NameServerTLS, if not nil, encrypts the connections to name servers.
 	NameServerTLS *tls.Config
@@ -220,6 +234,7 @@ func (o *Options) filled() (d Options, errs []error) {
 		errs = append(errs, err)
 	}
 	errs = append(errs, d.check()...)
+	errs = append(errs, d.checkGRPC()...)
 	if host, err := d.advertised(); err != nil {
 		errs = append(errs, err)
 	} else {
@@ -237,6 +252,9 @@ func (o *Options) fillIdentity() {
 	o.BindAddress = cmp.Or(o.BindAddress, "127.0.0.1")
 	if o.Port = cmp.Or(o.Port, DefaultPort); o.Port > 0 {
 		o.HAPort = cmp.Or(o.HAPort, o.Port+1)
+	}
+	if o.GRPC != nil {
+		o.GRPCPort = cmp.Or(o.GRPCPort, DefaultGRPCPort)
 	}
 	o.Permission = cmp.Or(o.Permission, config.PermRead|config.PermWrite)
 	o.DefaultTopicQueues = cmp.Or(o.DefaultTopicQueues, 8)

@@ -29,7 +29,7 @@ const (
 
 // supportedSettings returns the properties, under RocketMQ's names where it has one.
 func supportedSettings() []setting {
-	return slices.Concat(identitySettings(), serviceSettings(), assignmentSettings(), timerSettings(), storeSettings(), memberSettings(), tieredSettings(), homeSettings())
+	return slices.Concat(identitySettings(), serviceSettings(), assignmentSettings(), timerSettings(), storeSettings(), memberSettings(), grpcSettings(), tieredSettings(), homeSettings())
 }
 
 // memberSettings returns the settings of replication that the client port neither shows nor changes.

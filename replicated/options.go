@@ -50,6 +50,9 @@ type Options struct {
 	// Findable reports whether clients could find this member if it led. It must not block. A leader for which it stays
 	// false hands over to a member for which it is true. Default: no such handover.
 	Findable func() bool
+	// Relayed takes over each connection that a follower passes on with [Member.Relay]. Its RemoteAddr is the client's.
+	// Relayed must not block. Default: such connections are refused.
+	Relayed func(net.Conn)
 
 	// Tests set these to simulate a hung disk.
 	patience   time.Duration

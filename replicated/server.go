@@ -64,6 +64,10 @@ func (m *Member) serve(raw net.Conn) {
 			return
 		case <-m.ctx.Done():
 		}
+	case verbRelay:
+		client, _ := netip.ParseAddrPort(req.Addr) // checkRelay has checked it
+		m.opts.Relayed(relayedConn{conn, client})
+		return
 	case verbCompare:
 		m.serveCompare(conn)
 	case verbCatalog:
@@ -129,6 +133,8 @@ func (m *Member) handle(req request) (Status, error) {
 		return Status{}, nil
 	case verbCompare:
 		return Status{}, m.checkCompare(req)
+	case verbRelay:
+		return Status{}, m.checkRelay(req)
 	case verbVerify:
 		if t := m.term.Load(); t != nil {
 			return Status{}, t.Verify()

@@ -52,6 +52,9 @@ func (c *Cluster) NameServers() []string { return []string{c.namesAddr} }
 // BrokerAddr returns the broker's host:port. Clients learn it from the name server; admin tools may ask for it.
 func (c *Cluster) BrokerAddr() string { return c.broker.Addr() }
 
+// GRPCAddr returns the host:port for the gRPC clients of RocketMQ 5, or "" unless Options.Broker.GRPC is set.
+func (c *Cluster) GRPCAddr() string { return c.broker.GRPCAddr() }
+
 // Store returns the broker's store, so that a test can see what was sent without running a consumer.
 func (c *Cluster) Store() *rocketstore.Store { return c.broker.Store() }
 

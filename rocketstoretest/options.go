@@ -2,6 +2,7 @@ package rocketstoretest
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -9,6 +10,9 @@ import (
 
 // defaultQueues is the number of queues that clients ask for when their first message creates a topic.
 const defaultQueues = 4
+
+// With gRPC, open transactions are checked more often than by default, but for as long.
+const checkEvery, checkFor = 5 * time.Second, 15 * time.Minute
 
 // Options configure a [Cluster]. The zero value, and nil, mean the defaults below.
 type Options struct {
@@ -20,6 +24,8 @@ type Options struct {
 	// Broker holds the broker's options; the name server shares their BindAddress and Logger. The defaults differ from
 	// those of package broker: the name is "broker-a", the port is a free one, and unless Dir or Store.FS is set, the store
 	// is in memory and has small files. For quick retries, set Store.DelayLevels to "1s".
+	// With GRPC set to grpcfront.New(), the gRPC port is a free one too, its clients create topics at first use, and
+	// open transactions are checked every 5 s.
 	Broker broker.Options
 }
 
@@ -32,6 +38,12 @@ func (o *Options) withDefaults() Options {
 	b.Name = cmp.Or(b.Name, "broker-a")
 	b.BindAddress = cmp.Or(b.BindAddress, "127.0.0.1")
 	b.Port = cmp.Or(b.Port, -1)
+	if b.GRPC != nil {
+		b.GRPCPort, b.GRPCAutoTopics = cmp.Or(b.GRPCPort, -1), true
+		if c := &store.Checks; c.Every == 0 {
+			c.Every, c.Max = checkEvery, cmp.Or(c.Max, int(checkFor/checkEvery))
+		}
+	}
 	if b.Dir != "" || store.FS != nil {
 		return d
 	}

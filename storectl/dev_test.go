@@ -23,7 +23,7 @@ func TestDevServesClientsAndLeavesNoFile(t *testing.T) {
 	status := make(chan int, 1)
 	go func() {
 		defer stdout.Close()
-		status <- run(ctx, []string{"dev", "--port", "0", "--topic", "Orders", "--json"}, stdout, t.Output())
+		status <- run(ctx, []string{"dev", "--grpc", "0", "--port", "0", "--topic", "Orders", "--json"}, stdout, t.Output())
 	}()
 	var addrs struct{ Namesrv string }
 	require.NoError(t, json.NewDecoder(printed).Decode(&addrs))
@@ -34,7 +34,7 @@ func TestDevServesClientsAndLeavesNoFile(t *testing.T) {
 
 	_, port, err := net.SplitHostPort(addrs.Namesrv)
 	require.NoError(t, err)
-	require.Equal(t, 2, run(ctx, []string{"dev", "--port", port}, &out, &out))
+	require.Equal(t, 2, run(ctx, []string{"dev", "--grpc", "0", "--port", port}, &out, &out))
 	require.Contains(t, out.String(), "choose another port")
 
 	stop()

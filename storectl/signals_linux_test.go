@@ -39,7 +39,7 @@ func TestServersSurviveOrStopCleanlyOnEverySignal(t *testing.T) {
 	t.Parallel()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup the children would ignore it
 	servers := serverArgs(t)
-	servers["dev"] = "dev --port 0"
+	servers["dev"] = "dev --port 0 --grpc 0"
 	for name, args := range servers {
 		t.Run(name, func(t *testing.T) {
 			dir, ready := golden.TempDir(t), " on 127.0.0.1"

@@ -18,3 +18,19 @@ func TestOnlyTheBrokersFrontsAndRegistrarKnowTheProtocol(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyProgramsThatAskForGRPCContainIt(t *testing.T) {
+	seen := map[string]bool{}
+	var visit func(pkg string)
+	visit = func(pkg string) {
+		if !seen[pkg] {
+			seen[pkg] = true
+			require.NotContains(t, table[pkg].external, grpc, pkg)
+			for _, next := range table[pkg].module {
+				visit(next)
+			}
+		}
+	}
+	visit("rocketstoretest")
+	require.True(t, seen["broker"])
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+	"github.com/rocketstore/rocketstore/broker/internal/plug"
 )
 
 // Options configure a [Service].
@@ -15,6 +16,8 @@ type Options struct {
 	Core *core.Core
 	// Logger receives failures and refusals. Default: discard.
 	Logger *slog.Logger
+	// Routing is needed for routes, assignments and the recalls of other brokers.
+	Routing plug.Routing
 }
 
 // Service serves one core. Its methods may be called from many goroutines.
@@ -24,6 +27,8 @@ type Service struct {
 	opts Options
 	core *core.Core
 	log  *slog.Logger
+
+	cluster clusterNotes
 
 	running context.Context // ends with Drain
 	drain   context.CancelFunc

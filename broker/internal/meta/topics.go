@@ -67,7 +67,7 @@ func (t *Topics) Ensure(name string, queues, perm int32) (found Topic, made bool
 	}
 	c := config.NewTopic(strings.Clone(name)) // do not retain the request header
 	c.ReadQueues, c.WriteQueues, c.Perm = queues, queues, perm
-	return t.add(c)
+	return t.Add(c)
 }
 
 // PlainTopic returns a readable and writable topic.
@@ -99,11 +99,11 @@ func (t *Topics) Inherit(name, from string, queues int32) (found Topic, made boo
 	c := config.NewTopic(strings.Clone(name))
 	n := max(min(queues, parent.WriteQueues), 0)
 	c.ReadQueues, c.WriteQueues, c.Perm, c.SysFlag = n, n, parent.Perm&^config.PermInherit, parent.SysFlag
-	return t.add(c)
+	return t.Add(c)
 }
 
-// add creates a topic for a message, unless it exists, and saves it.
-func (t *Topics) add(c *config.Topic) (found Topic, made bool, err error) {
+// Add creates a topic for a message, unless it exists, and saves it.
+func (t *Topics) Add(c *config.Topic) (found Topic, made bool, err error) {
 	made, err = t.update(func() bool {
 		t.unsaved[c.Name] = true
 		return t.addMissing(c.Name, c)

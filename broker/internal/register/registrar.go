@@ -3,7 +3,6 @@ package register
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -45,6 +44,7 @@ type Registrar struct {
 	opts    Options
 	client  *remoting.Client
 	servers []*nameServer
+	sites   knownSites
 }
 
 // nameServer is the registration state for one name server.
@@ -62,7 +62,7 @@ type nameServer struct {
 
 // New returns a registrar that works until ctx ends.
 func New(ctx context.Context, opts *Options) (*Registrar, error) {
-	n := &Registrar{ctx: ctx, opts: *opts}
+	n := &Registrar{ctx: ctx, opts: *opts, sites: knownSites{byTopic: map[string][]meta.Site{}}}
 	o := keptAlive(opts.Client)
 	o.OnClose = n.lost
 	var err error
@@ -307,19 +307,12 @@ func (n *Registrar) Close() {
 func (n *Registrar) QueuesOf(ctx context.Context, topic string) (queues []route.QueueData, failed error) {
 	for _, s := range n.servers {
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
-		resp, err := n.client.Call(attempt, s.addr, remoting.NewRequest(remoting.GetRouteByTopic, remoting.String("topic", topic)))
+		t, err := n.routeAt(attempt, s.addr, topic)
 		cancel()
-		if err == nil && resp.Code != remoting.Success {
-			err = errors.New(resp.Remark)
-		}
-		var t *route.Topic
-		if err == nil {
-			t, err = route.ParseTopic(resp.Body)
-		}
 		if err == nil {
 			return t.Queues, nil
 		}
-		failed = fmt.Errorf("name server %s: %w", s.addr, err)
+		failed = err
 	}
 	return nil, failed
 }

@@ -10,7 +10,8 @@ import (
 type Identity struct {
 	Cluster, Name string
 	ID            int64
-	Addr, HAAddr  string // host:port for clients and for slaves
+	Addr, HAAddr  string        // host:port for clients and for slaves
+	GRPC          meta.Endpoint // zero without gRPC
 }
 
 // Fields returns the header fields that identify the broker.
@@ -23,11 +24,15 @@ func (i Identity) Fields() remoting.Fields {
 
 // Encode returns topics in the form that name servers, slaves and tools read.
 func Encode(l meta.Listing, form route.RegistrationForm) ([]byte, error) {
+	return registrationOf(l).Append(nil, form)
+}
+
+func registrationOf(l meta.Listing) *route.Registration {
 	all := route.Registration{DataVersion: route.DataVersion{Counter: l.Version.Counter, Timestamp: l.Version.Timestamp, StateVersion: l.Version.StateVersion}}
 	for _, t := range l.Topics {
 		all.Topics = append(all.Topics, route.TopicConfig(t))
 	}
-	return all.Append(nil, form)
+	return &all
 }
 
 // request builds a registration. It always lists all topics, so that no change is lost.
@@ -41,11 +46,14 @@ func (n *Registrar) request() (*remoting.Command, error) {
 			all.Topics[i].Attributes = nil
 		}
 	}
-	body, err := Encode(all, route.RegistrationForm{Version: remoting.Version, Compressed: n.opts.Compress})
+	self, registration := n.opts.Identity(), registrationOf(all)
+	if self.GRPC.Port != 0 {
+		registration.FilterServers = []string{formatEndpoint(self.GRPC)}
+	}
+	body, err := registration.Append(nil, route.RegistrationForm{Version: remoting.Version, Compressed: n.opts.Compress})
 	if err != nil {
 		return nil, err
 	}
-	self := n.opts.Identity()
 	req := remoting.NewRequest(remoting.RegisterBroker, self.Fields()...)
 	req.Fields = append(req.Fields, remoting.String("haServerAddr", self.HAAddr),
 		remoting.Bool("compressed", n.opts.Compress), remoting.Int("bodyCrc32", int64(route.Checksum(body))))

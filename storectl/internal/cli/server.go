@@ -29,14 +29,26 @@ func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 
 // Announce prints the listening addresses, which the system may have chosen.
 func Announce(a *App, what, addr, metrics string) error {
+	return AnnounceWithGRPC(a, what, addr, metrics, "")
+}
+
+// AnnounceWithGRPC is [Announce] for a server that may have a gRPC port.
+func AnnounceWithGRPC(a *App, what, addr, metrics, grpc string) error {
 	if a.JSON {
-		if err := a.Line(map[string]string{strings.ReplaceAll(what, "name server", "namesrv"): addr, "http": metrics}); err != nil {
+		line := map[string]string{strings.ReplaceAll(what, "name server", "namesrv"): addr, "http": metrics}
+		if grpc != "" {
+			line["grpc"] = grpc
+		}
+		if err := a.Line(line); err != nil {
 			return err
 		}
 	} else {
 		fmt.Fprintln(a.Out, what, "on", addr)
 		if metrics != "" {
 			fmt.Fprintln(a.Out, "metrics and health on", metrics)
+		}
+		if grpc != "" {
+			fmt.Fprintln(a.Out, "gRPC on", grpc)
 		}
 	}
 	return a.Out.Flush()

@@ -21,6 +21,7 @@ import (
 
 type brokerFlags struct {
 	serverFlags
+	grpc                grpcFlag
 	trust               flags.Trust
 	advertise           string
 	port                int
@@ -50,6 +51,9 @@ The default address is 127.0.0.1:10911.
 With --bind 0.0.0.0, also give the address that clients connect to (--advertise, brokerIP1).
 Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
 
+--grpc opens a port for the gRPC clients of RocketMQ 5, for TLS and plain connections. Alone, it
+means port 8081 on the address of --bind. Their topics must exist, as with RocketMQ's proxy.
+
 With --peers, three or five brokers of one name keep the same log and elect a leader, which alone
 accepts writes. A send succeeds once most of them have it on disk. Give each the same --name and
 --peers. They talk to each other on their port plus 3. See also "storectl help members".
@@ -58,10 +62,10 @@ accepts writes. A send succeeds once most of them have it on disk. Give each the
 On SIGTERM, SIGINT or SIGHUP the broker unregisters, finishes pending requests, closes the store and
 exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
 until recovery is complete, and for a member that lags, is stuck, or lacks a leader or voters.`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runBroker(a, cmd, &f) },
 	}
 	f.flags(cmd)
+	f.grpc.addTo(cmd, "also serve gRPC clients, on port 8081 or this PORT or HOST:PORT (grpcServerPort)")
 	set := cmd.Flags()
 	set.Var(&f.trust, "tls-trust", "use TLS with the name servers, and trust this PEM file")
 	set.StringVar(&f.dir, "store", "", "the store directory (storePathRootDir)")
@@ -148,6 +152,9 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 	if cmd.Flags().Changed("port") {
 		o.Port = cmp.Or(f.port, -1)
 	}
+	if f.grpc.apply(o); o.GRPC == nil && (o.GRPCBindAddress+o.GRPCEndpoint != "" || o.GRPCAutoTopics) {
+		log.Warn("the gRPC settings have no effect: open the port with --grpc or grpcServerPort")
+	}
 	return o, nil
 }
 
@@ -164,7 +171,7 @@ func serveBroker(ctx context.Context, a *cli.App, o *broker.Options, f *brokerFl
 	if err != nil {
 		return errors.Join(unlessStopped(ctx, err), probes.Stop(context.WithoutCancel(ctx)))
 	}
-	if err := cli.Announce(a, "broker", b.Addr(), probes.Addr); err != nil {
+	if err := cli.AnnounceWithGRPC(a, "broker", b.Addr(), probes.Addr, b.GRPCAddr()); err != nil {
 		return errors.Join(err, b.Shutdown(ctx), probes.Stop(ctx))
 	}
 	var failure error
@@ -187,6 +194,7 @@ func serveBroker(ctx context.Context, a *cli.App, o *broker.Options, f *brokerFl
 // brokerService is a single broker or a member of a replicated one. Done and Err report that it stopped by itself.
 type brokerService interface {
 	Addr() string
+	GRPCAddr() string
 	Done() <-chan struct{}
 	Err() error
 	Shutdown(ctx context.Context) error

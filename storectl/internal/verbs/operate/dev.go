@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/namesrv"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -20,24 +22,30 @@ const devGrace = 5 * time.Second
 func devVerb(a *cli.App) *cobra.Command {
 	var o rocketstoretest.Options
 	var logLevel string
+	var grpc grpcFlag
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a name server and a broker in memory, for development and tests",
 		Long: `Run a name server and a broker in memory, for development and tests. Clients in any
 language need only the name server's address, which is printed when both are ready.
 
+The gRPC clients of RocketMQ 5 connect to port 8081, and create topics at first use. If that
+port is taken, a free one is used and printed.
+
 Nothing is written to disk. Messages stay in memory until SIGINT or SIGTERM stops the
 program, and are gone then. Go tests can use the package rocketstoretest instead.`,
 		Example: `  storectl dev --topic Orders
   storectl dev --port 0 --json`,
-		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if o.Broker.Logger, err = cli.NewLogger(a.Err, logLevel, "text"); err != nil {
 				return err
 			}
-			return runDev(cmd.Context(), a, &o)
+			o.Broker.GRPCPort = broker.DefaultGRPCPort
+			grpc.apply(&o.Broker)
+			return runDev(cmd.Context(), a, &o, grpc.port == 0 && !grpc.off)
 		},
 	}
+	grpc.addTo(cmd, "PORT or HOST:PORT for gRPC clients, 0 for a free port, or off (default 8081)")
 	set := cmd.Flags()
 	set.IntVar(&o.NameServerPort, "port", namesrv.DefaultPort, "port of the name server, or 0 for a free one")
 	set.IntVar(&o.Broker.Port, "broker-port", 0, "port of the broker (default: a free one)")
@@ -49,19 +57,36 @@ program, and are gone then. Go tests can use the package rocketstoretest instead
 	return cmd
 }
 
-func runDev(ctx context.Context, a *cli.App, o *rocketstoretest.Options) error {
+// openDev starts the servers. With anyGRPC, a free port replaces a gRPC port that cannot be opened.
+func openDev(ctx context.Context, o *rocketstoretest.Options, anyGRPC bool) (*rocketstoretest.Cluster, error) {
+	mq, err := rocketstoretest.Open(ctx, o)
+	if op, ok := errors.AsType[*net.OpError](err); !anyGRPC || !ok || op.Op != "listen" {
+		return mq, err
+	}
+	taken := o.Broker.GRPCPort
+	o.Broker.GRPCPort = -1
+	if mq, err = rocketstoretest.Open(ctx, o); err == nil {
+		o.Broker.Logger.Warn("the usual gRPC port is taken, so a free one is used", "taken", taken, "addr", mq.GRPCAddr())
+	}
+	return mq, err
+}
+
+func runDev(ctx context.Context, a *cli.App, o *rocketstoretest.Options, anyGRPC bool) error {
 	ctx, stop := cli.UntilSignal(ctx)
 	defer stop()
-	mq, err := rocketstoretest.Open(ctx, o)
+	mq, err := openDev(ctx, o, anyGRPC)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%w\nchoose another port with --port or --broker-port; 0 takes a free one", err)
+		return fmt.Errorf("%w\nchoose another port with --port or --broker-port, or with --grpc; 0 takes a free one", err)
 	} else if err != nil {
 		return unlessStopped(ctx, err)
 	}
 	if a.JSON {
-		err = a.Line(map[string]string{"namesrv": mq.NameServerAddr(), "broker": mq.BrokerAddr()})
+		err = a.Line(map[string]string{"namesrv": mq.NameServerAddr(), "broker": mq.BrokerAddr(), "grpc": mq.GRPCAddr()})
 	} else {
 		fmt.Fprintf(a.Out, "name server on %s\nbroker on %s\n", mq.NameServerAddr(), mq.BrokerAddr())
+		if mq.GRPCAddr() != "" {
+			fmt.Fprintln(a.Out, "gRPC on", mq.GRPCAddr())
+		}
 	}
 	if err = errors.Join(err, a.Out.Flush()); err == nil {
 		<-ctx.Done()

@@ -1,0 +1,172 @@
+package grpcfront
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker/internal/plug"
+	"github.com/rocketstore/rocketstore/internal/protect"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sleep"
+)
+
+const (
+	greetingTime = 10 * time.Second // from the accept to the end of the client's greeting
+	// brokerWait is how long a connection waits for a broker that starts, or for an election. The client's calls wait with
+	// it. A refusal would fail them, and make the client pause for longer each time.
+	brokerWait = 5 * time.Second
+	retryEvery = 50 * time.Millisecond
+)
+
+var (
+	errFull     = errors.New("too many connections: raise maxConnections")
+	errNoBroker = errors.New("the broker is starting or stopping")
+)
+
+// port accepts connections, and gives each to the broker's server or to the leader of its group.
+type port struct {
+	opts     plug.PortOptions
+	listener net.Listener
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	tasks    sync.WaitGroup
+	server   atomic.Pointer[server] // nil while no broker serves here
+	refusals protect.Refusals
+
+	mu     sync.Mutex
+	open   int
+	silent list.List // the *counted that have not finished their greeting, oldest first
+}
+
+func newPort(l net.Listener, o *plug.PortOptions) *port {
+	p := &port{opts: *o, listener: l}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.tasks.Go(p.accept)
+	return p
+}
+
+func (p *port) Addr() *net.TCPAddr { return p.listener.Addr().(*net.TCPAddr) }
+
+func (p *port) Serve(ctx context.Context, b *plug.Broker) (stop func(context.Context)) {
+	s := startServer(ctx, b, p.listener.Addr(), p.opts.Logger)
+	p.server.Store(s)
+	return func(ctx context.Context) {
+		p.server.Store(nil)
+		s.stop(ctx)
+	}
+}
+
+func (p *port) Adopt(client net.Conn) { p.admit(client, false) }
+
+func (p *port) Close() {
+	p.mu.Lock()
+	p.cancel()
+	p.mu.Unlock()
+	_ = p.listener.Close() // it may be closed already
+	p.tasks.Wait()
+}
+
+func (p *port) accept() {
+	for p.ctx.Err() == nil {
+		if c, err := p.listener.Accept(); err == nil {
+			p.admit(c, p.opts.Relay != nil)
+		} else if p.ctx.Err() == nil {
+			p.opts.Logger.Warn("cannot accept a gRPC connection", "err", err)
+			sleep.For(p.ctx, time.Second)
+		}
+	}
+}
+
+// admit starts the work on a connection. At the limit, the oldest silent connection makes room.
+func (p *port) admit(raw net.Conn, mayRelay bool) {
+	p.mu.Lock()
+	if oldest := p.silent.Front(); oldest != nil && p.open >= p.opts.MaxConns {
+		p.mu.Unlock()
+		_ = oldest.Value.(*counted).Close()
+		p.mu.Lock()
+	}
+	if p.ctx.Err() != nil || p.open >= p.opts.MaxConns {
+		p.mu.Unlock()
+		p.refuse(raw, errFull)
+		return
+	}
+	defer p.mu.Unlock()
+	c := &counted{Conn: raw, port: p}
+	c.entry = p.silent.PushBack(c)
+	p.open++
+	p.tasks.Go(func() {
+		defer context.AfterFunc(p.ctx, func() { _ = c.Close() })()
+		if err := p.deliver(c, mayRelay); err != nil {
+			p.refuse(c, err)
+		}
+	})
+}
+
+func (p *port) refuse(c net.Conn, why error) {
+	if p.ctx.Err() == nil && !errors.Is(why, net.ErrClosed) {
+		p.refusals.Log(p.opts.Logger, "gRPC", c.RemoteAddr(), why)
+	}
+	_ = c.Close()
+}
+
+// deliver waits until the client speaks and a broker serves, and connects the two.
+func (p *port) deliver(c *counted, mayRelay bool) error {
+	deadline := time.Now().Add(greetingTime)
+	_ = c.SetDeadline(deadline) // fails only if the read does
+	conn, encrypted, err := remoting.PeekTLS(c)
+	if err != nil {
+		return net.ErrClosed // health probes are not worth a line
+	}
+	err = errNoBroker
+	for end := time.Now().Add(brokerWait); time.Now().Before(end) && p.ctx.Err() == nil; sleep.For(p.ctx, retryEvery) {
+		if s := p.server.Load(); s != nil {
+			_ = c.SetDeadline(deadline)
+			if conn, err = greet(p.ctx, conn, encrypted, &p.opts); err != nil {
+				return err
+			}
+			c.establish()
+			return s.conns.put(conn)
+		}
+		if mayRelay {
+			c.establish() // the leader limits the time for the greeting
+			if err = p.opts.Relay(p.ctx, conn); err == nil {
+				return nil
+			}
+			err = fmt.Errorf("found no leader that serves gRPC: %w", err)
+		}
+	}
+	return err
+}
+
+// counted is a connection that counts towards the port's limit until it is closed.
+type counted struct {
+	net.Conn
+	port   *port
+	entry  *list.Element // in port.silent, until removed
+	closed bool          // guarded by port.mu
+}
+
+// establish ends the time in which the connection counts as silent.
+func (c *counted) establish() {
+	_ = c.SetDeadline(time.Time{})
+	c.port.mu.Lock()
+	defer c.port.mu.Unlock()
+	c.port.silent.Remove(c.entry)
+}
+
+func (c *counted) Close() error {
+	c.port.mu.Lock()
+	if !c.closed {
+		c.closed = true
+		c.port.open--
+		c.port.silent.Remove(c.entry)
+	}
+	c.port.mu.Unlock()
+	return c.Conn.Close()
+}
