@@ -34,6 +34,7 @@ func (o *Options) forCore() *core.Settings {
 
 		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
 		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
+		MaxMessageSize: o.Store.MaxMessageSize, ClientTimeout: o.ClientTimeout,
 
 		NoLongPolling: o.NoLongPolling, NoNotify: o.NoNotify, ShortPolling: o.ShortPolling, LockTimeout: o.LockTimeout,
 		CountInMemory: o.CountInMemory, CountOnDisk: o.CountOnDisk, BytesInMemory: o.BytesInMemory, BytesOnDisk: o.BytesOnDisk,

@@ -1,4 +1,4 @@
-// Package batchbody decodes the body of a batch. Clients send it in SEND_BATCH_MESSAGE, and a batch topic of 5.x
+// Package batchbody encodes and decodes the body of a batch. Clients send it in SEND_BATCH_MESSAGE, and a batch topic of 5.x
 // stores it as it is.
 package batchbody
 
@@ -32,6 +32,15 @@ const batchOverhead = 22
 const maxBatch = 1 << 16
 
 var errBatch = errors.New("bad batch body")
+
+// AppendTo appends the item to a batch's body. Its properties must not exceed 32,767 bytes.
+func (i *Item) AppendTo(b []byte) []byte {
+	for _, n := range [...]int{22 + len(i.Body) + len(i.Properties), 0, 0, int(i.Flag), len(i.Body)} {
+		b = binary.BigEndian.AppendUint32(b, uint32(n))
+	}
+	b = binary.BigEndian.AppendUint16(append(b, i.Body...), uint16(len(i.Properties)))
+	return append(b, i.Properties...)
+}
 
 // Decode returns the messages of a batch. Their bodies alias b.
 func Decode(b []byte) ([]Item, error) {

@@ -21,7 +21,8 @@ const (
 )
 
 var (
-	errLarge  = fmt.Errorf("it unpacks to more than %d MiB", maxPlain>>20)
+	// ErrLarge means that a plain body exceeds the limit.
+	ErrLarge  = fmt.Errorf("it unpacks to more than %d MiB", maxPlain>>20)
 	errLayers = fmt.Errorf("the body is compressed more than %d times", maxLayers)
 )
 
@@ -34,6 +35,22 @@ type unpacker struct {
 	zlib    io.Reader
 	zstd    *zstd.Decoder // starts no goroutine, so it needs no Close
 	lz4     *lz4.Reader
+}
+
+// Unpacker undoes the compression by clients. The zero value is ready for use by one goroutine.
+type Unpacker struct{ u unpacker }
+
+// Unpack returns the plain form of a body in new memory. The kind is gzip, zlib, lz4 or zstd. A gzip body is recognized
+// whatever the kind, because RocketMQ's proxy stores it with the flag of zlib. Past the limit it returns [ErrLarge].
+func (u *Unpacker) Unpack(kind string, b []byte) ([]byte, error) {
+	if found, _ := compressionOf(b); found == "gzip" {
+		kind = found
+	}
+	var out bytes.Buffer
+	if err := u.u.unpack(&out, kind, b); err != nil {
+		return nil, err
+	}
+	return out.Bytes(), nil
 }
 
 // unpackAll undoes the compression by the client, and then any by the application.
@@ -52,7 +69,7 @@ func (u *unpacker) unpackAll(r *commitlog.Record) ([]byte, error) {
 		}
 		out := &u.buffers[layer%2]
 		if err := u.unpack(out, kind, b); err != nil {
-			if !certain && !errors.Is(err, errLarge) {
+			if !certain && !errors.Is(err, ErrLarge) {
 				return b, nil
 			}
 			return nil, fmt.Errorf("the %s body cannot be unpacked: %w", kind, err)
@@ -87,7 +104,7 @@ func (u *unpacker) unpack(out *bytes.Buffer, kind string, b []byte) error {
 	out.Reset()
 	_, err = out.ReadFrom(&u.limited)
 	if out.Len() > maxPlain {
-		return errLarge
+		return ErrLarge
 	}
 	return err
 }

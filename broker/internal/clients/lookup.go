@@ -115,8 +115,9 @@ func (r *Registry) HasProducer(group string) bool {
 	return len(r.producers[group]) > 0
 }
 
-// NextProducers returns a limited number of a group's members that pass may. Each call starts at the next one.
-func (r *Registry) NextProducers(group string, most int, may func(Member) bool) []Member {
+// NextProducers returns a limited number of a group's members that pass may. Each call starts at the next one,
+// but the client with the preferred id comes first. That id may be empty.
+func (r *Registry) NextProducers(group, preferred string, most int, may func(Member) bool) []Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := slices.DeleteFunc(sorted(r.producers[group]), func(m Member) bool { return !may(m) })
@@ -124,7 +125,11 @@ func (r *Registry) NextProducers(group string, most int, may func(Member) bool) 
 		return nil
 	}
 	first := r.turns[group] % len(all)
-	r.turns[group] = first + 1
+	if i := slices.IndexFunc(all, func(m Member) bool { return m.ID == preferred }); i >= 0 && preferred != "" {
+		first = i
+	} else {
+		r.turns[group] = first + 1
+	}
 	all = slices.Concat(all[first:], all[:first])
 	return all[:min(len(all), most)]
 }

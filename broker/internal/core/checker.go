@@ -44,11 +44,16 @@ const (
 	stuckTime = 10 * time.Second
 )
 
-// Check sends the check to one producer of the group. The producers take turns. The check contains the message, so the
-// access key of the producer's heartbeat needs the right to send to the topic.
+// PropertySender holds the client id of a prepared message's producer. It is set for gRPC clients, whose producer group is the
+// topic, so that the other members may be other applications.
+const PropertySender = "_SYS_SENDER"
+
+// Check sends the check to one producer of the group: the sender if possible, or else the others in turn. The check contains
+// the message, so the access key of the producer's heartbeat needs the right to send to the topic.
 func (k *checker) Check(ctx context.Context, r rocketstore.CheckRequest) error {
 	topic := sentTo(string(r.Record.Topic), message.Properties(r.Record.Properties))
-	producers := k.clients.NextProducers(r.Group, maxAsked, func(m clients.Member) bool {
+	sender := string(message.Lookup(r.Record.Properties, PropertySender))
+	producers := k.clients.NextProducers(r.Group, sender, maxAsked, func(m clients.Member) bool {
 		a, _ := k.accountOf(m.Session, m.AccessKey)
 		return senderTo(topic).check(a) == nil
 	})

@@ -24,6 +24,7 @@ type Sends struct {
 	stop      <-chan struct{}
 	clock     func() int64 // may be nil
 	stamp     *stamp
+	turns     queueTurns
 }
 
 // SendRequest is a message or a batch. Send changes it.
@@ -40,6 +41,10 @@ type SendRequest struct {
 	Batch          bool // Body holds messages in the form of package batchbody
 	ReconsumeTimes int32
 	MaxRetries     int32 // for a send to a retry topic; negative: the group's limit
+
+	// Type is set for a gRPC client: NORMAL, FIFO, DELAY or TRANSACTION. The topic must then exist and take that type.
+	// The broker chooses the queue, by ShardingKey if there is one.
+	Type, ShardingKey string
 
 	again bool // the message was stored before; set by resend
 	timed bool // the message has a delivery time; set by checkTimer
@@ -112,6 +117,9 @@ func (c *Sends) sendChecked(ctx context.Context, who *Caller, s *SendRequest) (S
 	}
 	defer c.uses.enter(s.Topic).RUnlock()
 	t, err := c.topicForSend(s)
+	if err == nil && s.Type != "" {
+		err = c.placeTyped(s, &t)
+	}
 	if err != nil {
 		return Sent{}, err
 	}
@@ -189,6 +197,9 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common message.Me
 	shared, err := c.stamp.apply(s.Properties, "", !c.settings().NoTrace)
 	if err != nil {
 		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
+	}
+	if s.Type != "" {
+		shared = shared.Delete(message.PropertyUniqueKey) // it would replace the ids of the messages
 	}
 	if delay, _ := shared.Get(message.PropertyDelay); delay != "" && delay != "0" {
 		return Sent{}, refusal.IllegalMessage.Errorf("a batch cannot be delayed: %s %s", message.PropertyDelay, delay)

@@ -37,6 +37,8 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 		return t, err
 	case known:
 		return t, nil
+	case s.Type != "":
+		return t, refusal.NoTopic.Errorf("topic %s does not exist: create it with the attribute +message.type=%s", s.Topic, s.Type)
 	}
 	var made bool
 	var err error

@@ -34,6 +34,8 @@ type Settings struct {
 	NoTimers, NoRecall             bool
 	RecallNeedsWrite               bool
 	MaxTimerDelay, Stalled         time.Duration
+	MaxMessageSize                 int32 // of the store; 0: the dialect's
+	ClientTimeout                  time.Duration
 	MaxSends                       int64
 
 	NoLongPolling, NoNotify    bool

@@ -21,6 +21,9 @@ type Transactions struct{ *state }
 type EndRequest struct {
 	rocketstore.TransactionEnd
 	Unknown bool // the producer does not know the outcome yet
+	// If Topic is set, the prepared message must have this topic and key. An offset alone may name another message on
+	// another broker, or after a power cut.
+	Topic, UniqueKey string
 }
 
 // End commits or rolls back a transaction. It needs the right to send to the prepared message's topic.
@@ -29,6 +32,11 @@ func (c *Transactions) End(ctx context.Context, who *Caller, end EndRequest) err
 	if err := c.admit(ctx, who, anyAccount().and(toSend)); err != nil || end.Unknown {
 		return err
 	}
+	if end.Topic != "" {
+		if err := c.checkPrepared(&end); err != nil {
+			return err
+		}
+	}
 	switch _, err := c.store.EndTransaction(context.WithoutCancel(ctx), end.TransactionEnd); { // even if the connection closes
 	case errors.Is(err, rocketstore.ErrTooLate):
 		return refusal.IllegalOperation.Errorf("%v", err)
@@ -36,10 +44,22 @@ func (c *Transactions) End(ctx context.Context, who *Caller, end EndRequest) err
 		c.log.Warn("commit refused", "group", end.ProducerGroup, "offset", end.PreparedOffset, "err", err)
 		return refusal.IllegalMessage.Errorf("%v", err)
 	case errors.Is(err, rocketstore.ErrAlreadyEnded), errors.Is(err, rocketstore.ErrSyncTimeout): // a repeated commit succeeds
+	case errors.Is(err, rocketstore.ErrNoPrepared), errors.Is(err, rocketstore.ErrWrongGroup), errors.Is(err, rocketstore.ErrWrongNumber):
+		return refusal.NoTransaction.Errorf("%v", err)
 	case err != nil:
 		return err
 	}
 	return nil
+}
+
+// checkPrepared refuses a request whose offset leads to another message than the one that it names.
+func (c *Transactions) checkPrepared(end *EndRequest) error {
+	m, err := c.store.MessageAt(end.PreparedOffset)
+	if errors.Is(err, rocketstore.ErrNotFound) ||
+		err == nil && (sentTo(m.Topic, m.Properties) != end.Topic || m.Property(message.PropertyUniqueKey) != end.UniqueKey) {
+		return refusal.NoTransaction.Errorf("this broker has no such transaction in topic %s: use the id from the send or from a check", end.Topic)
+	}
+	return err
 }
 
 // topicAt returns the topic to which the message at a physical offset was sent.

@@ -19,6 +19,7 @@ import (
 const (
 	headerClientID      = "x-mq-client-id"
 	headerLanguage      = "x-mq-language"
+	headerVersion       = "x-mq-client-version"
 	headerDate          = "x-mq-date-time"
 	headerAuthorization = "authorization"
 )
@@ -64,7 +65,10 @@ func (s *Service) serve(ctx context.Context, x *call, handle func() error) (stat
 		err = s.core.Serve(ctx, &x.who, handle)
 	}
 	x.who.Answered(codesOf(err).hook)
-	return statusOf(err)
+	if status = statusOf(err); err != nil {
+		s.warn(x, "gRPC call refused", status)
+	}
+	return status
 }
 
 // identify reads the headers and checks the signature.

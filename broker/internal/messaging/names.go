@@ -15,7 +15,7 @@ func checkTopic(name string) error {
 	switch {
 	case name == "" || len(name) > meta.MaxTopicLength || !message.ValidTopic(name):
 		return refuse(pb.Code_ILLEGAL_TOPIC, "invalid topic %.140q: want 1 to %d letters, digits or characters of %%|_-", name, meta.MaxTopicLength)
-	case systopic.BrokerOnly(name), name == systopic.AutoCreate, strings.HasPrefix(name, "rmq_sys_"):
+	case systopic.Is(name), strings.HasPrefix(name, systopic.SystemPrefix):
 		return refuse(pb.Code_ILLEGAL_TOPIC, "cannot access system topic %s", name)
 	}
 	return nil
@@ -26,7 +26,7 @@ func checkGroup(name string) error {
 	if err := naming.CheckGroup(name); err != nil {
 		return refuse(pb.Code_ILLEGAL_CONSUMER_GROUP, "%v", err)
 	}
-	if strings.HasPrefix(name, "CID_RMQ_SYS_") {
+	if strings.HasPrefix(name, systopic.GroupPrefix) {
 		return refuse(pb.Code_ILLEGAL_CONSUMER_GROUP, "cannot use system consumer group %s", name)
 	}
 	return nil

@@ -15,7 +15,7 @@ const (
 	// Static windows save the pings with which gRPC would estimate the bandwidth.
 	streamWindow, connWindow = 1 << 20, 4 << 20
 	// workers keep their grown stacks between calls. If all are busy, a call gets a new goroutine.
-	workers = 256
+	workers = 128
 )
 
 // ServerOptions returns what a server of a [Service] needs, apart from its credentials.
@@ -23,7 +23,7 @@ func ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxHeaderListSize(maxHeaders), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
-		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true),
+		grpc.NumStreamWorkers(workers), grpc.WaitForHandlers(true), grpc.ForceServerCodecV2(newCodec()),
 		// Clients ping even while no call runs. By default gRPC would disconnect them for that.
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: 2 * time.Minute, Time: 2 * time.Minute, Timeout: time.Minute}),

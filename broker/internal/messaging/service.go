@@ -30,6 +30,10 @@ type Service struct {
 
 	cluster clusterNotes
 
+	roster    roster
+	unpackers unpackers
+	warned    throttle
+
 	running context.Context // ends with Drain
 	drain   context.CancelFunc
 }
@@ -38,6 +42,8 @@ type Service struct {
 func New(ctx context.Context, o *Options) *Service {
 	s := &Service{opts: *o, core: o.Core, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	s.running, s.drain = context.WithCancel(ctx)
+	s.unpackers.turns = make(chan struct{}, maxUnpacking)
+	context.AfterFunc(s.running, s.roster.stop)
 	return s
 }
 

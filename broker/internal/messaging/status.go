@@ -27,6 +27,8 @@ var outcomes = [refusal.Kinds]outcome{
 	refusal.BadName:           {pb.Code_ILLEGAL_TOPIC, remoting.InvalidParameter},
 	refusal.BadFilter:         {pb.Code_ILLEGAL_FILTER_EXPRESSION, remoting.SubscriptionParseFailed},
 	refusal.IllegalMessage:    {pb.Code_BAD_REQUEST, remoting.MessageIllegal},
+	refusal.WrongType:         {pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, remoting.MessageIllegal},
+	refusal.NoTransaction:     {pb.Code_INVALID_TRANSACTION_ID, remoting.SystemError},
 	refusal.IllegalOperation:  {pb.Code_BAD_REQUEST, remoting.IllegalOperation},
 	refusal.Unidentified:      {pb.Code_BAD_REQUEST, remoting.SystemError},
 	refusal.NoTopic:           {pb.Code_TOPIC_NOT_FOUND, remoting.TopicNotExist},
@@ -84,3 +86,14 @@ func statusOf(err error) *pb.Status {
 
 // validText replaces invalid UTF-8, which protobuf refuses to encode.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+
+// statusOfAll returns the status of a batch: that of its entries if their codes agree. There must be an entry.
+func statusOfAll[E interface{ GetStatus() *pb.Status }](entries []E) *pb.Status {
+	first := entries[0].GetStatus()
+	for _, e := range entries[1:] {
+		if e.GetStatus().Code != first.Code {
+			return &pb.Status{Code: pb.Code_MULTIPLE_RESULTS, Message: "the results differ: see the status of each entry"}
+		}
+	}
+	return first
+}

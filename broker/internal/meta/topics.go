@@ -23,6 +23,8 @@ type Topic struct {
 	ReadQueues, WriteQueues, Perm, SysFlag int32
 	Order, Compacted                       bool
 	Unsaved                                bool // see [Topics.Confirm]
+
+	Type string // the attribute message.type; empty means NORMAL
 }
 
 // Topics is config/topics.json in memory.
@@ -57,7 +59,11 @@ func (t *Topics) Get(name string) (Topic, bool) {
 }
 
 func viewOf(c *config.Topic) Topic {
-	return Topic{ReadQueues: c.ReadQueues, WriteQueues: c.WriteQueues, Perm: c.Perm, SysFlag: c.SysFlag, Order: c.Order, Compacted: compactlog.IsCompacted(c)}
+	kind, _ := c.Attributes.Get("message.type")
+	return Topic{
+		ReadQueues: c.ReadQueues, WriteQueues: c.WriteQueues, Perm: c.Perm, SysFlag: c.SysFlag, Order: c.Order, Compacted: compactlog.IsCompacted(c),
+		Type: kind,
+	}
 }
 
 // Ensure returns a topic, and reports whether it had to create it.

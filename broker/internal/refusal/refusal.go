@@ -17,6 +17,8 @@ const (
 	BadName                       // a topic's name or a queue's id is invalid
 	BadFilter                     // a filter cannot be parsed
 	IllegalMessage                // the message cannot be stored as it is
+	WrongType                     // the topic takes another type of message
+	NoTransaction                 // an id names no prepared message
 	IllegalOperation              // a recall or the end of a transaction is wrong or too late
 	Unidentified                  // a retry names no single message
 	NoTopic                       // the topic does not exist

@@ -17,6 +17,8 @@ var responseCodes = [refusal.Kinds]int32{
 	refusal.BadName:           remoting.InvalidParameter, // SystemError in the dialects without that code
 	refusal.BadFilter:         remoting.SubscriptionParseFailed,
 	refusal.IllegalMessage:    remoting.MessageIllegal,
+	refusal.WrongType:         remoting.MessageIllegal,
+	refusal.NoTransaction:     remoting.SystemError,
 	refusal.IllegalOperation:  remoting.IllegalOperation,
 	refusal.Unidentified:      remoting.SystemError,
 	refusal.NoTopic:           remoting.TopicNotExist,
