@@ -45,6 +45,7 @@ type SendRequest struct {
 	// Type is set for a gRPC client: NORMAL, FIFO, DELAY or TRANSACTION. The topic must then exist and take that type.
 	// The broker chooses the queue, by ShardingKey if there is one.
 	Type, ShardingKey string
+	MixedByDefault    bool // a topic without a type takes all types, not only NORMAL
 
 	again bool // the message was stored before; set by resend
 	timed bool // the message has a delivery time; set by checkTimer

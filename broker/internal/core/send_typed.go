@@ -31,7 +31,7 @@ func (c *Sends) placeTyped(s *SendRequest, t *meta.Topic) error {
 	switch takes := cmp.Or(t.Type, "NORMAL"); {
 	case t.Perm&c.settings().Permission&config.PermWrite == 0 || t.WriteQueues <= 0:
 		return refusal.Forbidden.Errorf("topic %s has no writable queue on this broker: check the permissions of both", s.Topic)
-	case takes != s.Type && takes != "MIXED":
+	case takes != s.Type && takes != "MIXED" && (t.Type != "" || !s.MixedByDefault):
 		return refusal.WrongType.Errorf("topic %s takes messages of type %s, not %s: use a topic with +message.type=%[3]s", s.Topic, takes, s.Type)
 	case s.ShardingKey != "":
 		s.QueueID = shardOf(s.ShardingKey, t.WriteQueues)

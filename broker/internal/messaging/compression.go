@@ -6,7 +6,9 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zlib"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
@@ -54,4 +56,19 @@ func (s *Service) replaceGzip(r *core.SendRequest) (int, error) {
 		r.Body, r.SysFlag = packed.Bytes(), r.SysFlag|message.FlagCompressed
 	}
 	return len(plain), cmp.Or(err, s.checkBody(r.Body))
+}
+
+// fitForNode compresses a message that is too large for the Node client, and reports whether it fits now.
+func (o *outgoing) fitForNode() bool {
+	const envelope = 16 // bytes of the response around the message
+	if proto.Size(&o.message)+envelope <= maxNodeMessage {
+		return true
+	}
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	if _, err := w.Write(o.message.Body); err != nil || w.Close() != nil {
+		return false
+	}
+	o.message.Body, o.system.BodyEncoding, o.digest.Checksum = packed.Bytes(), pb.Encoding_GZIP, checksumOf(packed.Bytes())
+	return proto.Size(&o.message)+envelope <= maxNodeMessage
 }

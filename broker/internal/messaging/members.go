@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
@@ -16,8 +17,9 @@ const maxTopics = clients.MaxGroups
 
 // role is what a client has announced. A stored role is replaced, never changed.
 type role struct {
-	topics        []string // of a producer, sorted; they are its producer groups
-	group         string   // of a consumer
+	topics        []string      // of a producer, sorted; they are its producer groups
+	group         string        // of a consumer
+	timeout       time.Duration // of its requests; 0: unknown
 	push          bool
 	subscriptions map[string]*clients.Subscription // nil until its settings arrive
 }

@@ -15,7 +15,7 @@ func checkTopic(name string) error {
 	switch {
 	case name == "" || len(name) > meta.MaxTopicLength || !message.ValidTopic(name):
 		return refuse(pb.Code_ILLEGAL_TOPIC, "invalid topic %.140q: want 1 to %d letters, digits or characters of %%|_-", name, meta.MaxTopicLength)
-	case systopic.Is(name), strings.HasPrefix(name, systopic.SystemPrefix):
+	case systopic.Is(name):
 		return refuse(pb.Code_ILLEGAL_TOPIC, "cannot access system topic %s", name)
 	}
 	return nil

@@ -134,6 +134,7 @@ func (s *Service) store(ctx context.Context, x *call, r *core.SendRequest, messa
 	if x.group, x.body = r.Group, r.Body; r.Batch {
 		x.code, count = remoting.SendBatchMessage, len(messages)
 	}
+	r.MixedByDefault = s.opts.Routing.AutoTopics
 	sent, err := s.core.Sends.Send(ctx, &x.who, r)
 	if err != nil {
 		return nil, err

@@ -32,6 +32,7 @@ type Service struct {
 
 	roster    roster
 	unpackers unpackers
+	unread    unread
 	warned    throttle
 
 	running context.Context // ends with Drain

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
@@ -24,7 +25,7 @@ const (
 	// maxExpressions limits the bytes of the filters in one request.
 	maxExpressions = 1 << 20
 	// The limits of a receive, which consumers are told to use.
-	maxReceive = 32
+	maxReceive = core.MaxPop
 	maxPolling = 20 * time.Second
 )
 
@@ -63,6 +64,7 @@ func (s *Service) applyConsumer(ctx context.Context, settings *pb.Settings) (*cl
 	subscriptions, err := readSubscriptions(sub.Subscriptions)
 	c, result := s.join(ctx, &call{group: group, invalid: cmp.Or(checkClient(kind, group), checkGroup(group), err)}, func(r *role) {
 		r.group, r.push, r.subscriptions = group, kind == pb.ClientType_PUSH_CONSUMER, subscriptions
+		r.timeout = max(settings.RequestTimeout.AsDuration(), 0)
 	})
 	if result != statusOK {
 		return nil, result

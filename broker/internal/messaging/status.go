@@ -31,6 +31,8 @@ var outcomes = [refusal.Kinds]outcome{
 	refusal.NoTransaction:     {pb.Code_INVALID_TRANSACTION_ID, remoting.SystemError},
 	refusal.IllegalOperation:  {pb.Code_BAD_REQUEST, remoting.IllegalOperation},
 	refusal.Unidentified:      {pb.Code_BAD_REQUEST, remoting.SystemError},
+	refusal.Expired:           {pb.Code_INVALID_RECEIPT_HANDLE, remoting.NoMessage},
+	refusal.NoMessage:         {pb.Code_INVALID_RECEIPT_HANDLE, remoting.NoMessage},
 	refusal.NoTopic:           {pb.Code_TOPIC_NOT_FOUND, remoting.TopicNotExist},
 	refusal.NoGroup:           {pb.Code_CONSUMER_GROUP_NOT_FOUND, remoting.SubscriptionGroupNotExist},
 	refusal.NoSubscription:    {pb.Code_NOT_FOUND, remoting.SubscriptionNotExist},
@@ -95,5 +97,8 @@ func statusOfAll[E interface{ GetStatus() *pb.Status }](entries []E) *pb.Status 
 			return &pb.Status{Code: pb.Code_MULTIPLE_RESULTS, Message: "the results differ: see the status of each entry"}
 		}
 	}
-	return first
+	if first == statusOK {
+		return first
+	}
+	return &pb.Status{Code: first.Code, Message: first.Code.String() + ": " + first.Message} // the proxy's text is that name
 }
