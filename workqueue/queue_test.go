@@ -204,6 +204,20 @@ func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
 	}
 }
 
+func TestAJobThatWaitsInPlaceDoesNotHoldTheOffsetBack(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Invisible = 100 * time.Millisecond
+		r.start()
+		r.send(&message.Message{Topic: topic, Properties: message.Properties("p\x01" + strings.Repeat("x", 32760))})
+		r.expect("", 1)
+		r.kill()
+		r.expect("", 1)
+		time.Sleep(2 * time.Second)
+		require.Equal(r, map[int32]int64{0: 1}, r.store.GroupOffsets(topic, group))
+		r.expect("", 2)
+	})
+}
+
 func TestAJobTooLargeForACopyComesAgainInPlace(t *testing.T) {
 	for _, m := range []*message.Message{
 		{Topic: topic, Body: slices.Repeat([]byte("x"), segment-8-91-len(deadLetters))},

@@ -231,6 +231,7 @@ func (r *round) takeNew(l *lane) {
 			return
 		}
 		first, end = r.store.Visible(q)
+		r.again = r.again || l.next < first // an ordered job before first may be ready
 	}
 	for l.next = max(l.next, first); l.next < end && !r.full() && !r.blocked(l); l.next++ {
 		if l.done[l.next] || l.jobs[l.next] != nil {

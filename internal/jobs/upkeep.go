@@ -99,7 +99,8 @@ func (g *group) flush(ctx context.Context, closing bool) error {
 		was := j.slow
 		j.slow = true
 		missing := !j.recorded || len(j.points) == 0 && !g.staysInPlace(j)
-		unknown := !j.marked && len(j.points) == 0 // its time may have ended before its second tick
+		// Its time may have ended before its second tick. Without a check point it would hold the offset back.
+		unknown := len(j.points) == 0 && (!j.marked || !j.alone && !g.staysInPlace(j))
 		return missing && (closing || was && (j.index >= 0 || unknown))
 	})
 	err := g.editEach(ctx, slow, func(e *edit, j *job) { e.record(j, j.deadline) })

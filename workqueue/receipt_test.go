@@ -1,0 +1,87 @@
+package workqueue_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// remote is a worker that uses the jobs as a broker does.
+type remote struct {
+	*rig
+	*jobs.Queue
+}
+
+func (r *rig) startRemote(bodies ...string) remote {
+	r.openStore()
+	q, err := jobs.Of(r.store).Open(topic, group, jobs.Config{MaxAttempts: 9, Ordered: r.rules.Ordered})
+	r.ok(err)
+	r.put(0, bodies...)
+	return remote{r, q}
+}
+
+func (r remote) pop(want string) jobs.Receipt {
+	r.Helper()
+	got, err := r.Receive(r.ctx, &jobs.Request{Max: 1, Invisible: time.Minute, NoWait: true, Runs: r.rules.Ordered}, nil)
+	r.ok(err)
+	require.Len(r, got, 1)
+	require.Equal(r, want, string(got[0].Message.Body))
+	return got[0].Handle()
+}
+
+func (r remote) ack(receipt jobs.Receipt) error {
+	l, err := r.Find(r.ctx, receipt)
+	if err != nil {
+		return err
+	}
+	return l.Ack(r.ctx)
+}
+
+func TestTheReceiptOfARecordedJobOutlastsAKill(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		receipt := r.startRemote("a").pop("a")
+		time.Sleep(time.Second)
+		r.ok(r.store.Abandon())
+		w := r.startRemote()
+		r.ok(w.ack(receipt))
+		require.ErrorIs(r, w.ack(receipt), jobs.ErrSettled)
+		r.restart()
+		r.finished()
+	})
+}
+
+func TestAReceiptFindsTheJobThatRetentionHasMoved(t *testing.T) {
+	bubble(t, func(r *rig) {
+		w := r.startRemote("a")
+		receipt := w.pop("a")
+		for range 2 {
+			_, end := r.store.Bounds()
+			require.Greater(r, r.expire().LogStart, end)
+		}
+		r.ok(w.ack(receipt))
+		r.restart()
+		r.finished()
+	})
+}
+
+func TestADeletedJobDoesNotBlockItsOrderedQueue(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Ordered = true
+		r.startRemote("a").pop("a")
+		for range 2 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
+		}
+		r.put(0, "b")
+		time.Sleep(time.Second)
+		_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
+		r.ok(err)
+		r.ok(r.store.Abandon())
+		r.jump(time.Hour)
+		r.startRemote().pop("b")
+	})
+}
