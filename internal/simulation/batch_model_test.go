@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/batchlog"
 	"github.com/rocketstore/rocketstore/internal/catalog"
-	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // batchGroup is a group that only batches move. So the log alone decides its offsets.
@@ -21,9 +20,9 @@ type batch struct {
 	offsets  []batchlog.Offset
 	ids      []string
 	values   []entry
-	ifEnd    *place         // or nil
-	job      *workqueue.Job // that it finishes, or nil
-	tight    bool           // the store may refuse it as illegal
+	ifEnd    *place // or nil
+	job      lease  // that it finishes, or nil
+	tight    bool   // the store may refuse it as illegal
 
 	began  time.Time     // world.forward before its commit
 	window time.Duration // the shortest DedupWindow since then

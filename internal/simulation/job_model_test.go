@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"math"
 	"slices"
@@ -19,9 +20,11 @@ const jobTopic = "Orders"
 type crew struct {
 	name string
 	workqueue.Options
-	jobs  map[*record]*job // by the message's record in jobTopic; nil until the group is first opened
-	queue *workqueue.Queue // or nil
-	held  []*receipt
+	jobs   map[*record]*job // by the message's record in jobTopic; nil until the group is first opened
+	queue  jobQueue         // or nil
+	held   []*receipt
+	pops   bool
+	holder context.Context // of the next pop, or nil
 	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
 	receiving bool
 }
@@ -159,7 +162,9 @@ func (j *job) secure(end int64) {
 // forget ends a group's receipts, and the facts that the log up to an offset does not hold.
 func (c *crew) forget(end int64) {
 	for _, h := range c.held {
-		h.ended = true
+		if h.ended = !c.pops; c.pops { // the log may know the receipt
+			h.unsure, h.until = true, math.MaxInt64
+		}
 	}
 	for _, j := range c.jobs {
 		for _, f := range []*fact{&j.taken, &j.current, &j.acked} {

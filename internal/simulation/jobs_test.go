@@ -8,16 +8,19 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // receipt is a job in the hands of a worker.
 type receipt struct {
-	*workqueue.Job
-	state  *job
-	until  int64 // ms
-	ended  bool
-	unsure bool // a call has failed, or the clock has been past its time
+	lease
+	Message *message.Message
+	Attempt int
+	state   *job
+	until   int64 // ms
+	ended   bool
+	unsure  bool // a call has failed, or the clock has been past its time
 }
 
 // openQueue reports whether a group has an open queue now.
@@ -30,9 +33,7 @@ func (w *world) openQueue(c *crew) bool {
 	}
 	c.Invisible = pick(w, 300*time.Millisecond, 2*time.Second, 30*time.Second, 30*time.Second, 40*day)
 	w.say("%s opens, invisible for %v", c.name, c.Invisible)
-	var err error
-	c.queue, err = workqueue.Open(w.store, jobTopic, c.name, &c.Options)
-	return w.ok("workqueue.Open", err)
+	return w.ok("workqueue.Open", c.open(w.store))
 }
 
 // closeQueue closes a work queue, which must then repeat nothing.
@@ -65,6 +66,9 @@ func (w *world) work() {
 	if !w.openQueue(c) {
 		return
 	}
+	if c.pops && w.oneIn(6) {
+		w.holdJobs(c)
+	}
 	for range 1 + w.rng.IntN(3) {
 		for _, h := range w.receive(c, pick(w, 1, 1, 3, 10)) {
 			if w.oneIn(2) {
@@ -76,6 +80,9 @@ func (w *world) work() {
 
 // receive waits a moment for jobs, and judges what it gets.
 func (w *world) receive(c *crew, n int) (got []*receipt) {
+	if c.pops {
+		time.Sleep(time.Millisecond) // receipts differ by their time
+	}
 	if w.settle(); !w.healthy() {
 		return nil
 	}
@@ -86,7 +93,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, patience)
 	defer cancel()
-	list, err := c.queue.Receive(ctx, n)
+	list, err := c.queue.take(ctx, n)
 	now := w.now()
 	for _, j := range w.model.jobsOf(c) {
 		j.mayBeReserved = j.mayBeReserved || !w.healthy() || w.faulty && j.PhysicalOffset < w.model.start // a fault may leave its unit
@@ -113,7 +120,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 			if w.model.isRemoved(c, j, end) {
 				fail("%s gets the removed job #%d", c.name, j.Flag)
 			}
-			w.checkHandout(c, j, handed, now)
+			w.checkHandout(c, j, handed, got, now)
 		}
 		if j.taken == 0 || j.mayBeAcked {
 			j.taken, j.mayBeAcked = inMemory, false
@@ -121,7 +128,8 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		j.attempt, j.current = handed.Attempt, inMemory
 		j.deadline = now + c.Invisible.Milliseconds()
 		j.latest = max(j.latest, j.deadline)
-		got = append(got, &receipt{Job: handed, state: j, until: j.deadline, unsure: stalled})
+		handed.state, handed.until, handed.unsure = j, j.deadline, stalled
+		got = append(got, handed)
 		if stalled {
 			j.deadline = 0
 		}
@@ -136,7 +144,7 @@ func (w *world) mayBeTooLarge(j *job) bool {
 	return j.excused || int64(j.Size)+room > w.shape.SegmentSize || len(j.Properties)+room > math.MaxInt16
 }
 
-func (w *world) checkHandout(c *crew, j *job, got *workqueue.Job, now int64) {
+func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, now int64) {
 	switch {
 	case got.Message.Topic != jobTopic || got.Message.QueueID != j.QueueID:
 		fail("the job #%d names %s/%d", j.Flag, got.Message.Topic, got.Message.QueueID)
@@ -153,7 +161,8 @@ func (w *world) checkHandout(c *crew, j *job, got *workqueue.Job, now int64) {
 	}
 	for _, e := range w.model.jobsOf(c) {
 		staged := e.handouts >= c.MaxAttempts && !w.healthy() // its dead letter may not have reached the file
-		if c.Ordered && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() && !staged {
+		inRun := c.pops && slices.ContainsFunc(before, func(h *receipt) bool { return h.state == e })
+		if c.Ordered && !inRun && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() && !staged {
 			fail("the ordered job #%d overtakes #%d", j.Flag, e.Flag)
 		}
 	}
@@ -213,6 +222,15 @@ func (w *world) settleAny() {
 // settleJob calls one method of a job, and judges the answer.
 func (w *world) settleJob(c *crew, h *receipt) {
 	way := pick(w, "Ack", "Ack", "AckIn", "AckIn", "Retry", "Retry", "Extend", "Reject")
+	if c.pops {
+		if way = pick(w, "Ack", "Ack", "Extend", "Extend", "Reject"); !w.openQueue(c) {
+			return
+		}
+		if !h.unsure && w.oneIn(8) {
+			w.undo(c, h)
+			return
+		}
+	}
 	w.useReceipt(c, h, way, pick(w, 0, 0, 100*time.Millisecond, 3*time.Second, time.Minute, 400*day))
 }
 
@@ -264,7 +282,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 // ackIn finishes a job in a batch, which its condition may refuse.
 func (w *world) ackIn(h *receipt) error {
 	b, result := w.drawBatch(), w.newMessage(plain, queue{rareTopic, 2})
-	if result.batch, b.messages, b.job = b, append(b.messages, result), h.Job; w.oneIn(4) {
+	if result.batch, b.messages, b.job = b, append(b.messages, result), h.lease; w.oneIn(4) {
 		b.ids = []string{pick(w, batchIDs...)}
 	}
 	results, err := w.commit(w.store, b)

@@ -65,6 +65,9 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w.shape = w.drawShape()
 	w.model = newModel(&w.shape)
 	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])
+	for _, c := range w.model.crews {
+		c.pops = pops(seed)
+	}
 	w.disk = &disk{power: crashfs.New(memfs.New()), boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
 		forced := w.model.forcing.Load()
