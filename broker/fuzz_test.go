@@ -34,7 +34,7 @@ func everyCode() (codes []int32) {
 	for code := range int32(402) {
 		codes = append(codes, code)
 	}
-	return append(codes, -1, 901, 907, 3001, 3005, 3006, 200050, 1<<31-1)
+	return append(codes, -1, 901, 907, 3001, 3005, 3006, 200050, 200051, 200052, 200053, 200151, 1<<31-1)
 }
 
 // FuzzFrames throws bytes at a whole broker.
@@ -75,6 +75,11 @@ func addRequests(f *testing.F) {
 			require.NoError(f, err)
 			f.Add(b)
 		}
+	}
+	for _, code := range []int32{remoting.PopMessage, remoting.AckMessage, remoting.ChangeInvisibleTime} {
+		b, err := remoting.AppendFrame(nil, popRequest(code, "queueId=0", "offset=0", "extraInfo=0 1 1 0 0 b 0 0"))
+		require.NoError(f, err)
+		f.Add(b)
 	}
 	for _, code := range everyCode() {
 		for _, body := range []string{"", `{"groupName":"G","mqSet":[{"topic":"T"}],"consumerGroup":"G","clientId":"c"}`, "brokerPermission=6\n"} {

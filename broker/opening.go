@@ -80,7 +80,7 @@ func isKnownFile(name string) bool {
 	switch name {
 	case recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile,
 		"transaction", "config", "config/topics.json", "config/subscriptionGroup.json",
-		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json",
+		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json", "config/messageRequestMode.json", "config/consumerOrderInfo.json",
 		timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile, tiered.MetadataFile, tiered.IndexDir:
 		return true
 	case compactlog.Root:

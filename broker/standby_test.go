@@ -117,7 +117,7 @@ func refusedByFollowers() map[int32]int32 {
 		remoting.SlaveNotAvailable: {37, 370},
 		remoting.ServiceNotAvailable: {
 			10, 15, 25, 41, 42, 50, 51, 53, 222, 306, 308, 309, 310, 314, 316, 320, 323, 324, 325, 329, 353, 400, 401,
-			3001, 3002, 3003, 3006, 3007, 3008,
+			3001, 3002, 3003, 3006, 3007, 3008, 200050, 200051, 200053, 200151,
 		},
 	} {
 		for _, code := range codes {

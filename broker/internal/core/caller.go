@@ -78,6 +78,7 @@ func (c *Core) Serve(ctx context.Context, who *Caller, handle func() error) (err
 func (who *Caller) Answered(code int32) {
 	if who.after != nil {
 		who.after(code)
+		who.after = nil // a request with several operations reports each of them once
 	}
 }
 

@@ -57,6 +57,12 @@ func (x *call) serve(ctx context.Context, handle handler) (resp *remoting.Comman
 	return resp, err
 }
 
+// detach returns a call that can respond after the handler has returned. It lacks the header's fields, which may be large.
+func (x *call) detach() *call {
+	req := &remoting.Command{Code: x.req.Code, Version: x.req.Version, Opaque: x.req.Opaque, Flag: x.req.Flag, Codec: x.req.Codec}
+	return &call{Front: x.Front, conn: x.conn, req: req}
+}
+
 func markFollower(resp *remoting.Command) { resp.Fields.Set(remoting.FieldFollower, "true") }
 
 // answered tells the hook about the response, which may be nil.

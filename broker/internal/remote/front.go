@@ -53,10 +53,10 @@ type Front struct {
 	maxFrame   int
 	quickSends bool
 	calls      sync.Pool // *call
-	bodies     sync.Pool // *[]byte for the records of a pull
+	bodies     sync.Pool // *[]byte for the records of a pull or pop
 
 	running context.Context // ends when the broker stops
-	tasks   sync.WaitGroup  // parked pulls, and requests to clients
+	tasks   sync.WaitGroup  // waiting pulls and pops, and requests to clients
 }
 
 // New returns a front whose own goroutines run until ctx ends.
@@ -101,7 +101,7 @@ func (f *Front) handle(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 		f.calls.Put(x)
 	}()
 	if !known {
-		return x.note(remoting.NotSupported(req))
+		return x.note(unsupported(req))
 	}
 	if r.silent {
 		defer x.closeAfterPanic()

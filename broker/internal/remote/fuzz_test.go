@@ -34,3 +34,41 @@ func FuzzReadStatus(f *testing.F) {
 		}
 	})
 }
+
+const popFrames = "../../../testdata/pop"
+
+func FuzzParseHandle(f *testing.F) {
+	for _, req := range mqtest.Captured(f, popFrames, remoting.AckMessage) {
+		f.Add(req.Fields.Get("extraInfo"))
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if r, err := parseHandle(text); err == nil {
+			again, err := parseHandle(string(appendHandle(nil, 0, r, "b")))
+			require.NoError(t, err)
+			require.Equal(t, r, again)
+		}
+	})
+}
+
+func FuzzReadBatchAck(f *testing.F) {
+	for _, req := range mqtest.Captured(f, popFrames, remoting.BatchAckMessage) {
+		f.Add(req.Body)
+	}
+	f.Add([]byte(`{"acks":[{"bitSet":"/w==","startOffset":9223372036854775807}]}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		list, _ := readBatchAck(b)
+		for _, a := range list {
+			require.LessOrEqual(t, len(a.receipts), maxBatchAcks+1)
+			for _, r := range a.receipts {
+				require.GreaterOrEqual(t, r.Offset, int64(0))
+			}
+		}
+	})
+}
+
+func FuzzReadAssignment(f *testing.F) {
+	for _, req := range mqtest.Captured(f, popFrames, remoting.QueryAssignment) {
+		f.Add(req.Body)
+	}
+	f.Fuzz(func(_ *testing.T, b []byte) { _, _, _ = readAssignment(b) })
+}

@@ -55,9 +55,7 @@ func pull(ctx context.Context, x *call) (*remoting.Command, error) {
 		p.Unpark()
 		return resp, err
 	}
-	// Drop the header's fields, which may be large.
-	req := &remoting.Command{Code: x.req.Code, Version: x.req.Version, Opaque: x.req.Opaque, Flag: x.req.Flag, Codec: x.req.Codec}
-	later := &call{Front: x.Front, conn: x.conn, req: req}
+	later := x.detach()
 	x.tasks.Go(func() {
 		if p.Wait(later.running) {
 			answerParked(later.running, later, p)

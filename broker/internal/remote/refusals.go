@@ -22,8 +22,8 @@ var responseCodes = [refusal.Kinds]int32{
 	refusal.IllegalOperation:  remoting.IllegalOperation,
 	refusal.Unidentified:      remoting.SystemError,
 	refusal.NoTopic:           remoting.TopicNotExist,
-	refusal.NoMessage:         remoting.SystemError,
-	refusal.Expired:           remoting.SystemError,
+	refusal.NoMessage:         remoting.NoMessage,
+	refusal.Expired:           remoting.NoMessage,
 	refusal.NoGroup:           remoting.SubscriptionGroupNotExist,
 	refusal.NoSubscription:    remoting.SubscriptionNotExist,
 	refusal.StaleSubscription: remoting.SubscriptionNotLatest,
@@ -102,7 +102,7 @@ func (r routing) refuses(resp *remoting.Command) bool {
 	}
 	switch resp.Code {
 	case remoting.Success, remoting.FlushDiskTimeout, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout,
-		remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved, remoting.QueryNotFound:
+		remoting.PullNotFound, remoting.PullRetryImmediately, remoting.PullOffsetMoved, remoting.QueryNotFound, remoting.PollingTimeout:
 		return false
 	}
 	return resp.Code != r.miss

@@ -56,6 +56,12 @@ var routes = map[int32]routing{
 	// A client sends this oneway, and may query the offset right away.
 	remoting.UpdateConsumerOffset: {handle: commit, place: remoting.InOrder},
 
+	// Consumers that pop.
+	remoting.PopMessage:          {handle: pop},
+	remoting.AckMessage:          {handle: ack},
+	remoting.BatchAckMessage:     {handle: batchAck},
+	remoting.ChangeInvisibleTime: {handle: changeInvisible},
+
 	// Messages and queues.
 	remoting.QueryMessage:            {handle: queryMessage},
 	remoting.ViewMessageByID:         {handle: viewMessage},
@@ -136,6 +142,20 @@ var routes = map[int32]routing{
 	remoting.DeleteACL:            {handle: deletePolicies},
 	remoting.GetACL:               {handle: listPolicies},
 	remoting.ListACLs:             {handle: listPolicies},
+}
+
+// unsupported returns the refusal of a request without a route.
+func unsupported(req *remoting.Command) *remoting.Command {
+	resp := remoting.NotSupported(req)
+	switch req.Code {
+	case remoting.PeekMessage:
+		resp.Remark += ": instead of PEEK_MESSAGE, pull without committing an offset"
+	case remoting.Notification:
+		resp.Remark += ": instead of NOTIFICATION, pop with a pollTime"
+	case remoting.PollingInfo:
+		resp.Remark += ": instead of POLLING_INFO, ask for the group's connections"
+	}
+	return resp
 }
 
 // Codes returns the codes of all supported requests in ascending order.
