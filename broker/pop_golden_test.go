@@ -193,7 +193,7 @@ func (r *replay) compare(req, want, got *remoting.Command) {
 		require.Equal(t, describePopped(t, want), describePopped(t, got))
 	} else if len(want.Body) > 0 {
 		defaults := strings.NewReplacer(`"attributes":{},`, "", `"groupRetryPolicy":{"type":"CUSTOMIZED"},`, "")
-		require.JSONEq(t, defaults.Replace(string(want.Body)), defaults.Replace(string(got.Body)))
+		require.JSONEq(t, defaults.Replace(string(want.Body)), defaults.Replace(strings.Join(strings.Fields(string(got.Body)), "")))
 	}
 }
 

@@ -94,7 +94,7 @@ func TestSendsAreCheckedInOrder(t *testing.T) {
 		}
 		require.Equal(t, remoting.SystemError, p.ask(remoting.SendMessageV2).Code) // nothing named
 		require.Equal(t, remoting.RequestCodeNotSupported, p.ask(4711).Code)
-		require.Equal(t, remoting.RequestCodeNotSupported, p.ask(200050).Code) // pop
+		require.Equal(t, remoting.RequestCodeNotSupported, p.ask(200052).Code) // pop
 	})
 }
 

@@ -36,25 +36,31 @@ func TestARealPopConsumerGetsWhatOurWorkQueueLeft(t *testing.T) {
 				time.Sleep(invisible)
 			}
 			s.beginReal(map[string]string{"defaultMessageRequestMode": "POP"})
-			eventually(t, answerTime, s.master, "a route", func() bool {
-				_, err := s.request(s.namesrv, remoting.GetRouteByTopic, "topic=Jobs", nil)
-				return err == nil
-			})
-			client := s.line.startJava(t, t.TempDir(), true, "rocketstore.interop.TimerDriver", s.namesrv, "Jobs")
-			client.do(t, "pop kitchen")
-			for began := time.Now(); time.Since(began) < answerTime; time.Sleep(time.Second) {
-				seen := client.do(t, "seen")
-				if !slices.ContainsFunc(open, func(body string) bool { return !slices.Contains(seen, body) }) {
-					break
-				}
-			}
-			time.Sleep(20 * time.Second) // a surplus retry may wait for the end of a poll
-			if seen := client.do(t, "seen"); kill {
-				require.Subset(t, seen, open)
-			} else {
-				require.ElementsMatch(t, open, seen)
-			}
+			s.requirePopped(open, kill)
 		})
+	}
+}
+
+// requirePopped requires that a Java consumer pops the open jobs, and no others unless there was a kill.
+func (s *shifts) requirePopped(open []string, kill bool) {
+	t := s.t
+	eventually(t, answerTime, s.master, "a route", func() bool {
+		_, err := s.request(s.namesrv, remoting.GetRouteByTopic, "topic=Jobs", nil)
+		return err == nil
+	})
+	client := s.line.startJava(t, t.TempDir(), true, "rocketstore.interop.TimerDriver", s.namesrv, "Jobs")
+	client.do(t, "pop kitchen")
+	for began := time.Now(); time.Since(began) < answerTime; time.Sleep(time.Second) {
+		seen := client.do(t, "seen")
+		if !slices.ContainsFunc(open, func(body string) bool { return !slices.Contains(seen, body) }) {
+			break
+		}
+	}
+	time.Sleep(20 * time.Second) // a surplus retry may wait for the end of a poll
+	if seen := client.do(t, "seen"); kill {
+		require.Subset(t, seen, open)
+	} else {
+		require.ElementsMatch(t, open, seen)
 	}
 }
 
