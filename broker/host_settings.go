@@ -30,7 +30,7 @@ func (o *Options) forCore() *core.Settings {
 		NoClusterTopic: o.NoClusterTopic, NoBrokerTopic: o.NoBrokerTopic, NoCompaction: o.noCompaction,
 		TraceTopic: o.TraceTopic, NoTrace: o.NoTrace, TraceTopicName: o.TraceTopicName,
 
-		DefaultMode: o.defaultMode, NoBalancing: o.noBalancing,
+		DefaultMode: o.defaultMode, NoBalancing: o.noBalancing, PopFromEnd: o.popFromEnd,
 
 		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
 		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,

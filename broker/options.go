@@ -189,6 +189,7 @@ type Options struct {
 	clientFiles        remoting.CertificateFiles
 	verifyCRC          bool
 	defaultMode        config.RequestMode
+	popFromEnd         bool
 	noBalancing        bool
 	recallNeedsWrite   bool
 	disk               diskSettings

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -55,6 +56,7 @@ type replay struct {
 }
 
 func TestRecordedPopTrafficGetsTheResponsesOfRocketMQ(t *testing.T) {
+	longtest.Only(t)
 	for scene, seeds := range map[string]bool{
 		"start send receive_ack": false, "fifo": false, "delay": false, "transaction": false,
 		"change_invisible": true, "retry": true, "batch_ack": true, "pop_remoting": true,

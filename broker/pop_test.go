@@ -164,6 +164,16 @@ func TestOnlyTheNewestHandleAcknowledgesAlsoAfterARestart(t *testing.T) {
 	}
 }
 
+func TestASettingMakesNewGroupsSkipAYoungQueue(t *testing.T) {
+	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a", "b", "c")
+		require.Len(t, p.pop("initMode=1"), 3)
+		p.admin(remoting.Success, remoting.UpdateBrokerConfig, "initPopOffsetByCheckMsgInMem=false")
+		require.Len(t, p.pop("initMode=1", "consumerGroup=Later"), 1)
+	})
+}
+
 func TestOddPropertiesDoNotSpoilAHandle(t *testing.T) {
 	all := []message.Properties{"POP_CK\x010 1 1 0 0 old 0 0\x02"}
 	for size := 32600; size < 32720; size += 15 { // some copies have no room for a handle

@@ -234,7 +234,7 @@ func timerSettings() []setting {
 	}
 }
 
-// assignmentSettings returns the settings for consumers that ask the broker for their queues.
+// assignmentSettings returns the settings for consumers that pop, or ask the broker for their queues.
 func assignmentSettings() []setting {
 	const pull, pop = "PULL", "POP"
 	return []setting{
@@ -251,6 +251,7 @@ func assignmentSettings() []setting {
 			return nil
 		}}),
 		properties.Live(properties.Number("defaultPopShareQueueNum", -1, maxInt32, func(o *Options) *int32 { return &o.defaultMode.Share })),
+		properties.Live(properties.Bool("initPopOffsetByCheckMsgInMem", true, func(o *Options) *bool { return &o.popFromEnd })),
 		properties.Live(properties.Bool("serverLoadBalancerEnable", true, func(o *Options) *bool { return &o.noBalancing })),
 	}
 }

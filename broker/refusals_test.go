@@ -28,7 +28,7 @@ func TestRefusalsAreCountedAndLoggedOnceForEachClientAndKind(t *testing.T) {
 		for range 2 {
 			p := w.peer()
 			for i := range int32(3) {
-				p.ask(200050)
+				p.ask(300050)
 				p.ask(remoting.CheckClientConfig)
 				p.ask(remoting.GetMaxOffset)
 				p.pull(pulling{topic: "T", queue: 50 + i})
@@ -40,10 +40,10 @@ func TestRefusalsAreCountedAndLoggedOnceForEachClientAndKind(t *testing.T) {
 			}
 		}
 		stats := w.broker.Stats()
-		require.Equal(t, map[int32]int64{200050: 6, 46: 6, 30: 6, 11: 18, 310: 6}, stats.Refusals)
-		require.EqualValues(t, 6, stats.Requests[200050])
+		require.Equal(t, map[int32]int64{300050: 6, 46: 6, 30: 6, 11: 18, 310: 6}, stats.Refusals)
+		require.EqualValues(t, 6, stats.Requests[300050])
 	})
-	for text, want := range map[string]int{"request refused": 14, "code=200050": 2, "SQL92": 4, "response=23": 2, "TIMER_DELAY_SEC": 2} {
+	for text, want := range map[string]int{"request refused": 14, "code=300050": 2, "SQL92": 4, "response=23": 2, "TIMER_DELAY_SEC": 2} {
 		require.Equal(t, want, strings.Count(log, text), "%s in %s", text, log)
 	}
 }
@@ -67,13 +67,13 @@ func TestManyKindsOfRefusalFillNeitherLogNorCounters(t *testing.T) {
 			p.pull(pulling{topic: strings.Repeat("x", 1+i)})
 		}
 		for i := range int32(300) {
-			p.ask(200000 + i)
+			p.ask(300000 + i)
 		}
-		p.ask(200050)
+		p.ask(300050)
 		p.ask(remoting.CheckClientConfig)
 		counts := w.broker.Stats().Refusals
 		require.Len(t, counts, 64+3)
-		require.Subset(t, counts, map[int32]int64{11: 20, 46: 1, 200050: 2, -1: 300 - 64})
+		require.Subset(t, counts, map[int32]int64{11: 20, 46: 1, 300050: 2, -1: 300 - 64})
 	})
 	require.Equal(t, 8, strings.Count(log, "code=11 "))
 	require.Equal(t, 128, strings.Count(log, "request refused"))

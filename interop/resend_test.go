@@ -81,8 +81,7 @@ func TestResendReachesTheConsumersOfARealBroker(t *testing.T) {
 		require.Equal(t, 2, strings.Count(storectl("pending", s.masterDir, "--json"), `"kind":"dead","topic":"Timed"`))
 		require.NoError(t, c.Close(t.Context()))
 
-		const popMessage = 200050
-		s.must(popMessage, fmt.Sprintf("consumerGroup=fifo topic=%s queueId=0 maxMsgNums=2 invisibleTime=600000 pollTime=0 bornTime=%d "+
+		s.must(remoting.PopMessage, fmt.Sprintf("consumerGroup=fifo topic=%s queueId=0 maxMsgNums=2 invisibleTime=600000 pollTime=0 bornTime=%d "+
 			"initMode=0 order=true", timedTopic, time.Now().UnixMilli()))
 		s.end(false)
 		require.Equal(t, 2, strings.Count(storectl("pending", s.masterDir, "--json", "--group", "fifo"), `"kind":"unacknowledged"`))

@@ -59,7 +59,7 @@ func TestBrokerServesAndStopsOnSIGTERM(t *testing.T) {
 		remoting.Int("queueId", 0), remoting.Int("commitOffset", 0)))
 	require.NoError(t, err)
 	require.Equal(t, remoting.Success, resp.Code, resp.Remark)
-	_, err = c.Call(ctx, addrs[0], remoting.NewRequest(200050))
+	_, err = c.Call(ctx, addrs[0], remoting.NewRequest(200052))
 	require.NoError(t, err)
 
 	http := figuresOf{t, addrs[1]}
@@ -73,7 +73,7 @@ func TestBrokerServesAndStopsOnSIGTERM(t *testing.T) {
 	require.Contains(t, metrics, "\nrocketstore_broker_put_seconds_bucket{le=\"67.108864\"} 1\n")
 	require.Contains(t, metrics, "\ngo_gc_duration_seconds_count ")
 	require.Contains(t, metrics, "\nrocketstore_broker_requests_total{code=\"310\"} 1\n")
-	require.Contains(t, metrics, "\nrocketstore_broker_refusals_total{code=\"200050\"} 1\n")
+	require.Contains(t, metrics, "\nrocketstore_broker_refusals_total{code=\"200052\"} 1\n")
 	require.Contains(t, metrics, "\nrocketstore_broker_name_servers_registered 1\n")
 
 	self, err := os.FindProcess(os.Getpid())

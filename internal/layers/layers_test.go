@@ -210,7 +210,7 @@ var table = map[string]layer{
 	"broker/internal/rates":     {[]string{"internal/latency"}, nil},
 	"broker/internal/refusal":   {},
 	"broker/internal/register":  {[]string{"broker/internal/meta", "config", "internal/remoting", "internal/route"}, nil},
-	"broker/internal/remote":    {[]string{".", "broker/internal/acl", "broker/internal/admission", "broker/internal/clients", "broker/internal/core", "broker/internal/meta", "broker/internal/rates", "broker/internal/refusal", "broker/internal/register", "config", "internal/fastjson", "internal/filter", "internal/properties", "internal/remoting", "internal/route", "mappedfile", "message", "timerlog"}, nil},
+	"broker/internal/remote":    {[]string{".", "broker/internal/acl", "broker/internal/admission", "broker/internal/clients", "broker/internal/core", "broker/internal/meta", "broker/internal/rates", "broker/internal/refusal", "broker/internal/register", "commitlog", "config", "internal/fastjson", "internal/filter", "internal/properties", "internal/remoting", "internal/route", "mappedfile", "message", "timerlog"}, nil},
 	"broker/internal/waiting":   {[]string{"internal/filter"}, nil},
 	"internal/latency":          {},
 	"internal/share":            {},

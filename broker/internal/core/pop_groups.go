@@ -76,7 +76,7 @@ func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart 
 	if err != nil {
 		return 0, err
 	}
-	if young, err := (&Offsets{c.state}).wholeQueueInMemory(ctx, topic, id, origin); young || err != nil {
+	if young, err := (&Offsets{c.state}).wholeQueueInMemory(ctx, topic, id, origin); young && !c.settings().PopFromEnd || err != nil {
 		return first, err
 	}
 	return max(first, end-1), nil

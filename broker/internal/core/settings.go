@@ -27,8 +27,8 @@ type Settings struct {
 	TraceTopic, NoTrace           bool
 	TraceTopicName                string
 
-	DefaultMode config.RequestMode
-	NoBalancing bool
+	DefaultMode             config.RequestMode
+	NoBalancing, PopFromEnd bool
 
 	SyncMaster, RejectTransactions bool
 	NoTimers, NoRecall             bool
