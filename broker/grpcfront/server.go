@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/rocketstore/rocketstore/broker/internal/messaging"
-	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/broker/internal/plug"
 )
 
@@ -31,7 +30,7 @@ func startServer(ctx context.Context, b *plug.Broker, addr net.Addr, log *slog.L
 		grpc:    grpc.NewServer(messaging.ServerOptions()...),
 		conns:   &handOver{addr: addr, next: make(chan net.Conn), closed: make(chan struct{})},
 	}
-	pb.RegisterMessagingServiceServer(s.grpc, s.service)
+	s.service.Register(s.grpc)
 	s.serving.Go(func() { _ = s.grpc.Serve(s.conns) }) // fails only after a stop
 	return s
 }

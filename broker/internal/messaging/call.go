@@ -73,9 +73,7 @@ func (s *Service) serve(ctx context.Context, x *call, handle func() error) (stat
 
 // identify reads the headers and checks the signature.
 func (s *Service) identify(ctx context.Context, x *call) error {
-	if p, ok := peer.FromContext(ctx); ok {
-		x.from.addr = p.Addr
-	}
+	x.from = originOf(ctx)
 	x.clientID, x.signature = header(ctx, headerClientID), parseSignature(header(ctx, headerAuthorization))
 	switch n := len(x.clientID); {
 	case n == 0:
@@ -104,6 +102,13 @@ func header(ctx context.Context, name string) string {
 
 // origin is the [clients.Session] of a call that joins no group: an address, and no way to reach the client.
 type origin struct{ addr net.Addr }
+
+func originOf(ctx context.Context) origin {
+	if p, ok := peer.FromContext(ctx); ok {
+		return origin{p.Addr}
+	}
+	return origin{}
+}
 
 func (o *origin) RemoteAddr() string {
 	if o.addr == nil {

@@ -1,10 +1,13 @@
 package messaging
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
+
+	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 )
 
 // Limits of the transport.
@@ -12,8 +15,9 @@ const (
 	maxRequest = 8 << 20  // bytes; refused by the length that precedes the request
 	maxHeaders = 16 << 10 // bytes
 	maxStreams = 2048     // of one connection; a FIFO consumer has a long poll for each queue
-	// Static windows save the pings with which gRPC would estimate the bandwidth.
-	streamWindow, connWindow = 1 << 20, 4 << 20
+	// Static windows save the pings with which gRPC would estimate the bandwidth. A stream's window grows to its
+	// request once that is read.
+	streamWindow, connWindow = 64 << 10, 4 << 20
 	// workers keep their grown stacks between calls. If all are busy, a call gets a new goroutine.
 	workers = 128
 )
@@ -28,4 +32,14 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: 2 * time.Minute, Time: 2 * time.Minute, Timeout: time.Minute}),
 	}
+}
+
+// Register adds the service to a server that has [ServerOptions].
+func (s *Service) Register(server *grpc.Server) {
+	d := pb.MessagingService_ServiceDesc
+	d.Methods = slices.Clone(d.Methods)
+	for i := range d.Methods {
+		d.Methods[i].Handler = inTurns(d.Methods[i].Handler)
+	}
+	server.RegisterService(&d, s)
 }
