@@ -67,6 +67,8 @@ type lane struct {
 	done  map[int64]bool // finished jobs that have a mark
 	ready []*job         // to be handed out in place; may list finished jobs
 
+	overtakers []*job // of the last run
+
 	limit   int64 // a mark covers unrecorded jobs before it
 	suspect int64 // a dead process may have worked on the messages before it
 	trimmed int64 // no job is left before it

@@ -115,14 +115,17 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 // Ack finishes the job. It writes only if the log knows the job, or the job overtakes another of its run.
 func (l Lease) Ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
-		if !j.marked && len(j.points) == 0 && !g.overtakes(j) {
+		overtakes := g.overtakes(j)
+		if !j.marked && len(j.points) == 0 && !overtakes {
 			if g.remove(j); len(g.spares) < maxSpares {
 				g.spares = append(g.spares, j)
 			}
 			return nil
 		}
 		e := g.newEdit()
-		e.finish(j)
+		if e.finish(j); overtakes {
+			e.then(func() { j.lane.overtakers = append(j.lane.overtakers, j) })
+		}
 		return e.commit(ctx)
 	})
 }

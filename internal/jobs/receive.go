@@ -169,7 +169,7 @@ func (r *round) collect() {
 		if r.cursor++; r.cursor == len(r.lanes) {
 			r.cursor = 0
 		}
-		if retriesFirst && l.source == fromTopic || !r.reads(l) || r.Runs && r.ordered() && !l.beginRun() {
+		if retriesFirst && l.source == fromTopic || !r.reads(l) || r.Runs && r.ordered() && !r.beginRun(l) {
 			continue
 		}
 		if r.takeReady(l); l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory

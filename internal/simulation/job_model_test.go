@@ -57,6 +57,7 @@ type job struct {
 
 	mayBeAcked, mayBeRejected bool
 	mayBeReserved             bool // by a Receive that could not read it
+	overtook                  bool // it was acknowledged before an earlier job of its run, so it may come again
 	dropped                   bool // it need not come again
 	excused                   bool // nothing is promised
 }
@@ -167,6 +168,7 @@ func (c *crew) forget(end int64) {
 		}
 	}
 	for _, j := range c.jobs {
+		j.overtook = false
 		for _, f := range []*fact{&j.taken, &j.current, &j.acked} {
 			if *f > fact(end) {
 				*f = 0

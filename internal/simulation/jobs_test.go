@@ -125,7 +125,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		if j.taken == 0 || j.mayBeAcked {
 			j.taken, j.mayBeAcked = inMemory, false
 		}
-		j.attempt, j.current = handed.Attempt, inMemory
+		j.attempt, j.current, j.overtook = handed.Attempt, inMemory, false
 		j.deadline = now + c.Invisible.Milliseconds()
 		j.latest = max(j.latest, j.deadline)
 		handed.state, handed.until, handed.unsure = j, j.deadline, stalled
@@ -237,6 +237,9 @@ func (w *world) settleJob(c *crew, h *receipt) {
 func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	w.settle()
 	j, now := h.state, w.now()
+	overtakes := c.pops && c.Ordered && slices.ContainsFunc(w.model.jobsOf(c), func(e *job) bool {
+		return e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.touched() && !e.finished() && !e.overtook
+	})
 	var err error
 	switch way {
 	case "Ack":
@@ -265,12 +268,15 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		j.latest, h.until = max(j.latest, w.now()+d.Milliseconds()), w.now()+d.Milliseconds()
 	}
 	if w.catchUp(); !w.ok(way, err) {
+		j.dropped = j.dropped || overtakes && way == "Ack"
 		j.current, h.unsure, h.until = 0, true, j.latest
 		return
 	}
 	if h.ended = way != "Extend"; way == "Ack" {
 		w.observe()
-		j.acked = inMemory
+		if j.acked, j.overtook = inMemory, overtakes; overtakes {
+			j.acked, j.dropped = 0, true
+		}
 	} else if w.settle(); w.unharmed() {
 		j.secure(w.model.end)
 		if (way == "Reject" || way == "AckIn") && j.owed() {

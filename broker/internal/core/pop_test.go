@@ -147,7 +147,10 @@ func TestAnOrderedQueueWaitsForItsWholeRun(t *testing.T) {
 		require.NoError(p, p.ack(got[0]))
 		p.expect("")
 		p.change(got[1], 0)
-		require.NoError(p, p.ack(p.expect("b2 c2 d1")...))
+		require.NoError(p, p.ack(p.expect("b2 c2 d1")[1:]...))
+		p.Wait = 4 * time.Second
+		got = p.expect("b3 c3 d2")
+		require.NoError(p, p.ack(got[2], got[1], got[0]))
 		require.Equal(p, int64(1), p.begin().Rest())
 		p.expect("e1")
 	})
