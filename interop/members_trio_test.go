@@ -38,6 +38,7 @@ type trio struct {
 
 type trioMember struct {
 	addr, disk, dir string // dir is the store, a folder of disk
+	grpc            string // host:port; empty without gRPC
 	log             *os.File
 	process         *javaProcess // nil while the member is down
 }
@@ -101,6 +102,9 @@ func (g *trio) start(members ...*trioMember) {
 		args := []string{"broker", "--store", m.dir, "--name", "shop", "--peers", trioPeers, "--self", m.addr, "-n", g.names.addr}
 		for _, setting := range g.settings {
 			args = append(args, "--set", setting)
+		}
+		if m.grpc != "" {
+			args = append(args, "--grpc", m.grpc)
 		}
 		p := &javaProcess{cmd: exec.Command(g.program, args...), log: &tail{}, gone: make(chan struct{})}
 		p.cmd.Stdout = io.MultiWriter(p.log, m.log)

@@ -62,6 +62,15 @@ func (t *Term) withKind(e *edit, kind string) *edit {
 	return e
 }
 
+// EnableTimers counts as the group's first use of timers and work queues, for which all members must run. Later uses need only
+// a majority. Releases without those features cannot be members afterwards.
+func (t *Term) EnableTimers() error {
+	if e := t.withKind(nil, kindTimers); e != nil {
+		return t.proposer.propose(nil, e)
+	}
+	return nil
+}
+
 // useKind notes that the group has used a kind.
 func (s *state) useKind(kind string) {
 	if i := slices.Index(knownKinds(), kind); i > 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
@@ -59,6 +60,21 @@ func (c *Core) Identify(s clients.Session, accessKey string, verify func(secretK
 	}
 	return Caller{session: s, accessKey: accessKey, account: a}, nil
 }
+
+// IdentifyPassedOn is Identify for a request that another broker has passed on. That broker's address gives no rights.
+func (c *Core) IdentifyPassedOn(s clients.Session, accessKey string, verify func(secretKey string, known bool) error) (Caller, error) {
+	who, err := c.Identify(withoutAddress{s}, accessKey, verify)
+	if err == nil {
+		who.session = s
+	}
+	return who, err
+}
+
+type withoutAddress struct{ clients.Session }
+
+func (withoutAddress) RemoteAddr() string { return "" }
+
+func (withoutAddress) RemoteAddrPort() netip.AddrPort { return netip.AddrPort{} }
 
 // Serve runs a front's handler, and returns its error. If the handler succeeds although the request has passed no rule, Serve
 // refuses it. After any error the front must drop what the handler has produced.

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
 // The headers of a call.
@@ -86,9 +87,14 @@ func (s *Service) identify(ctx context.Context, x *call) error {
 
 // identifyAs sets x.who to a caller with the given session.
 func (s *Service) identifyAs(ctx context.Context, x *call, session clients.Session) (err error) {
-	x.who, err = s.core.Identify(session, x.signature.accessKey, func(secretKey string, known bool) error {
+	verify := func(secretKey string, known bool) error {
 		return x.signature.verify(header(ctx, headerDate), secretKey, known)
-	})
+	}
+	if x.code == remoting.RecallMessage && header(ctx, headerPassedOn) != "" {
+		x.who, err = s.core.IdentifyPassedOn(session, x.signature.accessKey, verify)
+	} else {
+		x.who, err = s.core.Identify(session, x.signature.accessKey, verify)
+	}
 	x.who.Request = x
 	return err
 }

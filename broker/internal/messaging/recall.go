@@ -12,7 +12,7 @@ func (s *Service) RecallMessage(ctx context.Context, req *pb.RecallMessageReques
 	x := &call{code: remoting.RecallMessage, topic: req.Topic.GetName(), invalid: checkTopic(req.Topic.GetName())}
 	var id string
 	result := s.serve(ctx, x, func() (err error) {
-		id, err = s.core.Sends.Recall(ctx, &x.who, x.topic, req.RecallHandle)
+		id, err = s.recallAtOwner(ctx, x, req)
 		return err
 	})
 	if result != statusOK {

@@ -18,12 +18,14 @@ import (
 const (
 	maxAddresses = 64
 	maxHost      = 255 // bytes
+	maxIP        = 47  // bytes
 )
 
 // clusterNotes is what a service remembers of other brokers.
 type clusterNotes struct {
-	shared atomic.Bool // a broker of another name has served gRPC
-	closed sync.Map    // the names of those without gRPC that were logged
+	shared  atomic.Bool  // a broker of another name has served gRPC
+	closed  sync.Map     // the names of those without gRPC that were logged
+	recalls atomic.Int32 // on their way to other brokers
 }
 
 func (s *Service) noteOthers(sites []meta.Site) {
@@ -87,7 +89,9 @@ func published(members []meta.Endpoint, used *pb.Endpoints) *pb.Endpoints {
 // canList reports whether all hosts are IP addresses of one family. Clients take no other list.
 func canList(list []meta.Endpoint) bool {
 	scheme := schemeOf(list[0].Host)
-	return scheme != pb.AddressScheme_DOMAIN_NAME && !slices.ContainsFunc(list, func(e meta.Endpoint) bool { return schemeOf(e.Host) != scheme })
+	return scheme != pb.AddressScheme_DOMAIN_NAME && !slices.ContainsFunc(list, func(e meta.Endpoint) bool {
+		return len(e.Host) > maxIP || schemeOf(e.Host) != scheme
+	})
 }
 
 func endpointsOf(list []meta.Endpoint) *pb.Endpoints {
