@@ -6,6 +6,7 @@ import (
 	"crypto/sha1"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -72,6 +73,15 @@ func TestBadSettingsAndUnsupportedCallsAreRefusedByName(t *testing.T) {
 		require.ErrorContains(t, err, "Unimplemented desc = pull consumers")
 		_, err = b.rpc.SyncLiteSubscription(u.ctx, &pb.SyncLiteSubscriptionRequest{})
 		require.ErrorContains(t, err, "Unimplemented desc = lite topics")
+	})
+}
+
+func TestTheStreamOfANodeClientEndsWithoutAnError(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		stream, answer := b.user("a", "", headerLanguage, languageNode).announce(publishing("a b"))
+		wantCode(t, pb.Code_ILLEGAL_TOPIC, answer.Status)
+		_, err := stream.Recv()
+		require.ErrorIs(t, err, io.EOF)
 	})
 }
 

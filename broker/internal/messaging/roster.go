@@ -69,18 +69,20 @@ func (c *client) leave(why error) {
 	c.service.core.Disconnected(c)
 }
 
-// isNode reports whether this is the Node client, which calls its language HTTP.
-func (c *client) isNode() bool { return c.language == "HTTP" }
+// languageNode is what the Node client calls its language.
+const languageNode = "HTTP"
+
+func (c *client) isNode() bool { return c.language == languageNode }
 
 // languageOf returns a name that RocketMQ's tools know for the language in a header.
 func languageOf(text string) string {
 	switch text {
-	case "JAVA", "CPP", "DOTNET", "PYTHON", "GO", "PHP", "RUBY", "RUST", "HTTP":
+	case "JAVA", "CPP", "DOTNET", "PYTHON", "GO", "PHP", "RUBY", "RUST", languageNode:
 		return text
 	case "GOLANG":
 		return "GO"
 	case "NODE_JS", "NODEJS":
-		return "HTTP"
+		return languageNode
 	}
 	return "OTHER"
 }

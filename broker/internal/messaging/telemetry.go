@@ -22,6 +22,14 @@ type telemetry struct {
 
 // Telemetry answers each of a client's settings, and carries transaction checks to it.
 func (s *Service) Telemetry(stream pb.MessagingService_TelemetryServer) error {
+	err := s.serveTelemetry(stream)
+	if languageOf(header(stream.Context(), headerLanguage)) == languageNode {
+		return nil // an error on a stream that it has just released would end its process; it reconnects after any end
+	}
+	return err
+}
+
+func (s *Service) serveTelemetry(stream pb.MessagingService_TelemetryServer) error {
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
 	defer context.AfterFunc(s.running, func() { end(errStopping) })()
