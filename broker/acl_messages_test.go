@@ -95,6 +95,7 @@ func TestMessagesNeedTheRightToTheirTopic(t *testing.T) {
 		time.Sleep(time.Minute)
 		retries := pulling{topic: "%RETRY%CG", flags: subscribes}
 		require.Equal(t, []string{"o"}, bodies(t, limited(retries.request())))
+		require.Equal(t, []string{"o"}, bodies(t, limited(pulling{topic: "%RETRY%CG", flags: subscribes, sql: "TRUE"}.request())))
 		retries.offset = 1
 		resp := limited(retries.request())
 		require.Equal(t, remoting.PullRetryImmediately, resp.Code)

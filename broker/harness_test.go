@@ -192,7 +192,7 @@ type pulling struct {
 	offset       int64
 	count        int
 	flags        int32
-	tags         string
+	tags, sql    string
 	commit       int64
 	wait         time.Duration
 	version      int64
@@ -206,11 +206,16 @@ func (q pulling) request() *remoting.Command {
 	if q.count == 0 {
 		q.count = 32
 	}
-	return remoting.NewRequest(remoting.PullMessage,
+	req := remoting.NewRequest(remoting.PullMessage,
 		remoting.String("consumerGroup", q.group), remoting.String("topic", q.topic), remoting.Int("queueId", int64(q.queue)),
 		remoting.Int("queueOffset", q.offset), remoting.Int("maxMsgNums", int64(q.count)), remoting.Int("sysFlag", int64(q.flags)),
 		remoting.Int("commitOffset", q.commit), remoting.Int("suspendTimeoutMillis", q.wait.Milliseconds()),
 		remoting.String("subscription", q.tags), remoting.Int("subVersion", q.version))
+	if q.sql != "" {
+		req.Fields.Set("expressionType", "SQL92")
+		req.Fields.Set("subscription", q.sql)
+	}
+	return req
 }
 
 // pull pulls with the subscription in the request, unless flags say otherwise.

@@ -36,7 +36,8 @@ func (o *Options) forCore() *core.Settings {
 		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
 		MaxMessageSize: o.Store.MaxMessageSize, ClientTimeout: o.ClientTimeout,
 
-		NoLongPolling: o.NoLongPolling, NoNotify: o.NoNotify, ShortPolling: o.ShortPolling, LockTimeout: o.LockTimeout,
+		NoPropertyFilter: o.NoPropertyFilter,
+		NoLongPolling:    o.NoLongPolling, NoNotify: o.NoNotify, ShortPolling: o.ShortPolling, LockTimeout: o.LockTimeout,
 		CountInMemory: o.CountInMemory, CountOnDisk: o.CountOnDisk, BytesInMemory: o.BytesInMemory, BytesOnDisk: o.BytesOnDisk,
 		MemoryRatio: o.MemoryRatio, Memory: o.Memory, MaxHeld: o.MaxHeld,
 	}

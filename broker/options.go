@@ -132,6 +132,8 @@ type Options struct {
 	// flushConsumerOffsetInterval.
 	SaveOffsetsEvery time.Duration
 
+	// NoPropertyFilter refuses SQL92 filters. Java: enablePropertyFilter, which is off by default there.
+	NoPropertyFilter bool
 	// NoLongPolling limits the wait of an empty pull to ShortPolling, default 1 s. Java: longPollingEnable,
 	// shortPollingTimeMills.
 	NoLongPolling bool

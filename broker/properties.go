@@ -141,6 +141,7 @@ func serviceSettings() []setting {
 		yes("compressedRegister", func(o *Options) *bool { return &o.CompressRegistration }),
 		properties.Ignored[Options]("forceRegister", "true", "false"), // the broker always registers all topics
 		millis("flushConsumerOffsetInterval", func(o *Options) *time.Duration { return &o.SaveOffsetsEvery }),
+		properties.Live(unless("enablePropertyFilter", func(o *Options) *bool { return &o.NoPropertyFilter })),
 		properties.Live(unless("longPollingEnable", func(o *Options) *bool { return &o.NoLongPolling })),
 		properties.Live(millis("shortPollingTimeMills", func(o *Options) *time.Duration { return &o.ShortPolling })),
 		properties.Live(unless("notifyConsumerIdsChangedEnable", func(o *Options) *bool { return &o.NoNotify })),

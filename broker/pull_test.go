@@ -82,7 +82,7 @@ func TestPullsAreChecked(t *testing.T) {
 		}
 		sql := pulling{group: known, topic: "T", flags: subscribes}.request()
 		sql.Fields.Set("expressionType", "SQL92")
-		require.Equal(t, remoting.SystemError, p.send(sql).Code)
+		require.Equal(t, remoting.SubscriptionParseFailed, p.send(sql).Code)
 		require.Equal(t, remoting.SystemError, p.ask(remoting.CheckClientConfig).Code)
 	})
 }

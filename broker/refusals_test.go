@@ -33,9 +33,7 @@ func TestRefusalsAreCountedAndLoggedOnceForEachClientAndKind(t *testing.T) {
 				p.ask(remoting.GetMaxOffset)
 				p.pull(pulling{topic: "T", queue: 50 + i})
 				p.pull(pulling{topic: "T", tags: "||"})
-				sql := pulling{topic: "T", flags: 4, tags: "a > 1"}.request()
-				sql.Fields = append(sql.Fields, remoting.String("expressionType", "SQL92"))
-				p.send(sql)
+				p.pull(pulling{topic: "T", sql: "a >"})
 				p.put(outgoing{topic: "T", properties: "TIMER_DELAY_SEC\x01soon"})
 			}
 		}
@@ -43,7 +41,7 @@ func TestRefusalsAreCountedAndLoggedOnceForEachClientAndKind(t *testing.T) {
 		require.Equal(t, map[int32]int64{300050: 6, 46: 6, 30: 6, 11: 18, 310: 6}, stats.Refusals)
 		require.EqualValues(t, 6, stats.Requests[300050])
 	})
-	for text, want := range map[string]int{"request refused": 14, "code=300050": 2, "SQL92": 4, "response=23": 2, "TIMER_DELAY_SEC": 2} {
+	for text, want := range map[string]int{"request refused": 14, "code=300050": 2, "SQL92": 2, "response=23": 4, "TIMER_DELAY_SEC": 2} {
 		require.Equal(t, want, strings.Count(log, text), "%s in %s", text, log)
 	}
 }

@@ -34,7 +34,7 @@ func TestAnUpdateRefusesWhatTheBrokerWouldNotDo(t *testing.T) {
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
 		p := w.peer()
 		for text, want := range map[string]string{
-			"authenticationEnabled=true": "aclEnable", "enablePropertyFilter=true": "filter by tag", "serverWorkerThreads=1": "no effect",
+			"authenticationEnabled=true": "aclEnable", "filterSupportRetry=true": "gets its retries", "serverWorkerThreads=1": "no effect",
 		} {
 			require.Contains(t, p.admin(remoting.SystemError, remoting.UpdateBrokerConfig, text).Remark, want)
 		}

@@ -160,6 +160,11 @@ func TestAFollowerOnItsClientPort(t *testing.T) {
 		require.Equal(t, []string{"x"}, bodies(t, resp))
 		require.Equal(t, "0", resp.Fields.Get("suggestWhichBrokerId"))
 	})
+	t.Run("filters by SQL92", func(t *testing.T) {
+		ask(t, filterCheck("a IS NULL"), remoting.Success)
+		ask(t, pulling{topic: "T", flags: subscribes, sql: "a IS NULL"}.request(), remoting.Success)
+		ask(t, pulling{topic: "T", flags: subscribes, sql: "a = 1"}.request(), remoting.PullRetryImmediately)
+	})
 	t.Run("keeps the offset of a consumer that is ahead", func(t *testing.T) {
 		for _, p := range []pulling{{flags: 4}, {flags: 4, queue: 1}, {flags: 6, wait: time.Hour}} {
 			p.topic, p.offset = "T", 900

@@ -128,7 +128,7 @@ func connect(shared *Client, own *ClientOptions) (*Client, error) {
 func (c *Consumer) start(ctx context.Context) error {
 	now := time.Now().UnixMilli()
 	for topic, expression := range c.opts.Topics {
-		s, err := ParseSubscription(c.net.Namespace().Wrap(topic), expression)
+		s, err := parseSubscription(c.net.Namespace().Wrap(topic), expression, c.opts.Logger)
 		if err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func (c *Consumer) ClientID() string { return c.net.ID() }
 
 // Subscribe adds a topic or changes its expression, while the consumer runs. An error matches [ErrExpression] or [ErrClosed].
 func (c *Consumer) Subscribe(ctx context.Context, topic, expression string) error {
-	s, err := ParseSubscription(c.net.Namespace().Wrap(topic), expression)
+	s, err := parseSubscription(c.net.Namespace().Wrap(topic), expression, c.opts.Logger)
 	if err != nil {
 		return err
 	}

@@ -98,7 +98,7 @@ type Options struct {
 	Client *Client
 	// Group is the consumer group. All members must have the same subscriptions. Java: consumerGroup.
 	Group string
-	// Topics maps each topic to its subscription expression: "*" or "tag1 || tag2".
+	// Topics maps each topic to its subscription expression: "*", "tag1 || tag2" or a result of [SQL92].
 	Topics map[string]string
 	// Broadcast delivers every message to every member and drops messages that fail. Each member keeps its offsets in its
 	// own file in OffsetDir, by default ~/.rocketmq_offsets. Members that restart together on one machine all resume at

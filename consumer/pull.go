@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/fastjson"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sleep"
 	"github.com/rocketstore/rocketstore/message"
@@ -85,8 +86,12 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 	c.counters.pulls.Add(1)
 	addr, slave, err := c.net.Broker(p.queue.BrokerName, p.from.Load())
 	var resp *remoting.Command
+	sub := p.sub.Load()
 	if err == nil {
-		resp, err = c.net.Call(ctx, addr, c.pullRequest(p, offset, slave))
+		err = c.checkFilter(ctx, p, sub, addr)
+	}
+	if err == nil {
+		resp, err = c.net.Call(ctx, addr, c.pullRequest(p, sub, offset, slave))
 	}
 	if err != nil {
 		if p.dropped() || errors.Is(err, context.Canceled) { // by a reset or a pause
@@ -99,6 +104,9 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 			return 0
 		}
 		return client.RetryPause(c.net, pullFailed)
+	}
+	if now := p.sub.Load(); (sub.SQL || now.SQL) && sub.Expression != now.Expression {
+		return 0 // the broker has used the old filter
 	}
 	answer, err := c.readPull(p, resp)
 	if err != nil {
@@ -119,8 +127,24 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 	return c.handleRefusal(p, addr, answer)
 }
 
-func (c *Consumer) pullRequest(p *queueState, offset int64, slave bool) *remoting.Command {
-	sub := p.sub.Load()
+// checkFilter asks a broker once whether it supports an SQL92 filter. RocketMQ 3 would read the filter as a tag, and skip every message.
+func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *Subscription, addr string) error {
+	if !sub.SQL || p.checked == sub.Expression && p.checkedBy == addr {
+		return nil
+	}
+	req, body, wire := remoting.NewRequest(remoting.CheckClientConfig), fastjson.OpenObject(nil), sub.wire()
+	body.Text("clientId", c.net.ID())
+	body.Text("group", c.group)
+	body.B = wire.AppendJSON(body.Key("subscriptionData"))
+	req.Body = body.Close()
+	if _, err := c.net.Do(ctx, addr, req); err != nil {
+		return fmt.Errorf("check the SQL92 filter: %w", err)
+	}
+	p.checked, p.checkedBy = sub.Expression, addr
+	return nil
+}
+
+func (c *Consumer) pullRequest(p *queueState, sub *Subscription, offset int64, slave bool) *remoting.Command {
 	flags, commit, version := int64(pullMayWait), int64(0), int64(0)
 	if c.active {
 		flags |= pullSubscribe
@@ -137,7 +161,7 @@ func (c *Consumer) pullRequest(p *queueState, offset int64, slave bool) *remotin
 		remoting.String("consumerGroup", c.group), remoting.String("topic", p.queue.Topic), remoting.Int("queueId", int64(p.queue.QueueID)),
 		remoting.Int("queueOffset", offset), remoting.Int("maxMsgNums", int64(c.opts.PullBatch)), remoting.Int("sysFlag", flags),
 		remoting.Int("commitOffset", commit), remoting.Int("suspendTimeoutMillis", pullSuspend.Milliseconds()),
-		remoting.Int("subVersion", version), remoting.String("expressionType", "TAG"), remoting.String("bname", p.queue.BrokerName))
+		remoting.Int("subVersion", version), remoting.String("expressionType", sub.expressionType()), remoting.String("bname", p.queue.BrokerName))
 	if c.active {
 		req.Fields = append(req.Fields, remoting.String("subscription", sub.Expression))
 	}
@@ -265,7 +289,7 @@ func (c *Consumer) handleRefusal(p *queueState, addr string, a *pulled) time.Dur
 	switch a.code {
 	case remoting.FlowControl:
 		return pullThrottled
-	case remoting.SubscriptionNotExist, remoting.SubscriptionNotLatest:
+	case remoting.SubscriptionNotExist, remoting.SubscriptionNotLatest, remoting.FilterDataNotExist, remoting.FilterDataNotLatest:
 		// The broker restarted, or another member announced an older subscription.
 		c.opts.Logger.Info("broker does not know the subscription", "queue", p.queue.String(), "err", err)
 		if err := client.Announce(p.ctx, c.net, addr); err != nil { // only there, because another broker may hang

@@ -97,7 +97,7 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	return sortQueues(slices.Clone(r.Read)), nil
 }
 
-// Assign sets the queues to read and their tag expression. Queues that were already assigned keep their position. New
+// Assign sets the queues to read and their expression. Queues that were already assigned keep their position. New
 // queues start at the stored offset or at PullOptions.From. If a queue's offset cannot be fetched, Assign returns that
 // error and still assigns the rest. Other errors match [ErrExpression] or [ErrClosed].
 func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue) error {
@@ -114,7 +114,10 @@ func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue)
 	}
 	subs := map[string]*Subscription{}
 	for _, q := range queues {
-		s, err := ParseSubscription(q.Topic, expression)
+		if subs[q.Topic] != nil {
+			continue
+		}
+		s, err := parseSubscription(q.Topic, expression, c.opts.Logger)
 		if err != nil {
 			return err
 		}

@@ -40,6 +40,8 @@ type queueState struct {
 	badPulls int
 	// reported is when a failed pull was last reported. Only the pull loop uses it.
 	reported time.Time
+	// checkedBy is the address of the broker that has accepted the SQL92 filter in checked. Only the pull loop uses them.
+	checked, checkedBy string
 
 	mu      sync.Mutex
 	next    int64              // the offset of the next pull

@@ -24,7 +24,7 @@ func (m member) Heartbeat() client.ConsumerData {
 
 // wire converts the subscription for a heartbeat.
 func (s *Subscription) wire() client.Subscription {
-	return client.Subscription{Topic: s.Topic, Expression: s.Expression, Tags: s.Tags, Codes: s.Codes, Version: s.Version}
+	return client.Subscription{Topic: s.Topic, Expression: s.Expression, Tags: s.Tags, Codes: s.Codes, Version: s.Version, Type: s.expressionType()}
 }
 
 // MembersChanged implements client.Consumer.

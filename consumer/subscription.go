@@ -3,23 +3,36 @@ package consumer
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/filter"
+	"github.com/rocketstore/rocketstore/internal/selector"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// ErrExpression means that a subscription expression contains no tag.
+// ErrExpression means that a subscription expression contains no tag, or is not valid SQL92.
 var ErrExpression = errors.New("subscription expression")
 
 // everything is the expression that matches all messages.
 const everything = "*"
 
-// Subscription selects messages of one topic by tag.
+// sqlMark starts the results of SQL92. No tag can contain its first byte.
+const sqlMark = "\x01SQL92 "
+
+// SQL92 turns a condition on properties, such as "region = 'eu' AND price > 30", into a subscription expression.
+// Use it in [Options].Topics, [Consumer.Subscribe] or [Puller.Assign]. The broker filters; RocketMQ's needs
+// enablePropertyFilter=true. See docs/filters.md for the language.
+func SQL92(condition string) string { return sqlMark + condition }
+
+// Subscription selects messages of one topic by tag or by SQL92.
 type Subscription struct {
 	Topic string
 	// Expression is the original text, except that "" becomes "*".
 	Expression string
+	// SQL reports that Expression is a condition in SQL92.
+	SQL bool
 	// Tags and Codes are the tags and their Java hash codes, in the order of the expression; none means all messages.
 	Tags  []string
 	Codes []int32
@@ -28,10 +41,24 @@ type Subscription struct {
 	Version int64
 }
 
-// ParseSubscription parses "tag1 || tag2". "*" and "" match all messages. SQL92 is not supported and would be read as a
-// tag. An error matches [ErrExpression].
+// ParseSubscription parses "tag1 || tag2" or a result of [SQL92]. "*" and "" match all messages.
+// An error matches [ErrExpression].
 func ParseSubscription(topic, expression string) (*Subscription, error) {
-	s := &Subscription{Topic: topic, Expression: expression}
+	return parseSubscription(topic, expression, slog.New(slog.DiscardHandler))
+}
+
+func parseSubscription(topic, expression string, log *slog.Logger) (*Subscription, error) {
+	s := &Subscription{Topic: topic}
+	if s.Expression, s.SQL = strings.CutPrefix(expression, sqlMark); s.SQL {
+		parsed, err := selector.Parse(s.Expression)
+		if err != nil {
+			return nil, fmt.Errorf("%w of topic %s: %w", ErrExpression, topic, err)
+		}
+		if warning := parsed.Warning(); warning != "" {
+			log.Warn("a part of a filter has no effect", "topic", topic, "reason", warning)
+		}
+		return s, nil
+	}
 	if filter.All(expression) {
 		s.Expression = everything
 		return s, nil
@@ -51,4 +78,12 @@ func ParseSubscription(topic, expression string) (*Subscription, error) {
 // Takes reports whether the subscription matches a tag. The client checks again because brokers compare only hashes.
 func (s *Subscription) Takes(tag string) bool {
 	return len(s.Tags) == 0 || tag != "" && slices.Contains(s.Tags, tag)
+}
+
+// expressionType returns the protocol's name for the language of the expression.
+func (s *Subscription) expressionType() string {
+	if s.SQL {
+		return "SQL92"
+	}
+	return "TAG"
 }

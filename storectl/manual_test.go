@@ -84,13 +84,15 @@ func fresh(t *testing.T, kind, name string) {
 func transcript(t *testing.T, command string) (lines []string) {
 	t.Helper()
 	command, filter, piped := strings.Cut(command, " | ")
-	args := regexp.MustCompile(`'[^']*'|\S+`).FindAllString(command, -1)
+	args := regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`).FindAllString(command, -1)
 	file, redirected := args[len(args)-1], slices.Contains(args, ">")
 	if redirected {
 		args = args[:len(args)-2]
 	}
 	for i := range args {
-		args[i] = strings.Trim(args[i], "'")
+		if quote := args[i][:1]; quote == "'" || quote == `"` {
+			args[i] = strings.Trim(args[i], quote)
+		}
 	}
 	status, out, errOut := call(t, args...)
 	require.NotEqual(t, cli.StatusTrouble, status, errOut)

@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/filter"
 	"github.com/rocketstore/rocketstore/internal/jobs"
+	"github.com/rocketstore/rocketstore/internal/selector"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -41,6 +42,9 @@ type Options struct {
 	Ordered bool
 	// Filter is a tag expression such as "paid || sent". The group passes over other messages for good. Default: all.
 	Filter string
+	// Selector is an SQL92 condition on properties, such as "region = 'eu' AND price > 30"; see docs/filters.md.
+	// It works like Filter. If both are set, a message must pass both.
+	Selector string
 	// Cluster and BrokerName are the names of a RocketMQ broker that may continue the store later. It ignores open jobs that
 	// carry other names. Default: the names that a broker has left in the store, else DefaultCluster and the host name.
 	Cluster, BrokerName string
@@ -82,6 +86,17 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	if len(tags) > 0 {
 		q.request.Code = filter.Parse(o.Filter).Matches
 		q.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
+	}
+	if o.Selector != "" {
+		s, err := selector.Parse(o.Selector)
+		if err != nil {
+			return nil, err
+		}
+		if warning := s.Warning(); warning != "" {
+			jobs.Of(store).Logger().Warn("a part of a filter has no effect", "topic", topic, "group", group, "reason", warning)
+		}
+		byTag := q.request.Match
+		q.request.Match = func(m *message.Message) bool { return (byTag == nil || byTag(m)) && s.Matches(m.Properties) }
 	}
 	q.core, err = jobs.Of(store).Open(topic, group, jobs.Config{MaxAttempts: cmp.Or(o.MaxAttempts, 17), Ordered: o.Ordered, Cluster: o.Cluster, Broker: o.BrokerName})
 	return q, err

@@ -314,3 +314,6 @@ func (s *Service) complain(err error) {
 		s.logger.Error("the state of work queues is not up to date, so jobs may repeat or come late", "err", err)
 	}
 }
+
+// Logger returns the store's logger.
+func (s *Service) Logger() *slog.Logger { return s.logger }

@@ -227,7 +227,7 @@ var table = map[string]layer{
 
 	"storectl":                        {[]string{"inspect", "storectl/internal/cli", "storectl/internal/flags", "storectl/internal/jobdir", "storectl/internal/verbs/find", "storectl/internal/verbs/fix", "storectl/internal/verbs/look", "storectl/internal/verbs/operate", "storectl/internal/verbs/take"}, []string{cobra, pflag}},
 	"storectl/internal/cli":           {[]string{".", "inspect", "internal/where", "mappedfile"}, []string{cobra, progress}},
-	"storectl/internal/flags":         {[]string{"consumequeue", "inspect", "internal/body", "internal/where", "message", "producer", "recovery", "replica", "replicated", "storectl/internal/cli"}, []string{cobra, pflag}},
+	"storectl/internal/flags":         {[]string{"commitlog", "consumequeue", "inspect", "internal/body", "internal/where", "message", "producer", "recovery", "replica", "replicated", "storectl/internal/cli"}, []string{cobra, pflag}},
 	"storectl/internal/jobdir":        {[]string{".", "config", "inspect", "internal/derive", "internal/snapshot", "mappedfile", "recovery"}, nil},
 	"storectl/internal/metrics":       {[]string{".", "broker", "namesrv", "replica", "replicated"}, []string{prometheus}},
 	"storectl/internal/opening":       {[]string{".", "internal/derive", "mappedfile", "recovery", "storectl/internal/cli", "storectl/internal/stores"}, nil},

@@ -15,6 +15,7 @@ package selector
 import (
 	"fmt"
 	"strings"
+	"unsafe"
 
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -49,6 +50,11 @@ func Parse(expression string) (*Selector, error) {
 // Matches reports whether a message with these properties is selected. A nil Selector selects every message.
 // It allocates nothing, unless a property overflows a float64.
 func (s *Selector) Matches(p message.Properties) bool { return s == nil || s.root.decide(p) == yes }
+
+// MatchesStored is Matches for the properties of a record, without a copy.
+func (s *Selector) MatchesStored(properties []byte) bool {
+	return s.Matches(message.Properties(unsafe.String(unsafe.SliceData(properties), len(properties)))) // Matches keeps nothing
+}
 
 // String returns the expression.
 func (s *Selector) String() string { return s.expression }

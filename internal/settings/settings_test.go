@@ -125,9 +125,9 @@ func TestPromisesStopTheStartAndNameTheWay(t *testing.T) {
 }
 
 func TestOnlyUnknownNamesGetALineOfTheirOwn(t *testing.T) {
-	l := load(t, "broker", nil, "serverWorkerThreads=8\nenablePropertyFilter=true\ninitAuthenticationUser=secret\nACLEnabled=true")
+	l := load(t, "broker", nil, "serverWorkerThreads=8\nfilterServerNums=1\ninitAuthenticationUser=secret\nACLEnabled=true")
 	require.NoError(t, l.err)
-	require.Regexp(t, `^.*WARN.*count=3 notDefault=enablePropertyFilter,init.*filter by tag.*\n.*name=ACLEnabled nearest=aclEnable\n$`, l.log)
+	require.Regexp(t, `^.*WARN.*count=3 notDefault=filterServerNums,init.*filter by tag.*\n.*name=ACLEnabled nearest=aclEnable\n$`, l.log)
 	require.NotContains(t, l.log, "secret")
 }
 

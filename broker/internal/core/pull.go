@@ -43,9 +43,6 @@ const MaxWait = 5 * time.Minute
 // standbyPullWait limits how long a follower holds a pull, so that the consumer soon returns to a leader.
 const standbyPullWait = 500 * time.Millisecond
 
-// ErrNoSQL refuses a filter in SQL92.
-var ErrNoSQL = refusal.Invalid.Errorf("The broker does not support consumer to filter message by SQL92")
-
 // Pull checks a pull and commits the offset that it carries. The front then reads it, when it has room for the answer.
 func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, error) {
 	if err := c.admit(ctx, who, readerOf(r.Topic).in(r.Group).readOnly()); err != nil {
@@ -74,7 +71,7 @@ func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, e
 	if err := c.checkQueue(r); err != nil {
 		return nil, err
 	}
-	if p.wish.Tags, err = c.pullFilter(r, &g); err != nil {
+	if err := c.setFilter(p, r, &g); err != nil {
 		return nil, err
 	}
 	if r.Commits {
@@ -115,29 +112,33 @@ func (c *Reads) checkQueue(p *PullRequest) error {
 	return nil
 }
 
-// pullFilter returns the pull's own filter, or else its group's subscription.
-func (c *Reads) pullFilter(p *PullRequest, g *meta.Group) (filter.Codes, error) {
-	if p.OwnFilter {
-		if p.SQL {
-			return nil, ErrNoSQL
+// setFilter gives a pull its own filter, or else its group's subscription.
+func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.Group) (err error) {
+	if r.OwnFilter {
+		if r.SQL {
+			p.selector, err = c.selector(r.Expression)
+			return err
 		}
-		if p.Expression != "" && strings.ReplaceAll(p.Expression, "||", "") == "" {
-			return nil, refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", p.Expression)
+		if r.Expression != "" && strings.ReplaceAll(r.Expression, "||", "") == "" {
+			return refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", r.Expression)
 		}
-		return filter.Parse(p.Expression), nil
+		p.wish.Tags = filter.Parse(r.Expression)
+		return nil
 	}
-	s, broadcast, connected := c.clients.Subscription(p.Group, p.Topic)
+	s, broadcast, connected := c.clients.Subscription(r.Group, r.Topic)
 	switch {
 	case !connected:
-		return nil, refusal.NoSubscription.Errorf("the consumer's group info not exist, %s", p.Group)
+		return refusal.NoSubscription.Errorf("the consumer's group info not exist, %s", r.Group)
 	case broadcast && !g.Broadcast:
-		return nil, refusal.Forbidden.Errorf("the consumer group[%s] can not consume by broadcast way", p.Group)
+		return refusal.Forbidden.Errorf("the consumer group[%s] can not consume by broadcast way", r.Group)
 	case s == nil:
-		return nil, refusal.NoSubscription.Errorf("the consumer's subscription not exist, group %s topic %s", p.Group, p.Topic)
-	case s.Version < p.Version:
-		return nil, refusal.StaleSubscription.Errorf("the consumer's subscription not latest, group %s topic %s", p.Group, p.Topic)
+		return refusal.NoSubscription.Errorf("the consumer's subscription not exist, group %s topic %s", r.Group, r.Topic)
+	case s.Version < r.Version:
+		return refusal.StaleSubscription.Errorf("the consumer's subscription not latest, group %s topic %s", r.Group, r.Topic)
 	case s.SQL:
-		return nil, ErrNoSQL
+		p.selector, err = c.selector(s.Expression)
+		return err
 	}
-	return s.Filter, nil
+	p.wish.Tags = s.Filter
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/internal/naming"
+	"github.com/rocketstore/rocketstore/internal/selector"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -25,6 +26,8 @@ type Pull struct {
 	session          clients.Session
 	accessKey, group string
 	wish             waiting.Wish
+	selector         *selector.Selector // nil without an SQL92 filter
+	passed           bool               // wish.From has moved during the wait
 	count, maxBytes  int
 	wait             time.Duration
 	waiter           *waiting.Waiter // set while the pull is parked
@@ -67,6 +70,9 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (pulled Pulled, err erro
 	if errors.Is(err, rocketstore.ErrDiskFull) && get.Offset >= res.Max { // more may come when there is room
 		res.Status, err = rocketstore.OffsetOverflowOne, nil
 	}
+	if p.passed && res.Status == rocketstore.OffsetOverflowOne {
+		res.Status = rocketstore.NoMatchedMessage
+	}
 	switch {
 	case c.follows() && !isPlain(&res, err):
 		return keepOffset(get.Offset, &res, err)
@@ -81,7 +87,7 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (pulled Pulled, err erro
 		return Pulled{}, err
 	}
 	err = mappedfile.Guard(recovery.CommitLogDir, func() error {
-		pulled = p.deliver(reader, res, buffer[:0])
+		pulled = p.deliver(ctx, reader, &res, buffer[:0])
 		return nil
 	})
 	return pulled, cmp.Or(c.closedMeanwhile(ctx), err)
@@ -132,8 +138,8 @@ func (c *Reads) skipDamage(ctx context.Context, get rocketstore.GetRequest, next
 }
 
 // deliver copies and counts the records that the consumer may read and that fit into one answer.
-func (p *Pull) deliver(reader *acl.Account, res rocketstore.GetResult, buffer []byte) Pulled {
-	c, topic := p.reads, p.wish.Topic
+func (p *Pull) deliver(ctx context.Context, reader *acl.Account, all *rocketstore.GetResult, buffer []byte) Pulled {
+	c, topic, res := p.reads, p.wish.Topic, *all
 	if len(res.Records) > 0 && reader != nil {
 		if res = readable(reader, topic, res); len(res.Records) == 0 {
 			c.log.Warn("a group skips messages, because its account has no right to their original topic", "group", p.group,
@@ -145,18 +151,14 @@ func (p *Pull) deliver(reader *acl.Account, res rocketstore.GetResult, buffer []
 	if pulled.Status != Found {
 		return pulled
 	}
-	n, size := c.countFitting(topic, &res, p.maxBytes), 0
-	if n < len(res.Records) {
-		pulled.Next = res.Offsets[n-1] + 1
+	var n int
+	if pulled.Records = buffer; p.selector == nil {
+		n = p.copyAll(&res, &pulled)
+	} else if n = p.copySelected(ctx, reader, all, &pulled); n == 0 {
+		pulled.Status, pulled.Reason, pulled.Records = Skipped, rocketstore.NoMatchedMessage.String(), nil
+		return pulled
 	}
-	for i := range n {
-		size += len(res.Raw(i))
-	}
-	pulled.Records = slices.Grow(buffer, size)
-	for i := range n {
-		pulled.Records = append(pulled.Records, res.Raw(i)...)
-	}
-	c.traffic.CountPulled(topic, p.group, n, size)
+	c.traffic.CountPulled(topic, p.group, n, len(pulled.Records))
 	c.traffic.SetPullOffset(topic, p.group, p.wish.QueueID, pulled.Next)
 	if c.pulled != nil {
 		c.pulled(p.group, topic, p.wish.QueueID, n)
@@ -164,20 +166,40 @@ func (p *Pull) deliver(reader *acl.Account, res rocketstore.GetResult, buffer []
 	return pulled
 }
 
-// countFitting returns how many records fit into maxBytes and the limits for reads from disk.
-func (c *Reads) countFitting(topic string, res *rocketstore.GetResult, maxBytes int) (n int) {
+// copyAll fills an answer with the records that fit, and returns their number.
+func (p *Pull) copyAll(res *rocketstore.GetResult, pulled *Pulled) int {
+	n, size := p.reads.countFitting(p.wish.Topic, res, p.maxBytes), 0
+	if n < len(res.Records) {
+		pulled.Next = res.Offsets[n-1] + 1
+	}
+	for i := range n {
+		size += len(res.Raw(i))
+	}
+	pulled.Records = slices.Grow(pulled.Records, size)
+	for i := range n {
+		pulled.Records = append(pulled.Records, res.Raw(i)...)
+	}
+	return n
+}
+
+// cachedFrom returns the physical offset below which a topic's records count as read from disk.
+func (c *Reads) cachedFrom(topic string) int64 {
+	if c.isCompacted(topic) { // the records are already read, and their positions tell nothing about their age
+		return 0
+	}
 	o := c.settings()
 	_, end := c.store.Bounds()
-	near := o.Memory / 100 * int64(o.MemoryRatio)
-	if c.isCompacted(topic) { // the records are already read, and their positions tell nothing about their age
-		near = end
-	}
-	size := 0
+	return end - o.Memory/100*int64(o.MemoryRatio)
+}
+
+// countFitting returns how many records fit into maxBytes and the limits for reads from disk.
+func (c *Reads) countFitting(topic string, res *rocketstore.GetResult, maxBytes int) (n int) {
+	o, cached, size := c.settings(), c.cachedFrom(topic), 0
 	for n < len(res.Records) {
 		if size += len(res.Raw(n)); n > 0 && size > maxBytes {
 			break
 		}
-		onDisk := end-res.Records[n].PhysicalOffset > near
+		onDisk := res.Records[n].PhysicalOffset < cached
 		if n++; onDisk && (n >= o.CountOnDisk || size >= o.BytesOnDisk) {
 			break
 		}
@@ -231,5 +253,10 @@ func (p *Pull) Unpark() {
 // Wait blocks until a parked pull should be read for the last time, and unparks it. It returns false if ctx or the session ends.
 func (p *Pull) Wait(ctx context.Context) bool {
 	defer p.Unpark()
-	return p.waiter.Wait(ctx, p.session.Done(), p.wait)
+	for until := time.Now().Add(p.wait); p.waiter.Wait(ctx, p.session.Done(), time.Until(until)); {
+		if p.selector == nil || time.Until(until) <= 0 || !p.passUnselected(ctx) {
+			return true
+		}
+	}
+	return false
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/fastjson"
@@ -65,6 +66,18 @@ func consumerList(ctx context.Context, x *call) (*remoting.Command, error) {
 }
 
 // checkFilter answers the check of a subscription, which clients request only for SQL92.
-func checkFilter(context.Context, *call, *core.View) (*remoting.Command, error) {
-	return nil, core.ErrNoSQL
+func checkFilter(ctx context.Context, x *call) (*remoting.Command, error) {
+	s := &clients.Subscription{}
+	if size := len(x.req.Body); size > maxHeartbeat {
+		x.invalid = refusal.BadFilter.Errorf("subscription of %d bytes, at most %d are allowed", size, maxHeartbeat)
+	} else {
+		r := fastjson.NewReader(string(x.req.Body))
+		r.Object(func(key string) {
+			if key == "subscriptionData" {
+				_, s = readSubscription(r)
+			}
+		})
+		x.invalid = r.End()
+	}
+	return x.ok(), x.core.Reads.CheckFilter(ctx, &x.who, s.Expression, s.SQL)
 }

@@ -124,7 +124,7 @@ func readSubscription(r *fastjson.Reader) (topic string, s *clients.Subscription
 		}
 	})
 	switch {
-	case filter.All(s.Expression):
+	case s.SQL, filter.All(s.Expression):
 		s.Filter = nil
 	case len(s.Filter) == 0:
 		s.Filter = filter.Parse(s.Expression)

@@ -43,7 +43,7 @@ var routes = map[int32]routing{
 	remoting.LitePullMessage:   {handle: pull},
 	remoting.Heartbeat:         {handle: heartbeat},
 	remoting.UnregisterClient:  {handle: unregister},
-	remoting.CheckClientConfig: {handle: status(checkFilter)},
+	remoting.CheckClientConfig: {handle: checkFilter},
 	remoting.LockBatchQueues:   {handle: lock},
 	remoting.UnlockBatchQueues: {handle: unlock},
 	remoting.QueryAssignment:   {handle: assign},

@@ -25,6 +25,7 @@ type Selection struct {
 	flags.Queues
 	Filter          inspect.Filter
 	where           flags.Where
+	selector        flags.Selector
 	Range           inspect.LogRange
 	keys, tags, ids flags.Several[string]
 	transactions    flags.Several[string]
@@ -52,6 +53,7 @@ func (s *Selection) AddTo(cmd *cobra.Command) {
 	flags.AddSeveral(cmd, &s.ids, "id", "only records with this message id, the broker's or the client's (UNIQ_KEY)")
 	f.StringArrayVar(&s.properties, "property", nil, "only records with this property or header: NAME or NAME=VALUE; may be given more than once")
 	s.where.AddTo(cmd)
+	s.selector.AddTo(cmd)
 	flags.AddTimeRange(cmd, &s.Filter)
 	flags.AddSeveral(cmd, &s.transactions, "transaction", "only records with this transaction type: none, prepared, commit or rollback")
 	f.Int64Var(&s.Limit, "limit", 0, "stop after this many records (0: no limit)")
@@ -59,9 +61,12 @@ func (s *Selection) AddTo(cmd *cobra.Command) {
 }
 
 // Prepare builds the filter from the flags and reads the cursor.
-func (s *Selection) Prepare() error {
+func (s *Selection) Prepare(a *cli.App) error {
 	f := &s.Filter
 	if err := s.where.Prepare(f); err != nil {
+		return err
+	}
+	if err := s.selector.Prepare(a, f); err != nil {
 		return err
 	}
 	s.Narrow(f)
@@ -168,7 +173,7 @@ func (s *Selection) selects(d *inspect.Dir, r *inspect.LogRecord) bool {
 		if ListsMessages(p.format) && systopic.Added(string(r.Topic)) {
 			return false
 		}
-		if r.SysFlag.Has(message.FlagInnerBatch) && (p.Unpacks() || s.where.Given) {
+		if r.SysFlag.Has(message.FlagInnerBatch) && (p.Unpacks() || s.Filter.Where != nil) {
 			s.inner = d.Messages(&s.Filter, r)
 			return s.inner != nil
 		}

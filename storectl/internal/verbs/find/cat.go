@@ -29,13 +29,16 @@ Messages that only a compaction log or tiered storage has come first, queue by q
 
 The records of an atomic batch show "batch at OFFSET", the physical offset of its head.
 
+--selector takes an SQL92 filter on properties, and decides as RocketMQ does. Together with --topic, it
+shows what a consumer with that filter gets.
+
 With --cursor FILE, the next call continues where this one stopped, and lists only new records. If a
 broker may be running on the store, standard error shows when the store was read.
 
 ` + flags.WhereHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.Prepare(); err != nil {
+			if err := s.Prepare(a); err != nil {
 				return err
 			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {

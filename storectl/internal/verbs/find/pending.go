@@ -43,7 +43,7 @@ func pendingVerb(a *cli.App) *cobra.Command {
 			if s.Cursor != "" {
 				return errors.New("pending has no --cursor, because old messages can become pending: use --from to skip a part of the log")
 			}
-			if err := s.Prepare(); err != nil {
+			if err := s.Prepare(a); err != nil {
 				return err
 			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
@@ -82,7 +82,7 @@ func printPending(ctx context.Context, a *cli.App, d *inspect.Dir, q pending.Que
 		if len(q.Groups) > 0 {
 			a.Remark(records.GroupsHint)
 		}
-		if q.Filter.Where != nil {
+		if flags.WhereExpr(a) != nil {
 			a.Remark("--where sees the topic that the producer named; --kind selects retries or dead letters")
 		}
 	}

@@ -26,7 +26,7 @@ tail waits for a partly written record. It reports damage once complete records 
 starts at a physical offset, and --cursor starts where the previous call ended.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.Prepare(); err != nil {
+			if err := s.Prepare(a); err != nil {
 				return err
 			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {

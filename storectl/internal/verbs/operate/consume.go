@@ -33,6 +33,7 @@ type consuming struct {
 	tags     flags.Several[string]
 	from     string
 	where    flags.Where
+	selector flags.Selector
 	format   string
 	count    int
 	lagEvery time.Duration
@@ -80,6 +81,7 @@ queues of the topic.`,
 	}
 	c.network.AddTo(cmd)
 	c.where.AddTo(cmd)
+	c.selector.AddTo(cmd)
 	records.AddFormatFlag(cmd, &c.format)
 	f := cmd.Flags()
 	f.VarP(&c.topics, "topic", "t", "the topic; may be repeated")
@@ -127,6 +129,12 @@ func (c *consuming) prepare() (err error) {
 	if c.count < 0 || c.lagEvery < 0 {
 		return errors.New("--count and --lag-every must not be negative")
 	}
+	if c.selector.Given && len(c.tags) > 0 {
+		return errors.New("a subscription has either --tag or --selector: add TAGS IN ('a', 'b') to the selector")
+	}
+	if err := c.selector.Prepare(c.app, &inspect.Filter{}); err != nil {
+		return err
+	}
 	o.ClientOptions = c.network.ClientOptions()
 	o.Group, o.Topics = c.group, make(map[string]string)
 	for _, topic := range c.topics {
@@ -144,8 +152,11 @@ func (c *consuming) prepare() (err error) {
 	return nil
 }
 
-// expression joins the values of --tag.
+// expression returns --selector, or joins the values of --tag.
 func (c *consuming) expression() string {
+	if c.selector.Given {
+		return consumer.SQL92(c.selector.Text)
+	}
 	if slices.Contains(c.tags.OrZero(), "") || slices.Contains(c.tags, "*") {
 		return "*"
 	}

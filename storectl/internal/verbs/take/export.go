@@ -52,7 +52,7 @@ To resume after an interruption, pass the same --cursor FILE each time. Alternat
 the last line's physicalOffset plus 1.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.Prepare(); err != nil {
+			if err := s.Prepare(a); err != nil {
 				return err
 			}
 			if format != "lines" && format != "raw" && !records.ListsMessages(format) {

@@ -66,7 +66,7 @@ func resendVerb(a *cli.App) *cobra.Command {
 		Long:  resendHelp,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch err := r.prepare(cmd.Flags()); {
+			switch err := r.prepare(a, cmd.Flags()); {
 			case err != nil:
 				return err
 			case r.dryRun:
@@ -95,7 +95,7 @@ func resendVerb(a *cli.App) *cobra.Command {
 }
 
 // prepare checks the flags and reads the cursor.
-func (r *resending) prepare(f *pflag.FlagSet) error {
+func (r *resending) prepare(a *cli.App, f *pflag.FlagSet) error {
 	for name, value := range map[string]*string{"to-group": &r.toGroup, "to-topic": &r.toTopic} {
 		if *value != "" {
 			*value = naming.Parse(*value)
@@ -122,7 +122,7 @@ func (r *resending) prepare(f *pflag.FlagSet) error {
 		return fmt.Errorf("%s belongs to another selection or destination: use the same flags, or a new cursor file", r.brokers.cursor)
 	}
 	r.cursor.Command = command
-	return r.selection.Prepare()
+	return r.selection.Prepare(a)
 }
 
 // describeFilters lists the given filters with their values. It refuses flags that would select everything by accident.
