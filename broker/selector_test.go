@@ -106,6 +106,8 @@ func TestSQLFiltersAreChecked(t *testing.T) {
 		for _, size := range []int{1 << 10, 1 << 16, 1 << 20} {
 			require.Contains(t, p.expect(remoting.SubscriptionParseFailed, filterCheck(strings.Repeat("(", size))), "at most")
 		}
+		p.beat(bytes.Replace(heartbeat("c", "CG", "CLUSTERING", 1, "T", "a"), []byte("TAG"), []byte("XPATH"), 1))
+		require.Contains(t, p.expect(remoting.SystemError, pulling{topic: "T"}.request()), "expected TAG or SQL92")
 		p.admin(remoting.Success, remoting.UpdateBrokerConfig, "enablePropertyFilter=false")
 		for _, req := range []*remoting.Command{filterCheck(pull.sql), pull.request()} {
 			require.Contains(t, p.expect(remoting.SystemError, req), "enablePropertyFilter")

@@ -52,6 +52,7 @@ type Subscription struct {
 	Expression string
 	Filter     filter.Codes
 	SQL        bool
+	Err        error // refuses the pulls of a subscription whose type is unknown
 }
 
 // Consumer is one consumer group of a heartbeat.

@@ -135,6 +135,8 @@ func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.Group) (err error) {
 		return refusal.NoSubscription.Errorf("the consumer's subscription not exist, group %s topic %s", r.Group, r.Topic)
 	case s.Version < r.Version:
 		return refusal.StaleSubscription.Errorf("the consumer's subscription not latest, group %s topic %s", r.Group, r.Topic)
+	case s.Err != nil:
+		return s.Err
 	case s.SQL:
 		p.selector, err = c.selector(s.Expression)
 		return err

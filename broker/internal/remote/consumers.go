@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -77,7 +78,7 @@ func checkFilter(ctx context.Context, x *call) (*remoting.Command, error) {
 				_, s = readSubscription(r)
 			}
 		})
-		x.invalid = r.End()
+		x.invalid = cmp.Or(r.End(), s.Err)
 	}
 	return x.ok(), x.core.Reads.CheckFilter(ctx, &x.who, s.Expression, s.SQL)
 }

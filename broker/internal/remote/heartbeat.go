@@ -120,7 +120,7 @@ func readSubscription(r *fastjson.Reader) (topic string, s *clients.Subscription
 		case "subVersion":
 			s.Version = r.Int64()
 		case "expressionType":
-			s.SQL = isSQL(r.Text())
+			s.SQL, s.Err = isSQL(r.Text())
 		}
 	})
 	switch {

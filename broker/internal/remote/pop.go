@@ -33,7 +33,7 @@ func readPop(x *call, now time.Time) (r core.PopRequest, late bool) {
 		MaxBytes: min(x.core.Settings().BytesInMemory, x.maxFrame), Invisible: millis(f.Int64("invisibleTime")), FromStart: f.Int32("initMode") == 0,
 		Expression: x.field("exp"), Ordered: f.OptBool("order"), AttemptID: x.field("attemptId"),
 	}
-	r.SQL = r.Expression != "" && isSQL(x.field("expType"))
+	r.SQL = r.Expression != "" && x.filtersBySQL("expType")
 	if strings.HasPrefix(r.Topic, systopic.RetryPrefix) { // clients would build wrong handles
 		x.invalid = refusal.Forbidden.Errorf("a retry topic cannot be popped: pop the normal topic, which includes its retries")
 	}

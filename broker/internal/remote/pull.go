@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -31,12 +32,26 @@ func readPull(x *call) core.PullRequest {
 		p.Wait = time.Duration(min(max(wait, 0), core.MaxWait.Milliseconds())) * time.Millisecond
 	}
 	if flags&pullSubscribe != 0 {
-		p.OwnFilter, p.SQL, p.Expression = true, isSQL(x.field("expressionType")), x.field("subscription")
+		p.OwnFilter, p.SQL, p.Expression = true, x.filtersBySQL("expressionType"), x.field("subscription")
 	}
 	return p
 }
 
-func isSQL(expressionType string) bool { return expressionType != "" && expressionType != "TAG" }
+// filtersBySQL reads the type of a filter from a field. An unknown type makes the request invalid.
+func (x *call) filtersBySQL(field string) bool {
+	sql, err := isSQL(x.field(field))
+	if err != nil {
+		x.invalid = err
+	}
+	return sql
+}
+
+func isSQL(expressionType string) (bool, error) {
+	if expressionType != "" && expressionType != "TAG" && expressionType != "SQL92" {
+		return false, refusal.Invalid.Errorf("unknown expression type %.32q, expected TAG or SQL92", expressionType)
+	}
+	return expressionType == "SQL92", nil
+}
 
 // pull returns messages, or waits for some. A waiting pull gets no response if its connection closes or the broker stops.
 func pull(ctx context.Context, x *call) (*remoting.Command, error) {
