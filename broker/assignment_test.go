@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/longtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/namesrv"
+	"github.com/rocketstore/rocketstore/replica"
 )
 
 func TestTheBrokerAssignsTheQueuesOfAllBrokers(t *testing.T) {
@@ -99,7 +101,7 @@ func TestARequestModeOutlivesARestartAndOutranksTheDefault(t *testing.T) {
 	})
 }
 
-func TestTheNextLeaderKnowsTheRequestModes(t *testing.T) {
+func TestTheNextLeaderAndACopyKnowTheRequestModes(t *testing.T) {
 	longtest.Only(t)
 	g := startMemberSet(t)
 	g.put("T")
@@ -108,6 +110,9 @@ func TestTheNextLeaderKnowsTheRequestModes(t *testing.T) {
 	first, _ := g.askLeader(req)
 	g.kill(first)
 	req.Code = remoting.QueryAssignment
-	_, body := g.askLeader(req)
+	second, body := g.askLeader(req)
 	require.Contains(t, body, `"mode":"POP"`)
+	c := &replica.Copy{Master: second, Dir: t.TempDir(), UntilCaughtUp: true}
+	require.NoError(t, c.Run(t.Context()))
+	require.FileExists(t, filepath.Join(c.Dir, "config/messageRequestMode.json"))
 }

@@ -22,6 +22,7 @@ type tables struct {
 	topics  config.Topics
 	groups  config.SubscriptionGroups
 	offsets config.ConsumerOffsets
+	modes   config.RequestModes
 	delays  config.DelayOffsets
 	timers  timerlog.Checkpoint // zero unless the master runs RocketMQ's timer
 	// state is read after the progress. The progress is valid only for a log that reaches state.end: a shorter log may
@@ -45,6 +46,11 @@ func (m *master) tables(ctx context.Context) (t *tables, err error) {
 	}
 	if err := m.fetch(ctx, remoting.GetAllTopicConfig, &t.topics, &t.topics.Header); err != nil {
 		return nil, err
+	}
+	if m.hasModes { // without them, POP consumers would pull from a promoted copy, and miss their open messages
+		if err := m.fetch(ctx, remoting.GetAllRequestModes, &t.modes, &config.Header{}); err != nil {
+			return nil, err
+		}
 	}
 	return t, m.fetch(ctx, remoting.GetAllSubscriptionGroups, &t.groups, &t.groups.Header)
 }
@@ -83,6 +89,11 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 	}
 	if err := errors.Join(w.store.SaveTable(&t.topics), w.store.SaveTable(&t.groups)); err != nil {
 		return err
+	}
+	if t.modes.Table.Len() > 0 { // no request removes a mode
+		if err := w.store.SaveTable(&t.modes); err != nil {
+			return err
+		}
 	}
 	ends, err := w.pruneQueues(ctx, t)
 	if err != nil {
