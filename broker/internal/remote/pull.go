@@ -48,7 +48,7 @@ func (x *call) filtersBySQL(field string) bool {
 
 func isSQL(expressionType string) (bool, error) {
 	if expressionType != "" && expressionType != "TAG" && expressionType != "SQL92" {
-		return false, refusal.Invalid.Errorf("unknown expression type %.32q, expected TAG or SQL92", expressionType)
+		return false, refusal.Invalid.Errorf("unknown filter type %.32q, expected TAG or SQL92", expressionType)
 	}
 	return expressionType == "SQL92", nil
 }
