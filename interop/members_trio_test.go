@@ -80,7 +80,10 @@ func newTrio(t *testing.T, settings ...string) *trio {
 			if m.process != nil && t.Failed() {
 				t.Logf("%s:\n%s", m.addr, m.process.log)
 			}
-			m.end(syscall.SIGQUIT) // logs all goroutines
+			if t.Failed() {
+				m.end(syscall.SIGQUIT) // logs all goroutines
+			}
+			m.end(syscall.SIGKILL)
 			require.NoError(t, m.log.Close())
 		}
 		if t.Failed() {

@@ -206,7 +206,7 @@ var table = map[string]layer{
 	"broker/internal/meta":      {[]string{".", "broker/internal/refusal", "compactlog", "config", "internal/compactor"}, nil},
 	"broker/internal/pop":       {[]string{"broker/internal/refusal", "internal/jobs", "mappedfile"}, nil},
 	"broker/internal/plug":      {[]string{"broker/internal/core", "broker/internal/meta"}, nil},
-	"broker/grpcfront":          {[]string{"broker", "broker/internal/messaging", "broker/internal/messaging/pb", "broker/internal/plug", "internal/protect", "internal/remoting"}, []string{grpc}},
+	"broker/grpcfront":          {[]string{"broker", "broker/internal/messaging", "broker/internal/messaging/pb", "broker/internal/plug", "internal/protect", "internal/remoting"}, []string{grpc, protobuf}},
 	"broker/internal/rates":     {[]string{"internal/latency"}, nil},
 	"broker/internal/refusal":   {},
 	"broker/internal/register":  {[]string{"broker/internal/meta", "config", "internal/remoting", "internal/route"}, nil},

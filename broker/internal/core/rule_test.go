@@ -80,7 +80,7 @@ func TestEveryOperationChecksItsCaller(t *testing.T) {
 			"Sends.Send", "Sends.Reply", "Sends.Recall", "Transactions.End", "Reads.Pull", "Reads.Query", "Reads.Units", "Retries.Retry",
 			"Offsets.Commit", "Offsets.Committed", "Offsets.Reset", "Groups.Read", "Groups.Topics", "Members.List", "Members.Consuming",
 			"Members.Find", "Members.Direct", "Members.Lock", "Members.Unlock", "Members.Assign",
-			"Pops.Pop", "Pops.Ack", "Pops.Change", "Pops.Reject",
+			"Pops.Pop", "Pops.Ack", "Pops.Change", "Pops.Reject", "Sends.MayRecall", "Topics.Locate",
 		), passing(t, c, new(fakeSession).as(t, c, "user")))
 	})
 }
