@@ -1,6 +1,7 @@
 package workqueue_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -83,5 +84,35 @@ func TestADeletedJobDoesNotBlockItsOrderedQueue(t *testing.T) {
 		r.ok(r.store.Abandon())
 		r.jump(time.Hour)
 		r.startRemote().pop("b")
+	})
+}
+
+func TestRetentionKeepsTheOrderOfAnAbandonedRun(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Ordered = true
+		w := r.startRemote()
+		fill := func() {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment-200)})
+		}
+		for _, body := range []string{"a", "b"} {
+			r.put(0, body+strings.Repeat(" ", 200))
+			fill()
+			fill()
+		}
+		got, err := w.Receive(r.ctx, &jobs.Request{Max: 2, Runs: true, Invisible: time.Second}, nil)
+		r.ok(err)
+		require.Len(r, got, 2)
+		r.ok(w.Close(r.ctx))
+		r.jump(time.Hour)
+		for copies := 0; copies < 3; { // until the first copy is copied
+			_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 6 * segment})
+			r.ok(err)
+			fill()
+			res, err := r.store.Get(r.ctx, rocketstore.GetRequest{Topic: retryTopic, Offset: 99})
+			r.ok(err)
+			copies = int(res.Max)
+		}
+		r.openQueue(topic, group)
+		require.Equal(r, []string{"a", "b"}, strings.Fields(strings.Join(r.drain(), "")))
 	})
 }

@@ -18,6 +18,8 @@ const (
 	propertyFirstPop = "1ST_POP_TIME"
 	// propertyOwner holds the group and the first queue id of a retry copy. Two groups can share a retry topic.
 	propertyOwner = "POP_OWNER"
+	// propertyInOrder marks the copy that retention has made of a job that should have kept its place.
+	propertyInOrder = "_SYS_POP_IN_ORDER"
 )
 
 // errForeign reports a retry copy of another group. For this group the message does not exist.
@@ -60,6 +62,9 @@ func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consum
 		}
 		id, _ := strconv.ParseUint(queue, 10, 31) // it only informs the worker
 		m.QueueID, m.Properties = int32(id), m.Properties.Delete(propertyOwner)
+		if _, to.inOrder = m.Properties.Get(propertyInOrder); to.inOrder {
+			m.Properties = m.Properties.Delete(propertyInOrder)
+		}
 	}
 	return nil
 }
@@ -126,8 +131,12 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 	return err
 }
 
-func (e *edit) addRetryCopy(j *job, m *message.Message, id int32, attempts int) error {
+func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error {
+	m := &read.Message
 	more := []string{propertyOwner, e.g.name + " " + strconv.Itoa(int(m.QueueID))}
+	if e.g.queue == nil && (j.marked || read.inOrder) {
+		more = append(more, propertyInOrder, "true")
+	}
 	if m.Property(propertyFirstPop) == "" {
 		more = append(more, propertyFirstPop, strconv.FormatInt(j.since, 10))
 	}
@@ -147,7 +156,7 @@ func (e *edit) move(j *job, reject bool) error {
 		return nil
 	case err != nil:
 	case !reject && !g.exhausted(j):
-		err = e.addRetryCopy(j, &m, 0, j.attempt())
+		err = e.addRetryCopy(j, &read, 0, j.attempt())
 	case e.addCopy(m, g.deadLetters(), 0, j.attempt(), message.PropertyRetryTopic, g.topic) != nil:
 		err = e.addCopy(m, g.deadLetters(), 0, j.attempt())
 	}

@@ -25,6 +25,8 @@ var (
 type Stored struct {
 	Message        message.Message
 	StoreTimestamp int64 // ms
+
+	inOrder bool // the record has propertyInOrder
 }
 
 // Delivery is one attempt at a job.

@@ -52,9 +52,8 @@ func (g *group) beginRun(l *lane) bool {
 // reviveOvertakers lets the acknowledged jobs of a run come again after an earlier one that has failed. As in RocketMQ, a worker's
 // last attempts are then in order. The log has them as finished, so a restart spares them.
 func (g *group) reviveOvertakers(l *lane) {
-	floor := l.floor()
 	for _, old := range l.overtakers {
-		if at := old.offset; at > floor && l.done[at] && !g.exhausted(old) {
+		if at := old.offset; g.overtakes(old) && l.done[at] && !g.exhausted(old) {
 			delete(l.done, at)
 			j := l.job(at)
 			j.physical, j.size, j.tries, j.since, j.deadline, j.issued = old.physical, old.size, old.tries, old.since, old.since, -1
@@ -66,5 +65,42 @@ func (g *group) reviveOvertakers(l *lane) {
 
 // overtakes reports whether an earlier job of an ordered run is open. The group's offset then cannot pass this one.
 func (g *group) overtakes(j *job) bool {
-	return g.ordered() && len(j.points) == 0 && j.lane.floor() < j.offset
+	if g.ordered() && len(j.points) == 0 {
+		for at, other := range j.lane.jobs {
+			if at < j.offset && len(other.points) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// recordEarlier records the jobs of a run that are before j. Otherwise, after a crash, retention could move j ahead of them.
+func (e *edit) recordEarlier(j *job) {
+	for _, earlier := range e.g.selectJobs(func(o *job) bool { return o.lane == j.lane && o.offset < j.offset && !o.recorded && !o.busy }) {
+		e.record(earlier, earlier.deadline)
+	}
+}
+
+// reach returns the physical offset before which retention moves the messages of a lane, if it deletes the log before another.
+// Copies of ordered jobs move all together, or the first ones would come last.
+func (g *group) reach(l *lane, before int64) int64 {
+	if l.source == fromTopic || !l.isRead() || g.queue != nil {
+		return before
+	}
+	q := g.store.Reader().Queue(l.topic, l.id)
+	first, end := g.store.Visible(q)
+	first = max(first, l.floor())
+	for at := first; at < end; at++ {
+		var read Stored
+		u, err := unitAt(q, at)
+		if err == nil && u.PhysicalOffset < before {
+			continue
+		}
+		if at == first || err != nil || g.readUnit(l.source, q, at, &u, &read) != nil || !read.inOrder {
+			break
+		}
+		before = u.PhysicalOffset + 1
+	}
+	return before
 }

@@ -83,7 +83,7 @@ func (s *Service) Check(topic, name string, c Config) error {
 // SetMaxAttempts replaces Config.MaxAttempts.
 func (q *Queue) SetMaxAttempts(n int) { q.maxAttempts.Store(int64(n)) }
 
-// Load returns the number of the group's jobs, and of the messages and retries that a request has yet to look at.
+// Load returns the number of the group's jobs whose time runs, and of the messages and retries that a request has yet to look at.
 func (q *Queue) Load(r *Request) (jobs int, unread int64) {
 	g := q.group.Load()
 	if g == nil {
@@ -92,12 +92,12 @@ func (q *Queue) Load(r *Request) (jobs int, unread int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, l := range g.lanes {
-		if jobs += len(l.jobs); l.watched && r.reads(l) {
+		if l.watched && r.reads(l) {
 			first, end := g.store.Reader().QueueBounds(l.topic, l.id)
 			unread += max(0, end-max(first, l.next))
 		}
 	}
-	return jobs, unread
+	return len(g.timeline), unread
 }
 
 // RetryTopic returns the topic to which a group's retries go.

@@ -94,6 +94,7 @@ func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err erro
 		r = Receipt{int8(j.lane.source), g.ordered(), j.lane.id, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
 		if g.staysInPlace(j) {
 			r.Time, r.Invisible = j.since, now+millis(d)-j.since
+			e.recordEarlier(j)
 		}
 		e.issued = r.Time
 		e.record(j, now+millis(d))

@@ -159,7 +159,7 @@ func (g *group) canMove(j *job, now int64) bool {
 		return !g.staysInPlace(j)
 	}
 	for at, earlier := range j.lane.jobs {
-		if at <= j.offset && g.staysInPlace(earlier) && earlier.waits(now) {
+		if (at <= j.offset || j.lane.source != fromTopic) && g.staysInPlace(earlier) && earlier.waits(now) {
 			return false
 		}
 	}
@@ -198,12 +198,12 @@ func (g *group) roll(ctx context.Context, before int64) error {
 	if err := g.followResets(ctx); err != nil {
 		return err
 	}
-	now := g.store.Now()
+	now, reach := g.store.Now(), map[*lane]int64{}
 	for _, l := range g.lanes {
-		if l.source == fromTopic || !l.isRead() || g.ordered() {
+		if reach[l] = g.reach(l, before); l.source == fromTopic || !l.isRead() || g.ordered() {
 			continue
 		}
-		err := g.unreadCopies(l).each(0, before, func(at int64, u consumequeue.Unit) {
+		err := g.unreadCopies(l).each(0, reach[l], func(at int64, u consumequeue.Unit) {
 			j := l.job(at)
 			j.physical, j.size, j.since, j.deadline, l.next = u.PhysicalOffset, u.Size, now, now, at+1
 			g.release(j)
@@ -212,8 +212,12 @@ func (g *group) roll(ctx context.Context, before int64) error {
 			return err
 		}
 	}
-	due := g.selectJobs(func(j *job) bool { return j.physical < before && !j.waits(now) && g.canMove(j, now) })
-	err := g.editEach(ctx, due, func(e *edit, j *job) { _ = e.move(j, false) }) // a job that stays keeps its segment
+	due := g.selectJobs(func(j *job) bool { return j.physical < reach[j.lane] && !j.waits(now) && g.canMove(j, now) })
+	err := g.editEach(ctx, due, func(e *edit, j *job) {
+		if j.physical < reach[j.lane] && e.move(j, false) != nil && j.marked { // a job that stays keeps its segment
+			reach[j.lane] = 0 // none may overtake it
+		}
+	})
 	if err == nil {
 		err = g.park(ctx, g.selectJobs(func(j *job) bool { return j.physical < before && j.waits(now) && g.canMove(j, now) }))
 	}
@@ -226,7 +230,7 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 	copies := map[*job]*job{}
 	err := g.editEach(ctx, jobs, func(e *edit, j *job) {
 		var read Stored
-		if n := len(e.jobs); g.readJob(j, &read) == nil && e.addRetryCopy(j, &read.Message, parkingQueue, max(0, j.attempt()-1)) == nil {
+		if n := len(e.jobs); g.readJob(j, &read) == nil && e.addRetryCopy(j, &read, parkingQueue, max(0, j.attempt()-1)) == nil {
 			e.claim(j, func() {
 				results, _ := e.draft.Stored()
 				c := *j
