@@ -42,6 +42,7 @@ type Member struct {
 	Language string    // as RocketMQ names it: JAVA, CPP, GO
 	Version  int32     // RocketMQ's ordinal of the client's release
 	Seen     time.Time // the last heartbeat
+	Pops     bool      // it can only pop, so it keeps no offsets
 	// AccessKey signed the heartbeat, "" if it was not signed.
 	AccessKey string
 }

@@ -26,6 +26,7 @@ type Members struct {
 type Heartbeat struct {
 	ClientID, Language string
 	Version            int32 // see [clients.Member]
+	Pops               bool  // see [clients.Member]
 	Producers          []string
 	Consumers          []*clients.Consumer
 }
@@ -46,7 +47,7 @@ func (c *Members) Join(ctx context.Context, who *Caller, h *Heartbeat) error {
 	}
 	m := clients.Member{
 		Session: who.session, ID: strings.Clone(h.ClientID), Language: h.Language, Version: h.Version, Seen: time.Now(),
-		AccessKey: strings.Clone(who.accessKey),
+		AccessKey: strings.Clone(who.accessKey), Pops: h.Pops,
 	}
 	made, err := c.createGroups(h.Consumers)
 	if made {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
@@ -58,7 +59,7 @@ func (c *Offsets) Reset(ctx context.Context, who *Caller, r *ResetRequest) (list
 // resetTopic resets all queues to a time.
 func (c *Offsets) resetTopic(ctx context.Context, who *Caller, r *ResetRequest, queues int32) ([]Position, error) {
 	_, known := c.groups.Get(r.Group)
-	stores := known && (r.Store || c.popping.Has(pop.Key{Topic: r.Topic, Group: r.Group})) // POP consumers keep no offsets
+	stores := known && (r.Store || c.pops(r.Group, r.Topic))
 	list := make([]Position, queues)
 	for id := range queues {
 		q := naming.Queue{Topic: r.Topic, ID: id}
@@ -84,6 +85,12 @@ func (c *Offsets) resetTopic(ctx context.Context, who *Caller, r *ResetRequest, 
 	}
 	c.audit(who, "offsets reset", "group", r.Group, "topic", r.Topic, "time", r.Time, "force", r.Force)
 	return list, nil
+}
+
+// pops reports whether a group has POP consumers. Only the broker can move their offsets.
+func (c *Offsets) pops(group, topic string) bool {
+	_, members := c.clients.Consumers(group)
+	return c.popping.Has(pop.Key{Topic: topic, Group: group}) || slices.ContainsFunc(members, func(m clients.Member) bool { return m.Pops })
 }
 
 // resetQueue resets one queue. It stores the offset itself, so the group need not be online.

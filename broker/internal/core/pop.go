@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,7 +31,8 @@ type Popped = jobs.Delivery
 const (
 	MaxPop       = 32 // messages
 	maxInvisible = 3653 * 24 * time.Hour
-	maxAttemptID = 255 // bytes
+	maxAttemptID = 255      // bytes
+	maxTags      = 64 << 10 // bytes of a tag expression
 )
 
 // PopRequest asks for messages of a topic.
@@ -60,6 +60,7 @@ type Pop struct {
 	key         pop.Key
 	request     jobs.Request
 	wait        time.Duration
+	codes       filter.Codes
 	maxAttempts int
 	fromStart   bool
 }
@@ -125,12 +126,19 @@ func (p *Pop) setFilter(r *PopRequest) error {
 	if filter.All(r.Expression) {
 		return nil
 	}
+	if len(r.Expression) > maxTags {
+		return refusal.BadFilter.Errorf("the tag expression has %d bytes: want at most %d", len(r.Expression), maxTags)
+	}
 	if strings.ReplaceAll(r.Expression, "||", "") == "" {
 		return refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", r.Expression)
 	}
-	if tags := slices.Collect(filter.Tags(strings.Clone(r.Expression))); len(tags) > 0 {
-		p.request.Code = filter.Parse(r.Expression).Matches
-		p.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
+	if p.codes = filter.Parse(r.Expression); p.codes != nil {
+		tags := map[string]bool{}
+		for tag := range filter.Tags(r.Expression) {
+			tags[strings.Clone(tag)] = true
+		}
+		p.request.Code = p.codes.Matches
+		p.request.Match = func(m *message.Message) bool { return tags[m.Tag()] }
 	}
 	return nil
 }
@@ -160,7 +168,7 @@ func (p *Pop) Wait(ctx context.Context) ([]Popped, error) {
 		return got, err
 	}
 	c := p.pops
-	place := c.waiting.Enter(waiting.Wish{}) // it only counts; the work queue wakes the pop
+	place := c.waiting.Enter(waiting.Wish{Tags: p.codes}) // it only counts; the work queue wakes the pop
 	if place == nil {
 		c.traffic.Busy.Add(1)
 		return nil, refusal.Busy.Errorf("[OVERLOAD]more than %d pulls and pops are waiting", c.settings().MaxHeld)

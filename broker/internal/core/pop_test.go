@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
@@ -269,6 +270,18 @@ func TestAResetAndADeletionEndThePoppedMessages(t *testing.T) {
 	})
 }
 
+func TestAnOldToolResetsAConsumerThatHasNotPoppedYet(t *testing.T) {
+	withPopper(t, func(p *popper) {
+		p.settings().NoNotify = true
+		p.put(0, "a")
+		require.NoError(p, p.Members.Join(p.Context(), p.who, &Heartbeat{ClientID: "c", Pops: true, Consumers: []*clients.Consumer{{Group: "G"}}}))
+		_, _, err := p.Offsets.Reset(p.Context(), p.who, &ResetRequest{Topic: "T", Group: "G", Queue: -1, Time: -1, Force: true})
+		require.NoError(p, err)
+		p.put(0, "b")
+		p.expect("b1")
+	})
+}
+
 func TestBadPopsAreRefused(t *testing.T) {
 	withPopper(t, func(p *popper) {
 		p.put(0, "a")
@@ -277,6 +290,7 @@ func TestBadPopsAreRefused(t *testing.T) {
 			"queueId[2]":     func(r *PopRequest) { r.QueueID = 2 },
 			"invisible time": func(r *PopRequest) { r.Invisible = -1 },
 			"attempt id":     func(r *PopRequest) { r.AttemptID = strings.Repeat("x", 256) },
+			"tag expression": func(r *PopRequest) { r.Expression = strings.Repeat("x", maxTags+1) },
 			"topic[U]":       func(r *PopRequest) { r.Topic = "U" },
 			"subscription":   func(r *PopRequest) { r.Expression = "||" },
 		} {

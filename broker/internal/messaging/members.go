@@ -42,7 +42,7 @@ func (r *role) size() int {
 
 // heartbeat describes a client to the core, as the proxy would.
 func (r *role) heartbeat(c *client) *core.Heartbeat {
-	h := &core.Heartbeat{ClientID: c.key.id, Language: c.language, Version: remoting.Version500, Producers: r.topics}
+	h := &core.Heartbeat{ClientID: c.key.id, Language: c.language, Version: remoting.Version500, Pops: true, Producers: r.topics}
 	if r.group != "" {
 		kind := "CONSUME_ACTIVELY"
 		if r.push {

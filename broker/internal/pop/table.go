@@ -26,7 +26,7 @@ const (
 )
 
 const (
-	idleSweeps = 60              // after that many sweeps without use or jobs, a queue is closed
+	idleSweeps = 60              // after that many sweeps without use or invisible jobs, a queue is closed
 	closeTime  = 5 * time.Second // for the last write of a queue
 )
 
