@@ -97,6 +97,9 @@ func TestGRPCRoutesComeThroughRealNameServers(t *testing.T) {
 			line.startRealNamesrv(t, 9876).awaitListening(t, names)
 			start := func(name string) *broker.Broker {
 				o := &broker.Options{Name: name, Dir: t.TempDir(), Port: -1, GRPC: grpcfront.New(), GRPCPort: -1, NameServers: []string{names}}
+				if name == "closed" {
+					o.GRPC, o.GRPCPort = nil, 0
+				}
 				_, err := o.SetProperties(strings.Join(smallMemberFiles(), "\n"))
 				require.NoError(t, err)
 				b, err := broker.Start(t.Context(), o)
@@ -105,6 +108,7 @@ func TestGRPCRoutesComeThroughRealNameServers(t *testing.T) {
 				return b
 			}
 			createTypedTopic(t, start("owner").Addr(), "T", "NORMAL")
+			createTypedTopic(t, start("closed").Addr(), "T", "NORMAL")
 			normalCase(t, grpcClient{startGRPCDriver(t, "python"), fields{"endpoints": start("entry").GRPCAddr()}}.on("T"))
 		})
 	}

@@ -73,7 +73,7 @@ func (s *Service) passRecall(ctx context.Context, to meta.Endpoint, req *pb.Reca
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	headers := metadata.Pairs(headerPassedOn, "true")
 	for _, name := range []string{headerClientID, headerDate, headerAuthorization} {
 		headers.Set(name, header(ctx, name))
