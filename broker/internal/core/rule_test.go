@@ -72,7 +72,7 @@ func TestEveryOperationChecksItsCaller(t *testing.T) {
 	inCore(t, "4.9", func(t *testing.T, c *Core) {
 		require.Empty(t, passing(t, c, &Caller{Request: wellFormed{}}))
 		open := []string{
-			"Admin.View", "Offsets.Lowest",
+			"Admin.View", "Offsets.Lowest", "Reads.CheckFilter",
 			"Members.Join", "Members.Leave", "Reads.Record", // only while the request names no group and no message
 		}
 		require.ElementsMatch(t, open, passing(t, c, new(fakeSession).as(t, c, "nobody")))
