@@ -20,7 +20,9 @@ type grpcClient struct {
 	fields fields
 }
 
-func (c grpcClient) with(more ...fields) grpcClient { return grpcClient{c.driver, c.fields.with(more...)} }
+func (c grpcClient) with(more ...fields) grpcClient {
+	return grpcClient{c.driver, c.fields.with(more...)}
+}
 
 // on chooses a topic, and a group for it.
 func (c grpcClient) on(topic string) grpcClient {

@@ -69,11 +69,13 @@ func (d *grpcDriver) deliveries(name string) []grpcDelivery {
 	return slices.Clone(d.got[name])
 }
 
-// startGRPCDriver starts the program for "java", "python" or "node".
+// startGRPCDriver starts the driver for "go", "java", "python" or "node".
 func startGRPCDriver(t *testing.T, language string) *grpcDriver {
 	t.Helper()
 	var p *javaProcess
 	switch language {
+	case "go":
+		return newGoGRPCDriver(t)
 	case "java":
 		p = wireLine{module: "grpc50"}.startJava(t, t.TempDir(), true, "rocketstore.interop.GrpcDriver")
 	case "python":

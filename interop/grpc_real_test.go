@@ -37,18 +37,39 @@ func TestGRPCCasesHoldForTheRealBroker(t *testing.T) {
 	}
 }
 
+// GrpcContract.java checks limits, error texts, redeliveries, filters and resets. Our broker has its default settings.
+func TestGRPCContractHoldsForBothBrokers(t *testing.T) {
+	if !everything() {
+		t.Skip("long: set INTEROP=all")
+	}
+	if !inNamespace(t) {
+		return
+	}
+	check := func(t *testing.T, names string) {
+		p := wireLine{module: "grpc50"}.startJava(t, t.TempDir(), false, "rocketstore.interop.GrpcContract", names, defaultGRPC)
+		eventually(t, 3*patience, p, "the end of the checks", p.exited)
+		t.Log(p.log)
+		require.True(t, p.cmd.ProcessState.Success())
+	}
+	t.Run("ours", func(t *testing.T) { check(t, startGRPCBroker(t, builtStorectl(t), 0).names) })
+	t.Run("real", func(t *testing.T) {
+		_, names := startRealWithProxy(t, "enablePropertyFilter=true\nwaitTimeMillsInSendQueue=10000\n")
+		check(t, names)
+	})
+}
+
 // startRealWithProxy starts the real 5.3.3 broker and its proxy in one process, at the default addresses. settings holds
-// lines for broker.conf.
-func startRealWithProxy(t *testing.T, settings string) *javaProcess {
+// lines for broker.conf. It also returns the address of the name server.
+func startRealWithProxy(t *testing.T, settings string) (p *javaProcess, names string) {
 	t.Helper()
 	ns, home := startOurs(t, namesrv.Options{}), t.TempDir()
 	brokerFile, proxyFile := filepath.Join(home, "broker.conf"), filepath.Join(home, "rmq-proxy.json")
 	require.NoError(t, os.WriteFile(brokerFile, []byte("brokerName=broker-a\nbrokerIP1=127.0.0.1\ndiskMaxUsedSpaceRatio=95\n"+settings), 0o600))
 	require.NoError(t, os.WriteFile(proxyFile, fmt.Appendf(nil, `{"proxyMode":"local","namesrvAddr":%q,"localServeAddr":"127.0.0.1"}`, ns.addr), 0o600))
-	p := wireLine{module: "proxy53"}.startJava(t, home, false, "org.apache.rocketmq.proxy.ProxyStartup", "-bc", brokerFile, "-pc", proxyFile)
+	p = wireLine{module: "proxy53"}.startJava(t, home, false, "org.apache.rocketmq.proxy.ProxyStartup", "-bc", brokerFile, "-pc", proxyFile)
 	p.logOnFailure(t, "the real broker")
 	p.awaitListening(t, defaultRemoting, defaultGRPC)
-	return p
+	return p, ns.addr
 }
 
 func (p *javaProcess) awaitListening(t *testing.T, addrs ...string) {

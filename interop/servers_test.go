@@ -128,6 +128,17 @@ func (l wireLine) startJava(t *testing.T, home string, stdio bool, class string,
 // startProcess starts a program, with pipes for commands and answers if stdio is set. The test's end kills it.
 func startProcess(t *testing.T, cmd *exec.Cmd, stdio bool) *javaProcess {
 	t.Helper()
+	p := spawn(t, cmd, stdio)
+	t.Cleanup(func() {
+		_ = p.cmd.Process.Kill()
+		<-p.gone
+	})
+	return p
+}
+
+// spawn is [startProcess] for a caller that ends the program itself.
+func spawn(t *testing.T, cmd *exec.Cmd, stdio bool) *javaProcess {
+	t.Helper()
 	var err error
 	p := &javaProcess{cmd: cmd, log: &tail{}, gone: make(chan struct{})}
 	p.cmd.Stderr, p.cmd.Stdout = p.log, p.log
@@ -148,10 +159,6 @@ func startProcess(t *testing.T, cmd *exec.Cmd, stdio bool) *javaProcess {
 		}
 		close(p.gone)
 	}()
-	t.Cleanup(func() {
-		_ = p.cmd.Process.Kill()
-		<-p.gone
-	})
 	return p
 }
 
@@ -340,7 +347,7 @@ func certificate(t *testing.T) (certFile, keyFile string) {
 	require.NoError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "localhost"}, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(time.Hour),
+		NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}, IPAddresses: []net.IP{{127, 0, 0, 1}},
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	require.NoError(t, err)
