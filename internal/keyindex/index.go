@@ -97,7 +97,7 @@ func (x *Index) Find(h Hash) (int64, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, r := range slices.Backward(x.runs) {
-		if at, err := r.find(h, &x.page); at >= 0 || err != nil {
+		if at, err := r.find(h, &x.page); at >= 0 || err != nil || r.From == 0 { // such a run leaves deleted keys out
 			return at, err
 		}
 	}

@@ -1,6 +1,7 @@
 package keyindex
 
 import (
+	"errors"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -64,6 +65,21 @@ func TestAnIndexFindsTheLastOffsetOfEachKey(t *testing.T) {
 		require.NoError(t, err)
 		require.Less(t, len(files), 10)
 	}
+}
+
+// After a cut, dropped messages are copied again, and a round may end before the last one did.
+func TestAShorterRoundBringsNoDeletedKeyBack(t *testing.T) {
+	x := New(memfs.New(), "keys", false)
+	b := x.NewBuilder()
+	require.NoError(t, errors.Join(b.Add(hashOfNumber(7), 0, false), b.Add(hashOfNumber(7), 1, true)))
+	r, err := b.Finish(t.Context(), Span{To: 2})
+	require.NoError(t, err)
+	require.NoError(t, x.Add(r))
+	b.Discard()
+	extend(t, x, []int{7}, 0)
+	at, err := x.Find(hashOfNumber(7))
+	require.NoError(t, err)
+	require.Equal(t, int64(-1), at)
 }
 
 func TestOffsetsMayLieFarApart(t *testing.T) {
