@@ -103,7 +103,7 @@ func runReadmeSnippet(t *testing.T, program string) {
 
 // runSecured has the clients use a broker that demands TLS and signatures.
 func runSecured(t *testing.T, b *grpcBroker, drivers map[string]*grpcDriver, cert, key string) {
-	rules := filepath.Join(t.TempDir(), "plain_acl.yml")
+	rules := filepath.Join(filepath.Dir(cert), "plain_acl.yml") // lasts as long as the broker
 	require.NoError(t, os.WriteFile(rules, []byte(`accounts:
 - {accessKey: worker, secretKey: worker-secret, defaultTopicPerm: PUB|SUB, defaultGroupPerm: SUB}
 - {accessKey: reader, secretKey: reader-secret, defaultTopicPerm: SUB, defaultGroupPerm: SUB}
