@@ -168,5 +168,8 @@ func (c *counted) Close() error {
 		c.port.silent.Remove(c.entry)
 	}
 	c.port.mu.Unlock()
+	if s := c.port.server.Load(); s != nil {
+		defer s.service.Disconnected(c.RemoteAddr())
+	}
 	return c.Conn.Close()
 }

@@ -1,12 +1,18 @@
 package jobs
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
 // Limits of a renewal, in ms.
 const (
 	maxRenewal = 3 * 60 * 60 * 1000
 	lastChance = 1000 // for an answer that was under way when the holder left
 )
+
+// ErrInDoubt, as the cause of a holder's end, says that the worker may or may not have its jobs. They keep their deadlines.
+var ErrInDoubt = errors.New("the connection to the worker is lost")
 
 // renewal keeps the jobs of one request invisible while their holder lives. It exists only in memory.
 type renewal struct {
@@ -18,7 +24,7 @@ type renewal struct {
 func (g *group) renew(ctx context.Context) error {
 	now := g.store.Now()
 	due := g.selectJobs(func(j *job) bool {
-		if j.renewal != nil && (j.index < 0 || now-j.since >= maxRenewal) {
+		if j.renewal != nil && (j.index < 0 || now-j.since >= maxRenewal || errors.Is(context.Cause(j.renewal.holder), ErrInDoubt)) {
 			j.renewal = nil
 		}
 		return j.renewal != nil && (j.renewal.holder.Err() != nil || j.deadline-now < j.renewal.invisible/3)

@@ -47,6 +47,9 @@ func (c *Groups) Delete(ctx context.Context, who *Caller, name string, offsets b
 	c.traffic.Forget(func(k rates.Key) bool { return k.Group == name })
 	if offsets {
 		c.store.ForgetConsumerOffsets(func(_, group string) bool { return group == name })
+		if err := c.secureOffsets(); err != nil {
+			return err
+		}
 	}
 	c.audit(who, "group deleted", "group", name, "offsets", offsets)
 	return nil

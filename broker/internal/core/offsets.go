@@ -94,6 +94,14 @@ func (c *Offsets) Commit(ctx context.Context, who *Caller, r CommitRequest) erro
 	return nil
 }
 
+// secureOffsets makes the offsets outlast a crash or a change of leader, unless the disk is full.
+func (c *state) secureOffsets() error {
+	if c.term != nil {
+		return c.term.AwaitOffsets()
+	}
+	return meta.UnlessDiskFull(c.store.SaveConsumerOffsets())
+}
+
 // Clone copies one group's offsets to another group: in one topic, or in all if the topic is empty.
 func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string) error {
 	if err := c.admit(ctx, who, administrator()); err != nil {

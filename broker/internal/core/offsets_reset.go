@@ -46,6 +46,9 @@ func (c *Offsets) Reset(ctx context.Context, who *Caller, r *ResetRequest) (list
 	default:
 		list, err = c.resetTopic(ctx, who, r, t.WriteQueues)
 	}
+	if err == nil {
+		err = c.secureOffsets()
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -27,6 +27,9 @@ type Pops struct {
 // Popped is a message that is handed out. A retry has the topic and the queue id of its original.
 type Popped = jobs.Delivery
 
+// ErrInDoubt ends a PopRequest.Holder whose consumer may still acknowledge. The messages come again at their time.
+var ErrInDoubt = jobs.ErrInDoubt
+
 // Limits of a pop.
 const (
 	MaxPop       = 32 // messages
@@ -46,6 +49,7 @@ type PopRequest struct {
 	SQL             bool
 	FromStart       bool // a new group begins with the oldest message
 	Ordered         bool
+	NoRuns          bool   // an ordered pop gets a single message
 	AttemptID       string // an ordered pop that repeats it gets the same messages
 
 	// ByGroup takes the order and the limit of attempts from the group's settings. Otherwise attempts have no limit.
@@ -100,6 +104,9 @@ func (c *Pops) Pop(ctx context.Context, who *Caller, r *PopRequest) (*Pop, error
 	}
 	if p.request.Runs { // an abandoned pop with the same attempt id may still wait
 		p.request.AttemptID, p.request.Picky = strings.Clone(r.AttemptID), true
+		if r.NoRuns {
+			p.request.Max = 1
+		}
 	}
 	if err := p.setFilter(r); err != nil {
 		return nil, err

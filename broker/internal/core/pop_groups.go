@@ -3,7 +3,6 @@ package core
 import (
 	"context"
 
-	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/jobs"
@@ -60,10 +59,7 @@ func (c *Pops) begin(ctx context.Context, k pop.Key, fromStart bool) (err error)
 	for id := range t.ReadQueues {
 		progress.SetUnchecked(c.store, k.Topic, k.Group, id, offsets[id])
 	}
-	if c.term != nil {
-		return c.term.AwaitOffsets()
-	}
-	return meta.UnlessDiskFull(c.store.SaveConsumerOffsets())
+	return c.secureOffsets()
 }
 
 // beginning returns where a new group begins. As in RocketMQ, it gets all of a young queue, and the last message of an old one.
@@ -75,6 +71,9 @@ func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart 
 	origin, err := keeper.Of(c.store).Origin(topic, id)
 	if err != nil {
 		return 0, err
+	}
+	if origin == 0 && keeper.Of(c.store).DeletedAt(topic) > 0 { // its new start is no longer known, so skip nothing recent
+		origin = first
 	}
 	if young, err := (&Offsets{c.state}).wholeQueueInMemory(ctx, topic, id, origin); young && !c.settings().PopFromEnd || err != nil {
 		return first, err
@@ -89,11 +88,13 @@ func (c *Core) TendPops() {
 	}
 }
 
-// listCopies creates the topics of a group's retries and dead letters once they have messages.
+// listCopies creates the topics of a group's retries and dead letters once they have messages. Dead letters need the retry topic
+// too, because tools send them there.
 func (c *state) listCopies(k pop.Key) {
-	for _, topic := range [...]string{jobs.RetryTopic(k.Topic, k.Group), systopic.DeadLetterPrefix + k.Group} {
+	retries, dead := jobs.RetryTopic(k.Topic, k.Group), systopic.DeadLetterPrefix+k.Group
+	for _, topic := range [...]string{retries, dead} {
 		lock := c.uses.enter(topic)
-		if c.topics.Lacks(topic) && !c.isEmpty(topic) {
+		if c.topics.Lacks(topic) && len(topic) <= c.dialect.MaxRetryTopicLength && (!c.isEmpty(topic) || !c.isEmpty(dead)) {
 			if _, err := c.ensureTopic(topic, 1); err != nil {
 				c.log.Warn("cannot list a topic of a POP group; will retry", "topic", topic, "err", err)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
@@ -279,6 +280,37 @@ func TestAnOldToolResetsAConsumerThatHasNotPoppedYet(t *testing.T) {
 		require.NoError(p, err)
 		p.put(0, "b")
 		p.expect("b1")
+	})
+}
+
+func TestARetryComesOnceAfterItsTopicWasDeleted(t *testing.T) {
+	withPopper(t, func(p *popper) {
+		p.Wait = time.Second
+		for range 3 {
+			p.put(0, "a")
+			p.change(p.expect("a1")[0], 0)
+			require.NoError(p, p.ack(p.expect("a2")...))
+			p.expect("")
+			_, err := p.Topics.Delete(p.Context(), p.who, "%RETRY%G_T")
+			require.NoError(p, err)
+		}
+	})
+}
+
+func TestATopicThatWasDeletedLongAgoIsReadFromItsNewStart(t *testing.T) {
+	withPopper(t, func(p *popper) {
+		p.put(0, "a")
+		_, err := p.Topics.Delete(p.Context(), p.who, "T")
+		require.NoError(p, err)
+		for range 3 {
+			_, err = p.store.Put(p.Context(), &message.Message{Topic: "Filler", Body: make([]byte, 3<<20)})
+			require.NoError(p, err)
+		}
+		expired, err := p.store.Expire(p.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		require.NoError(p, err)
+		require.Positive(p, expired.LogStart)
+		p.put(0, "b c")
+		p.expect("b1 c1")
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/jobs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -70,7 +71,7 @@ func (c *Topics) Delete(ctx context.Context, who *Caller, name string) (warning 
 	lock := c.uses.of(name)
 	lock.Lock()
 	defer lock.Unlock()
-	c.popping.Drop(func(k pop.Key) bool { return k.Topic == name })
+	c.popping.Drop(func(k pop.Key) bool { return k.Topic == name || jobs.RetryTopic(k.Topic, k.Group) == name })
 	groups := c.store.ConsumerGroups(name)
 	was := !c.topics.Lacks(name)  // the store removes the entry of a compacted topic
 	if message.ValidTopic(name) { // an edited table may list any name

@@ -99,7 +99,8 @@ func (r *receive) popRequest(ctx context.Context) (core.PopRequest, error) {
 		Invisible: r.req.InvisibleDuration.AsDuration().Truncate(time.Millisecond), AttemptID: r.req.GetAttemptId(), ByGroup: true,
 	}
 	if r.req.AutoRenew {
-		p.Invisible, p.Holder = renewedInvisible, r.client.alive
+		p.Invisible, p.Holder = renewedInvisible, r.service.holders.of(r.from.RemoteAddrPort(), r.client)
+		p.NoRuns = r.client.language == "GO" // its push consumer goes on with a run while it retries a message
 	}
 	if p.Count < 1 {
 		return p, refuse(pb.Code_BAD_REQUEST, "batch size %d: want at least 1", p.Count)

@@ -184,6 +184,28 @@ func TestReceiptsAreRenewedWhileTheirClientLives(t *testing.T) {
 	}, func(b *testBroker) { b.config.Settings.ClientTimeout = 20 * time.Second })
 }
 
+func TestTheMessagesOfALostConnectionComeAgainAtTheirTime(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		u := b.user("a", "G")
+		u.send(newMessage("NORMAL", "1"), newMessage("NORMAL", "2"))
+		got := u.receive("NORMAL", "1 2", autoRenew)
+		b.service.Disconnected(nil) // a connection in memory has no address
+		time.Sleep(renewedInvisible / 2)
+		wantCode(t, pb.Code_OK, u.ack(got[0]).Status)
+		time.Sleep(renewedInvisible / 2)
+		u.receive("NORMAL", "2", autoRenew)
+	})
+}
+
+func TestAnOrderlyPushConsumerInGoGetsOneMessageAtATime(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		u := b.user("a", "Orderly", headerLanguage, "GO")
+		u.send(newMessage("FIFO", "1"), newMessage("FIFO", "2"))
+		u.ack(u.receive("FIFO", "1", autoRenew)...)
+		u.receive("FIFO", "2", autoRenew)
+	})
+}
+
 func TestAPollEndsWithItsClientOrTheService(t *testing.T) {
 	withBroker(t, func(t *testing.T, b *testBroker) {
 		u := b.user("a", "G")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"net/netip"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
@@ -31,6 +32,7 @@ type Service struct {
 	cluster clusterNotes
 
 	roster    roster
+	holders   holders
 	unpackers unpackers
 	unread    unread
 	warned    throttle
@@ -43,6 +45,7 @@ type Service struct {
 func New(ctx context.Context, o *Options) *Service {
 	s := &Service{opts: *o, core: o.Core, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	s.running, s.drain = context.WithCancel(ctx)
+	s.holders.byConn = map[netip.AddrPort]map[*client]holder{}
 	s.unpackers.turns = make(chan struct{}, maxUnpacking)
 	context.AfterFunc(s.running, s.roster.stop)
 	return s
