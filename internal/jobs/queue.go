@@ -36,8 +36,10 @@ type Queue struct {
 	open     context.Context // ends when the queue closes
 	close    context.CancelCauseFunc
 	group    atomic.Pointer[group]
-	woken    chan struct{}                 // capacity 1; each woken receiver wakes the next
-	wokenAll atomic.Pointer[chan struct{}] // closed for the picky receivers; nil without them
+	woken    chan struct{} // capacity 1; each woken receiver wakes the next
+	wokenAll bell          // for the picky receivers
+	sleepers atomic.Int32
+	asleep   bell // rings when a receiver begins to sleep
 
 	maxAttempts atomic.Int64
 
@@ -243,57 +245,6 @@ func (g *group) discover() (found bool) {
 		}
 	}
 	return found
-}
-
-// watch wakes a receiver whenever a queue grows.
-func (q *Queue) watch(term context.Context, topic string, id int32) {
-	ctx, cancel := context.WithCancel(term)
-	defer cancel()
-	defer context.AfterFunc(q.open, cancel)()
-	for store := q.service.store; ctx.Err() == nil && store.Refusal() == nil; {
-		_, end := store.Visible(store.Reader().Queue(topic, id))
-		q.wake()
-		store.WaitQueue(ctx, topic, id, end)
-	}
-}
-
-// wake lets a receiver look for jobs. The queue may be nil.
-func (q *Queue) wake() {
-	if q == nil {
-		return
-	}
-	if signal(q.woken); q.wokenAll.Load() != nil {
-		if all := q.wokenAll.Swap(nil); all != nil {
-			close(*all)
-		}
-	}
-}
-
-// alarm returns the channel that wakes a request if its next round finds nothing.
-func (q *Queue) alarm(r *Request) <-chan struct{} {
-	for r.Picky && !r.NoWait {
-		if all := q.wokenAll.Load(); all != nil {
-			return *all
-		}
-		q.wokenAll.CompareAndSwap(nil, new(make(chan struct{})))
-	}
-	return q.woken
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-func (q *Queue) sleep(ctx context.Context, g *group, woken <-chan struct{}) {
-	select {
-	case <-woken:
-	case <-ctx.Done():
-	case <-q.open.Done():
-	case <-g.term.Done():
-	}
 }
 
 // Close records the open jobs and the offsets. A second call does nothing.
