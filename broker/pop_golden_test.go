@@ -231,6 +231,7 @@ func TestTheRecordedWayToADeadLetter(t *testing.T) {
 			resp := p.send(e.req)
 			require.Equal(t, e.resp.Code, resp.Code, resp.Remark)
 		}
+		synctest.Wait() // a retry copy can be popped before its writer has dropped the old job
 		require.Zero(t, w.broker.Store().Stats().Jobs)
 		dead := records(t, p.pull(pulling{topic: "%DLQ%GDLQ"}))
 		require.Len(t, dead, 1)
