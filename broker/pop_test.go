@@ -188,6 +188,7 @@ func TestOddPropertiesDoNotSpoilAHandle(t *testing.T) {
 			require.EqualValues(t, 1, again.ReconsumeTimes)
 			topics[string(again.Topic)] = true
 			p.ack(again)
+			synctest.Wait() // for the writer of the copy
 			require.Zero(t, w.broker.Store().Stats().Jobs)
 		}
 		require.Equal(t, map[string]bool{"T": true, "%RETRY%CG_T": true}, topics)
@@ -295,6 +296,7 @@ func TestARetryCopyIsSentBackWithTheRightToItsTopic(t *testing.T) {
 		require.Contains(t, neighbour(back("a_b")).Remark, "not permitted")
 		require.Equal(t, remoting.Success, worker(back("a")).Code)
 		require.Equal(t, remoting.Success, worker(popRequest(remoting.AckMessage, append(m.receipt(), "consumerGroup=a", "topic=%RETRY%a_b_c")...)).Code)
+		synctest.Wait() // for the writer of the copy
 		require.Zero(t, w.broker.Store().Stats().Jobs)
 	})
 }

@@ -11,7 +11,7 @@ const (
 	lastChance = 1000 // for an answer that was under way when the holder left
 )
 
-// ErrInDoubt, as the cause of a holder's end, says that the worker may or may not have its jobs. They keep their deadlines.
+// ErrInDoubt is the cause of a holder's end if the worker may or may not have its jobs. They keep their deadlines.
 var ErrInDoubt = errors.New("the connection to the worker is lost")
 
 // renewal keeps the jobs of one request invisible while their holder lives. It exists only in memory.
