@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	propertyFirstPop = "1ST_POP_TIME"
-	// propertyOwner holds the group and the first queue id of a retry copy. Two groups can share a retry topic.
-	propertyOwner = "POP_OWNER"
+	// PropertyFirstPop holds the time of the first attempt, in ms.
+	PropertyFirstPop = "1ST_POP_TIME"
+	// PropertyOwner holds the group and the first queue id of a retry copy. Two groups can share a retry topic.
+	PropertyOwner = "POP_OWNER"
 	// propertyInOrder marks the copy that retention has made of a job that should have kept its place.
 	propertyInOrder = "_SYS_POP_IN_ORDER"
 )
@@ -55,13 +56,13 @@ func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consum
 	if u.PhysicalOffset < g.Removals.DeletedAt(g.topic) {
 		return errRemoved
 	}
-	if owner, ok := m.Properties.Get(propertyOwner); ok {
+	if owner, ok := m.Properties.Get(PropertyOwner); ok {
 		name, queue, _ := strings.Cut(owner, " ")
 		if name != g.name {
 			return errForeign
 		}
 		id, _ := strconv.ParseUint(queue, 10, 31) // it only informs the worker
-		m.QueueID, m.Properties = int32(id), m.Properties.Delete(propertyOwner)
+		m.QueueID, m.Properties = int32(id), m.Properties.Delete(PropertyOwner)
 		if _, to.inOrder = m.Properties.Get(propertyInOrder); to.inOrder {
 			m.Properties = m.Properties.Delete(propertyInOrder)
 		}
@@ -133,12 +134,12 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 
 func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error {
 	m := &read.Message
-	more := []string{propertyOwner, e.g.name + " " + strconv.Itoa(int(m.QueueID))}
+	more := []string{PropertyOwner, e.g.name + " " + strconv.Itoa(int(m.QueueID))}
 	if e.g.queue == nil && (j.marked || read.inOrder) {
 		more = append(more, propertyInOrder, "true")
 	}
-	if m.Property(propertyFirstPop) == "" {
-		more = append(more, propertyFirstPop, strconv.FormatInt(j.since, 10))
+	if m.Property(PropertyFirstPop) == "" {
+		more = append(more, PropertyFirstPop, strconv.FormatInt(j.since, 10))
 	}
 	return e.addCopy(*m, e.g.topicOf(fromRetry), id, attempts, more...)
 }

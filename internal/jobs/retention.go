@@ -292,7 +292,7 @@ func (s *Service) IsParking(q *consumequeue.Queue) (parked bool) {
 	r, v, err := s.store.Reader().ReadUnit(q, first, &u)
 	defer v.Release()
 	return err == nil && mappedfile.Guard("commitlog", func() error {
-		parked = len(message.Lookup(r.Properties, propertyOwner)) > 0
+		parked = len(message.Lookup(r.Properties, PropertyOwner)) > 0
 		return nil
 	}) == nil && parked
 }

@@ -124,7 +124,7 @@ func checkInvisible(d time.Duration) error {
 	return nil
 }
 
-func (p *Pop) setFilter(r *PopRequest) error {
+func (p *Pop) setFilter(r *PopRequest) (err error) {
 	if r.SQL && r.Expression != "" {
 		s, err := p.pops.selector(r.Expression)
 		p.request.Match = func(m *message.Message) bool { return s.Matches(m.Properties) }
@@ -136,10 +136,7 @@ func (p *Pop) setFilter(r *PopRequest) error {
 	if len(r.Expression) > maxTags {
 		return refusal.BadFilter.Errorf("the tag expression has %d bytes: want at most %d", len(r.Expression), maxTags)
 	}
-	if strings.ReplaceAll(r.Expression, "||", "") == "" {
-		return refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", r.Expression)
-	}
-	if p.codes = filter.Parse(r.Expression); p.codes != nil {
+	if p.codes, err = parseTags(r.Expression); p.codes != nil {
 		tags := map[string]bool{}
 		for tag := range filter.Tags(r.Expression) {
 			tags[strings.Clone(tag)] = true
@@ -147,7 +144,7 @@ func (p *Pop) setFilter(r *PopRequest) error {
 		p.request.Code = p.codes.Matches
 		p.request.Match = func(m *message.Message) bool { return tags[m.Tag()] }
 	}
-	return nil
+	return err
 }
 
 // limitTo makes the group pass over the forwarded messages that an account may not read, as a pull does.

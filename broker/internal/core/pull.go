@@ -119,11 +119,8 @@ func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.Group) (err error) {
 			p.selector, err = c.selector(r.Expression)
 			return err
 		}
-		if r.Expression != "" && strings.ReplaceAll(r.Expression, "||", "") == "" {
-			return refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", r.Expression)
-		}
-		p.wish.Tags = filter.Parse(r.Expression)
-		return nil
+		p.wish.Tags, err = parseTags(r.Expression)
+		return err
 	}
 	s, broadcast, connected := c.clients.Subscription(r.Group, r.Topic)
 	switch {
@@ -143,4 +140,12 @@ func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.Group) (err error) {
 	}
 	p.wish.Tags = s.Filter
 	return nil
+}
+
+// parseTags returns the hashes of a request's tags, or nil for all messages.
+func parseTags(expression string) (filter.Codes, error) {
+	if expression != "" && strings.ReplaceAll(expression, "||", "") == "" {
+		return nil, refusal.BadFilter.Errorf("parse the consumer's subscription failed: %s", expression)
+	}
+	return filter.Parse(expression), nil
 }

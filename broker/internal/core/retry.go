@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/jobs"
 	"github.com/rocketstore/rocketstore/internal/keeper"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -129,13 +130,13 @@ func (c *Retries) failed(ctx context.Context, s *RetryRequest) (*message.Message
 // The name alone is no proof: %RETRY%a_b_c may also belong to the groups a_b and a_b_c.
 func restoreTopic(m *message.Message, group string) {
 	topic, ok := systopic.CutPopRetry(m.Topic, group)
-	if owner, named := m.Properties.Get(propertyPopOwner); named {
+	if owner, named := m.Properties.Get(jobs.PropertyOwner); named {
 		ok = ok && strings.HasPrefix(owner, group+" ")
 	} else { // RocketMQ wrote it
-		ok = ok && m.Property(propertyFirstPop) != "" && m.Property(message.PropertyRetryTopic) == ""
+		ok = ok && m.Property(jobs.PropertyFirstPop) != "" && m.Property(message.PropertyRetryTopic) == ""
 	}
 	if ok {
-		m.Topic, m.Properties = topic, m.Properties.Delete(propertyPopOwner)
+		m.Topic, m.Properties = topic, m.Properties.Delete(jobs.PropertyOwner)
 	}
 }
 
@@ -227,8 +228,6 @@ func setOrigin(m *message.Message, id string) (err error) {
 // Properties of a retried message.
 const (
 	propertyOriginID = "ORIGIN_MESSAGE_ID"
-	propertyFirstPop = "1ST_POP_TIME"
-	propertyPopOwner = "POP_OWNER" // the group, a space and the first queue id
 	waitNot          = "false"
 )
 
