@@ -66,7 +66,7 @@ func (p *Producer) startAsync(ctx context.Context, m *message.Message, r *prepar
 	s := &pending{done: done}
 	s.init(ctx, p, m, r, t, Async)
 	if ctx.Done() != nil {
-		s.unwatch = context.AfterFunc(ctx, func() { s.rpc.Abort(ctx.Err()) })
+		s.unwatch = context.AfterFunc(ctx, func() { s.abort(ctx.Err()) })
 	}
 	if route := p.client.Cached(r.topic); route == nil || len(route.Write) == 0 || !s.try(true) {
 		p.work.Go(func() { s.try(false) }) // the caller must not block
@@ -79,7 +79,7 @@ func (p *Producer) startAsync(ctx context.Context, m *message.Message, r *prepar
 func (s *pending) try(quick bool) bool {
 	for {
 		s.quick = quick
-		req, addr, err := s.next()
+		addr, err := s.next()
 		if quick && err == nil && (!s.p.client.Connected(addr) || !s.p.knowsFormat(addr)) {
 			s.undo()
 			return false
@@ -87,7 +87,7 @@ func (s *pending) try(quick bool) bool {
 		s.sent = time.Now()
 		if err == nil {
 			s.tried = addr
-			err = s.transmit(s.tryContext(quick), addr, req, s, s.p.client.Async)
+			err = s.transmit(s.tryContext(quick), addr, s)
 		}
 		if quick && (errors.Is(err, errWouldWait) || errors.Is(err, ErrConnect) || errors.Is(err, client.ErrNoBroker)) {
 			s.undo()
@@ -96,7 +96,7 @@ func (s *pending) try(quick bool) bool {
 		if err == nil {
 			return true
 		}
-		result, err, again := s.evaluateTry(addr, nil, err, time.Since(s.sent))
+		result, err, again := s.evaluateTry(addr, &answer{err: err}, time.Since(s.sent))
 		if !again {
 			s.complete(result, err)
 			return true
@@ -129,17 +129,26 @@ func (noWait) Done() <-chan struct{} {
 // Err implements context.Context.
 func (noWait) Err() error { return errWouldWait }
 
-// Answered implements remoting.Waiter. Hooks, debug logging and retries may block, so they run on another goroutine.
+// Answered implements remoting.Waiter.
 func (s *pending) Answered(resp *remoting.Command, err error) {
-	if s.p.hooksMayWait || s.p.opts.Logger.Enabled(s.p.ctx, slog.LevelDebug) {
-		s.p.work.Go(func() { s.answered(resp, err) })
-		return
-	}
-	s.answered(resp, err)
+	s.leaveLane(resp)
+	s.receive(answer{resp: resp, err: err})
 }
 
-func (s *pending) answered(resp *remoting.Command, err error) {
-	result, err, again := s.evaluateTry(s.tried, resp, s.p.client.Closed(err), time.Since(s.sent))
+// receive takes the outcome of a try. Hooks, debug logging and the search for a moved broker may block, so they run on
+// another goroutine.
+func (s *pending) receive(a answer) {
+	if s.p.hooksMayWait || s.p.opts.Logger.Enabled(s.p.ctx, slog.LevelDebug) || a.err != nil && errors.Is(a.err, ErrConnect) {
+		kept := a // the copy keeps a off the heap
+		s.p.work.Go(func() { s.answered(&kept) })
+		return
+	}
+	s.answered(&a)
+}
+
+func (s *pending) answered(a *answer) {
+	a.err = s.p.client.Closed(a.err)
+	result, err, again := s.evaluateTry(s.tried, a, time.Since(s.sent))
 	if again {
 		s.p.work.Go(func() { s.try(false) })
 		return

@@ -2,13 +2,12 @@ package producer
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
@@ -45,14 +44,7 @@ func (p *Producer) AsyncBatch(ctx context.Context, messages []*message.Message, 
 	return p.startAsync(ctx, messages[0], r, target{}, done)
 }
 
-// prepareBatch validates messages and encodes them into one body:
-//
-//	size  field, for each message
-//	4     22 and the lengths of body and properties
-//	4, 4  0, 0 (magic and CRC, for the broker to fill in)
-//	4     flag
-//	4+n   length and body
-//	2+p   length and properties
+// prepareBatch validates messages and encodes them into one body.
 func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) {
 	if len(messages) == 0 {
 		return nil, fmt.Errorf("%w: an empty batch", ErrInvalidMessage)
@@ -64,31 +56,22 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		one := &prepared{topic: p.client.Namespace().Wrap(m.Topic)}
-		properties, err := p.properties(m, one, nil)
-		if err != nil {
+		if err := p.encodeProperties(m, one, nil); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		ids = append(ids, one.id)
 		r.topic = one.topic
-		r.body = binary.BigEndian.AppendUint32(r.body, uint32(batchOverhead+len(m.Body)+len(properties)))
-		r.body = append(r.body, make([]byte, 8)...)
-		r.body = binary.BigEndian.AppendUint32(r.body, uint32(m.Flag))
-		r.body = binary.BigEndian.AppendUint32(r.body, uint32(len(m.Body)))
-		r.body = append(r.body, m.Body...)
-		r.body = binary.BigEndian.AppendUint16(r.body, uint16(len(properties)))
-		r.body = append(r.body, properties...)
+		item := batchbody.Item{Flag: m.Flag, Body: m.Body, Properties: one.properties}
+		r.body = item.AppendTo(r.body)
 		if len(r.body) > p.opts.MaxMessageSize {
 			return nil, tooLarge("a batch of more than %d bytes with message %d of %d (%v; the broker has a limit of its own)",
 				p.opts.MaxMessageSize, i+1, len(messages), remedy.Option("MaxMessageSize"))
 		}
 	}
 	r.id = strings.Join(ids, ",")
-	r.properties = string(appendProperty(nil, message.PropertyWait, strconv.FormatBool(messages[0].Waits())))
+	r.properties = waitProperty(messages[0].Waits())
 	return r, nil
 }
-
-// batchOverhead is the size of a batch entry without body and properties, in bytes.
-const batchOverhead = 22
 
 func (p *Producer) checkBatchEntry(messages []*message.Message, i int) error {
 	m, first := messages[i], messages[0]
@@ -147,5 +130,5 @@ func Split(messages []*message.Message, size int) iter.Seq[[]*message.Message] {
 // sizeInBatch returns a message's encoded size, including the unique id and WAIT that the producer adds.
 func sizeInBatch(m *message.Message) int {
 	const added = len("\x02UNIQ_KEY\x01") + 32 + len("\x02WAIT\x01true")
-	return batchOverhead + len(m.Body) + len(m.Properties) + added
+	return batchbody.Overhead + len(m.Body) + len(m.Properties) + added
 }

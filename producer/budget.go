@@ -50,15 +50,18 @@ func (b *budget) Err() error {
 	if w := b.made.Load(); w != nil && w.ctx.Err() != nil {
 		return w.ctx.Err()
 	}
-	switch {
-	case b.owner.Err() != nil:
-		return context.Canceled
-	case b.parent.Err() != nil:
-		return b.parent.Err()
-	case !time.Now().Before(b.deadline):
-		return context.DeadlineExceeded
+	if err := b.cause(); err != nil || time.Until(b.deadline) > 0 {
+		return err
 	}
-	return nil
+	return context.DeadlineExceeded
+}
+
+// cause returns an error if the producer's or the caller's context has ended.
+func (b *budget) cause() error {
+	if b.owner.Err() != nil {
+		return context.Canceled
+	}
+	return b.parent.Err()
 }
 
 // Done implements context.Context.

@@ -105,6 +105,9 @@ type Options struct {
 	// CallbackWorkers is how many callbacks run at once. Default: the number of processors. Java: clientCallbackExecutorThreads.
 	CallbackWorkers int
 
+	// NoGathering gives each send a request of its own. By default, sends that wait for the same queue travel as one batch.
+	NoGathering bool
+
 	// DefaultTopic marks the brokers that may create unknown topics. DefaultTopicQueues is the number of queues in a new
 	// topic. Default TBW102 and 4. Java: createTopicKey, defaultTopicQueueNums.
 	DefaultTopic       string

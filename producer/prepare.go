@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/rocketstore/rocketstore/internal/batchbody"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -71,7 +73,15 @@ type prepared struct {
 	batch      bool
 	reply      bool
 	kind       trace.MessageType
+
+	gathers bool   // it may travel in a batch with other sends
+	inBatch string // its properties there; they end with a separator, because brokers append those of the batch
+	keyed   bool
+	noWait  bool
 }
+
+// itemSize returns the size of the message in the body of a batch, in bytes.
+func (r *prepared) itemSize() int { return batchbody.Overhead + len(r.body) + len(r.inBatch) }
 
 // prepare validates and encodes a message. add holds name-value pairs that override the message's properties.
 func (p *Producer) prepare(m *message.Message, sysFlag message.SysFlag, add ...string) (*prepared, error) {
@@ -86,13 +96,13 @@ func (p *Producer) prepare(m *message.Message, sysFlag message.SysFlag, add ...s
 		return nil, err
 	}
 	r.reply = m.Property(message.PropertyMessageType) == replyType
-	text, err := p.properties(m, r, add)
+	err := p.encodeProperties(m, r, add)
 	if err != nil {
 		return nil, err
 	}
-	r.properties = text
 	r.body, r.sysFlag, err = p.compress(m.Body)
 	r.sysFlag |= sysFlag
+	r.gathers = r.gathers && r.gatherable()
 	return r, err
 }
 
@@ -115,20 +125,24 @@ func typeOf(m *message.Message, add []string) trace.MessageType {
 	return trace.Normal
 }
 
-// properties encodes the message's properties in order, followed by add, the unique id and a default WAIT. It omits
+// encodeProperties encodes the message's properties in order, followed by add, the unique id and a default WAIT. It omits
 // properties that add overrides or that belong in the header.
-func (p *Producer) properties(m *message.Message, r *prepared, add []string) (string, error) {
-	b := make([]byte, 0, len(m.Properties)+128)
+func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []string) error {
+	b := make([]byte, 0, 256) // on the stack
 	wait := false
+	r.gathers = true
 	toRetry := strings.HasPrefix(r.topic, systopic.RetryPrefix)
 	prepares := len(add) > 0
 	for name, value := range m.Properties.All() {
+		r.gathers = r.gathers && !needsOwnRequest(name, value)
 		switch name {
+		case message.PropertyKeys:
+			r.keyed = strings.ContainsFunc(value, func(c rune) bool { return c > ' ' && !unicode.IsSpace(c) })
 		case message.PropertyUniqueKey:
 			r.id = value // the last value wins
 			continue
 		case message.PropertyWait:
-			wait = true
+			wait, r.noWait = true, value == "false"
 		case message.PropertyReconsumeTime:
 			if toRetry {
 				r.reconsumed = value
@@ -156,13 +170,24 @@ func (p *Producer) properties(m *message.Message, r *prepared, add []string) (st
 		r.id = p.client.UniqueID()
 	}
 	b = appendProperty(b, message.PropertyUniqueKey, r.id)
+	own := len(b) + 1
 	if !wait && !r.reply {
 		b = appendProperty(b, message.PropertyWait, "true")
 	}
 	if len(b) > maxProperties {
-		return "", tooLarge("properties of %d bytes, a record has room for %d", len(b), maxProperties)
+		return tooLarge("properties of %d bytes, a record has room for %d", len(b), maxProperties)
 	}
-	return string(b), nil
+	text := string(append(b, 0x02))
+	r.properties, r.inBatch = text[:len(b)], text[:own]
+	return nil
+}
+
+// waitProperty returns the properties in the header of a batch.
+func waitProperty(waits bool) string {
+	if waits {
+		return message.PropertyWait + "\x01true"
+	}
+	return message.PropertyWait + "\x01false"
 }
 
 // appendProperty appends a name-value pair. As in 4.9, pairs are separated by 0x02, with no trailing separator.

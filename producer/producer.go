@@ -29,6 +29,7 @@ type Producer struct {
 	hooks      []SendHook
 	// hooksMayWait is true if a send calls user code, which may block. The built-in dispatcher never blocks.
 	hooksMayWait bool
+	rpcHooks     bool             // the client instance has hooks
 	tracer       trace.Dispatcher // nil: no trace
 	compressors  compressors
 
@@ -40,6 +41,10 @@ type Producer struct {
 	sends   atomic.Int64  // in flight
 	locals  atomic.Int64  // running local transactions and requests that wait for a reply
 	drained chan struct{} // signalled when sends or locals reaches 0 during shutdown
+
+	topics        brokerTopics
+	loads         sync.Pool // *load
+	spareRequests sync.Pool // *request
 
 	rounds    rounds
 	latencies *latencies // nil: not used
@@ -85,6 +90,8 @@ func New(o *Options) (*Producer, error) {
 		p.latencies = &latencies{steps: opts.Latency, brokers: map[string]fault{}}
 	}
 	p.hooksMayWait = len(p.hooks) > 0 || opts.Dispatcher != nil
+	p.rpcHooks = len(p.client.Options().Hooks) > 0
+	p.topics.table = map[[2]string]*brokerTopic{}
 	p.buildTrace()
 	return p, nil
 }

@@ -36,9 +36,24 @@ func (s *send) fallBack(addr string) bool {
 	return true
 }
 
-// request builds the request for a try at queue q.
-func (s *send) request(q Queue) *remoting.Command {
-	r, short := s.prepared, s.short
+// request is a command with room for its fields.
+type request struct {
+	remoting.Command
+	fields [maxFields]remoting.Field
+}
+
+// releaseRequest takes back a request that the connection has encoded.
+func (p *Producer) releaseRequest(req *request) {
+	*req = request{}
+	p.spareRequests.Put(req)
+}
+
+// newRequest builds the request for a try at queue q.
+func (p *Producer) newRequest(r *prepared, q Queue, born int64, short bool) *request {
+	req, ok := p.spareRequests.Get().(*request)
+	if !ok {
+		req = new(request)
+	}
 	code := remoting.SendMessageV2
 	switch {
 	case r.batch:
@@ -59,10 +74,10 @@ func (s *send) request(q Queue) *remoting.Command {
 		tries = "0"
 	}
 	values := [...]string{
-		s.p.group, r.topic, s.p.opts.DefaultTopic, itoa(s.p.opts.DefaultTopicQueues), itoa(q.QueueID), itoa(int32(r.sysFlag)), s.born,
-		itoa(r.flag), r.properties, tries, "false", r.maxTries, strconv.FormatBool(r.batch), q.BrokerName,
+		p.group, r.topic, p.opts.DefaultTopic, itoa(p.opts.DefaultTopicQueues), itoa(q.QueueID), itoa(int32(r.sysFlag)),
+		strconv.FormatInt(born, 10), itoa(r.flag), r.properties, tries, "false", r.maxTries, strconv.FormatBool(r.batch), q.BrokerName,
 	}
-	fields := remoting.Fields(s.fields[:0])
+	fields := remoting.Fields(req.fields[:0])
 	for i, value := range values {
 		if names[i] != "" && (value != "" || i == 8) {
 			fields = append(fields, remoting.Field{Name: names[i], Value: value})
@@ -71,9 +86,9 @@ func (s *send) request(q Queue) *remoting.Command {
 	if !short {
 		fields = append(fields, remoting.Field{Name: "isUnitMode", Value: "false"}) // 3.1's spelling
 	}
-	s.req = *remoting.NewRequest(code)
-	s.req.Fields, s.req.Body = fields, r.body
-	return &s.req
+	req.Command = *remoting.NewRequest(code)
+	req.Fields, req.Body = fields, r.body
+	return req
 }
 
 // maxFields is the maximum number of header fields in a send.

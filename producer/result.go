@@ -72,6 +72,36 @@ type Result struct {
 	Broker string
 }
 
+// answer is the outcome of a try.
+type answer struct {
+	resp *remoting.Command
+	err  error
+	// For a message that was stored as a part of a gathered batch:
+	batch    *batchResult
+	index    int
+	offsetID string
+}
+
+// batchResult is the result of a gathered batch.
+type batchResult struct {
+	Result
+	namesIDs bool // each message's TransactionID is its unique id
+}
+
+// result returns the result of a message that the broker has stored.
+func (a *answer) result(status Status, q Queue, addr, id string) (r Result, err error) {
+	if a.batch == nil {
+		r, err = readResult(a.resp, status, q, addr)
+		r.MessageID = id
+		return r, err
+	}
+	if r = a.batch.Result; a.batch.namesIDs {
+		r.TransactionID = id
+	}
+	r.MessageID, r.OffsetID, r.QueueOffset = id, a.offsetID, r.QueueOffset+int64(a.index)
+	return r, nil
+}
+
 // readResult decodes the response to a send.
 func readResult(resp *remoting.Command, status Status, q Queue, addr string) (Result, error) {
 	f := resp.Fields.Reader()

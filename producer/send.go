@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
@@ -26,7 +26,7 @@ type send struct {
 	target   target
 
 	began    time.Time
-	born     string
+	born     int64
 	limit    int // maximum number of tries
 	tries    int
 	brokers  []string
@@ -43,16 +43,18 @@ type send struct {
 
 	budget budget           // all tries together
 	share  budget           // the last try's part of it
-	rpc    remoting.Pending // the last try
-	req    remoting.Command // its request, whose fields are in fields
-	fields [maxFields]remoting.Field
-	answer chan answer // receives the outcome of a synchronous try
+	rpc    remoting.Pending // the last try that had its own request
+	answer chan answer      // receives the outcome of a synchronous try
+
+	topic atomic.Pointer[brokerTopic] // of the last try
+	seat  seat                        // guarded by the lock of topic
+	lane  *lane                       // counts the request of the current try; may be nil
 }
 
-// answer is the outcome of a try.
-type answer struct {
-	resp *remoting.Command
-	err  error
+// receiver gets the outcome of a try: as a Waiter from its own request, or through receive from a load.
+type receiver interface {
+	remoting.Waiter
+	receive(a answer)
 }
 
 // target is the caller's choice of queue. The zero value means any queue.
@@ -113,11 +115,9 @@ func (s *send) init(ctx context.Context, p *Producer, m *message.Message, r *pre
 	s.p, s.prepared, s.msg, s.target, s.mode, s.began, s.limit = p, r, m, t, mode, time.Now(), 1+p.opts.Retries
 	s.budget.reset(ctx, p.ctx, s.began, p.opts.SendTimeout)
 	s.rpc.Owner = p
-	born := s.began.UnixMilli()
-	if p.opts.KeepBorn && m.BornTimestamp > 0 {
-		born = m.BornTimestamp
+	if s.born = s.began.UnixMilli(); p.opts.KeepBorn && m.BornTimestamp > 0 {
+		s.born = m.BornTimestamp
 	}
-	s.born = strconv.FormatInt(born, 10)
 	switch {
 	case mode == Oneway, t.fixed() && !p.opts.RetrySameQueue:
 		s.limit = 1
@@ -136,67 +136,86 @@ func (s *send) end() {
 // try makes synchronous tries until one is final.
 func (s *send) try() (Result, error) {
 	for {
-		req, addr, err := s.next()
-		var resp *remoting.Command
-		began := time.Now()
+		addr, err := s.next()
+		a, began := answer{err: err}, time.Now()
 		if err == nil {
-			resp, err = s.call(addr, req)
+			a = s.call(addr)
 		}
-		result, err, again := s.evaluateTry(addr, resp, err, time.Since(began))
+		result, err, again := s.evaluateTry(addr, &a, time.Since(began))
 		if !again {
 			return s.finish(result, err)
 		}
 	}
 }
 
-// call makes one synchronous try.
-func (s *send) call(addr string, req *remoting.Command) (*remoting.Command, error) {
+// call makes one synchronous or oneway try.
+func (s *send) call(addr string) (a answer) {
 	p := s.p
 	var free bool
 	if s.answer, free = p.answers.Get().(chan answer); !free {
 		s.answer = make(chan answer, 1)
 	}
 	defer p.answers.Put(s.answer) // it is empty: a try has one outcome
-	if err := s.transmit(&s.share, addr, req, s, p.client.Begin); err != nil {
-		return nil, err
+	if err := s.transmit(&s.share, addr, s); err != nil {
+		return answer{err: err}
 	}
-	var a answer
 	select {
 	case a = <-s.answer:
 	case <-s.budget.parent.Done():
-		s.rpc.Abort(s.budget.parent.Err())
+		s.abort(s.budget.parent.Err())
 		a = <-s.answer
 	}
-	return a.resp, p.client.Closed(a.err)
+	a.err = p.client.Closed(a.err)
+	return a
 }
 
 // Answered implements remoting.Waiter for synchronous tries.
-func (s *send) Answered(resp *remoting.Command, err error) { s.answer <- answer{resp, err} }
+func (s *send) Answered(resp *remoting.Command, err error) {
+	s.leaveLane(resp)
+	s.receive(answer{resp: resp, err: err})
+}
 
-// transmit passes a request to the network. It then checks the budget again, because an earlier cancellation could not
-// abort this request.
-func (s *send) transmit(ctx context.Context, addr string, req *remoting.Command, w remoting.Waiter, begin startFunc) error {
-	if err := begin(ctx, addr, req, &s.rpc, w); err != nil {
-		return err
+func (s *send) receive(a answer) { s.answer <- a }
+
+// transmit passes a try to its lane or to the network. It then checks the contexts again, because an earlier cancellation
+// could not abort this try.
+func (s *send) transmit(ctx context.Context, addr string, to receiver) error {
+	if !s.gather(addr, to) {
+		if err := s.begin(ctx, addr, to); err != nil {
+			s.leaveLane(nil)
+			return err
+		}
 	}
-	if err := s.budget.Err(); err != nil {
-		s.rpc.Abort(err)
+	if err := s.budget.cause(); err != nil {
+		s.abort(err)
 	}
 	return nil
 }
 
-// startFunc is Client.Begin or Client.Async.
-type startFunc func(ctx context.Context, addr string, req *remoting.Command, p *remoting.Pending, w remoting.Waiter) error
+// begin starts a request for this send alone.
+func (s *send) begin(ctx context.Context, addr string, to receiver) error {
+	p := s.p
+	req := p.newRequest(s.prepared, s.queueFor, s.born, s.short)
+	defer p.releaseRequest(req)
+	switch s.mode {
+	case Async:
+		return p.client.Async(ctx, addr, &req.Command, &s.rpc, to)
+	case Sync:
+		return p.client.Begin(ctx, addr, &req.Command, &s.rpc, to)
+	}
+	to.receive(answer{err: p.client.Oneway(ctx, addr, &req.Command)})
+	return nil
+}
 
-// next chooses the queue of the next try and makes its request.
-func (s *send) next() (*remoting.Command, string, error) {
+// next chooses the queue of the next try and returns the address of its broker.
+func (s *send) next() (addr string, err error) {
 	if s.budget.Err() != nil {
-		return nil, "", s.contextError(&s.budget)
+		return "", s.contextError(&s.budget)
 	}
 	q, err := s.choose(&s.budget)
 	if err != nil {
 		s.limit = s.tries // no broker to try: that is final
-		return nil, "", err
+		return "", err
 	}
 	s.last, s.queueFor = q.BrokerName, q
 	if s.brokers == nil {
@@ -206,23 +225,23 @@ func (s *send) next() (*remoting.Command, string, error) {
 	s.tries++
 	now := time.Now()
 	s.share.reset(s.budget.parent, s.p.ctx, now, s.timeFor(now))
-	addr, err := s.address(q.BrokerName)
+	addr, err = s.address(q.BrokerName)
 	if err != nil {
-		return nil, "", err
+		return "", err
 	}
 	if len(s.p.hooks) > 0 {
 		s.hook(q, addr)
 	}
 	if !s.quick && s.p.opts.Dialect.ClientShortNames && !s.handshake(addr) {
-		return nil, addr, fmt.Errorf("%w: heartbeat to %s", ErrTimeout, addr)
+		return addr, fmt.Errorf("%w: heartbeat to %s", ErrTimeout, addr)
 	}
 	s.short = s.p.short(addr)
 	if s.prepared.batch && !s.short && s.p.opts.Dialect.ClientShortNames {
-		return nil, addr, &BrokerError{
+		return addr, &BrokerError{
 			Code: remoting.RequestCodeNotSupported, Remark: "this broker version does not support batches", Addr: addr, Request: remoting.SendBatchMessage,
 		}
 	}
-	return s.request(q), addr, nil
+	return addr, nil
 }
 
 // undo discounts the last try. The next try reuses its queue, so the queue keeps its turn and a selector runs only once.
@@ -318,8 +337,8 @@ func (p *Producer) route(ctx context.Context, topic string) (*client.Route, erro
 }
 
 // evaluateTry converts the outcome of a try into a result or an error, and reports whether to retry.
-func (s *send) evaluateTry(addr string, resp *remoting.Command, err error, took time.Duration) (Result, error, bool) {
-	p := s.p
+func (s *send) evaluateTry(addr string, a *answer, took time.Duration) (Result, error, bool) {
+	p, resp, err := s.p, a.resp, a.err
 	s.unknown = s.unknown || mayBeStored(addr, resp, err)
 	if err != nil {
 		if isNetwork(err) {
@@ -341,12 +360,11 @@ func (s *send) evaluateTry(addr string, resp *remoting.Command, err error, took 
 		}
 		return Result{}, err, s.mode == Sync && slices.Contains(p.opts.RetryCodes, resp.Code) && s.hasTry()
 	}
-	r, err := readResult(resp, status, s.queueFor, addr)
+	r, err := a.result(status, s.queueFor, addr, s.prepared.id)
 	if err != nil {
 		p.opts.Logger.Warn("bad send response", "topic", s.prepared.topic, "broker", addr, "err", err)
 		return Result{}, err, false
 	}
-	r.MessageID = s.prepared.id
 	if r.Queue.Topic = s.prepared.topic; p.client.Namespace() != "" {
 		r.Queue.Topic = p.client.Namespace().Unwrap(r.Queue.Topic)
 	}
@@ -405,48 +423,4 @@ func (s *send) finish(r Result, err error) (Result, error) {
 	}
 	p.opts.Logger.Debug("send result", "topic", s.prepared.topic, "id", s.prepared.id, "status", r.Status, "tries", s.tries, "err", err)
 	return r, err
-}
-
-// Oneway passes a message to the network and never retries it. A nil error does not mean that a broker stored it.
-func (p *Producer) Oneway(ctx context.Context, m *message.Message) error {
-	return p.oneway(ctx, m, target{})
-}
-
-// OnewayTo is like Oneway, but uses the given queue.
-func (p *Producer) OnewayTo(ctx context.Context, m *message.Message, q Queue) error {
-	return p.oneway(ctx, m, target{queue: &q})
-}
-
-// OnewaySelect is like Oneway, but uses the queue that sel chooses.
-func (p *Producer) OnewaySelect(ctx context.Context, m *message.Message, sel Selector, arg any) error {
-	return p.oneway(ctx, m, chosenBy(sel, arg))
-}
-
-func (p *Producer) oneway(ctx context.Context, m *message.Message, t target) error {
-	r, err := p.prepare(m, 0)
-	if err != nil {
-		return err
-	}
-	if err := p.enter(); err != nil {
-		return err
-	}
-	defer p.leave()
-	var s send
-	s.init(ctx, p, m, r, t, Oneway)
-	defer s.end()
-	var addr string
-	for again := true; again; again = s.brokerMoved(addr, err) {
-		var req *remoting.Command
-		if req, addr, err = s.next(); err == nil {
-			err = p.client.Oneway(&s.share, addr, req)
-		}
-	}
-	if errors.Is(err, ErrTooManyRequests) {
-		p.opts.Logger.Debug("no permit for a oneway send", "topic", r.topic, "err", err)
-	} else if isNetwork(err) {
-		p.noteFailure(s.last, err, time.Since(s.began))
-		p.opts.Logger.Debug("oneway send", "topic", r.topic, "err", err)
-	}
-	_, err = s.finish(Result{}, err)
-	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime/metrics"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -76,10 +77,8 @@ func (s *stats) countEnd(x *send, took time.Duration, err error) {
 	s.sent.Add(1)
 	s.bytes.Add(int64(len(x.prepared.body)))
 	n := int64(1)
-	for i := range len(x.prepared.id) {
-		if x.prepared.id[i] == ',' {
-			n++
-		}
+	if x.prepared.batch {
+		n += int64(strings.Count(x.prepared.id, ","))
 	}
 	s.messages.Add(n)
 	if x.mode != Oneway {

@@ -25,8 +25,11 @@ type Item struct {
 	Properties string
 }
 
-// batchOverhead is the size of an item without body and properties.
-const batchOverhead = 22
+// Overhead is the size of an item without body and properties. BodyAt is where its body starts.
+const (
+	Overhead = 22
+	BodyAt   = 20
+)
 
 // maxBatch bounds the messages of one batch.
 const maxBatch = 1 << 16
@@ -35,7 +38,7 @@ var errBatch = errors.New("bad batch body")
 
 // AppendTo appends the item to a batch's body. Its properties must not exceed 32,767 bytes.
 func (i *Item) AppendTo(b []byte) []byte {
-	for _, n := range [...]int{22 + len(i.Body) + len(i.Properties), 0, 0, int(i.Flag), len(i.Body)} {
+	for _, n := range [...]int{Overhead + len(i.Body) + len(i.Properties), 0, 0, int(i.Flag), len(i.Body)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(n))
 	}
 	b = binary.BigEndian.AppendUint16(append(b, i.Body...), uint16(len(i.Properties)))
@@ -65,16 +68,16 @@ func Decode(b []byte) ([]Item, error) {
 var errLengths = errors.New("its lengths do not add up")
 
 func decodeItem(b []byte) (item Item, size int, err error) {
-	if len(b) < batchOverhead {
+	if len(b) < Overhead {
 		return item, 0, errLengths
 	}
 	total, length := int64(int32(binary.BigEndian.Uint32(b))), int64(int32(binary.BigEndian.Uint32(b[16:])))
-	if total < batchOverhead || total > int64(len(b)) || length < 0 || length > total-batchOverhead {
+	if total < Overhead || total > int64(len(b)) || length < 0 || length > total-Overhead {
 		return item, 0, errLengths
 	}
 	item.Flag = int32(binary.BigEndian.Uint32(b[12:]))
-	item.Body = b[20 : 20+length]
-	rest := b[20+length : total]
+	item.Body = b[BodyAt : BodyAt+length]
+	rest := b[BodyAt+length : total]
 	properties := int64(int16(binary.BigEndian.Uint16(rest)))
 	if properties != int64(len(rest)-2) {
 		return item, 0, errLengths

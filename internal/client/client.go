@@ -58,6 +58,7 @@ type Client struct {
 	consumers  map[string]Consumer
 	versions   map[string]int32         // from heartbeat responses, by broker address; 0 if the broker reports none
 	followers  map[string]bool          // from heartbeat responses, by broker address
+	keepIDs    map[string]bool          // from heartbeat responses, by broker address; see remoting.FieldKeepsIDs
 	handshakes map[string]chan struct{} // by broker address; closed when the first heartbeat finishes
 }
 
@@ -71,7 +72,7 @@ func New(o *Options) (*Client, error) {
 		opts: opts, id: opts.id(), ids: uniqueid.New(opts.IP), beat: make(chan struct{}, 1),
 		refreshNow: make(chan struct{}, 1),
 		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
-		handshakes: map[string]chan struct{}{}, followers: map[string]bool{},
+		handshakes: map[string]chan struct{}{}, followers: map[string]bool{}, keepIDs: map[string]bool{},
 	}
 	c.routes.init()
 	c.rpc, err = remoting.NewClient(&remoting.ClientOptions{

@@ -55,7 +55,7 @@ func NoteRole(c *Client, addr string, resp *remoting.Command) (follower bool) {
 // noteHeartbeat records a broker's version and role. A member closes its connections when its role changes. The caller
 // holds mu.
 func (c *Client) noteHeartbeat(addr string, resp *remoting.Command) {
-	c.versions[addr] = resp.Version
+	c.versions[addr], c.keepIDs[addr] = resp.Version, resp.Fields.Get(remoting.FieldKeepsIDs) != ""
 	if delete(c.followers, addr); remoting.FromFollower(resp) {
 		c.followers[addr] = true
 	}

@@ -133,6 +133,18 @@ func (c *Client) Version(addr string) int32 {
 	return c.versions[addr]
 }
 
+// TakesBatches reports whether a broker stores the messages of a batch as it would store them singly. sent is its response to
+// a single message.
+//
+// Our first two releases give all messages of a batch one unique id, if they serve a store of 5.x. They are known by a
+// transactionId, which RocketMQ 4.9 does not send.
+func TakesBatches(c *Client, addr string, sent *remoting.Command) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	v := c.versions[addr]
+	return c.keepIDs[addr] || v >= remoting.Version500 || v >= remoting.Version490 && sent.Fields.Get("transactionId") == ""
+}
+
 // Met reports whether the first heartbeat to a broker was answered or timed out.
 func (c *Client) Met(addr string) bool {
 	c.mu.RLock()
@@ -191,6 +203,7 @@ func (c *Client) connectionLost(addr string, _ *remoting.Conn) {
 	_, broker := c.versions[addr]
 	delete(c.versions, addr)
 	delete(c.followers, addr)
+	delete(c.keepIDs, addr)
 	c.mu.Unlock()
 	if broker && c.ctx.Err() == nil {
 		c.lostAt.Store(time.Now().UnixNano())

@@ -173,6 +173,7 @@ const (
 	Version326  int32 = 79
 	Version349  int32 = 121
 	Version400  int32 = 213
+	Version490  int32 = 393
 	Version494  int32 = 401
 	Version497  int32 = 407
 	Version500  int32 = 413

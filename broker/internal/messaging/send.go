@@ -99,11 +99,10 @@ func checkBatch(entries int) error {
 
 // joinSends makes one batch of plain messages for one queue, up to a size in bytes. They then share one wait for the disk.
 func joinSends(sends []core.SendRequest, limit int) []core.SendRequest {
-	const framing = 22
 	first, size := &sends[0], 0
 	for i := range sends {
 		r := &sends[i]
-		size += framing + len(r.Body) + len(r.Properties)
+		size += batchbody.Overhead + len(r.Body) + len(r.Properties)
 		if len(sends) == 1 || size > limit || r.SysFlag != 0 || r.Type == typeDelay || r.ShardingKey != first.ShardingKey {
 			return sends
 		}

@@ -1,0 +1,236 @@
+package producer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/batchbody"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+)
+
+// load is the sends that travel in one request. The lock of the lane's topic guards the riders' send, and live. Nothing else
+// changes after seal.
+type load struct {
+	lane   *lane
+	riders []rider
+	live   int    // riders that still wait for their outcome
+	body   []byte // the riders' messages, as the body of a batch
+	open   bool   // further sends may join
+	lent   bool   // body is a part of another load's
+
+	async, keyless bool      // true for any rider
+	born           int64     // the latest of the riders
+	deadline       time.Time // the latest of the riders
+	rpc            remoting.Pending
+}
+
+// rider is one try in a load.
+type rider struct {
+	send     *send // nil once the try has ended
+	to       receiver
+	prepared *prepared
+	from     int // where its message starts in the body
+	born     int64
+	deadline time.Time
+	mode     Mode
+	short    bool
+}
+
+// seat is the place of a send in a load. The zero value is none.
+type seat struct {
+	load  *load
+	index int
+}
+
+func (p *Producer) newLoad(l *lane, open bool) *load {
+	d, ok := p.loads.Get().(*load)
+	if !ok {
+		d = new(load)
+	}
+	d.lane, d.open, d.rpc.Owner = l, open, p
+	return d
+}
+
+// recycle keeps the memory of a load whose riders have their outcomes.
+func (d *load) recycle() {
+	p := d.lane.topic.p
+	if d.lent || p.rpcHooks || cap(d.body) > 2*maxBatchBytes { // a hook may have kept the request
+		return
+	}
+	clear(d.riders)
+	d.lane, d.riders, d.body, d.async, d.keyless, d.born, d.deadline = nil, d.riders[:0], d.body[:0], false, false, 0, time.Time{}
+	p.loads.Put(d)
+}
+
+// accepts reports whether a send may join. A batch has one WAIT and one born time.
+func (d *load) accepts(s *send, limit int) bool {
+	return d.open && len(d.riders) < maxBatchMessages && len(d.body)+s.prepared.itemSize() <= limit &&
+		d.riders[0].prepared.noWait == s.prepared.noWait && (!s.p.opts.KeepBorn || d.born == s.born)
+}
+
+func (d *load) add(s *send, to receiver) {
+	r := s.prepared
+	d.seat(rider{s, to, r, len(d.body), s.born, s.share.deadline, s.mode, s.short})
+	item := batchbody.Item{Flag: r.flag, Body: r.body, Properties: r.inBatch}
+	d.body = item.AppendTo(d.body)
+}
+
+func (d *load) seat(r rider) {
+	r.send.seat = seat{d, len(d.riders)}
+	d.riders = append(d.riders, r)
+	d.live++
+	d.async, d.keyless, d.born = d.async || r.mode == Async, d.keyless || !r.prepared.keyed, max(d.born, r.born)
+	if r.deadline.After(d.deadline) {
+		d.deadline = r.deadline
+	}
+}
+
+// release ends the link between a rider and its send.
+func (d *load) release(i int) {
+	r := &d.riders[i]
+	r.send.seat = seat{}
+	r.send, r.to = nil, nil
+	d.live--
+}
+
+func (d *load) item(r *rider) []byte { return d.body[r.from : r.from+r.prepared.itemSize()] }
+
+// single moves a rider to a new load.
+func (d *load) single(i int) *load {
+	r := d.riders[i]
+	one := &load{lane: d.lane, body: d.item(&r), lent: true}
+	one.rpc.Owner, r.from = d.rpc.Owner, 0
+	one.seat(r)
+	return one
+}
+
+// seal closes the load, and drops the messages whose sends have ended meanwhile.
+func (d *load) seal() {
+	if d.open = false; d.live == len(d.riders) {
+		return
+	}
+	riders, size := d.riders, 0
+	d.riders, d.live = d.riders[:0], 0
+	for _, r := range riders {
+		if r.send != nil {
+			item := d.item(&r)
+			r.from, size = size, size+copy(d.body[size:], item)
+			d.seat(r)
+		}
+	}
+	clear(riders[len(d.riders):])
+	d.body = d.body[:size]
+}
+
+func (d *load) isBatch() bool { return len(d.riders) > 1 }
+
+// holds reports whether later sends must wait for the answer. A synchronous send has no later ones until it returns.
+func (d *load) holds() bool { return d.isBatch() && d.async }
+
+// transmit passes the load to the network, and reports whether it is a batch. The load may be recycled before it returns.
+func (d *load) transmit() (batch bool) {
+	p, addr, batch := d.lane.topic.p, d.lane.topic.addr, d.isBatch()
+	ctx := &budget{parent: context.Background(), owner: p.ctx, deadline: d.deadline}
+	defer ctx.end()
+	req := d.request()
+	defer p.releaseRequest(req)
+	var err error
+	switch {
+	case ctx.Err() != nil:
+		err = fmt.Errorf("%w: %w", ErrNotSent, givenUp(addr, ctx.Err()))
+	case d.riders[0].mode == Oneway:
+		d.Answered(nil, p.client.Oneway(ctx, addr, &req.Command))
+	case d.async:
+		err = p.client.Async(ctx, addr, &req.Command, &d.rpc, d)
+	default:
+		err = p.client.Begin(ctx, addr, &req.Command, &d.rpc, d)
+	}
+	if err != nil {
+		d.Answered(nil, err)
+	} else if p.ctx.Err() != nil { // Shutdown may have aborted the other requests just before this one began
+		p.client.Abort(p, context.Canceled)
+	}
+	return batch
+}
+
+func (d *load) request() *request {
+	p, first := d.lane.topic.p, &d.riders[0]
+	if d.isBatch() {
+		all := prepared{topic: first.prepared.topic, body: d.body, properties: waitProperty(!first.prepared.noWait), batch: true}
+		return p.newRequest(&all, d.lane.queue, d.born, true)
+	}
+	req := p.newRequest(first.prepared, d.lane.queue, first.born, first.short)
+	req.Body = d.body[batchbody.BodyAt:][:len(first.prepared.body)]
+	return req
+}
+
+// Answered implements remoting.Waiter. It gives each rider its outcome, or lets the riders of a refused batch go again singly.
+func (d *load) Answered(resp *remoting.Command, err error) {
+	l, t := d.lane, d.lane.topic
+	t.mu.Lock()
+	l.land(d)
+	t.learn(d.keyless, d.isBatch(), resp)
+	if d.isBatch() && err == nil && !mayBeStored(t.addr, resp, nil) {
+		t.shrinkBatches(len(d.body))
+		l.split(d)
+		l.rest()
+		t.mu.Unlock()
+		return
+	}
+	for i := range d.riders {
+		if r := &d.riders[i]; r.send != nil {
+			r.send.seat, r.send = seat{}, nil
+		}
+	}
+	d.live = 0
+	l.rest()
+	t.mu.Unlock()
+	d.deliver(answer{resp: resp, err: err})
+	d.recycle()
+}
+
+// deliver passes an answer to the riders that have waited for it.
+func (d *load) deliver(a answer) {
+	var ids string
+	if d.isBatch() && a.err == nil {
+		a.batch, ids = d.result(a.resp)
+	}
+	for i := range d.riders {
+		a.index = i
+		a.offsetID, ids, _ = strings.Cut(ids, ",")
+		if to := d.riders[i].to; to != nil {
+			to.receive(a)
+		}
+	}
+}
+
+// result returns what the riders of a stored batch share, and their offset ids. It returns nil for any other response.
+func (d *load) result(resp *remoting.Command) (shared *batchResult, ids string) {
+	t := d.lane.topic
+	status, stored := statusOf(resp.Code)
+	if !stored {
+		return nil, ""
+	}
+	r, err := readResult(resp, status, d.lane.queue, t.addr)
+	if err != nil {
+		return nil, "" // each send reports it
+	}
+	if n := strings.Count(r.OffsetID, ",") + 1; n != len(d.riders) {
+		t.p.opts.Logger.Warn("bad send response", "topic", d.lane.queue.Topic, "broker", t.addr,
+			"err", fmt.Errorf("%d offset ids for %d stored messages, so their results have none", n, len(d.riders)))
+		r.OffsetID = ""
+	}
+	// For a single message, our broker and 5.x answer with the unique id.
+	return &batchResult{r, r.TransactionID != "" || t.p.client.Version(t.addr) >= remoting.Version500}, r.OffsetID
+}
+
+// givenUp returns the error for a try in a load that was cancelled or has timed out.
+func givenUp(addr string, cause error) error {
+	if errors.Is(cause, context.DeadlineExceeded) {
+		return fmt.Errorf("%w: send to %s: %w", ErrTimeout, addr, cause)
+	}
+	return fmt.Errorf("send to %s: %w", addr, cause)
+}
