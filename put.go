@@ -155,6 +155,42 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 	return results, err
 }
 
+// changeHook gives the embedded field an unexported name.
+type changeHook = change.Hook
+
+// putEach implements [change.PutEach].
+func (s *Store) putEach(ctx context.Context, messages []message.Message, outcomes []change.Outcome) {
+	c := s.encoder.NewChange()
+	defer c.Release()
+	for i := range messages {
+		outcomes[i] = change.Outcome{Err: s.addPlain(c, &messages[i])}
+	}
+	if c.Whole = true; len(c.Runs) == 0 {
+		return
+	}
+	err, run := s.apply(ctx, c), 0
+	for i := range messages {
+		if outcomes[i].Err == nil {
+			outcomes[i] = change.Outcome{Result: c.Result(run), Err: err}
+			run++
+		}
+	}
+}
+
+// addPlain adds a message that goes straight to its queue. After an error the change is as before.
+func (s *Store) addPlain(c *change.Change, m *message.Message) error {
+	var a putProperties
+	if err := s.admitToBatch(m, &a, m); err != nil {
+		return err
+	}
+	queue, err := s.encoder.Queue(m.Topic, m.QueueID)
+	if err == nil {
+		err = c.Add(m, queue)
+	}
+	c.Wait = c.Wait || err == nil && a.waits()
+	return err
+}
+
 // admitToBatch returns an error if a message cannot follow the first one of a batch.
 func (s *Store) admitToBatch(m *message.Message, a *putProperties, first *message.Message) error {
 	if err := s.admitTimed(m, a); err != nil {

@@ -38,7 +38,7 @@ func (s *opener) createServices() error {
 	s.keeper = keeper.New(store, keeper.Options{
 		FS: s.fsys, Ledger: s.ledger, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
 	})
-	s.keeperHook = s.keeper.Hook()
+	s.keeperHook, s.changeHook = s.keeper.Hook(), s.putEach
 	s.dispatch.gate.OnNote, s.dispatch.gate.OnPass = s.ledger.CatchUp, s.keeper.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{

@@ -78,6 +78,7 @@ type Store struct {
 	progressHook
 	keeperHook
 	compactorHook
+	changeHook
 
 	topicTable service.Turn // held while config/topics.json is edited
 

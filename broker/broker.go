@@ -121,10 +121,11 @@ func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
 	b.store, b.inGroup = s.Store, s.Member != nil
 	encryption, err := o.TLS.Server(o.Logger)
 	if err == nil {
+		plainSends := o.SendWorkers == 0 && o.Hooks.forCore() == nil
 		b.front, err = remote.New(b.ctx, &remote.Options{
 			Core: b.core, Host: host{b}, MaxUnread: o.MaxPullBytes,
 			Server:     remoting.ServerOptions{TLS: encryption, MaxFrame: o.MaxFrame, MaxConns: o.MaxConns, Idle: o.Idle, Logger: o.Logger},
-			QuickSends: o.Store.Sync != rocketstore.SyncGroup && o.SendWorkers == 0 && o.Hooks.forCore() == nil,
+			QuickSends: plainSends && o.Store.Sync != rocketstore.SyncGroup, Bursts: plainSends,
 		})
 	}
 	if err != nil {

@@ -127,8 +127,9 @@ type Options struct {
 	// consumeTimeout.
 	ConsumeTimeout time.Duration
 
-	// PullBatch limits the messages per pull, and PullInterval is the pause between pulls. Default 32 and no pause. Java:
-	// pullBatchSize, pullInterval.
+	// PullBatch limits the messages per pull, and PullInterval is the pause between pulls. By default there is no pause,
+	// and pulls grow from 32 to 1024 messages while the consumer is behind and the cache has room. With PullInterval or a
+	// PullBatch they do not grow. Java: pullBatchSize, pullInterval.
 	PullBatch    int
 	PullInterval time.Duration
 	// MaxCached, MaxCachedBytes and MaxSpan limit each queue's unconsumed messages by count, body size and offset range.
@@ -193,9 +194,8 @@ func (o *Options) withDefaults() (Options, error) {
 		d.Since = time.Now().Add(-defaultSince)
 	}
 	d.Suspend = min(max(cmp.Or(d.Suspend, time.Second), minSuspend), maxSuspend)
-	d.PullBatch = cmp.Or(d.PullBatch, defaultPullBatch)
 	if d.Listener == nil {
-		d.Workers, d.BatchSize = cmp.Or(d.Workers, 1), cmp.Or(d.BatchSize, d.PullBatch)
+		d.Workers, d.BatchSize = cmp.Or(d.Workers, 1), cmp.Or(d.BatchSize, d.PullBatch, defaultPullBatch)
 	}
 	d.Workers = cmp.Or(d.Workers, defaultWorkers)
 	d.BatchSize = cmp.Or(d.BatchSize, 1)

@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,7 @@ type pulled struct {
 	remark   string
 	next     int64
 	messages []*message.Received
+	bytes    int64 // of their bodies
 	bad      []badMessage
 	err      error // the error that stopped decoding
 }
@@ -144,6 +146,14 @@ func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *Subscrip
 	return nil
 }
 
+// pullCount returns how many messages the next pull asks for. With an interval, that number sets the rate, so it stays fixed.
+func (c *Consumer) pullCount(p *queueState) int {
+	if c.opts.PullBatch > 0 || c.opts.PullInterval > 0 {
+		return cmp.Or(c.opts.PullBatch, defaultPullBatch)
+	}
+	return p.size.next(p.free(c.limits))
+}
+
 func (c *Consumer) pullRequest(p *queueState, sub *Subscription, offset int64, slave bool) *remoting.Command {
 	flags, commit, version := int64(pullMayWait), int64(0), int64(0)
 	if c.active {
@@ -159,7 +169,7 @@ func (c *Consumer) pullRequest(p *queueState, sub *Subscription, offset int64, s
 	}
 	req := remoting.NewRequest(remoting.PullMessage,
 		remoting.String("consumerGroup", c.group), remoting.String("topic", p.queue.Topic), remoting.Int("queueId", int64(p.queue.QueueID)),
-		remoting.Int("queueOffset", offset), remoting.Int("maxMsgNums", int64(c.opts.PullBatch)), remoting.Int("sysFlag", flags),
+		remoting.Int("queueOffset", offset), remoting.Int("maxMsgNums", int64(c.pullCount(p))), remoting.Int("sysFlag", flags),
 		remoting.Int("commitOffset", commit), remoting.Int("suspendTimeoutMillis", pullSuspend.Milliseconds()),
 		remoting.Int("subVersion", version), remoting.String("expressionType", sub.expressionType()), remoting.String("bname", p.queue.BrokerName))
 	if c.active {
@@ -190,6 +200,7 @@ func (c *Consumer) readPull(p *queueState, resp *remoting.Command) (*pulled, err
 	if resp.Code == remoting.Success {
 		c.decode(p, resp.Body, a)
 	}
+	p.size.note(len(a.messages), a.bytes, a.next < p.maxOffset.Load())
 	return a, nil
 }
 
@@ -197,7 +208,7 @@ func (c *Consumer) readPull(p *queueState, resp *remoting.Command) (*pulled, err
 // body whose CRC stays wrong is treated as unreadable, so that it cannot block the queue.
 func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 	sub := p.sub.Load()
-	a.messages = make([]*message.Received, 0, c.opts.PullBatch)
+	a.messages = make([]*message.Received, 0, client.CountRecords(body))
 	last := int64(-1)
 	for m, err := range client.DecodeRecords(body, c.net.Options().MaxBody) {
 		if m == nil || errors.Is(err, client.ErrRecord) && p.badPulls < maxBadPulls {
@@ -210,7 +221,7 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 		}
 		last = m.QueueOffset
 		m.BrokerName = p.queue.BrokerName
-		if !sub.Takes(m.Tag()) {
+		if len(sub.Tags) > 0 && !sub.Takes(m.Tag()) {
 			c.counters.filtered.Add(1)
 			continue
 		}
@@ -219,7 +230,7 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 			a.bad = append(a.bad, badMessage{m, err})
 			continue
 		}
-		a.messages = append(a.messages, m)
+		a.messages, a.bytes = append(a.messages, m), a.bytes+int64(len(m.Body))
 	}
 	p.badPulls = 0
 }

@@ -38,6 +38,8 @@ type queueState struct {
 	lockedAt atomic.Int64
 	// badPulls counts the consecutive responses that ended at a damaged record. Only the pull loop uses it.
 	badPulls int
+	// size follows the responses. Only the pull loop uses it.
+	size pullSize
 	// reported is when a failed pull was last reported. Only the pull loop uses it.
 	reported time.Time
 	// checkedBy is the address of the broker that has accepted the SQL92 filter in checked. Only the pull loop uses them.

@@ -123,6 +123,7 @@ func NewAsyncDispatcher(group string, o TraceOptions) (*AsyncDispatcher, error) 
 	name := "_INNER_TRACE_PRODUCER-" + group + "-" + what + "-" + strconv.FormatUint(uint64(rand.Uint32()), 10)
 	p, err := New(&Options{
 		Group: name, ClientOptions: connect, SendTimeout: o.SendTimeout, MaxMessageSize: trace.MaxMessage, Logger: o.Logger,
+		NoGathering: true, // each message already holds many records
 	})
 	if err != nil {
 		return nil, fmt.Errorf("trace: %w", err)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 )
 
 // Item is one message of a batch's body:
@@ -48,26 +49,45 @@ func (i *Item) AppendTo(b []byte) []byte {
 // Decode returns the messages of a batch. Their bodies alias b.
 func Decode(b []byte) ([]Item, error) {
 	var items []Item
-	for len(b) > 0 {
-		if len(items) == maxBatch {
-			return nil, fmt.Errorf("%w: more than %d messages", errBatch, maxBatch)
-		}
-		item, size, err := decodeItem(b)
+	for v, err := range Scan(b) {
 		if err != nil {
-			return nil, fmt.Errorf("%w: message %d: %w", errBatch, len(items), err)
+			return nil, err
 		}
-		items = append(items, item)
-		b = b[size:]
-	}
-	if len(items) == 0 {
-		return nil, fmt.Errorf("%w: it is empty", errBatch)
+		items = append(items, Item{v.Flag, v.Body, string(v.Properties)})
 	}
 	return items, nil
 }
 
+// View is an [Item] that aliases the body of its batch.
+type View struct {
+	Flag             int32
+	Body, Properties []byte
+}
+
+// Scan yields the messages of a batch. It stops after an error, which an empty batch has too.
+func Scan(b []byte) iter.Seq2[View, error] {
+	return func(yield func(View, error) bool) {
+		if len(b) == 0 {
+			yield(View{}, fmt.Errorf("%w: it is empty", errBatch))
+		}
+		for n, rest := 0, b; len(rest) > 0; n++ {
+			item, size, err := decodeItem(rest)
+			if n == maxBatch {
+				err = fmt.Errorf("%w: more than %d messages", errBatch, maxBatch)
+			} else if err != nil {
+				err = fmt.Errorf("%w: message %d: %w", errBatch, n, err)
+			}
+			if !yield(item, err) || err != nil {
+				return
+			}
+			rest = rest[size:]
+		}
+	}
+}
+
 var errLengths = errors.New("its lengths do not add up")
 
-func decodeItem(b []byte) (item Item, size int, err error) {
+func decodeItem(b []byte) (item View, size int, err error) {
 	if len(b) < Overhead {
 		return item, 0, errLengths
 	}
@@ -82,6 +102,6 @@ func decodeItem(b []byte) (item Item, size int, err error) {
 	if properties != int64(len(rest)-2) {
 		return item, 0, errLengths
 	}
-	item.Properties = string(rest[2:])
+	item.Properties = rest[2:]
 	return item, int(total), nil
 }

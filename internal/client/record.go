@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -25,8 +26,9 @@ const (
 // decompressed, the stored message is yielded with an error and the sequence continues.
 func DecodeRecords(b []byte, maxBody int) iter.Seq2[*message.Received, error] {
 	return func(yield func(*message.Received, error) bool) {
+		d := decoder{left: CountRecords(b)}
 		for at := 0; at < len(b); {
-			m, err := decodeRecord(b[at:])
+			m, err := d.decode(b[at:])
 			if err != nil {
 				yield(nil, fmt.Errorf("%w: byte %d of %d: %w", ErrRecord, at, len(b), err))
 				return
@@ -37,6 +39,51 @@ func DecodeRecords(b []byte, maxBody int) iter.Seq2[*message.Received, error] {
 			}
 		}
 	}
+}
+
+// CountRecords returns how many records b has, by their sizes alone.
+func CountRecords(b []byte) (n int) {
+	for ; len(b) >= recordFixed; n++ {
+		size := int64(binary.BigEndian.Uint32(b))
+		if size < recordFixed || size > int64(len(b)) {
+			break
+		}
+		b = b[size:]
+	}
+	return n
+}
+
+// messagesAtOnce is how many messages, and the properties of how many, share one allocation; see BenchmarkDecodeRecords. It is
+// small, because a program that keeps one message or one id keeps its neighbours too.
+const messagesAtOnce = 32
+
+// decoder makes the messages of one response.
+type decoder struct {
+	left       int // records that are not decoded yet
+	messages   []message.Received
+	properties strings.Builder
+	topic      string // of the last record
+}
+
+func (d *decoder) newMessage() *message.Received {
+	if len(d.messages) == 0 {
+		d.messages = make([]message.Received, min(max(d.left, 1), messagesAtOnce))
+	}
+	m := &d.messages[0]
+	d.messages, d.left = d.messages[1:], d.left-1
+	return m
+}
+
+// keep returns a copy of the properties of the newest message.
+func (d *decoder) keep(properties []byte) message.Properties {
+	const most = 16 << 10
+	if b := &d.properties; b.Cap()-b.Len() < len(properties) {
+		b.Reset()
+		b.Grow(max(len(properties), min(len(properties)*(1+len(d.messages)), most)))
+	}
+	from := d.properties.Len()
+	d.properties.Write(properties)
+	return message.Properties(d.properties.String()[from:])
 }
 
 // openBody checks and decompresses the body of m.
@@ -108,7 +155,7 @@ func (r *fieldReader) host(ipv6 bool) message.Host {
 	return h
 }
 
-func decodeRecord(b []byte) (*message.Received, error) {
+func (d *decoder) decode(b []byte) (*message.Received, error) {
 	r := fieldReader{b: b}
 	size := r.int32()
 	if r.short || size < recordFixed || int64(size) > int64(len(b)) {
@@ -119,7 +166,8 @@ func decodeRecord(b []byte) (*message.Received, error) {
 	if magic != magicV1 && magic != magicV2 {
 		return nil, fmt.Errorf("magic %08x", magic)
 	}
-	m := &message.Received{StoreSize: size, BodyCRC: uint32(r.int32())}
+	m := d.newMessage()
+	m.StoreSize, m.BodyCRC = size, uint32(r.int32())
 	m.QueueID, m.Flag = r.int32(), r.int32()
 	m.QueueOffset, m.PhysicalOffset = r.int64(), r.int64()
 	m.SysFlag = message.SysFlag(r.int32())
@@ -129,12 +177,16 @@ func decodeRecord(b []byte) (*message.Received, error) {
 	m.StoreHost = r.host(m.SysFlag.Has(message.FlagStoreHostIPv6))
 	m.ReconsumeTimes, m.PreparedTransactionOffset = r.int32(), r.int64()
 	m.Body = r.next(int64(r.int32()))
+	var topic []byte
 	if magic == magicV1 {
-		m.Topic = string(r.next(int64(r.int8())))
+		topic = r.next(int64(r.int8()))
 	} else {
-		m.Topic = string(r.next(int64(r.int16())))
+		topic = r.next(int64(r.int16()))
 	}
-	m.Properties = message.Properties(r.next(int64(r.int16())))
+	if string(topic) != d.topic {
+		d.topic = string(topic)
+	}
+	m.Topic, m.Properties = d.topic, d.keep(r.next(int64(r.int16())))
 	if r.short || len(r.b) != 0 {
 		return nil, fmt.Errorf("size %d: its lengths do not add up", size)
 	}

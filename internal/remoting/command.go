@@ -43,6 +43,8 @@ type Command struct {
 	Body []byte
 	// Codec is the form in which the header was received, and in which it is written.
 	Codec Codec
+
+	frame []byte // the memory of a large received frame; see [Conn.Recycle]
 }
 
 // NewRequest returns a request with language JAVA (which every peer can decode), a JSON header and [Version].

@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +30,7 @@ type Conn struct {
 	src    *source
 	frames *FrameReader
 	out    *outbox
+	direct direct
 
 	ctx        context.Context // ends when the connection closes
 	cancel     context.CancelFunc
@@ -63,6 +63,7 @@ type connOptions struct {
 	handler      Handler
 	sequential   bool                     // requests are handled one after the other, in order
 	place        func(req *Command) Place // nil: each on its own goroutine
+	bursts       Bursts
 	maxFrame     int
 	maxInFlight  int // per connection
 	writeBuffer  int
@@ -83,6 +84,8 @@ type limits struct {
 	reads                 atomic.Int64 // bytes of large read buffers
 	waiting               atomic.Int64 // bytes that wait to be written
 	handled, frameErrors  atomic.Int64 // totals since the start
+	bursts                sync.Pool    // *burst
+	frames                sync.Pool    // *[]byte for large frames
 }
 
 // maxLargeReads limits the large read buffers of one server or client together, in bytes. When the limit is reached, other
@@ -110,6 +113,7 @@ func newConn(ctx context.Context, nc net.Conn, o *connOptions, l *limits) *Conn 
 	c.frames = NewFrameReader(c.src, o.maxFrame)
 	c.src.flush = c.flush
 	c.frames.reserve = func(bytes int) bool { return add(&l.bytes, int64(bytes), l.maxBytes) }
+	c.frames.spares = &l.frames
 	c.frames.room = func(bytes int) bool { return add(&l.reads, int64(bytes), maxLargeReads) }
 	return c
 }
@@ -135,7 +139,9 @@ func (c *Conn) run() {
 	c.out.finish()
 	<-c.writerDone
 	c.shut(err)
+	c.direct.mu.Lock() // a late answer may still be counting its bytes
 	c.out.forget()
+	c.direct.mu.Unlock()
 	c.frames.close()
 	c.helpers.Wait()
 	if c.opts.onClose != nil {
@@ -204,186 +210,22 @@ func (c *Conn) respond(ctx context.Context, req, resp *Command, wake bool) error
 	if req.IsOneway() {
 		return nil
 	}
-	r := *resp
-	r.Opaque, r.Codec, r.Flag = req.Opaque, req.Codec, r.Flag|FlagResponse
+	r := responseTo(req, resp)
 	_, err := c.out.put(ctx, &r, wake, false)
 	return err
 }
 
-// readLoop reads frames until the connection ends, and returns the reason.
-func (c *Conn) readLoop() error {
-	for {
-		c.src.await()
-		if err := c.frames.wait(); err != nil {
-			return err
-		}
-		if c.src.rested {
-			c.frames.shrink()
-		}
-		c.src.expect()
-		before := c.frames.taken
-		frame, lent, err := c.frames.next()
-		held := c.frames.taken - before
-		var cmd *Command
-		if err == nil {
-			cmd, err = c.scratch.decode(frame)
-		}
-		if err != nil {
-			c.limits.bytes.Add(-held)
-			if errors.Is(err, ErrFrame) {
-				c.limits.frameErrors.Add(1)
-			}
-			return err
-		}
-		if err := c.routeCommand(cmd, lent, held); err != nil {
-			return err
-		}
-		c.scratch.clear()
-	}
+func responseTo(req, resp *Command) Command {
+	r := *resp
+	r.Opaque, r.Codec, r.Flag = req.Opaque, req.Codec, r.Flag|FlagResponse
+	return r
 }
 
-// routeCommand processes the command in the scratch: a response goes to its request, a request to the handler. If lent is true, the
-// body lies in the read buffer. The held bytes are released afterwards.
-func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
-	place := c.placeOf(cmd)
-	if place == Apart {
-		cmd = c.scratch.taken(lent)
-	}
-	switch {
-	case cmd.IsResponse():
-		c.matchResponse(cmd)
-		c.limits.bytes.Add(-held)
-	case place == InOrder:
-		c.limits.handled.Add(1)
-		c.answerHere(cmd, c.handle(cmd))
-		c.limits.bytes.Add(-held)
-	case place == Quick:
-		relieved := c.serveQuick(cmd)
-		c.limits.bytes.Add(-held)
-		c.handlers.Done() // the connection may end now
-		if relieved {
-			return errRelieved
-		}
-	case !c.dispatch(cmd, held):
-		return c.ctx.Err()
-	}
-	return nil
-}
-
-func (c *Conn) placeOf(cmd *Command) Place {
-	if c.opts.place == nil || cmd.IsResponse() {
-		return Apart
-	}
-	place := c.opts.place(cmd)
-	if place == Quick && c.detached.Load() > 0 {
-		return Apart
-	}
-	return place
-}
-
-// answerHere leaves an answer in the buffer. The answers to all requests from one read are sent in one write, before more
-// is read.
-func (c *Conn) answerHere(req, resp *Command) {
-	c.answer(req, resp, false)
-	c.unsent = true
-}
-
-// serveQuick calls the handler on the reading goroutine. It reports whether another goroutine has continued to read in the
-// meantime. The caller removes the handler from the count.
-func (c *Conn) serveQuick(req *Command) (relieved bool) {
-	c.limits.handled.Add(1)
-	c.handlers.Add(1)
-	turn := c.here.turn.Add(1)
-	c.opts.relief.noted()
-	resp := c.handle(req)
-	if !c.here.turn.CompareAndSwap(turn, turn+1) {
-		c.answer(req, resp, true)
-		c.detached.Add(-1)
-		return true
-	}
-	c.answerHere(req, resp)
-	return false
-}
-
-// flush writes the answers that answerHere has left in the buffer, before the reading goroutine waits for more.
-func (c *Conn) flush() {
-	if !c.unsent {
-		return
-	}
-	c.unsent = false
-	b := c.out.grab()
-	if b == nil {
-		return
-	}
-	err := c.write(b)
-	c.out.release(b)
-	if err != nil {
-		c.unwritable(err)
-	}
-}
-
-// dispatch passes a request to the handler and releases the held bytes afterwards. It returns false if the connection has
-// ended.
-func (c *Conn) dispatch(req *Command, held int64) bool {
-	if c.opts.sequential {
-		c.serve(req)
-		c.limits.bytes.Add(-held)
-		return true
-	}
-	select {
-	case c.slots <- struct{}{}: // a peer at its limit is not read any more
-	case <-c.ctx.Done():
-		c.limits.bytes.Add(-held)
-		return false
-	}
-	if !add(&c.limits.requests, 1, c.limits.maxRequests) {
-		<-c.slots
-		c.limits.bytes.Add(-held)
-		busy := req.Refuse(SystemBusy, "[OVERLOAD]more than %d requests at once", c.limits.maxRequests)
-		c.LogRefusal(req, busy)
-		c.answer(req, busy, true)
-		return true
-	}
-	c.handlers.Add(1)
-	c.opts.workers.do(job{c, req, held})
-	return true
-}
-
-// serve calls the handler for one request and sends its answer.
-func (c *Conn) serve(req *Command) {
-	c.limits.handled.Add(1)
-	c.answer(req, c.handle(req), true)
-}
-
-// NotSupported returns the answer to an unknown request code.
-func NotSupported(req *Command) *Command {
-	return req.Refuse(RequestCodeNotSupported, " request type %d not supported", req.Code)
-}
-
-func (c *Conn) handle(req *Command) (resp *Command) {
-	if c.opts.handler == nil {
-		return NotSupported(req)
-	}
-	defer func() {
-		if v := recover(); v != nil {
-			c.opts.log.Error("handler panic", "code", req.Code, "peer", c.RemoteAddr(), "panic", v, "stack", string(debug.Stack()))
-			resp = req.Refuse(SystemError, "internal error")
-		}
-	}()
-	return c.opts.handler(c.ctx, c, req)
-}
-
-// answer sends resp, or an error if resp cannot be encoded. If wake is true, it wakes the writer.
-func (c *Conn) answer(req, resp *Command, wake bool) {
-	if resp == nil || req.IsOneway() {
-		return
-	}
-	err := c.respond(c.ctx, req, resp, wake)
-	if errors.Is(err, ErrFrame) {
-		err = c.respond(c.ctx, req, req.Refuse(SystemError, "%v", err), wake)
-	}
-	if err != nil && c.ctx.Err() == nil && !errors.Is(err, ErrClosed) {
-		c.opts.log.Warn("answer dropped", "code", req.Code, "peer", c.RemoteAddr(), "err", err)
+// Recycle lets a later frame use the memory of a large request. Nobody may use the request's body afterwards.
+func (c *Conn) Recycle(req *Command) {
+	if frame := req.frame; frame != nil && cap(frame) <= maxSpareFrame {
+		req.frame, req.Body = nil, nil
+		c.limits.frames.Put(&frame)
 	}
 }
 

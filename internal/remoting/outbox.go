@@ -19,7 +19,7 @@ type outbox struct {
 	queued int64         // bytes put since the start
 	room   chan struct{} // closed when buf is taken; nil if no sender waits
 	taken  bool          // the writer is writing; it checks buf again afterwards
-	lent   bool          // the reading goroutine is writing what grab returned
+	lent   bool          // another goroutine is writing: after grab or claim
 	big    bool          // the last buffer was large, so the next one may be
 	ending bool          // no more puts; the writer ends when buf is empty
 	err    error         // set by close: the reason why nothing is sent any more
@@ -130,12 +130,12 @@ func (o *outbox) cut() []byte {
 	return b
 }
 
-// grab returns all waiting bytes to the reading goroutine, which writes them instead of the writer. It returns nil if the
-// writer is writing.
+// grab returns all waiting bytes to the reading goroutine, which writes them instead of the writer. It returns nil if
+// another goroutine is writing.
 func (o *outbox) grab() []byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.taken || o.err != nil || len(o.buf) == 0 {
+	if o.taken || o.lent || o.err != nil || len(o.buf) == 0 {
 		return nil
 	}
 	o.lent = true
@@ -146,9 +146,36 @@ func (o *outbox) grab() []byte {
 func (o *outbox) release(b []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.lent = false
 	o.keep(b)
-	if len(o.buf) > 0 || o.ending || o.err != nil {
+	o.endLoan()
+}
+
+// claim lets the caller write a frame of the given size itself. It returns false if earlier bytes are not written yet.
+func (o *outbox) claim(size int) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.taken || o.lent || o.ending || o.err != nil || len(o.buf) > 0 {
+		return false
+	}
+	o.lent = true
+	o.queued += int64(size)
+	o.total.Add(int64(size))
+	return true
+}
+
+// unclaim ends a claim. The writer continues with the rest of the frame.
+func (o *outbox) unclaim(rest []byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(rest) > 0 && o.err == nil {
+		o.buf = append(rest, o.buf...)
+	}
+	o.endLoan()
+}
+
+// endLoan gives the connection back to the writer. The caller holds mu.
+func (o *outbox) endLoan() {
+	if o.lent = false; len(o.buf) > 0 || o.ending || o.err != nil {
 		o.signal()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 )
 
 // FrameReader reads commands from a stream.
@@ -19,7 +20,9 @@ type FrameReader struct {
 	reserve func(bytes int) bool
 	taken   int64 // bytes granted by reserve since the start
 	// room is called before the buffer grows, and after it shrinks. If room is nil, the buffer never grows.
-	room func(bytes int) bool
+	room    func(bytes int) bool
+	spares  *sync.Pool // *[]byte for frames that do not fit into buf; may be nil
+	largest int        // the length of the largest such frame so far
 }
 
 // Sizes of a reader's buffer in bytes: for every connection, and for a connection that sends more at once.
@@ -134,6 +137,19 @@ func (f *FrameReader) next() (frame []byte, lent bool, err error) {
 	return frame, false, err
 }
 
+// peek returns what next would, if the whole frame is in the buffer and has a valid length. Otherwise it returns nil.
+func (f *FrameReader) peek() []byte {
+	if b := f.buf[f.r:f.w]; len(b) >= 4 {
+		if n := int64(binary.BigEndian.Uint32(b)); n >= 4 && n <= int64(min(len(b)-4, f.max)) {
+			return b[4 : 4+n : 4+n]
+		}
+	}
+	return nil
+}
+
+// skip passes the frame that peek has returned.
+func (f *FrameReader) skip(frame []byte) { f.r += 4 + len(frame) }
+
 func unexpected(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -141,28 +157,60 @@ func unexpected(err error) error {
 	return err
 }
 
-// firstStep is how much memory a frame gets for its length alone. It gets more as its bytes arrive.
+// firstStep is how much memory a frame gets for its length alone. It gets more as its bytes arrive, or at once if the peer has
+// already sent a frame of at least half that length.
 const firstStep = 64 << 10
+
+// maxSpareFrame is the size of the largest frame whose memory is reused or given at once.
+const maxSpareFrame = 2 << 20
 
 // errOverload means that the frames being read use all the memory that they may use.
 var errOverload = errors.New("too many large frames at once")
 
 // body reads a frame that does not fit into the buffer.
 func (f *FrameReader) body(length int) ([]byte, error) {
-	b := make([]byte, min(length, firstStep))
+	size := min(length, max(firstStep, min(2*f.largest, maxSpareFrame)))
+	if err := f.take(size - firstStep); err != nil {
+		return nil, err
+	}
+	b := f.memory(size)
 	filled := copy(b, f.buf[f.r:f.w])
 	f.r += filled
 	for {
 		n, err := io.ReadFull(f.src, b[filled:])
-		filled += n
-		if err != nil || filled == length {
+		if filled += n; err != nil {
 			return b, unexpected(err)
 		}
-		more := min(length-filled, len(b))
-		if f.reserve != nil && !f.reserve(more) {
-			return nil, errOverload
+		if filled == length {
+			f.largest = max(f.largest, length)
+			return b, nil
 		}
-		f.taken += int64(more)
+		more := min(length-filled, len(b))
+		if err := f.take(more); err != nil {
+			return nil, err
+		}
 		b = append(make([]byte, 0, filled+more), b...)[:filled+more]
 	}
+}
+
+// take counts more memory for the current frame.
+func (f *FrameReader) take(bytes int) error {
+	if bytes <= 0 {
+		return nil
+	}
+	if f.reserve != nil && !f.reserve(bytes) {
+		return errOverload
+	}
+	f.taken += int64(bytes)
+	return nil
+}
+
+// memory returns a recycled frame if one has about the right size, or else a new one.
+func (f *FrameReader) memory(size int) []byte {
+	if f.spares != nil {
+		if spare, ok := f.spares.Get().(*[]byte); ok && size <= cap(*spare) && cap(*spare) <= 8*size {
+			return (*spare)[:size]
+		}
+	}
+	return make([]byte, size)
 }

@@ -21,6 +21,8 @@ type ServerOptions struct {
 	Sequential bool
 	// Place chooses where a request is handled. Nil: each on its own goroutine.
 	Place func(req *Command) Place
+	// Bursts handles requests that arrive together in one call. It needs Place.
+	Bursts Bursts
 	// OnOpen and OnClose are called for each connection, possibly for several at once. OnClose is called once for each
 	// OnOpen, after the last handler of the connection has returned.
 	OnOpen, OnClose func(*Conn)
@@ -145,7 +147,7 @@ func NewServer(o *ServerOptions) (*Server, error) {
 	s := &Server{opts: opts, listeners: map[net.Listener]struct{}{}, conns: map[*Conn]struct{}{}, opening: map[net.Conn]struct{}{}}
 	s.limits.maxRequests, s.limits.maxBytes, s.limits.maxWaiting = int64(opts.MaxInFlight), opts.MaxFrameBytes, opts.MaxWaiting
 	s.conn = connOptions{
-		handler: opts.Handler, sequential: opts.Sequential, place: opts.Place, maxFrame: opts.MaxFrame,
+		handler: opts.Handler, sequential: opts.Sequential, place: opts.Place, bursts: opts.Bursts, maxFrame: opts.MaxFrame,
 		maxInFlight: opts.MaxInFlightPerConn, writeBuffer: opts.WriteBuffer, idle: opts.Idle, frameTimeout: opts.FrameTimeout,
 		writeTimeout: opts.WriteTimeout, onClose: s.closed, log: opts.Logger, workers: newWorkers(),
 	}

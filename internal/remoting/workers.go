@@ -15,11 +15,13 @@ type workers struct {
 	all  sync.WaitGroup
 }
 
-// job is one request to handle.
+// job is one request or one burst to handle.
 type job struct {
-	conn *Conn
-	req  *Command
-	held int64 // bytes of large frames
+	conn  *Conn
+	req   *Command
+	burst *burst
+	more  int   // requests beyond the first
+	held  int64 // bytes of large frames
 }
 
 // maxIdleWorkers is the largest number of waiting workers.
@@ -62,10 +64,38 @@ func (w *workers) work(j job) {
 func (j *job) run() {
 	c := j.conn
 	defer c.handlers.Done()
-	c.serve(j.req)
-	c.limits.requests.Add(-1)
-	c.limits.bytes.Add(-j.held)
-	<-c.slots
+	if j.burst == nil {
+		c.serve(j.req)
+	} else {
+		c.handleBurst(j.burst)
+		c.answerBurst(j.burst, true)
+	}
+	c.limits.requests.Add(-int64(j.size()))
+	j.free()
+}
+
+// size returns the number of requests.
+func (j *job) size() int { return 1 + j.more }
+
+// free releases the job's bytes, and its slots in the connection.
+func (j *job) free() {
+	j.conn.limits.bytes.Add(-j.held)
+	for range j.size() {
+		<-j.conn.slots
+	}
+}
+
+// refuse answers that the server has too many requests.
+func (j *job) refuse() {
+	c, requests := j.conn, []*Command{j.req}
+	if j.burst != nil {
+		requests = j.burst.requests
+	}
+	for _, req := range requests {
+		busy := req.Refuse(SystemBusy, "[OVERLOAD]more than %d requests at once", c.limits.maxRequests)
+		c.LogRefusal(req, busy)
+		c.answer(req, busy, true)
+	}
 }
 
 // close ends the workers. No more requests may come. A second call waits for the same.

@@ -44,9 +44,12 @@ func (s *Sends) Begin(now time.Time, most int64, stalled time.Duration) error {
 }
 
 // End ends a send that Begin has accepted.
-func (s *Sends) End() {
+func (s *Sends) End() { s.EndMany(1) }
+
+// EndMany is End for n sends.
+func (s *Sends) EndMany(n int64) {
 	s.ended.Store(time.Now().UnixNano())
-	s.count.Add(-1)
+	s.count.Add(-n)
 }
 
 // TakeWorker waits until one more send may run. It returns false if stop is closed first.

@@ -87,7 +87,7 @@ func New(ctx context.Context, o *Config) *Core {
 	return &Core{
 		state:        s,
 		Sends:        &Sends{state: s, admission: o.Admission, stop: ctx.Done(), clock: o.Now},
-		Reads:        &Reads{s, o.Pulled},
+		Reads:        &Reads{state: s, pulled: o.Pulled},
 		Pops:         &Pops{s, o.Pulled},
 		Members:      &Members{s, clients.NewNotices(s.clients, s.log)},
 		Transactions: &Transactions{s}, Retries: &Retries{s}, Offsets: &Offsets{s}, Topics: &Topics{s}, Groups: &Groups{s}, Admin: &Admin{state: s},

@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
@@ -17,6 +18,7 @@ import (
 type Reads struct {
 	*state
 	pulled func(group, topic string, queueID int32, messages int) // may be nil
+	lists  sync.Pool                                              // *[][]byte for the records of one read
 }
 
 // PullRequest asks for the messages of one queue.

@@ -31,6 +31,7 @@ type Pull struct {
 	count, maxBytes  int
 	wait             time.Duration
 	waiter           *waiting.Waiter // set while the pull is parked
+	send             Sender          // may be nil
 }
 
 // PullStatus tells a consumer how to go on.
@@ -50,13 +51,20 @@ type Pulled struct {
 	Reason         string
 	Next, Min, Max int64  // the offset for the next pull, and the queue's bounds
 	Records        []byte // as stored, one after the other
+	Sent           bool   // the pull's Sender has taken the records instead
 }
+
+// Sender passes the records of a read to the client, and reports whether it did. They are lent from the log, so it must not wait.
+type Sender func(pulled *Pulled, records [][]byte, size int) bool
+
+// SendWith makes later reads offer their records to send, before they copy them.
+func (p *Pull) SendWith(send Sender) { p.send = send }
 
 // Read returns what the queue has now. It copies the records into buffer if they fit.
 func (p *Pull) Read(ctx context.Context, buffer []byte) (pulled Pulled, err error) {
 	c, o := p.reads, p.reads.settings()
 	get := rocketstore.GetRequest{
-		Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: min(max(p.count, 1), o.CountInMemory), MaxBytes: o.BytesInMemory,
+		Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: p.countToGet(ctx), MaxBytes: o.BytesInMemory,
 	}
 	if p.wish.Tags != nil {
 		get.Filter = p.wish.Tags.Matches
@@ -91,6 +99,28 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (pulled Pulled, err erro
 		return nil
 	})
 	return pulled, cmp.Or(c.closedMeanwhile(ctx), err)
+}
+
+// fewRecords is how many records a pull reads without asking whether they are in memory.
+const fewRecords = 32
+
+// countToGet returns how many records to read. A large pull of old records must not load many more than it may send.
+func (p *Pull) countToGet(ctx context.Context) int {
+	c, o := p.reads, p.reads.settings()
+	count, few := min(max(p.count, 1), o.CountInMemory), max(fewRecords, o.CountOnDisk)
+	if count <= few {
+		return count
+	}
+	cached := c.cachedFrom(p.wish.Topic)
+	if start, _ := c.store.Bounds(); cached <= start {
+		return count
+	}
+	first, _ := c.store.Get(ctx, rocketstore.GetRequest{Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: 1}) // the real read reports errors
+	defer first.Release()
+	if len(first.Records) > 0 && first.Records[0].PhysicalOffset < cached {
+		return few
+	}
+	return count
 }
 
 // reader returns the account that needs a right to each single message, or nil. The rules may have changed during a wait.
@@ -137,7 +167,7 @@ func (c *Reads) skipDamage(ctx context.Context, get rocketstore.GetRequest, next
 	return skipped, nil
 }
 
-// deliver copies and counts the records that the consumer may read and that fit into one answer.
+// deliver passes on and counts the records that the consumer may read and that fit into one answer.
 func (p *Pull) deliver(ctx context.Context, reader *acl.Account, all *rocketstore.GetResult, buffer []byte) Pulled {
 	c, topic, res := p.reads, p.wish.Topic, *all
 	if len(res.Records) > 0 && reader != nil {
@@ -151,35 +181,51 @@ func (p *Pull) deliver(ctx context.Context, reader *acl.Account, all *rocketstor
 	if pulled.Status != Found {
 		return pulled
 	}
-	var n int
 	if pulled.Records = buffer; p.selector == nil {
-		n = p.copyAll(&res, &pulled)
-	} else if n = p.copySelected(ctx, reader, all, &pulled); n == 0 {
+		p.deliverAll(&res, &pulled)
+	} else if n := p.copySelected(ctx, reader, all, &pulled); n > 0 {
+		p.countPulled(n, len(pulled.Records), pulled.Next)
+	} else {
 		pulled.Status, pulled.Reason, pulled.Records = Skipped, rocketstore.NoMatchedMessage.String(), nil
-		return pulled
-	}
-	c.traffic.CountPulled(topic, p.group, n, len(pulled.Records))
-	c.traffic.SetPullOffset(topic, p.group, p.wish.QueueID, pulled.Next)
-	if c.pulled != nil {
-		c.pulled(p.group, topic, p.wish.QueueID, n)
 	}
 	return pulled
 }
 
-// copyAll fills an answer with the records that fit, and returns their number.
-func (p *Pull) copyAll(res *rocketstore.GetResult, pulled *Pulled) int {
-	n, size := p.reads.countFitting(p.wish.Topic, res, p.maxBytes), 0
+func (p *Pull) countPulled(n, size int, next int64) {
+	c, topic := p.reads, p.wish.Topic
+	c.traffic.CountPulled(topic, p.group, n, size)
+	c.traffic.SetPullOffset(topic, p.group, p.wish.QueueID, next)
+	if c.pulled != nil {
+		c.pulled(p.group, topic, p.wish.QueueID, n)
+	}
+}
+
+// deliverAll sends the records that fit into an answer, or copies them into it. A follower always copies, because its read
+// counts only if the store is still open afterwards.
+func (p *Pull) deliverAll(res *rocketstore.GetResult, pulled *Pulled) {
+	c := p.reads
+	n, size := c.countFitting(p.wish.Topic, res, p.maxBytes), 0
 	if n < len(res.Records) {
 		pulled.Next = res.Offsets[n-1] + 1
 	}
-	for i := range n {
-		size += len(res.Raw(i))
+	records, ok := c.lists.Get().(*[][]byte)
+	if !ok {
+		records = new([][]byte)
 	}
-	pulled.Records = slices.Grow(pulled.Records, size)
 	for i := range n {
-		pulled.Records = append(pulled.Records, res.Raw(i)...)
+		*records = append(*records, res.Raw(i))
+		size += len((*records)[i])
 	}
-	return n
+	p.countPulled(n, size, pulled.Next)
+	if pulled.Sent = p.send != nil && !c.follows() && p.send(pulled, *records, size); !pulled.Sent {
+		pulled.Records = slices.Grow(pulled.Records, size)
+		for _, r := range *records {
+			pulled.Records = append(pulled.Records, r...)
+		}
+	}
+	clear(*records)
+	*records = (*records)[:0]
+	c.lists.Put(records)
 }
 
 // cachedFrom returns the physical offset below which a topic's records count as read from disk.

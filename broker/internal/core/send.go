@@ -5,13 +5,13 @@ import (
 	"errors"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
-	"github.com/rocketstore/rocketstore/internal/batchbody"
 	"github.com/rocketstore/rocketstore/internal/systopic"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
@@ -25,6 +25,7 @@ type Sends struct {
 	clock     func() int64 // may be nil
 	stamp     *stamp
 	turns     queueTurns
+	batches   sync.Pool // *unpacked
 }
 
 // SendRequest is a message or a batch. Send changes it.
@@ -113,126 +114,100 @@ var (
 )
 
 func (c *Sends) sendChecked(ctx context.Context, who *Caller, s *SendRequest) (Sent, error) {
-	if c.moved.Load() {
-		return Sent{}, errMoved
-	}
 	defer c.uses.enter(s.Topic).RUnlock()
+	userQueue, err := c.place(s)
+	if err != nil {
+		return Sent{}, err
+	}
+	m := c.messageOf(s, who.host())
+	if s.Batch {
+		return c.sendBatch(ctx, s, &m)
+	}
+	return c.sendOne(ctx, s, userQueue, &m)
+}
+
+// place checks a send and sets its queue. It returns the queue that the client is told. The caller holds the topic's lock.
+func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
+	if c.moved.Load() {
+		return 0, errMoved
+	}
 	t, err := c.topicForSend(s)
 	if err == nil && s.Type != "" {
 		err = c.placeTyped(s, &t)
 	}
 	if err != nil {
-		return Sent{}, err
+		return 0, err
 	}
 	if s.QueueID >= max(t.WriteQueues, t.ReadQueues) {
-		return Sent{}, refusal.BadName.Errorf("request queueId[%d] is illegal, topic %s has %d write and %d read queues", s.QueueID, s.Topic, t.WriteQueues, t.ReadQueues)
+		return 0, refusal.BadName.Errorf("request queueId[%d] is illegal, topic %s has %d write and %d read queues", s.QueueID, s.Topic, t.WriteQueues, t.ReadQueues)
 	}
 	if s.QueueID < 0 {
 		if t.WriteQueues <= 0 {
-			return Sent{}, refusal.Invalid.Errorf("topic %s has no queue to write to", s.Topic)
+			return 0, refusal.Invalid.Errorf("topic %s has no queue to write to", s.Topic)
 		}
 		s.QueueID = rand.Int32N(t.WriteQueues)
 	}
 	if t.SysFlag&int32(message.FlagMultiTags) != 0 {
 		s.SysFlag |= message.FlagMultiTags
 	}
-	userQueue := s.QueueID
+	userQueue = s.QueueID
 	if strings.HasPrefix(s.Topic, systopic.RetryPrefix) {
 		if err := c.resend(s); err != nil {
-			return Sent{}, err
+			return 0, err
 		}
 	}
-	if err := c.checkProperties(s); err != nil {
-		return Sent{}, err
-	}
-	m := message.Message{
-		Topic: s.Topic, QueueID: s.QueueID, Flag: s.Flag, SysFlag: s.SysFlag, BornTimestamp: s.Born, BornHost: who.host(),
+	return userQueue, c.checkProperties(s)
+}
+
+func (c *Sends) messageOf(s *SendRequest, from message.Host) message.Message {
+	return message.Message{
+		Topic: s.Topic, QueueID: s.QueueID, Flag: s.Flag, SysFlag: s.SysFlag, BornTimestamp: s.Born, BornHost: from,
 		StoreHost: *c.address.Load(), ReconsumeTimes: s.ReconsumeTimes, Body: s.Body, Properties: s.Properties,
 	}
-	if s.Batch {
-		return c.sendBatch(ctx, s, m)
-	}
-	return c.sendOne(ctx, s, userQueue, &m)
 }
 
 func (c *Sends) sendOne(ctx context.Context, s *SendRequest, userQueue int32, m *message.Message) (Sent, error) {
-	if err := c.checkKey(m); err != nil {
+	put, lacking := c.store.Put, c.lacksSlave(m)
+	switch loose, err := c.complete(s, m); {
+	case err != nil:
 		return Sent{}, err
-	}
-	put, drop := c.store.Put, ""
-	lacking := c.lacksSlave(m)
-	if wait, ok := m.Properties.Get(message.PropertyWait); ok && c.dialect.DropsWait && !s.timed && plain(m) {
-		if drop = message.PropertyWait; wait != "true" {
-			put = c.store.PutLoose
-		}
-	}
-	if s.again {
+	case s.again:
 		put = c.store.PutAgain
-	}
-	var err error
-	if m.Properties, err = c.stamp.apply(m.Properties, drop, !c.settings().NoTrace); err != nil {
-		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
+	case loose:
+		put = c.store.PutLoose
 	}
 	res, err := put(ctx, m)
-	durability, err := outcome(err, lacking)
+	sent, err := c.countOne(m, userQueue, res, err, lacking)
+	if err == nil && s.timed {
+		sent.RecallHandle = c.recallHandle(s.Topic, &res)
+	}
+	return sent, err
+}
+
+// complete checks a single message and gives it the properties to store. It reports whether it has dropped a WAIT that
+// asks not to wait for the disk.
+func (c *Sends) complete(s *SendRequest, m *message.Message) (loose bool, err error) {
+	if err := c.checkKey(m); err != nil {
+		return false, err
+	}
+	drop := ""
+	if wait, ok := m.Properties.Get(message.PropertyWait); ok && c.dialect.DropsWait && !s.timed && plain(m) {
+		drop, loose = message.PropertyWait, wait != "true"
+	}
+	if m.Properties, err = c.stamp.apply(m.Properties, drop, !c.settings().NoTrace); err != nil {
+		return false, refusal.IllegalMessage.Errorf("%v", err)
+	}
+	return loose, nil
+}
+
+// countOne turns the outcome of a put into that of a send, and counts a stored message.
+func (c *Sends) countOne(m *message.Message, userQueue int32, res rocketstore.PutResult, err error, lacksSlave bool) (Sent, error) {
+	durability, err := outcome(err, lacksSlave)
 	if err != nil {
 		return Sent{}, err
 	}
 	c.traffic.CountSent(m.Topic, 1, len(m.Body), int64(res.Size))
-	sent := Sent{Durability: durability, IDs: res.MessageID(), UniqueKey: m.Property(message.PropertyUniqueKey), QueueID: userQueue, QueueOffset: res.QueueOffset}
-	if s.timed {
-		sent.RecallHandle = c.recallHandle(s.Topic, &res)
-	}
-	return sent, nil
-}
-
-// sendBatch stores a batch, all or none.
-func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common message.Message) (Sent, error) {
-	if strings.HasPrefix(s.Topic, systopic.RetryPrefix) || strings.HasPrefix(s.Topic, systopic.DeadLetterPrefix) {
-		return Sent{}, refusal.IllegalMessage.Errorf("batch request does not support retry group %s", s.Topic)
-	}
-	items, err := batchbody.Decode(s.Body)
-	if err != nil {
-		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
-	}
-	shared, err := c.stamp.apply(s.Properties, "", !c.settings().NoTrace)
-	if err != nil {
-		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
-	}
-	if s.Type != "" {
-		shared = shared.Delete(message.PropertyUniqueKey) // it would replace the ids of the messages
-	}
-	if delay, _ := shared.Get(message.PropertyDelay); delay != "" && delay != "0" {
-		return Sent{}, refusal.IllegalMessage.Errorf("a batch cannot be delayed: %s %s", message.PropertyDelay, delay)
-	}
-	batch, all := make([]*message.Message, len(items)), make([]message.Message, len(items))
-	for i, item := range items {
-		m := &all[i]
-		*m = common
-		m.Flag, m.Body = item.Flag, item.Body
-		m.Properties = message.Properties(item.Properties)
-		if n := len(m.Properties); n > 0 && m.Properties[n-1] != '\x02' {
-			m.Properties += "\x02"
-		}
-		m.Properties += shared
-		if err := c.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
-			return Sent{}, err
-		}
-		batch[i] = m
-	}
-	results, err := c.store.PutBatch(ctx, batch)
-	durability, err := outcome(err, c.lacksSlave(batch[0]))
-	if err != nil {
-		return Sent{}, err
-	}
-	ids, records := make([]string, len(results)), int64(0)
-	for i := range results {
-		ids[i] = results[i].MessageID()
-		records += int64(results[i].Size)
-	}
-	c.traffic.CountSent(common.Topic, int64(len(items)), len(s.Body), records)
-	key, _ := shared.Get(message.PropertyUniqueKey)
-	return Sent{Durability: durability, IDs: strings.Join(ids, ","), UniqueKey: key, QueueID: common.QueueID, QueueOffset: results[0].QueueOffset}, nil
+	return Sent{Durability: durability, IDs: res.MessageID(), UniqueKey: m.Property(message.PropertyUniqueKey), QueueID: userQueue, QueueOffset: res.QueueOffset}, nil
 }
 
 // plain reports whether a message is neither delayed nor prepared. The store rewrites the properties of those

@@ -60,6 +60,15 @@ func (s *stamp) apply(p message.Properties, drop string, trace bool) (message.Pr
 	return s.applySlowly(p.Rewrite(drop, ""), trace)
 }
 
+// applyToBatch is apply for the header of a batch. It adds no unique key, which would replace those of the messages.
+func (s *stamp) applyToBatch(p message.Properties, trace bool) (message.Properties, error) {
+	stamped, err := s.apply(p, "", trace)
+	if _, had := p.Get(message.PropertyUniqueKey); !had {
+		stamped = stamped.Delete(message.PropertyUniqueKey)
+	}
+	return stamped, err
+}
+
 // applySlowly sets the broker's properties one by one, replacing existing ones in place.
 func (s *stamp) applySlowly(p message.Properties, trace bool) (message.Properties, error) {
 	p, err := p.Set(message.PropertyCluster, s.cluster)

@@ -18,6 +18,7 @@ type call struct {
 	req     *remoting.Command
 	who     core.Caller
 	header  remoting.FieldReader // keeps the first error
+	burst   *core.Burst          // set while a send joins one
 	invalid error                // any other error in decoding
 }
 

@@ -38,6 +38,8 @@ type Options struct {
 	MaxUnread int64
 	// QuickSends says that no option can make a send block.
 	QuickSends bool
+	// Bursts stores the sends of one read together. No hook may be set, and the sends at once must not be limited by workers.
+	Bursts bool
 }
 
 // Front serves a core on the listeners that are passed to its Server.
@@ -53,6 +55,7 @@ type Front struct {
 	maxFrame   int
 	quickSends bool
 	calls      sync.Pool // *call
+	bursts     sync.Pool // *burst
 	bodies     sync.Pool // *[]byte for the records of a pull or pop
 
 	running context.Context // ends when the broker stops
@@ -66,6 +69,10 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 	f.bodies.New = func() any { return new([]byte) }
 	server := o.Server
 	server.Handler, server.Place = f.handle, f.placeOf
+	if o.Bursts {
+		f.bursts.New = func() any { return &burst{sends: f.core.NewBurst()} }
+		server.Bursts = remoting.Bursts{Joins: joinsBurst, Handle: f.handleBurst}
+	}
 	server.OnClose = func(c *remoting.Conn) { f.core.Disconnected(session{c}) }
 	// The broker limits its work itself. The network layer would respond with an error, which an offset query must never get.
 	server.MaxInFlight, server.MaxInFlightPerConn = 1<<30, 256
@@ -79,13 +86,20 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 // Wait waits for the front's own goroutines. Call it after the server's shutdown and the end of the context.
 func (f *Front) Wait() { f.tasks.Wait() }
 
-// maxQuickSend is the largest body, in bytes, that a connection's reading goroutine stores itself.
-const maxQuickSend = 32 << 10
+// The largest bodies, in bytes, that a connection's reading goroutine stores itself. A batch stands for many small sends, and
+// must keep its place among them.
+const (
+	maxQuickSend  = 32 << 10
+	maxQuickBatch = 1 << 20
+)
 
 // placeOf chooses the goroutine for a request.
 func (f *Front) placeOf(req *remoting.Command) remoting.Place {
-	place := f.routes[req.Code].place
-	if place == remoting.Quick && (!f.quickSends || len(req.Body) > maxQuickSend) {
+	place, most := f.routes[req.Code].place, maxQuickSend
+	if req.Code == remoting.SendBatchMessage {
+		most = maxQuickBatch
+	}
+	if place == remoting.Quick && (!f.quickSends || len(req.Body) > most) {
 		return remoting.Apart
 	}
 	return place
@@ -97,6 +111,9 @@ func (f *Front) handle(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 	x := f.calls.Get().(*call)
 	x.Front, x.conn, x.req, x.header = f, c, req, *req.Fields.Reader()
 	defer func() {
+		if r.place == remoting.Quick { // such a handler keeps no body
+			c.Recycle(req)
+		}
 		*x = call{}
 		f.calls.Put(x)
 	}()

@@ -113,7 +113,14 @@ func answerPull(ctx context.Context, x *call, p *core.Pull) (*remoting.Command, 
 			x.bodies.Put(body) // by now the connection's buffer has a copy
 		}
 	}()
+	p.SendWith(func(pulled *core.Pulled, records [][]byte, size int) bool {
+		return int64(size) <= 2*reserved && x.conn.RespondFrom(x.req, encodePulled(x.req, pulled), records) // a larger one needs more room
+	})
 	pulled, err := p.Read(ctx, *body)
+	p.SendWith(nil)
+	if pulled.Sent {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

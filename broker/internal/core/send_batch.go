@@ -1,0 +1,110 @@
+package core
+
+import (
+	"context"
+	"strings"
+	"unsafe"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/batchbody"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// unpacked holds the messages of a batch. It is reused, so that a message costs no allocation; see BenchmarkGathered.
+type unpacked struct {
+	messages   []message.Message
+	pointers   []*message.Message
+	properties []byte // the properties of all messages point into it
+}
+
+// maxKeptBatch is the largest number of messages whose memory is reused.
+const maxKeptBatch = 8192
+
+// sendBatch stores a batch, all or none.
+func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.Message) (Sent, error) {
+	if strings.HasPrefix(s.Topic, systopic.RetryPrefix) || strings.HasPrefix(s.Topic, systopic.DeadLetterPrefix) {
+		return Sent{}, refusal.IllegalMessage.Errorf("batch request does not support retry group %s", s.Topic)
+	}
+	shared, err := c.stamp.applyToBatch(s.Properties, !c.settings().NoTrace)
+	if err != nil {
+		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
+	}
+	if delay, _ := shared.Get(message.PropertyDelay); delay != "" && delay != "0" {
+		return Sent{}, refusal.IllegalMessage.Errorf("a batch cannot be delayed: %s %s", message.PropertyDelay, delay)
+	}
+	u, ok := c.batches.Get().(*unpacked)
+	if !ok {
+		u = new(unpacked)
+	}
+	defer c.release(u)
+	if err := c.unpack(u, common, shared); err != nil {
+		return Sent{}, err
+	}
+	results, err := c.store.PutBatch(ctx, u.pointers)
+	durability, err := outcome(err, c.lacksSlave(u.pointers[0]))
+	if err != nil {
+		return Sent{}, err
+	}
+	ids, records := joinIDs(results)
+	c.traffic.CountSent(common.Topic, int64(len(results)), len(s.Body), records)
+	key, _ := shared.Get(message.PropertyUniqueKey)
+	return Sent{Durability: durability, IDs: ids, UniqueKey: key, QueueID: common.QueueID, QueueOffset: results[0].QueueOffset}, nil
+}
+
+// unpack makes a message of each item in the body of common. The shared properties follow each message's own.
+func (c *Sends) unpack(u *unpacked, common *message.Message, shared message.Properties) error {
+	_, sharedKey := shared.Get(message.PropertyUniqueKey)
+	needsKeys := c.dialect.NamesRegion && !sharedKey
+	for item, err := range batchbody.Scan(common.Body) {
+		if err != nil {
+			return refusal.IllegalMessage.Errorf("%v", err)
+		}
+		from := len(u.properties)
+		u.properties = append(u.properties, item.Properties...)
+		if n := len(item.Properties); n > 0 && item.Properties[n-1] != '\x02' {
+			u.properties = append(u.properties, '\x02')
+		}
+		if needsKeys && message.Lookup(item.Properties, message.PropertyUniqueKey) == nil {
+			u.properties = append(u.properties, message.PropertyUniqueKey+"\x01"+c.stamp.ids.Next()+"\x02"...)
+		}
+		u.properties = append(u.properties, shared...)
+		u.messages = append(u.messages, *common)
+		m, own := &u.messages[len(u.messages)-1], u.properties[from:]
+		m.Flag, m.Body, m.Properties = item.Flag, item.Body, message.Properties(unsafe.String(unsafe.SliceData(own), len(own)))
+		if err := c.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
+			return err
+		}
+	}
+	for i := range u.messages {
+		u.pointers = append(u.pointers, &u.messages[i])
+	}
+	return nil
+}
+
+// release takes back a batch that the store has encoded or refused.
+func (c *Sends) release(u *unpacked) {
+	if len(u.messages) <= maxKeptBatch && len(u.properties) <= maxKeptBatch<<8 {
+		clear(u.messages)
+		u.messages, u.pointers, u.properties = u.messages[:0], u.pointers[:0], u.properties[:0]
+		c.batches.Put(u)
+	}
+}
+
+// joinIDs returns the offset ids of a batch, separated by commas, and the size of its records.
+func joinIDs(results []rocketstore.PutResult) (ids string, size int64) {
+	const offsetDigits, digits = 16, "0123456789ABCDEF"
+	first := results[0].MessageID()
+	id := []byte(first + ",") // the ids differ only in their last digits
+	var all strings.Builder
+	all.Grow(len(results) * len(id))
+	for i := range results {
+		for n := range offsetDigits {
+			id[len(first)-1-n] = digits[results[i].PhysicalOffset>>(4*n)&15]
+		}
+		all.Write(id)
+		size += int64(results[i].Size)
+	}
+	return strings.TrimSuffix(all.String(), ","), size
+}

@@ -1,0 +1,123 @@
+package core
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/change"
+	"github.com/rocketstore/rocketstore/internal/systopic"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Burst stores sends that have arrived together under one lock of the log, with one wait for the disk. Each is checked, stored
+// and counted as by [Sends.Send]. It ignores the limit of workers. One goroutine at a time may use it, again and again.
+type Burst struct {
+	sends    *Sends
+	requests []burstSend
+	locks    []byte // those of the topics
+	messages []message.Message
+	outcomes []change.Outcome
+}
+
+type burstSend struct {
+	SendRequest
+	host       message.Host
+	lacksSlave bool
+	err        error
+}
+
+// NewBurst returns an empty burst.
+func (c *Core) NewBurst() *Burst { return &Burst{sends: c.Sends} }
+
+// MayJoinBurst reports whether a single message goes straight to its queue, and waits for the disk if the broker does.
+func MayJoinBurst(topic string, flag message.SysFlag, p message.Properties) bool {
+	wait, _ := p.Get(message.PropertyWait)
+	return (wait == "" || wait == "true") && flag.Transaction() == 0 && !strings.HasPrefix(topic, systopic.RetryPrefix) &&
+		!p.Mentions(message.PropertyDelay) && !p.Mentions(timerPrefix) && !p.Mentions(message.PropertyTransactionPrepared)
+}
+
+// Add admits a send that may join a burst. Its body must stay valid until Store.
+func (b *Burst) Add(ctx context.Context, who *Caller, s *SendRequest) error {
+	if err := b.sends.admit(ctx, who, b.sends.ruleFor(s)); err != nil {
+		return err
+	}
+	b.requests = append(b.requests, burstSend{SendRequest: *s, host: who.host()})
+	return nil
+}
+
+// Store stores the added sends in their order, passes the result of each to done, and empties the burst.
+func (b *Burst) Store(ctx context.Context, done func(i int, sent Sent, err error)) {
+	c, began := b.sends, time.Now()
+	b.put(context.WithoutCancel(ctx), began)
+	took, next := time.Since(began), 0
+	for i := range b.requests {
+		s, sent := &b.requests[i], Sent{}
+		if s.err == nil {
+			o := &b.outcomes[next]
+			sent, s.err = c.countOne(&b.messages[next], s.QueueID, rocketstore.PutResult(o.Result), o.Err, s.lacksSlave)
+			next++
+		}
+		switch {
+		case s.err == nil:
+			c.traffic.CountPut(took)
+		case refusal.KindOf(s.err) == refusal.Busy:
+			c.traffic.Busy.Add(1)
+		default:
+			c.traffic.SendsRefused.Add(1)
+		}
+		done(i, sent, s.err)
+	}
+	clear(b.requests)
+	clear(b.messages)
+	clear(b.outcomes)
+	b.requests, b.messages, b.locks = b.requests[:0], b.messages[:0], b.locks[:0]
+}
+
+// put checks the sends, and stores those that pass.
+func (b *Burst) put(ctx context.Context, now time.Time) {
+	c, o, running := b.sends, b.sends.settings(), int64(0)
+	for i := range b.requests {
+		s := &b.requests[i]
+		if s.err = c.admission.Begin(now, o.MaxSends, o.Stalled); s.err == nil {
+			running++
+		}
+		if lock := lockOf(s.Topic); !slices.Contains(b.locks, lock) {
+			b.locks = append(b.locks, lock)
+		}
+	}
+	if running == 0 {
+		return
+	}
+	defer c.admission.EndMany(running)
+	slices.Sort(b.locks)
+	for _, i := range b.locks {
+		c.uses[i].RLock()
+		defer c.uses[i].RUnlock()
+	}
+	for i := range b.requests {
+		if s := &b.requests[i]; s.err == nil {
+			s.err = b.check(s)
+		}
+	}
+	b.outcomes = slices.Grow(b.outcomes[:0], len(b.messages))[:len(b.messages)]
+	change.PutEach(ctx, c.store, b.messages, b.outcomes)
+}
+
+// check adds the message of a send, unless it is refused.
+func (b *Burst) check(s *burstSend) error {
+	c := b.sends
+	if _, err := c.place(&s.SendRequest); err != nil {
+		return err
+	}
+	m := c.messageOf(&s.SendRequest, s.host)
+	s.lacksSlave = c.lacksSlave(&m)
+	if _, err := c.complete(&s.SendRequest, &m); err != nil {
+		return err
+	}
+	b.messages = append(b.messages, m)
+	return nil
+}

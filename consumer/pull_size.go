@@ -1,0 +1,34 @@
+package consumer
+
+// maxGrownPull is the most messages that a pull grows to.
+const maxGrownPull = 1024
+
+// pullSize decides how many messages the pulls of one queue ask for, if Options.PullBatch is not set.
+type pullSize struct {
+	count int   // 0 or more than defaultPullBatch
+	each  int64 // average bytes of the last pull's bodies, after decompression
+}
+
+// next returns the size of the next pull. It exceeds the default only as far as the cache has room.
+func (s *pullSize) next(roomCount int, roomBytes int64) int {
+	return max(defaultPullBatch, int(min(int64(min(s.count, roomCount)), roomBytes/max(s.each, 1))))
+}
+
+// note follows a pull that has brought n messages. It lets the next ask for twice as many if the queue has more. So a
+// broker that sends fewer than it is asked for keeps the pulls small.
+func (s *pullSize) note(n int, bytes int64, behind bool) {
+	if s.count = 0; behind && n > 0 {
+		s.count, s.each = min(2*n, maxGrownPull), bytes/int64(n)
+	}
+}
+
+// free returns how many more messages and bytes the cache may hold.
+func (p *queueState) free(l limits) (count int, bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	count = l.count - p.count
+	if l.span > 0 {
+		count = int(min(int64(count), l.span-p.span()))
+	}
+	return count, l.bytes - p.bytes
+}

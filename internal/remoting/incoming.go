@@ -1,0 +1,198 @@
+package remoting
+
+import (
+	"errors"
+	"runtime/debug"
+)
+
+// readLoop reads frames until the connection ends, and returns the reason.
+func (c *Conn) readLoop() error {
+	for {
+		c.src.await()
+		if err := c.frames.wait(); err != nil {
+			return err
+		}
+		if c.src.rested {
+			c.frames.shrink()
+		}
+		c.src.expect()
+		before := c.frames.taken
+		frame, lent, err := c.frames.next()
+		held := c.frames.taken - before
+		var cmd *Command
+		if err == nil {
+			cmd, err = c.scratch.decode(frame)
+		}
+		if err != nil {
+			c.limits.bytes.Add(-held)
+			if errors.Is(err, ErrFrame) {
+				c.limits.frameErrors.Add(1)
+			}
+			return err
+		}
+		if !lent {
+			cmd.frame = frame
+		}
+		if err := c.routeCommand(cmd, lent, held); err != nil {
+			return err
+		}
+		c.scratch.clear()
+	}
+}
+
+// routeCommand processes the command in the scratch: a response goes to its request, a request to the handler. If lent is true, the
+// body lies in the read buffer. The held bytes are released afterwards.
+func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
+	if lent && c.startsBurst(cmd) {
+		if b := c.collectBurst(cmd); b != nil {
+			return c.routeBurst(b)
+		}
+	}
+	place := c.placeOf(cmd)
+	if place == Apart {
+		cmd = c.scratch.taken(lent)
+	}
+	switch {
+	case cmd.IsResponse():
+		c.matchResponse(cmd)
+		c.limits.bytes.Add(-held)
+	case place == InOrder:
+		c.limits.handled.Add(1)
+		c.answerHere(cmd, c.handle(cmd))
+		c.limits.bytes.Add(-held)
+	case place == Quick:
+		relieved := c.serveQuick(cmd)
+		c.limits.bytes.Add(-held)
+		c.handlers.Done() // the connection may end now
+		if relieved {
+			return errRelieved
+		}
+	case c.opts.sequential:
+		c.serve(cmd)
+		c.limits.bytes.Add(-held)
+	case !c.dispatch(job{conn: c, req: cmd, held: held}):
+		return c.ctx.Err()
+	}
+	return nil
+}
+
+func (c *Conn) placeOf(cmd *Command) Place {
+	if c.opts.place == nil || cmd.IsResponse() {
+		return Apart
+	}
+	place := c.opts.place(cmd)
+	if place == Quick && c.detached.Load() > 0 {
+		return Apart
+	}
+	return place
+}
+
+// answerHere leaves an answer in the buffer. The answers to all requests from one read are sent in one write, before more
+// is read.
+func (c *Conn) answerHere(req, resp *Command) {
+	c.answer(req, resp, false)
+	c.unsent = true
+}
+
+// serveQuick calls the handler on the reading goroutine. It reports whether another goroutine has continued to read in the
+// meantime. The caller removes the handler from the count.
+func (c *Conn) serveQuick(req *Command) (relieved bool) {
+	c.limits.handled.Add(1)
+	turn := c.enterQuick()
+	resp := c.handle(req)
+	if c.leaveQuick(turn) {
+		c.answer(req, resp, true)
+		c.detached.Add(-1)
+		return true
+	}
+	c.answerHere(req, resp)
+	return false
+}
+
+// enterQuick counts a handler that starts on the reading goroutine, and returns its turn.
+func (c *Conn) enterQuick() (turn int64) {
+	c.handlers.Add(1)
+	turn = c.here.turn.Add(1)
+	c.opts.relief.noted()
+	return turn
+}
+
+// leaveQuick ends a turn, and reports whether another goroutine reads by now.
+func (c *Conn) leaveQuick(turn int64) (relieved bool) {
+	return !c.here.turn.CompareAndSwap(turn, turn+1)
+}
+
+// flush writes the answers that answerHere has left in the buffer, before the reading goroutine waits for more.
+func (c *Conn) flush() {
+	if !c.unsent {
+		return
+	}
+	c.unsent = false
+	b := c.out.grab()
+	if b == nil {
+		return
+	}
+	err := c.write(b)
+	c.out.release(b)
+	if err != nil {
+		c.unwritable(err)
+	}
+}
+
+// dispatch passes a job to a worker. It returns false if the connection has ended.
+func (c *Conn) dispatch(j job) bool {
+	for range j.size() {
+		select {
+		case c.slots <- struct{}{}: // a peer at its limit is not read any more
+		case <-c.ctx.Done():
+			c.limits.bytes.Add(-j.held)
+			return false
+		}
+	}
+	if !add(&c.limits.requests, int64(j.size()), c.limits.maxRequests) {
+		j.refuse()
+		j.free()
+		return true
+	}
+	c.handlers.Add(1)
+	c.opts.workers.do(j)
+	return true
+}
+
+// serve calls the handler for one request and sends its answer.
+func (c *Conn) serve(req *Command) {
+	c.limits.handled.Add(1)
+	c.answer(req, c.handle(req), true)
+}
+
+// NotSupported returns the answer to an unknown request code.
+func NotSupported(req *Command) *Command {
+	return req.Refuse(RequestCodeNotSupported, " request type %d not supported", req.Code)
+}
+
+func (c *Conn) handle(req *Command) (resp *Command) {
+	if c.opts.handler == nil {
+		return NotSupported(req)
+	}
+	defer func() {
+		if v := recover(); v != nil {
+			c.opts.log.Error("handler panic", "code", req.Code, "peer", c.RemoteAddr(), "panic", v, "stack", string(debug.Stack()))
+			resp = req.Refuse(SystemError, "internal error")
+		}
+	}()
+	return c.opts.handler(c.ctx, c, req)
+}
+
+// answer sends resp, or an error if resp cannot be encoded. If wake is true, it wakes the writer.
+func (c *Conn) answer(req, resp *Command, wake bool) {
+	if resp == nil || req.IsOneway() {
+		return
+	}
+	err := c.respond(c.ctx, req, resp, wake)
+	if errors.Is(err, ErrFrame) {
+		err = c.respond(c.ctx, req, req.Refuse(SystemError, "%v", err), wake)
+	}
+	if err != nil && c.ctx.Err() == nil && !errors.Is(err, ErrClosed) {
+		c.opts.log.Warn("answer dropped", "code", req.Code, "peer", c.RemoteAddr(), "err", err)
+	}
+}
