@@ -22,49 +22,65 @@ const (
 	maxOverdue   = 16              // messages sent back per queue and check
 )
 
+// batchesAtOnce is how many batches share one allocation.
+const batchesAtOnce = 32
+
 // submit passes messages to the workers in batches. It blocks while their channel is full.
 func (c *Consumer) submit(p *queueState, number int64, list []*message.Received) {
-	for len(list) > 0 {
-		n := min(len(list), c.opts.BatchSize)
-		b := c.newBatch(p, number, list[:n:n])
+	var batches []Batch
+	for size := c.opts.BatchSize; len(list) > 0; batches = batches[1:] {
+		if len(batches) == 0 {
+			batches = make([]Batch, min((len(list)+size-1)/size, batchesAtOnce))
+		}
+		n := min(len(list), size)
+		b := c.fill(&batches[0], p, number, list[:n:n])
 		select {
-		case c.batches <- b:
-		case <-p.ctx.Done():
-			return
+		case c.batches <- b: // much cheaper than a select of two
+		default:
+			select {
+			case c.batches <- b:
+			case <-p.ctx.Done():
+				return
+			}
 		}
 		number += int64(n)
 		list = list[n:]
 	}
 }
 
-func (c *Consumer) newBatch(p *queueState, number int64, list []*message.Received) *Batch {
-	return &Batch{Queue: p.queue, Messages: list, Suspend: c.opts.Suspend, acked: -1, number: number, p: p}
+// fill sets the fields of a zero batch, and returns it.
+func (c *Consumer) fill(b *Batch, p *queueState, number int64, list []*message.Received) *Batch {
+	b.Queue, b.Messages, b.Suspend, b.acked, b.number, b.p = p.queue, list, c.opts.Suspend, -1, number, p
+	return b
 }
 
 // worker consumes batches until the consumer closes.
 func (c *Consumer) worker() {
-	for {
+	for c.ctx.Err() == nil {
 		select {
-		case <-c.ctx.Done():
-			return
+		case b := <-c.batches:
+			c.consume(b)
+			continue
 		default:
 		}
 		select {
 		case b := <-c.batches:
 			c.consume(b)
 		case <-c.ctx.Done():
-			return
 		}
 	}
 }
 
+// now returns the time. It reads only the monotonic clock, which halves the cost.
+func (c *Consumer) now() time.Time { return c.started.Add(time.Since(c.started)) }
+
 // consume calls the listener for a batch and sends back the messages that failed.
 func (c *Consumer) consume(b *Batch) {
-	p := b.p
-	if p.dropped() || !p.markStarted(b.number, len(b.Messages), time.Now()) {
+	p, begun := b.p, c.now()
+	if p.dropped() || !p.markStarted(b.number, len(b.Messages), begun) {
 		return
 	}
-	err := c.call(b)
+	err := c.call(b, begun)
 	done := b.consumed(err)
 	c.counters.consumed.Add(int64(done))
 	failed := b.Messages[done:]
@@ -94,7 +110,7 @@ func (c *Consumer) consume(b *Batch) {
 }
 
 // call runs hooks, trace and the listener.
-func (c *Consumer) call(b *Batch) error {
+func (c *Consumer) call(b *Batch, begun time.Time) error {
 	for _, h := range c.opts.Hooks {
 		h.Before(c.listen, b)
 	}
@@ -102,7 +118,9 @@ func (c *Consumer) call(b *Batch) error {
 	if c.tracer != nil {
 		note = c.tracer.before(b)
 	}
-	begun := time.Now()
+	if len(c.opts.Hooks) > 0 || c.tracer != nil { // their time is not the listener's
+		begun = c.now()
+	}
 	err := c.guard(b)
 	took := time.Since(begun)
 	if c.tracer != nil {

@@ -36,11 +36,12 @@ func (c *Consumer) consumeFirst(p *queueState, number int64, list []*message.Rec
 	if c.locksQueues() && !p.isLocked() && !c.relock(p) {
 		return client.RetryPause(c.net, lockRetry)
 	}
-	if p.dropped() || !p.markStarted(number, len(list), time.Now()) {
+	begun := c.now()
+	if p.dropped() || !p.markStarted(number, len(list), begun) {
 		return 0
 	}
-	b := c.newBatch(p, number, list)
-	err := c.call(b)
+	b := c.fill(new(Batch), p, number, list)
+	err := c.call(b, begun)
 	done := b.consumed(err)
 	c.counters.consumed.Add(int64(done))
 	p.markDone(number, done)

@@ -67,6 +67,9 @@ func (c *Consumer) pullLoop(p *queueState) {
 			continue
 		}
 		sleep.For(p.ctx, max(c.pullOnce(p), c.opts.PullInterval))
+		if c.growsPulls() {
+			p.awaitHalf(c.limits)
+		}
 	}
 }
 
@@ -146,9 +149,12 @@ func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *Subscrip
 	return nil
 }
 
-// pullCount returns how many messages the next pull asks for. With an interval, that number sets the rate, so it stays fixed.
+// growsPulls reports whether the size of pulls may change. With an interval it sets the rate, so it stays fixed.
+func (c *Consumer) growsPulls() bool { return c.opts.PullBatch == 0 && c.opts.PullInterval == 0 }
+
+// pullCount returns how many messages the next pull asks for.
 func (c *Consumer) pullCount(p *queueState) int {
-	if c.opts.PullBatch > 0 || c.opts.PullInterval > 0 {
+	if !c.growsPulls() {
 		return cmp.Or(c.opts.PullBatch, defaultPullBatch)
 	}
 	return p.size.next(p.free(c.limits))

@@ -5,7 +5,7 @@ const maxGrownPull = 1024
 
 // pullSize decides how many messages the pulls of one queue ask for, if Options.PullBatch is not set.
 type pullSize struct {
-	count int   // 0 or more than defaultPullBatch
+	count int   // what the next pull should ask for, if the cache has room
 	each  int64 // average bytes of the last pull's bodies, after decompression
 }
 
@@ -31,4 +31,18 @@ func (p *queueState) free(l limits) (count int, bytes int64) {
 		count = int(min(int64(count), l.span-p.span()))
 	}
 	return count, l.bytes - p.bytes
+}
+
+// awaitHalf waits a moment until half of a cache is free, if the next pull could use that room. Otherwise a consumer that is
+// behind would replace each few messages at once, with a small pull.
+func (p *queueState) awaitHalf(l limits) {
+	p.mu.Lock()
+	p.half = max(l.count/2, l.count-p.size.count)
+	if p.size.count <= defaultPullBatch || p.count <= p.half {
+		p.mu.Unlock()
+		return
+	}
+	drained := wait(&p.drained)
+	p.mu.Unlock()
+	waitFor(p.ctx, drained, pullFull)
 }

@@ -60,6 +60,9 @@ type queueState struct {
 	unread  int64            // last negative number assigned by keepAside
 	// room is closed when pulls may continue, and arrived when a message is added. Each is nil if nobody waits.
 	room, arrived chan struct{}
+	// drained is closed when count has fallen to half. It is nil if nobody waits.
+	drained chan struct{}
+	half    int
 }
 
 func newQueueState(ctx context.Context, q Queue, s *Subscription, offset int64) *queueState {
@@ -140,6 +143,7 @@ func (p *queueState) resetLocked(offset int64) {
 		p.abort()
 	}
 	wake(&p.room)
+	wake(&p.drained)
 }
 
 // empty reports whether the cache is empty or the epoch has ended. Otherwise it returns a channel to wait on.
@@ -242,7 +246,9 @@ func (p *queueState) dropDone() {
 		p.head++
 	}
 	p.advance()
-	wake(&p.room)
+	if wake(&p.room); p.count <= p.half {
+		wake(&p.drained)
+	}
 }
 
 // advance raises the commit offset to the oldest unfinished message and compacts entries. The caller holds mu.

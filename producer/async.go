@@ -3,9 +3,8 @@ package producer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
@@ -34,44 +33,69 @@ func (p *Producer) AsyncSelect(ctx context.Context, m *message.Message, sel Sele
 }
 
 func (p *Producer) async(ctx context.Context, m *message.Message, t target, done Callback) error {
-	r, err := p.prepare(m, 0)
-	if err != nil {
+	s, ok := p.sparePending.Get().(*pending)
+	if !ok {
+		s = new(pending)
+	}
+	s.began = time.Now()
+	if err := p.prepareInto(&s.own, m, 0, nil, s.began); err != nil {
 		return err
 	}
-	return p.startAsync(ctx, m, r, t, done)
+	return p.startAsync(ctx, s, m, t, done)
 }
 
 // pending is an asynchronous send.
 type pending struct {
 	send
+	own     prepared
 	done    Callback
 	unwatch func() bool // stops watching the caller's context; may be nil
 	sent    time.Time   // start of the last try; tried is its address
 	tried   string
 	result  Result
 	err     error
+	// released counts the call that started the send, and its callback, once each is done with it. Only a send that succeeds
+	// at its first quick try gets to two. Nothing else refers to such a send, so it is reused; see BenchmarkGathered.
+	released atomic.Int32
+	reusable bool
 }
 
-// startAsync starts an asynchronous send of a prepared message.
-func (p *Producer) startAsync(ctx context.Context, m *message.Message, r *prepared, t target, done Callback) error {
+// startAsync starts an asynchronous send whose message is prepared. A send that may be gathered has its start set.
+func (p *Producer) startAsync(ctx context.Context, s *pending, m *message.Message, t target, done Callback) error {
+	r := &s.own
 	if err := p.enter(); err != nil {
 		return err
 	}
-	if err := p.permits.acquire(ctx, p.ctx, int64(len(r.body)), p.opts.PendingWait); err != nil {
-		p.leave()
-		p.stats.refused.Add(1)
-		p.opts.Logger.Debug("no permit for an async send", "topic", r.topic, "err", err)
-		return err
+	if size := int64(len(r.body)); p.permits.try(size) != nil {
+		if err := p.permits.acquire(ctx, p.ctx, size, p.opts.PendingWait); err != nil {
+			p.leave()
+			p.stats.refused.Add(1)
+			p.opts.Logger.Debug("no permit for an async send", "topic", r.topic, "err", err)
+			return err
+		}
+		s.began = time.Now()
+	} else if !r.gathers { // compressing may have taken a while
+		s.began = time.Now()
 	}
-	s := &pending{done: done}
-	s.init(ctx, p, m, r, t, Async)
+	s.done = done
+	s.init(ctx, p, m, r, t, Async, s.began)
 	if ctx.Done() != nil {
 		s.unwatch = context.AfterFunc(ctx, func() { s.abort(ctx.Err()) })
 	}
-	if route := p.client.Cached(r.topic); route == nil || len(route.Write) == 0 || !s.try(true) {
+	if s.cached = p.client.Cached(r.topic); s.cached == nil || len(s.cached.Write) == 0 || !s.try(true) {
 		p.work.Go(func() { s.try(false) }) // the caller must not block
+		return nil
 	}
+	s.release()
 	return nil
+}
+
+func (s *pending) release() {
+	if s.released.Add(1) == 2 {
+		p := s.p
+		*s = pending{}
+		p.sparePending.Put(s)
+	}
 }
 
 // try starts one try and reports whether it did. With quick it gives up instead of blocking on a connect or a full
@@ -80,11 +104,11 @@ func (s *pending) try(quick bool) bool {
 	for {
 		s.quick = quick
 		addr, err := s.next()
-		if quick && err == nil && (!s.p.client.Connected(addr) || !s.p.knowsFormat(addr)) {
+		if quick && err == nil && !s.familiar && (!s.p.client.Connected(addr) || !s.p.knowsFormat(addr)) {
 			s.undo()
 			return false
 		}
-		s.sent = time.Now()
+		s.sent = s.now()
 		if err == nil {
 			s.tried = addr
 			err = s.transmit(s.tryContext(quick), addr, s)
@@ -98,7 +122,8 @@ func (s *pending) try(quick bool) bool {
 		}
 		result, err, again := s.evaluateTry(addr, &answer{err: err}, time.Since(s.sent))
 		if !again {
-			s.complete(result, err)
+			s.complete(result, err, time.Now())
+			s.p.callBack(s)
 			return true
 		}
 		quick = false
@@ -132,42 +157,51 @@ func (noWait) Err() error { return errWouldWait }
 // Answered implements remoting.Waiter.
 func (s *pending) Answered(resp *remoting.Command, err error) {
 	s.leaveLane(resp)
-	s.receive(answer{resp: resp, err: err})
+	s.receive(&answer{resp: resp, err: err})
 }
 
 // receive takes the outcome of a try. Hooks, debug logging and the search for a moved broker may block, so they run on
 // another goroutine.
-func (s *pending) receive(a answer) {
+func (s *pending) receive(a *answer) {
 	if s.p.hooksMayWait || s.p.opts.Logger.Enabled(s.p.ctx, slog.LevelDebug) || a.err != nil && errors.Is(a.err, ErrConnect) {
-		kept := a // the copy keeps a off the heap
+		kept := *a // the caller reuses a
+		kept.ready = nil
 		s.p.work.Go(func() { s.answered(&kept) })
 		return
 	}
-	s.answered(&a)
+	s.answered(a)
 }
 
 func (s *pending) answered(a *answer) {
-	a.err = s.p.client.Closed(a.err)
-	result, err, again := s.evaluateTry(s.tried, a, time.Since(s.sent))
+	if a.at.IsZero() {
+		a.at = time.Now()
+	}
+	result, err, again := s.evaluateTry(s.tried, a, a.at.Sub(s.sent))
 	if again {
 		s.p.work.Go(func() { s.try(false) })
 		return
 	}
-	s.complete(result, err)
+	if s.complete(result, err, a.at); a.ready == nil {
+		s.p.callBack(s)
+	} else {
+		*a.ready = append(*a.ready, s)
+	}
 }
 
-// complete finishes the send and schedules its callback.
-func (s *pending) complete(r Result, err error) {
-	p := s.p
-	s.result, s.err = s.finish(r, err)
-	if s.unwatch != nil {
-		s.unwatch()
-	}
+// complete finishes the send. The caller then passes it to callBack.
+func (s *pending) complete(r Result, err error, now time.Time) {
+	s.result, s.err = s.finish(r, err, now)
+	unwatched := s.unwatch == nil || s.unwatch()
+	s.reusable = unwatched && s.quick && s.err == nil
 	s.end()
-	if !p.callbacks.submit(s) {
+}
+
+// callBack schedules the callbacks of complete sends.
+func (p *Producer) callBack(sends ...task) {
+	for _, s := range p.callbacks.submitAll(sends) {
 		go s.run() // the pool is closed, so Shutdown no longer waits
 	}
-	p.leave()
+	p.subtract(&p.sends, int64(len(sends)))
 }
 
 // run calls the callback.
@@ -182,67 +216,7 @@ func (s *pending) run() {
 	if s.done != nil {
 		s.done(s.result, s.err)
 	}
-}
-
-// permits bound the asynchronous sends in flight.
-type permits struct {
-	maxCount int
-	maxBytes int64
-
-	mu    sync.Mutex
-	count int
-	bytes int64
-	room  chan struct{} // closed when a permit is released; nil if nobody waits
-}
-
-// acquire waits for a permit until wait elapses or a context ends. A message larger than maxBytes is admitted alone.
-func (l *permits) acquire(ctx, owner context.Context, bytes int64, wait time.Duration) error {
-	room := l.try(bytes)
-	if room == nil {
-		return nil
-	}
-	if wait <= 0 {
-		return fmt.Errorf("%w: %d sends or %d bytes", ErrTooManyRequests, l.maxCount, l.maxBytes)
-	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	for room != nil {
-		select {
-		case <-room:
-			room = l.try(bytes)
-		case <-timer.C:
-			return fmt.Errorf("%w: %d sends or %d bytes: %w: no permit within %v", ErrTooManyRequests, l.maxCount, l.maxBytes, ErrTimeout, wait)
-		case <-ctx.Done():
-			return errors.Join(ErrTooManyRequests, ctx.Err())
-		case <-owner.Done():
-			return fmt.Errorf("%w: shut down while waiting for a permit: %w", ErrTooManyRequests, ErrClosed)
-		}
-	}
-	return nil
-}
-
-// try acquires a permit and returns nil, or returns a channel to wait on.
-func (l *permits) try(bytes int64) <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.count == 0 || l.count < l.maxCount && l.bytes+bytes <= l.maxBytes {
-		l.count++
-		l.bytes += bytes
-		return nil
-	}
-	if l.room == nil {
-		l.room = make(chan struct{})
-	}
-	return l.room
-}
-
-func (l *permits) release(bytes int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.count--
-	l.bytes -= bytes
-	if l.room != nil {
-		close(l.room)
-		l.room = nil
+	if s.reusable {
+		s.release()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remedy"
@@ -41,7 +42,7 @@ func (p *Producer) AsyncBatch(ctx context.Context, messages []*message.Message, 
 	if err != nil {
 		return err
 	}
-	return p.startAsync(ctx, messages[0], r, target{}, done)
+	return p.startAsync(ctx, &pending{own: *r}, messages[0], target{}, done)
 }
 
 // prepareBatch validates messages and encodes them into one body.
@@ -50,13 +51,13 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 		return nil, fmt.Errorf("%w: an empty batch", ErrInvalidMessage)
 	}
 	ids := make([]string, 0, len(messages))
-	r := &prepared{batch: true}
+	r, now := &prepared{batch: true}, time.Now()
 	for i, m := range messages {
 		if err := p.checkBatchEntry(messages, i); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		one := &prepared{topic: p.client.Namespace().Wrap(m.Topic)}
-		if err := p.encodeProperties(m, one, nil); err != nil {
+		if err := p.encodeProperties(m, one, nil, now); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		ids = append(ids, one.id)

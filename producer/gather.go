@@ -3,6 +3,7 @@ package producer
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
@@ -56,9 +57,10 @@ type brokerTopic struct {
 	lanes map[int32]*lane
 	// RocketMQ skips checks for a batch: 4.9 the right to the topic, 5.x the key for a compacted topic. So a batch leaves
 	// only after the broker has stored a single message of the same sort. stored stays false for a broker that is too old.
-	stored, storedKeyless bool
-	limit                 int // bytes of a batch, until limitEnds
-	limitEnds             time.Time
+	stored        atomic.Bool // may be read without the lock
+	storedKeyless bool
+	limit         int // bytes of a batch, until limitEnds
+	limitEnds     time.Time
 }
 
 // topicAt returns the topic of a queue at an address. After a broker has moved, the sends at its old address hold up no others.
@@ -81,12 +83,11 @@ func (p *Producer) topicAt(q *Queue, addr string) *brokerTopic {
 
 // gather lets the try wait in its lane if that is busy, and reports whether it does. The receiver then gets
 // the outcome. Otherwise the caller sends it at once, and calls leaveLane when that request has ended.
-func (s *send) gather(addr string, to receiver) (waits bool) {
+func (s *send) gather(to receiver) (waits bool) {
 	if s.p.opts.NoGathering {
 		return false
 	}
-	t := s.p.topicAt(&s.queueFor, addr)
-	s.topic.Store(t)
+	t := s.topic.Load()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	l := t.lanes[s.queueFor.QueueID]
@@ -117,7 +118,7 @@ func (s *send) leaveLane(resp *remoting.Command) {
 	l.topic.mu.Lock()
 	defer l.topic.mu.Unlock()
 	l.flying--
-	l.topic.learn(!s.prepared.keyed, false, resp)
+	l.topic.learn(!s.prepared.keyed, true, resp)
 	l.rest()
 }
 
@@ -138,17 +139,20 @@ func (s *send) abort(cause error) {
 	report()
 }
 
-// learn notes what an answer shows about the broker. Without a response, another broker may have the address by now.
-func (t *brokerTopic) learn(keyless, batch bool, resp *remoting.Command) {
+// learn notes what an answer shows about the broker. Only that to a single message that could have been gathered is telling.
+// Without a response, another broker may have the address by now.
+func (t *brokerTopic) learn(keyless, telling bool, resp *remoting.Command) {
 	if resp == nil {
-		t.stored, t.storedKeyless = false, false
+		t.stored.Store(false)
+		t.storedKeyless = false
 		return
 	}
-	if batch {
+	if !telling {
 		return
 	}
 	if _, stored := statusOf(resp.Code); stored {
-		t.stored, t.storedKeyless = client.TakesBatches(t.p.client, t.addr, resp), t.storedKeyless || keyless
+		t.stored.Store(client.TakesBatches(t.p.client, t.addr, resp))
+		t.storedKeyless = t.storedKeyless || keyless
 	} else if resp.Code == remoting.MessageIllegal && keyless {
 		t.storedKeyless = false
 	}
@@ -156,7 +160,7 @@ func (t *brokerTopic) learn(keyless, batch bool, resp *remoting.Command) {
 
 // takesBatch reports whether messages may travel as a batch. keyless is true if any of them has no key.
 func (t *brokerTopic) takesBatch(keyless bool) bool {
-	return t.stored && (t.storedKeyless || !keyless)
+	return t.stored.Load() && (t.storedKeyless || !keyless)
 }
 
 // batchLimit returns the size of the largest batch, in bytes.

@@ -187,5 +187,5 @@ func (l *lane) remove(d *load, i int, cause error) (report func()) {
 			l.waiting = slices.DeleteFunc(l.waiting, func(other *load) bool { return other == d })
 		}
 	}
-	return func() { to.receive(answer{err: err}) }
+	return func() { to.receive(&answer{err: err}) }
 }

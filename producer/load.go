@@ -25,18 +25,19 @@ type load struct {
 	born           int64     // the latest of the riders
 	deadline       time.Time // the latest of the riders
 	rpc            remoting.Pending
+	ready          []task // see answer
 }
 
 // rider is one try in a load.
 type rider struct {
-	send     *send // nil once the try has ended
-	to       receiver
-	prepared *prepared
-	from     int // where its message starts in the body
-	born     int64
-	deadline time.Time
-	mode     Mode
-	short    bool
+	send           *send // nil once the try has ended
+	to             receiver
+	prepared       *prepared
+	from           int // where its message starts in the body
+	born           int64
+	deadline       time.Time
+	mode           Mode
+	short, gathers bool
 }
 
 // seat is the place of a send in a load. The zero value is none.
@@ -61,6 +62,8 @@ func (d *load) recycle() {
 		return
 	}
 	clear(d.riders)
+	clear(d.ready)
+	d.ready = d.ready[:0]
 	d.lane, d.riders, d.body, d.async, d.keyless, d.born, d.deadline = nil, d.riders[:0], d.body[:0], false, false, 0, time.Time{}
 	p.loads.Put(d)
 }
@@ -73,7 +76,7 @@ func (d *load) accepts(s *send, limit int) bool {
 
 func (d *load) add(s *send, to receiver) {
 	r := s.prepared
-	d.seat(rider{s, to, r, len(d.body), s.born, s.share.deadline, s.mode, s.short})
+	d.seat(rider{s, to, r, len(d.body), s.born, s.share.deadline, s.mode, s.short, r.gathers})
 	item := batchbody.Item{Flag: r.flag, Body: r.body, Properties: r.inBatch}
 	d.body = item.AppendTo(d.body)
 }
@@ -172,7 +175,9 @@ func (d *load) Answered(resp *remoting.Command, err error) {
 	l, t := d.lane, d.lane.topic
 	t.mu.Lock()
 	l.land(d)
-	t.learn(d.keyless, d.isBatch(), resp)
+	if first := &d.riders[0]; first.mode != Oneway {
+		t.learn(d.keyless, !d.isBatch() && first.short && first.gathers, resp)
+	}
 	if d.isBatch() && err == nil && !mayBeStored(t.addr, resp, nil) {
 		t.shrinkBatches(len(d.body))
 		l.split(d)
@@ -188,12 +193,12 @@ func (d *load) Answered(resp *remoting.Command, err error) {
 	d.live = 0
 	l.rest()
 	t.mu.Unlock()
-	d.deliver(answer{resp: resp, err: err})
+	d.deliver(&answer{resp: resp, err: err, at: time.Now(), ready: &d.ready})
 	d.recycle()
 }
 
 // deliver passes an answer to the riders that have waited for it.
-func (d *load) deliver(a answer) {
+func (d *load) deliver(a *answer) {
 	var ids string
 	if d.isBatch() && a.err == nil {
 		a.batch, ids = d.result(a.resp)
@@ -204,6 +209,9 @@ func (d *load) deliver(a answer) {
 		if to := d.riders[i].to; to != nil {
 			to.receive(a)
 		}
+	}
+	if len(d.ready) > 0 {
+		d.lane.topic.p.callBack(d.ready...)
 	}
 }
 

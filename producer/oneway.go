@@ -33,7 +33,7 @@ func (p *Producer) oneway(ctx context.Context, m *message.Message, t target) err
 	}
 	defer p.leave()
 	var s send
-	s.init(ctx, p, m, r, t, Oneway)
+	s.init(ctx, p, m, r, t, Oneway, time.Now())
 	defer s.end()
 	var addr string
 	for again := true; again; again = s.brokerMoved(addr, err) {
@@ -47,6 +47,6 @@ func (p *Producer) oneway(ctx context.Context, m *message.Message, t target) err
 		p.noteFailure(s.last, err, time.Since(s.began))
 		p.opts.Logger.Debug("oneway send", "topic", r.topic, "err", err)
 	}
-	_, err = s.finish(Result{}, err)
+	_, err = s.finish(Result{}, err, time.Now())
 	return err
 }

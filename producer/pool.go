@@ -30,6 +30,21 @@ type pool struct {
 func (p *pool) submit(t task) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.add(t)
+}
+
+// submitAll schedules tasks until the pool is full or closed, and returns the rest.
+func (p *pool) submitAll(tasks []task) []task {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(tasks) > 0 && p.add(tasks[0]) {
+		tasks = tasks[1:]
+	}
+	return tasks
+}
+
+// add is submit for a caller that holds mu.
+func (p *pool) add(t task) bool {
 	switch {
 	case p.closed:
 		return false

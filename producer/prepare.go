@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unicode"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
 	"github.com/rocketstore/rocketstore/internal/batchbody"
+	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/naming"
 	"github.com/rocketstore/rocketstore/internal/remedy"
 	"github.com/rocketstore/rocketstore/internal/systopic"
@@ -85,25 +87,31 @@ func (r *prepared) itemSize() int { return batchbody.Overhead + len(r.body) + le
 
 // prepare validates and encodes a message. add holds name-value pairs that override the message's properties.
 func (p *Producer) prepare(m *message.Message, sysFlag message.SysFlag, add ...string) (*prepared, error) {
+	r := new(prepared)
+	return r, p.prepareInto(r, m, sysFlag, add, time.Now())
+}
+
+// prepareInto is prepare into a zero r.
+func (p *Producer) prepareInto(r *prepared, m *message.Message, sysFlag message.SysFlag, add []string, now time.Time) error {
 	if m == nil {
-		return nil, fmt.Errorf("%w: no message", ErrInvalidMessage)
+		return fmt.Errorf("%w: no message", ErrInvalidMessage)
 	}
-	r := &prepared{topic: p.client.Namespace().Wrap(m.Topic), flag: m.Flag, kind: typeOf(m, add)}
+	r.topic, r.flag, r.kind = p.client.Namespace().Wrap(m.Topic), m.Flag, typeOf(m, add)
 	if err := p.checkTopic(r.topic); err != nil {
-		return nil, err
+		return err
 	}
 	if err := p.checkBody(m); err != nil {
-		return nil, err
+		return err
 	}
 	r.reply = m.Property(message.PropertyMessageType) == replyType
-	err := p.encodeProperties(m, r, add)
+	err := p.encodeProperties(m, r, add, now)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	r.body, r.sysFlag, err = p.compress(m.Body)
 	r.sysFlag |= sysFlag
 	r.gathers = r.gathers && r.gatherable()
-	return r, err
+	return err
 }
 
 // timed reports whether a message asks for a delivery time. A message that a timer has delivered keeps the properties, and
@@ -127,7 +135,7 @@ func typeOf(m *message.Message, add []string) trace.MessageType {
 
 // encodeProperties encodes the message's properties in order, followed by add, the unique id and a default WAIT. It omits
 // properties that add overrides or that belong in the header.
-func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []string) error {
+func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []string, now time.Time) error {
 	b := make([]byte, 0, 256) // on the stack
 	wait := false
 	r.gathers = true
@@ -166,11 +174,12 @@ func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []strin
 	for i := 0; i+1 < len(add); i += 2 {
 		b = appendProperty(b, add[i], add[i+1])
 	}
-	if r.id == "" {
-		r.id = p.client.UniqueID()
+	b = appendProperty(b, message.PropertyUniqueKey, "")
+	idAt := len(b)
+	if b = append(b, r.id...); r.id == "" {
+		b = client.AppendUniqueID(p.client, b, now)
 	}
-	b = appendProperty(b, message.PropertyUniqueKey, r.id)
-	own := len(b) + 1
+	idEnd := len(b)
 	if !wait && !r.reply {
 		b = appendProperty(b, message.PropertyWait, "true")
 	}
@@ -178,7 +187,7 @@ func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []strin
 		return tooLarge("properties of %d bytes, a record has room for %d", len(b), maxProperties)
 	}
 	text := string(append(b, 0x02))
-	r.properties, r.inBatch = text[:len(b)], text[:own]
+	r.properties, r.inBatch, r.id = text[:len(b)], text[:idEnd+1], text[idAt:idEnd]
 	return nil
 }
 

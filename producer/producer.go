@@ -44,6 +44,7 @@ type Producer struct {
 
 	topics        brokerTopics
 	loads         sync.Pool // *load
+	sparePending  sync.Pool // *pending
 	spareRequests sync.Pool // *request
 
 	rounds    rounds
@@ -149,11 +150,11 @@ func (p *Producer) enter() error {
 	return nil
 }
 
-func (p *Producer) leave() { p.decrement(&p.sends) }
+func (p *Producer) leave() { p.subtract(&p.sends, 1) }
 
-// decrement lowers a counter and wakes Shutdown when the counter reaches 0.
-func (p *Producer) decrement(count *atomic.Int64) {
-	if count.Add(-1) == 0 && p.state.Load() == stopped {
+// subtract lowers a counter and wakes Shutdown when the counter reaches 0.
+func (p *Producer) subtract(count *atomic.Int64, n int64) {
+	if count.Add(-n) == 0 && p.state.Load() == stopped {
 		select {
 		case p.drained <- struct{}{}:
 		default:

@@ -61,7 +61,7 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 		}
 	}
 	p.locals.Add(1) // a shutdown waits for the reply too
-	defer p.decrement(&p.locals)
+	defer p.subtract(&p.locals, 1)
 	answer := p.requests.add(id)
 	defer p.requests.remove(id)
 	if err := p.announce(ctx, asked.Topic); err != nil {

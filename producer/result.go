@@ -2,6 +2,7 @@ package producer
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/trace"
@@ -74,8 +75,10 @@ type Result struct {
 
 // answer is the outcome of a try.
 type answer struct {
-	resp *remoting.Command
-	err  error
+	resp  *remoting.Command
+	err   error
+	at    time.Time // when it came; may be zero
+	ready *[]task   // collects the sends that it completes, so that their callbacks are scheduled at once; may be nil
 	// For a message that was stored as a part of a gathered batch:
 	batch    *batchResult
 	index    int

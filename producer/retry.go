@@ -167,7 +167,10 @@ func (s *send) hasOther() bool {
 	if s.tries >= s.limit || s.target.fixed() {
 		return false
 	}
-	r := s.p.client.Cached(s.prepared.topic)
+	r := s.cached
+	if !s.quick {
+		r = s.p.client.Cached(s.prepared.topic)
+	}
 	return r != nil && untried(r.Write, s.brokers) != ""
 }
 

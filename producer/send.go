@@ -30,10 +30,12 @@ type send struct {
 	limit    int // maximum number of tries
 	tries    int
 	brokers  []string
-	room     [3]string // backing array for brokers; avoids an allocation
-	quick    bool      // fail instead of blocking
-	short    bool      // the last try's fields had short names
-	last     string    // broker of the last try
+	room     [3]string     // backing array for brokers; avoids an allocation
+	quick    bool          // fail instead of blocking
+	familiar bool          // the last try was quick, and its broker is known to take batches
+	cached   *client.Route // the route at the start of a quick try
+	short    bool          // the last try's fields had short names
+	last     string        // broker of the last try
 	hooks    *SendContext
 	stored   *Result // the last result that was not OK; returned if the retries fail
 	queueFor Queue   // of the last try
@@ -54,7 +56,7 @@ type send struct {
 // receiver gets the outcome of a try: as a Waiter from its own request, or through receive from a load.
 type receiver interface {
 	remoting.Waiter
-	receive(a answer)
+	receive(a *answer)
 }
 
 // target is the caller's choice of queue. The zero value means any queue.
@@ -105,14 +107,14 @@ func (p *Producer) sendAndWait(ctx context.Context, m *message.Message, r *prepa
 	}
 	defer p.leave()
 	var s send
-	s.init(ctx, p, m, r, t, Sync)
+	s.init(ctx, p, m, r, t, Sync, time.Now())
 	defer s.end()
 	return s.try()
 }
 
 // init initializes a zero send in place, so that it can be embedded.
-func (s *send) init(ctx context.Context, p *Producer, m *message.Message, r *prepared, t target, mode Mode) {
-	s.p, s.prepared, s.msg, s.target, s.mode, s.began, s.limit = p, r, m, t, mode, time.Now(), 1+p.opts.Retries
+func (s *send) init(ctx context.Context, p *Producer, m *message.Message, r *prepared, t target, mode Mode, now time.Time) {
+	s.p, s.prepared, s.msg, s.target, s.mode, s.began, s.limit = p, r, m, t, mode, now, 1+p.opts.Retries
 	s.budget.reset(ctx, p.ctx, s.began, p.opts.SendTimeout)
 	s.rpc.Owner = p
 	if s.born = s.began.UnixMilli(); p.opts.KeepBorn && m.BornTimestamp > 0 {
@@ -143,7 +145,7 @@ func (s *send) try() (Result, error) {
 		}
 		result, err, again := s.evaluateTry(addr, &a, time.Since(began))
 		if !again {
-			return s.finish(result, err)
+			return s.finish(result, err, time.Now())
 		}
 	}
 }
@@ -165,22 +167,21 @@ func (s *send) call(addr string) (a answer) {
 		s.abort(s.budget.parent.Err())
 		a = <-s.answer
 	}
-	a.err = p.client.Closed(a.err)
 	return a
 }
 
 // Answered implements remoting.Waiter for synchronous tries.
 func (s *send) Answered(resp *remoting.Command, err error) {
 	s.leaveLane(resp)
-	s.receive(answer{resp: resp, err: err})
+	s.answer <- answer{resp: resp, err: err}
 }
 
-func (s *send) receive(a answer) { s.answer <- a }
+func (s *send) receive(a *answer) { s.answer <- *a }
 
 // transmit passes a try to its lane or to the network. It then checks the contexts again, because an earlier cancellation
 // could not abort this try.
 func (s *send) transmit(ctx context.Context, addr string, to receiver) error {
-	if !s.gather(addr, to) {
+	if !s.gather(to) {
 		if err := s.begin(ctx, addr, to); err != nil {
 			s.leaveLane(nil)
 			return err
@@ -203,13 +204,13 @@ func (s *send) begin(ctx context.Context, addr string, to receiver) error {
 	case Sync:
 		return p.client.Begin(ctx, addr, &req.Command, &s.rpc, to)
 	}
-	to.receive(answer{err: p.client.Oneway(ctx, addr, &req.Command)})
+	s.answer <- answer{err: p.client.Oneway(ctx, addr, &req.Command)}
 	return nil
 }
 
 // next chooses the queue of the next try and returns the address of its broker.
 func (s *send) next() (addr string, err error) {
-	if s.budget.Err() != nil {
+	if s.quick && s.budget.cause() != nil || !s.quick && s.budget.Err() != nil {
 		return "", s.contextError(&s.budget)
 	}
 	q, err := s.choose(&s.budget)
@@ -223,7 +224,7 @@ func (s *send) next() (addr string, err error) {
 	}
 	s.brokers = append(s.brokers, q.BrokerName)
 	s.tries++
-	now := time.Now()
+	now := s.now()
 	s.share.reset(s.budget.parent, s.p.ctx, now, s.timeFor(now))
 	addr, err = s.address(q.BrokerName)
 	if err != nil {
@@ -231,6 +232,12 @@ func (s *send) next() (addr string, err error) {
 	}
 	if len(s.p.hooks) > 0 {
 		s.hook(q, addr)
+	}
+	t := s.p.topicAt(&s.queueFor, addr)
+	s.topic.Store(t)
+	if s.familiar = s.quick && t.stored.Load(); s.familiar {
+		s.short = true
+		return addr, nil
 	}
 	if !s.quick && s.p.opts.Dialect.ClientShortNames && !s.handshake(addr) {
 		return addr, fmt.Errorf("%w: heartbeat to %s", ErrTimeout, addr)
@@ -242,6 +249,14 @@ func (s *send) next() (addr string, err error) {
 		}
 	}
 	return addr, nil
+}
+
+// now returns the time. A quick try follows the start of its send without a wait, so it saves reading the clock.
+func (s *send) now() time.Time {
+	if s.quick {
+		return s.began
+	}
+	return time.Now()
 }
 
 // undo discounts the last try. The next try reuses its queue, so the queue keeps its turn and a selector runs only once.
@@ -313,6 +328,9 @@ func (p *Producer) withoutNamespace(queues []Queue) []Queue {
 // route returns the route of the send's topic. If no queue is writable during an election, it waits for the new master.
 func (s *send) route(ctx context.Context) (*client.Route, error) {
 	p, topic := s.p, s.prepared.topic
+	if s.quick {
+		return s.cached, nil
+	}
 	r, err := p.route(ctx, topic)
 	if err != nil && s.awaitElection(func() bool { return len(p.client.Cached(topic).Write) > 0 }) {
 		return p.route(ctx, topic)
@@ -338,7 +356,7 @@ func (p *Producer) route(ctx context.Context, topic string) (*client.Route, erro
 
 // evaluateTry converts the outcome of a try into a result or an error, and reports whether to retry.
 func (s *send) evaluateTry(addr string, a *answer, took time.Duration) (Result, error, bool) {
-	p, resp, err := s.p, a.resp, a.err
+	p, resp, err := s.p, a.resp, s.p.client.Closed(a.err)
 	s.unknown = s.unknown || mayBeStored(addr, resp, err)
 	if err != nil {
 		if isNetwork(err) {
@@ -388,8 +406,8 @@ func (s *send) contextError(ctx context.Context) error {
 }
 
 // finish updates the statistics, calls the hooks and builds the caller's error.
-func (s *send) finish(r Result, err error) (Result, error) {
-	p := s.p
+func (s *send) finish(r Result, err error, now time.Time) (Result, error) {
+	p, took := s.p, now.Sub(s.began)
 	if err != nil && s.stored != nil {
 		r, err = *s.stored, nil
 	}
@@ -398,11 +416,10 @@ func (s *send) finish(r Result, err error) (Result, error) {
 			err = fmt.Errorf("%w: %w", ErrClosed, err)
 		}
 		err = &SendError{
-			Topic: s.prepared.topic, MessageID: s.prepared.id, Tries: s.tries, Brokers: slices.Clone(s.brokers), Elapsed: time.Since(s.began), Err: err,
+			Topic: s.prepared.topic, MessageID: s.prepared.id, Tries: s.tries, Brokers: slices.Clone(s.brokers), Elapsed: took, Err: err,
 			MayBeStored: s.unknown,
 		}
 	}
-	took := time.Since(s.began)
 	p.stats.countEnd(s, took, err)
 	if err == nil && r.Status != OK {
 		p.stats.notStored.Add(1)

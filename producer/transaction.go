@@ -82,7 +82,7 @@ func (p *Producer) transact(ctx context.Context, m *message.Message, execute Exe
 		return TransactionResult{}, err
 	}
 	p.locals.Add(1)
-	defer p.decrement(&p.locals)
+	defer p.subtract(&p.locals, 1)
 	var t TransactionResult
 	if t.Result, err = p.sendAndWait(ctx, m, r, target{}); err != nil {
 		return TransactionResult{}, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/uniqueid"
@@ -110,6 +111,9 @@ func (c *Client) Options() Options { return c.opts }
 
 // UniqueID returns a new unique id.
 func (c *Client) UniqueID() string { return c.ids.Next() }
+
+// AppendUniqueID appends a new unique id to b.
+func AppendUniqueID(c *Client, b []byte, now time.Time) []byte { return c.ids.Append(b, now) }
 
 // RegisterProducer adds a producer under its group, namespace included. Errors match [ErrDuplicateGroup] or [ErrClosed].
 func (c *Client) RegisterProducer(group string, p Producer) error {

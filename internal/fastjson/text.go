@@ -1,6 +1,7 @@
 package fastjson
 
 import (
+	"encoding/binary"
 	"errors"
 	"strconv"
 	"strings"
@@ -12,7 +13,11 @@ import (
 func (r *Reader) quoted() string {
 	quote := r.s[r.pos]
 	at := r.pos + 1
-	for i := at; i < len(r.s); i++ {
+	from := at
+	if quote == '"' {
+		from += plainWords(r.s[at:])
+	}
+	for i := from; i < len(r.s); i++ {
 		switch r.s[i] {
 		case quote:
 			r.pos = i + 1
@@ -140,7 +145,7 @@ const hexDigits = "0123456789abcdef"
 func AppendString(b []byte, s string) []byte {
 	b = append(b, '"')
 	from := 0
-	for i := 0; i < len(s); {
+	for i := plainWords(s); i < len(s); {
 		c := s[i]
 		if c >= utf8.RuneSelf {
 			ch, n := utf8.DecodeRuneInString(s[i:])
@@ -158,6 +163,19 @@ func AppendString(b []byte, s string) []byte {
 		i++
 	}
 	return append(append(b, s[from:]...), '"')
+}
+
+// plainWords returns the length of a start of s that needs no escapes. It checks eight bytes at a time, for the ids of a batch.
+func plainWords(s string) (n int) {
+	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	for ; n+8 <= len(s); n += 8 {
+		w := binary.LittleEndian.Uint64([]byte(s[n : n+8]))
+		// Without any top bit in w, a subtraction sets one only if a byte is too small.
+		if (w|(w-' '*ones)|((w^('"'*ones))-ones)|((w^('\\'*ones))-ones))&tops != 0 {
+			break
+		}
+	}
+	return n
 }
 
 func appendEscape(b []byte, c byte) []byte {

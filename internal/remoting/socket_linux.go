@@ -16,6 +16,9 @@ type socket struct {
 
 // open reports whether the connection is a plain socket.
 func (s *socket) open(nc net.Conn) bool {
+	if peeked, ok := nc.(*peekedConn); ok {
+		nc = peeked.Conn
+	}
 	if tcp, ok := nc.(*net.TCPConn); ok && s.raw == nil {
 		s.raw, _ = tcp.SyscallConn() // nil after an error
 		s.call = s.writeVectors

@@ -51,8 +51,11 @@ func New(ip netip.Addr) *Generator {
 const maxIDBytes = 16 + 2 + 4 + 4 + 2
 
 // Next returns a new id of 32 characters, or 56 for an IPv6 address.
-func (g *Generator) Next() string {
-	now := uint64(time.Now().UnixMilli()) << 16
+func (g *Generator) Next() string { return string(g.Append(make([]byte, 0, 2*maxIDBytes), time.Now())) }
+
+// Append appends a new id to text. at is the current time.
+func (g *Generator) Append(text []byte, at time.Time) []byte {
+	now := uint64(at.UnixMilli()) << 16
 	var id uint64
 	for {
 		last := g.last.Load()
@@ -71,10 +74,9 @@ func (g *Generator) Next() string {
 	raw = binary.BigEndian.AppendUint32(raw, g.number+m.index)
 	raw = binary.BigEndian.AppendUint32(raw, uint32(ms-m.begin))
 	raw = binary.BigEndian.AppendUint16(raw, uint16(id))
-	text := make([]byte, 0, 2*maxIDBytes)
 	const digits = "0123456789ABCDEF"
 	for _, b := range raw {
 		text = append(text, digits[b>>4], digits[b&15])
 	}
-	return string(text)
+	return text
 }

@@ -1,0 +1,72 @@
+package producer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// permits bound the asynchronous sends in flight.
+type permits struct {
+	maxCount int
+	maxBytes int64
+
+	mu    sync.Mutex
+	count int
+	bytes int64
+	room  chan struct{} // closed when a permit is released; nil if nobody waits
+}
+
+// acquire waits for a permit until wait elapses or a context ends. A message larger than maxBytes is admitted alone.
+func (l *permits) acquire(ctx, owner context.Context, bytes int64, wait time.Duration) error {
+	room := l.try(bytes)
+	if room == nil {
+		return nil
+	}
+	if wait <= 0 {
+		return fmt.Errorf("%w: %d sends or %d bytes", ErrTooManyRequests, l.maxCount, l.maxBytes)
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	for room != nil {
+		select {
+		case <-room:
+			room = l.try(bytes)
+		case <-timer.C:
+			return fmt.Errorf("%w: %d sends or %d bytes: %w: no permit within %v", ErrTooManyRequests, l.maxCount, l.maxBytes, ErrTimeout, wait)
+		case <-ctx.Done():
+			return errors.Join(ErrTooManyRequests, ctx.Err())
+		case <-owner.Done():
+			return fmt.Errorf("%w: shut down while waiting for a permit: %w", ErrTooManyRequests, ErrClosed)
+		}
+	}
+	return nil
+}
+
+// try acquires a permit and returns nil, or returns a channel to wait on.
+func (l *permits) try(bytes int64) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.count == 0 || l.count < l.maxCount && l.bytes+bytes <= l.maxBytes {
+		l.count++
+		l.bytes += bytes
+		return nil
+	}
+	if l.room == nil {
+		l.room = make(chan struct{})
+	}
+	return l.room
+}
+
+func (l *permits) release(bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.count--
+	l.bytes -= bytes
+	if l.room != nil {
+		close(l.room)
+		l.room = nil
+	}
+}
