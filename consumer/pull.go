@@ -98,6 +98,7 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 	if err == nil {
 		resp, err = c.net.Call(ctx, addr, c.pullRequest(p, sub, offset, slave))
 	}
+	p.size.count = 0 // after a failure, a small pull has the best chance
 	if err != nil {
 		if p.dropped() || errors.Is(err, context.Canceled) { // by a reset or a pause
 			return 0

@@ -67,7 +67,11 @@ func tcpBroker(tb testing.TB, topic string) (nameServer string) {
 		if !isSend(req.Code) {
 			return req.Reply(remoting.Success)
 		}
-		return req.Reply(remoting.Success, remoting.String("msgId", "7F00000100002A9F0000000000000000"), remoting.String("queueId", "0"),
+		ids := "7F00000100002A9F0000000000000000"
+		if req.Code == remoting.SendBatchMessage {
+			ids += strings.Repeat(","+ids, len(itemsOf(req))-1)
+		}
+		return req.Reply(remoting.Success, remoting.String("msgId", ids), remoting.String("queueId", "0"),
 			remoting.String("queueOffset", "0"), remoting.String("MSG_REGION", "DefaultRegion"), remoting.String("TRACE_ON", "true"))
 	})
 	names := mqtest.NewNames()

@@ -3,12 +3,14 @@ package producer_test
 import (
 	"context"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/batchbody"
 	"github.com/rocketstore/rocketstore/internal/mqtest"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
@@ -36,6 +38,7 @@ type fakeBroker struct {
 	conns  []*remoting.Conn
 	answer func(req *remoting.Command) *remoting.Command // nil result: the usual answer
 	stored int64
+	log    []batchbody.Item // the stored messages
 }
 
 // broker starts a broker named name.
@@ -89,7 +92,6 @@ func (b *fakeBroker) handle(_ context.Context, c *remoting.Conn, req *remoting.C
 func (b *fakeBroker) ok(req *remoting.Command, code int32) *remoting.Command {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.stored++
 	host, err := message.ParseHost(b.addr)
 	if err != nil {
 		panic(err)
@@ -98,8 +100,14 @@ func (b *fakeBroker) ok(req *remoting.Command, code int32) *remoting.Command {
 	if queue == "" {
 		queue = req.Fields.Get("queueId")
 	}
-	return req.Reply(code, remoting.String("msgId", message.OffsetID(host, b.stored*100)), remoting.String("queueId", queue),
-		remoting.Int("queueOffset", b.stored), remoting.String("MSG_REGION", "DefaultRegion"), remoting.String("TRACE_ON", "true"))
+	first := b.stored + 1
+	var ids []string
+	for _, item := range itemsOf(req) {
+		b.stored++
+		ids, b.log = append(ids, message.OffsetID(host, b.stored*100)), append(b.log, item)
+	}
+	return req.Reply(code, remoting.String("msgId", strings.Join(ids, ",")), remoting.String("queueId", queue),
+		remoting.Int("queueOffset", first), remoting.String("MSG_REGION", "DefaultRegion"), remoting.String("TRACE_ON", "true"))
 }
 
 // answers sets what the broker answers from now on.
@@ -150,6 +158,18 @@ func properties(req *remoting.Command) map[string]string {
 		p = req.Fields.Get("properties")
 	}
 	return message.Properties(p).Map()
+}
+
+// itemsOf returns the messages of a send request.
+func itemsOf(req *remoting.Command) []batchbody.Item {
+	if req.Code != remoting.SendBatchMessage {
+		return []batchbody.Item{{Body: req.Body, Properties: req.Fields.Get("i") + req.Fields.Get("properties")}}
+	}
+	items, err := batchbody.Decode(req.Body)
+	if err != nil {
+		panic(err)
+	}
+	return items
 }
 
 // start starts a producer in the world.

@@ -176,7 +176,9 @@ func TestABrokerThatDiesUnderLoadCostsNobodyAMessage(t *testing.T) {
 		require.Len(t, seen, senders*each)
 		have := map[string]bool{}
 		for _, req := range append(a.got(), b.got()...) {
-			have[properties(req)["UNIQ_KEY"]] = true
+			for _, item := range itemsOf(req) {
+				have[message.Properties(item.Properties).Map()["UNIQ_KEY"]] = true
+			}
 		}
 		require.Len(t, have, senders*each) // a second try had the same id
 		require.Greater(t, p.Stats().Tries, int64(senders*each))

@@ -19,6 +19,9 @@ import (
 const (
 	// fullEntry is the size in bytes at which an entry takes no further changes.
 	fullEntry = 1 << 20
+	// maxUnderWay limits the entries that raft has taken and not applied yet. With several, the leader writes one while the
+	// followers write the one before. More would only split the same changes among more syncs.
+	maxUnderWay = 2
 	// maxTable limits a table, in bytes, so that its entry stays below the 64 MiB of raft-wal.
 	maxTable = 40 << 20
 )
@@ -91,13 +94,18 @@ type proposal struct {
 	done   chan error
 }
 
-// proposer turns proposals into entries, one entry at a time. What arrives meanwhile shares the next entry and its syncs.
+// proposer turns proposals into entries. What arrives while maxUnderWay entries are under way shares the next entry and its syncs.
+//
+// Each entry names the place at which it continues the log. So after one with records has failed, members refuse the later ones.
 type proposer struct {
 	term      *Term
 	waiting   chan *proposal // unbuffered, so that nothing is left in it at the end
 	ended     chan struct{}
 	failed    atomic.Bool // an entry has failed, and may yet change the state
 	proposals sync.Pool
+
+	underWay chan struct{}  // one token for each entry under way
+	results  sync.WaitGroup // the goroutines that wait for those entries
 
 	// Only run uses these.
 	entry entry
@@ -108,7 +116,7 @@ type proposer struct {
 
 func newProposer(t *Term, s *state) *proposer {
 	p := &proposer{
-		term: t, waiting: make(chan *proposal), ended: make(chan struct{}),
+		term: t, waiting: make(chan *proposal), ended: make(chan struct{}), underWay: make(chan struct{}, maxUnderWay),
 		entry: entry{term: t.number, place: s.End}, next: s.Next, time: s.Time, now: t.member.opts.Store.Now,
 	}
 	if p.now == nil {
@@ -134,23 +142,47 @@ func (p *proposer) propose(c *rocketstore.Change, e *edit) error {
 	}
 }
 
-// run sends entries until one fails or ctx ends.
+// run sends entries until one fails or ctx ends. It returns once all of them have their results.
 func (p *proposer) run(ctx context.Context) {
 	defer close(p.ended)
-	var batch []*proposal
-	for err := error(nil); err == nil; {
+	defer p.results.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case p.underWay <- struct{}{}:
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case first := <-p.waiting:
-			batch = p.gather(batch[:0], first)
-		}
-		err = p.send()
-		p.failed.Store(err != nil)
-		for _, w := range batch {
-			w.done <- err
+			if p.failed.Load() {
+				first.done <- ErrNotLeader
+				return
+			}
+			batch := p.gather(nil, first)
+			result := p.send()
+			p.results.Go(func() {
+				if p.finish(batch, result()) != nil {
+					stop()
+				}
+			})
 		}
 	}
+}
+
+// finish passes the result of an entry to its proposals, and returns it.
+func (p *proposer) finish(batch []*proposal, err error) error {
+	if err != nil {
+		p.failed.Store(true)
+	}
+	for _, w := range batch {
+		w.done <- err
+	}
+	<-p.underWay
+	return err
 }
 
 // gather fills the entry with w and the proposals that wait after it. An edit may be large, so it ends the entry.
@@ -195,19 +227,32 @@ func (p *proposer) place(c *rocketstore.Change) {
 	}
 }
 
-// send passes the entry to raft, waits until it is applied, and begins the next entry.
-func (p *proposer) send() error {
+// send passes the entry to raft, and begins the next entry. The result waits until the entry is applied.
+func (p *proposer) send() (result func() error) {
 	e := &p.entry
 	data := e.encode()
 	e.place, e.log = e.place+int64(len(e.log)), e.log[:0]
-	err := p.term.await(func() error {
-		future := p.term.raft.Apply(data, 0)
-		err := future.Error()
-		if err == nil {
-			err, _ = future.Response().(error)
-		}
-		return err
+	var future raft.ApplyFuture
+	refused := p.term.await(func() error {
+		future = p.term.raft.Apply(data, 0)
+		return nil
 	})
+	return func() error {
+		if refused != nil {
+			return outcomeOf(refused)
+		}
+		return outcomeOf(p.term.await(func() error {
+			err := future.Error()
+			if err == nil {
+				err, _ = future.Response().(error)
+			}
+			return err
+		}))
+	}
+}
+
+// outcomeOf turns the error of an entry into that of its proposals.
+func outcomeOf(err error) error {
 	if err == nil || errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, errMisplaced) {
 		return notLeader(err)
 	}

@@ -26,6 +26,9 @@ func readPull(x *call) core.PullRequest {
 		Group: f.Text("consumerGroup"), Topic: f.Text("topic"), QueueID: f.Int32("queueId"), Offset: f.Int64("queueOffset"),
 		Count: int(f.Int32("maxMsgNums")), MaxBytes: x.maxFrame - answerHeader,
 	}
+	if most := int(f.OptInt32("maxMsgBytes", 0)); most > 0 {
+		p.MaxBytes = min(p.MaxBytes, most)
+	}
 	flags, commit, wait := f.Int32("sysFlag"), f.OptInt64("commitOffset", -1), f.OptInt64("suspendTimeoutMillis", 0)
 	p.Commits, p.CommitOffset, p.Version = flags&pullCommits != 0 && commit >= 0, commit, f.OptInt64("subVersion", 0)
 	if flags&pullMayWait != 0 {
@@ -97,12 +100,15 @@ func answerParked(ctx context.Context, x *call, p *core.Pull) {
 }
 
 // maxKeptBody is the largest response buffer that is reused, in bytes.
-const maxKeptBody = 512 << 10
+const maxKeptBody = 2 << 20
+
+// usualPull is how many bytes a pull reserves before it knows the size of its response.
+const usualPull = 256 << 10
 
 // answerPull reads the queue and builds the response. It sends a response with messages itself and returns nil, so
 // that the memory held for slow readers stays limited.
 func answerPull(ctx context.Context, x *call, p *core.Pull) (*remoting.Command, error) {
-	reserved := int64(x.core.Settings().BytesInMemory)
+	reserved := int64(min(x.core.Settings().BytesInMemory, usualPull))
 	if err := x.reserve(reserved, 0); err != nil {
 		return nil, err
 	}
@@ -113,8 +119,17 @@ func answerPull(ctx context.Context, x *call, p *core.Pull) (*remoting.Command, 
 			x.bodies.Put(body) // by now the connection's buffer has a copy
 		}
 	}()
+	var refused error
+	cover := func(size int) bool {
+		if more := int64(size) - reserved; more > 0 && refused == nil {
+			if refused = x.reserve(more, reserved); refused == nil {
+				reserved += more
+			}
+		}
+		return refused == nil
+	}
 	p.SendWith(func(pulled *core.Pulled, records [][]byte, size int) bool {
-		return int64(size) <= 2*reserved && x.conn.RespondFrom(x.req, encodePulled(x.req, pulled), records) // a larger one needs more room
+		return cover(size) && x.conn.RespondFrom(x.req, encodePulled(x.req, pulled), records)
 	})
 	pulled, err := p.Read(ctx, *body)
 	p.SendWith(nil)
@@ -129,11 +144,8 @@ func answerPull(ctx context.Context, x *call, p *core.Pull) (*remoting.Command, 
 		return resp, nil
 	}
 	*body = pulled.Records
-	if more := int64(len(resp.Body)) - reserved; more > 0 { // the first message is always sent, whatever its size
-		if err := x.reserve(more, reserved); err != nil {
-			return nil, err
-		}
-		reserved += more
+	if !cover(len(resp.Body)) {
+		return nil, refused
 	}
 	made := reserved
 	reserved = 0 // respond releases the reservation
