@@ -118,7 +118,23 @@ func TestAPullLooksAtEightHundredMessages(t *testing.T) {
 }
 
 func TestLimitsOfOnePull(t *testing.T) {
+	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.putNumbers(0, 1100)
+		require.Len(t, records(t, p.pull(pulling{topic: "T", count: 100})), 100)
+		require.Len(t, records(t, p.pull(pulling{topic: "T", count: 2000})), 1024)
+		for range 20 {
+			p.put(outgoing{topic: "T", queue: 1, body: strings.Repeat("x", 60<<10)})
+		}
+		req := pulling{topic: "T", queue: 1}.request()
+		require.Len(t, records(t, p.send(req)), 18) // 1 MiB
+		for limit, want := range map[string]int{"262144": 4, "1": 1} {
+			req.Fields.Set("maxMsgBytes", limit)
+			require.Len(t, records(t, p.send(req)), want)
+		}
+	})
 	o := small("4.9")
+	o.CountInMemory, o.BytesInMemory = 32, 256<<10 // as in RocketMQ
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		for i := range 40 {
@@ -140,6 +156,7 @@ func TestLimitsOfOnePull(t *testing.T) {
 		resp := p.pull(pulling{topic: "T"})
 		require.Len(t, records(t, resp), 8)
 		require.Equal(t, "8", resp.Fields.Get("nextBeginOffset"))
+		require.Len(t, records(t, p.pull(pulling{topic: "T", count: 1000})), 8)
 		require.Equal(t, "0", resp.Fields.Get("suggestWhichBrokerId"), "the other members of a group serve no reads")
 	})
 }

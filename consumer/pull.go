@@ -217,6 +217,7 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 	sub := p.sub.Load()
 	a.messages = make([]*message.Received, 0, client.CountRecords(body))
 	last := int64(-1)
+	_, room := p.free(c.limits)
 	for m, err := range client.DecodeRecords(body, c.net.Options().MaxBody) {
 		if m == nil || errors.Is(err, client.ErrRecord) && p.badPulls < maxBadPulls {
 			p.badPulls++
@@ -225,6 +226,10 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 				a.next = last + 1
 			}
 			return
+		}
+		if c.growsPulls() && len(a.messages) >= defaultPullBatch && a.bytes > room { // the bodies are larger than those before
+			a.next = last + 1
+			break
 		}
 		last = m.QueueOffset
 		m.BrokerName = p.queue.BrokerName

@@ -55,7 +55,7 @@ type pending struct {
 	result  Result
 	err     error
 	// released counts the call that started the send, and its callback, once each is done with it. Only a send that succeeds
-	// at its first quick try gets to two. Nothing else refers to such a send, so it is reused; see BenchmarkGathered.
+	// at its first quick try gets to two. Nothing else refers to such a send, so it is reused; see BenchmarkFlood.
 	released atomic.Int32
 	reusable bool
 }

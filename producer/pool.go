@@ -2,6 +2,7 @@ package producer
 
 import (
 	"context"
+	"slices"
 	"sync"
 )
 
@@ -20,7 +21,8 @@ type pool struct {
 	around             func(work func()) // optional wrapper around each goroutine's work
 
 	mu      sync.Mutex
-	waiting []task
+	waiting []task // those before first have started
+	first   int
 	running int
 	closed  bool
 	all     sync.WaitGroup
@@ -50,7 +52,10 @@ func (p *pool) add(t task) bool {
 		return false
 	case p.running < p.core:
 		p.spawn(t)
-	case len(p.waiting) < p.queue:
+	case len(p.waiting)-p.first < p.queue:
+		if len(p.waiting) == cap(p.waiting) && p.first > len(p.waiting)/2 {
+			p.waiting, p.first = slices.Delete(p.waiting, 0, p.first), 0
+		}
 		p.waiting = append(p.waiting, t)
 	case p.running < p.limit:
 		p.spawn(t)
@@ -87,14 +92,14 @@ func (p *pool) drain(t task) {
 func (p *pool) next() task {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.waiting) == 0 {
-		p.waiting = nil
+	if p.first == len(p.waiting) {
+		p.waiting, p.first = p.waiting[:0], 0
 		p.running--
 		return nil
 	}
-	t := p.waiting[0]
-	p.waiting[0] = nil
-	p.waiting = p.waiting[1:]
+	t := p.waiting[p.first]
+	p.waiting[p.first] = nil
+	p.first++
 	return t
 }
 
@@ -102,10 +107,10 @@ func (p *pool) next() task {
 func (p *pool) runAllNow() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, t := range p.waiting {
+	for _, t := range p.waiting[p.first:] {
 		p.spawn(t)
 	}
-	p.waiting = nil
+	p.waiting, p.first = nil, 0
 }
 
 // idle reports whether no task is running.

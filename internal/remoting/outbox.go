@@ -20,7 +20,6 @@ type outbox struct {
 	room   chan struct{} // closed when buf is taken; nil if no sender waits
 	taken  bool          // the writer is writing; it checks buf again afterwards
 	lent   bool          // another goroutine is writing: after grab or claim
-	big    bool          // the last buffer was large, so the next one may be
 	ending bool          // no more puts; the writer ends when buf is empty
 	err    error         // set by close: the reason why nothing is sent any more
 
@@ -84,11 +83,7 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 		o.signal() // the writer may not know about the bytes in the buffer
 		return o.room, 0, nil
 	}
-	if o.buf == nil && o.big {
-		if large, ok := o.large.Get().(*[]byte); ok {
-			o.buf = (*large)[:0]
-		}
-	}
+	o.grow(len(c.Body) + usualHeader)
 	before := len(o.buf)
 	if o.buf, err = AppendFrame(o.buf, c); err != nil {
 		return nil, 0, err
@@ -99,6 +94,25 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 		o.signal()
 	}
 	return nil, o.queued, nil
+}
+
+// usualHeader is a size in bytes that few headers exceed.
+const usualHeader = 1 << 10
+
+// grow makes room for n more bytes, if they need a large buffer. It prefers one that was used before. The caller holds mu.
+func (o *outbox) grow(n int) {
+	need := len(o.buf) + n
+	if need <= max(cap(o.buf), keepBuffer) {
+		return
+	}
+	large, ok := o.large.Get().(*[]byte)
+	if !ok || cap(*large) < need {
+		large = new(make([]byte, 0, need+min(need, o.limit)))
+	}
+	small := o.buf
+	if o.buf = append((*large)[:0], small...); o.spare == nil && cap(small) <= keepBuffer {
+		o.spare = small[:0]
+	}
 }
 
 func (o *outbox) signal() {
@@ -125,7 +139,7 @@ func (o *outbox) drain() (b []byte, done bool) {
 // cut removes and returns all waiting bytes. The caller holds mu.
 func (o *outbox) cut() []byte {
 	b := o.buf
-	o.buf, o.spare, o.big = o.spare[:0], nil, len(b) > keepBuffer
+	o.buf, o.spare = o.spare[:0], nil
 	o.freeWaiters()
 	return b
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// unpacked holds the messages of a batch. It is reused, so that a message costs no allocation; see BenchmarkGathered.
+// unpacked holds the messages of a batch. It is reused, so that a message costs no allocation; see BenchmarkFlood.
 type unpacked struct {
 	messages   []message.Message
 	pointers   []*message.Message
