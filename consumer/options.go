@@ -135,6 +135,9 @@ type Options struct {
 	// MaxCached, MaxCachedBytes and MaxSpan limit each queue's unconsumed messages by count, body size and offset range.
 	// Orderly consumers ignore MaxSpan. Default 1000, 100 MiB and 2000. Java: pullThresholdForQueue,
 	// pullThresholdSizeForQueue, consumeConcurrentlyMaxSpan.
+	//
+	// While pulls bring 512 messages or more, the consumer also lets the heap grow by half of MaxCachedBytes, at most 32 MiB. That
+	// makes garbage collections rarer.
 	MaxCached      int
 	MaxCachedBytes int64
 	MaxSpan        int64

@@ -207,6 +207,9 @@ func (c *Consumer) readPull(p *queueState, resp *remoting.Command) (*pulled, err
 	if resp.Code == remoting.Success {
 		c.decode(p, resp.Body, a)
 	}
+	if len(a.messages) >= maxGrownPull/2 {
+		c.headroom.keep(c.limits.bytes)
+	}
 	p.size.note(len(a.messages), a.bytes, a.next < p.maxOffset.Load())
 	return a, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/change"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -41,6 +42,7 @@ func operations() []operation {
 		{"close a work queue", 2, (*world).closeQueue},
 		{"count jobs", 2, (*world).countJobs},
 		{"put a batch", 4, (*world).putBatch},
+		{"put a burst", 3, (*world).putBurst},
 		{"put from many goroutines", 2, (*world).putTogether},
 		{"commit a batch", 12, (*world).commitBatch},
 		{"commit into a fault", 3, func(w *world) { w.arm(pick(w, alive, alive, killed, powerCut)); w.commitBatch() }},
@@ -163,6 +165,23 @@ func (w *world) putBatch() {
 	results = append(results, make([]rocketstore.PutResult, len(batch))...)
 	for i, m := range batch {
 		w.answered(m, results[i], err)
+	}
+}
+
+// putBurst stores what a broker gets in one read. A message that is refused fails alone.
+func (w *world) putBurst() {
+	var burst []*sent
+	var messages []message.Message
+	for range 2 + w.rng.IntN(5) {
+		m := w.drawMessage(pick(w, plain, plain, plain, plain, plain, plain, plain, pick(w, delayed, timed)))
+		m.tight, m.waited = m.tight || m.kind != plain, w.waits(m)
+		burst, messages = append(burst, m), append(messages, *m.Message)
+		w.say("%v", m)
+	}
+	outcomes := make([]change.Outcome, len(burst))
+	change.PutEach(w.ctx, w.store, messages, outcomes)
+	for i, m := range burst {
+		w.answered(m, rocketstore.PutResult(outcomes[i].Result), outcomes[i].Err)
 	}
 }
 
