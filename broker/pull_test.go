@@ -126,8 +126,8 @@ func TestLimitsOfOnePull(t *testing.T) {
 		for range 20 {
 			p.put(outgoing{topic: "T", queue: 1, body: strings.Repeat("x", 60<<10)})
 		}
-		req := pulling{topic: "T", queue: 1}.request()
-		require.Len(t, records(t, p.send(req)), 18) // 1 MiB
+		require.Len(t, records(t, p.pull(pulling{topic: "T", queue: 1})), 18) // 1 MiB
+		req := pulling{topic: "T", queue: 1, flags: 4}.request()
 		for limit, want := range map[string]int{"262144": 4, "1": 1} {
 			req.Fields.Set("maxMsgBytes", limit)
 			require.Len(t, records(t, p.send(req)), want)

@@ -198,3 +198,24 @@ func TestUniqueIDsDifferAcrossMonths(t *testing.T) {
 		require.Len(t, ids.Next(), 56)
 	})
 }
+
+func decodeAll(tb testing.TB, body []byte) {
+	for _, err := range client.DecodeRecords(body, 1<<20) {
+		if err != nil {
+			tb.Fatal(err)
+		}
+	}
+}
+
+func TestMessagesOfOneResponseShareTheirAllocations(t *testing.T) {
+	body := bytes.Repeat(recordOf(t, "UNIQ_KEY", "7F00000100002A9F0000000000001031", "TAGS", "A"), 1024)
+	require.Less(t, testing.AllocsPerRun(3, func() { decodeAll(t, body) }), 1024.0/10)
+}
+
+func BenchmarkDecodeRecords(b *testing.B) {
+	body := bytes.Repeat(recordOf(b, "UNIQ_KEY", "7F00000100002A9F0000000000001031", "TAGS", "A"), 1024)
+	b.ReportAllocs()
+	for b.Loop() {
+		decodeAll(b, body)
+	}
+}

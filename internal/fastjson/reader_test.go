@@ -142,6 +142,9 @@ func FuzzReader(f *testing.F) {
 func FuzzAppendString(f *testing.F) {
 	for _, s := range []string{"", `a"b\c`, "\x00\x1f\n\t\r", "😀\xff\u2028", "KEYS\x01k\x02"} {
 		f.Add(s)
+		for at := range 9 { // in each byte of a word
+			f.Add("0123456789abcdef"[:8+at] + s + "0123456789")
+		}
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		text := string(fastjson.AppendString(nil, s))

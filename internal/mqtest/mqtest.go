@@ -73,7 +73,16 @@ func (n *Net) Silence(addr string, silent bool) {
 
 // Serve starts a server at addr.
 func (n *Net) Serve(addr string, h remoting.Handler) {
-	s, err := remoting.NewServer(&remoting.ServerOptions{Handler: h})
+	n.serve(addr, &remoting.ServerOptions{Handler: h})
+}
+
+// ServeInOrder starts a server that handles the requests of a connection one after the other.
+func (n *Net) ServeInOrder(addr string, h remoting.Handler) {
+	n.serve(addr, &remoting.ServerOptions{Handler: h, Sequential: true})
+}
+
+func (n *Net) serve(addr string, o *remoting.ServerOptions) {
+	s, err := remoting.NewServer(o)
 	if err != nil {
 		n.tb.Fatal(err)
 	}
