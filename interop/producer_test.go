@@ -74,14 +74,14 @@ func producerFlows() []producerFlow {
 		return func(t *testing.T, ns *ours) *javaProcess {
 			return l.startBroker(t, ns.addr, map[string]string{
 				"transactionTimeOut": "1000", "transactionCheckInterval": "1000", "traceTopicEnable": "true",
-				"messageDelayLevel": "1s 2s 3s",
+				"messageDelayLevel": "1s 2s 3s", "maxMessageSize": "65536",
 			})
 		}
 	}
 	return []producerFlow{
 		{"ours", lines[1], func(t *testing.T, ns *ours) *javaProcess {
 			var o broker.Options
-			_, err := o.SetProperties("transactionTimeOut=1000\ntransactionCheckInterval=1000\ntraceTopicEnable=true\nmessageDelayLevel=1s 2s 3s")
+			_, err := o.SetProperties("transactionTimeOut=1000\ntransactionCheckInterval=1000\ntraceTopicEnable=true\nmessageDelayLevel=1s 2s 3s\nmaxMessageSize=65536")
 			require.NoError(t, err)
 			o.Name, o.Port, o.NameServers, o.Dir = "broker-a", 10911, []string{ns.addr}, t.TempDir()
 			startOurBroker(t, o)
@@ -171,6 +171,7 @@ func TestRealClientsReadWhatOurProducerSends(t *testing.T) {
 				require.Contains(t, all, "later-commit-2")
 			}
 			require.Len(t, all, want)
+			requireGathering(t, f, ns, b, java)
 		})
 	}
 }
