@@ -151,9 +151,9 @@ type Options struct {
 	// SendWorkers limits the sends that run at once; further sends wait, up to MaxSends in total. Default: no limit,
 	// because a send that waits for the disk holds no thread. Java: sendMessageThreadPoolNums.
 	SendWorkers int
-	// MaxSends limits the sends in progress. MaxHeld limits the waiting pulls; a pull with more than 64 tags counts as
-	// several. MaxPullBytes limits the memory of unsent responses. Requests above a limit get SYSTEM_BUSY. Default 10
-	// 000, 100 000, 256 MiB. Java: sendThreadPoolQueueCapacity.
+	// MaxSends limits the sends in progress; those that arrive in one read count as one. MaxHeld limits the waiting pulls; a
+	// pull with more than 64 tags counts as several. MaxPullBytes limits the memory of unsent responses. Requests above
+	// a limit get SYSTEM_BUSY. Default 10 000, 100 000, 256 MiB. Java: sendThreadPoolQueueCapacity.
 	MaxSends, MaxHeld int64
 	MaxPullBytes      int64
 	// Stalled is how long the running sends may make no progress before new sends get SYSTEM_BUSY. Default 1 s. Java:

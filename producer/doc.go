@@ -19,6 +19,12 @@
 // [Producer.SendBatch] stores many messages in one request. [Producer.SendInTransaction] hides a message until a local
 // transaction commits. [Producer.Request] waits for a consumer's reply.
 //
+// # Gathering
+//
+// Sends that wait for the same queue travel as one batch, unless Options.NoGathering is set. No timer is involved, so a lone
+// send leaves at once. Each message keeps its own result, ids, hooks, timeout and place in its queue. If a broker refuses a
+// batch, its messages go again singly. The page docs/clients.md has the details.
+//
 // # Guarantees
 //
 // Synchronous sends from one goroutine to one queue keep their order. [ByKey] maps each key to one queue. Keys move when

@@ -81,6 +81,15 @@ func (p *Producer) topicAt(q *Queue, addr string) *brokerTopic {
 	return t
 }
 
+// moveTo sets the topic of the next try. It waits for an abort that relies on the lock of the last one.
+func (s *send) moveTo(t *brokerTopic) {
+	if last := s.topic.Load(); last != nil {
+		last.mu.Lock()
+		defer last.mu.Unlock()
+	}
+	s.topic.Store(t)
+}
+
 // gather lets the try wait in its lane if that is busy, and reports whether it does. The receiver then gets
 // the outcome. Otherwise the caller sends it at once, and calls leaveLane when that request has ended.
 func (s *send) gather(to receiver) (waits bool) {

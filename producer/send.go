@@ -234,7 +234,7 @@ func (s *send) next() (addr string, err error) {
 		s.hook(q, addr)
 	}
 	t := s.p.topicAt(&s.queueFor, addr)
-	s.topic.Store(t)
+	s.moveTo(t)
 	if s.familiar = s.quick && t.stored.Load(); s.familiar {
 		s.short = true
 		return addr, nil

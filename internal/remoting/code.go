@@ -186,3 +186,6 @@ const (
 // UnknownOutcome ends the remark of a failed send that may still be stored. RocketMQ's codes for such a send all count as
 // a success, after which no client would repeat it.
 const UnknownOutcome = "the outcome is unknown: the message may be stored"
+
+// FieldKeepsIDs is in our broker's response to a heartbeat: the messages of a batch keep their unique ids. RocketMQ's clients ignore it.
+const FieldKeepsIDs = "batchKeepsIds"

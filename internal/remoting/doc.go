@@ -32,7 +32,8 @@
 // call returns, so the caller may reuse the body. Frames are sent in the order of these calls. Incoming requests go to a
 // [Handler], either in order on the reading goroutine or each on a goroutine of its own. For handlers on the reading
 // goroutine, the answers to all requests from one read are sent in one write, and if such a handler takes long, another
-// goroutine continues to read ([Place]).
+// goroutine continues to read ([Place]). A server can also handle the requests of one read in one call ([Bursts]), and send a
+// body without a copy ([Conn.RespondFrom]).
 //
 // A connection is closed if nothing was sent or received during the idle time, if a frame does not end in time, if the peer
 // does not read its answers, and at the first byte that cannot be part of a frame. The memory of a connection is limited: a

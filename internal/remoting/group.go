@@ -12,6 +12,3 @@ const (
 
 // FromFollower reports whether a response comes from a member that does not lead.
 func FromFollower(resp *Command) bool { return resp.Fields.Get(FieldFollower) != "" }
-
-// FieldKeepsIDs is in our broker's response to a heartbeat: the messages of a batch keep their unique ids. RocketMQ's clients ignore it.
-const FieldKeepsIDs = "batchKeepsIds"

@@ -44,12 +44,9 @@ func (s *Sends) Begin(now time.Time, most int64, stalled time.Duration) error {
 }
 
 // End ends a send that Begin has accepted.
-func (s *Sends) End() { s.EndMany(1) }
-
-// EndMany is End for n sends.
-func (s *Sends) EndMany(n int64) {
+func (s *Sends) End() {
 	s.ended.Store(time.Now().UnixNano())
-	s.count.Add(-n)
+	s.count.Add(-1)
 }
 
 // TakeWorker waits until one more send may run. It returns false if stop is closed first.

@@ -112,7 +112,7 @@ func (p *Pull) countToGet(ctx context.Context) int {
 		return count
 	}
 	cached := c.cachedFrom(p.wish.Topic)
-	if start, _ := c.store.Bounds(); cached <= start {
+	if cached <= 0 {
 		return count
 	}
 	first, _ := c.store.Get(ctx, rocketstore.GetRequest{Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: 1}) // the real read reports errors

@@ -14,7 +14,8 @@ import (
 )
 
 // Burst stores sends that have arrived together under one lock of the log, with one wait for the disk. Each is checked, stored
-// and counted as by [Sends.Send]. It ignores the limit of workers. One goroutine at a time may use it, again and again.
+// and counted as by [Sends.Send]. Like a batch, it is one send in progress. It ignores the limit of workers.
+// One goroutine at a time may use it, again and again.
 type Burst struct {
 	sends    *Sends
 	requests []burstSend
@@ -79,29 +80,25 @@ func (b *Burst) Store(ctx context.Context, done func(i int, sent Sent, err error
 
 // put checks the sends, and stores those that pass.
 func (b *Burst) put(ctx context.Context, now time.Time) {
-	c, o, running := b.sends, b.sends.settings(), int64(0)
+	c, o := b.sends, b.sends.settings()
+	busy := c.admission.Begin(now, o.MaxSends, o.Stalled)
 	for i := range b.requests {
 		s := &b.requests[i]
-		if s.err = c.admission.Begin(now, o.MaxSends, o.Stalled); s.err == nil {
-			running++
-		}
-		if lock := lockOf(s.Topic); !slices.Contains(b.locks, lock) {
-			b.locks = append(b.locks, lock)
+		if s.err = busy; !slices.Contains(b.locks, lockOf(s.Topic)) {
+			b.locks = append(b.locks, lockOf(s.Topic))
 		}
 	}
-	if running == 0 {
+	if busy != nil {
 		return
 	}
-	defer c.admission.EndMany(running)
+	defer c.admission.End()
 	slices.Sort(b.locks)
 	for _, i := range b.locks {
 		c.uses[i].RLock()
 		defer c.uses[i].RUnlock()
 	}
 	for i := range b.requests {
-		if s := &b.requests[i]; s.err == nil {
-			s.err = b.check(s)
-		}
+		b.requests[i].err = b.check(&b.requests[i])
 	}
 	b.outcomes = slices.Grow(b.outcomes[:0], len(b.messages))[:len(b.messages)]
 	change.PutEach(ctx, c.store, b.messages, b.outcomes)
