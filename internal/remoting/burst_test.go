@@ -65,7 +65,7 @@ func TestConsecutiveRequestsOfOneReadAreHandledTogether(t *testing.T) {
 				}
 				resp, err := answers.Next()
 				require.NoError(t, err)
-				require.Equal(t, fmt.Sprint(resp.Opaque), string(resp.Body))
+				require.Equal(t, strconv.Itoa(int(resp.Opaque)), string(resp.Body))
 			}
 			synctest.Wait()
 			require.Equal(t, []string{"6-7", "0-2"}, bursts)
