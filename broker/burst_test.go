@@ -127,3 +127,15 @@ func TestTheMessagesOfABatchKeepTheirOwnIDs(t *testing.T) {
 		require.Equal(t, strings.Join(ids, ","), resp.Fields.Get("msgId"))
 	})
 }
+
+func TestSmallSendsDoNotOvertakeALargeOne(t *testing.T) {
+	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+		var requests []*remoting.Command
+		for i := range 40 {
+			requests = append(requests, outgoing{topic: "T", body: strings.Repeat("x", []int{33_000, 1, 1, 100_000, 1}[i%5])}.request(remoting.SendMessageV2))
+		}
+		for i, resp := range w.together(requests...) {
+			require.Equal(t, strconv.Itoa(i), resp.Fields.Get("queueOffset"))
+		}
+	})
+}

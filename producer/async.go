@@ -18,6 +18,8 @@ type Callback func(Result, error)
 // Async sends a message without waiting for the connection or the broker. If it returns nil, done is called once on the
 // callback pool, and a panic in done is logged. If it returns an error, done is not called: the message is invalid, the
 // producer is not running, or too many sends are in flight ([ErrTooManyRequests]).
+//
+// Do not change the message or its body until done is called. A try that waits for a connection, and each retry, read them again.
 func (p *Producer) Async(ctx context.Context, m *message.Message, done Callback) error {
 	return p.async(ctx, m, target{}, done)
 }

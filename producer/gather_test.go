@@ -132,6 +132,13 @@ func (j *jam) refuses(f func(req *remoting.Command) *remoting.Command) {
 	j.refuse = f
 }
 
+// ended returns the number of outcomes so far.
+func (j *jam) ended() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return len(j.results)
+}
+
 func (j *jam) release() {
 	close(j.gate)
 	synctest.Wait()
@@ -183,7 +190,7 @@ func TestWaitingSendsShareARequestAndKeepTheirOwnResults(t *testing.T) {
 		began, m := time.Now(), with(t, "a", "TAGS", "red")
 		m.Flag = 9
 		j.async(t.Context(), m)
-		m.Body[0] = '?' // the caller may reuse its buffer
+		m.Body[0] = '?' // the lane has a copy
 		j.send("b")
 		waited := make(chan outcome, 1)
 		go func() { into(waited)(j.Send(t.Context(), msg("T", "c"))) }()
@@ -345,7 +352,7 @@ func TestEachSendOfASilentBatchEndsAtItsOwnTime(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		require.Equal(t, []string{"a+b"}, j.requests())
-		require.Len(t, j.results, 1)
+		require.Equal(t, 1, j.ended())
 		time.Sleep(time.Second)
 		synctest.Wait()
 		for _, body := range []string{"a", "b"} {
@@ -468,7 +475,7 @@ func TestAQueueKeepsTheOrderOfTheCallsWhateverIsRefused(t *testing.T) {
 				}
 			}
 			synctest.Wait()
-			require.Len(t, j.results, 600)
+			require.Equal(t, 600, j.ended())
 			var offsets []int64
 			for _, body := range good {
 				require.NoError(t, j.results[body].err, "seed %d", seed)

@@ -33,7 +33,8 @@ type lane struct {
 // isClear reports whether a send that leaves now overtakes no other.
 func (l *lane) isClear() bool { return len(l.waiting) == 0 && !l.held && !l.flushing }
 
-// add lets a try wait for the network. It copies the message, so the caller of Async may reuse the body.
+// add lets a try wait for the network. It copies the message, because the try may end, and
+// its caller go on, while the load is being sent.
 func (l *lane) add(s *send, to receiver, gathers bool) {
 	var last *load
 	if n := len(l.waiting); n > 0 {

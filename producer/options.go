@@ -71,7 +71,8 @@ type Options struct {
 	// Retries and AsyncRetries limit the retries of synchronous and asynchronous sends. Negative values disable retries.
 	// Default 2 each. Java: retryTimesWhenSendFailed, retryTimesWhenSendAsyncFailed.
 	Retries, AsyncRetries int
-	// RetryCodes lists the response codes that cause a retry. Default: TOPIC_NOT_EXIST (17), SERVICE_NOT_AVAILABLE (14),
+	// RetryCodes lists the response codes after which a synchronous send is retried.
+	// Default: TOPIC_NOT_EXIST (17), SERVICE_NOT_AVAILABLE (14),
 	// SYSTEM_ERROR (1), NO_PERMISSION (16), NO_BUYER_ID (204) and NOT_IN_CURRENT_UNIT (205). Dialect 5.3 adds
 	// SYSTEM_BUSY (2) and GO_AWAY (1500).
 	RetryCodes []int32

@@ -86,20 +86,14 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 // Wait waits for the front's own goroutines. Call it after the server's shutdown and the end of the context.
 func (f *Front) Wait() { f.tasks.Wait() }
 
-// The largest bodies, in bytes, that a connection's reading goroutine stores itself. A batch stands for many small sends, and
-// must keep its place among them.
-const (
-	maxQuickSend  = 32 << 10
-	maxQuickBatch = 1 << 20
-)
+// maxQuickSend is the largest body, in bytes, that a connection's reading goroutine stores itself. Later sends may overtake a
+// larger one, so it covers the default limit of a message.
+const maxQuickSend = 4 << 20
 
 // placeOf chooses the goroutine for a request.
 func (f *Front) placeOf(req *remoting.Command) remoting.Place {
-	place, most := f.routes[req.Code].place, maxQuickSend
-	if req.Code == remoting.SendBatchMessage {
-		most = maxQuickBatch
-	}
-	if place == remoting.Quick && (!f.quickSends || len(req.Body) > most) {
+	place := f.routes[req.Code].place
+	if place == remoting.Quick && (!f.quickSends || len(req.Body) > maxQuickSend) {
 		return remoting.Apart
 	}
 	return place

@@ -9,9 +9,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// joinsBurst reports whether a request is a small send of one plain message.
+// joinsBurst reports whether a request is a send of one plain message.
 func joinsBurst(req *remoting.Command) bool {
-	if req.Code != remoting.SendMessageV2 && req.Code != remoting.SendMessage || len(req.Body) > maxQuickSend {
+	if req.Code != remoting.SendMessageV2 && req.Code != remoting.SendMessage {
 		return false
 	}
 	var h sendHeader
