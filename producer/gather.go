@@ -148,7 +148,7 @@ func (s *send) abort(cause error) {
 	report()
 }
 
-// learn notes what an answer shows about the broker. Only that to a single message that could have been gathered is telling.
+// learn notes what an answer shows about the broker. telling is true if it answers a single message that could have been gathered.
 // Without a response, another broker may have the address by now.
 func (t *brokerTopic) learn(keyless, telling bool, resp *remoting.Command) {
 	if resp == nil {

@@ -256,12 +256,28 @@ func TestABatchHasOneWaitAndOneKeptBornTime(t *testing.T) {
 			j.async(t.Context(), m)
 		}
 		j.release()
-		require.Equal(t, []string{"a+b", "c+d", "e+f"}, j.requests())
+		require.Equal(t, []string{"a", "b", "c", "d", "e+f"}, j.requests(), "small batches would each cost a round trip")
 		var headers []string
-		for _, req := range j.broker.got()[len(j.broker.got())-3:] {
+		for _, req := range j.broker.got()[len(j.broker.got())-5:] {
 			headers = append(headers, properties(req)["WAIT"]+req.Fields.Get("g"))
 		}
-		require.Equal(t, []string{"true1", "false1", "false2"}, headers)
+		require.Equal(t, []string{"true1", "true1", "false1", "false1", "false2"}, headers)
+	})
+}
+
+func TestABacklogLeavesInFullBatches(t *testing.T) {
+	inJam(t, producer.Options{MaxMessageSize: 40_000}, func(t *testing.T, j *jam) {
+		j.send("a")
+		j.async(t.Context(), with(t, "alone", "DELAY", "1"))
+		for i := range 30 {
+			j.send(fmt.Sprintf("%03500d", i))
+		}
+		j.release()
+		var sizes []int
+		for _, bodies := range j.requests()[2:] {
+			sizes = append(sizes, 1+strings.Count(bodies, "+"))
+		}
+		require.Equal(t, []int{11, 11, 8}, sizes)
 	})
 }
 
@@ -288,9 +304,14 @@ func refuseBad(req *remoting.Command) *remoting.Command {
 
 func TestOneBadMessageFailsAlone(t *testing.T) {
 	inJam(t, producer.Options{}, func(t *testing.T, j *jam) {
-		j.refuses(refuseBad)
+		j.refuses(func(req *remoting.Command) *remoting.Command {
+			resp := refuseBad(req)
+			if resp != nil && req.Code == remoting.SendBatchMessage {
+				j.send("c") // it must wait for those that go again
+			}
+			return resp
+		})
 		j.send("a", "bad", "b")
-		j.async(t.Context(), with(t, "c", "WAIT", "false"))
 		j.release()
 		require.Equal(t, []string{"a+bad+b", "a", "bad", "b", "c"}, j.requests())
 		for body, o := range j.results {

@@ -40,7 +40,7 @@ func (l *lane) add(s *send, to receiver, gathers bool) {
 	if n := len(l.waiting); n > 0 {
 		last = l.waiting[n-1]
 	}
-	if !gathers || last == nil || !last.accepts(s, l.topic.batchLimit(s.began)) {
+	if !gathers || last == nil || !last.admit(s, l.topic.batchLimit(s.began)) {
 		last = l.topic.p.newLoad(l, gathers)
 		l.waiting = append(l.waiting, last)
 	}
@@ -103,10 +103,10 @@ func (l *lane) pop() *load {
 	return d
 }
 
-// mayBatch reports whether a load may travel as a batch. A small one that would hold the lane does so only if no lone message
-// follows it. Otherwise each lone message would cost a round trip.
+// mayBatch reports whether a load may travel as a batch. One that would hold the lane must be full or the last. Otherwise
+// messages that fit into no common batch would cost a round trip for every few.
 func (l *lane) mayBatch(d *load) bool {
-	return l.topic.takesBatch(d.keyless) && (!d.async || len(l.waiting) == 0 || l.waiting[0].open)
+	return l.topic.takesBatch(d.keyless) && (!d.async || d.full || len(l.waiting) == 0)
 }
 
 // split puts each send of a load at the front of the lane, in a load of its own.

@@ -19,6 +19,7 @@ type load struct {
 	live   int    // riders that still wait for their outcome
 	body   []byte // the riders' messages, as the body of a batch
 	open   bool   // further sends may join
+	full   bool   // a send has found no room
 	lent   bool   // body is a part of another load's
 
 	async, keyless bool      // true for any rider
@@ -51,7 +52,7 @@ func (p *Producer) newLoad(l *lane, open bool) *load {
 	if !ok {
 		d = new(load)
 	}
-	d.lane, d.open, d.rpc.Owner = l, open, p
+	d.lane, d.open, d.full, d.rpc.Owner = l, open, false, p
 	return d
 }
 
@@ -68,10 +69,10 @@ func (d *load) recycle() {
 	p.loads.Put(d)
 }
 
-// accepts reports whether a send may join. A batch has one WAIT and one born time.
-func (d *load) accepts(s *send, limit int) bool {
-	return d.open && len(d.riders) < maxBatchMessages && len(d.body)+s.prepared.itemSize() <= limit &&
-		d.riders[0].prepared.noWait == s.prepared.noWait && (!s.p.opts.KeepBorn || d.born == s.born)
+// admit reports whether a send may join, and notes if the load is full. A batch has one WAIT and one born time.
+func (d *load) admit(s *send, limit int) bool {
+	d.full = len(d.riders) == maxBatchMessages || len(d.body)+s.prepared.itemSize() > limit
+	return d.open && !d.full && d.riders[0].prepared.noWait == s.prepared.noWait && (!s.p.opts.KeepBorn || d.born == s.born)
 }
 
 func (d *load) add(s *send, to receiver) {
