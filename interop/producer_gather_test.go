@@ -79,7 +79,7 @@ func requireGathering(t *testing.T, f producerFlow, ns *ours, b, java *javaProce
 	defer cancel()
 	puller, err := consumer.StartPull(ctx, &consumer.PullOptions{Group: "CG_G", NameServers: []string{ns.addr}, From: consumer.FromFirst, Fresh: true})
 	require.NoError(t, err)
-	defer puller.Close(ctx)
+	defer func() { require.NoError(t, puller.Close(ctx)) }()
 	require.NoError(t, puller.Assign(ctx, "*", first.Queue))
 	for len(results) > 0 {
 		list, err := puller.Poll(ctx)
