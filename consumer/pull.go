@@ -218,7 +218,6 @@ func (c *Consumer) readPull(p *queueState, resp *remoting.Command) (*pulled, err
 // body whose CRC stays wrong is treated as unreadable, so that it cannot block the queue.
 func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 	sub := p.sub.Load()
-	a.messages = make([]*message.Received, 0, client.CountRecords(body))
 	last := int64(-1)
 	_, room := p.free(c.limits)
 	for m, err := range client.DecodeRecords(body, c.net.Options().MaxBody) {

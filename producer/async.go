@@ -68,15 +68,14 @@ func (p *Producer) startAsync(ctx context.Context, s *pending, m *message.Messag
 	if err := p.enter(); err != nil {
 		return err
 	}
-	if size := int64(len(r.body)); p.permits.try(size) != nil {
-		if err := p.permits.acquire(ctx, p.ctx, size, p.opts.PendingWait); err != nil {
-			p.leave()
-			p.stats.refused.Add(1)
-			p.opts.Logger.Debug("no permit for an async send", "topic", r.topic, "err", err)
-			return err
-		}
-		s.began = time.Now()
-	} else if !r.gathers { // compressing may have taken a while
+	waited, err := p.permits.acquire(ctx, p.ctx, int64(len(r.body)), p.opts.PendingWait)
+	if err != nil {
+		p.leave()
+		p.stats.refused.Add(1)
+		p.opts.Logger.Debug("no permit for an async send", "topic", r.topic, "err", err)
+		return err
+	}
+	if waited || !r.gathers { // compressing may have taken a while too
 		s.began = time.Now()
 	}
 	s.done = done

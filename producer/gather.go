@@ -93,10 +93,10 @@ func (s *send) moveTo(t *brokerTopic) {
 // gather lets the try wait in its lane if that is busy, and reports whether it does. The receiver then gets
 // the outcome. Otherwise the caller sends it at once, and calls leaveLane when that request has ended.
 func (s *send) gather(to receiver) (waits bool) {
-	if s.p.opts.NoGathering {
+	t := s.topic.Load()
+	if t == nil {
 		return false
 	}
-	t := s.topic.Load()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	l := t.lanes[s.queueFor.QueueID]

@@ -64,14 +64,15 @@ func (l *lane) wake() {
 
 // flush sends loads until none may leave.
 func (l *lane) flush() {
-	for {
-		runtime.Gosched() // goroutines that are about to send join the load first
-		d := l.next()
-		for ; d != nil && !d.transmit(); d = l.next() {
+	for yield := true; ; {
+		if yield {
+			runtime.Gosched() // goroutines that are about to send join the load first
 		}
+		d := l.next()
 		if d == nil {
 			return
 		}
+		yield = d.transmit()
 	}
 }
 

@@ -20,13 +20,13 @@ type permits struct {
 }
 
 // acquire waits for a permit until wait elapses or a context ends. A message larger than maxBytes is admitted alone.
-func (l *permits) acquire(ctx, owner context.Context, bytes int64, wait time.Duration) error {
+func (l *permits) acquire(ctx, owner context.Context, bytes int64, wait time.Duration) (waited bool, err error) {
 	room := l.try(bytes)
 	if room == nil {
-		return nil
+		return false, nil
 	}
 	if wait <= 0 {
-		return fmt.Errorf("%w: %d sends or %d bytes", ErrTooManyRequests, l.maxCount, l.maxBytes)
+		return false, fmt.Errorf("%w: %d sends or %d bytes", ErrTooManyRequests, l.maxCount, l.maxBytes)
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -35,14 +35,14 @@ func (l *permits) acquire(ctx, owner context.Context, bytes int64, wait time.Dur
 		case <-room:
 			room = l.try(bytes)
 		case <-timer.C:
-			return fmt.Errorf("%w: %d sends or %d bytes: %w: no permit within %v", ErrTooManyRequests, l.maxCount, l.maxBytes, ErrTimeout, wait)
+			return true, fmt.Errorf("%w: %d sends or %d bytes: %w: no permit within %v", ErrTooManyRequests, l.maxCount, l.maxBytes, ErrTimeout, wait)
 		case <-ctx.Done():
-			return errors.Join(ErrTooManyRequests, ctx.Err())
+			return true, errors.Join(ErrTooManyRequests, ctx.Err())
 		case <-owner.Done():
-			return fmt.Errorf("%w: shut down while waiting for a permit: %w", ErrTooManyRequests, ErrClosed)
+			return true, fmt.Errorf("%w: shut down while waiting for a permit: %w", ErrTooManyRequests, ErrClosed)
 		}
 	}
-	return nil
+	return true, nil
 }
 
 // try acquires a permit and returns nil, or returns a channel to wait on.

@@ -48,7 +48,7 @@ type send struct {
 	rpc    remoting.Pending // the last try that had its own request
 	answer chan answer      // receives the outcome of a synchronous try
 
-	topic atomic.Pointer[brokerTopic] // of the last try
+	topic atomic.Pointer[brokerTopic] // of the last try; nil without gathering
 	seat  seat                        // guarded by the lock of topic
 	lane  *lane                       // counts the request of the current try; may be nil
 }
@@ -233,9 +233,12 @@ func (s *send) next() (addr string, err error) {
 	if len(s.p.hooks) > 0 {
 		s.hook(q, addr)
 	}
-	t := s.p.topicAt(&s.queueFor, addr)
-	s.moveTo(t)
-	if s.familiar = s.quick && t.stored.Load(); s.familiar {
+	if !s.p.opts.NoGathering {
+		t := s.p.topicAt(&s.queueFor, addr)
+		s.moveTo(t)
+		s.familiar = s.quick && t.stored.Load()
+	}
+	if s.familiar {
 		s.short = true
 		return addr, nil
 	}

@@ -19,13 +19,12 @@ var ErrCompressed = errors.New("compressed body")
 // Decompress decompresses a body according to its flags. Without [message.FlagCompressed] it returns the body itself. It
 // rejects results larger than limit bytes. Errors match [ErrCompressed].
 func Decompress(body []byte, flag message.SysFlag, limit int) ([]byte, error) {
-	kind := flag.Compression()
-	if kind == "" {
-		return body, nil
-	}
 	var r io.Reader
 	var err error
+	kind := flag.Compression()
 	switch kind {
+	case "":
+		return body, nil
 	case "zlib":
 		r, err = zlib.NewReader(bytes.NewReader(body))
 	case "lz4":

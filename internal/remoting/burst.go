@@ -1,9 +1,6 @@
 package remoting
 
-import (
-	"context"
-	"runtime/debug"
-)
+import "context"
 
 // Bursts lets a server handle consecutive requests from one read in one call. It never waits for further requests.
 type Bursts struct {
@@ -78,7 +75,7 @@ func (b *burst) own() {
 func (c *Conn) routeBurst(b *burst) error {
 	if c.placeOf(b.requests[0]) == Apart {
 		b.own()
-		if !c.dispatch(job{conn: c, burst: b, more: len(b.requests) - 1}) {
+		if !c.dispatch(job{conn: c, burst: b}) {
 			return c.ctx.Err()
 		}
 		return nil
@@ -99,9 +96,9 @@ func (c *Conn) handleBurst(b *burst) {
 	c.limits.handled.Add(int64(len(b.requests)))
 	defer func() {
 		if v := recover(); v != nil {
-			c.opts.log.Error("handler panic", "code", b.requests[0].Code, "peer", c.RemoteAddr(), "panic", v, "stack", string(debug.Stack()))
-			for i, req := range b.requests {
-				b.answers[i] = req.Refuse(SystemError, "internal error")
+			refusal := c.afterPanic(b.requests[0], v) // each copy gets its request's number when it is sent
+			for i := range b.answers {
+				b.answers[i] = refusal
 			}
 		}
 	}()

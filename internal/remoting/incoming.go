@@ -141,7 +141,8 @@ func (c *Conn) flush() {
 
 // dispatch passes a job to a worker. It returns false if the connection has ended.
 func (c *Conn) dispatch(j job) bool {
-	for range j.size() {
+	n := j.size()
+	for range n {
 		select {
 		case c.slots <- struct{}{}: // a peer at its limit is not read any more
 		case <-c.ctx.Done():
@@ -149,9 +150,9 @@ func (c *Conn) dispatch(j job) bool {
 			return false
 		}
 	}
-	if !add(&c.limits.requests, int64(j.size()), c.limits.maxRequests) {
+	if !add(&c.limits.requests, int64(n), c.limits.maxRequests) {
 		j.refuse()
-		j.free()
+		j.free(n)
 		return true
 	}
 	c.handlers.Add(1)
@@ -176,11 +177,16 @@ func (c *Conn) handle(req *Command) (resp *Command) {
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			c.opts.log.Error("handler panic", "code", req.Code, "peer", c.RemoteAddr(), "panic", v, "stack", string(debug.Stack()))
-			resp = req.Refuse(SystemError, "internal error")
+			resp = c.afterPanic(req, v)
 		}
 	}()
 	return c.opts.handler(c.ctx, c, req)
+}
+
+// afterPanic logs the panic of a handler, and returns the answer.
+func (c *Conn) afterPanic(req *Command, v any) *Command {
+	c.opts.log.Error("handler panic", "code", req.Code, "peer", c.RemoteAddr(), "panic", v, "stack", string(debug.Stack()))
+	return req.Refuse(SystemError, "internal error")
 }
 
 // answer sends resp, or an error if resp cannot be encoded. If wake is true, it wakes the writer.

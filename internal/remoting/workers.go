@@ -20,7 +20,6 @@ type job struct {
 	conn  *Conn
 	req   *Command
 	burst *burst
-	more  int   // requests beyond the first
 	held  int64 // bytes of large frames
 }
 
@@ -62,7 +61,7 @@ func (w *workers) work(j job) {
 }
 
 func (j *job) run() {
-	c := j.conn
+	c, n := j.conn, j.size() // answering releases a burst
 	defer c.handlers.Done()
 	if j.burst == nil {
 		c.serve(j.req)
@@ -70,17 +69,22 @@ func (j *job) run() {
 		c.handleBurst(j.burst)
 		c.answerBurst(j.burst, true)
 	}
-	c.limits.requests.Add(-int64(j.size()))
-	j.free()
+	c.limits.requests.Add(-int64(n))
+	j.free(n)
 }
 
 // size returns the number of requests.
-func (j *job) size() int { return 1 + j.more }
+func (j *job) size() int {
+	if j.burst == nil {
+		return 1
+	}
+	return len(j.burst.requests)
+}
 
-// free releases the job's bytes, and its slots in the connection.
-func (j *job) free() {
+// free releases the job's bytes, and its n slots in the connection.
+func (j *job) free(n int) {
 	j.conn.limits.bytes.Add(-j.held)
-	for range j.size() {
+	for range n {
 		<-j.conn.slots
 	}
 }

@@ -81,19 +81,18 @@ func (b *Burst) Store(ctx context.Context, done func(i int, sent Sent, err error
 // put checks the sends, and stores those that pass.
 func (b *Burst) put(ctx context.Context, now time.Time) {
 	c, o := b.sends, b.sends.settings()
-	busy := c.admission.Begin(now, o.MaxSends, o.Stalled)
-	for i := range b.requests {
-		s := &b.requests[i]
-		if s.err = busy; !slices.Contains(b.locks, lockOf(s.Topic)) {
-			b.locks = append(b.locks, lockOf(s.Topic))
+	if err := c.admission.Begin(now, o.MaxSends, o.Stalled); err != nil {
+		for i := range b.requests {
+			b.requests[i].err = err
 		}
-	}
-	if busy != nil {
 		return
 	}
 	defer c.admission.End()
+	for i := range b.requests {
+		b.locks = append(b.locks, lockOf(b.requests[i].Topic))
+	}
 	slices.Sort(b.locks)
-	for _, i := range b.locks {
+	for _, i := range slices.Compact(b.locks) {
 		c.uses[i].RLock()
 		defer c.uses[i].RUnlock()
 	}
