@@ -38,7 +38,7 @@ func Check(ctx context.Context, d *read.Dir, report func(finding.Finding)) error
 	if !slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.TimerTopic), timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile}, d.Exists) {
 		return nil
 	}
-	return withState(ctx, d, (*source).useQueues, func(t *state) error {
+	return withState(ctx, d, useQueues, func(t *state) error {
 		if n := t.index.Waiting(timerindex.Messages).Len(); n > 0 {
 			report(finding.Finding{
 				Kind: finding.TimersWaiting, Severity: finding.Info, File: timerlog.WheelFile,
@@ -92,8 +92,8 @@ func (c *checker) ifClean(s finding.Severity) finding.Severity {
 
 func (c *checker) checkCheckpoint() {
 	const file = timerlog.CheckpointFile
-	_, end := c.Bounds(names.TimerTopic)
-	_, notes := c.Bounds(names.TimerDoneTopic)
+	_, end := c.Bounds(names.TimerTopic, 0)
+	_, notes := c.Bounds(names.TimerDoneTopic, 0)
 	missing := c.reportDamage(finding.NoTimerProgress, c.checkpointErr) != nil
 	// A store of ours has no files before its first export, and needs none while every timer waits.
 	needed := c.dir.Exists(timerlog.WheelFile) || !c.dir.Exists(config.MarkerFile) || c.clean && notes > 0
@@ -182,8 +182,8 @@ func (c *checker) checkUnit(at int64, u timerlog.Unit) error {
 	if u.PhysicalOffset == timerlog.NoRecord {
 		return nil
 	}
-	r, ok, err := c.log.Read(u.PhysicalOffset, finding.Ignore)
-	if err != nil || ok && r.Damaged != "" || u.PhysicalOffset >= 0 && u.PhysicalOffset < c.log.Start() {
+	r, ok, err := c.Log.Read(u.PhysicalOffset, finding.Ignore)
+	if err != nil || ok && r.Damaged != "" || u.PhysicalOffset >= 0 && u.PhysicalOffset < c.Log.Start() {
 		return err // the check of the log reports damaged records
 	}
 	tick := u.SlotTime() / c.shape.Precision
@@ -260,7 +260,7 @@ func (c *checker) checkWaiting(ctx context.Context) error {
 		if c.linked[at>>6]>>(at&63)&1 != 0 {
 			continue
 		}
-		r, err := c.Record(names.TimerTopic, at)
+		r, err := c.Record(names.TimerTopic, 0, at)
 		if err = cmp.Or(err, ctx.Err()); err != nil || r == nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 // Rebuild derives the timer log, the wheel and their checkpoint from the commit log, and replaces those in another
 // directory. It keeps RocketMQ's progress. It returns the number of waiting timers, with those of work queues.
 func Rebuild(ctx context.Context, d *read.Dir, to mappedfile.FS, report func(finding.Finding)) (waiting int64, err error) {
-	return rebuildTimers(ctx, d, to, func(s *source) error { return s.useLog(ctx, 0) }, report)
+	return rebuildTimers(ctx, d, to, useLog(ctx, 0), report)
 }
 
 // RebuildFrom is Rebuild as the last step of a full rebuild, which knows the physical offset of the first timer, if any.
@@ -32,9 +32,9 @@ func RebuildFrom(ctx context.Context, d *read.Dir, to mappedfile.FS, first *int6
 		}
 		return 0, nil
 	}
-	locate := func(*source) error { return nil }
+	locate := func(*read.Source) error { return nil }
 	if first != nil {
-		locate = func(s *source) error { return s.useLog(ctx, *first) }
+		locate = useLog(ctx, *first)
 	} else {
 		sound := true
 		err := Check(ctx, d, func(f finding.Finding) { sound = sound && f.Severity == finding.Info })
@@ -49,7 +49,7 @@ func RebuildFrom(ctx context.Context, d *read.Dir, to mappedfile.FS, first *int6
 	return waiting, safefile.Replace(to, derive.TimerSourceFile, t.checkpoint.Append(nil), 0o640)
 }
 
-func rebuildTimers(ctx context.Context, d *read.Dir, to mappedfile.FS, locate func(*source) error, report func(finding.Finding)) (waiting int64, err error) {
+func rebuildTimers(ctx context.Context, d *read.Dir, to mappedfile.FS, locate func(*read.Source) error, report func(finding.Finding)) (waiting int64, err error) {
 	err = withState(ctx, d, locate, func(t *state) error {
 		if t.inferred {
 			report(finding.Finding{

@@ -45,7 +45,7 @@ func ReadWaiting(ctx context.Context, d *read.Dir) (*Waiting, error) {
 		Waiting: Waiting{Popped: make(map[PoppedMessage]int64)},
 		pops:    make(map[pop]int64), acked: make(map[pop]bool),
 	}
-	err := withState(ctx, d, (*source).useQueues, func(t *state) error {
+	err := withState(ctx, d, useQueues, func(t *state) error {
 		s.Timers, s.TimersInRocksDB = int(t.index.Waiting(timerindex.Messages).Len()), t.inRocksDB
 		return t.eachWaiting(ctx, timerindex.Revives, s.addRevive)
 	})

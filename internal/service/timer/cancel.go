@@ -29,7 +29,7 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 		if err != nil {
 			return err
 		}
-		r, err := s.source.Record(names.TimerTopic, at)
+		r, err := s.source.Record(names.TimerTopic, 0, at)
 		if at < 0 || r == nil && err == nil || r != nil && s.store.Removed(r) {
 			return fmt.Errorf("%w: no timer waits for offset %d; it may be delivered or cancelled", reader.ErrNotFound, offset)
 		}
@@ -104,7 +104,7 @@ func (s *Service) find(offset int64) (int64, error) {
 	if s.index.Waits(own) {
 		return own, nil
 	}
-	if at, err := s.index.FindRolled(&s.source, offset); at >= 0 || err != nil {
+	if at, err := s.index.FindRolled(s.source, offset); at >= 0 || err != nil {
 		return at, err
 	}
 	if start, _ := rd.Bounds(); offset < start { // the offset may be from before a conversion
@@ -114,7 +114,7 @@ func (s *Service) find(offset int64) (int64, error) {
 		}
 		return s.find(now)
 	}
-	r, err := s.source.Record(names.TimerTopic, own)
+	r, err := s.source.Record(names.TimerTopic, 0, own)
 	if reader.IsGone(err) { // a damaged record has no key to search for
 		err = nil
 	}
@@ -122,7 +122,7 @@ func (s *Service) find(offset int64) (int64, error) {
 		return -1, err
 	}
 	t, _ := timerindex.Parse(r)
-	return s.index.FindCopy(&s.source, &t)
+	return s.index.FindCopy(s.source, &t)
 }
 
 // recall tries to add RocketMQ's recall record for a timer. RocketMQ reads no done lists, and may take over before the next export.

@@ -44,7 +44,7 @@ func (s *Service) dropDeleted(ctx context.Context) (err error) {
 				if left--; left < 0 {
 					return nil
 				}
-				r, err := s.source.Record(names.TimerTopic, from)
+				r, err := s.source.Record(names.TimerTopic, 0, from)
 				if err != nil && !reader.IsGone(err) {
 					return err
 				}

@@ -130,7 +130,7 @@ func (p *pass) addDue(upTo, now int64) error {
 		if !ok {
 			break
 		}
-		r, err := p.source.Record(names.TimerTopic, at)
+		r, err := p.source.Record(names.TimerTopic, 0, at)
 		if r != nil {
 			t, valid := timerindex.Parse(r)
 			if valid && !t.Recall && (t.Due > upTo || !p.fits(r)) { // a record that was unreadable had no due time

@@ -110,12 +110,12 @@ func (s *Service) writeFiles(state *timerlog.State) error {
 
 // state returns the present state. It may be read without the turn.
 func (s *Service) state(ctx context.Context) *timerlog.State {
-	src := &source{reader: s.store.Reader()}
-	defer src.release()
+	src := s.store.Reader().Source()
+	defer src.Release()
 	state := s.index.State(ctx, src, s.store.Now())
 	waiting := state.Waiting
 	state.Waiting = func(yield func(timerlog.Timer, error) bool) {
-		defer src.release()
+		defer src.Release()
 		waiting(yield)
 	}
 	return &state
@@ -128,7 +128,7 @@ func (s *Service) writeCache() error {
 		return err
 	}
 	if err = f.Truncate(0); err == nil {
-		err = s.index.WriteCache(io.NewOffsetWriter(f, 0), &s.source)
+		err = s.index.WriteCache(io.NewOffsetWriter(f, 0), s.source)
 	}
 	return errors.Join(err, f.Close())
 }
@@ -138,7 +138,7 @@ func (s *Service) readCache() (index *timerindex.Index) {
 	f, err := s.opts.FS.OpenFile(timerindex.CacheFile, os.O_RDONLY, 0)
 	if err == nil {
 		start, _ := s.store.Reader().Bounds()
-		index, err = timerindex.ReadCache(io.NewSectionReader(f, 0, math.MaxInt64), &s.source, start)
+		index, err = timerindex.ReadCache(io.NewSectionReader(f, 0, math.MaxInt64), s.source, start)
 		_ = f.Close() // nothing was written
 	}
 	if err == nil {

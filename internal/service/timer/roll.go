@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -25,12 +26,12 @@ func (s *Service) Debt() (service.Debt, error) {
 	})
 	return func(from, to int64, n *service.Owed) error {
 		timers, err := s.within(waiting, from, to)
-		src := source{reader: s.store.Reader()}
-		defer src.release()
+		src := s.store.Reader().Source()
+		defer src.Release()
 		for at := range timers {
 			if !s.opts.Hold {
 				n.Movable++
-			} else if !isOwed(&src, at, delivered) {
+			} else if !isOwed(src, at, delivered) {
 				continue
 			}
 			n.Delayed++
@@ -40,10 +41,10 @@ func (s *Service) Debt() (service.Debt, error) {
 }
 
 // isOwed reports whether a timer can still be read, and is due after a time.
-func isOwed(src *source, at, after int64) bool {
-	r, err := src.Record(names.TimerTopic, at)
+func isOwed(src *reader.Source, at, after int64) bool {
+	r, err := src.Record(names.TimerTopic, 0, at)
 	if r == nil {
-		return err != nil && !isLost(err)
+		return err != nil && !reader.IsLost(err)
 	}
 	t, _ := timerindex.Parse(r)
 	return t.Due > after
@@ -97,9 +98,9 @@ func (p *pass) roll(at int64) (bool, error) {
 	if !p.index.Waits(at) {
 		return true, nil
 	}
-	r, err := p.source.Record(names.TimerTopic, at)
+	r, err := p.source.Record(names.TimerTopic, 0, at)
 	switch {
-	case isLost(err):
+	case reader.IsLost(err):
 		p.opts.Logger.Error("a damaged timed message is deleted with its segment", "err", err)
 		return true, nil
 	case r == nil:

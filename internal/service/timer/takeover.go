@@ -65,15 +65,15 @@ func (s *Service) adopt(ctx context.Context, upTo int64) error {
 func (s *Service) findDeliveries(ctx context.Context, upTo int64) error {
 	rd := s.store.Reader()
 	from, _ := rd.Bounds()
-	first, _ := s.source.Bounds(names.TimerTopic)
-	if r, _ := s.source.Record(names.TimerTopic, first); r != nil {
+	first, _ := s.source.Bounds(names.TimerTopic, 0)
+	if r, _ := s.source.Record(names.TimerTopic, 0, first); r != nil {
 		from = r.PhysicalOffset
 	}
 	s.opts.Logger.Info("the timers have no reliable checkpoint; searching the log for those that were delivered", "from", from, "to", upTo)
 	log := rd.NewReader(from)
 	defer log.Close()
 	var readErr error
-	err := s.index.EndDelivered(&s.source, func(yield func(*commitlog.Record) bool) {
+	err := s.index.EndDelivered(s.source, func(yield func(*commitlog.Record) bool) {
 		for more := true; more && readErr == nil && log.Offset() < upTo && ctx.Err() == nil; {
 			var r *commitlog.Record
 			if r, readErr = log.Next(); r == nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -55,7 +56,7 @@ type Service struct {
 	// turn guards the fields below.
 	turn     service.Turn
 	index    *timerindex.Index // nil until it is needed
-	source   source
+	source   *reader.Source
 	pass     pass
 	written  int64               // physical offset after the last pass
 	rolled   int64               // the same for the last pass that rolled timers
@@ -69,7 +70,7 @@ type Service struct {
 
 // New returns the service of a store.
 func New(store service.Store, o Options) *Service {
-	s := &Service{store: store, opts: o, turn: service.NewTurn(), source: source{reader: store.Reader()}}
+	s := &Service{store: store, opts: o, turn: service.NewTurn(), source: store.Reader().Source()}
 	s.keyPrefix, s.pass.Service = randomPrefix(), s
 	return s
 }
@@ -79,7 +80,7 @@ func (s *Service) unused() bool { return s.store.Reader().Queue(names.TimerTopic
 // update takes the turn, brings the index up to date and calls f.
 func (s *Service) update(ctx context.Context, f func() error) error {
 	return s.turn.Do(ctx, func() error {
-		defer s.source.release()
+		defer s.source.Release()
 		if err := s.catchUp(ctx); err != nil {
 			return err
 		}
@@ -98,7 +99,7 @@ func (s *Service) catchUp(ctx context.Context) error {
 		s.index = s.readCache()
 	}
 	upTo := s.store.Reader().Dispatched()
-	skipped, err := s.index.CatchUp(ctx, &s.source, upTo)
+	skipped, err := s.index.CatchUp(ctx, s.source, upTo)
 	if len(skipped) > 0 {
 		s.opts.Logger.Error("notes of finished timers are unreadable, so delivered or cancelled messages may arrive", "notes", len(skipped), "err", skipped[0])
 	}
@@ -157,7 +158,7 @@ func (s *Service) Stats() (stats Stats, err error) {
 		waiting, now := s.index.Waiting(timerindex.Messages), s.store.Now()
 		stats.Waiting, stats.Lag = waiting.Len(), millis(now-min(now, s.index.Earliest()))
 		for at := range waiting.All() {
-			if r, _ := s.source.Record(names.TimerTopic, at); r != nil { // delivery reports damage
+			if r, _ := s.source.Record(names.TimerTopic, 0, at); r != nil { // delivery reports damage
 				stats.Age = millis(max(0, now-r.StoreTimestamp))
 				break
 			}
@@ -180,12 +181,12 @@ func (s *Service) EachRevive(ctx context.Context, f func(*commitlog.Record) erro
 			return err
 		}
 		for at := range s.index.Waiting(timerindex.Revives).All() {
-			r, err := s.source.Record(names.TimerTopic, at)
+			r, err := s.source.Record(names.TimerTopic, 0, at)
 			if r != nil {
 				r.QueueOffset = at // recovery may have moved its unit
 				err = f(r)
 			}
-			if err != nil && (r != nil || !isLost(err)) {
+			if err != nil && (r != nil || !reader.IsLost(err)) {
 				return err
 			}
 		}

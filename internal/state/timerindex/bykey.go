@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state"
 )
 
 // name is how RocketMQ tells timers apart.
@@ -42,7 +43,7 @@ func (o *orders) add(t *Timer, at, physical int64) {
 }
 
 // eachNamed calls f for the waiting timers that the orders name.
-func (x *Index) eachNamed(src Source, o *orders, f func(at int64, t *Timer, by order)) error {
+func (x *Index) eachNamed(src state.Source, o *orders, f func(at int64, t *Timer, by order)) error {
 	if o.byName == nil {
 		return nil
 	}
@@ -62,7 +63,7 @@ func (x *Index) eachNamed(src Source, o *orders, f func(at int64, t *Timer, by o
 }
 
 // carryOut ends the timers that were recalled, or rolled by RocketMQ.
-func (x *Index) carryOut(src Source) error {
+func (x *Index) carryOut(src state.Source) error {
 	err := x.eachNamed(src, &x.orders, func(at int64, t *Timer, by order) {
 		switch {
 		case at < by.at:
@@ -86,7 +87,7 @@ func (x *Index) Unlisted() (list []int64) {
 }
 
 // FindCopy returns the queue offset of the waiting copy that RocketMQ has rolled of a timer, or -1.
-func (x *Index) FindCopy(src Source, of *Timer) (found int64, err error) {
+func (x *Index) FindCopy(src state.Source, of *Timer) (found int64, err error) {
 	var o orders
 	o.add(of, 0, 0)
 	found = -1
@@ -102,7 +103,7 @@ func (x *Index) FindCopy(src Source, of *Timer) (found int64, err error) {
 const maxOrders = 1 << 17
 
 // EndDelivered ends the timers whose delivered copies are among some records, and adds them to [Index.Unnoted].
-func (x *Index) EndDelivered(src Source, copies iter.Seq[*commitlog.Record]) error {
+func (x *Index) EndDelivered(src state.Source, copies iter.Seq[*commitlog.Record]) error {
 	var o orders
 	flush := func() error {
 		defer func() { o = orders{} }()

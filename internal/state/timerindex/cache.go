@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -37,21 +38,21 @@ type cacheBlock struct {
 	Revive         bitmap
 }
 
-func markOf(src Source, topic string, next int64) cacheMark {
-	r, _ := src.Record(topic, next-1) // a mark without a record matches only if retention has deleted that record
+func markOf(src state.Source, topic string, next int64) cacheMark {
+	r, _ := src.Record(topic, 0, next-1) // a mark without a record matches only if retention has deleted that record
 	if r == nil {
 		return cacheMark{Next: next, Physical: -1}
 	}
 	return cacheMark{next, r.PhysicalOffset, r.StoreTimestamp, xxhash.Sum64(r.Properties) ^ uint64(r.BodyCRC)}
 }
 
-func (m cacheMark) matches(src Source, topic string, logStart int64) bool {
-	first, _ := src.Bounds(topic)
+func (m cacheMark) matches(src state.Source, topic string, logStart int64) bool {
+	first, _ := src.Bounds(topic, 0)
 	return m.Next >= 0 && (m.Next <= first && m.Physical < logStart || m.Physical >= 0 && m == markOf(src, topic, m.Next))
 }
 
 // WriteCache writes the content of [CacheFile]. The index must have read the done lists of all timers that it has ended.
-func (x *Index) WriteCache(to io.Writer, src Source) error {
+func (x *Index) WriteCache(to io.Writer, src state.Source) error {
 	x.PutBack()
 	sum := xxhash.New()
 	w := bufio.NewWriterSize(io.MultiWriter(to, sum), 64<<10)
@@ -79,7 +80,7 @@ func (x *Index) WriteCache(to io.Writer, src Source) error {
 }
 
 // ReadCache returns the index in the content of [CacheFile]. It fails if that is damaged or belongs to another log.
-func ReadCache(from io.Reader, src Source, logStart int64) (*Index, error) {
+func ReadCache(from io.Reader, src state.Source, logStart int64) (*Index, error) {
 	sum := xxhash.New()
 	r := io.TeeReader(bufio.NewReaderSize(from, 64<<10), sum)
 	var head cacheHeader

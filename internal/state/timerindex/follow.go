@@ -6,27 +6,19 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Source reads queue 0 of names.TimerTopic and of names.TimerDoneTopic.
-type Source interface {
-	// Bounds returns the queue offsets of the first record and after the last, or zeros if there is no such queue.
-	Bounds(topic string) (first, end int64)
-	// Record returns a record that stays valid until the next call, or nil for a filler or a deleted record. After an
-	// error that matches mappedfile.ErrCorrupt the index goes on: the timer counts as waiting, or the done list as empty.
-	Record(topic string, at int64) (*commitlog.Record, error)
-}
-
 // CatchUp reads the new records before a physical offset, in the order of the log. It returns the errors of the done lists that
-// it had to skip, whose timers wait again. After an error it may be called again.
-func (x *Index) CatchUp(ctx context.Context, src Source, upTo int64) (skipped []error, err error) {
-	firstTimer, _ := src.Bounds(names.TimerTopic)
+// it had to skip, whose timers wait again. A damaged timer counts as waiting. After an error it may be called again.
+func (x *Index) CatchUp(ctx context.Context, src state.Source, upTo int64) (skipped []error, err error) {
+	firstTimer, _ := src.Bounds(names.TimerTopic, 0)
 	x.trim(firstTimer)
-	first, end := src.Bounds(names.TimerDoneTopic)
+	first, end := src.Bounds(names.TimerDoneTopic, 0)
 	for x.nextDoneList = max(x.nextDoneList, first); x.nextDoneList < end; x.nextDoneList++ {
-		r, err := src.Record(names.TimerDoneTopic, x.nextDoneList)
+		r, err := src.Record(names.TimerDoneTopic, 0, x.nextDoneList)
 		if r != nil && r.PhysicalOffset >= upTo {
 			break
 		}
@@ -57,7 +49,7 @@ func (x *Index) trim(first int64) {
 	x.first, x.nextTimer = first, max(x.nextTimer, first)
 }
 
-func (x *Index) readDoneList(ctx context.Context, src Source, r *commitlog.Record) error {
+func (x *Index) readDoneList(ctx context.Context, src state.Source, r *commitlog.Record) error {
 	if err := x.doneList.Decode(r.Body); err != nil {
 		return err
 	}
@@ -71,12 +63,12 @@ func (x *Index) readDoneList(ctx context.Context, src Source, r *commitlog.Recor
 	return nil
 }
 
-func (x *Index) readTimers(ctx context.Context, src Source, upTo int64) error {
-	for _, end := src.Bounds(names.TimerTopic); x.nextTimer < end; x.nextTimer++ {
+func (x *Index) readTimers(ctx context.Context, src state.Source, upTo int64) error {
+	for _, end := src.Bounds(names.TimerTopic, 0); x.nextTimer < end; x.nextTimer++ {
 		if x.nextTimer%blockSize == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		r, err := src.Record(names.TimerTopic, x.nextTimer)
+		r, err := src.Record(names.TimerTopic, 0, x.nextTimer)
 		switch {
 		case errors.Is(err, mappedfile.ErrCorrupt):
 			x.add(x.nextTimer, &Timer{})
@@ -130,8 +122,8 @@ func (x *Index) WaitsDespite(p Progress) bool {
 }
 
 // timerAt reads the timer at a queue offset. It returns false if the record is gone, damaged or no timer.
-func timerAt(src Source, at int64) (t Timer, ok bool, err error) {
-	r, err := src.Record(names.TimerTopic, at)
+func timerAt(src state.Source, at int64) (t Timer, ok bool, err error) {
+	r, err := src.Record(names.TimerTopic, 0, at)
 	if r != nil {
 		t, ok = Parse(r)
 	}

@@ -20,9 +20,9 @@ import (
 // log is a Source by topic. A nil record is damaged.
 type log map[string][]*commitlog.Record
 
-func (l log) Bounds(topic string) (first, end int64) { return 0, int64(len(l[topic])) }
+func (l log) Bounds(topic string, _ int32) (first, end int64) { return 0, int64(len(l[topic])) }
 
-func (l log) Record(topic string, at int64) (*commitlog.Record, error) {
+func (l log) Record(topic string, _ int32, at int64) (*commitlog.Record, error) {
 	if at < 0 || at >= int64(len(l[topic])) || l[topic][at] == nil {
 		return nil, mappedfile.ErrCorrupt
 	}

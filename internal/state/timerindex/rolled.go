@@ -1,6 +1,10 @@
 package timerindex
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/state"
+)
 
 // rolledRun is a range of consecutive rolled timers with rising origins. Retention rolls timers in the order of the log, so
 // runs are long, and a search within one reads the records instead of memory.
@@ -23,7 +27,7 @@ func (x *Index) addRolled(at, origin int64) {
 }
 
 // FindRolled returns the queue offset of the waiting timer whose first record was at a physical offset, or -1.
-func (x *Index) FindRolled(src Source, origin int64) (int64, error) {
+func (x *Index) FindRolled(src state.Source, origin int64) (int64, error) {
 	for _, run := range slices.Backward(x.rolled) {
 		if origin < run.Low || origin > run.High {
 			continue
@@ -36,7 +40,7 @@ func (x *Index) FindRolled(src Source, origin int64) (int64, error) {
 }
 
 // searchOrigin is a binary search between two queue offsets. At an unreadable record it tries both halves.
-func searchOrigin(src Source, from, to, origin int64) (int64, error) {
+func searchOrigin(src state.Source, from, to, origin int64) (int64, error) {
 	if from >= to {
 		return -1, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -11,7 +12,7 @@ import (
 )
 
 // State returns what [timerlog.Write] needs. Its iterator uses ctx and src, but no longer the index. It leaves damaged timers out.
-func (x *Index) State(ctx context.Context, src Source, now int64) timerlog.State {
+func (x *Index) State(ctx context.Context, src state.Source, now int64) timerlog.State {
 	state := timerlog.State{Now: now, Earliest: x.Earliest(), First: x.nextTimer, End: x.nextTimer}
 	if state.Earliest != Never {
 		state.Earliest = OutOf(state.Earliest)
@@ -35,8 +36,8 @@ func (x *Index) State(ctx context.Context, src Source, now int64) timerlog.State
 	return state
 }
 
-func describe(src Source, at int64) (timerlog.Timer, error) {
-	r, err := src.Record(names.TimerTopic, at)
+func describe(src state.Source, at int64) (timerlog.Timer, error) {
+	r, err := src.Record(names.TimerTopic, 0, at)
 	if r == nil {
 		return timerlog.Timer{}, err
 	}
