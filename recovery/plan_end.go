@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -171,19 +170,6 @@ func (w *walk) countPastEnd(r *commitlog.Record) {
 	w.beyond.End = max(w.beyond.End, r.PhysicalOffset+int64(r.Size))
 }
 
-// trimmedLen returns the length of b without its trailing zeros.
-func trimmedLen(b []byte) int {
-	const block = 4096
-	var zeros [block]byte
-	for len(b) >= block && bytes.Equal(b[len(b)-block:], zeros[:]) {
-		b = b[:len(b)-block]
-	}
-	for len(b) > 0 && b[len(b)-1] == 0 {
-		b = b[:len(b)-1]
-	}
-	return len(b)
-}
-
 // offsetTaken reports whether a record before end already has the queue offset of pl.
 func (p *planner) offsetTaken(pl Placement, end int64) bool {
 	q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
@@ -327,13 +313,8 @@ func (p *planner) warnOfHidden() {
 	}
 }
 
-const (
-	// sectorSize is the smallest unit that a disk writes atomically.
-	sectorSize = 512
-	// minUnwritten is the number of trailing zeros that marks a sector as unwritten. Only a body can have that many in
-	// a row.
-	minUnwritten = 16
-)
+// sectorSize is the smallest unit that a disk writes atomically.
+const sectorSize = 512
 
 // ownEnd returns the physical offset up to which the note shows that this library wrote or recovered the log.
 func (p *planner) ownEnd() int64 {
@@ -362,29 +343,10 @@ func (p *planner) endsAtUnwrittenSector() (bool, error) {
 	defer v.Release()
 	found := false
 	err = mappedfile.Guard(v.File(), func() error {
-		b := v.Bytes()
-		from := p.w.end - start
-		to := min(p.w.beyond.First-start, int64(len(b)))
-		for to < int64(len(b)) && b[to] == 0 { // the sector may reach into the size of the next good record
-			to++
-		}
-		// The last sector of a file may be short.
-		found = hasUnwrittenSector(b[from:to], from) || to == int64(len(b)) && mappedfile.AllZero(b[max(from, to-1-(to-1)%sectorSize):])
+		found = derive.HasUnwrittenSector(v.Bytes()[p.w.end-start:], p.w.end-start, p.w.beyond.First-start, int64(len(v.Bytes())))
 		return nil
 	})
 	return found, err
-}
-
-// hasUnwrittenSector reports whether a sector in b ends with zeros. b starts at file offset at, where the good records
-// end. A sync may have ended there too, so the first sector needs only zeros from there on, however few.
-func hasUnwrittenSector(b []byte, at int64) bool {
-	for end := sectorSize - at%sectorSize; end <= int64(len(b)); end += sectorSize {
-		piece := b[max(0, end-sectorSize):end]
-		if len(piece)-trimmedLen(piece) >= min(minUnwritten, len(piece)) {
-			return true
-		}
-	}
-	return false
 }
 
 // cutAsTail ends the log before the pages that a power cut lost, and saves the rest in lost+found.

@@ -19,12 +19,7 @@ func (c *checker) zeroRules(segmentSize int64) *derive.ZeroRules {
 	if c.stats.Clean || segmentSize <= 0 {
 		return nil
 	}
-	checkpoint, _, _ := recovery.ReadCheckpoint(c.dir.Mapped()) // an unreadable one claims nothing
-	stop := derive.Stop{DurableTime: checkpoint.Physic}         // without SameBoot: the store may be opened after a restart
-	if noted := c.dir.Note().Clean; noted != nil {
-		stop.Ours, stop.DurableOffset = noted.LogEnd < 0, noted.Dispatched
-	}
-	return new(derive.NewZeroRules(c.rules, segmentSize, stop))
+	return c.dir.ZeroRules(c.rules, segmentSize)
 }
 
 // checkPlaces reports the wrong type of file in a place that opening writes. Other parts check the tables themselves.

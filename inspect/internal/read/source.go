@@ -3,61 +3,115 @@ package read
 import (
 	"cmp"
 	"context"
-	"slices"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/inspect/internal/unitfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Source is the state.Source of a directory. It finds records through their queues, or by a scan of the log.
+// Source is the state.Source of a directory. It has the records that the store has after its next opening, and reports the
+// same ones as damaged. Only an opening adds fillers to the end of a queue, for the records that the log has lost.
+//
+// After a clean stop it reads only the queues. Otherwise it scans the log from the last checkpoint on, once.
 type Source struct {
 	// Log reads the records.
 	Log RecordReader
-	// ScanEnd is the physical offset where [Source.Scan] ended.
+	// ScanEnd is the physical offset where a scan has found the end of the log, or 0 without a scan.
 	ScanEnd int64
 
-	dir     *Dir
-	queues  map[names.Queue]*sourceQueue
-	scanned bool
-	err     error // the first failure to open a queue
+	dir      *Dir
+	queues   map[names.Queue]*sourceQueue
+	files    unitfile.Pool
+	prepared bool
+	logOnly  bool      // the queue files do not count
+	tail     *tailScan // nil without a scan
+	start    int64     // of the log
+	dataEnd  int64     // see isPastEnd; 0 until it is needed
+	idle     map[string]map[int32]int64
+	record   LogRecord
+	err      error // the first failure to scan the log or to open a queue
 }
 
 type sourceQueue struct {
+	name       names.Queue
 	first, end int64
 	units      unitfile.Reader
-	scanned    []scannedPlace // ascending
+	scanned    *scannedQueue // nil if the scan has found no record of the queue
 }
-
-type scannedPlace struct{ queueOffset, physical int64 }
 
 // Source returns a new source. It sees each queue as it is at its first use. Close it when done.
 func (d *Dir) Source() *Source {
 	return &Source{dir: d, Log: d.RecordReader(), queues: map[names.Queue]*sourceQueue{}}
 }
 
-// Scan makes the source use the log from a physical offset on, so that damaged or lagging queues do not matter. It then has
+// Prepare scans the part of the log that the queues may lack. The first read does that too, but cannot be cancelled.
+func (s *Source) Prepare(ctx context.Context) error {
+	if s.prepared {
+		return s.err
+	}
+	s.prepared = true
+	segs, err := s.dir.LogSegments(finding.Ignore)
+	if s.err = err; len(segs) == 0 {
+		return err
+	}
+	s.start = segs[0].Start
+	from, unsure := s.dir.unqueuedFrom(&s.Log, segs)
+	if !unsure {
+		return nil
+	}
+	ofStore := func(topic []byte) bool { return names.OfStore(string(topic)) }
+	if s.err = s.scan(ctx, &tailScan{from: from, remembers: ofStore}); s.err == nil && from > s.start && s.lacksEarlierUnits() {
+		s.err = s.scan(ctx, &tailScan{from: s.start, remembers: ofStore})
+	}
+	return s.err
+}
+
+// Scan makes the source use only the log from a physical offset on, so that damaged queues do not matter. It then has
 // only the topics that want accepts, and keeps 16 bytes for each of their records. Call it before the first read.
 func (s *Source) Scan(ctx context.Context, from int64, want func(topic []byte) bool) error {
-	s.scanned = true
-	return s.dir.EachServed(ctx, from, func(r *LogRecord) {
-		s.ScanEnd = r.PhysicalOffset + int64(r.Size)
-		if !want(r.Topic) || !r.SysFlag.Queued() || !derive.InRange(r.QueueOffset) {
-			return
+	s.prepared, s.logOnly = true, true
+	return s.scan(ctx, &tailScan{from: from, remembers: want, onlyThose: true})
+}
+
+func (s *Source) scan(ctx context.Context, t *tailScan) error {
+	err := t.run(ctx, s.dir)
+	s.tail, s.ScanEnd = t, t.end
+	for name, q := range s.queues {
+		q.scanned = t.queue(name)
+	}
+	return err
+}
+
+// lacksEarlierUnits reports whether a queue has lost units from before the scan, for example with its folder.
+func (s *Source) lacksEarlierUnits() bool {
+	for topic, queues := range s.tail.queues {
+		for id, q := range queues {
+			if q.first == 0 {
+				continue
+			}
+			if u, _, err := s.dir.UnitAt(topic, id, q.first-1); err == nil && !u.Valid() && s.idleAt(topic, id) != q.first {
+				return true
+			}
 		}
-		q := s.queue(string(r.Topic), r.QueueID)
-		switch n := len(q.scanned); {
-		case r.QueueOffset < q.end:
-			return
-		case n == 0:
-			q.first = r.QueueOffset
-		case r.QueueOffset > q.end && !derive.HoleFits(r.QueueOffset-q.end, q.scanned[n-1].physical, r.PhysicalOffset):
-			return
-		}
-		q.scanned, q.end = append(q.scanned, scannedPlace{r.QueueOffset, r.PhysicalOffset}), r.QueueOffset+1
-	})
+	}
+	return false
+}
+
+// idleAt returns the next offset that the store has noted for a queue without units, or 0.
+func (s *Source) idleAt(topic string, id int32) int64 {
+	if s.idle == nil {
+		s.idle = s.dir.IdleQueues().ByTopic()
+	}
+	return s.idle[topic][id]
 }
 
 // Bounds implements state.Source. A queue that cannot be opened is empty, and [Source.Err] reports why.
@@ -66,20 +120,110 @@ func (s *Source) Bounds(topic string, id int32) (first, end int64) {
 	return q.first, q.end
 }
 
-// Record implements state.Source. It treats a damaged record as gone.
+// Record implements state.Source.
 func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
-	physical, ok, err := s.queue(topic, id).find(at)
-	if !ok {
-		return nil, cmp.Or(err, s.err)
+	q := s.queue(topic, id)
+	if at < q.first || at >= q.end {
+		return nil, s.err
 	}
-	r, err := s.Log.At(physical)
-	if r == nil || string(r.Topic) != topic {
-		return nil, err
+	if q.scanned.covers(at) && q.scanned.places == nil {
+		if r, _ := s.throughUnit(q, at); r != nil && r.QueueOffset == at && r.QueueID == id {
+			return r, nil
+		}
+		all := func([]byte) bool { return true }
+		if err := s.scan(context.Background(), &tailScan{from: s.tail.from, to: s.ScanEnd, remembers: all}); err != nil {
+			return nil, err
+		}
+	}
+	physical, found := q.scanned.find(at)
+	if !found && s.logOnly {
+		return nil, nil
+	}
+	var r *commitlog.Record
+	var err error
+	if found {
+		r, err = s.recordAt(physical)
+	} else if r, err = s.throughUnit(q, at); errors.Is(err, errNoUnit) && q.scanned.covers(at) {
+		return nil, nil // an opening writes a filler
+	}
+	if err != nil {
+		return nil, fmt.Errorf("topic %s, queue offset %d: %w", topic, at, err)
 	}
 	return r, nil
 }
 
-// Err returns the first failure to open a queue.
+var errNoUnit = errors.New("invalid physical offset or size")
+
+// throughUnit reads the record that a unit points to, and checks that the two belong together.
+func (s *Source) throughUnit(q *sourceQueue, at int64) (*commitlog.Record, error) {
+	u, ok, err := q.units.Unit(at)
+	if !ok || u.IsFiller() {
+		return nil, err
+	}
+	if !u.Valid() {
+		return nil, q.wrongUnit(at, errNoUnit)
+	}
+	if s.tail != nil && u.PhysicalOffset >= s.ScanEnd {
+		return nil, nil
+	}
+	r, err := s.recordAt(u.PhysicalOffset)
+	if r == nil || strings.HasPrefix(q.name.Topic, names.LightQueuePrefix) && r.Size == u.Size { // those hold records of other topics
+		return r, err
+	}
+	if r.Size != u.Size || string(r.Topic) != q.name.Topic {
+		return nil, q.wrongUnit(at, fmt.Errorf("the record at %d has topic %q and %d bytes, want %q and %d", u.PhysicalOffset, r.Topic, r.Size, q.name.Topic, u.Size))
+	}
+	if r.QueueOffset != at && r.QueueID == q.name.ID { // recovery may have moved the unit; only a duplicate is wrong
+		if own, ok, _ := q.units.Unit(r.QueueOffset); ok && own.PhysicalOffset == u.PhysicalOffset && !own.IsFiller() {
+			return nil, q.wrongUnit(at, fmt.Errorf("the record at %d belongs to queue offset %d", u.PhysicalOffset, r.QueueOffset))
+		}
+	}
+	return r, nil
+}
+
+func (q *sourceQueue) wrongUnit(at int64, err error) error {
+	n, _ := storefs.SegmentOf(q.units.Segments, unitfile.Pos(at))
+	seg := q.units.Segments[n]
+	return &mappedfile.CorruptError{File: seg.File, Offset: unitfile.Pos(at) - seg.Start, Err: fmt.Errorf("unit %d: %w", at, err)}
+}
+
+// recordAt returns the record at a physical offset, or nil if the offset lies outside the log.
+func (s *Source) recordAt(physical int64) (_ *commitlog.Record, err error) {
+	var ok bool
+	if s.record, ok, err = s.Log.Read(physical, finding.Ignore); err != nil {
+		return nil, err
+	}
+	cause := commitlog.ErrCRC
+	switch {
+	case ok && s.record.Damaged == "":
+		return &s.record.Record, nil
+	case ok:
+	case physical < s.start:
+		return nil, nil
+	default:
+		if s.Log.Refresh(); physical < s.Log.Start() || s.isPastEnd(physical) {
+			return nil, nil
+		}
+		cause = commitlog.ErrMagic
+	}
+	damage := &mappedfile.CorruptError{File: path.Join(derive.CommitLogDir, mappedfile.SegmentName(physical)), Err: cause}
+	if n, listed := storefs.SegmentOf(s.Log.segs, physical); listed {
+		damage.File, damage.Offset = s.Log.segs[n].File, physical-s.Log.segs[n].Start
+	}
+	return nil, damage
+}
+
+// isPastEnd reports whether the log ends at or before a physical offset. A cut by RocketMQ leaves units that point there.
+func (s *Source) isPastEnd(physical int64) bool {
+	if s.dataEnd == 0 {
+		if s.dataEnd = s.ScanEnd; s.tail == nil && len(s.Log.segs) > 0 {
+			s.dataEnd, _ = s.dir.DataEnd(context.Background(), s.Log.segs) // only a context ends it
+		}
+	}
+	return physical >= s.dataEnd
+}
+
+// Err returns the first failure to scan the log or to open a queue.
 func (s *Source) Err() error { return s.err }
 
 // Close closes the open files.
@@ -93,29 +237,78 @@ func (s *Source) Close() {
 func (s *Source) queue(topic string, id int32) *sourceQueue {
 	name := names.Queue{Topic: topic, ID: id}
 	q := s.queues[name]
-	if q == nil {
-		q = &sourceQueue{}
-		if s.queues[name] = q; !s.scanned {
-			s.err = cmp.Or(s.err, q.open(s.dir, name))
-		}
+	if q != nil {
+		return q
+	}
+	_ = s.Prepare(context.Background()) // Err returns it
+	name.Topic = strings.Clone(topic)   // a caller may borrow it from a record
+	q = &sourceQueue{name: name, scanned: s.tail.queue(name)}
+	if s.queues[name] = q; !s.logOnly {
+		s.err = cmp.Or(s.err, s.open(q))
+	}
+	switch t := q.scanned; {
+	case t != nil && q.first == q.end:
+		q.first, q.end = t.first, t.end
+	case t != nil:
+		q.first, q.end = min(q.first, t.first), max(q.end, t.end)
+	case q.end == 0 && !s.logOnly:
+		q.first = s.idleAt(topic, id)
+		q.end = q.first
 	}
 	return q
 }
 
-func (q *sourceQueue) open(d *Dir, name names.Queue) (err error) {
-	q.units, q.first, q.end, err = d.OpenQueue(name.Topic, name.ID)
+// open sets the bounds of a queue by its files. It leaves out the units of expired records, and of those that a crash has taken.
+func (s *Source) open(q *sourceQueue) (err error) {
+	q.units, q.first, q.end, err = s.dir.OpenQueue(q.name.Topic, q.name.ID)
+	q.units.Pool = &s.files
 	var room int64 // a misnamed file must not make a walk endless
 	for _, seg := range q.units.Segments {
 		room += seg.Length / consumequeue.UnitSize
 	}
-	q.end = min(q.end, q.first+room+derive.MaxHole)
+	if q.end = min(q.end, q.first+room+derive.MaxHole); err == nil && s.tail != nil {
+		err = s.dropLostUnits(q)
+	}
+	if err == nil && s.start > 0 {
+		q.first, err = s.firstUnexpired(q)
+	}
 	return err
 }
 
-func (q *sourceQueue) find(at int64) (physical int64, ok bool, err error) {
-	if i, ok := slices.BinarySearchFunc(q.scanned, at, func(p scannedPlace, at int64) int { return cmp.Compare(p.queueOffset, at) }); ok {
-		return q.scanned[i].physical, true, nil
+// dropLostUnits lowers the end of a queue to its last record. A power cut can tear a unit, so that it points anywhere.
+func (s *Source) dropLostUnits(q *sourceQueue) error {
+	if q.scanned != nil && !strings.HasPrefix(q.name.Topic, names.LightQueuePrefix) {
+		q.end = min(q.end, q.scanned.end)
+		q.first = min(q.first, q.end)
+		return nil
 	}
-	u, ok, err := q.units.Unit(at)
-	return u.PhysicalOffset, ok && u.Valid() && !u.IsFiller(), err
+	end, err := q.units.Search(q.first, q.end, s.ScanEnd)
+	for ; err == nil && end > q.first; end-- {
+		u, _, _ := q.units.Unit(end - 1)
+		if r, failure := s.throughUnit(q, end-1); r != nil || errors.Is(failure, commitlog.ErrCRC) || u.Valid() && u.PhysicalOffset < s.start {
+			break
+		}
+	}
+	for ; end < q.end; end++ {
+		if u, _, _ := q.units.Unit(end); !u.IsFiller() {
+			break
+		}
+	}
+	q.end = end
+	return err
+}
+
+// firstUnexpired returns the queue offset of the first message that is still in the log, or the end of the queue.
+func (s *Source) firstUnexpired(q *sourceQueue) (int64, error) {
+	end := q.end
+	if q.scanned != nil {
+		end = max(q.first, min(end, q.scanned.first)) // later units may be torn
+	}
+	first, err := q.units.Search(q.first, end, s.start)
+	for ; first < end; first++ {
+		if u, _, _ := q.units.Unit(first); !u.IsFiller() {
+			break
+		}
+	}
+	return first, err
 }

@@ -260,7 +260,7 @@ func (c *checker) checkWaiting(ctx context.Context) error {
 		if c.linked[at>>6]>>(at&63)&1 != 0 {
 			continue
 		}
-		r, err := c.Record(names.TimerTopic, 0, at)
+		r, err := c.intact(names.TimerTopic, at)
 		if err = cmp.Or(err, ctx.Err()); err != nil || r == nil {
 			return err
 		}

@@ -47,7 +47,7 @@ func (t *state) waitedAtDeletion(ctx context.Context) ([]int64, error) {
 	}
 	waited := slices.Clone(t.deleted)
 	for at, end := t.Bounds(names.TimerDoneTopic, 0); at < end; at++ {
-		r, err := t.Record(names.TimerDoneTopic, 0, at)
+		r, err := t.intact(names.TimerDoneTopic, at)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -57,7 +57,7 @@ func (t *state) waitedAtDeletion(ctx context.Context) ([]int64, error) {
 		}
 		notedAt := r.PhysicalOffset
 		for _, done := range note.Done {
-			if r, err = t.Record(names.TimerTopic, 0, done); err != nil {
+			if r, err = t.intact(names.TimerTopic, done); err != nil {
 				return nil, err
 			} else if r == nil {
 				continue

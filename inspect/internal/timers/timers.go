@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
+	rules "github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -141,10 +142,15 @@ func (t *state) readProgress(d *read.Dir) error {
 	return err
 }
 
+// intact returns a record of one of the two queues, or nil. A check of the log reports damage.
+func (t *state) intact(topic string, at int64) (*commitlog.Record, error) {
+	return rules.Intact(t, topic, 0, at)
+}
+
 // eachWaiting visits the readable records of the waiting timers of a kind.
 func (t *state) eachWaiting(ctx context.Context, kind timerindex.Kind, visit func(*commitlog.Record)) error {
 	for at := range t.index.Waiting(kind).All() {
-		r, err := t.Record(names.TimerTopic, 0, at)
+		r, err := t.intact(names.TimerTopic, at)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
@@ -15,6 +16,7 @@ import (
 type Parts struct {
 	Compactor *compactor.Service
 	Jobs      *jobs.Service
+	Reader    *reader.Reader
 	Removals  *removals.Service
 
 	// PutEach stores messages for any queues under one lock, in their order, and waits for one sync. It sets the outcome of each

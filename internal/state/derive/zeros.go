@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // sectorSize is the smallest unit that a disk writes atomically.
@@ -93,4 +94,24 @@ func lostSectors(from, to, end int64) bool {
 	}
 	// If the sector held the start of our CRC property, legal zeros may precede it.
 	return from%sectorSize == 0 || end-to <= int64(commitlog.PropertyCRCSize)
+}
+
+// minUnwritten is the number of trailing zeros that marks a sector as unwritten. Only a body can have that many in a row.
+const minUnwritten = 16
+
+// HasUnwrittenSector reports whether damage in a segment of size bytes has a sector that ends with zeros. The good records end
+// at the file position from, where b starts, and go on at next. A sync may have ended at from too, so the first sector needs
+// only zeros from there on, however few.
+func HasUnwrittenSector(b []byte, from, next, size int64) bool {
+	n := min(next-from, int64(len(b)))
+	for n < int64(len(b)) && b[n] == 0 { // the sector may reach into the size of the next good record
+		n++
+	}
+	for end := sectorSize - from%sectorSize; end <= n; end += sectorSize {
+		if mappedfile.AllZero(b[max(0, end-minUnwritten):end]) {
+			return true
+		}
+	}
+	// The last sector of a file may be short.
+	return from+n == size && mappedfile.AllZero(b[max(0, size-1-(size-1)%sectorSize-from):])
 }

@@ -123,12 +123,9 @@ func (x *Index) WaitsDespite(p Progress) bool {
 
 // timerAt reads the timer at a queue offset. It returns false if the record is gone, damaged or no timer.
 func timerAt(src state.Source, at int64) (t Timer, ok bool, err error) {
-	r, err := src.Record(names.TimerTopic, 0, at)
+	r, err := state.Intact(src, names.TimerTopic, 0, at)
 	if r != nil {
 		t, ok = Parse(r)
-	}
-	if errors.Is(err, mappedfile.ErrCorrupt) {
-		err = nil
 	}
 	return t, ok, err
 }

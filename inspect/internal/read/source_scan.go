@@ -1,0 +1,252 @@
+package read
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// unqueuedFrom returns the physical offset from which records may lack their units, or false if the queues are complete.
+func (d *Dir) unqueuedFrom(log *RecordReader, segs []derive.Segment) (int64, bool) {
+	switch {
+	case !d.Stored().Exists(derive.QueueDir):
+		return segs[0].Start, true
+	case d.Clean():
+		return 0, false
+	}
+	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
+	if stop := d.Note().Clean; stop != nil && stop.LogEnd < 0 && checkpoint.Physic > 0 {
+		at := max(stop.Dispatched, segs[0].Start)
+		// A log that was cut since then has zeros before that place.
+		if n, listed := storefs.SegmentOf(segs, at-1); listed && at == segs[n].End() || !mappedfile.AllZero(log.Bytes(nil, at-commitlog.BlankSize, commitlog.BlankSize)) {
+			return at, true
+		}
+	}
+	durable := checkpoint.Min(d.rules())
+	for _, seg := range slices.Backward(segs) {
+		if r, _ := log.At(seg.Start); r != nil && r.StoreTimestamp < durable {
+			return seg.Start, true
+		}
+	}
+	return segs[0].Start, true
+}
+
+// rules returns the dialect of the line that wrote the store.
+func (d *Dir) rules() *dialect.Dialect {
+	id, _ := d.LineBestEffort()
+	rules, err := dialect.Parse(id.Line)
+	if err != nil {
+		return dialect.V49()
+	}
+	return rules
+}
+
+// ZeroRules returns the rules by which opening finds torn records after an unclean stop.
+func (d *Dir) ZeroRules(rules *dialect.Dialect, segmentSize int64) *derive.ZeroRules {
+	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
+	stop := derive.Stop{DurableTime: checkpoint.Physic}     // without SameBoot: the store may be opened after a restart
+	if noted := d.Note().Clean; noted != nil {
+		stop.Ours, stop.DurableOffset = noted.LogEnd < 0, noted.Dispatched
+	}
+	return new(derive.NewZeroRules(rules, segmentSize, stop))
+}
+
+// tailScan finds the records that an opening keeps, from a physical offset on. The log ends before a torn record, an unfinished
+// batch, or a sector that a power cut has lost. Other damage makes an opening refuse; the scan goes on after it.
+type tailScan struct {
+	from, to  int64                   // physical offsets; to is 0 for the whole rest
+	remembers func(topic []byte) bool // selects the topics whose places are kept
+	onlyThose bool                    // other topics do not even get their bounds
+
+	end    int64 // physical offset after the last record that stays
+	queues map[string]map[int32]*scannedQueue
+
+	dir     *Dir
+	batch   batchlog.Span
+	held    []heldRecord // they stay only if their batch is finished, or an intact record follows them
+	heldEnd int64
+}
+
+// scannedQueue is what a scan has found of one queue. Its methods accept nil.
+type scannedQueue struct {
+	name       names.Queue
+	remembered bool
+	first, end int64 // queue offsets
+	last       int64 // physical offset of the last record
+	places     []scannedPlace
+}
+
+type scannedPlace struct{ queueOffset, physical int64 }
+
+type heldRecord struct {
+	queue *scannedQueue
+	scannedPlace
+	damaged bool
+}
+
+func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
+	t.dir, t.end, t.queues = d, t.from, map[string]map[int32]*scannedQueue{}
+	log := d.RecordReader()
+	defer log.Close()
+	stop, zeros, err := t.afterCrash()
+	if err != nil {
+		return err
+	}
+	if stop != nil && t.from >= stop.Dispatched && t.endsAtStart(&log) {
+		return nil
+	}
+	lost, begun := false, false
+	report := func(f finding.Finding) {
+		lost = lost || stop != nil && f.From >= max(t.from, stop.Dispatched) && hasUnwrittenSector(&log, f)
+	}
+	d.WalkStrictly(ctx, t.from, zeros, report, func(r *LogRecord, err error) bool {
+		if failed = err; err != nil || lost || t.to > 0 && r.PhysicalOffset >= t.to {
+			return false
+		}
+		if !begun {
+			if begun, failed = true, t.joinBatch(r); failed != nil || t.end < t.from {
+				return false
+			}
+		}
+		t.add(r)
+		return true
+	})
+	if (zeros == nil || t.to > 0) && t.batch.State != batchlog.Unfinished { // only a crash tears a record
+		t.keepHeld()
+	}
+	for _, queues := range t.queues {
+		for id, q := range queues {
+			if q.end == 0 {
+				delete(queues, id)
+			}
+		}
+	}
+	return cmp.Or(failed, ctx.Err())
+}
+
+// afterCrash returns the store's last checkpoint, if it has one of ours, and the rules for torn records. Both are nil after a clean stop.
+func (t *tailScan) afterCrash() (*config.CleanStop, *derive.ZeroRules, error) {
+	if t.dir.Clean() {
+		return nil, nil, nil
+	}
+	_, size, err := t.dir.Segments(finding.Ignore)
+	if size <= 0 {
+		return nil, nil, err
+	}
+	return t.dir.Note().Clean, t.dir.ZeroRules(t.dir.rules(), size), nil
+}
+
+// endsAtStart reports whether nothing was written where the scan begins. A walk would read the whole segment to learn that.
+func (t *tailScan) endsAtStart(log *RecordReader) bool {
+	b := log.Bytes(nil, t.from, commitlog.BlankSize)
+	r, _ := log.At(t.from) // a writer may have come meanwhile
+	return t.from == t.dir.Note().Clean.Dispatched && len(b) > 0 && mappedfile.AllZero(b) && r == nil
+}
+
+// joinBatch ends the log at the head of an unfinished batch that begins before the scan, and holds its first record.
+func (t *tailScan) joinBatch(r *LogRecord) error {
+	b, err := t.dir.BatchOf(r)
+	if b.State == BatchUnfinished && b.Start < t.from {
+		t.end = b.Start
+	}
+	return err
+}
+
+// hasUnwrittenSector reports whether a finding of the walk is damage that a power cut explains.
+func hasUnwrittenSector(log *RecordReader, f finding.Finding) bool {
+	if f.Severity != finding.Error || f.To <= f.From || f.Kind == finding.Zeros {
+		return f.Kind == finding.Zeros
+	}
+	n, listed := storefs.SegmentOf(log.segs, f.From)
+	if !listed {
+		log.Refresh()
+		if n, listed = storefs.SegmentOf(log.segs, f.From); !listed {
+			return false
+		}
+	}
+	seg := log.segs[n]
+	b := log.Bytes(nil, f.From, int32(min(min(f.To+commitlog.BlankSize, seg.End())-f.From, maxTorn)))
+	return derive.HasUnwrittenSector(b, f.From-seg.Start, f.To-seg.Start, seg.Length)
+}
+
+func (t *tailScan) add(r *LogRecord) {
+	if r.Damaged == "" && !t.batch.Add(&r.Record) {
+		if batchlog.IsHead(&r.Record) {
+			t.keepHeld()
+		}
+		t.batch, _ = batchlog.Begin(&r.Record)
+	}
+	if r.SysFlag.Queued() && derive.InRange(r.QueueOffset) && (!t.onlyThose || t.remembers(r.Topic)) {
+		t.held = append(t.held, heldRecord{t.queueOf(r), scannedPlace{r.QueueOffset, r.PhysicalOffset}, r.Damaged != ""})
+	}
+	if t.heldEnd = r.PhysicalOffset + int64(r.Size); r.Damaged == "" && t.batch.State != batchlog.Unfinished {
+		t.keepHeld()
+	}
+}
+
+func (t *tailScan) queueOf(r *LogRecord) *scannedQueue {
+	q := t.queues[string(r.Topic)][r.QueueID]
+	if q == nil {
+		q = &scannedQueue{name: names.Queue{Topic: string(r.Topic), ID: r.QueueID}, remembered: t.remembers(r.Topic)}
+		if t.queues[q.name.Topic] == nil {
+			t.queues[q.name.Topic] = map[int32]*scannedQueue{}
+		}
+		t.queues[q.name.Topic][r.QueueID] = q
+	}
+	return q
+}
+
+func (t *tailScan) keepHeld() {
+	for _, h := range t.held {
+		q := h.queue
+		switch {
+		case h.damaged && h.queueOffset != q.end && (q.end > 0 || !t.hasUnit(q, h.scannedPlace)): // any of its fields may be wrong
+			continue
+		case q.end == 0, h.queueOffset == 0 && t.hasUnit(q, h.scannedPlace): // RocketMQ starts a deleted topic again at 0
+			q.first, q.places = h.queueOffset, nil
+		case h.queueOffset < q.end, !derive.HoleFits(h.queueOffset-q.end, q.last, h.physical):
+			continue
+		}
+		if q.end, q.last = h.queueOffset+1, h.physical; q.remembered {
+			q.places = append(q.places, h.scannedPlace)
+		}
+	}
+	t.held, t.end = t.held[:0], max(t.end, t.heldEnd)
+}
+
+// hasUnit reports whether the files of a queue confirm a place.
+func (t *tailScan) hasUnit(q *scannedQueue, p scannedPlace) bool {
+	u, _, _ := t.dir.UnitAt(q.name.Topic, q.name.ID, p.queueOffset)
+	return u.Valid() && !u.IsFiller() && u.PhysicalOffset == p.physical
+}
+
+func (t *tailScan) queue(name names.Queue) *scannedQueue {
+	if t == nil {
+		return nil
+	}
+	return t.queues[name.Topic][name.ID]
+}
+
+func (q *scannedQueue) covers(at int64) bool { return q != nil && q.first <= at && at < q.end }
+
+func (q *scannedQueue) find(at int64) (physical int64, found bool) {
+	if q == nil {
+		return 0, false
+	}
+	i, found := slices.BinarySearchFunc(q.places, at, func(p scannedPlace, at int64) int { return cmp.Compare(p.queueOffset, at) })
+	if !found {
+		return 0, false
+	}
+	return q.places[i].physical, true
+}
