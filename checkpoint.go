@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -190,5 +191,5 @@ func (s *Store) saveMarkerWithoutRoom(m *config.Marker) error {
 	if err := s.fsys.Remove(config.MarkerFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return s.fsys.SyncDir("config")
+	return s.fsys.SyncDir(layout.Config)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -13,7 +14,7 @@ import (
 )
 
 // MemberFile marks the directory of a group's member. [Open] refuses to write there.
-const MemberFile = "raft/member.json"
+const MemberFile = layout.MemberIdentity
 
 // StateMachine controls a store that changes only as its group agrees. Most programs use package replicated instead.
 //

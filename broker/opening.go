@@ -7,12 +7,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // logOpening logs what recovery did and what the store holds that this broker does not serve. Recovery reports a
@@ -58,7 +54,7 @@ func withDir(fsys mappedfile.FS, dir string, f func(mappedfile.FS) error) error 
 
 func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 	var names []string
-	for _, dir := range []string{".", "config"} {
+	for _, dir := range []string{".", layout.Config} {
 		entries, err := fsys.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -77,15 +73,5 @@ func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 
 // isKnownFile reports whether the broker uses an entry of the store directory or of config/. Backups count as known.
 func isKnownFile(name string) bool {
-	switch name {
-	case recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile,
-		"transaction", "config", "config/topics.json", "config/subscriptionGroup.json",
-		config.ConsumerOffsetsFile, config.LMQOffsetsFile, "config/delayOffset.json", "config/messageRequestMode.json", "config/consumerOrderInfo.json",
-		timerlog.Dir, timerlog.WheelFile, timerlog.CheckpointFile, tiered.MetadataFile, tiered.IndexDir:
-		return true
-	case compactlog.Root:
-		return true
-	}
-	return strings.HasPrefix(name, "config/rocketstore") || strings.HasPrefix(name, recovery.LostAndFound) || strings.HasSuffix(name, ".bak") ||
-		timerlog.IsTemporary(name)
+	return layout.Of(name).Owner != layout.RocketMQ || strings.HasSuffix(name, layout.Backup)
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -79,7 +80,7 @@ func (o *Options) withDefaults() (Options, error) {
 		c = *o
 	}
 	if c.Dir == "" {
-		c.Dir = "commitlog"
+		c.Dir = layout.CommitLog
 	}
 	if c.SegmentSize == 0 {
 		c.SegmentSize = 1 << 30

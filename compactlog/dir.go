@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	paths "github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -21,11 +22,11 @@ import (
 
 // Paths in a store. The three roots have a folder for each topic, and in it one for each queue.
 const (
-	Root         = "compaction"
-	LogRoot      = Root + "/compactionLog"
-	UnitRoot     = Root + "/compactionCq"
-	OwnRoot      = Root + "/rocketstore" // RocketMQ ignores it
-	PositionFile = Root + "/position-checkpoint"
+	Root         = paths.Compaction
+	LogRoot      = paths.CompactionLogs
+	UnitRoot     = paths.CompactionUnits
+	OwnRoot      = paths.CompactionOwn // RocketMQ ignores it
+	PositionFile = paths.CompactionPositions
 )
 
 // Name names a queue.

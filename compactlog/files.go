@@ -9,6 +9,7 @@ import (
 	"path"
 	"sync"
 
+	paths "github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -18,9 +19,8 @@ const (
 	filePerm fs.FileMode = 0o640
 	dirPerm  fs.FileMode = 0o750
 
-	maxSettings = 256 << 20 // bytes of a JSON file
-	maxOpen     = 256       // files that all logs of a Dir keep open
-	chunk       = 256 << 10 // bytes that are read or written at a time
+	maxOpen = 256       // files that all logs of a Dir keep open
+	chunk   = 256 << 10 // bytes that are read or written at a time
 )
 
 // unlessMissing drops the error for a file that does not exist.
@@ -66,7 +66,7 @@ func readFile(fsys mappedfile.FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // only read
-	return safefile.ReadSized(name, f, maxSettings)
+	return safefile.ReadSized(name, f, paths.Limit(name))
 }
 
 // makeDirs creates folders durably.

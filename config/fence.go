@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
 // The first release knows no groups, and would write into a member's directory. So a member's file of delay offsets holds
 // a fence: a text in single quotes. RocketMQ and all later releases read that, but the first release refuses the store.
 const (
-	memberFile = "raft/member.json"
+	memberFile = layout.MemberIdentity
 	fenceName  = "memberOfGroup"
 	fenceText  = "'only a member of the group may write to this store'"
 )

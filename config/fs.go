@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
@@ -28,9 +29,9 @@ type File interface {
 }
 
 const (
-	configDir = "config"
+	configDir = layout.Config
 	fileMode  = 0o640
-	maxFile   = 256 << 20 // bytes
+	maxFile   = layout.MaxSettings // bytes
 )
 
 // readFile returns the content of a file, or a [*DamageError] if it is longer than limit.

@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"strconv"
 	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // IdleQueuesFile holds the [IdleQueues]. RocketMQ ignores it.
-const IdleQueuesFile = "config/rocketstoreQueues.json"
+const IdleQueuesFile = layout.IdleQueues
 
 // IdleQueues maps "topic@queueId" to the next offset of a queue whose files were all removed by retention.
 type IdleQueues map[string]int64

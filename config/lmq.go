@@ -4,14 +4,15 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // The two files that can hold [ConsumerOffsets]. A RocketMQ broker keeps the offsets of all groups in one of them.
 const (
-	ConsumerOffsetsFile = "config/consumerOffset.json"
-	LMQOffsetsFile      = "config/lmqConsumerOffset.json" // with enableLmq=true
+	ConsumerOffsetsFile = layout.ConsumerOffsets
+	LMQOffsetsFile      = layout.LMQOffsets // with enableLmq=true
 )
 
 // lmqTable is the member of LMQOffsetsFile for groups named %LMQ%…. It maps "topic@group" to a single offset.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 )
 
@@ -43,7 +44,7 @@ func damage(name string, err error) error {
 }
 
 // backup returns the name of the file that holds the previous content.
-func backup(name string) string { return name + ".bak" }
+func backup(name string) string { return name + layout.Backup }
 
 // Load fills a table from its file. If neither the file nor its .bak exists, the table is empty.
 //

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // QueueLocks is config/rocketstoreLocks.json. It records which client has locked each queue for ordered consumption.
@@ -29,7 +31,7 @@ func SplitLockKey(key string) (topic, group string, queueID int32, ok bool) {
 }
 
 // File returns "config/rocketstoreLocks.json".
-func (l *QueueLocks) File() string { return "config/rocketstoreLocks.json" }
+func (l *QueueLocks) File() string { return layout.QueueLocks }
 
 func (l *QueueLocks) reset() { *l = QueueLocks{} }
 

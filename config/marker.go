@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // MarkerFile holds the [Marker]. RocketMQ ignores it.
-const MarkerFile = "config/rocketstore.json"
+const MarkerFile = layout.Note
 
 // Marker records a store's dialect and file sizes, which RocketMQ's own files do not state. It is written when a store is
 // opened for writing.
@@ -61,9 +63,8 @@ type IndexMark struct {
 // LoadMarker reads [MarkerFile]. If the file is missing or unreadable, the error matches fs.ErrNotExist, and the caller
 // infers the settings from the store's other files.
 func LoadMarker[F File](fsys FS[F]) (m *Marker, err error) {
-	const maxMarker = 1 << 20
 	m = new(Marker)
-	damaged, err := readJSON(fsys, MarkerFile, maxMarker, m)
+	damaged, err := readJSON(fsys, MarkerFile, layout.Limit(MarkerFile), m)
 	if err != nil {
 		return nil, err
 	}

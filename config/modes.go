@@ -1,6 +1,10 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+)
 
 // RequestModes is config/messageRequestMode.json. It says which groups pop a topic instead of pulling it.
 type RequestModes struct {
@@ -18,7 +22,7 @@ type RequestMode struct {
 const modesTable = "messageRequestModeMap"
 
 // File returns "config/messageRequestMode.json".
-func (m *RequestModes) File() string { return "config/messageRequestMode.json" }
+func (m *RequestModes) File() string { return layout.RequestModes }
 
 func (m *RequestModes) reset() { *m = RequestModes{} }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
@@ -70,7 +71,7 @@ func update[F File](fsys FS[F], t Table, content []byte, last checksum, keepEdit
 			return nil
 		}
 		if err != nil {
-			copyName = fmt.Sprintf("%s.unreadable-%.4x", name, sha256.Sum256(old))
+			copyName = fmt.Sprintf("%s%.4x", name+layout.Unreadable, sha256.Sum256(old))
 		} else if v := previous.encode(); bytes.Equal(format(&v), content) {
 			return nil // only layout and comments differ
 		}

@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets], [*RequestModes] or [*QueueLocks].
@@ -121,7 +123,7 @@ func (t *Topic) fields() []field {
 }
 
 // File returns "config/topics.json".
-func (t *Topics) File() string { return "config/topics.json" }
+func (t *Topics) File() string { return layout.Topics }
 
 func (t *Topics) reset() { *t = Topics{Header: Header{Line: t.Line}} }
 
@@ -211,7 +213,7 @@ func (g *Group) fields() []field {
 }
 
 // File returns "config/subscriptionGroup.json".
-func (g *SubscriptionGroups) File() string { return "config/subscriptionGroup.json" }
+func (g *SubscriptionGroups) File() string { return layout.Groups }
 
 func (g *SubscriptionGroups) reset() { *g = SubscriptionGroups{Header: Header{Line: g.Line}} }
 
@@ -265,7 +267,7 @@ type DelayOffsets struct {
 }
 
 // File returns "config/delayOffset.json".
-func (d *DelayOffsets) File() string { return "config/delayOffset.json" }
+func (d *DelayOffsets) File() string { return layout.DelayOffsets }
 
 func (d *DelayOffsets) reset() { *d = DelayOffsets{Header: Header{Line: d.Line}} }
 

@@ -12,30 +12,26 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
-	"github.com/rocketstore/rocketstore/internal/state/catalog"
-	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/timerlog"
 )
-
-const configDir = "config"
 
 // writeSettings copies the files under config and adapts them to the result.
 func (c *conversion) writeSettings(ctx context.Context) error {
-	entries, err := volume.ReadDir(c.source.FS(), configDir)
+	entries, err := volume.ReadDir(c.source.FS(), layout.Config)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := c.target.MkdirAll(configDir, dirMode); err != nil {
+	if err := c.target.MkdirAll(layout.Config, dirMode); err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if err := c.copySetting(ctx, path.Join(configDir, e.Name()), e.IsDir()); err != nil {
+		if err := c.copySetting(ctx, path.Join(layout.Config, e.Name()), e.IsDir()); err != nil {
 			return err
 		}
 	}
@@ -44,8 +40,8 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	}
 	c.load(&config.SubscriptionGroups{})
 	if !c.targetIs5() {
-		c.reportMember("config/subscriptionGroup.json", "forbiddenTable.", "the topics that single groups may not read")
-		c.reportMember("config/topicQueueMapping.json", "topicQueueMappingInfoMap.", "the mappings of static topics")
+		c.reportMember(layout.Groups, "forbiddenTable.", "the topics that single groups may not read")
+		c.reportMember(layout.QueueMappings, "topicQueueMappingInfoMap.", "the mappings of static topics")
 	}
 	marker := &config.Marker{
 		Dialect: c.rules.Name, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
@@ -58,13 +54,13 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 }
 
 func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) error {
-	switch {
-	case strings.HasPrefix(name, config.MarkerFile), strings.HasPrefix(name, "config/timer") && !c.targetIs5():
-	case strings.HasPrefix(name, timerindex.CacheFile), name == timerlog.CheckpointFile && c.hasTimers():
+	switch f := layout.Of(name); {
+	case f.Name == layout.Note, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
+	case f.Name == layout.TimerCheckpoint && (c.hasTimers() || !c.targetIs5()):
+	case f.Is(layout.Cache) && (f.Is(layout.Offsets) && c.report.Moved || f.Since > c.rules.Name):
 	case slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool { return db.Path == name }):
 	case name == moved.File && c.report.Moved:
 		c.lostf("the offset message ids from before the previous conversion")
-	case name == catalog.CacheFile && c.report.Moved:
 	case isDir:
 		c.lostf("%s: unknown folder of settings", name)
 	default:
@@ -90,13 +86,12 @@ func (c *conversion) load(t config.Table) bool {
 
 // reportMember lists a setting that only 5.x knows, if a file has values under the given path.
 func (c *conversion) reportMember(file, prefix, what string) {
-	const limit = 256 << 20 // as for every file under config
 	f, err := c.source.FS().Open(file)
 	if err != nil {
 		return // copySetting has reported the error
 	}
 	defer func() { _ = f.Close() }() // only read
-	b, _ := safefile.ReadAll(file, f, 0, limit)
+	b, _ := safefile.ReadAll(file, f, 0, layout.Limit(file))
 	values, _ := config.Values(file, b)
 	for name := range values {
 		if strings.HasPrefix(name, prefix) {

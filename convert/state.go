@@ -13,9 +13,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -44,7 +44,7 @@ func (c *conversion) copyState(ctx context.Context) error {
 		}
 	}
 	inRocksDB := slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool {
-		return db.Path == recovery.QueueDir || path.Dir(db.Path) == configDir
+		return db.Path == recovery.QueueDir || path.Dir(db.Path) == layout.Config
 	})
 	if c.layout.DLedger != "" || len(c.layout.LogFolders) > 0 || inRocksDB {
 		c.notef("start the broker without its settings for DLedger, RocksDB or several log directories")
@@ -73,18 +73,25 @@ func (c *conversion) reportWaiting(w *inspect.Waiting) {
 
 // shouldCopy reports whether a top-level name is copied as it is. It lists what is left out, where that matters.
 func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
-	switch strings.TrimSuffix(name, ".bak") {
-	case recovery.CommitLogDir, recovery.QueueDir, recovery.ExtensionDir, recovery.IndexDir, configDir, c.layout.DLedger,
-		recovery.CheckpointFile, recovery.AbortFile, recovery.LockFile, derive.LostAndFound, derive.OwnLostAndFound, "rocksdbstore":
+	f := layout.Of(name)
+	if f.Is(layout.Member) && f.Owner == layout.RocketMQ {
+		c.notef("%s is left out: the result is for a broker without enableControllerMode", name)
+		return false
+	}
+	if f.Is(layout.Transient) || f.Is(layout.Cache) {
+		return false
+	}
+	switch name {
+	case layout.CommitLog, layout.Queues, layout.Extensions, layout.Index, layout.Config, layout.Checkpoint, c.layout.DLedger, layout.MessageDatabase:
+		// Other steps write what these hold.
+	case layout.Abort, layout.AbortBackup, layout.LostAndFound, layout.OwnLostAndFound:
 	case timerlog.WheelFile, timerlog.Dir:
 		return c.targetIs5() && !c.hasTimers()
-	case "kvStore":
+	case layout.PopDatabase:
 		if c.targetIs5() && len(waiting.Popped) > 0 {
 			c.notef("the POP state stays in kvStore; keep popConsumerKVServiceEnable=true until those messages are acknowledged")
 			return true
 		}
-	case "epochFileCheckpoint", "brokerIdentity":
-		c.notef("%s is left out: the result is for a broker without enableControllerMode", name)
 	case compactlog.Root, tiered.IndexDir:
 		return true
 	case recovery.BatchQueueDir:
@@ -95,7 +102,7 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 			c.lostf("%s: these files need 5.x and unchanged physical offsets", name)
 		}
 	default:
-		if slices.Contains(c.layout.LogFolders, name) || timerlog.IsTemporary(name) || strings.HasPrefix(c.tieredRoot, name+"/") {
+		if slices.Contains(c.layout.LogFolders, name) || strings.HasPrefix(c.tieredRoot, name+"/") {
 			break
 		}
 		report := c.notef

@@ -6,7 +6,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // RemoveAside removes the temporary files that a killed process left. Only the store's writer may call it.
@@ -42,7 +42,7 @@ func removeAside(fsys FS, dir string) error {
 }
 
 func removeOne(fsys FS, dir string, e fs.DirEntry) error {
-	if !strings.HasPrefix(e.Name(), osfs.AsidePrefix) || !e.Type().IsRegular() {
+	if !strings.HasPrefix(e.Name(), layout.AsidePrefix) || !e.Type().IsRegular() {
 		return nil
 	}
 	return fsys.Remove(path.Join(dir, e.Name()))

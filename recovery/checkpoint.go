@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -24,8 +25,8 @@ import (
 // Names of the files in the root of a store.
 const (
 	CheckpointFile = derive.CheckpointFile
-	AbortFile      = "abort"
-	LockFile       = "lock"
+	AbortFile      = layout.Abort
+	LockFile       = layout.Lock
 )
 
 // CheckpointSize is the length of the checkpoint file in bytes.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -58,7 +59,7 @@ func CheckWritable(id *Identity) error {
 // further paths that must be regular files. Symbolic links inside the store are followed, except for index files.
 func CheckPlaces(fsys mappedfile.FS, files ...string) error {
 	files = append(files, CheckpointFile, AbortFile, LockFile)
-	for _, dir := range []string{".", "config", IndexDir} {
+	for _, dir := range []string{".", layout.Config, IndexDir} {
 		entries, err := fsys.ReadDir(dir)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -76,7 +77,7 @@ func CheckPlaces(fsys mappedfile.FS, files ...string) error {
 }
 
 func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []string) error {
-	folders := []string{CommitLogDir, QueueDir, IndexDir, "config", path.Dir(StateTableDir), LostAndFound, derive.OwnLostAndFound}
+	folders := []string{CommitLogDir, QueueDir, IndexDir, layout.Config, path.Dir(StateTableDir), LostAndFound, derive.OwnLostAndFound}
 	isFolder := slices.Contains(folders, name)
 	isFile := slices.Contains(files, strings.TrimSuffix(strings.TrimSuffix(name, ".bak"), ".tmp")) // config files have these siblings
 	dir, base := path.Split(name)

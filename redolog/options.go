@@ -5,11 +5,12 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Dir is the folder of the log in a store: topic TRANSACTION_REDOLOG_TOPIC_XXXX, queue 0.
-const Dir = "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0"
+const Dir = layout.RedoLog
 
 // DefaultSegmentSize is the length of a file in bytes: 2 000 000 units.
 const DefaultSegmentSize = 2_000_000 * UnitSize

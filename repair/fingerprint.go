@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -84,7 +85,7 @@ func fingerprint(fsys mappedfile.FS, withTemporary bool) (string, error) {
 				return fs.SkipDir
 			}
 			return nil
-		case !e.Type().IsRegular(), !withTemporary && (strings.HasSuffix(name, ".tmp") || strings.HasPrefix(name, "rocketstore.new.")):
+		case !e.Type().IsRegular(), !withTemporary && (strings.HasSuffix(name, ".tmp") || strings.HasPrefix(name, layout.AsidePrefix)):
 			return nil
 		}
 		if err := addFile(h, fsys, name); !errors.Is(err, fs.ErrNotExist) {

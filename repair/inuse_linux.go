@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -67,7 +68,7 @@ type storeFiles struct {
 func findStoreFiles(dir string, logs []string) (*storeFiles, error) {
 	s := &storeFiles{inodes: make(map[string]bool)}
 	for _, name := range []string{
-		recovery.CommitLogDir, recovery.QueueDir, "consumequeue_ext", recovery.BatchQueueDir, recovery.IndexDir, "transaction",
+		recovery.CommitLogDir, recovery.QueueDir, layout.Extensions, recovery.BatchQueueDir, recovery.IndexDir, layout.Transactions,
 		recovery.CheckpointFile, recovery.LockFile,
 	} {
 		logs = append(logs, filepath.Join(dir, name))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -45,7 +46,7 @@ func (r *Repair) RestoreConfig(ctx context.Context) (*Journal, error) {
 	return j, err
 }
 
-const configDir = "config"
+const configDir = layout.Config
 
 // noBackup returns the error, with advice, for a damaged file without a good .bak.
 func (r *Repair) noBackup(f inspect.Finding) error {

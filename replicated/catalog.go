@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
@@ -29,7 +30,7 @@ const (
 	// verbCatalog requests the catalog. It follows the response in the form of catalog.BaseFile, until the connection ends.
 	verbCatalog = "catalog"
 	// catalogWanted is an empty file that exists until the member has its copy.
-	catalogWanted = raftdir.Name + "/catalog-wanted"
+	catalogWanted = layout.CatalogWanted
 
 	maxCatalog = 1 << 30 // bytes
 )
@@ -74,7 +75,7 @@ func (m *Member) dropDamagedCatalog(fsys mappedfile.FS) error {
 		return err
 	}
 	name := filepath.Join(m.opts.Dir, catalog.BaseFile)
-	return os.Rename(name, name+".damaged")
+	return os.Rename(name, name+layout.Damaged)
 }
 
 // copyCatalog follows copyLog. It waits for another member's catalog, if this member needs one.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -48,12 +49,9 @@ func (id *identity) sum() uint32 {
 // IsMember reports whether a store directory belongs to a member of a group.
 func IsMember(dir string) bool { return exists(filepath.Join(dir, rocketstore.MemberFile)) }
 
-// maxIdentity bounds the bytes of a member's identity file.
-const maxIdentity = 1 << 20
-
 func readIdentity(dir string) (id identity, err error) {
 	name := filepath.Join(dir, rocketstore.MemberFile)
-	text, err := safefile.ReadFile(name, maxIdentity)
+	text, err := safefile.ReadFile(name, layout.Limit(layout.MemberIdentity))
 	if err != nil {
 		return id, err
 	}

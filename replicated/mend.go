@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
-	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // The pace of the background pass.
@@ -123,7 +122,7 @@ func (p *copies) mend(l mend.Log, seg mend.Segment, s mend.Span, apply func([]me
 // scrub looks for damage in the background.
 func (m *Member) scrub() {
 	var store *mend.Store
-	s := mend.Scrubber{File: path.Join(raftdir.Name, "scrub.json"), Before: m.agreedBefore}
+	s := mend.Scrubber{File: layout.Scrub, Before: m.agreedBefore}
 	s.Mend = func(l mend.Log, seg mend.Segment, span mend.Span) (int64, error) {
 		next, _, err := m.findCopies(m.current().Peers, seg.End).mend(l, seg, span, store.Apply)
 		switch {

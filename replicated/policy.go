@@ -12,11 +12,11 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // The agreed table of topics decides which topics are compacted. After a restart raft replays old tables, while the store is
@@ -25,7 +25,7 @@ const (
 	// kindCompaction is the kind of a table with a new compacted topic. A member that did not know it would delete live keys.
 	kindCompaction = "compacted topics"
 	// policyFile holds a savedPolicy.
-	policyFile = raftdir.Name + "/compacted.json"
+	policyFile = layout.CompactedTopics
 )
 
 // savedPolicy is the policy that the store follows.

@@ -14,11 +14,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Protection names the credentials of a group. Set SecretFile to a file with at least 32 random characters, or TLSDir to
@@ -38,7 +38,7 @@ const (
 )
 
 // protectedFile exists once the protection is on. Its content does not matter.
-const protectedFile = raftdir.Name + "/protected"
+const protectedFile = layout.Protected
 
 // guard is a member's state of protection.
 type guard struct {

@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"os"
-	"path"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 	"github.com/rocketstore/rocketstore/replicated/internal/stall"
 )
 
@@ -113,7 +112,7 @@ func (m *Member) probeDisk() {
 }
 
 func writeProbe(fsys mappedfile.FS) error {
-	f, err := fsys.OpenFile(path.Join(raftdir.Name, "probe"), os.O_RDWR|os.O_CREATE, filePerm)
+	f, err := fsys.OpenFile(layout.Probe, os.O_RDWR|os.O_CREATE, filePerm)
 	if err != nil {
 		return err
 	}

@@ -13,14 +13,15 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // The names of the timer's files inside a store directory.
 const (
-	Dir            = "timerlog"
-	WheelFile      = "timerwheel"
-	CheckpointFile = "config/timercheck"
+	Dir            = layout.TimerLog
+	WheelFile      = layout.TimerWheel
+	CheckpointFile = layout.TimerCheckpoint
 )
 
 // RocketMQ's defaults for the settings in [Shape].

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -113,7 +114,7 @@ func swap(fsys mappedfile.FS, lastStart, fileSize int64) error {
 	return synced(".", fsys.Rename(temporaryWheel, WheelFile))
 }
 
-const temporaryWheel = WheelFile + ".tmp"
+const temporaryWheel = WheelFile + layout.Partial
 
 // temporaryLog returns a name outside [Dir], because RocketMQ loads every file in there.
 func temporaryLog(start int64) string { return Dir + "." + mappedfile.SegmentName(start) + ".tmp" }

@@ -6,11 +6,12 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Dir is the folder of the table in a store.
-const Dir = "transaction/statetable"
+const Dir = layout.StateTable
 
 // DefaultSegmentSize is the length of a file in bytes: 2 000 000 records.
 const DefaultSegmentSize = 2_000_000 * RecordSize

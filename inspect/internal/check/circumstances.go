@@ -6,12 +6,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // withCircumstances returns a function that adds the circumstances to each finding and calls yield.
 func withCircumstances(ctx context.Context, d *read.Dir, yield func(finding.Finding, error) bool) func(finding.Finding, error) bool {
-	store := finding.Circumstances{Killed: !d.Clean(), Member: d.Exists(read.RaftDir + "/member.json")}
+	store := finding.Circumstances{Killed: !d.Clean(), Member: d.Exists(layout.MemberIdentity)}
 	if id, err := derive.IdentifyModes(d.Stored().Mapped()); err == nil { // the check reports what cannot be read
 		store.DLedgerOrRocksDB, store.RocksDBConfig, store.BatchQueues = id.DLedger != "" || id.RocksDB, id.RocksDBConfig != "", id.BatchQueues
 	}

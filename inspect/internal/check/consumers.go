@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -129,7 +130,7 @@ func (c *configChecker) checkTopicsExist(samples iter.Seq[*commitlog.Record]) {
 	if c.dir.Exists(c.Topics.File()) || c.out.misplaced[derive.ConfigDir] {
 		return // damaged, and reported as such
 	}
-	brokerFiles := c.dir.Exists(c.Groups.File()) || c.dir.Exists("config/consumerFilter.json")
+	brokerFiles := c.dir.Exists(c.Groups.File()) || c.dir.Exists(layout.ConsumerFilters)
 	// Brokers stamp records with CLUSTER. In a store with our note, such records may have been imported instead.
 	if !brokerFiles && c.dir.Exists(config.MarkerFile) {
 		return

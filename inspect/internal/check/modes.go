@@ -8,20 +8,21 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // checkModes verifies the files that only the rarer modes have.
 func checkModes(ctx context.Context, d *read.Dir, report func(finding.Finding)) error {
-	layout, err := d.Layout()
-	for _, part := range read.UnusualParts(&layout) {
-		if part.Path != read.MessageStateDir {
+	parts, err := d.Layout()
+	for _, part := range read.UnusualParts(&parts) {
+		if part.Path != layout.MessageDatabase {
 			report(finding.Finding{Kind: finding.BrokerMode, Severity: finding.Info, File: part.Path, Text: part.What})
 		}
 	}
-	errs := []error{err, checkDLedger(ctx, d, &layout, report), checkEpochs(d, report)}
-	for _, part := range layout.Databases {
+	errs := []error{err, checkDLedger(ctx, d, &parts, report), checkEpochs(d, report)}
+	for _, part := range parts.Databases {
 		db, err := d.OpenDatabase(part.Path)
 		if err == nil && ctx.Err() == nil {
 			_, err = db.Count()
@@ -32,7 +33,7 @@ func checkModes(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 			errs = append(errs, err)
 		}
 	}
-	if layout.RocksDBQueues && !d.Clean() {
+	if parts.RocksDBQueues && !d.Clean() {
 		report(finding.Finding{
 			Kind: finding.BrokerMode, Severity: finding.Info, File: derive.QueueDir,
 			Text: "units that RocksDB had not flushed are derived from the log, as a starting broker does",
@@ -41,16 +42,16 @@ func checkModes(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 	return errors.Join(errs...)
 }
 
-func checkDLedger(ctx context.Context, d *read.Dir, layout *read.Layout, report func(finding.Finding)) error {
+func checkDLedger(ctx context.Context, d *read.Dir, parts *read.Layout, report func(finding.Finding)) error {
 	dl, _ := d.DLedger() // Layout has returned the error
 	if dl == nil {
 		return nil
 	}
-	if layout.Uncommitted > 0 {
+	if parts.Uncommitted > 0 {
 		report(finding.Finding{
-			Kind: finding.Uncommitted, Severity: finding.Info, File: dl.Dir, From: layout.CommittedEnd, To: dl.Last().End(),
+			Kind: finding.Uncommitted, Severity: finding.Info, File: dl.Dir, From: parts.CommittedEnd, To: dl.Last().End(),
 			Text: fmt.Sprintf("the DLedger log has %s after the saved committed index %d",
-				finding.Count(layout.Uncommitted, "entry", "entries"), dl.CommittedIndex),
+				finding.Count(parts.Uncommitted, "entry", "entries"), dl.CommittedIndex),
 		})
 	}
 	severity := finding.Error

@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
@@ -17,8 +18,8 @@ func checkRoot(d *read.Dir, out *reporter) error {
 	}
 	for _, e := range entries {
 		f := finding.Finding{Kind: finding.BadFile, Severity: finding.Error, File: e.Name}
-		switch e.Name {
-		case derive.CommitLogDir, derive.QueueDir, derive.ExtensionDir, derive.BatchQueueDir, derive.IndexDir, derive.TransactionDir, derive.ConfigDir:
+		switch known := layout.Of(e.Name); {
+		case known.Is(layout.Folder) && known.Owner != layout.Ours && known.Name == e.Name:
 			if e.Info.IsDir() {
 				continue
 			}
@@ -26,7 +27,7 @@ func checkRoot(d *read.Dir, out *reporter) error {
 			if e.Info.Mode().Type() == fs.ModeSymlink {
 				f.Text = "is a broken link instead of a folder"
 			}
-		case derive.CheckpointFile:
+		case e.Name == layout.Checkpoint:
 			if e.Info.Mode().IsRegular() {
 				continue
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -53,7 +54,7 @@ func configFiles(d *read.Dir) ([]string, error) {
 	var names []string
 	for _, e := range entries {
 		name := path.Join(derive.ConfigDir, e.Name)
-		if strings.HasSuffix(e.Name, ".json") && e.Info.Mode().IsRegular() && !strings.HasPrefix(e.Name, "rocketstore") {
+		if strings.HasSuffix(e.Name, ".json") && e.Info.Mode().IsRegular() && layout.Of(name).Owner != layout.Ours {
 			names = append(names, name)
 		}
 	}

@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
-	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
-	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 )
 
@@ -25,7 +24,7 @@ func (x *explainer) remarkOnRemoval(r *commitlog.Record) {
 }
 
 func (x *explainer) catalogFile() error {
-	x.What = read.ConfigNames()[path.Base(x.File)]
+	x.What = layout.Of(x.File).What
 	if err := x.read(0, x.f.Size); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -16,12 +17,11 @@ func (s *survey) root(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	known := read.RootNames()
 	for _, e := range entries {
 		if !s.dir.KnownInRoot(e.Name) {
 			s.id.Other = append(s.id.Other, e.Name)
 		}
-		if what := known[e.Name]; what != "" {
+		if what := layout.Of(e.Name).What; what != "" {
 			s.id.Recognised = append(s.id.Recognised, read.Recognised{What: what, Path: e.Name})
 		}
 	}
@@ -37,14 +37,13 @@ func (s *survey) config(ctx context.Context) error {
 	if err != nil {
 		return s.handleError(ctx, derive.ConfigDir, err)
 	}
-	known := read.ConfigNames()
 	for _, e := range entries {
-		if what := known[e.Name]; what != "" {
-			s.id.Recognised = append(s.id.Recognised, read.Recognised{What: what, Path: path.Join(derive.ConfigDir, e.Name)})
+		if f := layout.Of(path.Join(layout.Config, e.Name)); f.What != "" && path.Base(f.Name) == e.Name { // not its siblings
+			s.id.Recognised = append(s.id.Recognised, read.Recognised{What: f.What, Path: f.Name})
 		}
 	}
-	layout, _ := s.dir.Layout() // reading the log reports the error
-	s.id.Modes = read.UnusualParts(&layout)
+	parts, _ := s.dir.Layout() // reading the log reports the error
+	s.id.Modes = read.UnusualParts(&parts)
 	if inside, err := s.dir.List(derive.QueueDir); err == nil && read.IsRocksDB(inside) && !read.HasFolder(inside) {
 		s.id.Recognised = append(s.id.Recognised, read.Recognised{What: "queues in RocksDB", Path: derive.QueueDir})
 	}

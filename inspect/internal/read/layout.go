@@ -5,14 +5,15 @@ import (
 	"path"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // The RocksDB databases in the root of a store, apart from the queues.
 const (
-	PopStateDir     = "kvStore"
-	MessageStateDir = "rocksdbstore" // 5.5.0 always creates it
+	PopStateDir     = layout.PopDatabase
+	MessageStateDir = layout.MessageDatabase // 5.5.0 always creates it
 )
 
 // Layout describes how a store differs from a plain one. Paths are relative to the store directory.

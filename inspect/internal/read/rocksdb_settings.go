@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -20,10 +21,10 @@ import (
 
 // With configManagerVersion=v1 each table has its own database. With v2 all tables share settingsDatabase.
 const (
-	topicsDatabase   = "config/topics"
-	groupsDatabase   = "config/subscriptionGroups"
-	offsetsDatabase  = "config/consumerOffsets"
-	settingsDatabase = "config/rdb"
+	topicsDatabase   = layout.TopicsDatabase
+	groupsDatabase   = layout.GroupsDatabase
+	offsetsDatabase  = layout.OffsetsDatabase
+	settingsDatabase = layout.SettingsDatabase
 )
 
 // rocksTable describes where RocksDB keeps the contents of one JSON file.
@@ -38,9 +39,9 @@ func (d *Dir) rocksSettings(view fs.FS) map[string]func() ([]byte, error) {
 	files := make(map[string]func() ([]byte, error))
 	shared := d.hasDatabase(settingsDatabase)
 	for _, t := range []rocksTable{
-		{"config/topics.json", "topicConfigTable", topicsDatabase, 3},
-		{"config/subscriptionGroup.json", "subscriptionGroupTable", groupsDatabase, 4},
-		{"config/consumerOffset.json", "offsetTable", offsetsDatabase, 1},
+		{layout.Topics, "topicConfigTable", topicsDatabase, 3},
+		{layout.Groups, "subscriptionGroupTable", groupsDatabase, 4},
+		{layout.ConsumerOffsets, "offsetTable", offsetsDatabase, 1},
 	} {
 		render := t.renderV1
 		if shared {

@@ -9,11 +9,11 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -65,7 +65,7 @@ func checkTarget(to mappedfile.FS) error {
 			derive.ConfigDir, timerlog.Dir, timerlog.WheelFile)
 	}
 	for _, e := range entries {
-		if temporary := unfinished && (strings.HasPrefix(e.Name(), temporaryPrefix) || timerlog.IsTemporary(e.Name())); !temporary && !slices.Contains(allowed, e.Name()) {
+		if temporary := unfinished && layout.Of(e.Name()).Is(layout.Transient); !temporary && !slices.Contains(allowed, e.Name()) {
 			return errors.New("the target directory is not empty and holds no rebuild to resume; if it holds a finished rebuild, swap that in, otherwise choose a new directory")
 		}
 	}
@@ -182,6 +182,3 @@ func (p *progress) addIndex(to mappedfile.FS, x *index.Index) (err error) {
 	p.IndexMark, err = x.Mark()
 	return err
 }
-
-// temporaryPrefix starts the name of a segment that is being created.
-const temporaryPrefix = "rocketstore.new."

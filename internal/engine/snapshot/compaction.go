@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"path"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
@@ -16,11 +15,6 @@ import (
 
 // maxPinned is about how many files of compaction logs are open at once.
 const maxPinned = 512
-
-// changedByRounds reports whether a file or folder of a running store is left to heldCompaction.
-func changedByRounds(name string) bool {
-	return name == compactlog.LogRoot || name == compactlog.UnitRoot || name == compactlog.OwnRoot || strings.HasPrefix(name, compactlog.PositionFile)
-}
 
 // heldCompaction holds each compaction log as of one moment. That moment follows the start of the backup's commit log, so every
 // message is in one of the two. It precedes the end, so no value has given way to a message that the backup lacks.

@@ -10,15 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
-)
-
-const (
-	configDir       = "config"
-	raftDir         = "raft"             // the state of a member of a group
-	temporaryPrefix = "rocketstore.new." // starts the name of a segment that is being created
 )
 
 // Result summarizes a snapshot; see inspect.Snapshot.
@@ -63,14 +58,13 @@ type fileCopy struct {
 var errGone = errors.New("the file was removed meanwhile")
 
 func (s *copier) copyConfig(ctx context.Context) error {
-	return s.copyTop(ctx, func(name string) bool { return name == recovery.CheckpointFile || name == configDir })
+	return s.copyTop(ctx, func(name string) bool { return name == recovery.CheckpointFile || name == layout.Config })
 }
 
 // copyDerived copies everything else but the log.
 func (s *copier) copyDerived(ctx context.Context) error {
-	others := []string{recovery.CommitLogDir, configDir, recovery.CheckpointFile, recovery.LockFile, raftDir}
 	return s.copyTop(ctx, func(name string) bool {
-		return !slices.Contains(others, name) && !strings.HasPrefix(name, temporaryPrefix)
+		return name != layout.CommitLog && name != layout.Config && name != layout.Checkpoint
 	})
 }
 
@@ -110,17 +104,18 @@ func (s *copier) copyEntries(ctx context.Context, dir string, entries []Entry) e
 
 // copyEntry copies a file or a folder. full is set for a segment that a later one follows.
 func (s *copier) copyEntry(ctx context.Context, name string, info fs.FileInfo, full bool) error {
-	switch {
-	case ctx.Err() != nil || s.skipsTimerFile(name) || name == s.tiered.root || !s.Clean && changedByRounds(name):
+	switch f := layout.Of(name); {
+	case ctx.Err() != nil || f.Is(layout.Transient) || f.Is(layout.Member) && f.Owner == layout.Ours:
 		return ctx.Err()
+	case s.skipsTimerFile(name) || name == s.tiered.root || !s.Clean && f.Is(layout.Rounds): // other steps copy these
 	case !fs.ValidPath(name):
 		s.leaveOut(name, "not a valid name")
 	case info.IsDir():
 		return s.copyFolder(ctx, name, info)
 	case !info.Mode().IsRegular():
 		s.leaveOut(name, "not a regular file")
-	case s.Clean || !savedByRetention(name):
-		return s.copyFile(name, full && appendOnly(name))
+	case s.Clean || !f.Is(layout.Outlives):
+		return s.copyFile(name, full && f.Is(layout.AppendOnly))
 	}
 	return nil
 }
@@ -153,18 +148,6 @@ func (s *copier) copyFolder(ctx context.Context, name string, info fs.FileInfo) 
 	}
 	return s.copyEntries(ctx, name, entries)
 }
-
-// holdsUnits reports whether a file points into the log with units.
-func holdsUnits(name string) bool {
-	return within(name, recovery.QueueDir) || within(name, recovery.BatchQueueDir) || within(name, recovery.RedoLogDir)
-}
-
-// appendOnly reports whether a segment never changes once a later one exists. The 3.1 state table does change.
-func appendOnly(name string) bool {
-	return holdsUnits(name) || within(name, recovery.CommitLogDir) || within(name, recovery.ExtensionDir)
-}
-
-func within(name, dir string) bool { return strings.HasPrefix(name, dir+"/") }
 
 // lastWritten returns the start of the last used segment in a folder, or -1.
 func (s *copier) lastWritten(dir string, entries []Entry) int64 {
@@ -243,7 +226,7 @@ func (s *copier) copyOrReuse(name string, f *File, version string) error {
 		return err
 	case version != "":
 		return keeper.Copied(name, version)
-	case holdsUnits(name):
+	case layout.Of(name).Is(layout.Units):
 		s.units = append(s.units, fileCopy{name, used, f.Size})
 	case isIndex:
 		s.index = append(s.index, fileCopy{name, used, f.Size})

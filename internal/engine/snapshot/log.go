@@ -11,9 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/format/tiered"
-	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -23,21 +21,12 @@ const maxHeld = 256
 
 var errOvertaken = errors.New("retention deletes the log faster than it is copied: try again, or use a directory on the log's file system")
 
-// savedByRetention reports whether a file takes over what deleted records and queues held, or says which archive has it.
-func savedByRetention(name string) bool {
-	switch strings.TrimSuffix(name, ".bak") {
-	case catalog.BaseFile, config.ConsumerOffsetsFile, config.LMQOffsetsFile, config.IdleQueuesFile, new(config.Topics).File(), tiered.FloorsFile, tiered.MetadataFile:
-		return true
-	}
-	return false
-}
-
 // heldLog is the log of one moment. An open file survives its deletion.
 type heldLog struct {
 	from     Source
 	segments []Segment
 	files    []*File          // of the first segments
-	saved    map[string]*File // see savedByRetention
+	saved    map[string]*File // the files that outlive the log
 }
 
 // hold fixes the start of the log, then opens the files that retention saves and the archives, and then lists the newer segments.
@@ -89,13 +78,13 @@ func (h *heldLog) open(n int) error {
 }
 
 func (h *heldLog) openSaved() error {
-	entries, err := h.from.List(configDir)
+	entries, err := h.from.List(layout.Config)
 	if errors.Is(err, syscall.ENOTDIR) {
 		return nil // it was copied as a file
 	}
 	for _, e := range entries {
-		name := path.Join(configDir, e.Name)
-		if !savedByRetention(name) || !e.Info.Mode().IsRegular() || h.saved[name] != nil {
+		name := path.Join(layout.Config, e.Name)
+		if f := layout.Of(name); !f.Is(layout.Outlives) || f.Is(layout.Transient) || !e.Info.Mode().IsRegular() || h.saved[name] != nil {
 			continue
 		}
 		if f, err := h.from.Open(name); err == nil {

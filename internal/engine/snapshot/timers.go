@@ -55,5 +55,5 @@ func (s *copier) copyTimerVersion(c timerlog.Checkpoint) error {
 }
 
 func (s *copier) skipsTimerFile(name string) bool {
-	return timerlog.IsTemporary(name) || s.timersCopied && (name == timerlog.Dir || name == timerlog.WheelFile || name == timerlog.CheckpointFile)
+	return s.timersCopied && (name == timerlog.Dir || name == timerlog.WheelFile || name == timerlog.CheckpointFile)
 }

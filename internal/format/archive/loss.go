@@ -3,10 +3,12 @@ package archive
 import (
 	"fmt"
 	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // LossFile has a line for each loss of compaction files that an opening has found. The next round would hide the loss.
-const LossFile = "config/rocketstoreLost.txt"
+const LossFile = layout.Losses
 
 // DescribeLoss turns the content of [LossFile] into a warning.
 func DescribeLoss(content string) string {

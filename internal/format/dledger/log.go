@@ -12,11 +12,12 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // FolderPrefix starts the name of a member's folder. The member's id follows.
-const FolderPrefix = "dledger-"
+const FolderPrefix = layout.DLedgerPrefix
 
 // Log knows where a member's log ends. It keeps no file open and is safe for concurrent use.
 type Log struct {

@@ -18,11 +18,12 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore/internal/format/codec"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // File is the table's path in a store directory. RocketMQ ignores the file.
-const File = "config/rocketstoreMoved"
+const File = layout.Moved
 
 // RowSize is the length of one row in bytes.
 const RowSize = 20

@@ -7,11 +7,12 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 )
 
 // OrderFile holds the last ordered pop of each queue.
-const OrderFile = "config/consumerOrderInfo.json"
+const OrderFile = layout.OrderInfo
 
 // Orders is the content of [OrderFile], by "topic@group" and queue id. Each pop is an object:
 //

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -79,10 +80,7 @@ func brokersBelow(fsys mappedfile.FS, dir string, depth int) (found []string) {
 		return nil
 	}
 	for _, f := range folders {
-		switch path.Base(f) {
-		case "commitlog", "consumequeue", "consumequeue_ext", "batchconsumequeue", "compaction", "config", "index", "timerlog",
-			"transaction", "lost+found", "__MACOSX":
-		default:
+		if name := path.Base(f); !layout.Of(name).Is(layout.Folder) && name != "__MACOSX" {
 			found = append(found, brokersBelow(fsys, f, depth+1)...)
 		}
 	}

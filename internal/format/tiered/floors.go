@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -28,7 +29,7 @@ type floors struct {
 }
 
 func (f *floors) load(store mappedfile.FS) error {
-	b, err := safefile.Read(store, FloorsFile, maxJSON)
+	b, err := safefile.Read(store, FloorsFile, layout.Limit(FloorsFile))
 	if err == nil {
 		b, _ = fastjson.ToUTF8(b)
 		err = json.Unmarshal(b, &f.saved)

@@ -9,12 +9,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-const maxJSON = 256 << 20 // bytes
 
 // metadata is what RocketMQ remembers about its uploads.
 type metadata struct {
@@ -35,7 +34,7 @@ type listed struct{ start, size, firstTime int64 }
 // loadMetadata falls back to the backup, or to an empty result. The error says why.
 func loadMetadata(store mappedfile.FS) (m metadata, problem error) {
 	for _, name := range []string{MetadataFile, MetadataFile + ".bak"} {
-		b, err := safefile.Read(store, name, maxJSON)
+		b, err := safefile.Read(store, name, layout.Limit(name))
 		if err == nil {
 			if m, err = decodeMetadata(b); err == nil {
 				return m, problem

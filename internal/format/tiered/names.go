@@ -9,14 +9,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Paths in a store.
 const (
-	MetadataFile = "config/tieredStoreMetadata.json"
-	IndexDir     = "tiered_index_file"             // indexes that are not uploaded yet
-	FloorsFile   = "config/rocketstoreTiered.json" // our trims and deletions
+	MetadataFile = layout.TieredMetadata
+	IndexDir     = layout.TieredIndex  // indexes that are not uploaded yet
+	FloorsFile   = layout.TieredFloors // our trims and deletions
 )
 
 // Kind is the folder of a file, which tells its format.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -18,11 +19,9 @@ import (
 // The files of a member. They lie outside compaction/, whose loss they must show.
 const (
 	// WantedFile is empty. It exists until the member has the compaction logs of another one.
-	WantedFile = "raft/compaction-wanted"
+	WantedFile = layout.CompactionWanted
 	// inventoryFile is JSON: a holding for each queue.
-	inventoryFile = "raft/compaction-files.json"
-
-	maxInventory = 256 << 20 // bytes
+	inventoryFile = layout.CompactionFiles
 )
 
 var errIncomplete = fmt.Errorf("this member waits for the compaction logs of another: %w", reader.ErrNotMended)
@@ -137,7 +136,7 @@ func (s *Service) checkInventory() (err error) {
 }
 
 func (s *Service) readFile(name string) ([]byte, error) {
-	return safefile.Read(s.opts.FS, name, maxInventory)
+	return safefile.Read(s.opts.FS, name, layout.Limit(name))
 }
 
 // tolerates reports whether opening goes on after an error, because other members can replace the files.

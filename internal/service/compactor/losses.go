@@ -9,11 +9,12 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
 // beginningsFile is JSON: a beginning for each queue of a lone store. It lies outside compaction/, whose loss it must show.
-const beginningsFile = "config/rocketstoreCompacted"
+const beginningsFile = layout.Beginnings
 
 // beginning says where a compaction log begins, and why. Its files cannot tell a loss there from a round or a trim.
 type beginning struct {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
@@ -15,7 +16,7 @@ var errPolicyUnknown = errors.New("old segments stay until the master has said w
 func (s *Service) KnowUpTo(physical int64) { s.knownUpTo.Store(&physical) }
 
 // partialFile names, one on each line, the compacted topics of which a replica has missed the beginning.
-const partialFile = "config/rocketstorePartial.txt"
+const partialFile = layout.PartialCopy
 
 // MarkPartial notes durably that topics lack the messages from before the log's start.
 func (s *Service) MarkPartial(topics []string) error {

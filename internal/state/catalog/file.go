@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/format/codec"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -17,15 +18,13 @@ import (
 // The files of the catalog. Each holds one table.
 const (
 	// BaseFile has the result of the records that retention has deleted. It may be the only copy of a value.
-	BaseFile = "config/rocketstoreCatalog"
+	BaseFile = layout.Catalog
 	// CacheFile has the table of the last checkpoint. It counts only while the log agrees with it.
-	CacheFile = BaseFile + ".cache"
+	CacheFile = layout.CatalogCache
 )
 
 // FormatVersion is the format version of a store that has a catalog.
 const FormatVersion = 6
-
-const maxFile = 1 << 30
 
 // AppendTo appends the content of a file to b: the byte 1, the three numbers of Last, the log's start at the last pruning, the
 // entries, each after its physical offset, and a big-endian CRC-32 of all that. The entries of [Table.KeepEarlier] come last.
@@ -72,7 +71,7 @@ func (t *Table) Save(fsys mappedfile.FS, name string) error {
 
 // Read reads a file. A missing one is empty, and a damaged one gives a [*mappedfile.CorruptError].
 func Read(fsys mappedfile.FS, name string) (*Table, error) {
-	b, err := safefile.Read(fsys, name, maxFile)
+	b, err := safefile.Read(fsys, name, layout.Limit(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return NewTable(), nil
 	} else if err != nil {

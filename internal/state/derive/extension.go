@@ -9,12 +9,13 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // ExtensionDir is the directory of the queues' extension files.
-const ExtensionDir = "consumequeue_ext"
+const ExtensionDir = layout.Extensions
 
 // Extensions resolves tags codes that are addresses in a queue's extension files. It is not safe for concurrent use.
 type Extensions struct {

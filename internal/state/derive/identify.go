@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -22,16 +23,16 @@ import (
 
 // Paths in a store.
 const (
-	CommitLogDir   = "commitlog"
-	QueueDir       = "consumequeue"
-	BatchQueueDir  = "batchconsumequeue"
-	IndexDir       = "index"
-	ConfigDir      = "config"
-	TransactionDir = "transaction"
-	StateTableDir  = "transaction/statetable"
-	RedoLogDir     = "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0"
-	CheckpointFile = "checkpoint"
-	ImportDir      = "import.partial" // holds an unfinished import
+	CommitLogDir   = layout.CommitLog
+	QueueDir       = layout.Queues
+	BatchQueueDir  = layout.BatchQueues
+	IndexDir       = layout.Index
+	ConfigDir      = layout.Config
+	TransactionDir = layout.Transactions
+	StateTableDir  = layout.StateTable
+	RedoLogDir     = layout.RedoLog
+	CheckpointFile = layout.Checkpoint
+	ImportDir      = layout.Import // holds an unfinished import
 )
 
 // ErrImportUnfinished means that a directory contains [ImportDir].
@@ -66,7 +67,7 @@ func Identify(fsys mappedfile.FS) (*Identity, error) {
 	for _, e := range root {
 		names[e.Name()] = true
 	}
-	id.Empty = !names[CommitLogDir] && !names[QueueDir] && !names["transaction"] && id.DLedger == ""
+	id.Empty = !names[CommitLogDir] && !names[QueueDir] && !names[layout.Transactions] && id.DLedger == ""
 	if id.CommitLog, err = LogSize(fsys); err != nil {
 		return nil, err
 	}
@@ -106,7 +107,7 @@ func dledgerFolder(fsys mappedfile.FS, root []fs.DirEntry) (string, error) {
 	}
 	for dir, entries := range map[string][]fs.DirEntry{".": root, CommitLogDir: inLog} {
 		for _, e := range entries {
-			if strings.HasPrefix(e.Name(), "dledger-") && e.IsDir() {
+			if strings.HasPrefix(e.Name(), layout.DLedgerPrefix) && e.IsDir() {
 				return path.Join(dir, e.Name()), nil
 			}
 		}
@@ -120,13 +121,13 @@ func (id *Identity) findLine(fsys mappedfile.FS, names map[string]bool, signedHa
 		id.Line, id.Why, id.Certain = line, why, true
 		return nil
 	}
-	if names["transaction"] {
+	if names[layout.Transactions] {
 		return set("3.1", "there is a folder transaction")
 	}
 	if names[timerlog.WheelFile] && isRocketMQsWheel(fsys) {
 		return set("5.3", "there is "+timerlog.WheelFile)
 	}
-	for _, n := range []string{"abort.bak", BatchQueueDir} {
+	for _, n := range []string{layout.AbortBackup, BatchQueueDir} {
 		if names[n] {
 			return set("5.3", "there is "+n)
 		}
@@ -141,7 +142,7 @@ func (id *Identity) findLine(fsys mappedfile.FS, names map[string]bool, signedHa
 		return set("5.3", "the checkpoint holds a confirm offset")
 	}
 	// Attributes alone prove nothing, because this module's broker also writes them in a 4.9 store.
-	if has, err := contains(fsys, "config/topics.json", `"attributes"`, `"stateVersion"`); err != nil {
+	if has, err := contains(fsys, layout.Topics, `"attributes"`, `"stateVersion"`); err != nil {
 		return err
 	} else if has {
 		return set("5.3", "a topic in config/topics.json has attributes")
@@ -189,9 +190,9 @@ func isRocksDB(fsys mappedfile.FS, dir string) bool {
 
 // rocksDBConfig returns the folder of a RocksDB database that holds settings, or "".
 func rocksDBConfig(fsys mappedfile.FS) string {
-	entries, _ := fsys.ReadDir("config") // loading the settings reports an unreadable folder
+	entries, _ := fsys.ReadDir(layout.Config) // loading the settings reports an unreadable folder
 	for _, e := range entries {
-		if dir := path.Join("config", e.Name()); !e.Type().IsRegular() && isRocksDB(fsys, dir) {
+		if dir := path.Join(layout.Config, e.Name()); !e.Type().IsRegular() && isRocksDB(fsys, dir) {
 			return dir
 		}
 	}

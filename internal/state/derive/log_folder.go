@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -44,7 +45,7 @@ const (
 // the folders that form one log together. Folders that repeat a segment are copies, and each is an element of its own.
 func findMisplacedLogs(fsys mappedfile.FS) [][]string {
 	// The last two hold records too, but never the log.
-	skip := []string{QueueDir, ExtensionDir, BatchQueueDir, path.Dir(StateTableDir), "compaction", LostAndFound, OwnLostAndFound}
+	skip := []string{QueueDir, ExtensionDir, BatchQueueDir, path.Dir(StateTableDir), layout.Compaction, LostAndFound, OwnLostAndFound}
 	var found [][]string
 	var folders []os.FileInfo
 	starts, disjoint := make(map[int64]bool), true

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -15,11 +16,11 @@ import (
 
 // The journal of a repair is KeepDir/JournalPrefix<number>/JournalFile.
 const (
-	LostAndFound  = volume.LostAndFound
+	LostAndFound  = layout.LostAndFound
 	JournalPrefix = "repair."
 	JournalFile   = "journal.json"
 	// OwnLostAndFound is used instead of a LostAndFound that belongs to root.
-	OwnLostAndFound = LostAndFound + ".rocketstore"
+	OwnLostAndFound = layout.OwnLostAndFound
 	// OpenedFile beside a journal says that the store was opened for writing while the repair was unfinished.
 	OpenedFile = "opened"
 )
@@ -94,10 +95,10 @@ func MarkOpening(fsys mappedfile.FS) {
 }
 
 // TimerSourceFile is a rebuild's copy of the timer checkpoint that it read. It shows a swap whether the timer has run since.
-const TimerSourceFile = "config/timercheck.source"
+const TimerSourceFile = layout.TimerSource
 
 // EraseJournal exists while the verb erase has blanked only some copies of its messages.
-const EraseJournal = "config/rocketstoreErase"
+const EraseJournal = layout.EraseJournal
 
 // SyncErased makes the renames of an interrupted erase durable. A power cut could otherwise bring back an old segment,
 // without the records that were appended since.

@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -18,7 +19,7 @@ func ReuseBackup(fsys mappedfile.FS, name string) bool {
 		}
 		f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 		// Sync first, so that a power cut does not bring back an empty .bak.
-		return err == nil && errors.Join(fsys.SyncDir("config"), f.Truncate(0), f.Close()) == nil
+		return err == nil && errors.Join(fsys.SyncDir(layout.Config), f.Truncate(0), f.Close()) == nil
 	}
 	return false
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -17,7 +18,7 @@ import (
 //
 // It holds a cacheHeader, the rolled runs, each block as a cacheBlock and its entries, and the xxhash of all that. Numbers
 // have 8 bytes and are big-endian.
-const CacheFile = "config/rocketstoreTimers"
+const CacheFile = layout.TimerCache
 
 const cacheMagic = 0x52_53_54_49_4d_45_52_31 // RSTIMER1
 

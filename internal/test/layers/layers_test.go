@@ -14,7 +14,7 @@ import (
 // layers lists the folders of each layer, from the bottom up. A package imports only its own layer and those before it. Tests may
 // import any. "." is the root package; any other name includes the packages beneath it.
 var layers = []string{
-	"internal/sys",
+	"internal/sys internal/format/layout",
 	"internal/text message dialect advice trace",
 	"mappedfile config",
 	"internal/format commitlog consumequeue index txstate redolog timerlog compactlog",

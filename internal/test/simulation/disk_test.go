@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing/fstest"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 )
@@ -309,4 +310,16 @@ func copyFiles(fsys mappedfile.FS) fstest.MapFS {
 		}
 	}
 	return files
+}
+
+// checkNames checks that the table of files has everything in a folder.
+func (w *world) checkNames(dir string) {
+	for _, e := range must(w.disk.power.ReadDir(dir)) {
+		name := path.Join(dir, e.Name())
+		if f := layout.Of(name); !f.Known() || f.Is(layout.Folder) != e.IsDir() {
+			fail("the store has left %s, which package layout does not list", name)
+		} else if f.Is(layout.Listed) {
+			w.checkNames(name)
+		}
+	}
 }

@@ -239,6 +239,7 @@ func (w *world) revive() {
 		w.model.troubles++
 	}
 	w.disk.harm = harm{}
+	w.checkNames(".")
 	w.group.mendClosed()
 }
 

@@ -11,12 +11,10 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// temporaryPrefix starts the names that [mappedfile.RemoveAside] removes.
-const temporaryPrefix = "rocketstore.new."
 
 // Apply makes the changes durable. After an error or a crash each record is whole, and a new plan includes what is left.
 func (p *Plan) Apply(ctx context.Context) error {
@@ -133,7 +131,7 @@ func (p *Plan) createSuccessor(f *file) (mappedfile.File, error) {
 	}); ok {
 		return dir.CreateSuccessor(name)
 	}
-	next, err := fsys.OpenFile(temporaryPrefix+"erase", os.O_RDWR|os.O_CREATE|os.O_EXCL, f.info.Mode().Perm())
+	next, err := fsys.OpenFile(layout.AsidePrefix+"erase", os.O_RDWR|os.O_CREATE|os.O_EXCL, f.info.Mode().Perm())
 	if err != nil {
 		return nil, err
 	}

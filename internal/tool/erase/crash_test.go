@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -80,7 +81,7 @@ func TestAPowerCutAtEveryStep(t *testing.T) {
 		for _, seed := range []uint64{0, 1, uint64(2 + steps)} {
 			image := disk.Image(seed)
 			files := filesOf(t, image)
-			if temporary := files[temporaryPrefix+"erase"]; temporary != nil {
+			if temporary := files[layout.AsidePrefix+"erase"]; temporary != nil {
 				require.NotContains(t, string(temporary.Data), "alice")
 				temporary.Data = nil
 			}
@@ -107,7 +108,7 @@ func TestAPowerCutAtEveryStep(t *testing.T) {
 
 func TestThePowerCutsWouldShowAMissingSync(t *testing.T) {
 	disk := filledDisk(t)
-	disk.Ignore(crashfs.OpSync, temporaryPrefix+"*")
+	disk.Ignore(crashfs.OpSync, layout.AsidePrefix+"*")
 	run(t, disk, selecting(t, firstCopy))
 	require.Empty(t, grep(t, disk.Image(0), "carol"))
 }
@@ -117,10 +118,10 @@ func TestAFullDiskLeavesNoTemporaryFile(t *testing.T) {
 	before := logOf(t, filesOf(t, disk))
 	p, err := Prepare(t.Context(), disk, selecting(t, firstCopy))
 	require.NoError(t, err)
-	disk.Fail(crashfs.OpWrite, temporaryPrefix+"*", syscall.ENOSPC)
+	disk.Fail(crashfs.OpWrite, layout.AsidePrefix+"*", syscall.ENOSPC)
 	require.ErrorIs(t, p.Apply(t.Context()), syscall.ENOSPC)
-	require.NotContains(t, filesOf(t, disk), temporaryPrefix+"erase")
-	disk.Fail(crashfs.OpWrite, temporaryPrefix+"*", nil)
+	require.NotContains(t, filesOf(t, disk), layout.AsidePrefix+"erase")
+	disk.Fail(crashfs.OpWrite, layout.AsidePrefix+"*", nil)
 	require.True(t, run(t, disk, Options{}).Resumed)
 	requireErased(t, disk, before)
 }

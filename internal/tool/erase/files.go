@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
@@ -70,7 +71,7 @@ func holdsOnlyNumbers(name string) bool {
 	}
 	top, _, _ := strings.Cut(name, "/")
 	_, segment := mappedfile.ParseSegmentName(path.Base(name))
-	return name == "timerwheel" || segment && slices.Contains([]string{recovery.QueueDir, recovery.ExtensionDir, recovery.BatchQueueDir, "transaction", "timerlog"}, top)
+	return name == layout.TimerWheel || segment && slices.Contains([]string{layout.Queues, layout.Extensions, layout.BatchQueues, layout.Transactions, layout.TimerLog}, top)
 }
 
 // listFiles finds the files of the whole directory.
@@ -93,7 +94,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 			case err != nil:
 				return err
 			case name == recovery.CommitLogDir, name == recovery.LockFile, strings.HasPrefix(name, derive.EraseJournal), holdsOnlyNumbers(name):
-			case strings.HasPrefix(e.Name(), temporaryPrefix) && strings.Count(name, "/") < 2: // Apply removes it
+			case strings.HasPrefix(e.Name(), layout.AsidePrefix) && strings.Count(name, "/") < 2: // Apply removes it
 			case e.IsDir():
 				dirs = append(dirs, name)
 			case holdsKeyHashes(name):

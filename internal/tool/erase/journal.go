@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/format/codec"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -17,7 +18,6 @@ import (
 
 const (
 	journalVersion = 1
-	maxJournal     = 1 << 30 // bytes
 )
 
 // journal is what a second run needs. Its file holds JSON, and then the big-endian CRC-32 of that text.
@@ -32,7 +32,7 @@ type journal struct {
 
 // loadJournal reads the journal of an interrupted run, or returns a new one.
 func loadJournal(fsys mappedfile.FS) (j *journal, found bool, err error) {
-	b, err := safefile.Read(fsys, derive.EraseJournal, maxJournal)
+	b, err := safefile.Read(fsys, derive.EraseJournal, layout.Limit(derive.EraseJournal))
 	if errors.Is(err, fs.ErrNotExist) {
 		return &journal{Version: journalVersion, Salt: []byte(rand.Text()), Pieces: map[uint64]bool{}}, false, nil
 	}
@@ -67,7 +67,7 @@ func (j *journal) save(fsys mappedfile.FS) error {
 		return err
 	}
 	b = codec.AppendCRC(b, 0)
-	if err := safefile.CheckSize(derive.EraseJournal, b, maxJournal); err != nil {
+	if err := safefile.CheckSize(derive.EraseJournal, b, layout.Limit(derive.EraseJournal)); err != nil {
 		return fmt.Errorf("%w: erase fewer messages at once", err)
 	}
 	if err := errors.Join(fsys.MkdirAll(path.Dir(derive.EraseJournal), 0o750), fsys.SyncDir(".")); err != nil {

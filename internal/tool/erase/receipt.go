@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // Receipt describes an erasure. It holds no erased text, and nothing of the expression.
@@ -102,8 +104,8 @@ func (p *Plan) reportOtherStores() {
 		case len(p.Records) == 0:
 		case f.name == "epochFileCheckpoint":
 			p.cannotReach(f.name, "a controller manages this broker: erase on its other replicas too")
-		case strings.HasPrefix(f.name, "rocksdbstore/") && (strings.HasSuffix(f.name, ".sst") || strings.HasSuffix(f.name, ".log")):
-			p.cannotReach("rocksdbstore", "RocksDB is not changed; with indexRocksDBEnable it keeps the keys until they expire")
+		case strings.HasPrefix(f.name, layout.MessageDatabase+"/") && (strings.HasSuffix(f.name, ".sst") || strings.HasSuffix(f.name, ".log")):
+			p.cannotReach(layout.MessageDatabase, "RocksDB is not changed; with indexRocksDBEnable it keeps the keys until they expire")
 		}
 	}
 	for _, f := range p.changedFiles() {

@@ -6,10 +6,9 @@ import (
 	"path"
 	"strconv"
 	"strings"
-)
 
-// AsidePrefix starts the names of temporary files in the store's root.
-const AsidePrefix = "rocketstore.new."
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+)
 
 // AsideName returns the temporary name of a new file. It is in the store's root, because RocketMQ treats every file in a
 // segment directory as a segment.
@@ -21,7 +20,7 @@ func AsideName(name string) string {
 		_, _ = h.Write([]byte(name))
 		flat = strconv.FormatUint(h.Sum64(), 16)
 	}
-	return AsidePrefix + flat
+	return layout.AsidePrefix + flat
 }
 
 // Aside returns a temporary name that can be renamed to the existing file name.

@@ -6,12 +6,14 @@ import (
 	"io"
 	"path/filepath"
 	"sync"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
 // The names in a store that its writer locks.
 const (
-	storeLock = "lock"
-	logFolder = "commitlog"
+	storeLock = layout.Lock
+	logFolder = layout.CommitLog
 )
 
 // logLock extends a lock file to the directories of the log, also to those that are created later. The file alone is not

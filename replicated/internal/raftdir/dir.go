@@ -11,12 +11,13 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/metadb"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Name is the folder's name in the store directory.
-const Name = "raft"
+const Name = layout.Raft
 
 // Dir holds raft's log, votes and snapshots. It stops the member when they fail, where raft would retry or panic.
 // It implements raft.LogStore and raft.StableStore.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -54,7 +55,7 @@ func decodeTestimony(b []byte) (t Testimony, ok bool) {
 	return t, true
 }
 
-const witnessFile = Name + "/witness"
+const witnessFile = layout.Witness
 
 // witness keeps a second record of what raft's files must hold, because raft-wal takes a damaged log for a shorter one.
 //

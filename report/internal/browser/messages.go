@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
@@ -87,7 +88,7 @@ func (s *Server) unreadParts(f *inspect.Filter) (warnings []string) {
 
 // topicNames returns the first topics that have queues.
 func (s *Server) topicNames() (names []string) {
-	for _, root := range []string{"consumequeue", "batchconsumequeue"} {
+	for _, root := range []string{layout.Queues, layout.BatchQueues} {
 		entries, _ := fs.ReadDir(s.dir.FS(), root) // a search needs no suggestions
 		for _, e := range entries[:min(len(entries), pageFiles)] {
 			names = append(names, e.Name())

@@ -1,0 +1,102 @@
+package layout
+
+// The folders at the top of a store.
+const (
+	CommitLog       = "commitlog"
+	Queues          = "consumequeue"
+	Extensions      = "consumequeue_ext"
+	BatchQueues     = "batchconsumequeue"
+	Index           = "index"
+	Transactions    = "transaction"
+	TimerLog        = "timerlog"
+	Compaction      = "compaction"
+	TieredIndex     = "tiered_index_file"
+	PopDatabase     = "kvStore"
+	MessageDatabase = "rocksdbstore"
+	Config          = "config"
+	Raft            = "raft"
+	LostAndFound    = "lost+found"
+	OwnLostAndFound = LostAndFound + ".rocketstore"
+	Import          = "import.partial"
+)
+
+// The files at the top of a store, and the starts of names there.
+const (
+	Checkpoint    = "checkpoint"
+	Abort         = "abort"
+	AbortBackup   = Abort + Backup
+	Lock          = "lock"
+	TimerWheel    = "timerwheel"
+	DLedgerPrefix = "dledger-"
+	// AsidePrefix starts the name of a segment that is being created. Such a file may also lie in a top-level folder.
+	AsidePrefix = "rocketstore.new."
+)
+
+// The endings that the siblings of a small file have.
+const (
+	Backup     = ".bak"         // the previous content
+	Partial    = ".tmp"         // the next content, while it is written
+	Damaged    = ".damaged"     // content that a member has replaced by that of a peer
+	Unreadable = ".unreadable-" // content that a save has replaced; a checksum follows
+)
+
+// The parts of Transactions and of Compaction.
+const (
+	StateTable = Transactions + "/statetable"
+	RedoLog    = Transactions + "/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0"
+
+	CompactionLogs      = Compaction + "/compactionLog"
+	CompactionUnits     = Compaction + "/compactionCq"
+	CompactionPositions = Compaction + "/position-checkpoint"
+	CompactionOwn       = Compaction + "/rocketstore"
+)
+
+// RocketMQ's files and databases in Config.
+const (
+	Topics          = Config + "/topics.json"
+	Groups          = Config + "/subscriptionGroup.json"
+	ConsumerOffsets = Config + "/consumerOffset.json"
+	LMQOffsets      = Config + "/lmqConsumerOffset.json"
+	DelayOffsets    = Config + "/delayOffset.json"
+	RequestModes    = Config + "/messageRequestMode.json"
+	OrderInfo       = Config + "/consumerOrderInfo.json"
+	ConsumerFilters = Config + "/consumerFilter.json"
+	QueueMappings   = Config + "/topicQueueMapping.json"
+	TieredMetadata  = Config + "/tieredStoreMetadata.json"
+	TimerCheckpoint = Config + "/timercheck"
+
+	TopicsDatabase   = Config + "/topics"
+	GroupsDatabase   = Config + "/subscriptionGroups"
+	OffsetsDatabase  = Config + "/consumerOffsets"
+	SettingsDatabase = Config + "/rdb"
+)
+
+// Our own files in Config.
+const (
+	Note         = Config + "/rocketstore.json"
+	IdleQueues   = Config + "/rocketstoreQueues.json"
+	QueueLocks   = Config + "/rocketstoreLocks.json"
+	Catalog      = Config + "/rocketstoreCatalog"
+	CatalogCache = Catalog + ".cache"
+	TimerCache   = Config + "/rocketstoreTimers"
+	TimerSource  = TimerCheckpoint + ".source"
+	Beginnings   = Config + "/rocketstoreCompacted"
+	Losses       = Config + "/rocketstoreLost.txt"
+	PartialCopy  = Config + "/rocketstorePartial.txt"
+	TieredFloors = Config + "/rocketstoreTiered.json"
+	Moved        = Config + "/rocketstoreMoved"
+	EraseJournal = Config + "/rocketstoreErase"
+)
+
+// The files in Raft that this module writes itself.
+const (
+	MemberIdentity   = Raft + "/member.json"
+	Witness          = Raft + "/witness"
+	Protected        = Raft + "/protected"
+	Scrub            = Raft + "/scrub.json"
+	Probe            = Raft + "/probe"
+	CatalogWanted    = Raft + "/catalog-wanted"
+	CompactionWanted = Raft + "/compaction-wanted"
+	CompactionFiles  = Raft + "/compaction-files.json"
+	CompactedTopics  = Raft + "/compacted.json"
+)
