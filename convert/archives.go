@@ -8,8 +8,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -19,7 +19,7 @@ import (
 func (c *conversion) leaves5() bool { return !c.targetIs5() && c.deriver.Dialect.Name != c.rules.Name }
 
 func (c *conversion) reportCompacted(context.Context) error {
-	topics, _ := compactlog.Topics(mappedfile.IOFS(c.source.FS())) // copying the files reports an error
+	topics, _ := compacted.Topics(mappedfile.IOFS(c.source.FS())) // copying the files reports an error
 	switch names := strings.Join(topics, ", "); {
 	case len(topics) == 0:
 	case c.leaves5():

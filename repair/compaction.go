@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
@@ -84,7 +85,7 @@ func (p *plan) replaceCompacted(q audit.RewrittenQueue, made mappedfile.FS, scra
 
 // archivesStay returns a remark for a repair of the commit log, if an archive may have some of the lost messages.
 func (p *plan) archivesStay() string {
-	topics, _ := compactlog.Topics(p.fsys) // a check reports the error
+	topics, _ := compacted.Topics(p.fsys) // a check reports the error
 	if slices.ContainsFunc(p.lost, func(l Lost) bool { return slices.Contains(topics, l.Topic) }) || len(p.lost) > 0 && tiered.HasSigns(p.fsys) {
 		return "; compaction logs and tiered storage keep their copies of the lost messages"
 	}

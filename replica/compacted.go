@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -40,29 +41,20 @@ func (c *Copy) adoptCompaction(o *rocketstore.Compaction, settings remoting.Fiel
 	return nil
 }
 
-func compactedIn(table *config.Topics) (names []string) {
-	for name, t := range table.Table.All() {
-		if compactlog.IsCompacted(t) {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 // markPartial runs before an empty copy begins in the middle of a log. The protocol carries no compaction logs.
 func (l *link) markPartial(ctx context.Context) error {
 	var table config.Topics
-	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil || len(compactedIn(&table)) == 0 {
+	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil || len(compacted.In(&table)) == 0 {
 		return err
 	}
-	return inside.Of(l.store).Compactor.MarkPartial(compactedIn(&table))
+	return inside.Of(l.store).Compactor.MarkPartial(compacted.In(&table))
 }
 
 // addPolicies enters the new compacted topics of a snapshot before the log has caught up, so that retention can work meanwhile.
 // A policy ends only with the whole snapshot, after the topic's deletion has arrived.
 func (w *tableWriter) addPolicies(t *tables) error {
 	service := inside.Of(w.store).Compactor
-	if fresh := slices.DeleteFunc(compactedIn(&t.topics), service.Has); len(fresh) > 0 {
+	if fresh := slices.DeleteFunc(compacted.In(&t.topics), service.Has); len(fresh) > 0 {
 		own := &config.Topics{Header: config.Header{Line: w.store.Dialect().Name}}
 		if _, err := config.Load[mappedfile.File](w.fsys, own); err != nil {
 			own.Table = config.Map[string, *config.Topic]{} // the snapshot replaces it soon

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -92,7 +93,7 @@ func TestCompactedTopicsOutliveLeadersAndReplayedTables(t *testing.T) {
 	g.kill(0, 1, 2)
 	require.NoError(t, os.WriteFile(filepath.Join(g.opts[0].Dir, topicsFile()), []byte(`{"topicConfigTable":{"T":{"topicName":"T"}}}`), 0o600))
 	require.NoError(t, os.Remove(filepath.Join(g.opts[1].Dir, topicsFile())))
-	g.harmFile(filepath.Join(g.opts[1].Dir, policyFile), 20, 1, flipBits)
+	g.harmFile(filepath.Join(g.opts[1].Dir, layout.CompactedTopics), 20, 1, flipBits)
 	g.start(0) // alone, it gets no further than its snapshot
 	g.await("the snapshot", func() bool { return g.members[0].raft.Load() != nil })
 	g.hasKeys("K", "a=1 b=2")(g.members[0].Store())

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
@@ -41,9 +42,9 @@ type Member struct {
 	appliedBytes atomic.Int64                             // size of the entries since the last snapshot
 	restored     atomic.Pointer[rocketstore.StateMachine] // the last one whose queues have got the group's offsets
 
-	writing sync.Mutex                  // held while the tables' files change; taken before mu
-	written map[string][]byte           // their content
-	policy  atomic.Pointer[savedPolicy] // nil until a topic is compacted
+	writing sync.Mutex                      // held while the tables' files change; taken before mu
+	written map[string][]byte               // their content
+	policy  atomic.Pointer[compacted.Saved] // nil until a topic is compacted
 
 	health  health
 	mending mending

@@ -1,13 +1,9 @@
 package replicated
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -15,31 +11,16 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // The agreed table of topics decides which topics are compacted. After a restart raft replays old tables, while the store is
 // already further. So a member saves each new policy before it follows it, and never goes back to an older one.
-const (
-	// kindCompaction is the kind of a table with a new compacted topic. A member that did not know it would delete live keys.
-	kindCompaction = "compacted topics"
-	// policyFile holds a savedPolicy.
-	policyFile = layout.CompactedTopics
-)
 
-// savedPolicy is the policy that the store follows.
-type savedPolicy struct {
-	compactor.Policy
-	Index uint64 `json:"index"` // of the entry or snapshot that has brought it
-	Sum   uint32 `json:"sum"`
-}
-
-func (p savedPolicy) sum() uint32 {
-	p.Sum = 0
-	text, _ := json.Marshal(p) // plain data cannot fail
-	return checksum(text)
-}
+// kindCompaction is the kind of a table with a new compacted topic. A member that did not know it would delete live keys.
+const kindCompaction = "compacted topics"
 
 func topicsFile() string { return new(config.Topics).File() }
 
@@ -68,45 +49,20 @@ func (m *Member) loadPolicy(o *rocketstore.Compaction) error {
 		return err
 	}
 	o.SegmentSize, o.QueueSegmentSize = 0, 0
-	saved := new(savedPolicy)
-	switch text, err := safefile.ReadFile(filepath.Join(m.opts.Dir, policyFile), maxTable); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
+	saved, err := compacted.Load(mappedfile.IOFS(mappedfile.ReadFS(m.opts.Dir, layout.Queues)))
+	if m.policy.Store(saved); !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
-	case json.Unmarshal(text, saved) != nil || saved.Sum != saved.sum():
-		m.opts.Logger.Warn("the list of compacted topics is damaged; raft's log restores it", "file", policyFile)
-	default:
-		m.policy.Store(saved)
 	}
+	m.opts.Logger.Warn("the list of compacted topics is damaged; raft's log restores it", "file", layout.CompactedTopics)
 	return nil
-}
-
-// withTopics returns the policy for the text of a table, and reports whether it has new topics. Those begin at logStart.
-func withTopics(old compactor.Policy, text []byte, logStart int64) (p compactor.Policy, grown bool, _ error) {
-	if p.Sizes = old.Sizes; !bytes.Contains(text, []byte(compactlog.PolicyCompaction)) { // the table may be large
-		return p, false, nil
-	}
-	var table config.Topics
-	if err := config.Decode(text, &table); err != nil {
-		return p, false, fmt.Errorf("the group's table of topics: %w", err)
-	}
-	p.Topics = map[string]int64{}
-	for name, t := range table.Table.All() {
-		if from, known := old.Topics[name]; compactlog.IsCompacted(t) {
-			if p.Topics[name] = from; !known {
-				p.Topics[name], grown = logStart, true
-			}
-		}
-	}
-	return p, grown, nil
 }
 
 // markCompaction gives its kind to an edit that makes a topic compacted. The first one also brings the leader's sizes.
 func (m *Member) markCompaction(e *edit) error {
 	old := m.current().Compaction
-	_, grown, err := withTopics(old, e.Tables[topicsFile()], 0)
+	_, grown, err := old.After(e.Tables[topicsFile()], 0)
 	if grown {
-		if e.Kind = kindCompaction; old.Equal(compactor.Policy{}) {
+		if e.Kind = kindCompaction; old.Equal(compacted.Policy{}) {
 			e.Sizes = m.compaction().Sizes()
 		}
 	}
@@ -118,7 +74,7 @@ func (f fsm) applyPolicy(e *edit, index uint64) error {
 	if e == nil || e.Tables[topicsFile()] == nil {
 		return nil
 	}
-	p, _, err := withTopics(f.state.Compaction, e.Tables[topicsFile()], f.state.Start)
+	p, _, err := f.state.Compaction.After(e.Tables[topicsFile()], f.state.Start)
 	if err != nil {
 		return err
 	}
@@ -130,13 +86,13 @@ func (f fsm) applyPolicy(e *edit, index uint64) error {
 }
 
 // followPolicy passes a policy to the store, unless that has a newer one.
-func (f fsm) followPolicy(p compactor.Policy, index uint64, tables map[string][]byte) error {
-	old := cmp.Or(f.policy.Load(), new(savedPolicy))
+func (f fsm) followPolicy(p compacted.Policy, index uint64, tables map[string][]byte) error {
+	old := cmp.Or(f.policy.Load(), new(compacted.Saved))
 	if index < old.Index {
 		return nil
 	}
 	if !p.Equal(old.Policy) {
-		if err := f.savePolicy(&savedPolicy{Policy: p, Index: index}, tables[topicsFile()]); err != nil {
+		if err := f.savePolicy(&compacted.Saved{Policy: p, Index: index}, tables[topicsFile()]); err != nil {
 			return fmt.Errorf("save the list of compacted topics: %w", err)
 		}
 	}
@@ -147,19 +103,17 @@ func (f fsm) followPolicy(p compactor.Policy, index uint64, tables map[string][]
 	return service.Agree(f.ctx, p)
 }
 
-// savePolicy also writes the table at once, because backups and tools take the policy from there.
-func (m *Member) savePolicy(p *savedPolicy, table []byte) error {
+// savePolicy also writes the table at once, because backups take the policy from there.
+func (m *Member) savePolicy(p *compacted.Saved, table []byte) error {
 	m.writing.Lock()
 	defer m.writing.Unlock()
-	p.Sum = p.sum()
-	text, _ := json.MarshalIndent(p, "", "\t") // plain data cannot fail
 	m.policy.Store(p)
 	delete(m.written, topicsFile())
 	return m.withFiles(func(fsys mappedfile.FS) error {
 		if err := safefile.Replace(fsys, topicsFile(), table, filePerm); err != nil {
 			return err
 		}
-		return safefile.Replace(fsys, policyFile, text, filePerm)
+		return p.Save(fsys, filePerm)
 	})
 }
 
@@ -173,7 +127,7 @@ func (m *Member) foundPolicy(s *state, store *rocketstore.Store, topics *config.
 		return err
 	}
 	var used bool
-	if s.Compaction, used, err = withTopics(s.Compaction, s.Tables[topicsFile()], 0); used {
+	if s.Compaction, used, err = s.Compaction.After(s.Tables[topicsFile()], 0); used {
 		s.Compaction.Sizes = inside.Of(store).Compactor.Sizes()
 		s.useKind(kindCompaction)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -32,7 +32,7 @@ type state struct {
 	Tables  map[string][]byte                 `json:"tables"`          // by file name
 	Kinds   []string                          `json:"kinds,omitempty"` // that the group has used
 
-	Compaction compactor.Policy `json:"compaction,omitzero"`
+	Compaction compacted.Policy `json:"compaction,omitzero"`
 
 	batchOffsets []rocketstore.ConsumerProgress // by the batches of the last entry
 }
@@ -51,7 +51,7 @@ func readState(r io.Reader) (*state, error) {
 		err = checkFormat(s.Format)
 	}
 	if err == nil && !slices.Contains(s.Kinds, kindCompaction) { // earlier releases kept the attribute without following it
-		s.Compaction, _, err = withTopics(s.Compaction, s.Tables[topicsFile()], 0)
+		s.Compaction, _, err = s.Compaction.After(s.Tables[topicsFile()], 0)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raft's snapshot: %w", err)

@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -72,7 +73,7 @@ type Service struct {
 
 	// Only a member uses these.
 	running atomic.Bool // the reader mends damage from now on
-	policy  atomic.Pointer[Policy]
+	policy  atomic.Pointer[compacted.Policy]
 	editor  atomic.Pointer[Editor]
 
 	knownUpTo  atomic.Pointer[int64] // of a replica

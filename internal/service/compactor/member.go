@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 )
 
 // BrokerGroup is a group that tells its members which topics are compacted. Their config/topics.json does not count, because it lags.
@@ -22,34 +22,20 @@ type BrokerGroup interface {
 // Membership is what the service of a group's member starts with.
 type Membership struct {
 	// Policy is the last one that was passed to [Service.Agree], or nil.
-	Policy *Policy
+	Policy *compacted.Policy
 	// Sizes apply until the member has files, or the group has sizes.
 	Sizes compactlog.Sizes
 }
 
-// Policy is what a group has agreed on. Its map never changes.
-type Policy struct {
-	// Topics holds the physical offset at which the group's log started when each topic became compacted. Older messages are
-	// not copied, because other members may have deleted them.
-	Topics map[string]int64 `json:"topics,omitempty"`
-	// Sizes are the same for all members, because they limit a message.
-	Sizes compactlog.Sizes `json:"sizes,omitzero"`
-}
-
-// Equal reports whether two policies are the same.
-func (p Policy) Equal(other Policy) bool {
-	return p.Sizes == other.Sizes && maps.Equal(p.Topics, other.Topics)
-}
-
 // Agree replaces [Service.Follow] for a member.
-func (s *Service) Agree(ctx context.Context, p Policy) error {
+func (s *Service) Agree(ctx context.Context, p compacted.Policy) error {
 	if p.Sizes.Log > 0 && p.Sizes != s.Sizes() && s.unreadable == nil {
 		if err := s.Pause(ctx, func() error { return s.resize(p.Sizes) }); err != nil {
 			return err
 		}
 	}
 	s.policy.Store(&p)
-	s.setTopics(slices.Collect(maps.Keys(p.Topics)))
+	s.setTopics(p.Names())
 	return nil
 }
 
@@ -92,7 +78,7 @@ func (s *Service) openDir() (err error) {
 		}
 		return s.Agree(context.Background(), *m.Policy)
 	}
-	topics, err := compactlog.Topics(s.opts.FS)
+	topics, err := compacted.Topics(s.opts.FS)
 	s.setTopics(topics)
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -31,7 +32,7 @@ type member struct {
 	leader  *rocketstore.Store
 	machine *rocketstore.StateMachine
 	fsys    mappedfile.FS
-	policy  compactor.Policy
+	policy  compacted.Policy
 }
 
 func (m *member) Membership() *compactor.Membership { return &compactor.Membership{Policy: &m.policy} }
@@ -45,7 +46,7 @@ func newMember(t *testing.T, from int64) *member {
 	leader, err := rocketstore.Open("", small(memfs.New()))
 	require.NoError(t, err)
 	m := &member{t: t, leader: leader, fsys: memfs.New()}
-	m.policy = compactor.Policy{Topics: map[string]int64{"K": from}, Sizes: compactlog.Sizes{Log: 2300, Units: 460}}
+	m.policy = compacted.Policy{Topics: map[string]int64{"K": from}, Sizes: compactlog.Sizes{Log: 2300, Units: 460}}
 	require.NoError(t, m.fsys.MkdirAll("raft", 0o750))
 	m.open()
 	t.Cleanup(func() { require.NoError(t, errors.Join(leader.Abandon(), m.machine.Store().Abandon())) })

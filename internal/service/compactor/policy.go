@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -26,12 +27,7 @@ func (s *Service) Follow(table *config.Topics) error {
 	if s.opts.Member != nil { // the group has called Agree
 		return nil
 	}
-	var topics []string
-	for name, t := range table.Table.All() {
-		if compactlog.IsCompacted(t) {
-			topics = append(topics, name)
-		}
-	}
+	topics := compacted.In(table)
 	err := each(s.all(), func(q *queue) error {
 		if !q.unchecked.Load() || !slices.Contains(topics, q.name.Topic) {
 			return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -76,7 +77,7 @@ func (s *Set) findCompaction(store mappedfile.FS, queue func(Name) *Queue) error
 	if err != nil {
 		return err
 	}
-	if s.Compacted, err = compactlog.Topics(store); err != nil && len(d.Queues()) > 0 {
+	if s.Compacted, err = compacted.Topics(store); err != nil && len(d.Queues()) > 0 {
 		return err
 	}
 	for _, n := range d.Queues() {

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -64,7 +65,7 @@ func openCompaction(s Store) (*compaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	topics, err := compactlog.Topics(s.FS())
+	topics, err := compacted.Topics(s.FS())
 	return &compaction{s, dir, topics}, err
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
@@ -133,8 +133,8 @@ func (p *Plan) readTopics(context.Context) error {
 	for name := range table.Table.All() {
 		p.topics[name] = true
 	}
-	compacted, err := compactlog.Topics(p.fsys)
-	for _, topic := range compacted {
+	topics, err := compacted.Topics(p.fsys)
+	for _, topic := range topics {
 		p.compacted[topic] = true
 	}
 	return err
