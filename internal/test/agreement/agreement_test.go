@@ -1,0 +1,98 @@
+package agreement_test
+
+import (
+	"flag"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/test/agreement"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
+)
+
+var update = flag.Bool("update", false, "write the facts of the first way into the cases")
+
+// The quick run gives each case one dialect, and the costly ways take turns.
+func TestAllWaysAgree(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.case")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	dialects := []string{"4.9", "5.3", "3.1"}
+	eachCase, allWays := longtest.Size(1, len(dialects)), longtest.Size(false, true)
+	for i, file := range files {
+		for turn := range eachCase {
+			dialect := dialects[(i+turn)%len(dialects)]
+			t.Run(strings.TrimSuffix(filepath.Base(file), ".case")+"/"+dialect, func(t *testing.T) {
+				if !*update {
+					t.Parallel()
+				}
+				play(t, file, dialect, func(way, cost int) bool { return allWays || cost == 0 || (i+way)%cost == 0 })
+			})
+		}
+	}
+}
+
+func play(t *testing.T, file, dialect string, chosen func(way, cost int) bool) {
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	c, err := agreement.ParseCase(string(text))
+	require.NoError(t, err)
+	subject, err := c.Play(t, dialect)
+	require.NoError(t, err)
+	renewed := map[agreement.Kind]bool{agreement.Ask: true}
+	for i, way := range agreement.Ways() {
+		if !way.Fits(subject) || !chosen(i, way.Cost) {
+			continue
+		}
+		t.Run(way.String(), func(t *testing.T) {
+			got, err := way.Run(t, subject)
+			want := c.Want(way.Kind)
+			if *update && err == nil && !renewed[way.Kind] {
+				clear(want)
+				maps.Copy(want, got)
+				require.NoError(t, os.WriteFile(file, []byte(c.String()), 0o644))
+			}
+			renewed[way.Kind] = true
+			wrong := way.Differences(want, got)
+			if err != nil {
+				wrong = err.Error()
+			}
+			switch known := isKnown(t); {
+			case wrong != "" && !known:
+				t.Error(wrong)
+			case wrong == "" && known:
+				t.Error("it passes now: remove it from testdata/known.txt")
+			}
+		})
+	}
+}
+
+// isKnown reports whether testdata/known.txt lists a test as failing. A line is CASE DIALECTS WAY: REASON.
+func isKnown(t *testing.T) bool {
+	text, err := os.ReadFile("testdata/known.txt")
+	require.NoError(t, err)
+	name := strings.SplitN(t.Name(), "/", 4)
+	for line := range strings.Lines(string(text)) {
+		if f := strings.Fields(line); f[0] == name[1] && strings.Contains(f[1], name[2]) && f[2] == name[3]+":" {
+			return true
+		}
+	}
+	return false
+}
+
+func FuzzParseCase(f *testing.F) {
+	f.Add("put Orders a\ncut-here\n---- outcome\nend Orders/0: 1\n---- after the cut\nsays: Orders\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		c, err := agreement.ParseCase(text)
+		if err != nil || strings.Count(c.String(), "----") > 2 {
+			return
+		}
+		again, err := agreement.ParseCase(c.String())
+		require.NoError(t, err)
+		require.Equal(t, c.Outcome, again.Outcome)
+	})
+}

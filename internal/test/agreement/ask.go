@@ -1,0 +1,148 @@
+package agreement
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/convert"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/pending"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+func (x *trial) askStore() {
+	c := &consumer{trial: x, home: x.inMemory()}
+	c.visit(x.held(c.home), reading)
+}
+
+func (x *trial) askReadOnly() {
+	c := &consumer{trial: x, home: x.inMemory()}
+	o := x.held(c.home)
+	o.ReadOnly = true
+	c.visit(o, reading)
+}
+
+func (x *trial) askPending() {
+	found := map[string][]string{}
+	for it, err := range pending.List(x.ctx, x.dir(), pending.Query{}, report) {
+		check(err)
+		kind := it.Kind
+		switch topic := string(it.Record.Topic); { // a message that waits for the topic of a group has the kind of that topic
+		case kind == pending.Transaction:
+		case topic == names.TimerTopic:
+			kind = pending.Timer
+		case topic == names.ScheduleTopic:
+			kind = pending.Delay
+		}
+		found[kind] = append(found[kind], labelOf(&it.Record.Record))
+	}
+	x.addWaiting(found)
+}
+
+// addWaiting takes labels by the kinds of package pending.
+func (x *trial) addWaiting(found map[string][]string) {
+	x.facts.setCount("timers", int64(len(found[pending.Timer])))
+	x.facts.setCount("delays", int64(len(found[pending.Delay])))
+	x.facts.setCount("jobs", int64(len(found[pending.Unacknowledged])))
+	x.facts.setSorted("transactions", found[pending.Transaction])
+}
+
+// askWhy follows each message of the log, and notes where it waits.
+func (x *trial) askWhy() {
+	d, waits := x.dir(), map[string]map[string]bool{}
+	for _, kind := range pending.Kinds() {
+		waits[kind] = map[string]bool{}
+	}
+	check(pending.Walk(x.ctx, d, inspect.LogRange{}, report, func(r *inspect.LogRecord) error {
+		for _, group := range x.groupsToAsk(r) {
+			why := must(d.Why(x.ctx, inspect.WhyRequest{ID: r.ID(), Group: group, Now: x.Now}, report))
+			for _, step := range why.Steps {
+				if kind := kindOf(step); kind == pending.Unacknowledged {
+					waits[kind][group+" "+labelOf(&r.Record)] = true
+				} else if kind != "" {
+					waits[kind][labelOf(&r.Record)] = true
+				}
+			}
+		}
+		return nil
+	}))
+	found := map[string][]string{}
+	for kind, labels := range waits {
+		found[kind] = slices.Collect(maps.Keys(labels))
+	}
+	x.addWaiting(found)
+}
+
+// groupsToAsk returns the crews that may work on a record. For a record that waits in the store, it returns the empty name.
+func (x *trial) groupsToAsk(r *inspect.LogRecord) (groups []string) {
+	topic := string(r.Topic)
+	if topic == names.ScheduleTopic || topic == names.HalfTopic || r.SysFlag.Transaction() == message.FlagPrepared {
+		return []string{""}
+	}
+	if topic == names.TimerTopic && !names.IsSystem(string(message.Lookup(r.Properties, message.PropertyRealTopic))) {
+		return []string{""}
+	}
+	for _, c := range x.Crews {
+		if topic == c.Topic || strings.HasPrefix(topic, names.RetryPrefix+c.Group) {
+			groups = append(groups, c.Group)
+		}
+	}
+	return groups
+}
+
+// kindOf returns what a step waits for, as a kind of package pending, or "".
+func kindOf(step inspect.WhyStep) string {
+	switch {
+	case step.State != inspect.StepWaiting:
+		return ""
+	case strings.Contains(step.Text, "not acknowledged"):
+		return pending.Unacknowledged
+	}
+	return map[string]string{"timer": pending.Timer, "delivery after the delay": pending.Delay, "end of the transaction": pending.Transaction}[step.What]
+}
+
+func (x *trial) askTx() {
+	d := x.dir()
+	var open []string
+	add := func(tx inspect.Transaction, err error) bool {
+		if check(err); tx.Open() {
+			r, _, err := d.RecordAt(tx.CommitOffset, report)
+			check(err)
+			open = append(open, labelOf(&r.Record))
+		}
+		return true
+	}
+	if d.HasStateTable() {
+		d.Transactions(x.ctx, report)(add)
+	}
+	if d.HasHalfTopic() {
+		d.HalfTransactions(x.ctx, report)(add)
+	}
+	x.facts.setSorted("transactions", open)
+}
+
+func (x *trial) askStat() {
+	for _, l := range must(x.dir().Stat(x.ctx, inspect.StatOptions{}, report)).Lags {
+		x.addOffset(names.Queue{Topic: l.Topic, ID: l.QueueID}, l.Group, l.Offset, l.End)
+	}
+}
+
+func (x *trial) askValues() {
+	for e := range must(x.dir().Catalog(x.ctx, report)).Values("") {
+		x.addValue(e.Name, e.Value)
+	}
+}
+
+func (x *trial) askConvert() {
+	done := must(convert.Store(x.ctx, x.dir(), x.newDir().dir, nil))
+	text := strings.Join(slices.Concat(done.Notes, done.Lost), "\n")
+	for name, words := range map[string]string{"timers": "wait in the timer", "jobs": "have not acknowledged"} {
+		if found := regexp.MustCompile(words + `: (\d+)`).FindStringSubmatch(text); found != nil {
+			x.facts.setCount(name, must(strconv.ParseInt(found[1], 10, 64)))
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package agreement
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"time"
+
+	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/test/testport"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/replica"
+	"github.com/rocketstore/rocketstore/replicated"
+)
+
+// patience ends a wait for a peer that will never be ready.
+const patience = 3 * time.Minute
+
+// follow makes a live copy. The protocol carries only the log, so a late copy of compacted topics begins with a snapshot.
+func (x *trial) follow() *home {
+	to := &home{memory: memfs.New()}
+	_, compacts := fs.Stat(x.Files, compactlog.LogRoot)
+	if _, whole := fs.Stat(x.Files, recovery.CommitLogDir+"/"+mappedfile.SegmentName(0)); whole != nil && compacts == nil {
+		to = x.snapshotClosed()
+	}
+	check(x.catchUp(x.inMemory(), to))
+	return to
+}
+
+// catchUp starts a broker on a store, and follows it.
+func (x *trial) catchUp(master, follower *home) error {
+	addr := netip.MustParseAddrPort(testport.Addr(x.t))
+	b := must(broker.Start(x.ctx, &broker.Options{
+		Dir: "master", Name: "master", BindAddress: addr.Addr().String(), Port: int(addr.Port()), HA: true,
+		Store: *x.held(master), NoTransactionChecks: true,
+	}))
+	defer func() { check(b.Shutdown(x.ctx)) }()
+	ctx, cancel := context.WithTimeout(x.ctx, patience)
+	defer cancel()
+	return (&replica.Copy{Master: b.Addr(), Dir: follower.dir, Store: *x.held(follower), UntilCaughtUp: true}).Run(ctx)
+}
+
+// stepBack lets the master of a live copy lose its tail. The copy finds the last common record, and cuts its log there.
+func (x *trial) stepBack() *home {
+	master := x.truncate()
+	if master == nil {
+		return nil
+	}
+	follower := x.follow()
+	err := x.catchUp(master, follower)
+	diverged, _ := errors.AsType[*replica.DivergedError](err)
+	if diverged == nil || diverged.Common == nil {
+		failf("the copy finds no common record with a master that has lost its tail: %v", err)
+	}
+	return x.truncateAt(follower, diverged.Common.PhysicalOffset+int64(diverged.Common.Size))
+}
+
+// join founds a broker group with the store, and returns a member that has joined it as a lone store.
+func (x *trial) join() *home {
+	joiner := x.newDir()
+	x.runGroup(x.onDisk(), joiner)
+	must(replicated.Recover(x.ctx, joiner.dir, &replicated.RecoverOptions{Plain: true, Store: *x.held(joiner)}))
+	return joiner
+}
+
+// runGroup runs members until the new one votes and has the whole log.
+func (x *trial) runGroup(founder, joiner *home) {
+	peers := []string{testport.Addr(x.t), testport.Addr(x.t)}
+	ended, end := context.WithCancel(x.ctx)
+	end()
+	var members []*replicated.Member
+	defer func() {
+		for _, m := range members {
+			_ = m.Close(ended) // no hand-over; opening the directory shows any harm
+			<-m.Done()
+		}
+	}()
+	for i, h := range []*home{founder, joiner} {
+		members = append(members, must(replicated.Start(x.ctx, &replicated.Options{
+			Dir: h.dir, Name: "agreement", Peers: peers, Self: peers[i], ElectionTimeout: 100 * time.Millisecond, Store: *x.held(h),
+		})))
+	}
+	for began := time.Now(); ; time.Sleep(5 * time.Millisecond) {
+		check(errors.Join(members[0].Err(), members[1].Err()))
+		first, second := members[0].Status(), members[1].Status()
+		if second.Voter && second.LogEnd >= first.LogEnd && second.Problem() == "" {
+			return
+		}
+		if time.Since(began) > patience {
+			failf("the new member does not catch up: %+v", second)
+		}
+	}
+}

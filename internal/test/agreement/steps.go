@@ -1,0 +1,254 @@
+package agreement
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+// steps returns the steps of a history by their usage. A QUEUE is TOPIC or TOPIC/ID. A MESSAGE is BODY or KEY=BODY.
+// A step that ends in "..." repeats for each further word.
+func (p *player) steps() map[string]func(a []string) {
+	return map[string]func(a []string){
+		"put QUEUE MESSAGE...":       func(a []string) { p.put(p.message(a)) },
+		"repeat QUEUE MESSAGE COUNT": p.repeat,
+
+		"delay QUEUE MESSAGE TIME": p.delay,
+		"timer QUEUE MESSAGE TIME": p.timer,
+		"cancel MESSAGE...":        func(a []string) { check(p.store.CancelTimer(p.ctx, p.timers[a[0]])) },
+
+		"prepare QUEUE MESSAGE...": p.prepare,
+		"commit MESSAGE...":        func(a []string) { p.end(a[0], true) },
+		"rollback MESSAGE...":      func(a []string) { p.end(a[0], false) },
+		"ask-producers":            p.askProducers,
+
+		"offset QUEUE GROUP OFFSET": func(a []string) { q := p.queue(a[0]); p.store.SetConsumerOffset(q.Topic, a[1], q.ID, number(a[2])) },
+
+		"batch":                      func([]string) { p.batch = p.store.NewBatch() },
+		"+put QUEUE MESSAGE...":      func(a []string) { p.batch.Put(p.message(a)) },
+		"+offset QUEUE GROUP OFFSET": func(a []string) { q := p.queue(a[0]); p.batch.SetOffset(q.Topic, a[1], q.ID, number(a[2])) },
+		"+id ID...":                  func(a []string) { p.batch.IfNew(a[0]); p.IDs = append(p.IDs, a[0]) },
+		"+value KEY VALUE":           func(a []string) { p.batch.SetValue(a[0], []byte(a[1])) },
+		"+unset KEY...":              func(a []string) { p.batch.DeleteValue(a[0]) },
+		"+ack GROUP MESSAGE...":      func(a []string) { p.job(a).AckIn(p.batch) },
+		"end":                        func([]string) { must(p.batch.Commit(p.ctx)) },
+
+		"crew TOPIC GROUP":         func(a []string) { p.hire(a, false) },
+		"ordered-crew TOPIC GROUP": func(a []string) { p.hire(a, true) },
+		"receive GROUP MESSAGE...": p.receive,
+		"ack GROUP MESSAGE...":     func(a []string) { check(p.job(a).Ack(p.ctx)) },
+		"reject GROUP MESSAGE...":  func(a []string) { check(p.job(a).Reject(p.ctx)) },
+		"retry GROUP MESSAGE TIME": func(a []string) { check(p.job(a).Retry(p.ctx, duration(a[2]))) },
+
+		"trim QUEUE OFFSET": func(a []string) { q := p.queue(a[0]); check(p.store.Trim(p.ctx, q.Topic, q.ID, number(a[1]))) },
+		"delete TOPIC":      func(a []string) { check(p.store.DeleteTopic(p.ctx, a[0])) },
+		"compacted TOPIC":   func(a []string) { check(p.store.SetCompacted(p.queue(a[0]).Topic)) },
+		"compact TOPIC":     func(a []string) { check(p.store.Compact(p.ctx, a[0])) },
+
+		"wait TIME": func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
+		"fill":      func([]string) { p.fill() },
+		"expire":    p.expire,
+		"reopen":    func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
+		"kill":      func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
+		"cut-here":  func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
+	}
+}
+
+// player runs a history, and fills in the subject of its trial.
+type player struct {
+	*trial
+	fsys  *memfs.FS
+	store *rocketstore.Store
+	clock func() int64
+	skew  atomic.Int64 // ms
+
+	sent   int
+	timers map[string]int64 // physical offsets by label
+	batch  *rocketstore.Batch
+	queues map[string]*workqueue.Queue // by group
+	jobs   map[string]*workqueue.Job   // by group and label
+}
+
+func newPlayer(x *trial) *player {
+	p := &player{trial: x, fsys: memfs.New(), clock: running(time.Now().UnixMilli()), timers: map[string]int64{}}
+	p.open(rocketstore.Checks{})
+	return p
+}
+
+func (p *player) now() int64 { return p.clock() + p.skew.Load() }
+
+func (p *player) open(checks rocketstore.Checks) {
+	o := p.Options
+	o.FS, o.Now, o.Checks = p.fsys, p.now, checks
+	p.store = must(rocketstore.OpenContext(p.ctx, "", &o))
+	p.queues, p.jobs = map[string]*workqueue.Queue{}, map[string]*workqueue.Job{}
+}
+
+// do runs one line.
+func (p *player) do(words []string) {
+	for usage, run := range p.steps() {
+		want := strings.Fields(usage)
+		if want[0] != words[0] {
+			continue
+		}
+		if len(words) < len(want) || len(words) > len(want) && !strings.HasSuffix(usage, "...") {
+			failf("want %s", usage)
+		}
+		for _, last := range words[len(want)-1:] {
+			run(append(slices.Clone(words[:len(want)-1]), last)[1:])
+		}
+		return
+	}
+	failf("unknown step")
+}
+
+func number(word string) int64 { return must(strconv.ParseInt(word, 10, 64)) }
+
+func duration(word string) time.Duration { return must(time.ParseDuration(word)) }
+
+// queue parses a QUEUE, and adds it to the subject.
+func (p *player) queue(word string) names.Queue {
+	topic, id, _ := strings.Cut(word, "/")
+	q := names.Queue{Topic: topic, ID: int32(number("0" + id))}
+	if !slices.Contains(p.Queues, q) {
+		p.Queues = append(p.Queues, q)
+	}
+	return q
+}
+
+func newMessage(q names.Queue, text string) *message.Message {
+	m := &message.Message{Topic: q.Topic, QueueID: q.ID, Body: []byte(text)}
+	if key, body, keyed := strings.Cut(text, "="); keyed {
+		m.Body = []byte(body)
+		check(m.SetKeys(key))
+	}
+	return m
+}
+
+// message returns the message for QUEUE MESSAGE. It has a unique key, as from a client.
+func (p *player) message(a []string) *message.Message {
+	p.sent++
+	m := newMessage(p.queue(a[0]), a[1])
+	m.Properties = must(m.Properties.Set(message.PropertyUniqueKey, "U"+strconv.Itoa(p.sent)))
+	return m
+}
+
+func (p *player) put(m *message.Message) (physicalOffset int64) {
+	return must(p.store.Put(p.ctx, m)).PhysicalOffset
+}
+
+func (p *player) repeat(a []string) {
+	for range number(a[2]) {
+		p.put(newMessage(p.queue(a[0]), a[1]))
+	}
+}
+
+func (p *player) delay(a []string) {
+	m, levels := p.message(a), strings.Fields(p.store.DelayLevels())
+	if !slices.Contains(levels, a[2]) {
+		failf("want one of the delays %v", levels)
+	}
+	m.SetDelayLevel(1 + slices.Index(levels, a[2]))
+	p.put(m)
+}
+
+func (p *player) timer(a []string) {
+	m := p.message(a)
+	m.SetDeliverAt(time.UnixMilli(p.now()).Add(duration(a[2])))
+	p.timers[a[1]] = p.put(m)
+}
+
+func (p *player) prepare(a []string) {
+	m := p.message(a)
+	m.Properties = must(must(m.Properties.Set(message.PropertyTransactionPrepared, "true")).Set(message.PropertyProducerGroup, "shop"))
+	p.put(m)
+}
+
+func (p *player) end(name string, commit bool) {
+	for _, r := range openTransactions(p.ctx, p.store) {
+		if labelOf(&r) == name {
+			must(p.store.EndTransaction(p.ctx, endOf(&r, commit)))
+			return
+		}
+	}
+	failf("the transaction is not open")
+}
+
+// silentProducer counts the questions about its transactions, and never answers.
+type silentProducer struct{ asked atomic.Int64 }
+
+func (s *silentProducer) Check(context.Context, rocketstore.CheckRequest) error {
+	s.asked.Add(1)
+	return nil
+}
+
+// askProducers runs a round of checks, which copies the open half messages.
+func (p *player) askProducers([]string) {
+	const every = 10 * time.Second
+	producer := &silentProducer{}
+	check(p.store.Close(p.ctx))
+	p.open(rocketstore.Checks{Checker: producer, Every: every, MinAge: time.Second})
+	if time.Sleep(every + settling); producer.asked.Load() == 0 {
+		failf("no producer was asked")
+	}
+	check(p.store.Close(p.ctx))
+	p.open(rocketstore.Checks{})
+}
+
+func (p *player) hire(a []string, ordered bool) {
+	o := workqueue.Options{Invisible: time.Hour, Ordered: ordered, BrokerName: "master"}
+	p.Crews = append(p.Crews, Crew{p.queue(a[0]).Topic, a[1], o})
+}
+
+// receive takes one job, which must be the named one.
+func (p *player) receive(a []string) {
+	c := p.crewOf(a[0])
+	if c == nil {
+		failf("unknown crew")
+	}
+	if p.queues[c.Group] == nil {
+		p.queues[c.Group] = must(workqueue.Open(p.store, c.Topic, c.Group, &c.Options))
+	}
+	for _, j := range receive(p.ctx, p.queues[c.Group], 1) {
+		p.jobs[c.Group+" "+labelOfJob(j)] = j
+	}
+	p.job(a)
+}
+
+func (p *player) job(a []string) *workqueue.Job {
+	j := p.jobs[a[0]+" "+a[1]]
+	if j == nil {
+		failf("the crew has not received %s", a[1])
+	}
+	return j
+}
+
+// fill begins a new segment. Its messages go to a topic that no question reads.
+func (p *player) fill() {
+	size := p.Options.SegmentSize
+	_, end := p.store.Bounds()
+	for p.put(&message.Message{Topic: "Busy", Body: make([]byte, size/4)})/size == end/size {
+		continue
+	}
+}
+
+// expire deletes all segments that have been written so far.
+func (p *player) expire([]string) {
+	_, end := p.store.Bounds()
+	p.fill()
+	p.fill()
+	time.Sleep(settling)
+	done := must(p.store.Expire(p.ctx, rocketstore.ExpireOptions{OlderThan: time.Second}))
+	if start, _ := p.store.Bounds(); start < end {
+		failf("the log still starts at %d: %+v", start, done)
+	}
+}

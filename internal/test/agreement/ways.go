@@ -1,0 +1,79 @@
+package agreement
+
+import "testing"
+
+// Kind is what a way does with a store.
+type Kind string
+
+// The kinds of ways.
+const (
+	Ask  Kind = "ask"
+	Copy Kind = "copy"
+	Cut  Kind = "cut"
+)
+
+// Way is one way to ask about a store, to copy it or to cut its log.
+type Way struct {
+	Kind Kind
+	Name string
+	// Cost is about how much longer the way takes than one in memory. Quick tests use it that much less often.
+	Cost int
+
+	// run adds facts to the trial, or returns a store that the questions are put to.
+	run           func(*trial) *home
+	only, without string // the questions that the way answers, or does not; default: all
+	sockets       bool   // the way runs in real time, on loopback ports
+	notFor        string // a dialect that the way refuses
+}
+
+// Ways returns all ways. The first to copy and the first to cut answer every question.
+func Ways() []Way {
+	const ofStore = "timers jobs transactions messages end offset value compacted"
+	return []Way{
+		{Kind: Copy, Name: "original", run: (*trial).inMemory},
+		{Kind: Copy, Name: "Store.Snapshot", run: (*trial).snapshotOpen, Cost: 7},
+		{Kind: Copy, Name: "snapshot", run: (*trial).snapshotClosed, Cost: 7},
+		{Kind: Copy, Name: "follow", run: (*trial).follow, sockets: true, Cost: 7},
+		{Kind: Copy, Name: "convert", run: (*trial).convert, notFor: "3.1", Cost: 7},
+		{Kind: Copy, Name: "export", run: (*trial).export, only: "timers delays transactions messages arrives value wrong", Cost: 7},
+		{Kind: Copy, Name: "swap", run: (*trial).swap, Cost: 7},
+		{Kind: Copy, Name: "member", run: (*trial).join, sockets: true, Cost: 40},
+
+		{Kind: Ask, Name: "store", run: asking((*trial).askStore), only: ofStore + " wrong"},
+		{Kind: Ask, Name: "read-only", run: asking((*trial).askReadOnly), only: ofStore + " wrong"},
+		{Kind: Ask, Name: "pending", run: asking((*trial).askPending), only: "timers delays jobs transactions"},
+		{Kind: Ask, Name: "why", run: asking((*trial).askWhy), only: "timers delays jobs transactions"},
+		{Kind: Ask, Name: "tx", run: asking((*trial).askTx), only: "transactions"},
+		{Kind: Ask, Name: "stat", run: asking((*trial).askStat), only: "offset"},
+		{Kind: Ask, Name: "values", run: asking((*trial).askValues), only: "value"},
+		{Kind: Ask, Name: "convert", run: asking((*trial).askConvert), only: "timers jobs", notFor: "3.1", Cost: 7},
+
+		{Kind: Cut, Name: "Truncate", run: (*trial).truncate},
+		{Kind: Cut, Name: "repair", run: (*trial).repairCut},
+		{Kind: Cut, Name: "recovery", run: (*trial).recoverCut},
+		{Kind: Cut, Name: "follower", run: (*trial).stepBack, sockets: true, Cost: 7},
+	}
+}
+
+func asking(ask func(*trial)) func(*trial) *home {
+	return func(x *trial) *home { ask(x); return nil }
+}
+
+// String returns the kind and the name.
+func (w *Way) String() string { return string(w.Kind) + "/" + w.Name }
+
+// Fits reports whether the way can be used on a subject.
+func (w *Way) Fits(s *Subject) bool {
+	return w.notFor != s.Options.Dialect && (w.Kind != Cut || s.Cut > 0)
+}
+
+// Run uses the way on a subject. It must be called outside a synctest bubble.
+func (w *Way) Run(t *testing.T, s *Subject) (Facts, error) {
+	facts := Facts{}
+	var result *home
+	err := attempt(t, s, facts, w.sockets, func(x *trial) { result = w.run(x) })
+	if err == nil && result != nil {
+		err = attempt(t, s, facts, false, func(x *trial) { x.consume(result) })
+	}
+	return facts, err
+}
