@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -117,6 +119,34 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 		return q.Resume(0)
 	}
 	return s.compactor.Pause(ctx, func() error { return s.dispatch.RunJob(ctx, drop) })
+}
+
+// continueQueues implements ContinueQueues of inside.Parts. RocketMQ reads the end of a queue only from its files. So an empty queue
+// whose offsets others refer to also gets a filler.
+func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffsets) error {
+	if err := errors.Join(s.checkWritable(), s.waitReadable(ctx)); err != nil {
+		return err
+	}
+	if err := s.resumeQueues(ctx, next); err != nil {
+		return err
+	}
+	return s.dispatch.RunJob(ctx, func() error {
+		log := s.deriver.Shape()
+		for topic, queues := range next {
+			filler, _ := derive.Gap{Topic: topic}.Filler(log)
+			for id, at := range queues {
+				q := s.queues.Lookup(topic, id)
+				if q == nil || log.Start == 0 || len(q.Segments()) > 0 || derive.KeptEnd(topic, 0, at, readTo[topic][id]) == 0 {
+					continue
+				}
+				if err := cmp.Or(q.Resume(at-1), q.AppendAfterGap(at-1, filler, filler), q.SetMin(log.Start)); err != nil {
+					return err
+				}
+				q.SetNext(at)
+			}
+		}
+		return nil
+	})
 }
 
 // Layout returns the options that give a new store the dialect, file sizes and delay levels of this one.

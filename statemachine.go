@@ -144,7 +144,7 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 		m.SetDelay(d)
 	}
 	s.reader.MendBounds(state.Next, s.retention.endsIdle)
-	if err := m.resumeQueues(ctx, state.Next); err != nil {
+	if err := s.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
 	if err := s.services.each(service.Service.Restore); err != nil {
@@ -153,10 +153,10 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	return s.removals.RenewFloors()
 }
 
-// resumeQueues makes the queues whose records are all deleted continue at the group's offsets. It saves each
+// resumeQueues makes the queues whose records are all deleted continue at the given offsets. It saves each
 // offset that the queue's files do not show.
-func (m *StateMachine) resumeQueues(ctx context.Context, next map[string]map[int32]int64) error {
-	s, r := m.store, m.store.retention
+func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int64) error {
+	r := s.retention
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return s.dispatch.RunJob(ctx, func() error {

@@ -146,10 +146,35 @@ func TestAnEmptyInputIsPointedOut(t *testing.T) {
 	require.Contains(t, errOut, "the input has no records")
 }
 
-func TestImportReportsBatchesThatConsumersCannotRead(t *testing.T) {
+func TestImportUnpacksBatchesOrSaysThatItCannot(t *testing.T) {
 	t.Parallel()
-	_, status, errOut := importSmall(t, exportedLines(t, golden.Unpack(t, "rocketmq-5.3.3/batchcq")), "--dialect", "5.3")
+	from := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
+	_, status, errOut := importSmall(t, exportedLines(t, from), "--dialect", "5.3")
+	require.Zero(t, status, errOut)
+	_, status, errOut = importSmall(t, []string{succeed(t, "export", from, "--body", "redacted")}, "--dialect", "5.3")
 	require.Equal(t, cli.StatusFindings, status)
-	require.Contains(t, errOut, "cannot read 34 batch records")
-	require.Contains(t, errOut, "can read 16 of the 50 records")
+	require.Contains(t, errOut, "consumers get each as one message: 34")
+}
+
+func TestExportWithStateMovesAStoreOrIsRefusedByName(t *testing.T) {
+	t.Parallel()
+	from := golden.Unpack(t, "rocketmq-3.1.4/clean")
+	export := succeed(t, "export", from, "--state")
+	to, status, errOut := importSmall(t, []string{export})
+	require.Zero(t, status, errOut)
+	require.Equal(t, logOf(t, from), logOf(t, to))
+	require.DirExists(t, filepath.Join(to, "transaction"), "the dialect is the source's")
+
+	for _, more := range [][]string{{"--topic", "T"}, {"--cursor", filepath.Join(to, "cursor")}, {"--removed"}, {"--format", "raw"}, {"--body", "redacted"}} {
+		status, out, errOut := call(t, append([]string{"export", from, "--state"}, more...)...)
+		require.Equal(t, cli.StatusTrouble, status)
+		require.Empty(t, out)
+		require.Contains(t, errOut, "cannot be used with "+more[0])
+	}
+	cluster := rocketstoretest.Start(t)
+	for _, mode := range []string{"--keep-going", "--stream"} {
+		status, _, errOut = call(t, "import", "-n", cluster.NameServerAddr(), mode, tempFile(t, export))
+		require.Equal(t, cli.StatusTrouble, status)
+		require.Contains(t, errOut, "the export has state")
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/compress"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -34,14 +35,11 @@ func RedactedBody(body []byte) []byte {
 	return fmt.Appendf(nil, "redacted: %d bytes, xxh64 %016x", len(body), xxhash.Sum64(body))
 }
 
-// packing holds the bits of the system flag that describe compression.
-const packing = message.FlagCompressed | message.FlagZLIB | 0x400
-
 // WithPlainBody encodes a record with a different, uncompressed body. It updates the lengths and CRCs.
 func WithPlainBody(r *commitlog.Record, body []byte) []byte {
 	_, _, signed := commitlog.PropertyCRC(r.AppendTo(nil))
 	n := *r
-	n.Body, n.BodyCRC, n.SysFlag = body, message.CRC(body), r.SysFlag&^packing
+	n.Body, n.BodyCRC, n.SysFlag = body, message.CRC(body), r.SysFlag&^derive.Packing
 	b := n.AppendTo(nil)
 	if signed {
 		b = commitlog.AppendPropertyCRC(b[:len(b)-commitlog.PropertyCRCSize])

@@ -5,13 +5,13 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/format/batchbody"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // IsPacked reports whether the body of r is a list of messages.
 func IsPacked(r *LogRecord) bool {
-	return r.SysFlag.Has(message.FlagInnerBatch) && r.SysFlag.Has(message.FlagNeedUnwrap) && !r.InBatch
+	return derive.IsPacked(&r.Record) && !r.InBatch
 }
 
 // Unpack returns the messages in the body of a batch, or nil if r has no valid list of them.
@@ -23,16 +23,14 @@ func Unpack(r *LogRecord) []LogRecord {
 	if err != nil {
 		return nil
 	}
-	items, err := batchbody.Decode(body)
+	items, err := derive.Unpack(&r.Record, body)
 	if err != nil {
 		return nil
 	}
 	list := make([]LogRecord, len(items))
-	for i, item := range items {
-		m := *r
-		m.InBatch, m.QueueOffset, m.SysFlag = true, r.QueueOffset+int64(i), r.SysFlag&^packing
-		m.Flag, m.Body, m.BodyCRC, m.Properties = item.Flag, item.Body, message.CRC(item.Body), []byte(item.Properties)
-		list[i] = m
+	for i := range items {
+		list[i] = *r
+		list[i].Record, list[i].InBatch = items[i], true
 	}
 	return list
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -140,4 +141,20 @@ func (s *Service) Secure(ctx context.Context, before int64) error {
 		return nil
 	})
 	return cmp.Or(err, s.takeInventory(ctx, before))
+}
+
+// Prefill adds a record to the compaction log of a queue whose commit log will begin later. It ignores a queue offset that the
+// compaction log has passed. [Service.Checkpoint] makes the records durable.
+func (s *Service) Prefill(ctx context.Context, name names.Queue, queueOffset int64, raw []byte, tagsCode int64) error {
+	of, err := s.store.Encoder().Queues.Declare(name.Topic, name.ID)
+	if err != nil {
+		return err
+	}
+	q := s.queueOf(of)
+	return s.copying.Do(ctx, func() error {
+		if queueOffset < q.copied() {
+			return nil
+		}
+		return q.wrap(q.log.Append(raw, tagsCode))
+	})
 }

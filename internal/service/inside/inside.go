@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -26,6 +27,9 @@ type Parts struct {
 	// SetOffset is SetConsumerOffset without the check of the name. It is for a consumer group that exists elsewhere: on a master,
 	// on a leader, or in a broker's table.
 	SetOffset func(topic, group string, queueID int32, offset int64)
+	// ContinueQueues makes the queues of a copy continue at offsets that its log does not show. readTo holds what groups have read.
+	// Nothing may append to those queues meanwhile.
+	ContinueQueues func(ctx context.Context, next, readTo derive.NextOffsets) error
 }
 
 // Accessor is embedded in a store. It has no exported member, so it adds nothing to the store's API.

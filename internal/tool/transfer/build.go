@@ -6,14 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/message"
@@ -23,10 +22,12 @@ import (
 type Result struct {
 	Records    int64
 	Readable   int64 // messages that consumers can read
-	Batches    int64 // batch records of 5.x, which get no queue unit because the store writes no batch queues
+	Archived   int64 // those of them that only a compaction log has
+	Batches    int64 // batch records of 5.x that cannot be unpacked; each is stored as one message
 	Marks      int64 // heads and notes of atomic batches, which are left out: edits and filters make them wrong
 	Finished   int64 // finished timers and recalls, which are left out
-	Delayed    int64 // records of the schedule topic
+	Delivered  int64 // delivered delayed messages that are left out, because an earlier one waits
+	Delayed    int64 // delayed messages that wait
 	Prepared   int64 // prepared messages of 3.1 whose transaction is open
 	Renumbered int64 // messages whose queue offset changed
 	Gaps       int64 // queue offsets without a message, between two messages of a queue
@@ -35,8 +36,8 @@ type Result struct {
 	ResumedAt  int64 // physical offset up to which the store already had the records
 	Catalog    int64 // records with values or removals
 	Keyless    int64 // messages of compacted topics that have no key, and so are never served
-	// Emptied holds the next offsets of the queues whose messages are all removed. The caller saves them in the closed store.
-	Emptied config.IdleQueues
+
+	deliveredTo map[int32]int64 // by queue id: the offset after the delivered messages of the schedule topic
 }
 
 // ErrOtherInput means that a store's log does not match the start of the input.
@@ -47,27 +48,27 @@ const batchSize = 1 << 20
 
 // Build writes the records into a store, whose commit log has segments of segmentSize bytes.
 // A message keeps its queue offset if consumers can reach it there. Otherwise it gets the next offset of its queue.
+// The progress of groups and delays needs a closed store, so only [Import] writes it.
 //
 // The store is empty, or holds what an interrupted Build wrote. Build compares those bytes instead of writing them, and
 // returns [ErrOtherInput] if they differ.
 func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, records *Spool) (Result, error) {
 	b := &builder{
-		store: store, segmentSize: segmentSize, first: records.first, compacted: records.compacted, topics: make(map[string]bool),
-		queues: make(map[names.Queue]*queueEnd), prepared: make(map[int64]preparedPlace),
+		store: store, segmentSize: segmentSize, first: maps.Clone(records.first), compacted: records.compacted, state: &records.state,
+		topics: map[string]bool{}, queues: map[names.Queue]*queueEnd{}, logFrom: map[names.Queue]int64{}, prepared: map[int64]preparedPlace{},
 	}
-	for _, topic := range records.Compacted() { // first, because a message without a key would prevent it
-		if err := store.SetCompacted(topic); err != nil {
-			return b.Result, fmt.Errorf(`%w; remove "compacted" from its lines`, err)
-		}
+	b.deliveredTo = map[int32]int64{}
+	if err := b.applySettings(ctx, records); err != nil {
+		return b.Result, err
 	}
 	var start int64
 	if start, b.ResumedAt = store.Bounds(); b.ResumedAt > 0 {
 		b.End = start
-	} else if records.beginsLate() {
+	} else if b.beginsLate() {
 		// The fillers before such a queue's first unit would hide its messages in the first segment from RocketMQ.
 		b.End = segmentSize
 	}
-	for r, err := range records.All() {
+	for r, err := range records.messages() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return b.Result, err
 		}
@@ -81,8 +82,40 @@ func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, rec
 	if b.End < b.ResumedAt {
 		return b.Result, fmt.Errorf("%w: it ends at offset %d, but %d bytes were already imported", ErrOtherInput, b.End, b.ResumedAt)
 	}
-	b.Emptied = b.emptied()
-	return b.Result, b.flush(ctx)
+	return b.Result, b.continueQueues(ctx, b.laterEnds())
+}
+
+// applySettings writes the tables and the policies. That comes first, because a message without a key would prevent compaction.
+func (b *builder) applySettings(ctx context.Context, records *Spool) error {
+	for _, name := range slices.Sorted(maps.Keys(b.state.tables)) {
+		if err := b.store.SaveTable(b.state.tables[name]); err != nil {
+			return err
+		}
+	}
+	for _, topic := range records.Compacted() {
+		if err := b.store.SetCompacted(topic); err != nil {
+			return fmt.Errorf(`%w; remove "compacted" from its lines`, err)
+		}
+	}
+	if len(b.compacted) == 0 {
+		return nil
+	}
+	return b.fillCompactionLogs(ctx, records)
+}
+
+// beginsLate reports whether a queue lacks its first offsets.
+func (b *builder) beginsLate() bool {
+	for _, first := range b.first {
+		if first > 0 {
+			return true
+		}
+	}
+	for key, end := range b.state.ends {
+		if _, hasRecords := b.first[key]; !hasRecords && end > 0 && !names.IsLight(key.Topic) {
+			return true
+		}
+	}
+	return false
 }
 
 type builder struct {
@@ -92,6 +125,8 @@ type builder struct {
 	batch       []byte // not yet appended; it ends at End
 	first       map[names.Queue]int64
 	queues      map[names.Queue]*queueEnd
+	logFrom     map[names.Queue]int64 // the queue offset before which only the compaction log gets the messages
+	state       *sourceState
 	compacted   map[string]bool
 	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
@@ -103,25 +138,56 @@ type preparedPlace struct {
 	open bool
 }
 
-// queueEnd holds the offsets after the last message of a queue.
-type queueEnd struct{ offset, physical int64 }
-
+// add decides what the new log gets for a record.
 func (b *builder) add(ctx context.Context, r *Record) error {
-	if catalog.Is(&r.Record) {
+	_, waits := r.WaitingTimer()
+	switch topic := string(r.Topic); {
+	case catalog.Is(&r.Record):
 		if !b.keepEntries(r) {
 			return nil
 		}
 		b.Catalog++
-	} else if names.Added(string(r.Topic)) {
+	case topic == names.JobsTopic && b.state.present():
+	case batchlog.IsTrailer(&r.Record) && b.state.present():
+		return b.addIDs(ctx, r)
+	case names.Added(topic):
 		b.Marks++
 		return nil
-	}
-	if _, waits := r.WaitingTimer(); waits {
+	case waits:
 		r.dropOrigin()
-	} else if string(r.Topic) == names.TimerTopic {
+	case topic == names.TimerTopic:
 		b.Finished++
 		return nil
+	case b.followsWaiting(r):
+		b.Delivered++
+		return nil
+	case b.precedesLog(r):
+		return nil
+	case r.stillPacked:
+		b.Batches++
 	}
+	return b.place(ctx, r)
+}
+
+// addIDs writes the ids of a trailer as a batch of their own, so that the store still refuses their repeats.
+func (b *builder) addIDs(ctx context.Context, r *Record) error {
+	trailer, err := batchlog.DecodeTrailer(r.Body)
+	if err != nil {
+		return fmt.Errorf("%w; remove its line", err)
+	}
+	trailer.Offsets = nil // the lines of state are newer
+	setBody(&r.Record, trailer.AppendTo(nil))
+	head := *r
+	head.QueueID = batchlog.HeadQueue
+	setBody(&head.Record, batchlog.AppendHead(nil, 1, int(r.Size)))
+	if err := b.place(ctx, &head); err != nil {
+		return err
+	}
+	return b.place(ctx, r)
+}
+
+// place gives a record its offsets, and appends it.
+func (b *builder) place(ctx context.Context, r *Record) error {
 	need := int64(r.Size) + commitlog.BlankSize
 	if need > b.segmentSize {
 		return remedy.Errorf("%d bytes do not fit into a segment of %d bytes: raise %v", r.Size, b.segmentSize, remedy.Option("SegmentSize"))
@@ -146,7 +212,7 @@ func (b *builder) add(ctx context.Context, r *Record) error {
 	}
 	r.PhysicalOffset = b.End
 	if r.SysFlag.Queued() {
-		if err := b.assignQueueOffset(r); err != nil {
+		if err := b.assignQueueOffset(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -156,47 +222,6 @@ func (b *builder) add(ctx context.Context, r *Record) error {
 	b.Latest = max(b.Latest, r.StoreTimestamp)
 	if len(b.batch) >= batchSize {
 		return b.flush(ctx)
-	}
-	return nil
-}
-
-var errHalfOffset = errors.New("this half message needs a new queue offset, but op messages refer to its old one: " +
-	"import all transactions of one store, or remove the lines of " + names.HalfTopic + " and " + names.OpTopic)
-
-func (b *builder) assignQueueOffset(r *Record) error {
-	key := queueOf(r)
-	end := b.queues[key]
-	if end == nil {
-		if err := consumequeue.CheckName(key.Topic, key.ID); err != nil {
-			return fmt.Errorf(`%w; correct "topic" or "queueId" in its line`, err)
-		}
-		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
-		b.queues[key] = end
-	}
-	if b.trackTopic(r); key.Topic == names.TimerTopic || key.Topic == names.CatalogTopic {
-		r.QueueOffset = end.offset // no consumer knows the old one
-	}
-	usable := r.keepsOffset() && r.QueueOffset > end.offset && derive.HoleFits(r.QueueOffset-end.offset, end.physical, r.PhysicalOffset)
-	if r.QueueOffset != end.offset && !usable {
-		if _, hasOps := b.first[names.Queue{Topic: names.OpTopic}]; hasOps && key.Topic == names.HalfTopic {
-			return errHalfOffset
-		}
-		r.QueueOffset = end.offset
-		b.Renumbered++
-	}
-	if !b.compacted[key.Topic] { // consumers expect gaps there
-		b.Gaps += r.QueueOffset - end.offset
-	}
-	end.offset, end.physical = r.QueueOffset+1, r.PhysicalOffset+int64(r.Size)
-	switch {
-	case r.SysFlag.Has(message.FlagInnerBatch):
-		b.Batches++
-	case b.compacted[key.Topic] && compactlog.Key(&r.Record) == nil:
-		b.Keyless++
-	case key.Topic == names.ScheduleTopic:
-		b.Delayed++
-	case !names.ReadByStore(key.Topic) && key.Topic != names.TimerTopic:
-		b.Readable++
 	}
 	return nil
 }

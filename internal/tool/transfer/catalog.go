@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -84,7 +83,8 @@ func (r *Record) isRemovedBy(removals *catalog.Table) bool {
 func (b *builder) keepEntries(r *Record) bool {
 	decoded, _ := catalog.Decode(&r.Record) // the spool has checked it
 	entries := slices.DeleteFunc(decoded.Entries, func(e catalog.Entry) bool {
-		return e.Kind == catalog.Trim && b.queues[names.Queue{Topic: e.Name, ID: e.QueueID}] != nil || e.Kind == catalog.DeleteTopic && b.topics[e.Name]
+		key := names.Queue{Topic: e.Name, ID: e.QueueID}
+		return e.Kind == catalog.Trim && (b.queues[key] != nil || b.logFrom[key] > 0) || e.Kind == catalog.DeleteTopic && b.topics[e.Name]
 	})
 	setBody(&r.Record, catalog.AppendBody(nil, entries))
 	r.QueueID = 0
@@ -100,17 +100,6 @@ func (b *builder) trackTopic(r *Record) {
 	if !b.topics[string(topic)] {
 		b.topics[string(topic)] = true
 	}
-}
-
-// emptied returns the next offsets of the queues whose messages are all removed.
-func (b *builder) emptied() config.IdleQueues {
-	next := config.IdleQueues{}
-	for key, first := range b.first {
-		if b.queues[key] == nil && !names.OfStore(key.Topic) {
-			next[config.IdleKey(key.Topic, key.ID)] = first
-		}
-	}
-	return next
 }
 
 // RollBack turns a removed commit of 3.1 into an empty rollback, and reports whether r was such a commit. Without any outcome,

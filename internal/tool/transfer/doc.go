@@ -1,11 +1,12 @@
 // Package transfer moves records between stores. It defines the export format, writes it, and imports it into a store or brokers.
 //
 // An export is either raw records, one after another as in the log, or one JSON object per record (see [Line]).
-// An [Exporter] decides what it needs, and a [Writer] encodes that. An import has three steps:
+// An [Exporter] decides what it needs, and a [Writer] encodes that. [Export] does both for a whole store, and can add its
+// state (see [StateLine]). An import has three steps:
 //
 //   - [Read] decodes the export, however it was saved, and applies the edits that people made to its lines.
 //   - [Spool] keeps the records in a temporary file and returns them in the order in which they were stored.
-//   - [Build] gives each record its place in the log and the queues of a new store, and [Finish] completes its other files.
+//   - [Import] gives each record its place in the log and the queues of a new store, and completes its other files.
 //     Or a [Sender] sends the records to brokers, and keeps its position in a [SendCursor].
 //
 // [CopyTransactions] needs no export. It turns the open transactions of a 3.1 store into half messages of a newer one.

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,12 +25,9 @@ type ExportOptions struct {
 	Range       inspect.LogRange
 	Incremental bool // earlier exports may have written the records before Range
 	WithRemoved bool // also write trimmed messages and those of deleted topics
-	// Timers returns the states of the timers from a physical offset on. It is called at the first timer that needs one.
-	Timers func(ctx context.Context, from int64) (TimerStates, error)
+	// Trouble receives the reason why finished timers or delayed messages are not marked. If it is nil, the export fails instead.
+	Trouble func(error)
 }
-
-// TimerStates returns the state of a timer's record, or "" if it is not known.
-type TimerStates func(*commitlog.Record) TimerState
 
 // Exporter decides what an export needs, so that its import serves the same messages as the source. It leaves out removed
 // messages, marks finished timers and rewrites the catalog.
@@ -38,12 +36,13 @@ type Exporter struct {
 	w   *Writer
 	o   ExportOptions
 
-	removals   *inspect.Catalog
-	archives   *archived.Set
-	delays     config.DelayOffsets
-	timerState TimerStates
-	leftOut    int64           // removed messages
-	written    map[string]bool // the keys whose present values are in the output
+	removals *inspect.Catalog
+	archives *archived.Set
+	delays   config.DelayOffsets
+	timers   finishedRecords
+	marked   map[string]bool // the compacted topics that have a line
+	leftOut  int64           // removed messages
+	written  map[string]bool // the keys whose present values are in the output
 }
 
 // ErrLeftOut reports a record that is omitted on purpose. It is not a failure, and the record counts toward no limit.
@@ -51,7 +50,7 @@ var ErrLeftOut = errors.New("the record is left out")
 
 // NewExporter returns an exporter for a store and its catalog. The caller closes it.
 func NewExporter(d *inspect.Dir, removals *inspect.Catalog, w *Writer, o ExportOptions) *Exporter {
-	return &Exporter{dir: d, w: w, o: o, removals: removals, archives: d.Archives(), written: map[string]bool{}}
+	return &Exporter{dir: d, w: w, o: o, removals: removals, archives: d.Archives(), written: map[string]bool{}, marked: map[string]bool{}}
 }
 
 // Close releases the archives of the store.
@@ -92,16 +91,48 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 			return ErrLeftOut
 		}
 	case topic == names.TimerTopic && (x.w.Raw == nil || x.isTargetTrimmed(r)):
-		if x.timerState == nil {
-			if x.timerState, err = x.o.Timers(ctx, r.PhysicalOffset); err != nil {
-				return err
-			}
+		if state, err = x.stateOf(ctx, r, &x.timers, "timers", x.dir.FinishedTimers); err != nil {
+			return err
 		}
-		if state = x.timerState(&r.Record); state == TimerFinished && x.w.Raw != nil {
+		if state == TimerFinished && x.w.Raw != nil {
 			return ErrLeftOut
 		}
 	}
-	return x.w.Write(r, Marks{Timer: state, Compacted: x.archives.IsCompacted(string(r.Topic))})
+	compacted := x.archives.IsCompacted(string(r.Topic))
+	if compacted && x.w.Raw == nil && !x.marked[string(r.Topic)] {
+		x.marked[string(r.Topic)] = true
+	}
+	return x.w.Write(r, Marks{Timer: state, Compacted: compacted})
+}
+
+// finishedRecords tells the finished records of a topic from those that wait.
+type finishedRecords struct {
+	asked bool
+	has   func(*commitlog.Record) bool // nil if that is not known
+}
+
+// stateOf returns the state of a timed or delayed message, or "" if it is not known. Its first call reads the log from r on.
+func (x *Exporter) stateOf(ctx context.Context, r *inspect.LogRecord, f *finishedRecords, what string,
+	read func(context.Context, int64) (func(*commitlog.Record) bool, error),
+) (TimerState, error) {
+	if !f.asked {
+		has, err := read(ctx, r.PhysicalOffset)
+		switch f.asked = true; {
+		case err == nil:
+			f.has = has
+		case ctx.Err() != nil || x.o.Trouble == nil:
+			return "", cmp.Or(ctx.Err(), err)
+		default:
+			x.o.Trouble(fmt.Errorf("finished %s are not marked, so an import may deliver them again: %w", what, err))
+		}
+	}
+	switch {
+	case f.has == nil:
+		return "", nil
+	case f.has(&r.Record):
+		return TimerFinished, nil
+	}
+	return TimerWaiting, nil
 }
 
 // isTargetTrimmed reports whether the queue of a delayed or timed message was trimmed later. Delivering the message once more
@@ -185,15 +216,17 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 // Omissions is what an export lacks.
 type Omissions struct {
 	Removed   int64    // trimmed messages and those of deleted topics
-	Compacted []string // the compacted topics, if the format cannot mark them
+	Compacted []string // the selected topics that are compacted, although no line says so
 	Values    []string // the keys whose values were not selected
 }
 
 // Omissions returns what the export lacks so far.
 func (x *Exporter) Omissions() Omissions {
 	lacks := Omissions{Removed: x.leftOut}
-	if x.w.Raw != nil {
-		lacks.Compacted = x.archives.Compacted
+	for _, topic := range x.archives.Compacted {
+		if !x.marked[topic] && (len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, topic)) {
+			lacks.Compacted = append(lacks.Compacted, topic)
+		}
 	}
 	for e := range x.removals.Values("") {
 		if !x.written[e.Name] && (!x.o.Incremental || e.At >= x.o.Range.From) {

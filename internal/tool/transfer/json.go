@@ -18,23 +18,31 @@ var errLongLine = fmt.Errorf("%w, or its line the limit of %d MiB: check that th
 type jsonReader struct {
 	r      *bufio.Reader
 	line   int
-	arrays int // arrays that are open
+	arrays int                       // arrays that are open
+	state  func(object []byte) error // receives the lines of state
 }
 
 func (j *jsonReader) next() (Record, error) {
-	if err := j.skipToObject(); err != nil {
-		return Record{}, fmt.Errorf("line %d: %w", j.line, err)
+	for {
+		if err := j.skipToObject(); err != nil {
+			return Record{}, fmt.Errorf("line %d: %w", j.line, err)
+		}
+		var r Record
+		object, err := j.readObject()
+		if err == nil {
+			r, err = parseLine(withoutLastComma(object))
+		}
+		isState := errors.Is(err, errStateLine)
+		if isState {
+			err = j.state(withoutLastComma(object))
+		}
+		if err != nil {
+			return r, fmt.Errorf("line %d: %w", j.line, err)
+		}
+		if j.line += bytes.Count(object, []byte("\n")); !isState {
+			return r, nil
+		}
 	}
-	var r Record
-	object, err := j.readObject()
-	if err == nil {
-		r, err = parseLine(object)
-	}
-	if err != nil {
-		return r, fmt.Errorf("line %d: %w", j.line, err)
-	}
-	j.line += bytes.Count(object, []byte("\n"))
-	return r, nil
 }
 
 // skipToObject stops before the next opening brace.

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -35,6 +36,7 @@ type Line struct {
 // Marks is what a line says about its record beyond the record's bytes.
 type Marks struct {
 	Timer TimerState `json:"timer,omitempty"`
+	Delay TimerState `json:"delay,omitempty"` // "finished" for a delayed message that was delivered
 	// Archive is "compaction" or "tiered" for a message that the commit log lacks. PhysicalOffset is then -1.
 	Archive   string `json:"archive,omitempty"`
 	Compacted bool   `json:"compacted,omitempty"` // the topic is compacted
@@ -57,8 +59,8 @@ type editedLine struct {
 	Record                               []byte
 	Tags, Keys                           *words
 	Tag, Key                             *words // as the flags of storectl spell them
-	Timer                                TimerState
-	Compacted                            json.RawMessage
+	Timer, Delay                         TimerState
+	Compacted, State                     json.RawMessage
 
 	// Export does not write these parts of a message, and import cannot change them.
 	Body, Properties, Flag, SysFlag, BornTimestamp, BornHost, StoreHost, ReconsumeTimes, MsgID json.RawMessage
@@ -103,17 +105,28 @@ func (w *words) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// parseLine decodes one JSON object and applies its plain fields to its record.
-func parseLine(object []byte) (Record, error) {
+// errStateLine reports an object that is a [StateLine].
+var errStateLine = errors.New("the line holds state")
+
+// withoutLastComma removes the comma that deleting the last field leaves.
+func withoutLastComma(object []byte) []byte {
 	if fields, ok := bytes.CutSuffix(bytes.TrimSpace(object[:len(object)-1]), []byte(",")); ok {
-		object = slices.Concat(fields, []byte("}")) // deleting the last field leaves its comma
+		return slices.Concat(fields, []byte("}"))
 	}
+	return object
+}
+
+// parseLine decodes one JSON object and applies its plain fields to its record. It may return errStateLine.
+func parseLine(object []byte) (Record, error) {
 	var l editedLine
 	if err := json.Unmarshal(object, &l); err != nil {
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			return Record{}, fmt.Errorf("%q must be text in double quotes", strings.ToLower(wrong.Field))
 		}
 		return Record{}, fmt.Errorf("invalid JSON: %w", err)
+	}
+	if len(l.Record) == 0 && l.State != nil {
+		return Record{}, errStateLine
 	}
 	if len(l.Record) == 0 {
 		return Record{}, errors.New(`the field "record" is missing: import reads the output of "storectl export"`)
@@ -122,8 +135,12 @@ func parseLine(object []byte) (Record, error) {
 	if err != nil {
 		return r, err
 	}
-	if r.timer = l.Timer; !slices.Contains([]TimerState{"", TimerWaiting, TimerFinished}, l.Timer) {
-		return r, fmt.Errorf(`"timer" must be %q or %q, not %.40q`, TimerWaiting, TimerFinished, l.Timer)
+	field := "timer"
+	if r.timer = l.Timer; string(r.Topic) == names.ScheduleTopic {
+		field, r.timer = "delay", l.Delay
+	}
+	if !slices.Contains([]TimerState{"", TimerWaiting, TimerFinished}, r.timer) {
+		return r, fmt.Errorf(`%q must be %q or %q, not %.40q`, field, TimerWaiting, TimerFinished, r.timer)
 	}
 	r.compacted = strings.EqualFold(strings.Trim(string(l.Compacted), `"`), "true")
 	err = errors.Join(
@@ -200,6 +217,9 @@ func setProperty(r *Record, name string, value *words) error {
 	text, field := string(*value), strings.ToLower(name)
 	if strings.ContainsRune(text, utf8.RuneError) {
 		return fmt.Errorf("%q is not valid Unicode: save the file as UTF-8", field)
+	}
+	if derive.IsPacked(&r.Record) {
+		return fmt.Errorf("%q cannot change in a batch record of 5.x, whose messages have their own: import it unchanged, and edit the next export", field)
 	}
 	end := len(r.Properties)
 	if r.hasCRC {

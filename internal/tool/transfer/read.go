@@ -26,7 +26,13 @@ var errTruncated = errors.New("the input ends in the middle of a record: copy or
 // place and ends the sequence.
 //
 // The export may be compressed with gzip or zstd. JSON may be UTF-8 or UTF-16, with any layout, in lines or in arrays.
+// A line of state is an error that matches [ErrHasState].
 func Read(in io.Reader) iter.Seq2[*Record, error] {
+	return readWithState(in, func([]byte) error { return ErrHasState })
+}
+
+// readWithState is [Read] that passes the lines of state to a function.
+func readWithState(in io.Reader, state func(object []byte) error) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		plain, err := decompress(bufio.NewReaderSize(in, bufferSize))
 		if err != nil {
@@ -34,7 +40,7 @@ func Read(in io.Reader) iter.Seq2[*Record, error] {
 			return
 		}
 		defer func() { _ = plain.Close() }() // read errors were already reported
-		next, err := chooseDecoder(bufio.NewReaderSize(plain, bufferSize))
+		next, err := chooseDecoder(bufio.NewReaderSize(plain, bufferSize), state)
 		var r Record
 		n := int64(0)
 		for ; err == nil; n++ {
@@ -78,7 +84,7 @@ func decompress(r *bufio.Reader) (io.ReadCloser, error) {
 }
 
 // chooseDecoder returns a function that reads the next record. That function returns io.EOF after the last record.
-func chooseDecoder(r *bufio.Reader) (func() (Record, error), error) {
+func chooseDecoder(r *bufio.Reader, state func([]byte) error) (func() (Record, error), error) {
 	head, err := r.Peek(commitlog.BlankSize)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
@@ -91,7 +97,7 @@ func chooseDecoder(r *bufio.Reader) (func() (Record, error), error) {
 	} else if bytes.IndexByte(head, 0) >= 0 {
 		return nil, fmt.Errorf(`%w: import reads the output of "storectl export"`, commitlog.ErrMagic)
 	}
-	return (&jsonReader{r: r, line: 1}).next, nil
+	return (&jsonReader{r: r, line: 1, state: state}).next, nil
 }
 
 // utf16Order returns the byte order of JSON in UTF-16, and whether head starts such text.

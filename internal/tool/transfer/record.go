@@ -23,9 +23,11 @@ type Record struct {
 	moved  bool // an edit changed the topic or queue, so QueueOffset means nothing
 	hasCRC bool // the last property is the CRC of the whole record (5.x)
 
-	timer     TimerState
-	compacted bool  // its line says so of its topic
-	before    int64 // of an archived record: the physical offset of the next record of the log
+	stillPacked bool // a batch record of 5.x whose body is no list of messages
+
+	timer     TimerState // also of a delayed message
+	compacted bool       // its line says so of its topic
+	before    int64      // of an archived record: the physical offset of the next record of the log
 }
 
 // AppendTo appends the record's bytes to b. It recomputes the CRC of the whole record if the record has one.

@@ -33,6 +33,7 @@ type Sender struct {
 	began   time.Time
 	paced   atomic.Int64     // sends started
 	skipped map[string]int64 // skipped records, by reason
+	waiting int64            // those of them that are delayed messages and not delivered
 	unsafe  atomic.Int64     // messages stored without a confirmed flush or replication
 
 	mu     sync.Mutex // guards failed and the calls of Warn
@@ -46,6 +47,7 @@ type SendTotals struct {
 	LeftOut map[string]int64 `json:"leftOut"` // by reason
 	Unsafe  int64            `json:"unsafe"`  // stored without a confirmed flush or replication
 	Seconds float64          `json:"seconds"`
+	Waiting int64            `json:"-"` // delayed messages among LeftOut that are not known to be delivered
 }
 
 // Run sends the records that the cursor lacks. The totals are valid after an error too.
@@ -53,7 +55,7 @@ func (s *Sender) Run(ctx context.Context, records iter.Seq2[*Record, error]) (Se
 	s.began, s.skipped = time.Now(), make(map[string]int64)
 	s.Cursor.resume()
 	err := s.sendChunks(ctx, records)
-	return SendTotals{s.Producer.Stats().Sent, s.failed, s.skipped, s.unsafe.Load(), time.Since(s.began).Seconds()}, err
+	return SendTotals{s.Producer.Stats().Sent, s.failed, s.skipped, s.unsafe.Load(), time.Since(s.began).Seconds(), s.waiting}, err
 }
 
 // Records are sent in chunks, limited by count and by bytes. Up to maxSendingQueues queues are sent concurrently.
@@ -66,6 +68,7 @@ const (
 // outgoing is a record on its way to a broker.
 type outgoing struct {
 	number int64 // in sending order, from 0
+	last   bool  // no other message of its record follows
 	name   string
 	queue  int32
 	msg    *message.Message
@@ -76,22 +79,22 @@ func (s *Sender) sendChunks(ctx context.Context, records iter.Seq2[*Record, erro
 	var chunk []outgoing
 	n, size := int64(0), 0
 	for r, err := range records {
-		var o *outgoing
+		var messages []outgoing
 		if err == nil && n == 0 {
 			err = s.Cursor.matchFirst(r)
 		}
 		if err == nil && !s.Cursor.has(n) {
-			o, err = s.prepare(n, r)
+			messages, err = s.prepareAll(n, r)
 		}
 		if err != nil {
 			return errors.Join(s.send(ctx, chunk, n), err)
 		}
 		n++
-		if o != nil {
-			chunk = append(chunk, *o)
-			size += int(r.Size)
+		for _, o := range messages {
+			chunk = append(chunk, o)
+			size += len(o.msg.Body) + len(o.msg.Properties)
 		}
-		if len(chunk) == chunkRecords || size >= chunkBytes {
+		if len(chunk) >= chunkRecords || size >= chunkBytes {
 			if err := s.send(ctx, chunk, n); err != nil {
 				return err
 			}
@@ -104,16 +107,37 @@ func (s *Sender) sendChunks(ctx context.Context, records iter.Seq2[*Record, erro
 	return s.send(ctx, chunk, n)
 }
 
+// prepareAll converts record n to its messages. Only a batch record of 5.x has several.
+func (s *Sender) prepareAll(n int64, r *Record) (messages []outgoing, _ error) {
+	parts := []Record{*r}
+	if r.SysFlag.Has(message.FlagInnerBatch) {
+		parts = unpack(r)
+	}
+	for i := range parts {
+		o, err := s.prepare(n, &parts[i])
+		if err != nil {
+			return nil, err
+		}
+		if o != nil {
+			o.last = i == len(parts)-1
+			messages = append(messages, *o)
+		}
+	}
+	return messages, nil
+}
+
 // prepare converts record n to a message. It returns nil for a record that is skipped.
 func (s *Sender) prepare(n int64, r *Record) (o *outgoing, err error) {
 	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s)", r.Number+1, archived.Describe(&r.Record))}
 	why := ""
 	if o.msg, o.queue, why = MessageOf(r, s.Delayed); why != "" {
-		s.skipped[why]++
+		if s.skipped[why]++; string(r.Topic) == names.ScheduleTopic && r.timer != TimerFinished {
+			s.waiting++
+		}
 		return nil, nil
 	}
-	if o.msg.Body, err = inspect.PlainBody(&r.Record); err != nil {
-		return nil, s.refuse(o, err)
+	if o.msg.Body, err = plainBody(&r.Record); err != nil {
+		return nil, s.refuse(o, fmt.Errorf("%w: %s: %w", inspect.ErrBody, r.SysFlag.Compression(), err))
 	}
 	if !utf8.Valid(r.Properties) {
 		s.Warn(fmt.Errorf("%s: its properties are not UTF-8, so the broker gets U+FFFD for those bytes; import into a directory keeps them", o.name))
@@ -181,7 +205,9 @@ func (s *Sender) sendInOrder(ctx context.Context, queue []*outgoing) error {
 		if r.Status != producer.OK {
 			s.unsafe.Add(1)
 		}
-		s.Cursor.add(o.number)
+		if o.last {
+			s.Cursor.add(o.number)
+		}
 	}
 	return nil
 }

@@ -49,12 +49,12 @@ const (
 )
 
 // MessageOf returns the message, without its body, and the queue for a record. A non-empty why is the reason to skip it.
-// With delayed, a record of the schedule topic becomes a delayed message again.
+// With delayed, a record of the schedule topic becomes a delayed message again, unless it was delivered.
 func MessageOf(r *Record, delayed bool) (m *message.Message, queue int32, why string) {
 	m = &message.Message{Topic: string(r.Topic), Flag: r.Flag, BornTimestamp: r.BornTimestamp, Properties: message.Properties(r.Properties)}
 	queue = r.QueueID
 	level := m.Property(message.PropertyDelay)
-	if m.Topic == names.ScheduleTopic && delayed {
+	if m.Topic == names.ScheduleTopic && delayed && r.timer != TimerFinished {
 		id, err := strconv.ParseInt(m.Property(message.PropertyRealQueueID), 10, 32)
 		if topic := m.Property(message.PropertyRealTopic); topic != "" && err == nil {
 			m.Topic, queue = topic, int32(id)
@@ -75,7 +75,7 @@ func MessageOf(r *Record, delayed bool) (m *message.Message, queue int32, why st
 		return m, queue, ofPrepared
 	case m.Property(message.PropertyMessageType) == "reply":
 		return m, queue, ofReply
-	case r.SysFlag.Has(message.FlagInnerBatch):
+	case r.stillPacked:
 		return m, queue, ofBatch
 	}
 	m.Properties = resend.WithoutWaits(m.Properties)

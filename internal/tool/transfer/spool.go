@@ -46,6 +46,8 @@ type Spool struct {
 
 	hasCatalog bool
 	removals   *catalog.Table
+
+	state sourceState
 }
 
 const (
@@ -58,8 +60,12 @@ func queueOf(r *Record) names.Queue { return names.Queue{Topic: string(r.Topic),
 
 // keepsOffset reports whether the record brings a usable queue offset.
 func (r *Record) keepsOffset() bool {
-	renumbered := string(r.Topic) == names.TimerTopic || string(r.Topic) == names.TimerDoneTopic || catalog.Is(&r.Record) // they leave no gaps
-	return r.SysFlag.Queued() && !r.moved && !renumbered && derive.InRange(r.QueueOffset)
+	return r.SysFlag.Queued() && !r.moved && !renumbers(string(r.Topic)) && derive.InRange(r.QueueOffset)
+}
+
+// renumbers reports whether the records of a topic get new queue offsets. No consumer knows the old ones, and so they leave no gaps.
+func renumbers(topic string) bool {
+	return topic == names.TimerTopic || names.Added(topic) && topic != names.JobsTopic
 }
 
 // run is a range of the spool file, with the sort keys of its first record.
@@ -77,7 +83,10 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 	}
 	_ = os.Remove(file.Name()) // so that a kill leaves nothing behind; on Windows, Close removes the file
 	s := &Spool{file: file, first: make(map[names.Queue]int64), archived: map[names.Queue][]run{}, compacted: map[string]bool{}}
-	if err = s.fill(ctx, in); err == nil && len(s.runs) > 1 {
+	if err = s.fill(ctx, in); err == nil {
+		err = s.adoptState()
+	}
+	if err == nil && len(s.runs) > 1 {
 		s.byTime, err = s.mixesStores(ctx)
 	}
 	if err == nil && s.hasTimers {
@@ -92,16 +101,6 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 	return s, nil
 }
 
-// beginsLate reports whether a queue lacks its first offsets.
-func (s *Spool) beginsLate() bool {
-	for _, first := range s.first {
-		if first > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // Close removes the temporary file.
 func (s *Spool) Close() error { return errors.Join(s.file.Close(), os.RemoveAll(s.file.Name())) }
 
@@ -109,7 +108,7 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 	w := bufio.NewWriterSize(s.file, bufferSize)
 	var b []byte
 	var end, physical, queueOffset int64
-	for r, err := range Read(in) {
+	for r, err := range readWithState(in, s.state.add) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

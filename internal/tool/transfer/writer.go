@@ -14,10 +14,11 @@ import (
 
 // Writer writes records in the export format.
 type Writer struct {
-	Body string           // "stored", "plain" (decompressed) or "redacted"
-	Raw  io.Writer        // receives the bytes of the records; nil selects lines
-	Line func(Line) error // receives the lines
-	Warn func(error)      // receives what could not be written as asked
+	Body  string                // "stored", "plain" (decompressed) or "redacted"
+	Raw   io.Writer             // receives the bytes of the records; nil selects lines
+	Line  func(Line) error      // receives the lines
+	State func(StateLine) error // receives the lines of state from [Export]; nil selects a plain export
+	Warn  func(error)           // receives what could not be written as asked
 }
 
 // Write writes one record, unless it is a head or a note. Only a line can mark a timer as finished.

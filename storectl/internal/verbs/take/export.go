@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -27,7 +28,8 @@ func exportVerb(a *cli.App) *cobra.Command {
 	var r stores.Reading
 	s := records.Selection{MessagesOnly: true}
 	var body, format string
-	var removed bool
+	var removed, state bool
+	var selecting []string // the flags that change which records are written
 	cmd := &cobra.Command{
 		Use:   "export DIR",
 		Short: "Write records in a lossless format that import reads",
@@ -35,7 +37,12 @@ func exportVerb(a *cli.App) *cobra.Command {
 record in base64. It also shows the topic, queue, offsets, store time, tags and keys as plain
 fields. --format raw writes only the records' bytes. Damaged records are skipped and reported as
 findings. Of an atomic batch, only the messages are written, and none if it is unfinished.
-The line of a delivered or cancelled timer has "timer":"finished", so that import leaves it out.
+The line of a delivered or cancelled timer has "timer":"finished", and that of a delivered delayed
+message "delay":"finished". After an import they do not arrive again.
+
+--state adds topics with their policies, consumer groups with their offsets and open jobs, and the
+ends of queues. Consumers then continue in the imported store where they were. It needs the whole
+store as lines, so it cannot be combined with a filter, --cursor, --removed or another format.
 
 Messages that only a compaction log or tiered storage has come first, with "physicalOffset":-1.
 
@@ -61,6 +68,11 @@ the last line's physicalOffset plus 1.`,
 			if body != "stored" && body != "plain" && body != "redacted" {
 				return errExportBody
 			}
+			if state {
+				if err := checkStateFlags(cmd, selecting, body, format); err != nil {
+					return err
+				}
+			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
 				began := time.Now()
 				x := exporting{app: a, dir: d, chosen: &s, body: body, format: format, withRemoved: removed}
@@ -68,16 +80,36 @@ the last line's physicalOffset plus 1.`,
 				if records.ListsMessages(format) {
 					return x.list(cmd.Context(), cmd.Flags().Changed("body"))
 				}
+				if state {
+					return x.runWithState(cmd.Context())
+				}
 				return x.run(cmd.Context())
 			})
 		},
 	}
-	r.AddTo(cmd)
 	s.AddTo(cmd)
+	cmd.Flags().BoolVar(&removed, "removed", false, "also write trimmed messages and those of deleted topics, while the log has them")
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { selecting = append(selecting, f.Name) })
+	r.AddTo(cmd)
 	cmd.Flags().StringVar(&body, "body", "stored", "form of the bodies: stored, plain (decompressed) or redacted (size and hash)")
 	cmd.Flags().StringVar(&format, "format", "lines", "lines (JSON) or raw (the records' bytes) for import; csv (for a spreadsheet) or body (the decoded bodies alone)")
-	cmd.Flags().BoolVar(&removed, "removed", false, "also write trimmed messages and those of deleted topics, while the log has them")
+	cmd.Flags().BoolVar(&state, "state", false, "also write topics, policies, consumer groups, their offsets and open jobs, and the ends of queues")
 	return cmd
+}
+
+// checkStateFlags refuses the flags that leave out records or bodies. The offsets of a group would pass jobs that the export lacks.
+func checkStateFlags(cmd *cobra.Command, selecting []string, body, format string) error {
+	wrong := ""
+	if i := slices.IndexFunc(selecting, cmd.Flags().Changed); i >= 0 {
+		wrong = selecting[i]
+	} else if format != "lines" {
+		wrong = "format " + format
+	} else if body == "redacted" {
+		wrong = "body " + body
+	} else {
+		return nil
+	}
+	return fmt.Errorf("--state describes the whole store, so it cannot be used with --%s: leave one of them out", wrong)
 }
 
 // exporting is one run of export.
@@ -93,24 +125,49 @@ type exporting struct {
 func (x *exporting) run(ctx context.Context) error {
 	a, s := x.app, x.chosen
 	e := transfer.NewExporter(x.dir, stores.Catalog(ctx, a, x.dir), exportWriter(a, x.body, x.format), transfer.ExportOptions{
-		Filter: s.Filter, Topics: s.Topics, Range: s.Range, Incremental: s.Cursor != "", WithRemoved: x.withRemoved, Timers: x.timerStates,
+		Filter: s.Filter, Topics: s.Topics, Range: s.Range, Incremental: s.Cursor != "", WithRemoved: x.withRemoved, Trouble: a.Trouble,
 	})
 	defer e.Close()
 	if err := e.Begin(ctx); err != nil {
 		return err
 	}
-	if err := s.Each(ctx, a, x.dir, func(r *inspect.LogRecord, _ inspect.Batch) error { return e.Write(ctx, r) }); err != nil {
+	err := s.Each(ctx, a, x.dir, func(r *inspect.LogRecord, _ inspect.Batch) error {
+		err := e.Write(ctx, r)
+		if err != nil && errors.Is(err, ctx.Err()) {
+			return s.Cursor.Resumable(err)
+		}
 		return err
+	})
+	if err == nil {
+		x.reportOmissions(e.Omissions())
 	}
-	lacks := e.Omissions()
+	return err
+}
+
+// runWithState writes the whole store with its state.
+func (x *exporting) runWithState(ctx context.Context) error {
+	a := x.app
+	stores.ReportOmitted(ctx, a, x.dir, &x.chosen.Queues, 0, 0)
+	w := exportWriter(a, x.body, x.format)
+	w.State = func(l transfer.StateLine) error { return a.ASCIILine(stateLine{l}) }
+	lacks, err := transfer.Export(ctx, x.dir, w, a.Finding)
+	if err == nil {
+		x.reportOmissions(lacks)
+	}
+	return err
+}
+
+func (x *exporting) reportOmissions(lacks transfer.Omissions) {
+	a := x.app
 	x.reportRemoved(lacks.Removed)
-	if len(lacks.Compacted) > 0 {
-		a.Remark("--format raw does not mark compacted topics, so import makes them ordinary: " + strings.Join(lacks.Compacted, ", "))
+	if topics := strings.Join(lacks.Compacted, ", "); topics != "" && x.format == "raw" {
+		a.Remark("--format raw does not mark compacted topics, so import makes them ordinary: " + topics)
+	} else if topics != "" {
+		a.Remark("compacted topics without a line, whose policy import does not set (--state exports it): " + topics)
 	}
 	if keys := lacks.Values; len(keys) > 0 {
 		a.Remark(fmt.Sprintf(`values that were left out: %d, such as "%s" (they are the bodies in the topic %s)`, len(keys), keys[0], names.CatalogTopic))
 	}
-	return nil
 }
 
 func (x *exporting) reportRemoved(n int64) {
@@ -144,26 +201,6 @@ func (x *exporting) list(ctx context.Context, hasBodyFlag bool) error {
 	})
 }
 
-// timerStates reads the log from a physical offset on, to tell the waiting timers from the finished ones.
-func (x *exporting) timerStates(ctx context.Context, from int64) (transfer.TimerStates, error) {
-	finished, err := x.dir.FinishedTimers(ctx, from)
-	if ctx.Err() != nil {
-		return nil, x.chosen.Cursor.Resumable(ctx.Err())
-	}
-	if err != nil {
-		x.app.Trouble(fmt.Errorf("finished timers are not marked, so an import may deliver them again: %w", err))
-	}
-	return func(r *commitlog.Record) transfer.TimerState {
-		switch {
-		case err != nil:
-			return ""
-		case finished(r):
-			return transfer.TimerFinished
-		}
-		return transfer.TimerWaiting
-	}, nil
-}
-
 // exportWriter returns a writer to standard output, in the format "lines" or "raw".
 func exportWriter(a *cli.App, body, format string) *transfer.Writer {
 	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
@@ -179,3 +216,9 @@ type exportLine struct{ transfer.Line }
 
 // ExactBytes implements [cli.UserData].
 func (exportLine) ExactBytes() string { return `the field "record" keeps them for import` }
+
+// stateLine is a line of state as a JSON row.
+type stateLine struct{ transfer.StateLine }
+
+// ExactBytes implements [cli.UserData].
+func (stateLine) ExactBytes() string { return "compare the names in the settings after the import" }

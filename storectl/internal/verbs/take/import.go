@@ -28,9 +28,13 @@ temporary file of about the same size. That file is in DIR, or with --namesrv in
 
 With DIR, import creates a new store. Records keep their content and store time, but get new
 physical offsets. A message keeps its queue offset, unless it was moved to another queue, the offset
-is taken, or a large gap precedes it. The store appears only when it is complete. The same command
-with the same input resumes an interrupted import. A topic whose lines have "compacted":true becomes
-compacted.
+is taken, or a large gap precedes it in a topic that is not compacted. The store appears only when
+it is complete. The same command with the same input resumes an interrupted import. A topic whose
+lines have "compacted":true becomes compacted. Batch records of 5.x become ordinary messages.
+
+After "export --state", the new store also gets the topics, the consumer groups with their offsets
+and open jobs, and the ends of queues. Its dialect and delay levels default to the source's. No
+message may then change its queue offset. --namesrv refuses such an export.
 
 With --namesrv, import sends the messages to brokers, in order within each queue. A message keeps
 its topic, queue id, properties, flag, born time and body. If it has no unique key, its old message
@@ -40,9 +44,8 @@ outside %RETRY% topics. Properties of a completed delay or transaction are remov
 A waiting timer keeps its delivery time, and a finished one is left out. RocketMQ 3 and 4 have no
 timers and deliver such a message at once.
 
-These records are counted but not sent: system topics, prepared and rollback records of 3.1,
-replies, and batches of 5.x. --delayed also sends the records of the schedule topic and restarts
-their delay, so export only those that were still waiting.
+These records are counted but not sent: system topics, prepared and rollback records of 3.1, and
+replies. --delayed also sends the delayed messages that still wait, and restarts their delay.
 
 Sending stops at the first record that no broker accepts. --keep-going reports and skips such
 records, with exit status 1. With --cursor FILE, the next call with the same input resumes. After a
@@ -99,7 +102,7 @@ func importVerb(a *cli.App) *cobra.Command {
 
 // newStore creates a store from an export. A failed import leaves nothing behind; an interrupted one can be resumed.
 func newStore(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options, in io.Reader) error {
-	o.SegmentSize, o.HoldDelayed = cmp.Or(o.SegmentSize, 1<<30), true
+	o.SegmentSize = cmp.Or(o.SegmentSize, 1<<30)
 	t, err := jobdir.OpenImport(dir, o)
 	if err != nil {
 		return err
@@ -128,10 +131,15 @@ func newStore(ctx context.Context, a *cli.App, dir string, o *rocketstore.Option
 // printImported prints the totals of a new store, and points out where it differs from its source.
 func printImported(a *cli.App, done transfer.Result, o *rocketstore.Options) error {
 	if done.Batches > 0 {
-		a.Missing(fmt.Errorf("consumers cannot read %d batch records of 5.x, because import writes no batch queues: "+
-			"copy such a store with storectl snapshot instead", done.Batches))
+		a.Missing(fmt.Errorf("batch records of 5.x whose body is not a list of messages, so that consumers get each as one message: %d", done.Batches))
 	}
-	if d, _ := dialect.Parse(cmp.Or(o.Dialect, "4.9")); done.Prepared > 0 && !d.HasStateTable { // opening has checked the name
+	if done.Archived > 0 {
+		a.Remark(fmt.Sprintf("messages before a large gap that only a compaction log has: %d (RocketMQ 3 and 4 do not read it)", done.Archived))
+	}
+	if done.Delivered > 0 {
+		a.Remark(fmt.Sprintf("delivered delayed messages that were left out: %d", done.Delivered))
+	}
+	if d, _ := dialect.Parse(cmp.Or(o.Dialect, "4.9")); done.Prepared > 0 && !d.HasStateTable && o.Transactions != rocketstore.StateTable { // opening has checked the name
 		a.Remark(fmt.Sprintf("open transactions of 3.1 that this store will never check or commit: %d (to keep them, import again with --dialect 3.1)",
 			done.Prepared))
 	}
@@ -162,7 +170,7 @@ func printImported(a *cli.App, done transfer.Result, o *rocketstore.Options) err
 	}
 	if done.Readable+done.Catalog+done.Keyless < done.Records {
 		a.Remark(fmt.Sprintf("consumers can read %d of the %d records; %d serve transactions and delays",
-			done.Readable, done.Records, done.Records-done.Readable-done.Batches-done.Catalog-done.Keyless))
+			done.Readable, done.Records, done.Records-done.Readable-done.Catalog-done.Keyless))
 	}
 	return a.Table(cli.Right("RECORDS", 10), cli.Right("END", 12)).Row(struct {
 		Records int64 `json:"records"`
@@ -170,21 +178,18 @@ func printImported(a *cli.App, done transfer.Result, o *rocketstore.Options) err
 	}{done.Records, done.End}, done.Records, done.End)
 }
 
-// fillStore opens the store in the work directory, writes the records that it lacks, and closes it.
+// fillStore writes what the store in the work directory lacks.
 func fillStore(ctx context.Context, a *cli.App, t *jobdir.Import, o *rocketstore.Options, records *transfer.Spool) (transfer.Result, error) {
-	s, err := stores.Open(ctx, a, t.Result(), o)
-	if err != nil {
-		return transfer.Result{}, err
-	}
-	closeStore := func() error { return s.Close(context.WithoutCancel(ctx)) }
-	if _, end := s.Bounds(); end > 0 && !t.Resumed { // --commitlog names an existing log
-		return transfer.Result{}, errors.Join(t.NotEmpty(), closeStore())
-	}
-	done, err := transfer.Build(ctx, s, o.SegmentSize, records)
-	if err = errors.Join(err, closeStore()); err != nil {
-		return done, err
-	}
-	return done, transfer.Finish(t.Result(), done)
+	return transfer.Import(ctx, t.Result(), o, records, func(ctx context.Context, dir string, o *rocketstore.Options) (*rocketstore.Store, error) {
+		s, err := stores.Open(ctx, a, dir, o)
+		if err != nil {
+			return nil, err
+		}
+		if _, end := s.Bounds(); end > 0 && !t.Resumed { // --commitlog names an existing log
+			return nil, errors.Join(t.NotEmpty(), s.Close(context.WithoutCancel(ctx)))
+		}
+		return s, nil
+	})
 }
 
 func reportSkipped(a *cli.App, records *transfer.Spool) {

@@ -50,7 +50,7 @@ func (s *importSend) flags(cmd *cobra.Command) {
 	f.StringVar((*string)(&s.cursor), "cursor", "", "file that records what was sent, so that the next call can resume")
 	f.BoolVar(&s.stream, "stream", false, "send records as they are read, without sorting them in a temporary file")
 	f.BoolVar(&s.route.AnyQueue, "any-queue", false, "use another queue if the topic lacks a message's queue")
-	f.BoolVar(&s.delayed, "delayed", false, "also send the records of the schedule topic, restarting their delay")
+	f.BoolVar(&s.delayed, "delayed", false, "also send the delayed messages that still wait, restarting their delay")
 	f.Int32Var(&s.queues, "queues", 8, "number of queues for a new topic, up to the broker's limit")
 }
 
@@ -92,6 +92,9 @@ func toBrokers(ctx context.Context, a *cli.App, s *importSend, in io.Reader) (er
 			return errors.Join(spoolErr, jobdir.ErrNothingImported)
 		}
 		defer func() { err = errors.Join(err, spool.Close()) }()
+		if spool.HasState() {
+			return errors.Join(transfer.ErrHasState, jobdir.ErrNothingImported)
+		}
 		if err := done.MatchSorted(spool); err != nil {
 			return err
 		}
@@ -133,6 +136,9 @@ func printSent(a *cli.App, t transfer.SendTotals) error {
 		left += n
 	}
 	reportUnsafe(a, t.Unsafe)
+	if t.Waiting > 0 {
+		a.Remark(fmt.Sprintf("delayed messages that still wait and were not sent: %d (--delayed sends them)", t.Waiting))
+	}
 	err := a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("LEFT OUT", 9), cli.Right("SECONDS", 8)).
 		Row(t, t.Sent, t.Failed, left, fmt.Sprintf("%.2f", t.Seconds))
 	if err != nil || a.JSON {

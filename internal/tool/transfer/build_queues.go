@@ -1,0 +1,191 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// queueEnd holds the offsets after the last message of a queue.
+type queueEnd struct {
+	offset, physical int64
+	waits            bool // the queue has a delayed message that is not delivered
+	shifted          bool // delivered ones after that are left out
+}
+
+var errHalfOffset = errors.New("this half message needs a new queue offset, but op messages refer to its old one: " +
+	"import all transactions of one store, or remove the lines of " + names.HalfTopic + " and " + names.OpTopic)
+
+func (b *builder) assignQueueOffset(ctx context.Context, r *Record) error {
+	key := queueOf(r)
+	end := b.queues[key]
+	if end == nil {
+		if err := consumequeue.CheckName(key.Topic, key.ID); err != nil {
+			return fmt.Errorf(`%w; correct "topic" or "queueId" in its line`, err)
+		}
+		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
+		b.queues[key] = end
+	}
+	if b.trackTopic(r); renumbers(key.Topic) || end.shifted {
+		r.QueueOffset = end.offset // no consumer knows the old one
+	}
+	if r.QueueOffset != end.offset {
+		if err := b.keepOrRenumber(ctx, r, end); err != nil {
+			return err
+		}
+	}
+	if !b.compacted[key.Topic] { // consumers expect gaps there
+		b.Gaps += r.QueueOffset - end.offset
+	}
+	end.offset, end.physical = r.QueueOffset+1, r.PhysicalOffset+int64(r.Size)
+	switch {
+	case b.compacted[key.Topic] && compactlog.Key(&r.Record) == nil:
+		b.Keyless++
+	case key.Topic == names.ScheduleTopic && r.timer == TimerFinished:
+		b.deliveredTo[key.ID] = end.offset
+	case key.Topic == names.ScheduleTopic:
+		b.Delayed++
+		end.waits = true
+	case !names.ReadByStore(key.Topic) && key.Topic != names.TimerTopic:
+		b.Readable++
+	}
+	return nil
+}
+
+// keepOrRenumber decides about a message whose queue offset does not continue its queue.
+func (b *builder) keepOrRenumber(ctx context.Context, r *Record, end *queueEnd) error {
+	key, gap := queueOf(r), r.QueueOffset-end.offset
+	follows := r.keepsOffset() && gap > 0
+	_, hasOps := b.first[names.Queue{Topic: names.OpTopic}]
+	switch {
+	case follows && derive.HoleFits(gap, end.physical, r.PhysicalOffset):
+		return nil
+	case follows && gap <= derive.MaxHole && b.state.refersTo(key): // the store accepts a gap that it was told of
+		return b.continueQueues(ctx, derive.NextOffsets{key.Topic: {key.ID: r.QueueOffset}})
+	case b.state.refersTo(key):
+		return fmt.Errorf(`this message needs a new offset in queue %v, but the state refers to the old offsets: `+
+			`remove the lines with "state" for that queue, or export without --state`, key)
+	case hasOps && key.Topic == names.HalfTopic:
+		return errHalfOffset
+	}
+	r.QueueOffset = end.offset
+	b.Renumbered++
+	return nil
+}
+
+// followsWaiting reports whether r is a delivered delayed message after one that waits. RocketMQ keeps one offset for each
+// level, so such a record must be left out.
+func (b *builder) followsWaiting(r *Record) bool {
+	if string(r.Topic) != names.ScheduleTopic || r.timer != TimerFinished {
+		return false
+	}
+	end := b.queues[queueOf(r)]
+	if end == nil || !end.waits {
+		return false
+	}
+	end.shifted = true
+	return true
+}
+
+// continueQueues tells the store where queues continue. The records before must be durable first: recovery could not put them
+// into a queue that begins later.
+func (b *builder) continueQueues(ctx context.Context, next derive.NextOffsets) error {
+	if err := b.flush(ctx); err != nil || len(next) == 0 {
+		return err
+	}
+	if err := b.store.Sync(); err != nil {
+		return err
+	}
+	return inside.Of(b.store).ContinueQueues(ctx, next, derive.ReadOffsets(&b.state.offsets))
+}
+
+// laterEnds returns the ends of the queues whose last messages are expired, removed or lost.
+func (b *builder) laterEnds() derive.NextOffsets {
+	next := derive.NextOffsets{}
+	for key, first := range b.first {
+		if b.queues[key] == nil && !names.OfStore(key.Topic) {
+			next.Raise(key.Topic, key.ID, first)
+		}
+	}
+	for key, at := range b.state.ends {
+		end := b.queues[key]
+		if end == nil || end.offset < at && !end.shifted {
+			next.Raise(key.Topic, key.ID, at)
+		}
+		if end == nil && key.Topic == names.ScheduleTopic {
+			b.deliveredTo[key.ID] = at
+		}
+	}
+	return next
+}
+
+// findLargeGaps makes each compacted queue begin in the log after its last large gap. The consume queue would need a filler for each
+// missing offset, while a compaction log needs none.
+func (b *builder) findLargeGaps(ctx context.Context, records *Spool) error {
+	next, unordered := map[names.Queue]int64{}, map[names.Queue]bool{}
+	for r, err := range records.messages() {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return err
+		}
+		if !b.compacted[string(r.Topic)] || !r.keepsOffset() {
+			continue
+		}
+		key := queueOf(r)
+		if at, ok := next[key]; r.QueueOffset < at {
+			unordered[key] = true
+		} else if ok && !derive.HoleFits(r.QueueOffset-at, 0, 0) {
+			b.logFrom[key] = r.QueueOffset
+		}
+		next[key] = r.QueueOffset + 1
+	}
+	for key, at := range b.logFrom {
+		if unordered[key] || consumequeue.CheckName(key.Topic, key.ID) != nil {
+			delete(b.logFrom, key)
+		} else {
+			b.first[key], b.topics[key.Topic] = at, true
+		}
+	}
+	return nil
+}
+
+// precedesLog reports whether r belongs only into the compaction log.
+func (b *builder) precedesLog(r *Record) bool {
+	return len(b.logFrom) > 0 && r.keepsOffset() && r.QueueOffset < b.logFrom[queueOf(r)]
+}
+
+// fillCompactionLogs writes the messages before the large gaps.
+func (b *builder) fillCompactionLogs(ctx context.Context, records *Spool) error {
+	if err := b.findLargeGaps(ctx, records); err != nil || len(b.logFrom) == 0 {
+		return err
+	}
+	compactor := inside.Of(b.store).Compactor
+	var raw []byte
+	for r, err := range records.messages() {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return err
+		}
+		if !b.precedesLog(r) {
+			continue
+		}
+		if b.Records++; compactlog.Key(&r.Record) == nil {
+			b.Keyless++
+			continue
+		}
+		b.Readable++
+		b.Archived++
+		raw = r.AppendTo(raw[:0])
+		tagsCode := int64(message.HashMore(0, message.Lookup(r.Properties, message.PropertyTags)))
+		if err := compactor.Prefill(ctx, queueOf(r), r.QueueOffset, raw, tagsCode); err != nil {
+			return fmt.Errorf("record %d: %w", r.Number+1, err)
+		}
+	}
+	return compactor.Checkpoint(ctx)
+}

@@ -1,0 +1,270 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Export writes a whole store, and returns what the export lacks. With w.State, it includes the state: settings, consumer
+// offsets, the ends of queues, open jobs and the ids of atomic batches. report receives the damage that is left out.
+func Export(ctx context.Context, d *inspect.Dir, w *Writer, report func(inspect.Finding)) (Omissions, error) {
+	removals, err := d.Catalog(ctx, report)
+	if err != nil {
+		return Omissions{}, err
+	}
+	x := NewExporter(d, removals, w, ExportOptions{})
+	defer x.Close()
+	if w.State == nil {
+		_, err = x.writeAll(ctx, report, x.Write)
+		return x.Omissions(), err
+	}
+	s := &stateExporter{Exporter: x, fsys: mappedfile.IOFS(d.FS()), report: report}
+	if err := s.begin(ctx); err != nil {
+		return Omissions{}, err
+	}
+	logEnd, err := x.writeAll(ctx, report, s.write)
+	if err == nil {
+		err = s.end(ctx, logEnd)
+	}
+	lacks := x.Omissions()
+	lacks.Compacted = nil
+	return lacks, err
+}
+
+// writeAll passes each record before an unfinished batch to write. It returns the physical offset after the last one.
+func (x *Exporter) writeAll(ctx context.Context, report func(inspect.Finding), write func(context.Context, *inspect.LogRecord) error) (end int64, err error) {
+	if err := x.Begin(ctx); err != nil {
+		return 0, err
+	}
+	batches := x.dir.BatchFinder()
+	defer batches.Close()
+	var batch inspect.Batch
+	log := func(yield func(inspect.LogRecord, error) bool) {
+		for limits := (inspect.LogRange{}); ; limits = (inspect.LogRange{From: end, To: batch.End}) {
+			for r, err := range x.dir.Log(ctx, limits, report) {
+				if !yield(r, err) {
+					return
+				}
+			}
+			if batch.State != inspect.BatchWhole || end >= batch.End || end == limits.From { // else it ends in a segment that is new
+				return
+			}
+		}
+	}
+	for r, err := range x.dir.WithArchived(ctx, log, inspect.ArchiveOptions{}, report) {
+		if err == nil {
+			batch, err = batches.Of(&r)
+		}
+		if err != nil || batch.State == inspect.BatchUnfinished {
+			return end, err
+		}
+		if err := write(ctx, &r); err != nil && !errors.Is(err, ErrLeftOut) {
+			return end, err
+		}
+		if r.Archive == "" {
+			end = r.PhysicalOffset + int64(r.Size)
+		}
+	}
+	return end, ctx.Err()
+}
+
+// stateExporter adds the state to an export. It reads the consumer offsets before the log. So beside a running broker they
+// never count a message as finished whose retry or result the export lacks.
+type stateExporter struct {
+	*Exporter
+	fsys    mappedfile.FS
+	report  func(inspect.Finding)
+	offsets config.ConsumerOffsets
+}
+
+func (s *stateExporter) begin(ctx context.Context) error {
+	if _, err := s.load(&s.offsets); err != nil {
+		return err
+	}
+	if err := s.dir.ApplyBatchOffsets(ctx, &s.offsets); err != nil {
+		return err
+	}
+	deriver, release, err := s.dir.Deriver("", s.report)
+	if err != nil {
+		return err
+	}
+	release()
+	line := StateLine{State: stateBegin, Dialect: deriver.Dialect.Name, DelayLevels: deriver.Levels.String(), File: s.offsets.File()}
+	note, err := config.LoadMarker[mappedfile.File](s.fsys)
+	if err == nil && !deriver.Dialect.HasStateTable && note.TransactionEngine == rocketstore.StateTable.String() {
+		line.Transactions = note.TransactionEngine
+	}
+	return s.w.State(line)
+}
+
+// load reads a table, and returns the name of the file that has it.
+func (s *stateExporter) load(t config.Table) (string, error) {
+	notice, err := config.Load[mappedfile.File](s.fsys, t)
+	if err != nil {
+		return "", fmt.Errorf("%w; correct the file, or export without --state", err)
+	}
+	if notice == nil {
+		return t.File(), nil
+	}
+	s.w.Warn(fmt.Errorf("the export has the older content of %s.bak: %s", notice.File, notice.Text))
+	return t.File() + ".bak", nil
+}
+
+// write is [Exporter.Write] that keeps the marks of work queues and the ids of batches.
+func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
+	switch {
+	case r.Damaged != "":
+		return nil
+	case string(r.Topic) == names.JobsTopic:
+		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
+	case !batchlog.IsTrailer(&r.Record):
+		return s.Write(ctx, r)
+	}
+	trailer, err := batchlog.DecodeTrailer(r.Body)
+	if err != nil {
+		s.w.Warn(fmt.Errorf("the record at %d is left out: %w", r.PhysicalOffset, err))
+	}
+	if next, _ := s.offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue); r.QueueOffset >= next { // committed since begin
+		for _, o := range trailer.Offsets {
+			progress.Apply(&s.offsets, o)
+		}
+	}
+	if trailer.Offsets = nil; len(trailer.IDs) == 0 {
+		return nil
+	}
+	return s.w.writeBytes(&r.Record, inspect.WithPlainBody(&r.Record, trailer.AppendTo(nil)), Marks{})
+}
+
+func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
+	lines, err := s.settings()
+	if err != nil {
+		return err
+	}
+	ends, err := s.queueEnds(ctx, logEnd)
+	if err != nil {
+		return err
+	}
+	for _, q := range slices.SortedFunc(maps.Keys(ends), names.Queue.Compare) {
+		lines = append(lines, StateLine{State: stateQueue, Topic: q.Topic, QueueID: &q.ID, Offset: new(ends[q])})
+	}
+	for key, offsets := range s.offsets.Table.All() {
+		topic, group := config.SplitKey(key)
+		for id, offset := range offsets.All() {
+			lines = append(lines, StateLine{State: stateOffset, Topic: topic, QueueID: &id, Group: group, Offset: &offset})
+		}
+	}
+	for _, l := range append(lines, StateLine{State: stateEnd}) {
+		if renumbers(l.Topic) {
+			continue
+		}
+		if err := s.w.State(l); err != nil {
+			return err
+		}
+	}
+	return s.warnOfRocksDB(ctx)
+}
+
+// maxSetting limits a file of settings, in bytes. Its line must stay below maxObject with all escapes.
+const maxSetting = maxObject / 2
+
+// settings returns a line for each file of settings that the store has.
+func (s *stateExporter) settings() (lines []StateLine, _ error) {
+	sources := map[string]string{}
+	for _, name := range settingFiles() {
+		sources[name] = name
+	}
+	for _, t := range settingTables() {
+		from, err := s.load(t)
+		if err != nil {
+			return nil, err
+		}
+		sources[t.File()] = from
+	}
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		text, err := safefile.Read(s.fsys, sources[name], maxSetting)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 { // as RocketMQ does
+			if text, err = safefile.Read(s.fsys, name+".bak", maxSetting); errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+				continue
+			}
+		}
+		if err == nil {
+			err = config.CheckSyntax(name, text)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w; correct the file, or export without --state", err)
+		}
+		text, _ = fastjson.ToUTF8(text)
+		lines = append(lines, StateLine{State: stateFile, File: name, Text: string(text)})
+	}
+	return lines, nil
+}
+
+// queueEnds returns where each queue continues, as far as the log reaches.
+func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.Queue]int64, error) {
+	ends := map[names.Queue]int64{}
+	raise := func(q names.Queue, end int64) {
+		if derive.InRange(end) && consumequeue.CheckName(q.Topic, q.ID) == nil {
+			ends[q] = max(ends[q], end)
+		}
+	}
+	idle, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
+	if err != nil {
+		return nil, err
+	}
+	if damaged != nil {
+		s.w.Warn(fmt.Errorf("queues without files restart at 0: %w", damaged))
+	}
+	for topic, queues := range idle.ByTopic() {
+		for id, end := range queues {
+			raise(names.Queue{Topic: topic, ID: id}, end)
+		}
+	}
+	for u, err := range s.dir.Queues(ctx, inspect.QueueFilter{}, s.report) {
+		switch q := (names.Queue{Topic: u.Topic, ID: u.QueueID}); {
+		case err != nil:
+			return nil, err
+		case u.PhysicalOffset >= logEnd && logEnd > 0:
+		case u.Batch != nil:
+			raise(q, u.Batch.BaseOffset+int64(u.Batch.BatchSize))
+		default:
+			raise(q, u.Index+1)
+		}
+	}
+	return ends, nil
+}
+
+// warnOfRocksDB names the state that no plain store can hold.
+func (s *stateExporter) warnOfRocksDB(ctx context.Context) error {
+	layout, err := s.dir.Layout()
+	if err != nil || len(layout.Databases) == 0 {
+		return err
+	}
+	waiting, err := s.dir.Waiting(ctx)
+	if err != nil {
+		return err
+	}
+	if files, _ := s.fsys.ReadDir("kvStore"); len(files) > 0 && len(waiting.Popped) > 0 {
+		s.w.Warn(fmt.Errorf("the export lacks the POP state in kvStore, so %d unacknowledged messages do not come again: "+
+			"let the consumers finish them first, or use storectl convert", len(waiting.Popped)))
+	}
+	if n := waiting.RocksDBTransactions; n > 0 {
+		s.w.Warn(fmt.Errorf("the export lacks the state of %d open transactions in rocksdbstore: let the broker finish them first", n))
+	}
+	return nil
+}

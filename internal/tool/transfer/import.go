@@ -1,0 +1,93 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Opener opens a store. [rocketstore.OpenContext] is one.
+type Opener func(ctx context.Context, dir string, o *rocketstore.Options) (*rocketstore.Store, error)
+
+// Import makes a complete, closed store of an export, in dir or in o.FS. It continues what an interrupted call has left there.
+// It changes o: the options that are not set become those of the export's state, if it has one.
+func Import(ctx context.Context, dir string, o *rocketstore.Options, records *Spool, open Opener) (Result, error) {
+	o.HoldDelayed = true
+	records.state.configure(o)
+	store, err := open(ctx, dir, o)
+	if err != nil {
+		return Result{}, err
+	}
+	f := finisher{state: &records.state, line: store.Dialect().Name, offsetsFile: o.ConsumerOffsetsFile}
+	f.done, err = Build(ctx, store, store.Layout().SegmentSize, records)
+	if err = errors.Join(err, store.Close(context.WithoutCancel(ctx))); err != nil {
+		return f.done, err
+	}
+	if o.FS != nil {
+		return f.done, f.finish(o.FS)
+	}
+	return f.done, newdir.In(dir, f.finish)
+}
+
+// finisher completes the files of the closed store. The services of an open one would save their own progress over the offsets.
+type finisher struct {
+	state             *sourceState
+	done              Result
+	line, offsetsFile string
+}
+
+const fileMode = 0o640
+
+func (f *finisher) finish(fsys mappedfile.FS) error {
+	for _, name := range slices.Sorted(maps.Keys(f.state.files)) {
+		if err := safefile.Replace(fsys, name, []byte(f.state.files[name]), fileMode); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(f.saveOffsets(fsys), f.saveDelays(fsys), clampCheckpoint(fsys, f.done.Latest))
+}
+
+func (f *finisher) saveOffsets(fsys mappedfile.FS) error {
+	if f.state.offsets.Table.Len() == 0 {
+		return nil
+	}
+	offsets := &config.ConsumerOffsets{Header: config.Header{Line: f.line}, Prefer: f.offsetsFile}
+	if _, err := config.Load[mappedfile.File](fsys, offsets); err != nil {
+		return err
+	}
+	for key, queues := range f.state.offsets.Table.All() {
+		offsets.Table.Set(key, queues)
+	}
+	return config.Save[mappedfile.File](fsys, offsets)
+}
+
+func (f *finisher) saveDelays(fsys mappedfile.FS) error {
+	if len(f.done.deliveredTo) == 0 {
+		return nil
+	}
+	delays := &config.DelayOffsets{Header: config.Header{Line: f.line}}
+	for _, id := range slices.Sorted(maps.Keys(f.done.deliveredTo)) {
+		delays.Table.Set(id+1, f.done.deliveredTo[id])
+	}
+	return config.Save[mappedfile.File](fsys, delays)
+}
+
+// clampCheckpoint limits the checkpoint's times to the latest store time. Imported records were stored in the past, and
+// a later checkpoint would make recovery start too late.
+func clampCheckpoint(fsys mappedfile.FS, latest int64) error {
+	c, damaged, err := recovery.ReadCheckpoint(fsys)
+	if err = errors.Join(err, damaged); err != nil {
+		return err
+	}
+	c.Physic, c.Logics, c.Index = min(c.Physic, latest), min(c.Logics, latest), min(c.Index, latest)
+	return recovery.WriteCheckpoint(fsys, c, fileMode)
+}

@@ -1,0 +1,305 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+func small() *rocketstore.Options {
+	return &rocketstore.Options{
+		SegmentSize: 1 << 16, QueueSegmentSize: 4000, IndexSlots: 20, IndexEntries: 400,
+		Compaction: rocketstore.Compaction{SegmentSize: 1 << 16, QueueSegmentSize: 4600},
+	}
+}
+
+// using opens a store for the time of a call.
+func using(t *testing.T, dir string, use func(s *rocketstore.Store)) {
+	t.Helper()
+	s, err := rocketstore.Open(dir, small())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close(context.Background())) }()
+	use(s)
+}
+
+func put(t *testing.T, s *rocketstore.Store, topic string, bodies ...string) (last rocketstore.PutResult) {
+	t.Helper()
+	for _, body := range bodies {
+		var err error
+		last, err = s.Put(t.Context(), &message.Message{Topic: topic, Body: []byte(body)})
+		require.NoError(t, err)
+	}
+	return last
+}
+
+// served returns "offset=body" for each message in queue 0.
+func served(t *testing.T, s *rocketstore.Store, topic string) (list []string) {
+	t.Helper()
+	q, _ := s.Queue(topic, 0)
+	for r, err := range s.Messages(topic, 0, q.Min) {
+		require.NoError(t, err)
+		list = append(list, fmt.Sprintf("%d=%s", r.QueueOffset, r.Body))
+	}
+	return list
+}
+
+func exportOf(t *testing.T, dir string, state bool) (lines []string, lacks Omissions) {
+	t.Helper()
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	var text bytes.Buffer
+	out := json.NewEncoder(&text)
+	w := &Writer{Line: func(l Line) error { return out.Encode(l) }, Warn: func(err error) { t.Error(err) }}
+	if state {
+		w.State = func(l StateLine) error { return out.Encode(l) }
+	}
+	lacks, err = Export(t.Context(), d, w, func(inspect.Finding) {})
+	require.NoError(t, err)
+	return slices.Collect(strings.Lines(text.String())), lacks
+}
+
+func importInto(t *testing.T, dir string, lines []string) (Result, error) {
+	t.Helper()
+	records, err := NewSpool(t.Context(), strings.NewReader(strings.Join(lines, "")), golden.TempDir(t))
+	if err != nil {
+		return Result{}, err
+	}
+	defer func() { require.NoError(t, records.Close()) }()
+	return Import(t.Context(), dir, small(), records, rocketstore.OpenContext)
+}
+
+// imported imports lines twice, as after a kill at the very end, and checks the new store.
+func imported(t *testing.T, lines []string) string {
+	t.Helper()
+	dir := golden.TempDir(t)
+	for range 2 {
+		done, err := importInto(t, dir, lines)
+		require.NoError(t, err)
+		require.Zero(t, done.Renumbered)
+		d, err := inspect.Open(os.DirFS(dir))
+		require.NoError(t, err)
+		for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+			require.NoError(t, err)
+			require.NotEqual(t, inspect.Error, f.Severity, "%v", f)
+		}
+	}
+	return dir
+}
+
+func copyWithState(t *testing.T, dir string) string {
+	t.Helper()
+	lines, _ := exportOf(t, dir, true)
+	return imported(t, lines)
+}
+
+func TestAGroupOfTheCopyGetsTheJobsThatTheOriginalOwes(t *testing.T) {
+	for _, ordered := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			o, from := &workqueue.Options{Invisible: time.Minute, Ordered: ordered}, golden.TempDir(t)
+			using(t, from, func(s *rocketstore.Store) {
+				put(t, s, "Jobs", "done", "retried", "held", "late", "unread")
+				q, err := workqueue.Open(s, "Jobs", "g", o)
+				require.NoError(t, err)
+				for range map[bool]int{false: 4, true: 2}[ordered] {
+					jobs, err := q.Receive(t.Context(), 1)
+					require.NoError(t, err)
+					switch string(jobs[0].Message.Body) {
+					case "done", "late":
+						require.NoError(t, jobs[0].Ack(t.Context()))
+					case "retried":
+						require.NoError(t, jobs[0].Retry(t.Context(), time.Second))
+					}
+				}
+				time.Sleep(5 * time.Second)
+				require.NoError(t, q.Close(t.Context()))
+			})
+			to := copyWithState(t, from)
+			drain := func(dir string) (got []string) {
+				using(t, dir, func(s *rocketstore.Store) {
+					q, err := workqueue.Open(s, "Jobs", "g", o)
+					require.NoError(t, err)
+					ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+					defer cancel()
+					for j, err := range q.Jobs(ctx) {
+						if err != nil {
+							break
+						}
+						got = append(got, fmt.Sprint(string(j.Message.Body), j.Attempt))
+						require.NoError(t, j.Ack(ctx))
+					}
+					require.NoError(t, q.Close(t.Context()))
+				})
+				return got
+			}
+			want := map[bool][]string{false: {"retried2", "held2", "unread1"}, true: {"retried2", "held1", "late1", "unread1"}}[ordered]
+			require.ElementsMatch(t, want, drain(to))
+			require.ElementsMatch(t, want, drain(from))
+		})
+	}
+}
+
+func TestTheStateKeepsPoliciesOffsetsIDsAndTheEndsOfQueues(t *testing.T) {
+	from := golden.TempDir(t)
+	commit := func(s *rocketstore.Store) error {
+		b := s.NewBatch()
+		b.IfNew("order-1")
+		b.SetOffset("Live", "batch", 0, 1)
+		_, err := b.Commit(t.Context())
+		return err
+	}
+	using(t, from, func(s *rocketstore.Store) {
+		require.NoError(t, s.SetCompacted("Prices"))
+		put(t, s, "Read", "a", "b", "c")
+		put(t, s, "Unread", "a", "b")
+		put(t, s, "Big", strings.Repeat("x", 40000), strings.Repeat("x", 40000))
+		s.SetConsumerOffset("Read", "g", 0, 3)
+		_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		require.NoError(t, err)
+		put(t, s, "Live", "a", "b")
+		require.NoError(t, commit(s))
+	})
+	_, lacks := exportOf(t, from, false)
+	require.Equal(t, []string{"Prices"}, lacks.Compacted)
+
+	to := copyWithState(t, from)
+	require.DirExists(t, to+"/consumequeue/Read/0", "RocketMQ reads the end only from the files")
+	using(t, to, func(s *rocketstore.Store) {
+		_, _, err := s.Last(t.Context(), "Prices", 0, "EUR")
+		require.NoError(t, err)
+		require.Subset(t, s.ConsumerOffsets(), []rocketstore.ConsumerProgress{
+			{Topic: "Read", Group: "g", Offset: 3}, {Topic: "Live", Group: "batch", Offset: 1},
+		})
+		require.ErrorIs(t, commit(s), rocketstore.ErrDuplicate)
+		put(t, s, "Read", "d")
+		put(t, s, "Unread", "c")
+		require.Equal(t, []string{"3=d"}, served(t, s, "Read"))
+		require.Equal(t, []string{"2=c"}, served(t, s, "Unread"))
+	})
+}
+
+// withState encloses lines in the state of a store whose queue T/0 has an end.
+func withState(end int64, lines ...string) []string {
+	return slices.Concat([]string{`{"state":"begin","dialect":"4.9","delayLevels":"1s","file":"config/consumerOffset.json"}`}, lines,
+		[]string{fmt.Sprintf(`{"state":"queue","topic":"T","queueId":0,"offset":%d}`, end), `{"state":"end"}`})
+}
+
+func TestTheStateKeepsOffsetsAcrossLostMessages(t *testing.T) {
+	to := imported(t, withState(3005, lineOf(t, sample(0)), lineOf(t, sample(3000))))
+	using(t, to, func(s *rocketstore.Store) {
+		put(t, s, "T", "new")
+		require.Equal(t, []string{"0=m0", "3000=m3000", "3005=new"}, served(t, s, "T"))
+	})
+}
+
+func TestStateThatCannotHoldIsRefused(t *testing.T) {
+	whole, other := withState(2, lineOf(t, sample(0)), lineOf(t, sample(1))), sample(2)
+	other.QueueOffset = 1
+	for want, lines := range map[string][]string{
+		`lacks its line {"state":"end"}`:   whole[:3],
+		`lacks its line {"state":"begin"}`: whole[1:],
+		"the state of two exports":         slices.Concat(whole, whole),
+		"the state refers to the old":      append(whole[:5:5], lineOf(t, other)),
+		`unknown "state"`:                  {`{"state":"later"}`},
+		"does not write the file":          {`{"state":"file","file":"../x","text":"{}"}`},
+		`"text" of config/topics.json`:     {`{"state":"file","file":"config/topics.json","text":"{"}`},
+		`needs "queueId" and "offset"`:     {`{"state":"offset","topic":"T","group":"g"}`},
+	} {
+		_, err := importInto(t, golden.TempDir(t), lines)
+		require.ErrorContains(t, err, want)
+	}
+	_, err := readAll(strings.NewReader(strings.Join(whole, "")))
+	require.ErrorIs(t, err, ErrHasState)
+}
+
+func FuzzState(f *testing.F) {
+	for _, line := range withState(1, `{"state":"file","file":"config/topics.json","text":"{}"}`) {
+		f.Add([]byte(line))
+	}
+	f.Fuzz(func(t *testing.T, object []byte) {
+		var s sourceState
+		if s.add(object) == nil {
+			require.True(t, s.present())
+			require.Error(t, s.checkComplete(), "one line is never a whole state")
+		}
+	})
+}
+
+func TestACompactedQueueKeepsItsOffsetsAcrossLargeGaps(t *testing.T) {
+	var lines, want []string
+	for i, at := range []int64{5, 6, 5000, 5003, 1 << 40, 1<<40 + 2} {
+		r := sample(int64(i))
+		r.QueueOffset, r.Properties = at, fmt.Appendf(nil, "KEYS\x01k%d\x02", i)
+		if i < 5 {
+			r.PhysicalOffset = -1
+		}
+		lines, want = append(lines, edit(lineOf(t, r), `"compacted":true`)), append(want, fmt.Sprintf("%d=m%d", at, i))
+	}
+	first := imported(t, lines)
+	for _, dir := range []string{copyWithState(t, first), first} {
+		using(t, dir, func(s *rocketstore.Store) {
+			require.Equal(t, want, served(t, s, "T"))
+			require.NoError(t, s.Compact(t.Context(), "T"))
+			require.Equal(t, want, served(t, s, "T"))
+			r, found, err := s.Last(t.Context(), "T", 0, "k1")
+			require.NoError(t, err)
+			require.True(t, found)
+			require.EqualValues(t, 6, r.QueueOffset)
+		})
+	}
+}
+
+func TestBatchRecordsOf5xBecomeOrdinaryMessages(t *testing.T) {
+	from := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
+	d, err := inspect.Open(os.DirFS(from))
+	require.NoError(t, err)
+	want, unpacked := map[names.Queue][]string{}, 0
+	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+		require.NoError(t, err)
+		for _, m := range d.Messages(&inspect.Filter{}, &r) {
+			q := names.Queue{Topic: string(m.Topic), ID: m.QueueID}
+			if want[q] = append(want[q], fmt.Sprintf("%d %q %q", m.QueueOffset, m.Body, m.Properties)); m.InBatch {
+				unpacked++
+			}
+		}
+	}
+	require.Greater(t, unpacked, 34)
+	to := copyWithState(t, from)
+	var topics config.Topics
+	_, err = config.Load[mappedfile.File](mappedfile.IOFS(os.DirFS(to)), &topics)
+	require.NoError(t, err)
+	for _, topic := range topics.Table.All() {
+		kind, _ := topic.Attributes.Get(queueTypeAttribute)
+		require.NotEqual(t, batchQueueType, kind)
+	}
+	using(t, to, func(s *rocketstore.Store) {
+		for q, messages := range want {
+			var got []string
+			for m, err := range s.Messages(q.Topic, q.ID, 0) {
+				require.NoError(t, err)
+				require.False(t, m.SysFlag.Has(message.FlagNeedUnwrap))
+				got = append(got, fmt.Sprintf("%d %q %q", m.QueueOffset, m.Body, m.Properties))
+			}
+			require.Equal(t, messages, got)
+			_, err := s.Put(t.Context(), &message.Message{Topic: q.Topic, QueueID: q.ID, Body: []byte("more")})
+			require.NoError(t, err)
+		}
+	})
+}
