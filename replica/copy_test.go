@@ -75,7 +75,7 @@ func (m *javaMaster) answer(code int32, body string) {
 	time.Sleep(15 * time.Second)
 }
 
-func (m *javaMaster) handle(ctx context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
+func (m *javaMaster) handle(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	resp := req.Reply(remoting.Success)
@@ -91,7 +91,8 @@ func (m *javaMaster) handle(ctx context.Context, _ *remoting.Conn, req *remoting
 	case remoting.GetMaxOffset:
 		var end int64
 		if m.knowsQueues {
-			end, _ = m.store.Cursor(req.Fields.Get("topic"), "none", req.Fields.Reader().Int32("queueId")).Lag(ctx)
+			q, _ := m.store.Queue(req.Fields.Get("topic"), req.Fields.Reader().Int32("queueId"))
+			end = q.Max
 		}
 		resp.Fields.Set("offset", strconv.FormatInt(end, 10))
 	default:

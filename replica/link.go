@@ -140,6 +140,9 @@ func (l *link) copyTables(ctx context.Context) error {
 		if err := l.awaitSynced(ctx, t.state.end); err != nil {
 			return err
 		}
+		if err := l.copyEnds(ctx, t); err != nil {
+			return err
+		}
 		if err := l.tables.save(ctx, t); err != nil {
 			return err
 		}

@@ -48,6 +48,17 @@ func (r *restarts) confirm(ctx context.Context, m *master) map[string]int64 {
 
 // lacksQueue reports whether the master's queue ends at offset 0. It returns false with an error.
 func (m *master) lacksQueue(ctx context.Context, q names.Queue) (bool, error) {
+	end, err := m.queueEnd(ctx, q)
+	return err == nil && end == 0, err
+}
+
+// queueEnd returns the queue offset after the last message of the master's queue.
+func (m *master) queueEnd(ctx context.Context, q names.Queue) (int64, error) {
 	resp, err := m.call(ctx, remoting.GetMaxOffset, remoting.String("topic", q.Topic), remoting.Int("queueId", int64(q.ID)))
-	return err == nil && resp.Fields.Get("offset") == "0", err
+	if err != nil {
+		return 0, err
+	}
+	f := resp.Fields.Reader()
+	end := f.Int64("offset")
+	return end, f.Err()
 }

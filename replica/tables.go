@@ -77,7 +77,15 @@ type tableWriter struct {
 	// copiedUntil is the store time of the copy's last record when it was opened, by the master's clock.
 	copiedUntil int64
 	restarts    restarts
-	warned      bool // see warnPartial
+	warned      bool                // see warnPartial
+	hasEnds     bool                // see copyEnds
+	ahead       map[groupQueue]bool // the offsets that the copy has kept after the master lost them
+}
+
+// groupQueue is a queue as one group reads it.
+type groupQueue struct {
+	names.Queue
+	group string
 }
 
 // save stores a snapshot. The copy's log must have reached t.state.end.
@@ -167,6 +175,7 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 		_, hasGroup := t.consumerGroups.Table.Get(group)
 		return !hasOffsets && (!hasTopic || !hasGroup)
 	})
+	ahead := map[groupQueue]bool{}
 	for key, offsets := range t.offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		if topic == names.BatchTopic {
@@ -174,12 +183,14 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 		}
 		for id, offset := range offsets.All() {
 			own, _ := w.store.ConsumerOffset(topic, group, id)
-			if offset < own && !names.ReadByStore(topic) && !w.wasReset(t, names.Queue{Topic: topic, ID: id}, group, offset) {
-				offset = own
+			q := groupQueue{names.Queue{Topic: topic, ID: id}, group}
+			if offset < own && !names.ReadByStore(topic) && w.wasLost(t, q, offset) {
+				offset, ahead[q] = own, true
 			}
-			inside.Of(w.store).SetOffset(topic, group, id, min(offset, w.endOf(names.Queue{Topic: topic, ID: id}, ends)))
+			inside.Of(w.store).SetOffset(topic, group, id, min(offset, w.endOf(q.Queue, ends)))
 		}
 	}
+	w.ahead = ahead
 	// The progress in the notes of batches goes last, so that the store applies newer notes over the snapshot.
 	if end := ends[names.Queue{Topic: names.BatchTopic, ID: batchlog.TrailerQueue}]; end > 0 {
 		next, _ := t.offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue)
@@ -198,12 +209,12 @@ func (w *tableWriter) endOf(q names.Queue, ends map[names.Queue]int64) int64 {
 	return 0 // the queue is newer than the snapshot
 }
 
-// wasReset reports whether an offset fell while the master was running. If it fell with a restart, the master merely
-// lost progress that it had not saved.
-func (w *tableWriter) wasReset(t *tables, q names.Queue, group string, offset int64) bool {
+// wasLost reports whether the master's offset is below the copy's because the master restarted without saving it. Otherwise
+// somebody has set it back, perhaps after a batch that the copy has applied too.
+func (w *tableWriter) wasLost(t *tables, q groupQueue, offset int64) bool {
 	if w.previous == nil {
-		return t.state.boot <= w.copiedUntil
+		return w.copiedUntil > 0 && t.state.boot > w.copiedUntil
 	}
-	before, _ := w.previous.offsets.At(q.Topic, group, q.ID)
-	return t.state.boot == w.previous.state.boot && offset < before
+	before, _ := w.previous.offsets.At(q.Topic, q.group, q.ID)
+	return t.state.boot != w.previous.state.boot || w.ahead[q] && offset >= before
 }

@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// copyEnds continues the queues whose messages all lie before the copy's log. Later messages show the other ends, so once in a run is enough.
+func (l *link) copyEnds(ctx context.Context, t *tables) error {
+	if l.tables.hasEnds || t.state.start == 0 {
+		return nil
+	}
+	ends, err := l.askEnds(ctx, t)
+	if err != nil {
+		return err
+	}
+	state, err := l.master.state(ctx) // a queue may have got its first messages since the snapshot
+	if err == nil {
+		err = l.awaitSynced(ctx, state.end)
+	}
+	if err != nil {
+		return err
+	}
+	next := derive.NextOffsets{}
+	for q, end := range ends {
+		if own, _ := l.store.Queue(q.Topic, q.ID); own.Max == 0 {
+			next.Raise(q.Topic, q.ID, end)
+		}
+	}
+	if len(next) > 0 {
+		err = inside.Of(l.store).ContinueQueues(ctx, next, derive.ReadOffsets(&t.offsets))
+	}
+	l.tables.hasEnds = err == nil
+	return err
+}
+
+// askEnds returns the master's ends of the queues that the copy lacks.
+func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, error) {
+	ends := map[names.Queue]int64{}
+	for _, q := range t.queues() {
+		if own, _ := l.store.Queue(q.Topic, q.ID); own.Max > 0 {
+			continue
+		}
+		end, err := l.master.queueEnd(ctx, q)
+		if err == nil && end > 0 && derive.InRange(end) {
+			ends[q] = end
+		}
+		if err == nil {
+			continue
+		}
+		if _, broken := l.master.state(ctx); broken != nil {
+			return nil, broken
+		}
+		if l.Logger != nil {
+			l.Logger.Warn("the master does not tell where a queue ends; on the copy it may restart at 0", "topic", q.Topic, "queue", q.ID, "err", err)
+		}
+	}
+	return ends, nil
+}
+
+// maxQueuesOfTopic limits the requests for a topic with an absurd number of queues.
+const maxQueuesOfTopic = 1 << 12
+
+// queues returns the queues that the tables name, sorted.
+func (t *tables) queues() []names.Queue {
+	all := map[names.Queue]bool{}
+	for name, topic := range t.topics.Table.All() {
+		for id := range min(max(topic.ReadQueues, topic.WriteQueues), maxQueuesOfTopic) {
+			all[names.Queue{Topic: name, ID: id}] = true
+		}
+	}
+	for key, offsets := range t.offsets.Table.All() {
+		topic, _ := config.SplitKey(key)
+		for id := range offsets.All() {
+			all[names.Queue{Topic: topic, ID: id}] = true
+		}
+	}
+	for level := range t.delays.Table.All() {
+		all[names.Queue{Topic: names.ScheduleTopic, ID: level - 1}] = true
+	}
+	maps.DeleteFunc(all, func(q names.Queue, _ bool) bool { return consumequeue.CheckName(q.Topic, q.ID) != nil })
+	return slices.SortedFunc(maps.Keys(all), names.Queue.Compare)
+}
