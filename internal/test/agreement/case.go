@@ -68,7 +68,7 @@ func (c *Case) Play(t *testing.T, dialect string) (*Subject, error) {
 		Compaction: rocketstore.Compaction{SegmentSize: 10_000, QueueSegmentSize: 100 * compactlog.UnitSize},
 	}}
 	var current string
-	err := attempt(t, s, nil, false, func(x *trial) {
+	err := attempt(t, t, s, nil, false, func(x *trial) {
 		p := newPlayer(x)
 		defer func() { _ = p.store.Abandon() }() // after a failure
 		for line := range strings.Lines(c.History) {

@@ -2,20 +2,18 @@ package agreement
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/convert"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
-	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/repair"
 )
 
@@ -39,38 +37,22 @@ func (x *trial) convert() *home {
 	return to
 }
 
-// export writes the lines of the whole store, and imports them.
-func (x *trial) export() *home {
-	d := x.dir()
-	var lines bytes.Buffer
-	w := &transfer.Writer{Body: "stored", Warn: check, Line: func(l transfer.Line) error { return json.NewEncoder(&lines).Encode(l) }}
-	e := transfer.NewExporter(d, must(d.Catalog(x.ctx, report)), w, transfer.ExportOptions{
-		Timers: func(ctx context.Context, from int64) (transfer.TimerStates, error) {
-			finished, err := d.FinishedTimers(ctx, from)
-			return func(r *commitlog.Record) transfer.TimerState {
-				if finished(r) {
-					return transfer.TimerFinished
-				}
-				return transfer.TimerWaiting
-			}, err
-		},
-	})
-	defer e.Close()
-	check(e.Begin(x.ctx))
-	all := d.WithArchived(x.ctx, d.Log(x.ctx, inspect.LogRange{}, report), inspect.ArchiveOptions{}, report)
-	check(pending.WalkOver(x.ctx, d, all, func(r *inspect.LogRecord) error {
-		if err := e.Write(x.ctx, r); !errors.Is(err, transfer.ErrLeftOut) {
-			return err
-		}
-		return nil
-	}))
+func (x *trial) export() *home { return x.exportAndImport(false) }
 
+func (x *trial) exportState() *home { return x.exportAndImport(true) }
+
+func (x *trial) exportAndImport(state bool) *home {
+	var lines bytes.Buffer
+	out := json.NewEncoder(&lines)
+	w := &transfer.Writer{Warn: check, Line: func(l transfer.Line) error { return out.Encode(l) }}
+	if state {
+		w.State = func(l transfer.StateLine) error { return out.Encode(l) }
+	}
+	must(transfer.Export(x.ctx, x.dir(), w, report))
 	records := must(transfer.NewSpool(x.ctx, &lines, golden.TempDir(x.t)))
 	defer func() { check(records.Close()) }()
-	to := x.newDir()
-	var done transfer.Result
-	x.with(to, x.held(to), func(s *rocketstore.Store) { done = must(transfer.Build(x.ctx, s, x.Options.SegmentSize, records)) })
-	check(transfer.Finish(to.dir, done))
+	to := &home{memory: memfs.New()}
+	must(transfer.Import(x.ctx, "", x.held(to), records, rocketstore.OpenContext))
 	return to
 }
 

@@ -25,10 +25,20 @@ func (f Facts) String() string {
 	return b.String()
 }
 
+// AsWanted returns what other ways must find if one way has found f. No contradiction is wanted, and a refusal may have any words.
+func (f Facts) AsWanted() Facts {
+	if _, gone := f[says]; gone {
+		return Facts{says: ""}
+	}
+	want := maps.Clone(f)
+	maps.DeleteFunc(want, func(name, _ string) bool { return strings.HasPrefix(name, "wrong ") })
+	return want
+}
+
 // Differences returns one line for each fact of a way that is not as wanted, or "".
 func (w *Way) Differences(want, got Facts) string {
 	if word, gone := want[says]; gone {
-		if strings.Contains(got[says], word) {
+		if got[says] != "" && strings.Contains(got[says], word) {
 			return ""
 		}
 		return fmt.Sprintf("want a refusal or a warning with %q, got\n%v", word, got)

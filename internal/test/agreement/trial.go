@@ -3,6 +3,7 @@ package agreement
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"testing/fstest"
@@ -40,9 +41,29 @@ type Crew struct {
 // trial is one run of a way. Its methods panic with a failure, and attempt returns that as an error.
 type trial struct {
 	*Subject
-	t     *testing.T // outside the bubble, so that directories outlast it
+	t     testing.TB // owns the directories and ports
 	ctx   context.Context
 	facts Facts
+}
+
+// scope frees directories and ports long before its test ends. The simulation runs thousands of ways in one test.
+type scope struct {
+	testing.TB
+	cleanups []func()
+}
+
+func (s *scope) Cleanup(f func()) { s.cleanups = append(s.cleanups, f) }
+
+func (s *scope) TempDir() string {
+	dir := must(os.MkdirTemp("", "agreement"))
+	s.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+func (s *scope) end() {
+	for _, f := range slices.Backward(s.cleanups) {
+		f()
+	}
 }
 
 type failure struct{ error }
@@ -60,8 +81,9 @@ func must[T any](v T, err error) T {
 
 func failf(format string, args ...any) { check(fmt.Errorf(format, args...)) }
 
-// attempt runs f with a new trial. Unless realTime is set, time is simulated.
-func attempt(t *testing.T, s *Subject, facts Facts, realTime bool, f func(*trial)) (err error) {
+// attempt runs f with a new trial. Unless realTime is set, time is simulated. The owner is outside the bubble, so that
+// directories outlast it.
+func attempt(t *testing.T, owner testing.TB, s *Subject, facts Facts, realTime bool, f func(*trial)) (err error) {
 	run := func(inner *testing.T) {
 		defer func() {
 			switch v := recover().(type) {
@@ -72,7 +94,7 @@ func attempt(t *testing.T, s *Subject, facts Facts, realTime bool, f func(*trial
 				panic(v)
 			}
 		}()
-		f(&trial{Subject: s, t: t, ctx: inner.Context(), facts: facts})
+		f(&trial{Subject: s, t: owner, ctx: inner.Context(), facts: facts})
 	}
 	if realTime {
 		run(t)

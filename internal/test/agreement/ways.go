@@ -36,6 +36,7 @@ func Ways() []Way {
 		{Kind: Copy, Name: "follow", run: (*trial).follow, sockets: true, Cost: 7},
 		{Kind: Copy, Name: "convert", run: (*trial).convert, notFor: "3.1", Cost: 7},
 		{Kind: Copy, Name: "export", run: (*trial).export, only: "timers delays transactions messages arrives value wrong", Cost: 7},
+		{Kind: Copy, Name: "export-state", run: (*trial).exportState, Cost: 3},
 		{Kind: Copy, Name: "swap", run: (*trial).swap, Cost: 7},
 		{Kind: Copy, Name: "member", run: (*trial).join, sockets: true, Cost: 40},
 
@@ -69,11 +70,12 @@ func (w *Way) Fits(s *Subject) bool {
 
 // Run uses the way on a subject. It must be called outside a synctest bubble.
 func (w *Way) Run(t *testing.T, s *Subject) (Facts, error) {
-	facts := Facts{}
+	facts, own := Facts{}, &scope{TB: t}
+	defer own.end()
 	var result *home
-	err := attempt(t, s, facts, w.sockets, func(x *trial) { result = w.run(x) })
+	err := attempt(t, own, s, facts, w.sockets, func(x *trial) { result = w.run(x) })
 	if err == nil && result != nil {
-		err = attempt(t, s, facts, false, func(x *trial) { x.consume(result) })
+		err = attempt(t, own, s, facts, false, func(x *trial) { x.consume(result) })
 	}
 	return facts, err
 }
