@@ -5,12 +5,12 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -48,8 +48,8 @@ func (s jobsStore) Subscribe(topic, group string) error {
 	return errors.Join(s.SaveOffsets(), s.store.role.shareOffsets())
 }
 
-func (s jobsStore) EachRevive(ctx context.Context, visit func(*commitlog.Record) error) error {
-	return s.store.timers.EachRevive(ctx, visit)
+func (s jobsStore) WithTimers(ctx context.Context, f func(*timerindex.Index) error) error {
+	return s.store.timers.WithIndex(ctx, f)
 }
 
 func (s jobsStore) EndTimers(ctx context.Context, sets [][]int64) error {

@@ -11,6 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/check"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/inspect/internal/timers"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
 )
 
@@ -26,10 +28,14 @@ type Dir struct {
 
 	opened *read.Dir // without Store and TieredDir; see configured
 	auditHook
+	jobsHook
 }
 
 // auditHook gives package repair the audit.Store of a Dir.
 type auditHook = audit.Hook
+
+// jobsHook gives the tools the jobs of a Dir.
+type jobsHook = pops.Hook
 
 // Open returns a Dir for fsys, whose root must be the store directory. It fails with [ErrNoStore] or a read error. A
 // Dir needs no closing.
@@ -40,6 +46,9 @@ func Open(fsys fs.FS) (*Dir, error) {
 	}
 	d := &Dir{opened: opened}
 	d.auditHook = func(ctx context.Context) audit.Store { return check.AuditStore(ctx, d.configured()) }
+	d.jobsHook = func(ctx context.Context, where pops.Where) (*pops.State, error) {
+		return timers.Jobs(ctx, d.configured(), where)
+	}
 	return d, nil
 }
 

@@ -6,7 +6,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/find"
+	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -40,6 +42,25 @@ func (s *counter) computeLags(ctx context.Context) error {
 				l.Lag = l.End - next
 			}
 			s.out.Lags = append(s.out.Lags, l)
+		}
+	}
+	return nil
+}
+
+// countJobs counts the open jobs.
+func (s *counter) countJobs(ctx context.Context) error {
+	jobs, err := timers.Jobs(ctx, s.dir, pops.InQueues)
+	if err != nil {
+		return s.handleError(ctx, derive.QueueDir, err)
+	}
+	for l := range jobs.Open() {
+		if find.AllowsTopic(&s.o.Filter, l.Topic) {
+			s.out.Jobs++
+		}
+	}
+	for _, e := range jobs.UnreadableFiles() {
+		if err := s.handleError(ctx, e.File, e.Err); err != nil {
+			return err
 		}
 	}
 	return nil

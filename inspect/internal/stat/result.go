@@ -60,20 +60,22 @@ type GroupLag struct {
 
 // Result describes what uses the space in a store. Topics, ByQueue and Tags are sorted by bytes, largest first.
 type Result struct {
-	Line     string     `json:"line"`
-	Clean    bool       `json:"clean"`
-	At       int64      `json:"at"`      // time of the inspection in ms
-	Records  int64      `json:"records"` // records that matched the filter
-	Log      LogUse     `json:"log"`
-	Queues   QueueUse   `json:"queues"`
-	Topics   []Share    `json:"topics"`
-	ByQueue  []Share    `json:"byQueue"`
-	Hours    []Share    `json:"hours"` // by store time in UTC, oldest first
-	Sizes    []Share    `json:"sizes"` // by stored body size, smallest first
-	Tags     []Share    `json:"tags"`
-	Index    []IndexUse `json:"index"`
-	Lags     []GroupLag `json:"lags"` // largest first
-	Archived Archived   `json:"archived,omitzero"`
+	Line    string     `json:"line"`
+	Clean   bool       `json:"clean"`
+	At      int64      `json:"at"`      // time of the inspection in ms
+	Records int64      `json:"records"` // records that matched the filter
+	Log     LogUse     `json:"log"`
+	Queues  QueueUse   `json:"queues"`
+	Topics  []Share    `json:"topics"`
+	ByQueue []Share    `json:"byQueue"`
+	Hours   []Share    `json:"hours"` // by store time in UTC, oldest first
+	Sizes   []Share    `json:"sizes"` // by stored body size, smallest first
+	Tags    []Share    `json:"tags"`
+	Index   []IndexUse `json:"index"`
+	Lags    []GroupLag `json:"lags"` // largest first
+	// Jobs counts the open jobs of work queues and of POP, in the topics that the filter allows.
+	Jobs     int64    `json:"jobs,omitempty"`
+	Archived Archived `json:"archived,omitzero"`
 	// Producers has the senders' addresses without their ports. Keys counts a message for each of its keys. Both are sorted by
 	// bytes, and keep only the largest shares if there are more than 65536.
 	Producers []Share `json:"producers,omitempty"`

@@ -53,7 +53,7 @@ func Run(ctx context.Context, d *read.Dir, o Options, report func(finding.Findin
 	if err := s.handleError(ctx, derive.CommitLogDir, unread); err != nil {
 		return nil, err
 	}
-	if err := finding.RunSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags, s.countArchives); err != nil {
+	if err := finding.RunSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags, s.countJobs, s.countArchives); err != nil {
 		return nil, err
 	}
 	s.sort()

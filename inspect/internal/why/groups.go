@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -19,7 +20,7 @@ import (
 // checkSettings checks that the topic and group settings allow reading the record.
 func (w *tracer) checkSettings(r *read.LogRecord) error {
 	topic := string(r.Topic)
-	if t, ok := w.Topics.Table.Get(topic); ok {
+	if t, ok := w.Topics.Table.Get(topic); ok && !pops.IsParked(&r.Record) { // check points lead to a parked job, whatever the table says
 		switch {
 		case t.Perm&config.PermRead == 0:
 			return w.step("topic", StepBroken, w.Topics.File(), 0, "topic %s is not readable (perm %d)", topic, t.Perm)
@@ -29,7 +30,7 @@ func (w *tracer) checkSettings(r *read.LogRecord) error {
 		if err := w.step("topic", StepOK, w.Topics.File(), 0, "readable, %d read queues", t.ReadQueues); err != nil {
 			return err
 		}
-	} else if w.Topics.Table.Len() > 0 && read.NeedsTopicEntry(topic) {
+	} else if !ok && w.Topics.Table.Len() > 0 && read.NeedsTopicEntry(topic) {
 		if err := w.step("topic", StepNote, w.Topics.File(), 0, "topic %s is not listed: consumers get no route to it until it is created", topic); err != nil {
 			return err
 		}
@@ -42,6 +43,10 @@ func (w *tracer) checkSettings(r *read.LogRecord) error {
 
 // checkGroups compares the stored group offsets with the record and the end of its queue.
 func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
+	jobs, err := w.readJobs(ctx)
+	if err != nil {
+		return err
+	}
 	topic := string(r.Topic)
 	groups := []string{w.q.Group}
 	if old := names.Show(w.q.Group); len(w.Offsets.Topics(w.q.Group)) == 0 && len(w.Offsets.Topics(old)) > 0 {
@@ -54,23 +59,27 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 				groups = append(groups, group)
 			}
 		}
-		slices.Sort(groups)
 	}
 	end, err := w.dir.QueueEnd(ctx, topic, r.QueueID)
 	if err != nil {
 		return err
 	}
-	waiting, err := timers.ReadWaiting(ctx, w.dir)
-	if err != nil {
-		return err
+	for _, l := range jobs.Lanes { // a group can have a job before it has an offset
+		if w.q.Group == "" && l.StoredTopic() == topic && len(l.Jobs)+len(l.Done) > 0 && !slices.Contains(groups, l.Name) {
+			groups = append(groups, l.Name)
+		}
 	}
+	slices.Sort(groups)
 	consumed := false
 	for _, group := range groups {
 		next, ok := w.Offsets.At(topic, group, r.QueueID)
 		what := "group offset of " + group
-		switch due, popped := waiting.Popped[timers.PoppedMessage{Group: group, Topic: topic, QueueID: r.QueueID, QueueOffset: r.QueueOffset}]; {
-		case popped:
-			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s", next, finding.Time(due))
+		switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
+		case job != nil:
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s", next, finding.Time(job.Deadline))
+		case done:
+			consumed = true
+			err = w.step(what, StepOK, w.Offsets.File(), 0, "%d: the group has finished with the message, ahead of its offset", next)
 		case !ok && w.q.Group == "":
 		case !ok:
 			return w.step(what, StepBroken, w.Offsets.File(), 0, "none stored for queue %d: the group does not read this queue or has not finished a message in it", r.QueueID)
@@ -94,24 +103,36 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 	if w.q.Group == "" && consumed && w.why.Break >= 0 {
 		return nil // the first group that has not read the message is the break
 	}
-	return w.checkRetries(waiting)
+	return w.checkRetries(jobs)
+}
+
+// readJobs reads the jobs of all groups, and reports the files that it cannot read.
+func (w *tracer) readJobs(ctx context.Context) (*pops.State, error) {
+	jobs, err := timers.Jobs(ctx, w.dir, pops.InQueues)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range jobs.UnreadableFiles() {
+		w.report(finding.Finding{Kind: finding.Unreadable, Severity: finding.Error, File: e.File, Text: "its open jobs are unknown: " + e.Err.Error()})
+	}
+	return jobs, nil
 }
 
 // checkRetries traces the message after a consumer sent it back or did not acknowledge it.
-func (w *tracer) checkRetries(waiting *timers.Waiting) error {
+func (w *tracer) checkRetries(jobs *pops.State) error {
 	stopped := make(map[string]bool)
 	for i := range w.copies {
 		r := &w.copies[i]
 		group, popped := w.retryGroup(r)
 		if group != "" && !stopped[group] && (w.q.Group == "" || w.q.Group == group) {
-			stopped[group] = w.checkRetry(r, group, popped, waiting) != nil
+			stopped[group] = w.checkRetry(r, group, popped, jobs) != nil
 		}
 	}
 	return nil
 }
 
 // checkRetry adds the step for a record in a group's retry topic or dead-letter topic.
-func (w *tracer) checkRetry(r *read.LogRecord, group string, popped bool, waiting *timers.Waiting) error {
+func (w *tracer) checkRetry(r *read.LogRecord, group string, popped bool, jobs *pops.State) error {
 	topic, where := string(r.Topic), archived.Describe(&r.Record)
 	if strings.HasPrefix(topic, names.DeadLetterPrefix) {
 		return w.stepAt(r, "retry", StepBroken, "group %s gave up on it: %s, after %d attempts", group, where, r.ReconsumeTimes)
@@ -120,10 +141,11 @@ func (w *tracer) checkRetry(r *read.LogRecord, group string, popped bool, waitin
 	if popped {
 		cause = fmt.Sprintf("group %s did not acknowledge it (%d times)", group, r.ReconsumeTimes)
 	}
-	if due, ok := waiting.Popped[timers.PoppedMessage{Group: group, Topic: topic, QueueID: r.QueueID, QueueOffset: r.QueueOffset}]; ok {
-		return w.stepAt(r, "retry", StepWaiting, "%s: %s, popped again but not acknowledged; it comes back at %s", cause, where, finding.Time(due))
+	job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset)
+	if job != nil {
+		return w.stepAt(r, "retry", StepWaiting, "%s: %s, popped again but not acknowledged; it comes back at %s", cause, where, finding.Time(job.Deadline))
 	}
-	if next, ok := w.Offsets.At(topic, group, r.QueueID); !ok || next <= r.QueueOffset {
+	if next, _ := w.Offsets.At(topic, group, r.QueueID); !done && next <= r.QueueOffset && !pops.IsParked(&r.Record) {
 		return w.stepAt(r, "retry", StepWaiting, "%s: %s, and has not read it again", cause, where)
 	}
 	return w.stepAt(r, "retry", StepOK, "%s and read it again: %s", cause, where)

@@ -49,7 +49,7 @@ func (g *group) readBulk(list []Delivery) (n int) {
 				break
 			}
 		}
-		b.copyTo(list[:n], g.topic)
+		b.copyTo(list[:n], g.Topic)
 		for i := range n {
 			if m := &list[i].Message; !reader.IsWholeCopy(&b.records[i], m.Body, m.Properties) {
 				n = i

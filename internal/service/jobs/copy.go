@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -32,28 +33,28 @@ func unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
 }
 
 // readUnit copies a message out of the log, as its worker sees it. It does not need mu.
-func (g *group) readUnit(from source, q *consumequeue.Queue, at int64, u *consumequeue.Unit, to *Stored) error {
+func (g *group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *consumequeue.Unit, to *Stored) error {
 	r, v, err := g.store.Reader().RecordOf(q, at, u)
 	if err != nil {
 		return err
 	}
 	defer v.Release()
-	m := to.setHeader(&r, g.topic, q.ID())
+	m := to.setHeader(&r, g.Topic, q.ID())
 	m.Body, m.Properties = append([]byte(nil), r.Body...), message.Properties(r.Properties)
 	if to.topic = q.Topic(); to.topic != string(r.Topic) { // a light queue
 		to.topic = string(r.Topic)
 	}
-	if from == fromTopic {
+	if from == pops.FromTopic {
 		return nil
 	}
-	if u.PhysicalOffset < g.Removals.DeletedAt(g.topic) {
+	if u.PhysicalOffset < g.Removals.DeletedAt(g.Topic) {
 		return errRemoved
 	}
-	if !origin.IsFor(g.name, q.Topic(), m.Properties) {
+	if !origin.IsFor(g.Name, q.Topic(), m.Properties) {
 		return errForeign
 	}
 	if owner, ok := m.Properties.Get(reserved.Owner); ok {
-		to.topic = g.topic
+		to.topic = g.Topic
 		_, queue, _ := strings.Cut(owner, " ")
 		id, _ := strconv.ParseUint(queue, 10, 31) // it only informs the worker
 		m.QueueID, m.Properties = int32(id), m.Properties.Delete(reserved.Owner)
@@ -72,12 +73,12 @@ func (g *group) readJob(j *job, to *Stored) error {
 	if j.physical < 0 {
 		return mappedfile.ErrOutOfRange
 	}
-	q := g.store.Reader().Queue(j.lane.topic, j.lane.id)
+	q := g.store.Reader().Queue(j.lane.topic, j.lane.ID)
 	u, err := unitAt(q, j.offset)
 	if err != nil {
 		return err
 	}
-	if err = g.readUnit(j.lane.source, q, j.offset, &u, to); err == nil {
+	if err = g.readUnit(j.lane.From, q, j.offset, &u, to); err == nil {
 		j.learn(&u, &to.Message)
 	}
 	return err
@@ -85,7 +86,7 @@ func (g *group) readJob(j *job, to *Stored) error {
 
 // learn notes what a job's record says about it.
 func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
-	if j.physical, j.size = u.PhysicalOffset, u.Size; j.lane.source != fromTopic {
+	if j.physical, j.size = u.PhysicalOffset, u.Size; j.lane.From != pops.FromTopic {
 		j.earlier = max(0, m.ReconsumeTimes)
 	}
 }
@@ -98,9 +99,9 @@ func (g *group) reportLoss(l *lane, at int64, err error) {
 	if errors.Is(err, errForeign) || errors.Is(err, errRemoved) {
 		return
 	}
-	g.logger.Error("a job is skipped, because its message is damaged or deleted", "topic", l.topic, "group", g.name, "queue", l.id, "offset", at, "err", err)
+	g.logger.Error("a job is skipped, because its message is damaged or deleted", "topic", l.topic, "group", g.Name, "queue", l.ID, "offset", at, "err", err)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		g.damage = fmt.Errorf("group %s %w at topic %s, queue %d, offset %d: %w", g.name, ErrSkipped, l.topic, l.id, at, err)
+		g.damage = fmt.Errorf("group %s %w at topic %s, queue %d, offset %d: %w", g.Name, ErrSkipped, l.topic, l.ID, at, err)
 		g.queue.wake()
 	}
 }
@@ -128,14 +129,14 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 
 func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error {
 	m := &read.Message
-	more := []string{reserved.Owner, e.g.name + " " + strconv.Itoa(int(m.QueueID))}
+	more := []string{reserved.Owner, e.g.Name + " " + strconv.Itoa(int(m.QueueID))}
 	if e.g.queue == nil && (j.marked || read.inOrder) {
 		more = append(more, reserved.InOrder, "true")
 	}
 	if m.Property(reserved.FirstPop) == "" {
 		more = append(more, reserved.FirstPop, strconv.FormatInt(j.since, 10))
 	}
-	return e.addCopy(*m, e.g.topicOf(fromRetry), id, attempts, more...)
+	return e.addCopy(*m, e.g.TopicOf(pops.FromRetry), id, attempts, more...)
 }
 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
@@ -152,9 +153,9 @@ func (e *edit) move(j *job, reject bool) error {
 	case err != nil:
 	case !reject && !g.exhausted(j):
 		err = e.addRetryCopy(j, &read, 0, j.attempt())
-	case e.addCopy(m, g.deadLetters(), 0, j.attempt(), message.PropertyRetryTopic, g.topic) != nil:
+	case e.addCopy(m, g.DeadLetters(), 0, j.attempt(), message.PropertyRetryTopic, g.Topic) != nil:
 		m.Properties = m.Properties.Delete(message.PropertyRetryTopic) // it would name another topic
-		err = e.addCopy(m, g.deadLetters(), 0, j.attempt())
+		err = e.addCopy(m, g.DeadLetters(), 0, j.attempt())
 	}
 	if err == nil {
 		e.finish(j)
@@ -186,7 +187,7 @@ func (g *group) expire(ctx context.Context, now int64) error {
 		g.unschedule(j)
 		if err := e.move(j, false); err != nil {
 			if j.unfit = g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal); j.unfit {
-				g.logger.Error("a job is too large for a dead letter, so it comes again", "topic", g.topic, "group", g.name, "err", err)
+				g.logger.Error("a job is too large for a dead letter, so it comes again", "topic", g.Topic, "group", g.Name, "err", err)
 			}
 			g.keep(j, now)
 		}

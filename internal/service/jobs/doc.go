@@ -7,7 +7,7 @@
 //   - Every change is one atomic batch. Memory changes only after the batch is stored.
 //   - An offset that rests on records moves through a batch too. So it survives or falls with those records.
 //
-// Marks hold what RocketMQ's records cannot say; see mark.go. Ignoring them repeats jobs, but loses none.
+// Marks hold what RocketMQ's records cannot say; see package pops. Ignoring them repeats jobs, but loses none.
 //
 // A job whose time is over moves to the group's retry topic as a copy. It is handed out again in place if its group is
 // ordered, if its process has died, or if the copy cannot be stored.

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -20,7 +21,7 @@ type edit struct {
 	g       *group
 	draft   *batches.Draft
 	jobs    []*job // busy until the edit ends
-	marks   []mark
+	marks   []pops.Mark
 	revives []reviveRecord
 	bytes   int      // of the copies
 	issued  int64    // ms: the time of a new receipt, which its check point needs too
@@ -28,7 +29,7 @@ type edit struct {
 }
 
 type reviveRecord struct {
-	*point
+	*pops.Point
 	revive.Record
 }
 
@@ -65,15 +66,15 @@ func (e *edit) finish(j *job) {
 // leave makes sure that the job's present record does not come again.
 func (e *edit) leave(j *job) {
 	e.ackPoints(j)
-	if l, at := j.lane, j.offset; l.isRead() && at >= l.saved && j.physical >= 0 {
-		e.marks = append(e.marks, mark{kind: markDone, lane: l.laneKey, offset: at})
+	if l, at := j.lane, j.offset; l.IsRead() && at >= l.saved && j.physical >= 0 {
+		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
 		e.then(func() { l.done[at] = true })
 	}
 }
 
 func (e *edit) ackPoints(j *job) {
 	for _, p := range j.points {
-		if n := len(e.revives); n == 0 || e.revives[n-1].point != p {
+		if n := len(e.revives); n == 0 || e.revives[n-1].Point != p {
 			e.addRevive(p, revive.Record{})
 		}
 		r := &e.revives[len(e.revives)-1]
@@ -81,18 +82,18 @@ func (e *edit) ackPoints(j *job) {
 	}
 }
 
-func (e *edit) addRevive(p *point, r revive.Record) {
-	r.Pop, r.Invisible, r.Broker = p.Pop, p.invisible, p.broker
+func (e *edit) addRevive(p *pops.Point, r revive.Record) {
+	r.Pop, r.Invisible, r.Broker = p.Pop, p.Invisible, p.Broker
 	e.revives = append(e.revives, reviveRecord{p, r})
 }
 
 // record stores a job's attempts and a deadline.
 func (e *edit) record(j *job, deadline int64) {
-	var points []*point
+	var points []*pops.Point
 	if e.g.staysInPlace(j) {
 		e.marks = append(e.marks, j.heldMark(deadline))
 	} else {
-		points = []*point{e.addPoint(j, deadline)}
+		points = []*pops.Point{e.addPoint(j, deadline)}
 		e.ackPoints(j)
 	}
 	e.claim(j, func() {
@@ -102,15 +103,15 @@ func (e *edit) record(j *job, deadline int64) {
 }
 
 // addPoint enters a job into the edit's last check point if it fits there, or else into a new one.
-func (e *edit) addPoint(j *job, deadline int64) *point {
+func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	l := j.lane
-	pop := revive.Pop{Topic: l.topic, Group: e.g.name, QueueID: l.id, StartOffset: j.offset, Time: max(j.since, l.minPop, e.issued)}
+	pop := revive.Pop{Topic: l.topic, Group: e.g.Name, QueueID: l.ID, StartOffset: j.offset, Time: max(j.since, l.minPop, e.issued)}
 	for _, old := range j.points {
 		pop.Time = max(pop.Time, old.Time+1)
 	}
 	if n := len(e.revives); n > 0 {
-		r, p := &e.revives[n-1].Record, e.revives[n-1].point
-		same := r.CheckPoint && r.Topic == l.topic && r.QueueID == l.id && r.Time == pop.Time && r.Time+r.Invisible == deadline
+		r, p := &e.revives[n-1].Record, e.revives[n-1].Point
+		same := r.CheckPoint && r.Topic == l.topic && r.QueueID == l.ID && r.Time == pop.Time && r.Time+r.Invisible == deadline
 		if distance := j.offset - r.StartOffset; same && r.Tries == j.tries && len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32 {
 			r.Offsets = append(r.Offsets, j.offset)
 			return p
@@ -118,7 +119,7 @@ func (e *edit) addPoint(j *job, deadline int64) *point {
 	}
 	n := e.g.namesFor(j)
 	// Queue 0 is the only revive queue that every broker reads.
-	p := &point{pop, deadline - pop.Time, n.broker, reviveQueue{n.reviveTopic, 0}}
+	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
 	l.maxPop = max(l.maxPop, pop.Time)
 	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries})
 	return p
@@ -129,7 +130,7 @@ func (g *group) namesFor(j *job) pointNames {
 	if g.queue != nil {
 		return g.queue.names
 	}
-	return pointNames{j.points[0].place.topic, j.points[0].broker}
+	return pointNames{j.points[0].Place.Topic, j.points[0].Broker}
 }
 
 // countAttempt stores a job's attempts. After a crash the job returns at once, unless it has a check point.
@@ -143,9 +144,9 @@ func (e *edit) countAttempt(j *job) {
 }
 
 // setOffset moves the group's offset in a lane.
-func (e *edit) setOffset(l *lane, kind markKind, offset int64) {
-	e.draft.Offsets = append(e.draft.Offsets, batchlog.Offset{Topic: l.topic, Group: e.g.name, QueueID: l.id, Offset: offset})
-	e.marks = append(e.marks, mark{kind: kind, lane: l.laneKey, offset: offset})
+func (e *edit) setOffset(l *lane, kind pops.MarkKind, offset int64) {
+	e.draft.Offsets = append(e.draft.Offsets, batchlog.Offset{Topic: l.topic, Group: e.g.Name, QueueID: l.ID, Offset: offset})
+	e.marks = append(e.marks, pops.Mark{Kind: kind, Lane: l.LaneKey, Offset: offset})
 	e.then(func() {
 		l.saved = offset
 		l.dropDoneBefore(offset)
@@ -155,12 +156,12 @@ func (e *edit) setOffset(l *lane, kind markKind, offset int64) {
 // seal adds the revive records and the marks to the draft.
 func (e *edit) seal() error {
 	for i := range e.revives {
-		if err := e.addTimer(&e.revives[i].Record, e.revives[i].place); err != nil {
+		if err := e.addTimer(&e.revives[i].Record, e.revives[i].Place); err != nil {
 			return err
 		}
 	}
-	for marks := range slices.Chunk(e.marks, marksPerRecord) {
-		if err := e.draft.Add(&message.Message{Topic: names.JobsTopic, Body: appendMarks(nil, e.g.groupKey, marks)}, true); err != nil {
+	for marks := range slices.Chunk(e.marks, pops.MarksPerRecord) {
+		if err := e.draft.Add(&message.Message{Topic: names.JobsTopic, Body: pops.AppendMarks(nil, e.g.Key, marks)}, true); err != nil {
 			return err
 		}
 	}
@@ -169,11 +170,11 @@ func (e *edit) seal() error {
 
 // addTimer adds a revive record. Even one that is due goes through the timer, so that no acknowledgement overtakes its
 // check point.
-func (e *edit) addTimer(r *revive.Record, to reviveQueue) error {
+func (e *edit) addTimer(r *revive.Record, to names.Queue) error {
 	encoder, due := e.g.store.Encoder(), max(1, r.Due())
 	properties, err := encoder.WithProperties("", message.PropertyTags, r.Tag(), message.PropertyUniqueKey, r.UniqueKey(),
 		message.PropertyTimerDeliverMillis, strconv.FormatInt(due, 10), timerindex.PropertyOut, strconv.FormatInt(timerindex.OutOf(due), 10),
-		message.PropertyRealTopic, to.topic, message.PropertyRealQueueID, strconv.Itoa(int(to.id)))
+		message.PropertyRealTopic, to.Topic, message.PropertyRealQueueID, strconv.Itoa(int(to.ID)))
 	if err != nil {
 		return err
 	}

@@ -6,60 +6,14 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
-	"github.com/rocketstore/rocketstore/internal/format/revive"
-	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
-
-// source is the kind of topic that a job is read from. The values are those of RocketMQ's receipt handles.
-type source int8
-
-const (
-	fromTopic source = iota
-	fromRetry
-	fromRetryV2
-)
-
-// parkingQueue is the queue of the retry topic to which retention moves open jobs. Only check points lead there.
-const parkingQueue = 1
-
-// groupKey names a consumer group in one topic.
-type groupKey struct{ topic, name string }
-
-// keyOf returns the group that reads a topic, which may be one of its retry topics.
-func keyOf(topic, name string) (groupKey, source) {
-	for _, from := range [...]source{fromRetry, fromRetryV2} {
-		if rest, ok := strings.CutPrefix(topic, groupKey{name: name}.topicOf(from)); ok && rest != "" {
-			return groupKey{rest, name}, from
-		}
-	}
-	return groupKey{topic, name}, fromTopic
-}
-
-func (k groupKey) String() string { return k.topic + "@" + k.name }
-
-func (k groupKey) topicOf(from source) string {
-	switch from {
-	case fromRetry:
-		return names.RetryPrefix + k.name + "_" + k.topic
-	case fromRetryV2:
-		return names.RetryPrefix + k.name + "+" + k.topic
-	}
-	return k.topic
-}
-
-func (k groupKey) deadLetters() string { return names.DeadLetterPrefix + k.name }
-
-type laneKey struct {
-	source source
-	id     int32
-}
 
 // lane is one queue as one group reads it. All offsets are queue offsets.
 type lane struct {
-	laneKey
+	pops.LaneKey
 	topic string
 	next  int64          // the first message that was not looked at
 	saved int64          // the group's offset in the store's table, or -1
@@ -77,9 +31,6 @@ type lane struct {
 
 	minPop, maxPop int64 // ms: the least time for a new check point, which keeps it apart from old ones, and the greatest so far
 }
-
-// isRead reports whether the group has an offset in the lane.
-func (l *lane) isRead() bool { return l.source == fromTopic || l.id == 0 }
 
 // floor returns how far the group's offset may go.
 func (l *lane) floor() int64 {
@@ -102,7 +53,7 @@ type job struct {
 	offset, physical int64 // physical is -1 if the message is gone
 	since, deadline  int64 // ms
 	issued           int64 // ms: the time in its Receipt; 0 if the job was read from the log, -1 if it has none
-	points           []*point
+	points           []*pops.Point
 	former           []position // its keys in group.parked
 	renewal          *renewal   // or nil
 	attemptID        string
@@ -112,7 +63,7 @@ type job struct {
 	lease            uint32 // changes when a receipt ends
 
 	busy     bool // an edit is being written
-	marked   bool // it has a markHeld
+	marked   bool // it has a MarkHeld
 	recorded bool // the log has its deadline
 	slow     bool // it was open at the last tick
 	alone    bool // a process has died during its last attempt
@@ -124,26 +75,13 @@ type job struct {
 
 func (j *job) attempt() int { return int(j.earlier) + int(j.tries) }
 
-func (j *job) heldMark(deadline int64) mark {
-	return mark{markHeld, j.lane.laneKey, j.offset, j.tries, j.since, deadline}
-}
-
-// point is a stored check point.
-type point struct {
-	revive.Pop
-	invisible int64 // ms
-	broker    string
-	place     reviveQueue
-}
-
-type reviveQueue struct {
-	topic string
-	id    int32
+func (j *job) heldMark(deadline int64) pops.Mark {
+	return pops.Mark{Kind: pops.MarkHeld, Lane: j.lane.LaneKey, Offset: j.offset, Tries: j.tries, Since: j.since, Deadline: deadline}
 }
 
 // group is the state of one consumer group in one topic.
 type group struct {
-	groupKey
+	pops.Key
 	*Service
 	term    context.Context // of its book
 	reading sync.RWMutex    // held for reading while a round reads the log without mu
@@ -151,7 +89,7 @@ type group struct {
 	mu       sync.Mutex
 	queue    *Queue // nil unless the group is open
 	lanes    []*lane
-	byKey    map[laneKey]*lane
+	byKey    map[pops.LaneKey]*lane
 	parked   map[position]*job // by the places that receipts may still name
 	cursor   int               // index of the lane that is read next
 	timeline timeline
@@ -159,7 +97,7 @@ type group struct {
 	damage   error  // for the next Receive
 
 	unclean     bool             // the log had limits when it was read
-	announcedAt int64            // physical offset of the last markLimit, or -1
+	announcedAt int64            // physical offset of the last MarkLimit, or -1
 	listed      map[string]int32 // the numbers of queues that register has saved, by topic; guarded by the turn
 
 	written int64         // physical offset after the last stored edit
@@ -169,10 +107,10 @@ type group struct {
 }
 
 // lane returns a lane, which it adds if needed.
-func (g *group) lane(k laneKey) *lane {
+func (g *group) lane(k pops.LaneKey) *lane {
 	l := g.byKey[k]
 	if l == nil {
-		l = &lane{laneKey: k, topic: g.topicOf(k.source), jobs: map[int64]*job{}, done: map[int64]bool{}}
+		l = &lane{LaneKey: k, topic: g.TopicOf(k.From), jobs: map[int64]*job{}, done: map[int64]bool{}}
 		g.seek(l, g.storedOffset(l))
 		g.byKey[k], g.lanes = l, append(g.lanes, l)
 	}
@@ -181,7 +119,7 @@ func (g *group) lane(k laneKey) *lane {
 
 // storedOffset returns the group's offset in the store's table, or -1.
 func (g *group) storedOffset(l *lane) int64 {
-	if at, ok := g.store.Progress().Offset(l.topic, g.name, l.id); ok && at >= 0 {
+	if at, ok := g.store.Progress().Offset(l.topic, g.Name, l.ID); ok && at >= 0 {
 		return at
 	}
 	return -1
@@ -189,10 +127,7 @@ func (g *group) storedOffset(l *lane) int64 {
 
 // seek makes a lane continue at a stored offset, or at the end of a queue that is shorter.
 func (g *group) seek(l *lane, saved int64) {
-	l.saved, l.next = saved, max(0, saved)
-	if _, end := g.store.Reader().QueueBounds(l.topic, l.id); l.next > end {
-		l.next = min(l.next, g.store.NextOffset(l.topic, l.id))
-	}
+	l.saved, l.next = saved, pops.Resume(g.source(), l.topic, l.ID, saved)
 	l.limit, l.suspect = l.next+window, l.next+window
 }
 
@@ -258,8 +193,8 @@ func (g *group) remove(j *job) {
 
 // forgotten reports whether the offsets of a closed group were removed, which deletes the group.
 func (g *group) forgotten() bool {
-	return g.queue == nil && !g.unclean && !slices.ContainsFunc([]source{fromTopic, fromRetry, fromRetryV2}, func(from source) bool {
-		return g.store.Progress().GroupOffsets(g.topicOf(from), g.name) != nil
+	return g.queue == nil && !g.unclean && !slices.ContainsFunc([]pops.From{pops.FromTopic, pops.FromRetry, pops.FromRetryV2}, func(from pops.From) bool {
+		return g.store.Progress().GroupOffsets(g.TopicOf(from), g.Name) != nil
 	})
 }
 

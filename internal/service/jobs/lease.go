@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -36,7 +37,7 @@ type Delivery struct {
 	Stored
 	Attempt int
 
-	source          source
+	source          pops.From
 	since, deadline int64
 	unread          *consumequeue.Queue // set if the round reads the message after it has released the lock
 	unit            consumequeue.Unit
@@ -189,7 +190,7 @@ func (s *Service) Commit(ctx context.Context, d *batches.Draft, a Acks) error {
 	}
 	// All batches claim their groups in one order, so that none waits for another in a circle.
 	slices.SortStableFunc(a.leases, func(x, y Lease) int {
-		return cmp.Or(cmp.Compare(x.group.topic, y.group.topic), cmp.Compare(x.group.name, y.group.name))
+		return cmp.Or(cmp.Compare(x.group.Topic, y.group.Topic), cmp.Compare(x.group.Name, y.group.Name))
 	})
 	return commitLeases(ctx, d, a.leases)
 }

@@ -3,6 +3,8 @@ package jobs
 import (
 	"cmp"
 	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
 // repeat hands out the jobs of the request's attempt id again. Their earlier leases end, so nobody can undo them.
@@ -17,10 +19,10 @@ func (r *round) repeat() {
 
 func (g *group) hasRetries() bool {
 	return slices.ContainsFunc(g.lanes, func(l *lane) bool {
-		if l.source == fromTopic || !l.watched {
+		if l.From == pops.FromTopic || !l.watched {
 			return false
 		}
-		_, end := g.store.Reader().QueueBounds(l.topic, l.id)
+		_, end := g.store.Reader().QueueBounds(l.topic, l.ID)
 		return l.next < end || len(l.jobs) > 0
 	})
 }
@@ -85,10 +87,10 @@ func (e *edit) recordEarlier(j *job) {
 // reach returns the physical offset before which retention moves the messages of a lane, if it deletes the log before another.
 // Copies of ordered jobs move all together, or the first ones would come last.
 func (g *group) reach(l *lane, before int64) int64 {
-	if l.source == fromTopic || !l.isRead() || g.queue != nil {
+	if l.From == pops.FromTopic || !l.IsRead() || g.queue != nil {
 		return before
 	}
-	q := g.store.Reader().Queue(l.topic, l.id)
+	q := g.store.Reader().Queue(l.topic, l.ID)
 	first, end := g.store.Visible(q)
 	first = max(first, l.floor())
 	for at := first; at < end; at++ {
@@ -97,7 +99,7 @@ func (g *group) reach(l *lane, before int64) int64 {
 		if err == nil && u.PhysicalOffset < before {
 			continue
 		}
-		if at == first || err != nil || g.readUnit(l.source, q, at, &u, &read) != nil || !read.inOrder {
+		if at == first || err != nil || g.readUnit(l.From, q, at, &u, &read) != nil || !read.inOrder {
 			break
 		}
 		before = u.PhysicalOffset + 1

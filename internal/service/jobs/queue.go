@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -29,7 +30,7 @@ type Config struct {
 // Queue is an open group. It outlives books.
 type Queue struct {
 	service  *Service
-	key      groupKey
+	key      pops.Key
 	config   Config
 	names    pointNames
 	open     context.Context // ends when the queue closes
@@ -42,13 +43,13 @@ type Queue struct {
 
 	maxAttempts atomic.Int64
 
-	resets    sync.Map // laneKey to the offset that was set from outside
+	resets    sync.Map // pops.LaneKey to the offset that was set from outside
 	hasResets atomic.Bool
 }
 
 // Open opens a group.
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
-	q := &Queue{service: s, key: groupKey{topic, name}, config: c, woken: make(chan struct{}, 1)}
+	q := &Queue{service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
 	q.SetMaxAttempts(c.MaxAttempts)
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
@@ -78,7 +79,7 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 
 // Check returns why a group can never be opened as the store is set up, or nil.
 func (s *Service) Check(topic, name string, c Config) error {
-	return cmp.Or(s.checkNames(groupKey{topic, name}, c), s.checkTakeover(c))
+	return cmp.Or(s.checkNames(pops.Key{Topic: topic, Name: name}, c), s.checkTakeover(c))
 }
 
 // SetMaxAttempts replaces Config.MaxAttempts.
@@ -94,7 +95,7 @@ func (q *Queue) Load(r *Request) (jobs int, unread int64) {
 	defer g.mu.Unlock()
 	for _, l := range g.lanes {
 		if l.watched && r.reads(l) {
-			first, end := g.store.Reader().QueueBounds(l.topic, l.id)
+			first, end := g.store.Reader().QueueBounds(l.topic, l.ID)
 			unread += max(0, end-max(first, l.next))
 		}
 	}
@@ -102,45 +103,47 @@ func (q *Queue) Load(r *Request) (jobs int, unread int64) {
 }
 
 // RetryTopic returns the topic to which a group's retries go.
-func RetryTopic(topic, group string) string { return groupKey{topic, group}.topicOf(fromRetry) }
+func RetryTopic(topic, group string) string {
+	return pops.Key{Topic: topic, Name: group}.TopicOf(pops.FromRetry)
+}
 
 // checkInLog refuses a group that would skip messages, because jobs are read from the commit log.
-func (s *Service) checkInLog(k groupKey) error {
+func (s *Service) checkInLog(k pops.Key) error {
 	if s.CheckInLog == nil {
 		return nil
 	}
-	for _, topic := range []string{k.topic, k.topicOf(fromRetry), k.topicOf(fromRetryV2)} {
-		if err := s.CheckInLog(topic, s.store.Progress().GroupOffsets(topic, k.name)); err != nil {
+	for _, topic := range []string{k.Topic, k.TopicOf(pops.FromRetry), k.TopicOf(pops.FromRetryV2)} {
+		if err := s.CheckInLog(topic, s.store.Progress().GroupOffsets(topic, k.Name)); err != nil {
 			return fmt.Errorf("topic %s: %w, which a work queue does not read; read them with a Cursor, or set the group's offset there", topic, err)
 		}
 	}
 	return nil
 }
 
-func (s *Service) queueOf(k groupKey) *Queue {
+func (s *Service) queueOf(k pops.Key) *Queue {
 	found, _ := s.queues.Load(k)
 	q, _ := found.(*Queue)
 	return q
 }
 
-func (s *Service) checkNames(k groupKey, c Config) error {
+func (s *Service) checkNames(k pops.Key, c Config) error {
 	encoder := s.store.Encoder()
-	_, from := keyOf(k.topic, k.name)
-	switch err := s.store.Progress().CheckGroup(k.name); {
+	_, from := pops.KeyOf(k.Topic, k.Name)
+	switch err := s.store.Progress().CheckGroup(k.Name); {
 	case err != nil:
 		return err
-	case !message.ValidTopic(k.topic) || !message.ValidTopic(k.name) || !message.ValidTopic(names.RevivePrefix+c.Cluster):
+	case !message.ValidTopic(k.Topic) || !message.ValidTopic(k.Name) || !message.ValidTopic(names.RevivePrefix+c.Cluster):
 		return errors.New("invalid topic, group or cluster: " + names.Want)
 	case strings.ContainsFunc(c.Broker, unicode.IsControl) || len(c.Broker) > 255:
 		return errors.New("invalid broker name: want at most 255 bytes without control characters")
-	case names.ReadByStore(k.topic) || strings.HasPrefix(k.topic, names.SystemPrefix):
+	case names.ReadByStore(k.Topic) || strings.HasPrefix(k.Topic, names.SystemPrefix):
 		return errors.New("the topic is reserved for the store")
-	case encoder.Compacted.Has(k.topic):
+	case encoder.Compacted.Has(k.Topic):
 		return errors.New("a compacted topic cannot hold jobs, because a round drops messages; read it with a Cursor")
-	case from != fromTopic || k.topic == k.deadLetters():
+	case from != pops.FromTopic || k.Topic == k.DeadLetters():
 		return errors.New("a group cannot work on its own retry topic or dead letters; use another group")
 	}
-	for i, topic := range []string{k.topicOf(fromRetry), k.deadLetters(), names.RevivePrefix + c.Cluster} {
+	for i, topic := range []string{k.TopicOf(pops.FromRetry), k.DeadLetters(), names.RevivePrefix + c.Cluster} {
 		limit, hint := encoder.Dialect.MaxTopicLength, ""
 		if i == 0 {
 			limit, hint = encoder.Dialect.MaxRetryTopicLength, `; in a store of Options.Dialect "5.3", every valid topic and group fit`
@@ -153,8 +156,8 @@ func (s *Service) checkNames(k groupKey, c Config) error {
 }
 
 // hasRetryTopic reports whether the dialect can store a group's retry copies.
-func (s *Service) hasRetryTopic(k groupKey) bool {
-	return len(k.topicOf(fromRetry)) <= s.store.Encoder().Dialect.MaxRetryTopicLength
+func (s *Service) hasRetryTopic(k pops.Key) bool {
+	return len(k.TopicOf(pops.FromRetry)) <= s.store.Encoder().Dialect.MaxRetryTopicLength
 }
 
 // attach gives a queue its group, as the log has it now. The caller holds the turn.
@@ -172,15 +175,15 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		s.complain(s.saveOffsets())
 	}
 	g := found.groups[q.key]
-	q.names = s.readSetup(q, found.names)
+	q.names = s.readSetup(q, found.names())
 	g.mu.Lock()
 	g.queue = q
-	for id := range s.store.Progress().GroupOffsets(g.topic, g.name) {
-		g.lane(laneKey{fromTopic, max(0, id)})
+	for id := range s.store.Progress().GroupOffsets(g.Topic, g.Name) {
+		g.lane(pops.LaneKey{From: pops.FromTopic, ID: max(0, id)})
 	}
 	for _, l := range g.lanes {
 		if l.rewound || l.next < l.saved {
-			q.trackReset(l.laneKey, l.next)
+			q.trackReset(l.LaneKey, l.next)
 		}
 	}
 	g.discover()
@@ -234,13 +237,13 @@ func (s *Service) awaitLead(ctx context.Context) error {
 // discover starts to read the queues that are new, and reports whether there are any. The group must be open.
 func (g *group) discover() (found bool) {
 	rd := g.store.Reader()
-	for q := range rd.Queues(g.topic) {
-		g.lane(laneKey{fromTopic, q.ID()})
+	for q := range rd.Queues(g.Topic) {
+		g.lane(pops.LaneKey{From: pops.FromTopic, ID: q.ID()})
 	}
 	for _, l := range g.lanes {
-		if !l.watched && l.isRead() && rd.Queue(l.topic, l.id) != nil {
+		if !l.watched && l.IsRead() && rd.Queue(l.topic, l.ID) != nil {
 			l.watched, found = true, true
-			go g.queue.watch(g.term, l.topic, l.id)
+			go g.queue.watch(g.term, l.topic, l.ID)
 		}
 	}
 	return found
@@ -279,13 +282,13 @@ func (s *Service) TrackReset(topic, name string, id int32, offset int64) {
 	if s.opened.Load() == 0 {
 		return
 	}
-	k, from := keyOf(topic, name)
+	k, from := pops.KeyOf(topic, name)
 	if q := s.queueOf(k); q != nil && id >= 0 {
-		q.trackReset(laneKey{from, id}, offset)
+		q.trackReset(pops.LaneKey{From: from, ID: id}, offset)
 	}
 }
 
-func (q *Queue) trackReset(k laneKey, offset int64) {
+func (q *Queue) trackReset(k pops.LaneKey, offset int64) {
 	q.resets.Store(k, offset)
 	q.hasResets.Store(true)
 	q.wake()

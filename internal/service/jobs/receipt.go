@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
 // Receipt names an attempt for a worker in another process, in the terms of RocketMQ's receipt handle. Unlike a [Lease], it
@@ -36,7 +38,7 @@ func (d *Delivery) Size() int32 { return d.unit.Size }
 
 // position is the place of a message in a group's lanes.
 type position struct {
-	laneKey
+	pops.LaneKey
 	offset int64
 }
 
@@ -48,15 +50,15 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 	}
 	g.lockSoon()
 	defer g.mu.Unlock()
-	at := position{laneKey{source(r.Source), r.QueueID}, r.Offset}
-	l, j := g.byKey[at.laneKey], g.parked[at]
+	at := position{pops.LaneKey{From: pops.From(r.Source), ID: r.QueueID}, r.Offset}
+	l, j := g.byKey[at.LaneKey], g.parked[at]
 	if l != nil && l.jobs[r.Offset] != nil {
 		j = l.jobs[r.Offset]
 	}
 	if j != nil && j.index >= 0 && g.answersTo(j, r.Time) {
 		return Lease{q, g, j, r.Offset, j.lease, r.QueueID}, nil
 	}
-	switch first, end := g.store.Reader().QueueBounds(g.topicOf(at.source), r.QueueID); {
+	switch first, end := g.store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID); {
 	case l == nil || r.Offset < first || r.Offset >= end:
 		err = ErrNoMessage
 	case j == nil && (r.Offset < l.next || l.done[r.Offset]) && g.store.Now()-r.Time < r.Invisible:
@@ -68,7 +70,7 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 }
 
 func (g *group) expired(queueID int32, offset int64, why error) error {
-	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", g.topic, g.name, queueID, offset, ErrExpired, why)
+	return fmt.Errorf("topic %s, group %s, queue %d, offset %d: %w: %w", g.Topic, g.Name, queueID, offset, ErrExpired, why)
 }
 
 // maxDrift is how far a check point's time may be after its receipt's, in ms. Each renewal adds one.
@@ -91,7 +93,7 @@ func (g *group) answersTo(j *job, time int64) bool {
 func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err error) {
 	err = l.settle(ctx, func(g *group, j *job) error {
 		now, e := g.store.Now(), g.newEdit()
-		r = Receipt{int8(j.lane.source), g.ordered(), j.lane.id, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
+		r = Receipt{int8(j.lane.From), g.ordered(), j.lane.ID, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
 		if g.staysInPlace(j) {
 			r.Time, r.Invisible = j.since, now+millis(d)-j.since
 			e.recordEarlier(j)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -43,7 +44,7 @@ type Request struct {
 }
 
 func (r *Request) reads(l *lane) bool {
-	return l.source != fromTopic || r.EndQueue == 0 || r.FirstQueue <= l.id && l.id < r.EndQueue
+	return l.From != pops.FromTopic || r.EndQueue == 0 || r.FirstQueue <= l.ID && l.ID < r.EndQueue
 }
 
 func (r *Request) check(s *Stored) error {
@@ -54,7 +55,7 @@ func (r *Request) check(s *Stored) error {
 }
 
 const (
-	// window is how many queue offsets one markLimit covers. After a crash, the attempts of these jobs are recorded.
+	// window is how many queue offsets one MarkLimit covers. After a crash, the attempts of these jobs are recorded.
 	window = 512
 	// maxSkips limits the messages that one round passes over, because it holds the group's lock.
 	maxSkips = 4096
@@ -187,7 +188,7 @@ func (r *round) collect() {
 		if r.cursor++; r.cursor == len(r.lanes) {
 			r.cursor = 0
 		}
-		if retriesFirst && l.source == fromTopic || !r.reads(l) || r.Runs && r.ordered() && !r.beginRun(l) {
+		if retriesFirst && l.From == pops.FromTopic || !r.reads(l) || r.Runs && r.ordered() && !r.beginRun(l) {
 			continue
 		}
 		if r.takeReady(l); l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
@@ -245,7 +246,7 @@ func (r *round) takeAgain(j *job) bool {
 
 // takeNew hands out the messages from l.next on.
 func (r *round) takeNew(l *lane) {
-	q := r.store.Reader().Queue(l.topic, l.id)
+	q := r.store.Reader().Queue(l.topic, l.ID)
 	first, end := r.store.Visible(q)
 	if l.next < first {
 		if err := r.store.Reader().MendMin(q); err != nil {
@@ -278,7 +279,7 @@ func (r *round) takeNew(l *lane) {
 var errFenced = errors.New("retention may be deleting the message")
 
 func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
-	fresh := l.source == fromTopic
+	fresh := l.From == pops.FromTopic
 	u, err := unitAt(q, l.next)
 	switch {
 	case err != nil:
@@ -294,7 +295,7 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 	count := r.unclean && (!fresh || l.next < l.suspect && u.PhysicalOffset < r.started.Load())
 	if fresh && r.Match == nil && !count && !r.Runs && u.Valid() {
 		d.unread = q
-	} else if err := r.readUnit(l.source, q, l.next, &d.unit, &d.Stored); err != nil {
+	} else if err := r.readUnit(l.From, q, l.next, &d.unit, &d.Stored); err != nil {
 		return err
 	} else if err := r.check(&d.Stored); err != nil {
 		return err
@@ -329,8 +330,8 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 }
 
 func (r *round) deliver(j *job, d *Delivery) {
-	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.lane.id}
-	d.source, d.since, d.deadline = j.lane.source, j.since, j.deadline
+	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.lane.ID}
+	d.source, d.since, d.deadline = j.lane.From, j.since, j.deadline
 	d.unit.PhysicalOffset, d.unit.Size = j.physical, j.size
 	if r.Holder != nil && r.renewal == nil {
 		r.renewal = &renewal{r.Holder, millis(r.Invisible)}
@@ -343,11 +344,11 @@ func (r *round) deliver(j *job, d *Delivery) {
 // jobs are handed out anyway, even on a full disk.
 func (r *round) announce(ctx context.Context) {
 	g := r.group
-	var limits []mark
+	var limits []pops.Mark
 	for i := range r.got {
 		if l := r.got[i].job.lane; l.next > l.limit || g.announcedAt < 0 {
 			l.limit, g.announcedAt = l.next+window, g.store.Reader().Dispatched()
-			limits = append(limits, mark{kind: markLimit, lane: l.laneKey, offset: l.limit})
+			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Lane: l.LaneKey, Offset: l.limit})
 		}
 	}
 	if len(limits)+len(r.counted) == 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -24,7 +25,7 @@ type Removals interface {
 
 // isRemoved reports whether the message of a job is removed. A retry copy goes with the group's topic.
 func (g *group) isRemoved(j *job) bool {
-	return j.offset < g.Removals.Floor(g.store.Reader().Queue(j.lane.topic, j.lane.id)) || j.physical > 0 && j.physical < g.Removals.DeletedAt(g.topic)
+	return j.offset < g.Removals.Floor(g.store.Reader().Queue(j.lane.topic, j.lane.ID)) || j.physical > 0 && j.physical < g.Removals.DeletedAt(g.Topic)
 }
 
 // DeleteTopic calls remove while the groups of a topic stand still, and then ends their jobs. remove receives the topic and
@@ -38,16 +39,16 @@ func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(top
 		var groups []*group
 		topics := []string{topic}
 		// Batches claim groups in this order too.
-		for _, k := range slices.SortedFunc(maps.Keys(all), func(a, b groupKey) int { return strings.Compare(a.name, b.name) }) {
-			if k.topic != topic {
+		for _, k := range slices.SortedFunc(maps.Keys(all), func(a, b pops.Key) int { return strings.Compare(a.Name, b.Name) }) {
+			if k.Topic != topic {
 				continue
 			}
 			groups = append(groups, all[k])
-			if name := k.topicOf(fromRetryV2); s.store.Reader().Queue(name, 0) != nil {
+			if name := k.TopicOf(pops.FromRetryV2); s.store.Reader().Queue(name, 0) != nil {
 				topics = append(topics, name)
 			}
-			if stored := s.store.Reader().Queue(k.topicOf(fromRetry), 0) != nil; (stored || s.hasRetryTopic(k)) && !s.sharesRetries(k, all) {
-				topics = append(topics, k.topicOf(fromRetry))
+			if stored := s.store.Reader().Queue(k.TopicOf(pops.FromRetry), 0) != nil; (stored || s.hasRetryTopic(k)) && !s.sharesRetries(k, all) {
+				topics = append(topics, k.TopicOf(pops.FromRetry))
 			}
 		}
 		return whilePaused(ctx, groups, func() error { return remove(topics) })
@@ -55,15 +56,15 @@ func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(top
 }
 
 // sharesRetries reports whether another group may use the retry topic of a group.
-func (s *Service) sharesRetries(k groupKey, all map[groupKey]*group) bool {
-	retries, progress := k.topicOf(fromRetry), s.store.Progress()
+func (s *Service) sharesRetries(k pops.Key, all map[pops.Key]*group) bool {
+	retries, progress := k.TopicOf(pops.FromRetry), s.store.Progress()
 	for other := range all {
-		if other != k && other.topicOf(fromRetry) == retries {
+		if other != k && other.TopicOf(pops.FromRetry) == retries {
 			return true
 		}
 	}
 	return len(progress.Topics(strings.TrimPrefix(retries, names.RetryPrefix))) > 0 ||
-		slices.ContainsFunc(progress.Groups(retries), func(name string) bool { return name != k.name })
+		slices.ContainsFunc(progress.Groups(retries), func(name string) bool { return name != k.Name })
 }
 
 // whilePaused has each group exclusively during a deletion.
@@ -73,10 +74,10 @@ func whilePaused(ctx context.Context, groups []*group, remove func() error) erro
 	}
 	g := groups[0]
 	return g.exclusively(ctx, func() error {
-		before := g.Removals.DeletedAt(g.topic)
+		before := g.Removals.DeletedAt(g.Topic)
 		g.mu.Unlock()
 		err := whilePaused(ctx, groups[1:], remove)
-		if g.mu.Lock(); g.Removals.DeletedAt(g.topic) != before {
+		if g.mu.Lock(); g.Removals.DeletedAt(g.Topic) != before {
 			g.startOver()
 		}
 		return err
@@ -109,14 +110,14 @@ func (g *group) abandon(j *job) {
 
 // isDeleted reports whether a lane has had no message since its topic was deleted.
 func (g *group) isDeleted(l *lane) bool {
-	q := g.store.Reader().Queue(l.topic, l.id)
+	q := g.store.Reader().Queue(l.topic, l.ID)
 	return q != nil && g.Removals.IsDeleted(q)
 }
 
 // dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and an ordered lane goes on.
 func (g *group) dropTrimmed() {
 	for _, l := range g.lanes {
-		floor := g.Removals.Floor(g.store.Reader().Queue(l.topic, l.id))
+		floor := g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID))
 		if floor <= l.trimmed {
 			continue
 		}

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,8 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
-	"github.com/rocketstore/rocketstore/internal/text/reserved"
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
 // debt is what the groups owed at one moment. Check points and marks follow their messages in the log, so they stay too.
@@ -28,7 +26,7 @@ type unreadCopies struct {
 }
 
 // debtOf returns the whole debt, and the part of it that cannot move.
-func debtOf(groups map[groupKey]*group) (all, fixed debt) {
+func debtOf(groups map[pops.Key]*group) (all, fixed debt) {
 	for _, g := range groups {
 		now := g.store.Now()
 		g.mu.Lock()
@@ -42,7 +40,7 @@ func debtOf(groups map[groupKey]*group) (all, fixed debt) {
 					fixed.jobs = append(fixed.jobs, u)
 				}
 			}
-			if l.source != fromTopic && l.isRead() {
+			if l.From != pops.FromTopic && l.IsRead() {
 				c := g.unreadCopies(l)
 				if all.retries = append(all.retries, c); g.ordered() {
 					fixed.retries = append(fixed.retries, c)
@@ -55,7 +53,7 @@ func debtOf(groups map[groupKey]*group) (all, fixed debt) {
 }
 
 func (g *group) unreadCopies(l *lane) unreadCopies {
-	c := unreadCopies{g.store.Reader().Queue(l.topic, l.id), l.next, maps.Clone(l.done)}
+	c := unreadCopies{g.store.Reader().Queue(l.topic, l.ID), l.next, maps.Clone(l.done)}
 	if g.queue == nil {
 		c.from = g.storedOffset(l)
 	}
@@ -160,7 +158,7 @@ func (g *group) canMove(j *job, now int64) bool {
 		return !g.staysInPlace(j)
 	}
 	for at, earlier := range j.lane.jobs {
-		if (at <= j.offset || j.lane.source != fromTopic) && g.staysInPlace(earlier) && earlier.waits(now) {
+		if (at <= j.offset || j.lane.From != pops.FromTopic) && g.staysInPlace(earlier) && earlier.waits(now) {
 			return false
 		}
 	}
@@ -201,7 +199,7 @@ func (g *group) roll(ctx context.Context, before int64) error {
 	}
 	now, reach := g.store.Now(), map[*lane]int64{}
 	for _, l := range g.lanes {
-		if reach[l] = g.reach(l, before); l.source == fromTopic || !l.isRead() || g.ordered() {
+		if reach[l] = g.reach(l, before); l.From == pops.FromTopic || !l.IsRead() || g.ordered() {
 			continue
 		}
 		err := g.unreadCopies(l).each(0, reach[l], func(at int64, u consumequeue.Unit) {
@@ -231,11 +229,11 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 	copies := map[*job]*job{}
 	err := g.editEach(ctx, jobs, func(e *edit, j *job) {
 		var read Stored
-		if n := len(e.jobs); g.readJob(j, &read) == nil && e.addRetryCopy(j, &read, parkingQueue, max(0, j.attempt()-1)) == nil {
+		if n := len(e.jobs); g.readJob(j, &read) == nil && e.addRetryCopy(j, &read, pops.ParkingQueue, max(0, j.attempt()-1)) == nil {
 			e.claim(j, func() {
 				results, _ := e.draft.Stored()
 				c := *j
-				c.lane, c.offset, c.physical = g.lane(laneKey{fromRetry, parkingQueue}), results[n].QueueOffset, results[n].PhysicalOffset
+				c.lane, c.offset, c.physical = g.lane(pops.LaneKey{From: pops.FromRetry, ID: pops.ParkingQueue}), results[n].QueueOffset, results[n].PhysicalOffset
 				c.earlier, c.tries, copies[j] = int32(max(0, j.attempt()-1)), 1, &c
 			})
 		}
@@ -245,11 +243,11 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 	}
 	return g.editEach(ctx, jobs, func(e *edit, j *job) {
 		if c := copies[j]; c != nil {
-			c.points, c.marked, c.recorded = []*point{e.addPoint(c, j.deadline)}, false, true
+			c.points, c.marked, c.recorded = []*pops.Point{e.addPoint(c, j.deadline)}, false, true
 			e.leave(j)
 			e.claim(j, func() {
 				delete(j.lane.jobs, j.offset)
-				c.former = append(c.former, position{j.lane.laneKey, j.offset})
+				c.former = append(c.former, position{j.lane.LaneKey, j.offset})
 				g.parked[c.former[len(c.former)-1]] = j
 				c.index = j.index
 				*j, c.lane.jobs[c.offset] = *c, j
@@ -271,9 +269,9 @@ func (s *Service) FirstOwed(ctx context.Context) (map[*consumequeue.Queue]int64,
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for at := range l.jobs {
-				lower(s.store.Reader().Queue(l.topic, l.id), at)
+				lower(s.store.Reader().Queue(l.topic, l.ID), at)
 			}
-			if l.source != fromTopic && l.isRead() {
+			if l.From != pops.FromTopic && l.IsRead() {
 				c := g.unreadCopies(l)
 				lower(c.queue, c.from)
 			}
@@ -286,11 +284,11 @@ func (s *Service) FirstOwed(ctx context.Context) (map[*consumequeue.Queue]int64,
 // IsParking reports whether a queue of a retry topic holds parked jobs, rather than the retries of a pull consumer.
 func (s *Service) IsParking(q *consumequeue.Queue) bool {
 	first, end := q.Bounds()
-	if q.ID() != parkingQueue || first == end {
+	if q.ID() != pops.ParkingQueue || first == end {
 		return false
 	}
 	u, _ := q.Get(first) // an empty unit fails the read
 	r, v, err := s.store.Reader().ReadUnit(q, first, &u)
 	defer v.Release()
-	return err == nil && bytes.IndexByte(message.Lookup(r.Properties, reserved.Owner), ' ') > 0
+	return err == nil && pops.IsParked(&r)
 }

@@ -9,11 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -27,8 +28,8 @@ type Store interface {
 	Visible(q *consumequeue.Queue) (first, end int64)
 	// NextOffset returns the queue offset of the next message.
 	NextOffset(topic string, id int32) int64
-	// EachRevive visits the revive records that wait in the timer.
-	EachRevive(ctx context.Context, visit func(*commitlog.Record) error) error
+	// WithTimers calls f with the waiting timers, if there are any. None is delivered meanwhile.
+	WithTimers(ctx context.Context, f func(*timerindex.Index) error) error
 	// EndTimers ends each set of timers of which all still wait.
 	EndTimers(ctx context.Context, sets [][]int64) error
 	// Commit stores a draft and applies its offsets.
@@ -70,13 +71,13 @@ type Service struct {
 	started    atomic.Int64 // end of the log when the store opened or was restored
 	complained atomic.Int64 // time of the last logged failure, s
 	bulks      sync.Pool    // of *bulk
-	unreadable sync.Map     // physical offsets of the damaged records that were logged
+	unreadable sync.Map     // the errors of damaged records that were logged
 
 	// turn is held for all work that concerns more than one job, and to change the fields below.
 	turn    service.Turn
 	leading context.Context // nil between two terms
 	book    atomic.Pointer[book]
-	queues  sync.Map // groupKey to *Queue
+	queues  sync.Map // pops.Key to *Queue
 	opened  atomic.Int32
 	unsaved bool
 	vacated int64 // physical offset before which retention has last moved the jobs
@@ -84,7 +85,7 @@ type Service struct {
 
 // book holds all groups. Its map never changes.
 type book struct {
-	groups map[groupKey]*group
+	groups map[pops.Key]*group
 	term   context.Context
 	end    context.CancelCauseFunc
 }
@@ -145,7 +146,7 @@ func (s *Service) dropBook(cause error) {
 }
 
 // refresh reads the groups that are not open from the log, and adds the given ones. The caller holds the turn.
-func (s *Service) refresh(ctx context.Context, add ...groupKey) (*scan, error) {
+func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	if s.leading == nil || s.leading.Err() != nil || s.open.Err() != nil {
 		return nil, errNotLeading
 	}
@@ -249,7 +250,7 @@ func (s *Service) Close(ctx context.Context) {
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropBook(mappedfile.ErrClosed)
-		if s.journal().to == 0 || s.Hold && s.book.Load() == nil {
+		if pops.Journal(s.source()).To == 0 || s.Hold && s.book.Load() == nil {
 			return nil
 		}
 		groups, err := s.groups(ctx)
@@ -266,7 +267,7 @@ func (s *Service) Close(ctx context.Context) {
 func (s *Service) Stop() { s.stop(mappedfile.ErrClosed) }
 
 // groups returns the groups of the book. Without a book, it reads them from the log for this call.
-func (s *Service) groups(ctx context.Context) (map[groupKey]*group, error) {
+func (s *Service) groups(ctx context.Context) (map[pops.Key]*group, error) {
 	if b := s.book.Load(); b != nil {
 		return b.groups, nil
 	}
@@ -283,11 +284,12 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 	oldest := now
 	groups, err := s.groups(context.Background())
 	s.complain(err)
+	start, _ := s.store.Reader().Bounds()
 	for _, g := range groups {
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for _, j := range l.jobs {
-				if !g.isRemoved(j) {
+				if !g.isRemoved(j) && !g.isPassed(j) && j.physical >= start {
 					n, oldest = n+1, min(oldest, j.since)
 				}
 			}

@@ -3,8 +3,6 @@ package jobs
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -13,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -28,7 +27,7 @@ func (s *Service) checkTakeover(c Config) (err error) {
 			"let RocketMQ's consumers finish the popped messages, then remove that folder")
 	}
 	if c.Ordered {
-		_, err = s.loadOrders()
+		_, err = pops.LoadOrders(s.FS)
 	}
 	return err
 }
@@ -49,9 +48,9 @@ func (s *Service) readSetup(q *Queue, used pointNames) pointNames {
 		return cmp.Or(found, used)
 	}
 	k := q.key
-	if t, ok := topics.Table.Get(k.topic); ok && !q.config.Ordered {
+	if t, ok := topics.Table.Get(k.Topic); ok && !q.config.Ordered {
 		if kind, _ := t.Attributes.Get("message.type"); kind == "FIFO" {
-			s.logger.Warn("the topic is FIFO, but the work queue is not Ordered, so its jobs have no order", "topic", k.topic, "group", k.name)
+			s.logger.Warn("the topic is FIFO, but the work queue is not Ordered, so its jobs have no order", "topic", k.Topic, "group", k.Name)
 		}
 	}
 	s.warnOfClash(k)
@@ -61,12 +60,12 @@ func (s *Service) readSetup(q *Queue, used pointNames) pointNames {
 }
 
 // warnOfClash looks for another group and topic that are spelled alike when they are joined.
-func (s *Service) warnOfClash(k groupKey) {
-	joined := k.name + "_" + k.topic
+func (s *Service) warnOfClash(k pops.Key) {
+	joined := k.Name + "_" + k.Topic
 	for i := range joined {
-		other := groupKey{joined[i+1:], joined[:i]}
-		if joined[i] == '_' && other != k && (s.queueOf(other) != nil || s.store.Progress().GroupOffsets(other.topic, other.name) != nil) {
-			s.logger.Warn("two groups share a retry topic; RocketMQ would mix up their jobs", "retryTopic", k.topicOf(fromRetry), "group", k.name, "other", other.name)
+		other := pops.Key{Topic: joined[i+1:], Name: joined[:i]}
+		if joined[i] == '_' && other != k && (s.queueOf(other) != nil || s.store.Progress().GroupOffsets(other.Topic, other.Name) != nil) {
+			s.logger.Warn("two groups share a retry topic; RocketMQ would mix up their jobs", "retryTopic", k.TopicOf(pops.FromRetry), "group", k.Name, "other", other.Name)
 		}
 	}
 }
@@ -76,10 +75,10 @@ func (s *Service) warnOfClash(k groupKey) {
 func (s *Service) register(g *group) error {
 	rd := s.store.Reader()
 	needed := map[string]int32{}
-	if s.hasRetryTopic(g.groupKey) {
-		needed[g.topicOf(fromRetry)] = 1
+	if s.hasRetryTopic(g.Key) {
+		needed[g.TopicOf(pops.FromRetry)] = 1
 	}
-	for _, topic := range []string{g.topic, g.deadLetters()} {
+	for _, topic := range []string{g.Topic, g.DeadLetters()} {
 		for q := range rd.Queues(topic) {
 			needed[topic] = max(q.ID(), q.ID()+1)
 		}
@@ -99,10 +98,10 @@ func (s *Service) register(g *group) error {
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		service.ListTopic(topics, name, needed[name])
 	}
-	if _, known := groups.Table.Get(g.name); !known {
-		entry := config.NewGroup(g.name)
+	if _, known := groups.Table.Get(g.Name); !known {
+		entry := config.NewGroup(g.Name)
 		entry.ConsumeMessageOrderly = g.ordered()
-		groups.Table.Set(g.name, entry)
+		groups.Table.Set(g.Name, entry)
 	}
 	err := errors.Join(config.SaveChanges[mappedfile.File](s.FS, topics), config.SaveChanges[mappedfile.File](s.FS, groups))
 	if err == nil {
@@ -111,52 +110,19 @@ func (s *Service) register(g *group) error {
 	return err
 }
 
-// maxOrderFile limits revive.OrderFile, in bytes.
-const maxOrderFile = 64 << 20
-
-// loadOrders reads revive.OrderFile, or its backup as RocketMQ does.
-func (s *Service) loadOrders() (revive.Orders, error) {
-	var failure error
-	for _, name := range []string{revive.OrderFile, revive.OrderFile + ".bak"} {
-		orders, err := s.readOrders(name)
-		if err == nil {
-			return orders, nil
-		}
-		if failure == nil && !errors.Is(err, fs.ErrNotExist) {
-			failure = fmt.Errorf("%s: %w; correct the file, or remove it to let its messages come again at once", name, err)
-		}
-	}
-	return revive.Orders{}, failure
-}
-
-func (s *Service) readOrders(name string) (revive.Orders, error) {
-	text, err := safefile.Read(s.FS, name, maxOrderFile)
-	if err != nil {
-		return nil, err
-	}
-	if len(text) == 0 {
-		return nil, fs.ErrNotExist
-	}
-	return revive.DecodeOrders(text)
-}
-
-// ownAttempt is the attempt id of an entry in revive.OrderFile that only repeats a mark. The store never reads such an entry,
-// because after a cut of the log its offset names another message.
-const ownAttempt = "rocketstore"
-
 // saveOrder tells RocketMQ which jobs block the queues of a closed group. The caller holds the turn.
 func (s *Service) saveOrder(g *group) error {
 	queues := map[int32]revive.Order{}
 	for _, l := range g.lanes {
-		if j := l.jobs[l.saved]; j != nil && j.marked && l.source == fromTopic {
+		if j := l.jobs[l.saved]; j != nil && j.marked && l.From == pops.FromTopic {
 			id := j.attemptID
 			if id == "" && !j.adopted {
-				id = ownAttempt
+				id = pops.OwnAttempt
 			}
-			queues[l.id] = revive.Order{Time: j.since, AttemptID: id, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}
+			queues[l.ID] = revive.Order{Time: j.since, AttemptID: id, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}
 		}
 	}
-	orders, err := s.loadOrders()
+	orders, err := pops.LoadOrders(s.FS)
 	key := g.String()
 	if len(queues)+len(orders[key]) == 0 {
 		return nil
@@ -165,7 +131,7 @@ func (s *Service) saveOrder(g *group) error {
 		return err
 	}
 	for id, o := range orders[key] { // a pop of RocketMQ stays until the group has passed it
-		if l, n := g.byKey[laneKey{fromTopic, id}], len(o.Messages); l != nil && n > 1 && o.Messages[0].Offset <= l.saved && l.saved <= o.Messages[n-1].Offset {
+		if l, n := g.byKey[pops.LaneKey{From: pops.FromTopic, ID: id}], len(o.Messages); l != nil && n > 1 && o.Messages[0].Offset <= l.saved && l.saved <= o.Messages[n-1].Offset {
 			queues[id] = o
 		}
 	}

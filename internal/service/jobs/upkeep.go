@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -113,15 +114,15 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 	e := g.newEdit()
 	for _, l := range g.lanes {
 		if floor, ok := g.advance(l); ok && (floor != l.saved || closing) { // the members of a group learn the offsets of a batch at once
-			e.setOffset(l, markPassed, floor)
+			e.setOffset(l, pops.MarkPassed, floor)
 			g.unsaved = true
 		}
-		if len(e.marks) == marksPerRecord {
+		if len(e.marks) == pops.MarksPerRecord {
 			err, e = cmp.Or(err, e.commit(ctx)), g.newEdit()
 		}
 	}
 	if closing {
-		e.marks = append(e.marks, mark{kind: markClosed})
+		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkClosed})
 		e.then(func() { g.unclean, g.announcedAt = false, -1 })
 	}
 	return cmp.Or(err, e.commit(ctx))
@@ -131,11 +132,11 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 // if the offset is not the group's to move.
 func (g *group) advance(l *lane) (floor int64, ok bool) {
 	floor = l.floor()
-	if !l.isRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && g.isDeleted(l) {
+	if !l.IsRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && g.isDeleted(l) {
 		return floor, false
 	}
 	if floor > l.saved && !l.restsOnRecords(floor) { // without a mark, a lower offset would look like a reset
-		g.store.Progress().SetOffset(l.topic, g.name, l.id, floor)
+		g.store.Progress().SetOffset(l.topic, g.Name, l.ID, floor)
 		l.saved, g.unsaved = floor, true
 	}
 	return floor, true
@@ -172,37 +173,47 @@ func (g *group) followResets(ctx context.Context) error {
 	if q != nil {
 		q.hasResets.Store(false)
 		for k := range q.resets.Range {
-			g.lane(k.(laneKey))
+			g.lane(k.(pops.LaneKey))
 		}
 	}
 	for _, l := range g.lanes {
 		to := g.storedOffset(l)
 		if q == nil {
 			if to != l.saved {
-				g.seek(l, to) // a pull consumer may have the group now; the jobs stay owed
+				g.seek(l, to) // a pull consumer may have the group now; the jobs with check points stay owed
+				for _, j := range l.jobs {
+					if g.isPassed(j) {
+						g.remove(j)
+					}
+				}
 			}
 			continue
 		}
-		asked, ok := q.resets.Load(l.laneKey)
+		asked, ok := q.resets.Load(l.LaneKey)
 		if ok {
 			to = asked.(int64)
 		}
-		if l.isRead() && (ok || to != l.saved) {
+		if l.IsRead() && (ok || to != l.saved) {
 			if err := g.reset(ctx, l, max(0, to)); err != nil {
 				q.hasResets.Store(true)
 				return err
 			}
-			q.resets.CompareAndDelete(l.laneKey, asked)
+			q.resets.CompareAndDelete(l.LaneKey, asked)
 		}
 	}
 	return nil
+}
+
+// isPassed reports whether the offset of a closed group was set past a job that only a mark holds.
+func (g *group) isPassed(j *job) bool {
+	return g.queue == nil && len(j.points) == 0 && j.offset < g.storedOffset(j.lane)
 }
 
 // reset continues a lane at a queue offset. Only the jobs before both the old and the new offset stay. The offset is stored
 // first, so that a crash loses no job.
 func (g *group) reset(ctx context.Context, l *lane, to int64) error {
 	e, from := g.newEdit(), min(l.saved, to)
-	e.setOffset(l, markReset, to)
+	e.setOffset(l, pops.MarkReset, to)
 	e.then(func() {
 		g.seek(l, to)
 		l.minPop = l.maxPop + 1
@@ -237,14 +248,14 @@ func (u *upkeep) sweep(ctx context.Context) error {
 		return nil
 	}
 	defer func() { u.nextSweep = began.Add(max(sweepEvery, 20*time.Since(began))) }()
-	if !slices.ContainsFunc(u.reviveQueues(), func(q unreadRange) bool { return q.from < q.to }) {
+	if !slices.ContainsFunc(pops.Unrevived(u.source()), func(q pops.Range) bool { return q.From < q.To }) {
 		return nil
 	}
 	found, err := u.refresh(ctx)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(u.commitOffsets(ctx, found.reviveOffsets()...), found.dropFinished(ctx))
+	return cmp.Or(u.commitOffsets(ctx, found.ReviveOffsets()...), found.dropFinished(ctx))
 }
 
 func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset) error {
@@ -259,8 +270,8 @@ func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset)
 
 // compact writes the valid marks again, so that the next reading of the log can skip all earlier ones.
 func (u *upkeep) compact(ctx context.Context, b *book) error {
-	journal := u.journal()
-	if journal.to-journal.from < maxJournal+2*u.restated {
+	journal := pops.Journal(u.source())
+	if journal.To-journal.From < maxJournal+2*u.restated {
 		return nil
 	}
 	u.restated = 0
@@ -268,29 +279,29 @@ func (u *upkeep) compact(ctx context.Context, b *book) error {
 		err := g.exclusively(ctx, func() error {
 			e := g.newEdit()
 			e.marks = g.validMarks()
-			u.restated += int64(len(e.marks)/marksPerRecord + 1)
+			u.restated += int64(len(e.marks)/pops.MarksPerRecord + 1)
 			return e.commit(ctx)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return u.commitOffsets(ctx, batchlog.Offset{Topic: names.JobsTopic, Group: names.JobsGroup, Offset: journal.to})
+	return u.commitOffsets(ctx, batchlog.Offset{Topic: names.JobsTopic, Group: names.JobsGroup, Offset: journal.To})
 }
 
-func (g *group) validMarks() (marks []mark) {
+func (g *group) validMarks() (marks []pops.Mark) {
 	for _, l := range g.lanes {
 		if g.unclean || g.announcedAt >= 0 {
-			marks = append(marks, mark{kind: markLimit, lane: l.laneKey, offset: max(l.limit, l.suspect)})
+			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Lane: l.LaneKey, Offset: max(l.limit, l.suspect)})
 		}
 		for _, at := range slices.Sorted(maps.Keys(l.done)) {
-			marks = append(marks, mark{kind: markDone, lane: l.laneKey, offset: at})
+			marks = append(marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
 		}
 	}
 	for _, j := range g.selectJobs(func(j *job) bool { return j.marked }) {
 		m := j.heldMark(j.deadline)
 		if !j.recorded {
-			m.deadline = 0
+			m.Deadline = 0
 		}
 		marks = append(marks, m)
 	}

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
@@ -170,9 +169,9 @@ func (s *Service) Stats() (stats Stats, err error) {
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// EachRevive calls f for the dispatched timers that wait for a revive topic, in the order of the log, and skips damaged ones.
-// No timer is delivered meanwhile. The record is valid during the call.
-func (s *Service) EachRevive(ctx context.Context, f func(*commitlog.Record) error) error {
+// WithIndex calls f with the dispatched timers, unless the store has never had one. No timer is delivered meanwhile. f must not
+// change or keep the index.
+func (s *Service) WithIndex(ctx context.Context, f func(*timerindex.Index) error) error {
 	if s.unused() {
 		return nil
 	}
@@ -180,17 +179,7 @@ func (s *Service) EachRevive(ctx context.Context, f func(*commitlog.Record) erro
 		if err := s.awaitRolled(ctx); err != nil {
 			return err
 		}
-		for at := range s.index.Waiting(timerindex.Revives).All() {
-			r, err := s.source.Record(names.TimerTopic, 0, at)
-			if r != nil {
-				r.QueueOffset = at // recovery may have moved its unit
-				err = f(r)
-			}
-			if err != nil && (r != nil || !reader.IsLost(err)) {
-				return err
-			}
-		}
-		return nil
+		return f(s.index)
 	})
 }
 

@@ -102,12 +102,15 @@ func write(t *testing.T, dir, file, text string) {
 func TestOrderedPopsAndUnreadableState(t *testing.T) {
 	dir, fifo := golden.UnpackMode(t, "pop-kv-5.3.3"), pending.Query{Groups: []string{"fifo"}}
 	write(t, dir, revive.OrderFile, `{"table":{"AmberTasks@fifo":{0:{"cm":2,"i":50,"o":[5,1,2,900],"ot":{7:2000},"popTime":1000}}}}`)
+	require.Empty(t, list(t, dir, fifo), "the group's offset was set back")
+	write(t, dir, "config/consumerOffset.json", `{"offsetTable":{"AmberTasks@fifo":{0:5}}}`)
 	items, findings := listWithFindings(t, dir, fifo)
 	require.Equal(t, []string{"unacknowledged AmberTasks fifo task10", "unacknowledged AmberTasks fifo task14"}, lines(items))
 	require.Equal(t, []int64{1050, 2000}, []int64{items[0].Due, items[1].Due})
 	require.Contains(t, fmt.Sprint(findings), "AmberTasks/0/905 is not acknowledged by fifo")
 
 	write(t, dir, revive.OrderFile, `{"table":`)
+	write(t, dir, revive.OrderFile+".bak", "")
 	write(t, dir, "kvStore/CURRENT", "nonsense")
 	items, findings = listWithFindings(t, dir, pending.Query{})
 	require.NotEmpty(t, items, "the retries")

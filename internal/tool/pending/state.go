@@ -10,9 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/format/revive"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -37,15 +36,15 @@ type state struct {
 	timerFinished  func(*commitlog.Record) bool // nil until the first timer
 	transactions   map[int64]bool               // the open ones, by physical offset
 
-	deliveries map[delivery]outcome
-	marked     jobs.Marked
-	popped     map[string]map[position]map[string]int64 // due times by topic, position and group
+	hasJobRecords bool // the log has marks, check points or acknowledgements
+	jobs          *pops.State
+	popped        map[string]map[position]map[string]int64 // due times by topic, position and group
 }
 
 func (l *lister) readState(ctx context.Context) (err error) {
 	l.state = state{
 		Tables: LoadTables(l.dir, l.report), starts: map[names.Queue]int64{}, deliveredAhead: map[int32]bool{}, transactions: map[int64]bool{},
-		deliveries: map[delivery]outcome{}, marked: jobs.Marked{}, popped: map[string]map[position]map[string]int64{},
+		jobs: new(pops.State), popped: map[string]map[position]map[string]int64{},
 	}
 	loadTable(l.dir, &l.delays, l.report)
 	if err := l.dir.ApplyBatchOffsets(ctx, &l.Offsets); err != nil {
@@ -118,21 +117,19 @@ func (l *lister) survey(ctx context.Context, r *inspect.LogRecord) {
 		}
 	case string(topic) == names.TimerTopic:
 		l.surveyTimer(ctx, r)
-	case string(topic) == names.JobsTopic:
-		if from, _ := l.Offsets.At(names.JobsTopic, names.JobsGroup, 0); r.QueueOffset >= from {
-			l.check(r, l.marked.Add(&r.Record, l.removals.DeletedAt))
-		}
-	case bytes.HasPrefix(topic, []byte(names.RevivePrefix)):
-		if last, ok := l.Offsets.At(string(topic), revive.Group, r.QueueID); !ok || r.QueueOffset > last {
-			l.addRevive(r)
-		}
+	case string(topic) == names.JobsTopic, bytes.HasPrefix(topic, []byte(names.RevivePrefix)):
+		l.hasJobRecords = true
 	case names.OfGroup(topic):
 		l.include(r.PhysicalOffset)
 	}
 }
 
 func (l *lister) surveyTimer(ctx context.Context, r *inspect.LogRecord) {
-	if !l.query.wants(Timer, Unacknowledged, Retry) {
+	t, valid := timerindex.Parse(&r.Record)
+	if t.IsRevive() {
+		l.hasJobRecords = true
+	}
+	if t.IsRevive() || !l.query.wants(Timer, Retry) {
 		return
 	}
 	if l.timerFinished == nil {
@@ -140,16 +137,14 @@ func (l *lister) surveyTimer(ctx context.Context, r *inspect.LogRecord) {
 		if l.timerFinished, err = l.dir.FinishedTimers(ctx, r.PhysicalOffset); err != nil {
 			l.timerFinished = func(*commitlog.Record) bool { return true }
 			if ctx.Err() == nil {
-				l.report(unreadable(r.File, "timers and popped messages are missing from the list", err))
+				l.report(unreadable(r.File, "timers are missing from the list", err))
 			}
 		}
 	}
-	switch t, ok := timerindex.Parse(&r.Record); {
+	switch {
 	case l.timerFinished(&r.Record):
-	case !ok:
+	case !valid:
 		l.check(r, errors.New("it has no valid delivery time"))
-	case t.IsRevive():
-		l.addRevive(r)
 	default:
 		l.include(r.PhysicalOffset)
 	}

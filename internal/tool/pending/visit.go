@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -80,11 +78,9 @@ func (s *state) delayDue(r *inspect.LogRecord) int64 {
 
 // retryWaits reports whether a group has yet to fetch a record of its retry topic.
 func (s *state) retryWaits(group string, r *inspect.LogRecord) bool {
-	q := jobs.GroupQueue{Group: group, Topic: string(r.Topic), QueueID: r.QueueID}
-	next, _ := s.Offsets.At(q.Topic, group, q.QueueID)
-	_, popped := s.popped[q.Topic][position{r.QueueID, r.QueueOffset}][group]
-	parked := r.QueueID > 0 && strings.Contains(property(r, reserved.Owner), " ") // only check points lead to such a copy
-	return r.QueueOffset >= next && !popped && !parked && !s.marked[q][r.QueueOffset].Acked
+	next, _ := s.Offsets.At(string(r.Topic), group, r.QueueID)
+	job, done := s.jobs.At(string(r.Topic), group, r.QueueID, r.QueueOffset)
+	return r.QueueOffset >= next && job == nil && !done && !pops.IsParked(&r.Record)
 }
 
 // isRemoved reports whether a trim or the deletion of a topic has ended an item.

@@ -87,6 +87,9 @@ func statText(a *cli.App, s *inspect.Stat) error {
 	for _, x := range s.Index {
 		a.Labeled("index", "%s: %d of %d keys (%.0f%%), %d of %d slots, longest chain %d", x.File, x.Keys, x.Room, 100*x.Fill, x.UsedSlots, x.Slots, x.LongestChain)
 	}
+	if s.Jobs > 0 {
+		a.Labeled("jobs", "%d are open; pending lists them", s.Jobs)
+	}
 	if err := archivesText(a, &s.Archived); err != nil {
 		return err
 	}

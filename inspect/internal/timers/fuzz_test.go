@@ -1,4 +1,4 @@
-package pending
+package timers
 
 import (
 	"encoding/binary"

@@ -1,4 +1,4 @@
-package jobs
+package pops
 
 import (
 	"testing"
@@ -7,15 +7,15 @@ import (
 )
 
 func TestMarksKeepTheirLayout(t *testing.T) {
-	body := appendMarks(nil, groupKey{"T", "G"}, []mark{{markHeld, laneKey{fromRetry, 2}, 4, 5, 6, 7}})
+	body := AppendMarks(nil, Key{"T", "G"}, []Mark{{MarkHeld, LaneKey{FromRetry, 2}, 4, 5, 6, 7}})
 	require.Equal(t, "T@G\n\x06\x02\x04\x08\x0a\x0c\x0e", string(body))
 }
 
 func FuzzDecodeMarks(f *testing.F) {
 	f.Add([]byte("T@G\n\x06\x02\x04\x08\x0a\x0c\x0e"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if k, marks, err := decodeMarks(body); err == nil {
-			_, again, err := decodeMarks(appendMarks(nil, k, marks))
+		if k, marks, err := DecodeMarks(body); err == nil {
+			_, again, err := DecodeMarks(AppendMarks(nil, k, marks))
 			require.NoError(t, err)
 			require.Equal(t, marks, again)
 		}

@@ -1,0 +1,46 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// QueuesOf lists the queues of the topics that have a prefix, in no order. It includes those that only a scan has found.
+func (s *Source) QueuesOf(prefix string) (all []names.Queue, err error) {
+	err = s.Prepare(context.Background())
+	if s.tail != nil {
+		for topic, queues := range s.tail.queues {
+			for _, q := range queues {
+				if strings.HasPrefix(topic, prefix) {
+					all = append(all, q.name)
+				}
+			}
+		}
+	}
+	if s.logOnly || err != nil {
+		return all, err
+	}
+	topics, err := s.dir.Topics()
+	for _, topic := range topics {
+		if !strings.HasPrefix(topic, prefix) {
+			continue
+		}
+		found, failure := s.dir.QueueFiles(QueueFilter{Topic: topic})
+		err = errors.Join(err, failure)
+		for _, files := range found {
+			if q := (names.Queue{Topic: topic, ID: files.QueueID}); !slices.Contains(all, q) {
+				all = append(all, q)
+			}
+		}
+	}
+	return all, err
+}
+
+// NextOffset returns the queue offset that the next message will get.
+func (s *Source) NextOffset(topic string, id int32) int64 {
+	return max(s.queue(topic, id).end, s.idleAt(topic, id))
+}

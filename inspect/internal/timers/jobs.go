@@ -1,0 +1,195 @@
+package timers
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/inspect/internal/removal"
+	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Jobs reads the jobs of all groups. See pops.Of for the details.
+func Jobs(ctx context.Context, d *read.Dir, where pops.Where) (jobs *pops.State, err error) {
+	locate := useQueues
+	if where == pops.InLog {
+		locate = func(s *read.Source) error {
+			return s.Scan(ctx, 0, func(topic []byte) bool {
+				return string(topic) == names.TimerTopic || string(topic) == names.TimerDoneTopic || string(topic) == names.JobsTopic ||
+					bytes.HasPrefix(topic, []byte(names.RevivePrefix))
+			})
+		}
+	}
+	err = withState(ctx, d, locate, func(t *state) (err error) {
+		jobs, err = t.readJobs(ctx, where)
+		return err
+	})
+	return jobs, err
+}
+
+func (t *state) readJobs(ctx context.Context, where pops.Where) (_ *pops.State, err error) {
+	src := &jobSource{ctx: ctx, dir: t.dir, own: t.Source, messages: t.Source, batchQueues: map[names.Queue][2]int64{}}
+	if where == pops.InLog {
+		src.messages = t.dir.Source()
+		defer src.messages.Close()
+	}
+	if err := cmp.Or(t.dir.LoadTable(&src.offsets, finding.Ignore), t.dir.ApplyBatchOffsets(ctx, &src.offsets)); err != nil {
+		return nil, err
+	}
+	if src.removals, err = removal.ReadCatalog(ctx, t.dir, finding.Ignore); err != nil {
+		return nil, err
+	}
+	r := pops.NewReader(src)
+	if err := cmp.Or(r.AddTimers(ctx, t.index), r.AddQueues(ctx)); err != nil {
+		return nil, err
+	}
+	unreadable := addStored(ctx, t.dir, r)
+	jobs, err := r.Finish(t.dir.Mapped())
+	if err = cmp.Or(err, ctx.Err(), src.err, src.own.Err(), src.messages.Err()); err != nil {
+		return nil, err
+	}
+	if unreadable != nil {
+		jobs.Unreadable = append(jobs.Unreadable, &pops.FileError{File: read.PopStateDir, Err: unreadable})
+	}
+	return jobs, nil
+}
+
+// jobSource is the pops.Source of a directory.
+type jobSource struct {
+	ctx           context.Context //nolint:containedctx // the source lives for one call
+	dir           *read.Dir
+	own, messages *read.Source // of the records about jobs, and of their messages
+	offsets       config.ConsumerOffsets
+	removals      *removal.Catalog
+	batchQueues   map[names.Queue][2]int64 // their bounds; zeros for any other queue
+	err           error
+}
+
+func (s *jobSource) sourceOf(topic string) *read.Source {
+	if topic == names.TimerTopic || topic == names.JobsTopic || strings.HasPrefix(topic, names.RevivePrefix) {
+		return s.own
+	}
+	return s.messages
+}
+
+func (s *jobSource) Bounds(topic string, id int32) (first, end int64) {
+	if first, end = s.batchBounds(topic, id); end > 0 {
+		return first, end
+	}
+	return s.sourceOf(topic).Bounds(topic, id)
+}
+
+func (s *jobSource) batchBounds(topic string, id int32) (first, end int64) {
+	q := names.Queue{Topic: topic, ID: id}
+	bounds, known := s.batchQueues[q]
+	if !known && s.dir.Exists(path.Join(derive.BatchQueueDir, topic)) {
+		var err error
+		bounds[0], bounds[1], err = s.dir.MessageBounds(s.ctx, topic, id)
+		s.err = cmp.Or(s.err, err)
+	}
+	s.batchQueues[q] = bounds
+	return bounds[0], bounds[1]
+}
+
+func (s *jobSource) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
+	return s.sourceOf(topic).Record(topic, id, at)
+}
+
+// Unit returns no tags code. For a message of a batch queue it returns an empty unit.
+func (s *jobSource) Unit(topic string, id int32, at int64) (consumequeue.Unit, error) {
+	if first, end := s.batchBounds(topic, id); first <= at && at < end {
+		return consumequeue.Unit{}, nil
+	}
+	r, err := s.Record(topic, id, at)
+	if r == nil {
+		return consumequeue.Unit{}, cmp.Or(err, mappedfile.ErrOutOfRange)
+	}
+	return consumequeue.Unit{PhysicalOffset: r.PhysicalOffset, Size: r.Size}, nil
+}
+
+func (s *jobSource) NextOffset(topic string, id int32) int64 {
+	_, end := s.Bounds(topic, id)
+	return max(end, s.sourceOf(topic).NextOffset(topic, id))
+}
+
+func (s *jobSource) ReviveQueues() []names.Queue {
+	queues, err := s.own.QueuesOf(names.RevivePrefix)
+	s.err = cmp.Or(s.err, err)
+	return queues
+}
+
+func (s *jobSource) Offset(topic, group string, id int32) (int64, bool) {
+	return s.offsets.At(topic, group, id)
+}
+
+// Floor also counts the messages that have no unit yet.
+func (s *jobSource) Floor(topic string, id int32) int64 {
+	floor, err := s.removals.Floor(topic, id, func(physical int64) (int64, error) {
+		return pops.Seek(s, names.Queue{Topic: topic, ID: id}, physical)
+	})
+	s.err = cmp.Or(s.err, err)
+	return max(floor, s.removals.Floors(topic)[id])
+}
+
+func (s *jobSource) DeletedAt(topic string) int64 { return s.removals.DeletedAt(topic) }
+
+// popFamily holds the pops in RocksDB, with popConsumerKVServiceEnable.
+const popFamily = "popState"
+
+// addStored adds the pops in RocksDB. Only the deleted keys show which retries of a group's last pop are finished.
+func addStored(ctx context.Context, d *read.Dir, r *pops.Reader) error {
+	if files, _ := d.List(read.PopStateDir); len(files) == 0 {
+		return nil
+	}
+	db, err := d.OpenDatabase(read.PopStateDir)
+	if err != nil {
+		return err
+	}
+	add := func(p rocksdb.Pair, finished bool) error {
+		m, due, ok := decodePopKey(p.Key)
+		if ok {
+			r.AddStored(pops.LaneOf(m.Topic, m.Group, m.QueueID), m.QueueOffset, due, finished)
+		} else if !finished {
+			return fmt.Errorf("invalid key %.80q", p.Key)
+		}
+		return ctx.Err()
+	}
+	for p, err := range db.Scan(popFamily, nil, nil) {
+		if err != nil {
+			return err
+		}
+		if err := add(p, false); err != nil {
+			return err
+		}
+	}
+	for p, err := range db.Deleted(popFamily) {
+		if err = cmp.Or(err, add(p, true)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decodePopKey splits a key of popFamily: the due time (8 bytes), "GROUP@TOPIC@", the queue id (4), "@" and the queue offset (8).
+func decodePopKey(key []byte) (m PoppedMessage, due int64, ok bool) {
+	tail := len(key) - (1 + 4 + 1 + 8)
+	if tail < 8 || key[tail] != '@' || key[tail+5] != '@' {
+		return m, 0, false
+	}
+	m.Group, m.Topic, ok = strings.Cut(string(key[8:tail]), "@")
+	m.QueueID, m.QueueOffset = int32(binary.BigEndian.Uint32(key[tail+1:])), int64(binary.BigEndian.Uint64(key[tail+6:]))
+	return m, int64(binary.BigEndian.Uint64(key)), ok
+}

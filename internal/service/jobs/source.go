@@ -1,0 +1,67 @@
+package jobs
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// source is the store as package pops reads it. Release it after the last record.
+type source struct {
+	records *reader.Source
+	*Service
+}
+
+func (s *Service) source() source { return source{s.store.Reader().Source(), s} }
+
+func (s source) Release() { s.records.Release() }
+
+func (s source) Bounds(topic string, id int32) (first, end int64) {
+	return s.store.Visible(s.store.Reader().Queue(topic, id))
+}
+
+// Record does not call a record damaged while the broker group may still mend it.
+func (s source) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
+	r, err := s.records.Record(topic, id, at)
+	if errors.Is(err, reader.ErrNotMended) {
+		err = fmt.Errorf("%w: topic %s, queue offset %d", reader.ErrNotMended, topic, at)
+	}
+	return r, err
+}
+
+func (s source) Records(from int64) iter.Seq2[*commitlog.Record, error] {
+	return s.store.Reader().Records(from)
+}
+
+func (s source) Unit(topic string, id int32, at int64) (consumequeue.Unit, error) {
+	return unitAt(s.store.Reader().Queue(topic, id), at)
+}
+
+func (s source) NextOffset(topic string, id int32) int64 { return s.store.NextOffset(topic, id) }
+
+func (s source) ReviveQueues() (all []names.Queue) {
+	for topic := range s.store.Topics() {
+		if strings.HasPrefix(topic, names.RevivePrefix) {
+			for q := range s.store.Reader().Queues(topic) {
+				all = append(all, names.Queue{Topic: topic, ID: q.ID()})
+			}
+		}
+	}
+	return all
+}
+
+func (s source) Offset(topic, group string, id int32) (int64, bool) {
+	return s.store.Progress().Offset(topic, group, id)
+}
+
+func (s source) Floor(topic string, id int32) int64 {
+	return s.Removals.Floor(s.store.Reader().Queue(topic, id))
+}
+
+func (s source) DeletedAt(topic string) int64 { return s.Removals.DeletedAt(topic) }

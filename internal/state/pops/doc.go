@@ -1,0 +1,13 @@
+// Package pops decides which jobs are open: the messages that a work queue or RocketMQ's POP has handed out, and that are not
+// finished. An open store and the tools all ask it.
+//
+// A job is open if one of these says so:
+//
+//   - A check point lists it, and no acknowledgement does. Those records wait in the timer, or lie unread in a revive queue.
+//   - A [Mark] holds it, and the group's offset has not passed it.
+//   - The last ordered pop of RocketMQ lists it, and the group's offset has not passed it.
+//
+// A [Reader] collects the three into a [State]. [Trace] finds the jobs that a damaged record would take with it.
+//
+// No type is safe for concurrent use.
+package pops

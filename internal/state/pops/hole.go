@@ -1,0 +1,79 @@
+package pops
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Hole is a damaged record, or a run of records that a repair or a recovery has skipped.
+type Hole struct {
+	Range
+	Err error // the damage; nil for skipped records
+}
+
+// Mark returns the mark which says that a hole is mended. Its Tries are the hash of the topic. logEnd goes into its Deadline:
+// once the log starts there, the mark is not needed.
+func (h Hole) Mark(logEnd int64) Mark {
+	return Mark{Kind: MarkMended, Lane: LaneKey{ID: h.ID}, Offset: h.From, Tries: message.HashMore(0, []byte(h.Topic)) & math.MaxInt32, Deadline: logEnd}
+}
+
+// IsMended reports whether a hole has its mark.
+func (s *State) IsMended(h Hole) bool {
+	return slices.ContainsFunc(s.Mended, func(m Mark) bool { return m == h.Mark(m.Deadline) })
+}
+
+func addHole(holes []Hole, q names.Queue, at int64, err error) []Hole {
+	if n := len(holes) - 1; n >= 0 && err == nil && holes[n].Err == nil && holes[n].Queue == q && holes[n].To == at {
+		holes[n].To++
+		return holes
+	}
+	return append(holes, Hole{Range{q, at, at + 1}, err})
+}
+
+func hasTag(u consumequeue.Unit, tag string) bool {
+	return u.TagsCode == int64(message.HashMore(0, []byte(tag)))
+}
+
+func isAck(u consumequeue.Unit) bool { return hasTag(u, revive.TagAck) || hasTag(u, revive.TagBatchAck) }
+
+// LostTails returns the records that are skipped at the ends of the timer queue and the revive queues. Dispatch may still bring
+// some of them, so [Trace] has the last word.
+func LostTails(src Source) (holes []Hole) {
+	for _, q := range append(src.ReviveQueues(), timerQueue) {
+		next := src.NextOffset(q.Topic, q.ID)
+		if _, end := src.Bounds(q.Topic, q.ID); end < next {
+			holes = append(holes, Hole{Range: Range{q, end, next}})
+		}
+	}
+	return holes
+}
+
+// LostTimers returns the holes of the timer queue that a [Reader] does not meet, because the index never knew them as check
+// points. It reads all units of the queue.
+func LostTimers(ctx context.Context, src Source, index *timerindex.Index) (holes []Hole, _ error) {
+	for at, end := src.Bounds(names.TimerTopic, 0); at < end && ctx.Err() == nil; at++ {
+		u, err := src.Unit(names.TimerTopic, 0, at)
+		if errors.Is(err, mappedfile.ErrOutOfRange) {
+			holes = addHole(holes, timerQueue, at, nil)
+			continue
+		}
+		if err == nil && (!u.Valid() || hasTag(u, revive.TagCheckPoint)) && index.Waits(at) {
+			_, err = src.Record(names.TimerTopic, 0, at)
+		}
+		if errors.Is(err, mappedfile.ErrCorrupt) {
+			holes = addHole(holes, timerQueue, at, err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return holes, ctx.Err()
+}

@@ -1,0 +1,84 @@
+package pops
+
+import (
+	"bytes"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Key names a consumer group in one topic.
+type Key struct{ Topic, Name string }
+
+// From is the kind of topic that a job is read from. The values are those of RocketMQ's receipt handles.
+type From int8
+
+// The group's topic, and the two forms of its retry topic.
+const (
+	FromTopic From = iota
+	FromRetry
+	FromRetryV2
+)
+
+// ParkingQueue is the queue of the retry topic to which retention moves open jobs. Only check points lead there.
+const ParkingQueue = 1
+
+// IsParked reports whether a record of a retry topic is a job that retention has moved, rather than a retry of a pull consumer.
+func IsParked(r *commitlog.Record) bool {
+	return r.QueueID == ParkingQueue && bytes.IndexByte(message.Lookup(r.Properties, reserved.Owner), ' ') > 0
+}
+
+// KeyOf returns the group that reads a topic, which may be one of its retry topics.
+func KeyOf(topic, name string) (Key, From) {
+	switch rest, ok := names.CutPopRetry(topic, name); {
+	case !ok:
+		return Key{topic, name}, FromTopic
+	case topic[len(topic)-len(rest)-1] == '_':
+		return Key{rest, name}, FromRetry
+	default:
+		return Key{rest, name}, FromRetryV2
+	}
+}
+
+// String returns the key of the group's offsets in its topic.
+func (k Key) String() string { return k.Topic + "@" + k.Name }
+
+// TopicOf returns the group's topic, or one of its retry topics.
+func (k Key) TopicOf(from From) string {
+	switch from {
+	case FromRetry:
+		return names.RetryPrefix + k.Name + "_" + k.Topic
+	case FromRetryV2:
+		return names.RetryPrefix + k.Name + "+" + k.Topic
+	}
+	return k.Topic
+}
+
+// DeadLetters returns the topic of the group's dead letters.
+func (k Key) DeadLetters() string { return names.DeadLetterPrefix + k.Name }
+
+// LaneKey names one of the queues that a group reads.
+type LaneKey struct {
+	From From
+	ID   int32
+}
+
+// IsRead reports whether the group has an offset in the lane.
+func (l LaneKey) IsRead() bool { return l.From == FromTopic || l.ID == 0 }
+
+// GroupLane names a lane among those of all groups.
+type GroupLane struct {
+	Key
+	LaneKey
+}
+
+// LaneOf returns the lane in which a group reads a stored queue.
+func LaneOf(topic, group string, id int32) GroupLane {
+	k, from := KeyOf(topic, group)
+	return GroupLane{k, LaneKey{from, id}}
+}
+
+// StoredTopic returns the topic that holds the lane's records.
+func (l GroupLane) StoredTopic() string { return l.TopicOf(l.From) }

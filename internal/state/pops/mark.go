@@ -1,0 +1,70 @@
+package pops
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/format/codec"
+)
+
+// MarkKind says what a mark means.
+type MarkKind int64
+
+// The kinds of marks.
+const (
+	MarkLimit  MarkKind = iota + 1 // the lane hands out unrecorded jobs up to Offset, and any lane up to a window past its group's offset
+	MarkClosed                     // all jobs are recorded, which ends the limits
+	MarkHeld                       // the job was handed out Tries times; Deadline 0 means that it returns at once
+	MarkDone                       // the job is finished, although the group's offset has not passed it
+	MarkPassed                     // the group's offset has reached Offset, which ends the marks before it
+	MarkReset                      // the group's offset was set from outside, which ends all marks of the lane
+	MarkMended                     // the jobs of a lost record are owed again, in all groups; see [Hole.Mark]
+)
+
+// Mark is one fact about a group. The body of a record in names.JobsTopic is "topic@group\n" and a list of marks. Each mark
+// is seven signed varints: kind, from, queue id, offset, tries, since, deadline. Unknown kinds are skipped.
+type Mark struct {
+	Kind            MarkKind
+	Lane            LaneKey
+	Offset          int64
+	Tries           int32
+	Since, Deadline int64 // ms
+}
+
+// MarksPerRecord keeps a record small enough for any segment.
+const MarksPerRecord = 32
+
+var errMarks = errors.New("not a list of work queue marks")
+
+// AppendMarks appends the body of a record to b.
+func AppendMarks(b []byte, k Key, marks []Mark) []byte {
+	b = append(append(b, k.String()...), '\n')
+	for _, m := range marks {
+		for _, n := range [...]int64{int64(m.Kind), int64(m.Lane.From), int64(m.Lane.ID), m.Offset, int64(m.Tries), m.Since, m.Deadline} {
+			b = binary.AppendVarint(b, n)
+		}
+	}
+	return b
+}
+
+// DecodeMarks reads the body of a record. The result does not alias it.
+func DecodeMarks(body []byte) (k Key, marks []Mark, err error) {
+	head, _, found := strings.Cut(string(body), "\n")
+	if k.Topic, k.Name, _ = strings.Cut(head, "@"); !found || k.Topic == "" || k.Name == "" {
+		return k, nil, errMarks
+	}
+	r := codec.NewReader(body[len(head)+1:])
+	number := func() int64 { return r.Varint(math.MinInt64, math.MaxInt64) }
+	for r.More() {
+		marks = append(marks, Mark{
+			Kind: MarkKind(number()), Lane: LaneKey{From(r.Varint(0, int64(FromRetryV2))), int32(r.Varint(0, math.MaxInt32))},
+			Offset: r.Varint(0, math.MaxInt64), Tries: int32(r.Varint(0, math.MaxInt32)), Since: number(), Deadline: number(),
+		})
+	}
+	if r.Err() != nil {
+		return k, nil, errMarks
+	}
+	return k, marks, nil
+}

@@ -1,0 +1,298 @@
+package pops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Reader reads the jobs of all groups once. Call AddTimers, then AddQueues, and then Finish. In that order it misses no record
+// that a running timer moves to its revive queue.
+type Reader struct {
+	state  State
+	src    Source
+	newest int64 // physical offset of state.Newest
+}
+
+// pop joins a check point with its acknowledgements.
+type pop struct {
+	point       *Point // nil if only acknowledgements were found
+	tries       int32
+	open, acked []int64
+	timers      []int64 // queue offsets of its records that wait in the timer
+	first, last int64   // offsets in the revive queue: of any of its records, and of the check point; notQueued for none
+}
+
+const notQueued = math.MaxInt64
+
+var timerQueue = names.Queue{Topic: names.TimerTopic}
+
+// NewReader returns a reader that has read nothing.
+func NewReader(src Source) *Reader {
+	return &Reader{src: src, state: State{Lanes: map[GroupLane]*Lane{}, Unclean: map[Key]bool{}, pops: map[revive.Pop]*pop{}}}
+}
+
+// AddTimers reads the check points and acknowledgements that wait in the timer.
+func (r *Reader) AddTimers(ctx context.Context, index *timerindex.Index) error {
+	for at := range index.Waiting(timerindex.Revives).All() {
+		if err := cmp.Or(ctx.Err(), r.read(timerQueue, at)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AddQueues reads the revive queues and the marks.
+func (r *Reader) AddQueues(ctx context.Context) error {
+	r.state.ranges = Unrevived(r.src)
+	for _, q := range append(r.state.ranges, Journal(r.src)) {
+		for at := q.From; at < q.To; at++ {
+			if err := cmp.Or(ctx.Err(), r.read(q.Queue, at)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Reader) read(q names.Queue, at int64) error {
+	record, err := r.src.Record(q.Topic, q.ID, at)
+	if record != nil {
+		r.add(record, q, at)
+		return nil
+	}
+	if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
+		return err
+	}
+	r.lose(q, at, err)
+	return nil
+}
+
+// Add takes in a record that its queue lacks so far. It ignores records that are not about jobs.
+func (r *Reader) Add(record *commitlog.Record) {
+	r.add(record, names.Queue{Topic: string(record.Topic), ID: record.QueueID}, record.QueueOffset)
+}
+
+func (r *Reader) add(record *commitlog.Record, q names.Queue, at int64) {
+	var err error
+	tag := tagOf(record)
+	if place, ok := revivePlace(record); ok {
+		err = r.addRevive(record, place, at)
+	} else if q.Topic == names.JobsTopic {
+		err = r.addMarks(record.Body, record.PhysicalOffset)
+	}
+	if err == nil {
+		return
+	}
+	if err = fmt.Errorf("topic %s, queue offset %d, physical offset %d: %w", q.Topic, at, record.PhysicalOffset, err); tag == revive.TagAck || tag == revive.TagBatchAck {
+		r.state.Unreadable = append(r.state.Unreadable, err)
+	} else {
+		r.lose(q, at, err)
+	}
+}
+
+func tagOf(r *commitlog.Record) string { return string(message.Lookup(r.Properties, message.PropertyTags)) }
+
+// revivePlace returns the revive queue in which a record lies, or for which it waits in the timer.
+func revivePlace(r *commitlog.Record) (names.Queue, bool) {
+	place := names.Queue{Topic: string(r.Topic), ID: r.QueueID}
+	if place.Topic == names.TimerTopic {
+		id, _ := strconv.ParseUint(string(message.Lookup(r.Properties, message.PropertyRealQueueID)), 10, 31) // else queue 0
+		place = names.Queue{Topic: string(message.Lookup(r.Properties, message.PropertyRealTopic)), ID: int32(id)}
+	}
+	return place, strings.HasPrefix(place.Topic, names.RevivePrefix)
+}
+
+// lose notes a record that cannot be used. err is nil for a filler or a deleted record.
+func (r *Reader) lose(q names.Queue, at int64, err error) {
+	if err != nil {
+		r.state.Unreadable = append(r.state.Unreadable, err)
+	}
+	if q.Topic == names.JobsTopic { // it may have been a reset, after which finished jobs come again
+		for _, l := range r.state.Lanes {
+			clear(l.Done)
+		}
+	} else if u, missing := r.src.Unit(q.Topic, q.ID, at); missing != nil || err != nil && !isAck(u) {
+		r.state.Holes = addHole(r.state.Holes, q, at, err)
+	}
+}
+
+func (r *Reader) lane(k GroupLane) *Lane {
+	l := r.state.Lanes[k]
+	if l == nil {
+		l = &Lane{GroupLane: k, Saved: -1, Jobs: map[int64]*Job{}, Done: map[int64]bool{}}
+		topic := k.StoredTopic()
+		if at, ok := r.src.Offset(topic, k.Name, k.ID); ok {
+			l.Saved = max(-1, at)
+		}
+		l.Next, r.state.Lanes[k] = Resume(r.src, topic, k.ID, l.Saved), l
+	}
+	return l
+}
+
+func (l *Lane) job(at int64) *Job {
+	if l.Jobs[at] == nil {
+		l.Jobs[at] = &Job{Offset: at}
+	}
+	return l.Jobs[at]
+}
+
+func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64) error {
+	decoded, err := revive.Decode(tagOf(stored), stored.Body)
+	if err != nil {
+		return err
+	}
+	p := r.state.pops[decoded.Pop]
+	if p == nil {
+		p = &pop{first: notQueued}
+		r.state.pops[decoded.Pop] = p
+	}
+	if string(stored.Topic) == names.TimerTopic {
+		p.timers, at = append(p.timers, at), notQueued
+	}
+	if p.first = min(p.first, at); !decoded.CheckPoint {
+		p.acked = append(p.acked, decoded.Offsets...)
+		return nil
+	}
+	p.point, p.tries, p.last = &Point{decoded.Pop, decoded.Invisible, decoded.Broker, place}, decoded.Tries, at
+	if p.open = append(p.open, decoded.Offsets...); stored.PhysicalOffset >= r.newest {
+		r.newest, r.state.Newest = stored.PhysicalOffset, p.point
+	}
+	return nil
+}
+
+func (r *Reader) addMarks(body []byte, physical int64) error {
+	k, marks, err := DecodeMarks(body)
+	deleted := physical < r.src.DeletedAt(k.Topic)
+	for _, m := range marks {
+		if m.Kind == MarkMended {
+			r.state.Mended = append(r.state.Mended, m)
+		} else if !deleted {
+			r.addMark(r.lane(GroupLane{k, m.Lane}), m, physical)
+		}
+	}
+	return err
+}
+
+func (r *Reader) addMark(l *Lane, m Mark, physical int64) {
+	switch m.Kind {
+	case MarkLimit:
+		r.state.Unclean[l.Key], l.Limit = true, max(l.Limit, m.Offset)
+	case MarkClosed:
+		delete(r.state.Unclean, l.Key)
+	case MarkHeld:
+		if m.Offset >= l.Next {
+			l.job(m.Offset).hold(m)
+		}
+	case MarkDone:
+		if delete(l.Jobs, m.Offset); m.Offset >= l.Next && r.precedes(l, m.Offset, physical) {
+			l.Done[m.Offset] = true
+		}
+	case MarkPassed:
+		l.Rewound = l.Saved < m.Offset
+		maps.DeleteFunc(l.Done, func(at int64, _ bool) bool { return at < m.Offset })
+		maps.DeleteFunc(l.Jobs, func(at int64, _ *Job) bool { return at < m.Offset })
+	case MarkReset:
+		l.Rewound = l.Saved < m.Offset
+		clear(l.Done)
+		clear(l.Jobs)
+	case MarkMended: // it belongs to no lane
+	}
+}
+
+// precedes reports whether the message at a queue offset may lie before a physical offset. A repair can make a queue use the
+// offsets of deleted messages again, and their marks must not hide the new ones.
+func (r *Reader) precedes(l *Lane, at, physical int64) bool {
+	topic := l.StoredTopic()
+	if u, err := r.src.Unit(topic, l.ID, at); err == nil {
+		return u.PhysicalOffset < physical
+	}
+	_, end := r.src.Bounds(topic, l.ID)
+	return at < end
+}
+
+func (j *Job) hold(m Mark) {
+	j.Tries, j.Since, j.Deadline = m.Tries, m.Since, cmp.Or(m.Deadline, m.Since)
+	j.Marked, j.Recorded = true, m.Deadline != 0
+}
+
+// AddStored takes in a pop that RocketMQ keeps in RocksDB, with its deadline in ms. In that mode a group's offset stays at the
+// start of its last pop, so a finished pop counts too.
+func (r *Reader) AddStored(k GroupLane, at, deadline int64, finished bool) {
+	if l := r.lane(k); !finished {
+		j := l.job(at)
+		j.Deadline, j.Recorded = max(j.Deadline, deadline), true
+		delete(l.Done, at)
+	} else if at >= l.Next && l.Jobs[at] == nil {
+		l.Done[at] = true
+	}
+}
+
+// Finish reads the ordered pops from a store's files, and returns the result.
+func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
+	s := &r.state
+	r.addPoints()
+	orders, err := LoadOrders(fsys)
+	if r.addOrders(orders); err != nil {
+		s.Unreadable = append(s.Unreadable, err)
+	}
+	s.Holes = slices.DeleteFunc(s.Holes, s.IsMended)
+	for _, l := range s.Lanes {
+		if err := r.locate(l); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// addPoints makes jobs of the messages that have a check point and no acknowledgement.
+func (r *Reader) addPoints() {
+	for id, p := range r.state.pops {
+		l := r.lane(LaneOf(id.Topic, id.Group, id.QueueID))
+		l.LastPop = max(l.LastPop, id.Time)
+		slices.Sort(p.open)
+		p.open = slices.DeleteFunc(slices.Compact(p.open), func(at int64) bool { return slices.Contains(p.acked, at) })
+		for _, at := range p.open {
+			j := l.job(at)
+			if len(j.Points) == 0 || id.Time > j.Since {
+				j.Since, j.Deadline = id.Time, id.Time+p.point.Invisible
+			}
+			j.Points, j.Tries = append(j.Points, p.point), max(j.Tries, p.tries)
+			j.Marked, j.Recorded = false, true
+		}
+	}
+}
+
+// locate finds the records of a lane's jobs. A retry copy goes with the group's topic.
+func (r *Reader) locate(l *Lane) error {
+	if len(l.Jobs) == 0 {
+		return nil
+	}
+	topic := l.StoredTopic()
+	first, _ := r.src.Bounds(topic, l.ID)
+	floor, deletedAt := r.src.Floor(topic, l.ID), r.src.DeletedAt(l.Topic)
+	for _, at := range slices.Sorted(maps.Keys(l.Jobs)) {
+		j := l.Jobs[at]
+		u, err := r.src.Unit(topic, l.ID, at)
+		if j.Physical, j.Size = max(0, u.PhysicalOffset), u.Size; errors.Is(err, mappedfile.ErrOutOfRange) {
+			j.Physical = -1
+		} else if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
+			return err
+		}
+		j.Gone, j.Removed = j.Physical < 0 || at < first, at < floor || j.Physical > 0 && j.Physical < deletedAt
+	}
+	return nil
+}

@@ -1,0 +1,144 @@
+package pops
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// State is what the log and the offsets say about the jobs of all groups.
+type State struct {
+	Lanes map[GroupLane]*Lane
+	// Unclean holds the groups that may have unrecorded jobs.
+	Unclean map[Key]bool
+	// Newest is the last check point that was stored, or nil.
+	Newest *Point
+	// Holes lists the unreadable records that may have been check points, except the mended ones.
+	Holes []Hole
+	// Mended holds the marks of the kind MarkMended.
+	Mended []Mark
+	// Unreadable lists all records that could not be used, and the file of ordered pops if it is damaged.
+	Unreadable []error
+
+	pops   map[revive.Pop]*pop
+	ranges []Range // of the revive queues
+}
+
+// Lane is one queue as one group reads it. All offsets are queue offsets.
+type Lane struct {
+	GroupLane
+	Saved   int64          // the group's offset, or -1
+	Next    int64          // where the group goes on; it is below Saved in a queue that has become shorter
+	Jobs    map[int64]*Job // some may be at or after Next
+	Done    map[int64]bool // the finished jobs from Next on
+	Limit   int64          // a dead process may have worked on the messages before it
+	LastPop int64          // ms: the latest time of a check point or an acknowledgement
+	Rewound bool           // the offset was set back while the group was closed
+}
+
+// Job is a message that was handed out and is not finished.
+type Job struct {
+	Offset          int64
+	Physical        int64 // -1 if the queue has no unit for it
+	Since, Deadline int64 // ms
+	Points          []*Point
+	AttemptID       string
+	Size, Tries     int32
+
+	Marked   bool // a mark or an ordered pop holds it, and no check point
+	Recorded bool // its deadline is known; otherwise a process has died during its last attempt
+	Adopted  bool // only revive.OrderFile knows its last attempt
+	Removed  bool // its message is trimmed, or deleted with its topic
+	Gone     bool // the log does not have its message
+}
+
+// Point is a stored check point.
+type Point struct {
+	revive.Pop
+	Invisible int64 // ms
+	Broker    string
+	Place     names.Queue // its revive queue
+}
+
+// Open yields the jobs that will come again, in no order.
+func (s *State) Open() iter.Seq2[*Lane, *Job] {
+	return func(yield func(*Lane, *Job) bool) {
+		for _, l := range s.Lanes {
+			for _, j := range l.Jobs {
+				if !j.Removed && !j.Gone && !yield(l, j) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// At returns what is known about a stored message for one group: its job, or whether it is finished ahead of the group's offset.
+func (s *State) At(topic, group string, id int32, at int64) (j *Job, done bool) {
+	if l := s.Lanes[LaneOf(topic, group, id)]; l != nil {
+		return l.Jobs[at], l.Done[at]
+	}
+	return nil, false
+}
+
+// FinishedTimers returns, for each finished check point that still waits in the timer, the queue offsets of it and of its
+// acknowledgements.
+func (s *State) FinishedTimers() (sets [][]int64) {
+	for _, p := range s.pops {
+		if p.point != nil && len(p.open) == 0 && p.first == notQueued {
+			sets = append(sets, p.timers)
+		}
+	}
+	slices.SortFunc(sets, slices.Compare) // for short done lists
+	return sets
+}
+
+// ReviveOffsets returns the offsets in the revive queues that can move. They stay before each hole and each open check point,
+// and before the acknowledgements of each check point that they do not pass.
+func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
+	pops := slices.SortedFunc(maps.Values(s.pops), func(a, b *pop) int { return cmp.Compare(b.last, a.last) })
+	for _, r := range s.ranges {
+		next := r.To
+		for _, h := range s.Holes {
+			if h.Queue == r.Queue {
+				next = min(next, h.From)
+			}
+		}
+		for _, openOnly := range []bool{true, false} {
+			for _, p := range pops {
+				if p.point != nil && p.point.Place == r.Queue && (len(p.open) > 0 || !openOnly && p.last >= next) {
+					next = min(next, p.first)
+				}
+			}
+		}
+		if next > r.From {
+			offsets = append(offsets, batchlog.Offset{Topic: r.Topic, Group: revive.Group, QueueID: r.ID, Offset: next - 1})
+		}
+	}
+	return offsets
+}
+
+// Where says how the records about jobs are found in a directory.
+type Where int
+
+// InQueues is fast. InLog reads the whole log, so that damaged queues hide nothing.
+const (
+	InQueues Where = iota
+	InLog
+)
+
+// Hook is embedded in inspect.Dir, whose API then need not name a State.
+type Hook func(context.Context, Where) (*State, error)
+
+func (h Hook) jobs() Hook { return h }
+
+// Of reads the jobs of an *inspect.Dir, as its next opening would find them. It includes the pops that RocketMQ keeps in RocksDB.
+func Of(ctx context.Context, dir interface{ jobs() Hook }, where Where) (*State, error) {
+	return dir.jobs()(ctx, where)
+}
