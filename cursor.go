@@ -87,9 +87,10 @@ func (c Cursor) Commit(r commitlog.Record) error {
 	return c.store.checkOpenForWriting() // a concurrent Close may have saved the offsets already
 }
 
-// Lag returns how many queue offsets the group has yet to commit. Deleted messages do not count, and the result is
-// never negative.
+// Lag returns how many queue offsets the group has yet to commit. Deleted messages do not count, nor does a gap at the end
+// of the queue. The result is never negative.
 func (c Cursor) Lag(ctx context.Context) (int64, error) {
 	info, err := c.store.queueInfo(ctx, c.queue)
-	return max(0, info.Max-max(info.Min, c.Offset())), err
+	_, end := c.store.stored(c.store.queues.Lookup(info.Topic, info.QueueID))
+	return max(0, min(end, info.Max)-max(info.Min, c.Offset())), err
 }

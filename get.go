@@ -134,20 +134,25 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		req.MaxBytes = 256 << 10
 	}
 	q := s.queues.Lookup(req.Topic, req.QueueID)
-	if _, end := s.visible(q); req.Offset >= end && !s.opts.ReadOnly {
+	if _, end := s.stored(q); req.Offset >= end && !s.opts.ReadOnly {
 		if err := s.waitReadable(ctx); err != nil {
 			res := GetResult{Next: req.Offset}
-			res.Min, res.Max = s.visible(q)
+			res.Min, res.Max = s.stored(q)
 			return res, err
 		}
 		q = s.queues.Lookup(req.Topic, req.QueueID)
 	}
 	res := GetResult{Next: req.Offset}
-	if res.Min, res.Max = s.visible(q); req.Offset < res.Min {
+	first, end := s.stored(q)
+	if req.Offset < first {
 		if err := s.reader.MendMin(q); err != nil {
+			res.Min, res.Max = s.withGap(q, first, end)
 			return res, err
 		}
-		res.Min, res.Max = s.visible(q)
+		first, end = s.stored(q)
+	}
+	if res.Min, res.Max = s.withGap(q, first, end); res.Max > end && s.inherited[q] {
+		res.Min, res.Max = first, end // as RocketMQ answers, until the next message
 	}
 	res.Min = s.firstFor(q, req.Offset, res.Min)
 	old := s.archiveAt(q, req.Offset)
@@ -162,13 +167,17 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		res.Status = OffsetOverflowOne
 	case req.Offset > res.Max:
 		res.Status, res.Next = OffsetOverflowBadly, res.Max
+	case req.Offset >= end: // the gap at the end of the queue
+		if res.Status, res.Next = NoMatchedMessage, s.skipGap(q, req.Offset); res.Next == req.Offset {
+			res.Status = OffsetOverflowOne
+		}
 	default:
 		res.spare = s.spares.Get().(*spare)
 		res.Records, res.Offsets, res.views = res.spare.records, res.spare.offsets, res.spare.views
 		var err error
 		if old != nil {
-			err = res.collectArchived(old, &req)
-		} else if err = s.collect(q, &req, &res); s.inTiered(q, req.Offset) { // retention has overtaken the read
+			err = res.collectArchived(old, &req, end)
+		} else if err = s.collect(q, &req, &res, end); s.inTiered(q, req.Offset) { // retention has overtaken the read
 			res.Release()
 			return s.get(ctx, req)
 		}
@@ -179,12 +188,6 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		return res, err
 	}
 	return res, nil
-}
-
-// visible returns the bounds of a queue as consumers see them. The queue may be nil.
-func (s *Store) visible(q *consumequeue.Queue) (first, end int64) {
-	first, end = s.inLog(q)
-	return s.widen(q, first, end)
 }
 
 // misses reports whether a reader at a queue offset has missed messages. Those that compaction has dropped do not count.
@@ -209,11 +212,11 @@ func bounds(q *consumequeue.Queue) (first, end int64) {
 // unitBatch is how many units are read at a time.
 const unitBatch = 64
 
-// collect fills a result from the units of a queue.
-func (s *Store) collect(q *consumequeue.Queue, req *GetRequest, res *GetResult) error {
+// collect fills a result from the units of a queue, up to the queue offset end.
+func (s *Store) collect(q *consumequeue.Queue, req *GetRequest, res *GetResult, end int64) error {
 	res.Status = NoMatchedMessage
 	units := &res.spare.selection.room
-	for most := int(min(int64(max(maxScan, req.Max)), res.Max-res.Next)); most > 0; {
+	for most := int(min(int64(max(maxScan, req.Max)), end-res.Next)); most > 0; {
 		want := min(unitBatch, most)
 		if req.Filter == nil {
 			want = min(want, req.Max-len(res.Records))

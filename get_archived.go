@@ -48,11 +48,11 @@ func (s *Store) widen(q *consumequeue.Queue, first, end int64) (int64, int64) {
 }
 
 // collectArchived is collect for an archive.
-func (r *GetResult) collectArchived(a archive.Queue, req *GetRequest) (err error) {
+func (r *GetResult) collectArchived(a archive.Queue, req *GetRequest, end int64) (err error) {
 	b := &r.spare.archived
 	b.Reset(req.Max, req.MaxBytes, req.Filter)
 	r.Status = NoMatchedMessage
-	if r.Next, err = a.Read(req.Offset, r.Max, b); len(b.Records) > 0 { // the next Get returns the error
+	if r.Next, err = a.Read(req.Offset, end, b); len(b.Records) > 0 { // the next Get returns the error
 		r.Status, r.Records, r.Offsets = Found, append(r.Records, b.Records...), append(r.Offsets, b.Offsets...)
 		return nil
 	}

@@ -81,7 +81,7 @@ func (s *Store) entries(k names.Queue, from int64) iter.Seq2[queueEntry, error] 
 			return
 		}
 		q := s.queues.Lookup(k.Topic, k.ID)
-		first, end := s.visible(q)
+		first, end := s.stored(q)
 		if from == FromEnd {
 			first = end
 		}

@@ -3,7 +3,6 @@ package rocketstore
 import (
 	"context"
 	"errors"
-	"iter"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -44,7 +43,7 @@ func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store
 }
 
 func openStore(ctx context.Context, dir string, opts Options, newRole func(*Store) role, ignoreIndexMark bool) (*Store, error) {
-	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}, ignoreIndexMark: ignoreIndexMark}
+	s := &opener{Store: &Store{opts: opts, fsys: opts.FS, inherited: map[*consumequeue.Queue]bool{}}, ignoreIndexMark: ignoreIndexMark}
 	s.role = newRole(s.Store)
 	s.spares.New = func() any { return &spare{pool: &s.spares} }
 	if err := s.openDir(dir, opts.ReadOnly); err != nil {
@@ -95,9 +94,9 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 // opener is a store that is being opened, with the state that only opening needs.
 type opener struct {
 	*Store
-	warnings    []recovery.Warning                    // from loading config/
-	idle        config.IdleQueues                     // as loaded
-	archiveEnds iter.Seq2[*consumequeue.Queue, int64] // set by continueAfter
+	warnings    []recovery.Warning // from loading config/
+	idle        config.IdleQueues  // as loaded
+	mayHaveLost bool               // see trackLosses
 
 	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
 }
@@ -140,17 +139,22 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	s.report = &d.Report
+	if err := recovery.Adopt(parts, d); err != nil {
+		return err
+	}
+	s.trackLosses()
 	if r := d.Refused; r != nil && (r.Kind == recovery.KindEmptyLog || r.Kind == recovery.KindMissing) { // the store would pass for complete
 		s.warnings = append(s.warnings, recovery.Warning{Kind: r.Kind, File: r.File, Text: r.Text, Refused: r})
 	}
 	s.report.Warnings = append(s.report.Warnings, s.warnings...)
 	s.dispatch = dispatch.New(parts, nil, d.LogEnd, s.opts.Logger)
 	s.reader = reader.New(parts, &s.dispatch.Offset)
-	if err := recovery.Adopt(parts, d); err != nil {
+	s.createWriter()
+	if err := errors.Join(s.createServices(), s.batches.CatchUp()); err != nil {
 		return err
 	}
-	s.createWriter()
-	return errors.Join(s.createServices(), s.batches.CatchUp())
+	s.adoptEnds()
+	return nil
 }
 
 // runRecovery repairs the files and prepares them for writing.
@@ -160,6 +164,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	if err != nil {
 		return err
 	}
+	s.trackLosses()
 	s.report.Warnings = append(s.report.Warnings, s.warnings...)
 	s.dispatch = dispatch.New(parts, live, live.Offset(), s.opts.Logger)
 	s.reader = reader.New(parts, &s.dispatch.Offset)
@@ -188,9 +193,9 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		}
 	} else {
 		s.delays.LowerProgress()
-		if err := errors.Join(s.continueAfter(s.compactor.Ends()), s.continueAfter(s.tiered.Ends())); err != nil {
-			return err
-		}
+	}
+	if err := s.role.resume(s); err != nil { // again, with the archives and the offsets of batches
+		return err
 	}
 	if err := s.compactor.Checkpoint(ctx); err != nil { // a full disk must still open
 		s.opts.Logger.Warn("compaction logs are not up to date", "err", err)

@@ -1,17 +1,17 @@
 package rocketstore
 
 import (
-	"iter"
+	"errors"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// loadIdle reads the next offsets of idle queues, whose files retention has removed.
+// loadIdle reads the next offsets of the queues whose files do not show them.
 func (s *opener) loadIdle() error {
 	idle, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
 	if err != nil {
@@ -26,37 +26,88 @@ func (s *opener) loadIdle() error {
 	return nil
 }
 
-// resumeIdle makes idle queues continue at their old offsets. It also saves the next offset of each queue that lost
-// messages. That happens before the first put, so that no crash can cause a queue offset to be used twice.
-func (s *opener) resumeIdle() error {
-	for key, at := range s.idle {
+// raiseEnds makes the queues continue after all offsets that were given out, in memory. It reports whether one has moved.
+// Archives and the offsets of batches count once the services exist.
+func (s *opener) raiseEnds() bool {
+	known := ends.New(s.idle)
+	for topic, queues := range s.deriver.Next { // recovery has added the lost messages
+		for id, next := range queues {
+			known.AddGiven(topic, id, next)
+		}
+	}
+	for _, p := range s.progress.List() {
+		known.AddRead(p.Topic, p.QueueID, p.Offset)
+	}
+	if s.compactor != nil {
+		for q, end := range s.compactor.Ends() {
+			known.AddGiven(q.Topic(), q.ID(), end)
+		}
+		for q, end := range s.tiered.Ends() {
+			known.AddGiven(q.Topic(), q.ID(), end)
+		}
+	}
+	moved := known.Raise(s.queues, s.mayHaveLost)
+	for _, q := range moved {
+		s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
+		if _, end := q.Bounds(); s.shape.hint == nil && !s.report.Unclean && known.Given(q.Topic(), q.ID()) <= end {
+			s.inherited[q] = true
+		}
+	}
+	return len(moved) > 0
+}
+
+// trackLosses notes whether recovery has found a reason why a queue may be lost with its folder.
+func (s *opener) trackLosses() {
+	_, end := s.log.Bounds()
+	s.mayHaveLost = end > 0 && (s.report.Unclean || len(s.report.Warnings) > 0)
+}
+
+// adoptEnds gives the queues of a read-only store the ends that opening for writing would. A member gets its lost messages
+// back from its group, so only the saved ends count there.
+func (s *opener) adoptEnds() {
+	if errors.Is(s.role.checkDir(), ErrMember) {
+		ends.New(s.idle).Raise(s.queues, false)
+		return
+	}
+	s.raiseEnds()
+}
+
+// resumeEnds raises the ends of the queues and saves those that the files do not show. That happens before the first put,
+// so that no crash can cause a queue offset to be used twice. Opening calls it before and after it creates the services.
+func (s *opener) resumeEnds() error {
+	first := s.compactor == nil
+	if moved := s.raiseEnds(); !moved && !first {
+		return nil
+	}
+	for key, next := range s.idle {
 		topic, id, ok := config.SplitIdleKey(key)
-		if !ok {
+		q := s.queues.Lookup(topic, id)
+		if !ok || q == nil || !first {
 			continue
 		}
-		q, err := s.queues.Ensure(topic, id)
-		if err != nil {
-			continue
-		}
-		if len(q.Segments()) == 0 {
-			if err := q.Resume(at); err != nil {
+		if s.retention.idle[key] = next; len(q.Segments()) == 0 {
+			assigned := ends.Assigned(q)
+			if err := q.Resume(next); err != nil {
 				return err
 			}
+			ends.Set(q, assigned)
 		}
-		s.retention.idle[key] = at
 	}
-	s.idle = nil // continueAfter comes here again
-	s.skipReadOffsets()
-	s.skipArchived()
-	if s.replayPostponed() {
-		return nil // a queue that looks short may only wait for its units
+	if s.replayPostponed() { // a queue that looks short may only wait for its units
+		s.showGaps()
+		return nil
 	}
 	if err := s.endQueues(s.report.Lost); err != nil {
 		return err
 	}
+	return s.saveGaps()
+}
+
+// saveGaps saves the next offset of each queue that ends with a gap.
+func (s *opener) saveGaps() error {
 	changed := false
 	for q := range s.queues.All() {
-		key, next := config.IdleKey(q.Topic(), q.ID()), q.NextOffset()
+		next := q.NextOffset()
 		if _, end := q.Bounds(); next <= end {
 			continue
 		}
@@ -68,7 +119,7 @@ func (s *opener) resumeIdle() error {
 		if _, written := s.log.Bounds(); written < s.log.SegmentSize() {
 			s.writer.LeaveFirst.Store(true)
 		}
-		if next > s.retention.idle[key] {
+		if key := config.IdleKey(q.Topic(), q.ID()); next > s.retention.idle[key] {
 			s.retention.idle[key], changed = next, true
 		}
 	}
@@ -78,33 +129,19 @@ func (s *opener) resumeIdle() error {
 	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
 }
 
-// continueAfter makes queues continue after the ends of their archives, which may have messages that the log has lost.
-func (s *opener) continueAfter(ends iter.Seq2[*consumequeue.Queue, int64]) error {
-	for q, end := range ends {
-		if end > q.NextOffset() {
-			s.archiveEnds = ends
-			return s.role.resume(s)
+// showGaps lets readers see where each queue continues. Nobody may put meanwhile.
+func (s *Store) showGaps() {
+	s.log.Hold(func() {
+		for q := range s.queues.All() {
+			ends.Set(q, q.NextOffset())
 		}
-	}
-	return nil
-}
-
-// skipArchived is the part of continueAfter that only a lone store needs.
-func (s *opener) skipArchived() {
-	if s.archiveEnds == nil {
-		return
-	}
-	for q, end := range s.archiveEnds {
-		if end > q.NextOffset() {
-			q.SetNext(end)
-			s.deriver.Next.Raise(q.Topic(), q.ID(), end)
-		}
-	}
+	})
 }
 
 // endQueues makes each queue end as RocketMQ needs it: without the fillers that nothing refers to, but with fillers
 // for the lost messages that a group has read. It saves the next offset of a queue before it cuts the queue.
 func (s *Store) endQueues(lost []recovery.Lost) error {
+	defer s.showGaps()
 	tails, cuts := make(map[*consumequeue.Queue]derive.Tail), false
 	lostTo := make(derive.NextOffsets)
 	for _, l := range lost {
@@ -141,29 +178,4 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		return err
 	}
 	return s.queues.Sync(0)
-}
-
-// maxReadPastEnd is how far a group's offset may be past the end of its queue and still count as read. Larger values were
-// probably set by hand or copied from another store.
-const maxReadPastEnd = 1 << 16
-
-// skipReadOffsets makes each queue continue after the offsets that groups have read, even if those messages are lost.
-func (s *opener) skipReadOffsets() {
-	// A queue may be lost with its folder. In a healthy or new store, offsets without a queue are only left over.
-	_, end := s.log.Bounds()
-	mayHaveLost := end > 0 && (s.report.Unclean || len(s.report.Warnings) > len(s.warnings))
-	for _, p := range s.progress.List() {
-		if names.ReadByStore(p.Topic) {
-			continue
-		}
-		q := s.queues.Lookup(p.Topic, p.QueueID)
-		if q == nil && mayHaveLost && p.Offset > 0 && p.Offset <= maxReadPastEnd {
-			q, _ = s.queues.Ensure(p.Topic, p.QueueID) // a put into this queue would fail in the same way
-		}
-		if q == nil || p.Offset <= q.NextOffset() || p.Offset-q.NextOffset() > maxReadPastEnd {
-			continue
-		}
-		q.SetNext(p.Offset)
-		s.deriver.Next.Raise(p.Topic, p.QueueID, p.Offset)
-	}
 }

@@ -101,7 +101,7 @@ func (p *poller) checkRequests(ctx context.Context) error {
 		case r.Offset == FromOldest:
 			r.Offset = info.Min
 		case r.Offset == FromEnd:
-			r.Offset = info.Max
+			r.Offset = s.endToFollow(names.Queue{Topic: r.Topic, ID: r.QueueID})
 		case r.Offset < 0:
 			return fmt.Errorf("poll: request %d: the offset is %d, want 0 or more, FromOldest or FromEnd", i, r.Offset)
 		}
@@ -146,9 +146,10 @@ func (p *poller) rewind(i int, cuts []queueEnds) (moved bool) {
 // read adds the result of request i, if it has one. Otherwise it reports whether the queue has more to scan.
 func (p *poller) read(ctx context.Context, i int) (more bool) {
 	s, r := p.store, &p.requests[i]
-	first, end := s.visible(s.queues.Lookup(r.Topic, r.QueueID))
-	if info := (QueueInfo{r.Topic, r.QueueID, first, end}); r.Offset >= end {
-		if s.pastEnd(info, r.Offset) {
+	q := s.queues.Lookup(r.Topic, r.QueueID)
+	if first, end := s.stored(q); r.Offset >= end {
+		first, end = s.withGap(q, first, end)
+		if info := (QueueInfo{r.Topic, r.QueueID, first, end}); s.pastEnd(info, r.Offset) {
 			res := GetResult{Status: OffsetOverflowBadly, Next: end, Min: first, Max: end}
 			p.results, r.Offset = append(p.results, PollResult{res, i, &OffsetError{info, r.Offset}}), end
 		}

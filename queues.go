@@ -8,12 +8,15 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // Queue returns the bounds of a queue, including every earlier put. It reports false if the queue has never had a message, if it
 // has had none since [Store.DeleteTopic], or if the store is closed. A deleted queue keeps its Max.
+//
+// Max is the queue offset of the next message, which [Batch.IfEnd] expects. The offsets before it may have lost their messages.
 func (s *Store) Queue(topic string, queueID int32) (QueueInfo, bool) {
 	info := QueueInfo{Topic: topic, QueueID: queueID}
 	if _ = s.waitWritten(context.Background()); s.closed.Load() { // a stalled store has bounds too
@@ -28,7 +31,7 @@ func (s *Store) Queue(topic string, queueID int32) (QueueInfo, bool) {
 type QueueInfo struct {
 	Topic    string
 	QueueID  int32
-	Min, Max int64 // queue offsets of the first message and after the last message
+	Min, Max int64 // queue offsets of the first message and of the next new one
 }
 
 // Queues yields the queues by topic and then by id, without those of deleted topics.
@@ -45,7 +48,7 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 			if first, end = s.widen(q, max(first, min(end, s.removals.Floor(q))), end); first == end && s.removals.IsDeleted(q) {
 				continue
 			}
-			if !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {
+			if first, end = s.withGap(q, first, end); !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {
 				return
 			}
 		}
@@ -66,10 +69,10 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	}
 	s.cuts.RLock()
 	defer s.cuts.RUnlock()
-	first, end := s.visible(q)
+	first, end := s.stored(q)
 	at, err := s.offsetAt(q, time)
 	if at = max(at, first); err == nil && at >= end {
-		at, err = end, stalled
+		at, err = s.skipGap(q, end), stalled
 	}
 	return at, err
 }
@@ -117,10 +120,50 @@ func (s *Store) pastEnd(q QueueInfo, offset int64) bool {
 	return offset > q.Max && offset > s.nextOffset(names.Queue{Topic: q.Topic, ID: q.QueueID})
 }
 
-// nextOffset returns the queue offset of the next put. It is past the end of a queue that lost messages in a crash.
+// nextOffset returns the queue offset of the next put, even if earlier puts are not dispatched yet.
 func (s *Store) nextOffset(k names.Queue) (next int64) {
 	if q := s.queues.Lookup(k.Topic, k.ID); q != nil {
-		s.log.Hold(func() { next = q.NextOffset() })
+		s.log.Hold(func() { next = ends.Assigned(q) })
 	}
 	return next
+}
+
+// visible returns the bounds of a queue as consumers see them. The queue may be nil.
+func (s *Store) visible(q *consumequeue.Queue) (first, end int64) {
+	first, end = s.stored(q)
+	return s.withGap(q, first, end)
+}
+
+// stored is visible without the gap at the end of the queue.
+func (s *Store) stored(q *consumequeue.Queue) (first, end int64) {
+	first, end = s.inLog(q)
+	return s.widen(q, first, end)
+}
+
+// withGap adds the gap at the end of a queue to its bounds. An empty queue stays empty.
+func (s *Store) withGap(q *consumequeue.Queue, first, end int64) (int64, int64) {
+	if first == end {
+		first = s.skipGap(q, end)
+	}
+	return first, ends.Of(q, end)
+}
+
+// skipGap returns where a reader continues who has reached the end of a queue's messages. The reader stays there while
+// messages can still fill the gap: those that a replica fetches again, or those of a replay that a full disk has postponed.
+func (s *Store) skipGap(q *consumequeue.Queue, at int64) int64 {
+	next := ends.Of(q, at)
+	if next == at || s.writer.IsCopy() {
+		return at
+	}
+	if _, end := s.log.Bounds(); !s.opts.ReadOnly && s.dispatch.Offset.Load() < min(end, s.report.LogEnd) {
+		return at
+	}
+	return next
+}
+
+// endToFollow returns the queue offset for [FromEnd].
+func (s *Store) endToFollow(k names.Queue) int64 {
+	q := s.queues.Lookup(k.Topic, k.ID)
+	_, end := s.stored(q)
+	return s.skipGap(q, end)
 }

@@ -85,7 +85,7 @@ func (r loneRole) configure(w *write.Writer) {
 
 func (r loneRole) leads() bool { return true }
 
-func (r loneRole) resume(o *opener) error { return o.resumeIdle() }
+func (r loneRole) resume(o *opener) error { return o.resumeEnds() }
 
 func (r loneRole) checkDir() error {
 	if isMember, _ := safefile.Exists(r.store.fsys, MemberFile); isMember {

@@ -34,8 +34,7 @@ func (s jobsStore) SaveOffsets() error { return s.store.progress.Save(s.store.fs
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.inLog(q) }
 
 func (s jobsStore) NextOffset(topic string, id int32) int64 {
-	_, end := s.store.reader.QueueBounds(topic, id)
-	return max(end, s.store.nextOffset(names.Queue{Topic: topic, ID: id}))
+	return s.store.nextOffset(names.Queue{Topic: topic, ID: id})
 }
 
 func (s jobsStore) Subscribe(topic, group string) error {

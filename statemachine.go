@@ -2,12 +2,14 @@ package rocketstore
 
 import (
 	"context"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -115,7 +117,7 @@ func (s *Store) State() State {
 		if next[q.Topic()] == nil {
 			next[q.Topic()] = map[int32]int64{}
 		}
-		next[q.Topic()][q.ID()] = q.NextOffset()
+		next[q.Topic()][q.ID()] = ends.Assigned(q)
 	}
 	if s.tx != nil {
 		next[""] = map[int32]int64{0: s.tx.States.Next()}
@@ -143,10 +145,17 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	for _, d := range state.Delays {
 		m.SetDelay(d)
 	}
-	s.reader.MendBounds(state.Next, s.retention.endsIdle)
+	short := s.reader.MendBounds(state.Next, s.retention.endsIdle)
 	if err := s.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
+	s.log.Hold(func() {
+		for q := range s.queues.All() {
+			if ends.Set(q, state.Next[q.Topic()][q.ID()]); slices.Contains(short, q) {
+				q.Reserve(0) // readers must wait for the missing units
+			}
+		}
+	})
 	if err := s.services.each(service.Service.Restore); err != nil {
 		return err
 	}

@@ -44,6 +44,8 @@ type Store struct {
 	report  *recovery.Report
 	deriver *derive.Deriver
 	tiered  *tiered.Storage // nil without tiered storage
+	// inherited holds the queues in which RocketMQ, at a clean stop, has left the offset of a group past the end.
+	inherited map[*consumequeue.Queue]bool
 
 	// The files.
 	dir    string

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/watch"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -85,7 +86,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 		}
 		q := s.queues.Lookup(t.queue.Topic, t.queue.ID)
 		loop.Move(s.compactor, q, at)
-		first, end := s.visible(q)
+		first, end := s.stored(q)
 		if at >= end {
 			if t.passedCut(at) {
 				return ErrTruncated
@@ -118,7 +119,7 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			}
 			first = t.afterDeleted(q, at)
 		}
-		if reportGap && !t.yield(commitlog.Record{}, &OffsetError{QueueInfo{t.queue.Topic, t.queue.ID, first, end}, at}) {
+		if reportGap && !t.yield(commitlog.Record{}, &OffsetError{QueueInfo{t.queue.Topic, t.queue.ID, first, ends.Of(q, end)}, at}) {
 			return nil
 		}
 		at = first
@@ -131,15 +132,15 @@ func (t *tailer) sleep(ctx context.Context, at int64) {
 	s, k := t.store, t.queue
 	sleeper := s.dispatch.Tails.Add(1, func(int) watch.Place { return watch.Place{Topic: k.Topic, QueueID: k.ID, Offset: at} })
 	defer sleeper.Remove()
-	if _, end := s.visible(s.queues.Lookup(k.Topic, k.ID)); end <= at && s.Truncations() == t.cuts {
+	if _, end := s.stored(s.queues.Lookup(k.Topic, k.ID)); end <= at && s.Truncations() == t.cuts {
 		sleeper.Sleep(ctx)
 	}
 }
 
 // passedCut reports whether a truncation since the last call has ended the queue before a queue offset.
 func (t *tailer) passedCut(at int64) bool {
-	for _, ends := range t.store.cuts.all()[t.cuts:] {
-		if end, ok := ends[t.queue]; ok && end < at {
+	for _, cut := range t.store.cuts.all()[t.cuts:] {
+		if end, ok := cut[t.queue]; ok && end < at {
 			return true
 		}
 		t.cuts++
@@ -151,7 +152,7 @@ func (t *tailer) passedCut(at int64) bool {
 // minimum of the queue.
 func (t *tailer) afterDeleted(q *consumequeue.Queue, at int64) int64 {
 	if t.store.archiveOf(q) != nil {
-		first, _ := t.store.visible(q)
+		first, _ := t.store.stored(q)
 		return max(first, at+1)
 	}
 	start, _ := t.store.log.Bounds()
@@ -170,7 +171,7 @@ func (t *tailer) startOffset(ctx context.Context, from int64) (int64, error) {
 	case from == FromOldest:
 		return info.Min, ctx.Err()
 	case from == FromEnd:
-		return info.Max, ctx.Err()
+		return t.store.endToFollow(t.queue), ctx.Err()
 	case t.store.pastEnd(info, from):
 		return 0, &OffsetError{info, from}
 	}

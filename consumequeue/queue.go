@@ -22,7 +22,9 @@ type Queue struct {
 	dir     string
 	segs    *mappedfile.Queue
 
-	_ [40]byte // makes the size 320 bytes, at which the fields above get a cache line of their own
+	reserved atomic.Int64 // see Reserved
+
+	_ [32]byte // makes the size 320 bytes, at which the fields above get a cache line of their own
 
 	loadMu sync.Mutex
 	loaded atomic.Bool // max is known; set once, under loadMu
@@ -80,6 +82,13 @@ func (q *Queue) Advance(n int64) { q.next += n }
 
 // SetNext sets the queue offset for the next message.
 func (q *Queue) SetNext(n int64) { q.next = n }
+
+// Reserved returns the offset that [Queue.Reserve] has set, or 0. Any goroutine may call it.
+func (q *Queue) Reserved() int64 { return q.reserved.Load() }
+
+// Reserve notes that no new message gets a queue offset before next, although the units may end earlier. This package only
+// stores the value, in memory. [Queue.Resume] clears it.
+func (q *Queue) Reserve(next int64) { q.reserved.Store(next) }
 
 // Bounds returns the queue offsets of the first unit and after the last one. They are equal if there are no units. The
 // first offset is the start of the first file until [Queue.SetMin] raises it. If the files cannot be read, both are the

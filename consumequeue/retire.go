@@ -49,6 +49,7 @@ func (q *Queue) Resume(index int64) error {
 	q.loaded.Store(true)
 	q.markGrown()
 	q.next = index
+	q.reserved.Store(0)
 	return nil
 }
 

@@ -73,8 +73,9 @@ func (s *counter) countArchive(ctx context.Context, q *archived.Queue, lags []*G
 		first = p.First
 	}
 	first = min(end, max(first, s.removals.ArchivedFrom(q.Name)))
+	next := s.ends.Next(q.Topic, q.QueueID, end)
 	for _, p := range parts {
-		s.out.Archived.Queues = append(s.out.Archived.Queues, ArchiveUse{p.Kind, q.Topic, q.QueueID, p.Files, p.Bytes, p.Records, p.First, p.End, first, end})
+		s.out.Archived.Queues = append(s.out.Archived.Queues, ArchiveUse{p.Kind, q.Topic, q.QueueID, p.Files, p.Bytes, p.Records, p.First, p.End, first, next})
 	}
 	from := make([]int64, len(lags))
 	for i, l := range lags {
@@ -82,7 +83,7 @@ func (s *counter) countArchive(ctx context.Context, q *archived.Queue, lags []*G
 	}
 	gaps, err := q.Gaps(ctx, from)
 	for i, l := range lags {
-		l.End, l.Lag = end, max(0, end-from[i]-gaps[from[i]])
+		l.End, l.Lag = next, max(0, end-from[i]-gaps[from[i]])
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/find"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -21,25 +22,17 @@ func (s *counter) computeLags(ctx context.Context) error {
 	if err := s.handleError(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
 		return err
 	}
+	s.ends = ends.New(s.dir.IdleQueues())
+	s.ends.AddOffsets(offsets)
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		if !find.AllowsTopic(&s.o.Filter, topic) || group == names.BatchGroup {
 			continue
 		}
 		for queue, offset := range table.All() {
-			l := GroupLag{Group: group, Topic: topic, QueueID: queue, Offset: offset, End: offset}
-			floor := s.removals.Floors(topic)[queue]
-			if t := s.topics[topic]; t != nil && t.queues[queue] != nil {
-				l.End, floor = t.queues[queue].end, max(floor, t.queues[queue].floor)
-			} else if strings.HasPrefix(topic, names.LightQueuePrefix) { // its records carry another topic
-				end, err := s.dir.QueueEnd(ctx, topic, queue)
-				if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
-					return err
-				}
-				l.End = end
-			}
-			if next := max(l.Offset, floor); next < l.End {
-				l.Lag = l.End - next
+			l := GroupLag{Group: group, Topic: topic, QueueID: queue, Offset: offset}
+			if err := s.computeLag(ctx, &l); err != nil {
+				return err
 			}
 			s.out.Lags = append(s.out.Lags, l)
 		}
@@ -64,4 +57,22 @@ func (s *counter) countJobs(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// computeLag sets the end and the lag. A gap at the end of the queue is no lag.
+func (s *counter) computeLag(ctx context.Context, l *GroupLag) (err error) {
+	var logged, queued int64 // where the records and the units end
+	floor := s.removals.Floors(l.Topic)[l.QueueID]
+	if t := s.topics[l.Topic]; t != nil && t.queues[l.QueueID] != nil {
+		logged, floor = t.queues[l.QueueID].end, max(floor, t.queues[l.QueueID].floor)
+	}
+	light := strings.HasPrefix(l.Topic, names.LightQueuePrefix)
+	if logged == 0 && light || (logged == 0 || !s.out.Clean) && !s.o.LogOnly { // units outlive expired and lost messages
+		queued, err = s.dir.QueueEnd(ctx, l.Topic, l.QueueID)
+	}
+	if logged == 0 && light { // its records carry another topic
+		logged = queued
+	}
+	l.End, l.Lag = s.ends.Next(l.Topic, l.QueueID, max(logged, queued)), max(0, logged-max(l.Offset, floor))
+	return s.handleError(ctx, derive.QueueDir, err)
 }

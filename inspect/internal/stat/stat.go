@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -70,6 +71,7 @@ type counter struct {
 	report   func(finding.Finding)
 	out      *Result
 	removals *removal.Catalog
+	ends     *ends.Evidence
 	topics   map[string]*topicShare
 	queues   int
 	hours    map[int64]*Share

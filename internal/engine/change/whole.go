@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -39,12 +40,7 @@ func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 // dispatch of records that another log has numbered.
 func (c *Change) Check() error {
 	for _, want := range c.Ends {
-		next := int64(0)
-		if q := c.encoder.Queues.Lookup(want.Topic, want.QueueID); q != nil {
-			_, end := q.Bounds()
-			next = max(end, q.NextOffset())
-		}
-		if next != want.Next {
+		if next := ends.Assigned(c.encoder.Queues.Lookup(want.Topic, want.QueueID)); next != want.Next {
 			return &ConflictError{want.Topic, want.QueueID, next, want.Next}
 		}
 	}

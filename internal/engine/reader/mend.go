@@ -209,10 +209,11 @@ func (rd *Reader) MendMin(q *consumequeue.Queue) error {
 
 // MendBounds finds damage that has made queues shorter. next holds the group's next queue offsets.
 // endsIdle reports whether a queue is known to continue at an offset that its files do not show.
-func (rd *Reader) MendBounds(next map[string]map[int32]int64, endsIdle func(q *consumequeue.Queue, next int64) bool) {
+// It returns the queues that may still lack units.
+func (rd *Reader) MendBounds(next map[string]map[int32]int64, endsIdle func(q *consumequeue.Queue, next int64) bool) (short []*consumequeue.Queue) {
 	m := rd.mender
 	if m == nil {
-		return
+		return nil
 	}
 	for q := range m.queues.All() {
 		err := m.MendMin(q)
@@ -222,8 +223,10 @@ func (rd *Reader) MendBounds(next map[string]map[int32]int64, endsIdle func(q *c
 		}
 		if err != nil {
 			m.Logger.Error("a queue lacks units", "topic", q.Topic(), "queue", q.ID(), "err", err)
+			short = append(short, q)
 		}
 	}
+	return short
 }
 
 // MendDelayed mends a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or

@@ -30,9 +30,6 @@ func (w *world) trimAny() {
 }
 
 func (w *world) trim(q queue, before int64) {
-	if w.model.repaired && len(w.model.queued()[q]) == 0 {
-		return // the queue may start again at 0
-	}
 	e := entry{Kind: catalog.Trim, Name: q.topic, QueueID: q.id, Before: before}
 	w.removeMessages(e, func() error { return w.store.Trim(w.ctx, q.topic, q.id, before) })
 }

@@ -58,6 +58,7 @@ type model struct {
 	durableEnd int64         // and up to here a power cut
 	shown      []place       // units that the store has announced to readers
 	offsets    offsets
+	ends       queueEnds
 	topics     []string // saved in a table
 	crews      []*crew
 	keyed      compaction
@@ -235,6 +236,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 // cut forgets the records from an offset on.
 func (m *model) cut(end int64) {
 	m.cutBatches(end)
+	m.ends.cut(end)
 	m.forgetJobs(end)
 	m.keyed.cut(end)
 	m.removals, m.values = entriesBefore(m.removals, end), entriesBefore(m.values, end)
@@ -379,23 +381,6 @@ func (m *model) nextOffset(q queue) int64 {
 		}
 	}
 	return 0
-}
-
-// checkQueueOffset checks that a queue never reuses the offset of a message that stayed, and skips offsets only after trouble.
-func (m *model) checkQueueOffset(r *record) {
-	if !r.SysFlag.Queued() {
-		return
-	}
-	next := m.nextOffset(queueOf(r))
-	if m.repaired && !slices.ContainsFunc(m.live(), func(e *record) bool { return e.SysFlag.Queued() && queueOf(e) == queueOf(r) }) {
-		next = 0 // nothing may be left that shows the offsets of deleted messages
-	}
-	if read := m.offsets.possible(queueOf(r)); len(read) > 0 && r.QueueOffset < slices.Min(read) {
-		fail("the record at %d has the offset %d in %v, which the group has passed", r.PhysicalOffset, r.QueueOffset, queueOf(r))
-	}
-	if r.QueueOffset < next || r.QueueOffset > next && m.troubles == 0 {
-		fail("the record at %d has the offset %d in %v, want %d", r.PhysicalOffset, r.QueueOffset, queueOf(r), next)
-	}
 }
 
 // openTransactions returns the newest record of each transaction that has not ended, in the order of the log.

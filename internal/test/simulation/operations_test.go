@@ -64,6 +64,8 @@ func operations() []operation {
 		{"read", 6, func(w *world) { w.read(w.store, w.model) }},
 		{"consume", 3, (*world).consume},
 		{"set an offset", 1, (*world).setOffset},
+		{"set an offset too far", 2, (*world).readTooFar},
+		{"ask for the ends", 3, (*world).checkEnds},
 		{"save offsets", 1, (*world).saveOffsets},
 		{"save a table", 1, (*world).saveTable},
 		{"sync", 2, (*world).sync},

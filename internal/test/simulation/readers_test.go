@@ -74,11 +74,13 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 	}
 }
 
-// expect compares what a reader yields with the records that it must get. After a fault it may miss some.
+// expect compares what a reader yields with the records that it must get. It may miss some only with an error, or
+// after a fault that keeps puts from being written or synced.
 func (r reading) expect(what string, q queue, records iter.Seq2[record, error], want []*record) {
 	var got []*record
+	whole := true
 	for rec, err := range records {
-		if !r.ok(what, err) {
+		if whole = r.ok(what, err); !whole {
 			break
 		}
 		got = append(got, &rec)
@@ -87,7 +89,7 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 	if r.model.compacts(q) {
 		same = sameMessage
 	}
-	if r.healthy() && !slices.EqualFunc(got, want, same) {
+	if h := r.disk.state(); whole && !h.lasting && h.death == alive && !slices.EqualFunc(got, want, same) {
 		fail(what+" of %v yields %v, want %v", q, numbers(got), numbers(want))
 	}
 	for _, rec := range got {

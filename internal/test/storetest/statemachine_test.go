@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,7 +46,7 @@ func (g *agreeingGroup) Append(c *rocketstore.Change) error {
 		g.machine.SetDelay(*c.Delay)
 		held += " progress"
 	}
-	g.changes <- held[1:]
+	g.changes <- strings.TrimSpace(held)
 	return nil
 }
 

@@ -1,0 +1,111 @@
+package simulation
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// queueEnds says where each queue may continue.
+type queueEnds struct {
+	numbered []*record       // all records that got a queue offset and were not cut, including those that damage took
+	given    map[queue]int64 // after the highest offset that a record or a group has ever had
+	shown    map[queue]int64 // the end of a gap that the store has shown to readers
+}
+
+func (e *queueEnds) give(q queue, next int64) {
+	if e.given == nil {
+		e.given, e.shown = map[queue]int64{}, map[queue]int64{}
+	}
+	e.given[q] = max(e.given[q], next)
+}
+
+// cut forgets the records from a physical offset on. Their queue offsets may be used again, and so may the gaps before them.
+func (e *queueEnds) cut(end int64) {
+	e.numbered = slices.DeleteFunc(e.numbered, func(r *record) bool {
+		if r.PhysicalOffset >= end {
+			delete(e.shown, queueOf(r))
+		}
+		return r.PhysicalOffset >= end
+	})
+}
+
+// least returns the lowest offset that the next message of a queue may get.
+func (e *queueEnds) least(q queue) int64 {
+	for _, r := range slices.Backward(e.numbered) {
+		if queueOf(r) == q {
+			return max(e.shown[q], r.QueueOffset+1)
+		}
+	}
+	return e.shown[q]
+}
+
+// checkQueueOffset checks that a queue reuses only the offsets that a cut has freed, and skips only those that were given out.
+func (m *model) checkQueueOffset(r *record) {
+	if !r.SysFlag.Queued() {
+		return
+	}
+	q := queueOf(r)
+	if read := m.offsets.possible(q); len(read) > 0 && r.QueueOffset < slices.Min(read) {
+		fail("the record at %d has the offset %d in %v, which the group has passed", r.PhysicalOffset, r.QueueOffset, q)
+	}
+	if least, most := m.ends.least(q), m.ends.given[q]; r.QueueOffset < least || r.QueueOffset > most {
+		fail("the record at %d has the offset %d in %v, want %d to %d", r.PhysicalOffset, r.QueueOffset, q, least, most)
+	}
+	m.ends.numbered = append(m.ends.numbered, r)
+	m.ends.give(q, r.QueueOffset+1)
+}
+
+// checkEnds checks that all ways to ask for the end of a queue agree.
+func (w *world) checkEnds() {
+	if w.sync(); !w.healthy() || w.group != nil && w.group.stop == nil {
+		return
+	}
+	for _, q := range distinctQueues {
+		info, _ := w.store.Queue(q.topic, q.id)
+		res, getErr := w.store.Get(w.ctx, rocketstore.GetRequest{Topic: q.topic, QueueID: q.id, Offset: info.Max})
+		res.Release()
+		b := w.store.NewBatch()
+		b.IfEnd(q.topic, q.id, 1<<40)
+		_, err := b.Commit(w.ctx)
+		conflict, refused := errors.AsType[*rocketstore.ConflictError](err)
+		after, _ := w.store.Queue(q.topic, q.id)
+		if w.observe(); !w.ok("Get", getErr) || !refused && !w.ok("IfEnd", err) || !w.healthy() {
+			return
+		}
+		switch least, most := w.model.ends.least(q), w.model.ends.given[q]; {
+		case !refused || conflict.Next < info.Max || conflict.Next > after.Max:
+			fail("Queue returns %+v, but IfEnd answers %v", info, err)
+		case after.Max != info.Max: // a delivery came in between
+		case res.Max != info.Max || res.Next != info.Max:
+			fail("Queue returns %+v, but Get at its end returns the end %d and continues at %d", info, res.Max, res.Next)
+		case info.Max > most || info.Max < least && w.store.Stats().Undispatched == 0:
+			fail("Queue returns %+v, want an end from %d to %d", info, least, most)
+		case info.Max > w.model.nextOffset(q):
+			w.model.ends.shown[q] = info.Max
+		}
+	}
+}
+
+// readTooFar sets the group's offset past the end of a queue, as an operator may. The next opening continues the queue there.
+func (w *world) readTooFar() {
+	if w.sync(); w.group != nil || !w.opts.HoldDelayed || w.opts.Checks.Checker != nil || !w.unharmed() {
+		return // a delivery could take an offset that the group has passed
+	}
+	q := w.drawQueue()
+	info, known := w.store.Queue(q.topic, q.id)
+	if !known {
+		return
+	}
+	at := info.Max + 1 + w.rng.Int64N(30)
+	w.say("%v is read up to %d", q, at)
+	w.store.SetConsumerOffset(q.topic, consumerGroup, q.id, at)
+	w.model.offsets.set(q, at)
+	w.model.ends.give(q, at)
+	w.model.troubles++
+	w.stop(alive)
+	w.whole = false // only a lone store goes by its groups
+	w.open()
+	w.checkEnds()
+}

@@ -1,0 +1,188 @@
+package storetest
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+// requireReadersEnd checks that all readers of T/0 see the end next, after messages that end at stored.
+func requireReadersEnd(t *testing.T, s *rocketstore.Store, stored, next int64) {
+	t.Helper()
+	info, known := s.Queue("T", 0)
+	require.True(t, known)
+	require.Equal(t, next, info.Max)
+	for listed, err := range s.Queues(t.Context()) {
+		require.NoError(t, err)
+		require.True(t, listed.Topic != "T" || listed == info, "Queues lists %v", listed)
+	}
+	for at := stored; at <= next; at++ {
+		res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "T", Offset: at})
+		require.NoError(t, err)
+		require.Empty(t, res.Records)
+		require.Equal(t, [2]int64{next, next}, [2]int64{res.Next, res.Max})
+		require.Equal(t, at == next, res.Status == rocketstore.OffsetOverflowOne, res.Status)
+	}
+	at, err := s.OffsetAt(t.Context(), "T", 0, 1<<60)
+	require.NoError(t, err)
+	require.Equal(t, next, at)
+	require.Len(t, bodies(t, s, "T", 0), int(max(0, stored-info.Min)))
+}
+
+// requireWritersEnd checks that the next message of T/0 gets the offset next, and that IfEnd expects it.
+func requireWritersEnd(t *testing.T, s *rocketstore.Store, next int64) {
+	t.Helper()
+	b := s.NewBatch()
+	b.IfEnd("T", 0, next)
+	b.Put(msg("T", 0, "next", "", ""))
+	results, err := b.Commit(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, next, results[0].QueueOffset)
+	r, err := s.Message(t.Context(), "T", 0, next)
+	require.NoError(t, err)
+	require.Equal(t, "next", string(r.Body))
+}
+
+func putFive(t *testing.T, s *rocketstore.Store) (results []rocketstore.PutResult) {
+	t.Helper()
+	for range 5 {
+		res, err := s.Put(t.Context(), msg("T", 0, "body", "", ""))
+		require.NoError(t, err)
+		results = append(results, res)
+	}
+	require.NoError(t, s.WaitDispatched(t.Context(), results[4].PhysicalOffset+1))
+	return results
+}
+
+func TestEveryWayToAskGivesTheSameEnd(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		stored, next int64
+		stop         func(t *testing.T, s *rocketstore.Store, dir string, put []rocketstore.PutResult)
+	}{
+		{"an offset set too far", 5, 8, func(t *testing.T, s *rocketstore.Store, _ string, _ []rocketstore.PutResult) {
+			s.SetConsumerOffset("T", "far", 0, 8)
+			s.SetConsumerOffset("T", "wild", 0, 1<<30)
+			require.NoError(t, s.Close(t.Context()))
+		}},
+		{"an offset that a batch set too far", 5, 8, func(t *testing.T, s *rocketstore.Store, _ string, _ []rocketstore.PutResult) {
+			b := s.NewBatch()
+			b.SetOffset("T", "far", 0, 8)
+			_, err := b.Commit(t.Context())
+			require.NoError(t, errors.Join(err, s.Abandon()))
+		}},
+		{"lost messages", 3, 5, func(t *testing.T, s *rocketstore.Store, dir string, put []rocketstore.PutResult) {
+			require.NoError(t, s.Abandon())
+			writeAt(t, filepath.Join(dir, "commitlog", mappedfile.SegmentName(0)), put[3].PhysicalOffset, make([]byte, 1000))
+		}},
+		{"a saved end", 5, 9, func(t *testing.T, s *rocketstore.Store, dir string, _ []rocketstore.PutResult) {
+			require.NoError(t, s.Close(t.Context()))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, config.IdleQueuesFile), []byte(`{"queues":{"T@0":9}}`), 0o600))
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := golden.TempDir(t)
+			s := open(t, dir, small())
+			s.SetConsumerOffset("T", "G", 0, 1)
+			require.NoError(t, s.SaveConsumerOffsets())
+			c.stop(t, s, dir, putFive(t, s))
+			for range 2 { // before and after a recovery
+				lag := lagOfG(t, os.DirFS(dir))
+				require.Equal(t, [2]int64{c.next, c.stored - 1}, [2]int64{lag.End, lag.Lag})
+				requireReadersEnd(t, open(t, dir, &rocketstore.Options{ReadOnly: true}), c.stored, c.next)
+				s = open(t, dir, nil)
+				requireReadersEnd(t, s, c.stored, c.next)
+				left, err := s.Cursor("T", "G", 0).Lag(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, lag.Lag, left)
+				require.NoError(t, s.Close(t.Context()))
+			}
+			requireWritersEnd(t, open(t, dir, nil), c.next)
+		})
+	}
+}
+
+func lagOfG(t *testing.T, fsys fs.FS) inspect.GroupLag {
+	t.Helper()
+	d, err := inspect.Open(fsys)
+	require.NoError(t, err)
+	stat, err := d.Stat(t.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
+	require.NoError(t, err)
+	for _, l := range stat.Lags {
+		if l.Group == "G" {
+			return l
+		}
+	}
+	require.FailNow(t, "stat does not list the group")
+	return inspect.GroupLag{}
+}
+
+// withGap returns a store whose queue T/0 has five messages and continues at 8.
+func withGap(t *testing.T) (*rocketstore.Store, []rocketstore.PutResult) {
+	t.Helper()
+	o := small()
+	o.FS, o.HoldDelayed = memfs.New(), true
+	s := open(t, "", o)
+	put := putFive(t, s)
+	s.SetConsumerOffset("T", "G", 0, 8)
+	require.NoError(t, s.Close(t.Context()))
+	return open(t, "", o), put
+}
+
+func TestAQueueKeepsItsGapAfterACutAndATrim(t *testing.T) {
+	s, put := withGap(t)
+	require.NoError(t, s.Truncate(t.Context(), put[3].PhysicalOffset))
+	requireReadersEnd(t, s, 3, 8)
+	require.NoError(t, s.Trim(t.Context(), "T", 0, 8))
+	info, _ := s.Queue("T", 0)
+	require.Equal(t, [2]int64{8, 8}, [2]int64{info.Min, info.Max})
+	requireWritersEnd(t, s, 8)
+}
+
+func TestAReaderOfAReplicaWaitsInTheGap(t *testing.T) {
+	s, _ := withGap(t)
+	o := small()
+	o.FS = memfs.New()
+	master := open(t, "", o)
+	putFive(t, master)
+	for i, r := range putFive(t, master)[:2] {
+		raw, err := master.RawAt(r.PhysicalOffset)
+		require.NoError(t, err)
+		require.NoError(t, s.AppendRaw(t.Context(), r.PhysicalOffset, raw))
+		res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "T", Offset: r.QueueOffset + 1})
+		require.NoError(t, err)
+		require.Equal(t, r.QueueOffset+1, res.Next)
+		require.Len(t, bodies(t, s, "T", 0), 6+i)
+	}
+}
+
+func TestAMemberEndsAQueueWhereItsGroupDoes(t *testing.T) {
+	o := small()
+	o.FS = memfs.New()
+	s := open(t, "", o)
+	putFive(t, s)
+	require.NoError(t, s.Close(t.Context()))
+	g := &agreeingGroup{next: map[string]int64{"T": 8}, changes: make(chan string, 10)}
+	var err error
+	g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", o, g)
+	require.NoError(t, err)
+	s = g.machine.Store()
+	defer func() { require.NoError(t, s.Close(t.Context())) }()
+	require.NoError(t, g.machine.Restore(t.Context(), rocketstore.State{Next: map[string]map[int32]int64{"T": {0: 8}}}))
+	requireReadersEnd(t, s, 5, 8)
+	b := s.NewBatch()
+	b.IfEnd("T", 0, 5)
+	_, err = b.Commit(t.Context())
+	require.Equal(t, &rocketstore.ConflictError{Topic: "T", Next: 8, Want: 5}, err)
+}
