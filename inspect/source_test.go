@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -16,10 +17,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -161,4 +164,42 @@ func TestBothSourcesReportTheSameDamage(t *testing.T) {
 	_, err = f.WriteAt([]byte("!"), int64(bytes.Index(b, []byte("plain 2")))-84) // its magic
 	require.NoError(t, errors.Join(err, f.Close()))
 	require.Subset(t, requireSameAnswers(t, fsys, ""), []string{"A/0 from 0: 1 is damaged", "A/0 from 0: 2 is damaged"})
+}
+
+func TestToolsFindTheFloorOfAQueueWhoseUnitsACrashHasTaken(t *testing.T) {
+	disk := crashfs.New(memfs.New())
+	s := openSmall(t, disk)
+	putMixed(t, s, 2)
+	require.NoError(t, s.Checkpoint(t.Context()))
+	putMixed(t, s, 4)
+	require.NoError(t, errors.Join(s.Trim(t.Context(), "A", 0, 5), s.DeleteTopic(t.Context(), "B")))
+	putMixed(t, s, 1)
+	require.NoError(t, s.Sync())
+	d, err := inspect.Open(filesOf(t, disk.Image(0)))
+	require.NoError(t, err)
+	c, err := d.Catalog(t.Context(), func(f inspect.Finding) { t.Error(f) })
+	require.NoError(t, err)
+	require.Equal(t, []map[int32]int64{{0: 5}, {0: 18}}, []map[int32]int64{c.Floors("A"), c.Floors("B")})
+}
+
+func TestToolsAndTheStoreFindTheSameDeliveriesOfRocketMQ(t *testing.T) {
+	dir, want := golden.UnpackMode(t, "timer-waiting-5.3.3"), -1
+	count := func(about string) {
+		d, err := inspect.Open(os.DirFS(dir))
+		require.NoError(t, err)
+		waiting, err := d.Waiting(t.Context())
+		require.NoError(t, err)
+		s, err := rocketstore.Open(dir, &rocketstore.Options{ReadOnly: true, Now: func() int64 { return 1 }})
+		require.NoError(t, err)
+		stats := s.Stats()
+		require.NoError(t, s.Close(t.Context()))
+		if want < 0 {
+			want = waiting.Timers
+		}
+		require.Positive(t, want)
+		require.Equal(t, [2]int{want, want}, [2]int{waiting.Timers, int(stats.Timers)}, about)
+	}
+	count("with the checkpoint")
+	require.NoError(t, os.Remove(filepath.Join(dir, "config", "timercheck")))
+	count("without it")
 }

@@ -46,6 +46,7 @@ type sourceQueue struct {
 	first, end int64
 	units      unitfile.Reader
 	scanned    *scannedQueue // nil if the scan has found no record of the queue
+	err        error         // of opening it
 }
 
 // Source returns a new source. It sees each queue as it is at its first use. Close it when done.
@@ -91,6 +92,11 @@ func (s *Source) scan(ctx context.Context, t *tailScan) error {
 	return err
 }
 
+// rememberAll repeats the scan for the places of all records, because some of their units are missing.
+func (s *Source) rememberAll() error {
+	return s.scan(context.Background(), &tailScan{from: s.tail.from, to: s.ScanEnd, remembers: func([]byte) bool { return true }})
+}
+
 // lacksEarlierUnits reports whether a queue has lost units from before the scan, for example with its folder.
 func (s *Source) lacksEarlierUnits() bool {
 	for topic, queues := range s.tail.queues {
@@ -130,8 +136,7 @@ func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, er
 		if r, _ := s.throughUnit(q, at); r != nil && r.QueueOffset == at && r.QueueID == id {
 			return r, nil
 		}
-		all := func([]byte) bool { return true }
-		if err := s.scan(context.Background(), &tailScan{from: s.tail.from, to: s.ScanEnd, remembers: all}); err != nil {
+		if err := s.rememberAll(); err != nil {
 			return nil, err
 		}
 	}
@@ -223,6 +228,9 @@ func (s *Source) isPastEnd(physical int64) bool {
 	return physical >= s.dataEnd
 }
 
+// LastRead returns the record that was read last, even if it is damaged.
+func (s *Source) LastRead() *LogRecord { return &s.record }
+
 // Err returns the first failure to scan the log or to open a queue.
 func (s *Source) Err() error { return s.err }
 
@@ -244,7 +252,8 @@ func (s *Source) queue(topic string, id int32) *sourceQueue {
 	name.Topic = strings.Clone(topic)   // a caller may borrow it from a record
 	q = &sourceQueue{name: name, scanned: s.tail.queue(name)}
 	if s.queues[name] = q; !s.logOnly {
-		s.err = cmp.Or(s.err, s.open(q))
+		q.err = s.open(q)
+		s.err = cmp.Or(s.err, q.err)
 	}
 	switch t := q.scanned; {
 	case t != nil && q.first == q.end:
@@ -270,7 +279,7 @@ func (s *Source) open(q *sourceQueue) (err error) {
 		err = s.dropLostUnits(q)
 	}
 	if err == nil && s.start > 0 {
-		q.first, err = s.firstUnexpired(q)
+		q.first, err = s.minFor(q, s.start)
 	}
 	return err
 }
@@ -298,17 +307,52 @@ func (s *Source) dropLostUnits(q *sourceQueue) error {
 	return err
 }
 
-// firstUnexpired returns the queue offset of the first message that is still in the log, or the end of the queue.
-func (s *Source) firstUnexpired(q *sourceQueue) (int64, error) {
+// minFor returns the queue offset of the first message at or after a physical offset, or the end of the queue.
+func (s *Source) minFor(q *sourceQueue, physical int64) (int64, error) {
 	end := q.end
 	if q.scanned != nil {
-		end = max(q.first, min(end, q.scanned.first)) // later units may be torn
+		end = max(q.first, min(end, q.scanned.first)) // later units may be torn or missing
 	}
-	first, err := q.units.Search(q.first, end, s.start)
-	for ; first < end; first++ {
-		if u, _, _ := q.units.Unit(first); !u.IsFiller() {
-			break
+	at, err := q.units.Search(q.first, end, physical)
+	for ; at < end; at++ {
+		if u, _, _ := q.units.Unit(at); !u.IsFiller() {
+			return at, err
 		}
 	}
-	return first, err
+	if q.scanned == nil || physical <= s.tail.from || err != nil {
+		return at, err
+	}
+	if q.scanned.places == nil {
+		if err := s.rememberAll(); err != nil {
+			return 0, err
+		}
+	}
+	return q.scanned.minFor(physical, q.end), nil
 }
+
+// Queue is one queue of a [Source]. It implements catalog.Queue.
+type Queue struct {
+	source *Source
+	queue  *sourceQueue
+}
+
+// Queue returns a queue, which is empty if it does not exist.
+func (s *Source) Queue(topic string, id int32) Queue { return Queue{s, s.queue(topic, id)} }
+
+// Topic returns the queue's topic.
+func (q Queue) Topic() string { return q.queue.name.Topic }
+
+// ID returns the queue's id.
+func (q Queue) ID() int32 { return q.queue.name.ID }
+
+// Bounds is [Source.Bounds].
+func (q Queue) Bounds() (first, end int64) { return q.queue.first, q.queue.end }
+
+// MinFor is consumequeue.Queue.MinFor. It also returns a failure to open the queue.
+func (q Queue) MinFor(physical int64) (int64, error) {
+	at, err := q.source.minFor(q.queue, physical)
+	return at, cmp.Or(q.queue.err, err)
+}
+
+// Close closes the queue's file. A later read opens it again.
+func (q Queue) Close() { q.queue.units.Close() }

@@ -3,6 +3,7 @@ package read
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -43,4 +44,12 @@ func (s *Source) QueuesOf(prefix string) (all []names.Queue, err error) {
 // NextOffset returns the queue offset that the next message will get.
 func (s *Source) NextOffset(topic string, id int32) int64 {
 	return max(s.queue(topic, id).end, s.idleAt(topic, id))
+}
+
+// ScannedIDs returns the ids of those queues of a topic that the scan has found. A crash may have taken their files.
+func (s *Source) ScannedIDs(topic string) []int32 {
+	if s.tail == nil {
+		return nil
+	}
+	return slices.Collect(maps.Keys(s.tail.queues[topic]))
 }

@@ -250,3 +250,15 @@ func (q *scannedQueue) find(at int64) (physical int64, found bool) {
 	}
 	return q.places[i].physical, true
 }
+
+// minFor returns the queue offset of the first place at or after a physical offset, or else end.
+func (q *scannedQueue) minFor(physical, end int64) int64 {
+	if q == nil {
+		return end
+	}
+	i, _ := slices.BinarySearchFunc(q.places, physical, func(p scannedPlace, at int64) int { return cmp.Compare(p.physical, at) })
+	if i == len(q.places) {
+		return end
+	}
+	return q.places[i].queueOffset
+}

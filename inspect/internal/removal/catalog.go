@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"path"
 	"slices"
 
@@ -31,40 +30,32 @@ type Catalog struct {
 	LogStart int64
 
 	dir      *read.Dir
+	source   *read.Source               // its files are closed between calls
 	idle     map[string]map[int32]int64 // the next offsets of queues without units
 	floors   map[string]map[int32]int64
-	archived map[archived.Name]archiveFloor
+	archived map[archived.Name]catalog.ArchiveFloor
 }
 
 // ReadCatalog reads the catalog as an opening would. It reports the damage that it meets. Even after an error, the result holds
 // what could be read.
 func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding)) (*Catalog, error) {
-	c := &Catalog{Table: catalog.NewTable(), dir: d, floors: map[string]map[int32]int64{}}
+	c := &Catalog{Table: catalog.NewTable(), dir: d, source: d.Source(), floors: map[string]map[int32]int64{}}
+	defer c.source.Close()
 	note := d.Note()
 	used := note.FormatVersion >= catalog.FormatVersion ||
 		slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.CatalogTopic), catalog.BaseFile, catalog.CacheFile}, d.Stored().Exists)
-	unqueued := int64(math.MaxInt64) // physical offset from which records may lack their units
-	switch {
-	case !d.Stored().Exists(derive.QueueDir):
-		unqueued = 0
-	case d.Clean() || !d.Exists(config.MarkerFile):
-	case note.Clean == nil:
-		unqueued = 0
-	case note.Clean.LogEnd < 0:
-		unqueued = note.Clean.Dispatched
-	}
-	if !used && unqueued == math.MaxInt64 {
+	wasRunning := !d.Clean() && d.Exists(config.MarkerFile) && (note.Clean == nil || note.Clean.LogEnd < 0)
+	if !used && !wasRunning && d.Stored().Exists(derive.QueueDir) {
 		return c, nil
 	}
-	r := &catalogReader{Catalog: c, log: d.RecordReader(), batches: d.BatchFinder(), report: report}
-	defer r.log.Close()
-	defer r.batches.Close()
-	err := r.loadFiles()
-	if used && !r.followQueue(ctx) {
-		unqueued = 0
-	}
-	if unqueued < math.MaxInt64 {
-		err = cmp.Or(err, d.EachServed(ctx, max(unqueued, c.Last.At), r.apply))
+	r := &catalogReader{Catalog: c, report: report}
+	err := cmp.Or(r.loadFiles(), c.source.Prepare(ctx))
+	if !r.followQueue(ctx) && used {
+		err = cmp.Or(err, d.EachServed(ctx, max(0, c.Last.At), func(record *read.LogRecord) {
+			if end := c.source.ScanEnd; end == 0 || record.PhysicalOffset < end {
+				r.apply(record)
+			}
+		}))
 	}
 	return c, cmp.Or(ctx.Err(), err)
 }
@@ -72,9 +63,7 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 // catalogReader fills a Catalog.
 type catalogReader struct {
 	*Catalog
-	log     read.RecordReader
-	batches *read.BatchFinder
-	report  func(finding.Finding)
+	report func(finding.Finding)
 }
 
 func (c *catalogReader) loadFiles() error {
@@ -87,7 +76,7 @@ func (c *catalogReader) loadFiles() error {
 	}
 	c.idle = c.dir.IdleQueues().ByTopic()
 	table, _, err := catalog.Load(c.dir.Mapped(), c.LogStart, func(physical int64) (catalog.Record, error) {
-		r, err := c.log.At(physical)
+		r, err := c.source.Log.At(physical)
 		if r == nil {
 			return catalog.Record{}, cmp.Or(err, catalog.ErrInvalid)
 		}
@@ -105,33 +94,24 @@ func (c *catalogReader) loadFiles() error {
 
 // followQueue applies the queued records after Last. It returns false if the queue does not lead to all of them.
 func (c *catalogReader) followQueue(ctx context.Context) bool {
-	units, first, end, err := c.dir.OpenQueue(names.CatalogTopic, 0)
-	if err != nil || first == end || end < c.Last.Next || first > c.Last.Next {
+	first, end := c.source.Bounds(names.CatalogTopic, 0)
+	if end == 0 || end < c.Last.Next || first > c.Last.Next {
 		return false
 	}
-	defer units.Close()
 	if c.Last.At >= c.LogStart {
 		first = c.Last.Next
 	}
 	for at := first; at < end && ctx.Err() == nil; at++ {
-		u, ok, _ := units.Unit(at)
-		if !ok || !u.Valid() {
+		r, err := c.source.Record(names.CatalogTopic, 0, at)
+		if errors.Is(err, commitlog.ErrCRC) {
+			c.report(BadRecord(c.source.LastRead(), errors.New("its bytes do not match its CRC")))
+		}
+		if err != nil || r != nil && r.QueueOffset != at {
 			return false
 		}
-		if u.IsFiller() || u.PhysicalOffset < c.LogStart {
-			continue
+		if r != nil {
+			c.apply(c.source.LastRead())
 		}
-		r, ok, _ := c.log.Read(u.PhysicalOffset, finding.Ignore)
-		if ok && r.Damaged != "" {
-			c.report(BadRecord(&r, errors.New("its bytes do not match its CRC")))
-		}
-		if !ok || r.Damaged != "" || !catalog.Is(&r.Record) || r.QueueOffset != at {
-			return false
-		}
-		if batch, err := c.batches.Of(&r); err != nil || batch.State == read.BatchUnfinished {
-			return err == nil
-		}
-		c.apply(&r)
 	}
 	return true
 }
@@ -157,30 +137,28 @@ func (c *Catalog) Floors(topic string) map[int32]int64 {
 	floors = map[int32]int64{}
 	maps.Copy(floors, c.idle[topic])
 	queues, _, _ := c.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: topic}, finding.Ignore)
+	ids := c.source.ScannedIDs(topic)
 	for _, q := range queues {
-		if floor, err := c.floorOf(q); err != nil {
-			delete(floors, q.QueueID)
+		ids = append(ids, q.QueueID)
+	}
+	for _, id := range ids {
+		if floor, err := c.floorOf(topic, id); err != nil {
+			delete(floors, id)
 		} else {
-			floors[q.QueueID] = floor
+			floors[id] = floor
 		}
 	}
 	c.floors[topic] = floors
 	return floors
 }
 
-func (c *Catalog) floorOf(q read.QueueFiles) (int64, error) {
-	units, first, end, err := c.dir.OpenQueue(q.Topic, q.QueueID)
-	if err != nil || first == end {
-		return c.idle[q.Topic][q.QueueID], err
-	}
-	defer units.Close()
-	minFor := func(physical int64) (int64, error) { return units.Search(first, end, physical) }
-	expired, err := minFor(c.LogStart)
-	if err != nil {
-		return 0, err
-	}
-	floor, err := c.Floor(q.Topic, q.QueueID, minFor)
-	return max(floor, expired), err
+func (c *Catalog) floorOf(topic string, id int32) (int64, error) {
+	queue := c.source.Queue(topic, id)
+	defer c.source.Log.Close()
+	defer queue.Close()
+	expired, err := queue.MinFor(0)
+	floor, failure := c.Floor(queue)
+	return max(floor, expired), cmp.Or(err, failure)
 }
 
 // RemovalOf returns the entry that has removed a record, if there is one. The record may come from an archive.
@@ -192,7 +170,7 @@ func (c *Catalog) RemovalOf(r *commitlog.Record) (catalog.Entry, bool) {
 	if !known {
 		floor = c.archiveFloor(archived.Name{Topic: string(r.Topic), QueueID: r.QueueID})
 	}
-	return floor.by, r.QueueOffset < floor.before
+	return floor.By, r.QueueOffset < floor.Before
 }
 
 // DescribeRemoval describes the result of [Catalog.RemovalOf], or returns "".
@@ -204,48 +182,30 @@ func (c *Catalog) DescribeRemoval(r *commitlog.Record) string {
 }
 
 // ArchivedFrom returns the queue offset below which removals hide the archived messages of a queue.
-func (c *Catalog) ArchivedFrom(q archived.Name) int64 { return c.archiveFloor(q).before }
+func (c *Catalog) ArchivedFrom(q archived.Name) int64 { return c.archiveFloor(q).Before }
 
-// archiveFloor is the queue offset before which a removal hides archived messages.
-type archiveFloor struct {
-	before int64
-	by     catalog.Entry
-}
-
-// archiveFloor counts only the removals that are still in the log. The store has applied older ones to the archives.
-func (c *Catalog) archiveFloor(q archived.Name) (floor archiveFloor) {
-	for _, e := range c.RemovalsOf(q.Topic, q.QueueID) {
-		if e.At < c.LogStart || !e.IsRemoval() {
-			continue
-		}
-		before := c.offsetAt(q, e.At)
-		if e.Kind == catalog.Trim {
-			before = min(before, e.Before)
-		}
-		if before > floor.before {
-			floor = archiveFloor{before, e}
+func (c *Catalog) archiveFloor(q archived.Name) (floor catalog.ArchiveFloor) {
+	if c.RemovalsOf(q.Topic, q.QueueID) != [2]catalog.Entry{} {
+		queue := c.source.Queue(q.Topic, q.QueueID)
+		defer c.source.Log.Close()
+		defer queue.Close()
+		var err error
+		if floor, err = c.ArchiveFloor(queue, c.LogStart); err != nil { // a check reports it
+			floor, _ = c.ArchiveFloor(lostQueue{queue}, c.LogStart)
 		}
 	}
 	if c.archived == nil {
-		c.archived = map[archived.Name]archiveFloor{}
+		c.archived = map[archived.Name]catalog.ArchiveFloor{}
 	}
 	c.archived[q] = floor
 	return floor
 }
 
-// offsetAt returns the offset that a queue had reached at a physical offset in the log. If that is unknown, it returns the highest.
-func (c *Catalog) offsetAt(q archived.Name, physical int64) int64 {
-	if units, first, end, err := c.dir.OpenQueue(q.Topic, q.QueueID); err == nil {
-		defer units.Close()
-		if at, err := units.Search(first, end, physical); err == nil && end > 0 {
-			return at
-		}
-	}
-	if at, known := c.idle[q.Topic][q.QueueID]; known {
-		return at
-	}
-	return math.MaxInt64
-}
+// lostQueue stands for a queue that cannot be read. It has no message after any removal, so none is shown by mistake.
+type lostQueue struct{ read.Queue }
+
+func (lostQueue) Bounds() (first, end int64)  { return 0, 0 }
+func (lostQueue) MinFor(int64) (int64, error) { return 0, nil }
 
 // BadRecord returns the finding for a record of the catalog that cannot be used.
 func BadRecord(r *read.LogRecord, err error) finding.Finding {

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	rules "github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -260,7 +261,7 @@ func (c *checker) checkWaiting(ctx context.Context) error {
 		if c.linked[at>>6]>>(at&63)&1 != 0 {
 			continue
 		}
-		r, err := c.intact(names.TimerTopic, at)
+		r, err := rules.Intact(c, names.TimerTopic, 0, at)
 		if err = cmp.Or(err, ctx.Err()); err != nil || r == nil {
 			return err
 		}

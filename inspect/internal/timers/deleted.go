@@ -1,7 +1,6 @@
 package timers
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -10,10 +9,9 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// endDeleted ends the waiting timers of deleted topics. A store writes their notes only later.
+// endDeleted ends the waiting timers of deleted topics.
 func (t *state) endDeleted(ctx context.Context) error {
 	if t.index.Waiting(timerindex.Messages).Len() == 0 {
 		return nil
@@ -22,12 +20,11 @@ func (t *state) endDeleted(ctx context.Context) error {
 	if removals == nil {
 		return err
 	}
-	return t.eachWaiting(ctx, timerindex.Messages, func(r *commitlog.Record) {
-		if _, removed := removals.RemovalOf(r); removed {
-			t.index.End(r.QueueOffset)
-			t.deleted = append(t.deleted, r.QueueOffset)
-		}
+	t.deleted, err = t.index.EndRemoved(ctx, t, t.index.Waiting(timerindex.Messages).All(), func(r *commitlog.Record) bool {
+		_, removed := removals.RemovalOf(r)
+		return removed
 	})
+	return err
 }
 
 // deletions returns the catalog if the log has the deletion of a topic, and otherwise nil.
@@ -45,28 +42,9 @@ func (t *state) waitedAtDeletion(ctx context.Context) ([]int64, error) {
 	if removals == nil {
 		return nil, err
 	}
-	waited := slices.Clone(t.deleted)
-	for at, end := t.Bounds(names.TimerDoneTopic, 0); at < end; at++ {
-		r, err := t.intact(names.TimerDoneTopic, at)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return nil, err
-		}
-		var note timerindex.DoneList
-		if r == nil || note.Decode(r.Body) != nil {
-			continue
-		}
-		notedAt := r.PhysicalOffset
-		for _, done := range note.Done {
-			if r, err = t.intact(names.TimerTopic, done); err != nil {
-				return nil, err
-			} else if r == nil {
-				continue
-			}
-			if e, removed := removals.RemovalOf(r); removed && e.At < notedAt {
-				waited = append(waited, done)
-			}
-		}
-	}
-	slices.Sort(waited)
-	return waited, nil
+	listed, err := timerindex.ListedAfterRemoval(ctx, t, func(r *commitlog.Record) (int64, bool) {
+		e, removed := removals.RemovalOf(r)
+		return e.At, removed
+	})
+	return slices.Sorted(slices.Values(append(listed, t.deleted...))), err
 }

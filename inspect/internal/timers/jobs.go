@@ -135,14 +135,7 @@ func (s *jobSource) Offset(topic, group string, id int32) (int64, bool) {
 	return s.offsets.At(topic, group, id)
 }
 
-// Floor also counts the messages that have no unit yet.
-func (s *jobSource) Floor(topic string, id int32) int64 {
-	floor, err := s.removals.Floor(topic, id, func(physical int64) (int64, error) {
-		return pops.Seek(s, names.Queue{Topic: topic, ID: id}, physical)
-	})
-	s.err = cmp.Or(s.err, err)
-	return max(floor, s.removals.Floors(topic)[id])
-}
+func (s *jobSource) Floor(topic string, id int32) int64 { return s.removals.Floors(topic)[id] }
 
 func (s *jobSource) DeletedAt(topic string) int64 { return s.removals.DeletedAt(topic) }
 

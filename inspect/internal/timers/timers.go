@@ -8,23 +8,19 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
-	rules "github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
 
-// useQueues opens the two queues. The done lists come first, so that a running store adds no list of an unknown timer.
-func useQueues(s *read.Source) error {
-	s.Bounds(names.TimerDoneTopic, 0)
-	s.Bounds(names.TimerTopic, 0)
-	return s.Err()
-}
+// useQueues leaves the source as it is, so that it reads through the queues.
+func useQueues(*read.Source) error { return nil }
 
 // useLog returns what scans the log for the two queues, from a physical offset on.
 func useLog(ctx context.Context, from int64) func(*read.Source) error {
@@ -58,8 +54,12 @@ func withState(ctx context.Context, d *read.Dir, locate func(*read.Source) error
 	if err := locate(t.Source); err != nil {
 		return err
 	}
-	if _, err := t.index.CatchUp(ctx, t, math.MaxInt64); err != nil { // a check reports the invalid notes
+	if err := t.Prepare(ctx); err != nil {
 		return err
+	}
+	t.Bounds(names.TimerDoneTopic, 0)                                                  // first, so that a store that starts now adds no list of an unknown timer
+	if _, err := t.index.CatchUp(ctx, t, math.MaxInt64); cmp.Or(err, t.Err()) != nil { // a check reports the invalid lists
+		return cmp.Or(err, t.Err())
 	}
 	if err := t.adopt(ctx); err != nil {
 		return err
@@ -70,49 +70,35 @@ func withState(ctx context.Context, d *read.Dir, locate func(*read.Source) error
 	return use(t)
 }
 
-// adopt ends the timers that RocketMQ has delivered. As in a store, its progress counts only up to the log's last second.
+// adopt ends the timers that RocketMQ has delivered. After a search of the log it also infers the progress, for a rebuild.
 func (t *state) adopt(ctx context.Context) error {
-	if t.index.WaitsDespite(t.progress) {
-		last, err := t.Log.At(t.dir.LastGoodRecord(ctx))
-		if last == nil {
-			return cmp.Or(err, ctx.Err())
-		}
-		t.index.Adopt(timerindex.Progress{ReadTime: min(t.progress.ReadTime, timerindex.OutOf(last.StoreTimestamp+1)), Enqueued: t.progress.Enqueued})
-	}
-	_, notes := t.Bounds(names.TimerDoneTopic, 0)
-	unknown := notes == 0 && !t.checkpoint.Own && t.progress.Enqueued == 0 && t.index.Earliest() != timerindex.Never
-	if unknown || t.index.WaitsDespite(t.progress) {
-		return t.inferProgress(ctx)
-	}
-	return nil
-}
-
-// inferProgress searches the log for delivered copies, as a store without a good checkpoint does. The read time stops at the
-// first timer without a copy, so nothing is lost.
-func (t *state) inferProgress(ctx context.Context) error {
-	var from, readTime, lastTime int64
-	first, end := t.Bounds(names.TimerTopic, 0)
-	if r, _ := t.Record(names.TimerTopic, 0, first); r != nil { // the index has read it
-		from = r.PhysicalOffset
-	}
+	var readTime, lastTime int64
 	before := t.index.Waiting(timerindex.Any).Len()
-	var readErr error
-	err := t.index.EndDelivered(t, func(yield func(*commitlog.Record) bool) {
-		more := true
-		readErr = t.dir.EachServed(ctx, from, func(r *read.LogRecord) {
-			lastTime = r.StoreTimestamp
-			if delivered, ok := timerindex.Parse(&r.Record); ok && more && string(r.Topic) != names.TimerTopic {
-				readTime, more = max(readTime, timerindex.OutOf(delivered.Due)+1000), yield(&r.Record)
+	_, _, err := t.index.TakeOver(t, timerindex.Takeover{
+		Progress: t.progress, Lacking: timerindex.LacksProgress(t.checkpoint, t), Now: time.Now().UnixMilli(),
+		LastStoreTime: func() (int64, error) {
+			last, err := t.Log.At(t.dir.LastGoodRecord(ctx))
+			if last != nil {
+				lastTime = last.StoreTimestamp
 			}
-		})
+			return lastTime, cmp.Or(err, ctx.Err())
+		},
+		Search: func(from int64, yield func(*commitlog.Record) bool) error {
+			more := true
+			return t.dir.EachServed(ctx, from, func(r *read.LogRecord) {
+				if delivered, ok := timerindex.Delivered(&r.Record); ok && more && (t.ScanEnd == 0 || r.PhysicalOffset < t.ScanEnd) {
+					readTime, more = max(readTime, timerindex.OutOf(delivered.Due)+1000), yield(&r.Record)
+				}
+			})
+		},
 	})
-	if t.progress.Enqueued == 0 && t.index.Waiting(timerindex.Any).Len() < before {
+	if _, end := t.Bounds(names.TimerTopic, 0); t.progress.Enqueued == 0 && t.index.Waiting(timerindex.Any).Len() < before {
 		t.progress, t.inferred = timerindex.Progress{ReadTime: readTime, Enqueued: end}, true
 	}
-	if t.index.WaitsDespite(t.progress) {
+	if t.index.WaitsDespite(t.progress) { // the read time stops at the first timer without a copy, so nothing is lost
 		t.progress.ReadTime, t.inferred = min(timerindex.OutOf(t.index.Earliest()), max(readTime, timerindex.OutOf(lastTime+1))), true
 	}
-	return errors.Join(err, readErr)
+	return err
 }
 
 // readProgress reads how far RocketMQ has come. 5.5 can keep that in RocksDB instead of the checkpoint.
@@ -121,9 +107,7 @@ func (t *state) readProgress(d *read.Dir) error {
 	if err != nil && d.Exists(timerlog.CheckpointFile) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
 	}
-	if t.checkpoint, t.checkpointErr = c, err; !c.Own && c.QueueOffset > 0 {
-		t.progress = timerindex.Progress{ReadTime: c.ReadTime, Enqueued: c.QueueOffset}
-	}
+	t.checkpoint, t.checkpointErr, t.progress = c, err, timerindex.ProgressOf(c)
 	var stored timerindex.Progress
 	err = d.EachPair(read.MessageStateDir, "timer", func(p rocksdb.Pair) bool {
 		switch {
@@ -140,25 +124,6 @@ func (t *state) readProgress(d *read.Dir) error {
 		t.progress, t.inRocksDB = stored, true
 	}
 	return err
-}
-
-// intact returns a record of one of the two queues, or nil. A check of the log reports damage.
-func (t *state) intact(topic string, at int64) (*commitlog.Record, error) {
-	return rules.Intact(t, topic, 0, at)
-}
-
-// eachWaiting visits the readable records of the waiting timers of a kind.
-func (t *state) eachWaiting(ctx context.Context, kind timerindex.Kind, visit func(*commitlog.Record)) error {
-	for at := range t.index.Waiting(kind).All() {
-		r, err := t.intact(names.TimerTopic, at)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return err
-		}
-		if r != nil {
-			visit(r)
-		}
-	}
-	return nil
 }
 
 // Finished reads the log from a physical offset to its end.

@@ -49,8 +49,8 @@ func (q *served) compare() (string, error) {
 // removed returns the queue offset below which the removals in the commit log hide messages.
 func (q *served) removed() int64 {
 	removals := q.storage.store.Removals
-	floor, at := removals.ArchiveFloor(q.local)
-	if _, end := q.local.Bounds(); at > 0 && floor >= end && removals.DeletedAt(q.local.Topic()) == at {
+	floor, _ := removals.ArchiveFloor(q.local)
+	if _, end := q.local.Bounds(); removals.EndsWithDeletion(q.local, end) {
 		return q.uploads.end
 	}
 	return min(floor, q.uploads.end)

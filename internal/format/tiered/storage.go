@@ -21,7 +21,7 @@ type Store struct {
 	Queues   *consumequeue.Table
 	Removals interface {
 		ArchiveFloor(q *consumequeue.Queue) (floor, physical int64)
-		DeletedAt(topic string) int64
+		EndsWithDeletion(q *consumequeue.Queue, end int64) bool
 	}
 	Now func() int64
 }

@@ -33,6 +33,7 @@ const FormatVersion = 7
 type Removals interface {
 	ArchiveFloor(q *consumequeue.Queue) (floor, physical int64)
 	DeletedAt(topic string) int64
+	EndsWithDeletion(q *consumequeue.Queue, end int64) bool
 }
 
 // Options configure a [Service].

@@ -75,9 +75,8 @@ func (q *queue) dropPosition(floor int64) error {
 // endsWithDeletion reports whether the topic was deleted after the queue's last message. The deletion also takes the copies of
 // messages that the commit log had lost, although its floor does not reach them.
 func (q *queue) endsWithDeletion() bool {
-	floor, removal := q.opts.Removals.ArchiveFloor(q.source())
 	_, end := q.logged()
-	return removal > 0 && removal == q.opts.Removals.DeletedAt(q.name.Topic) && floor == end
+	return q.opts.Removals.EndsWithDeletion(q.source(), end)
 }
 
 // removeAll removes the queue's folders. The caller holds both turns.

@@ -5,21 +5,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 )
 
-// archiveFloor is a floor for messages that outlive the log. The ordinary one may rise to the log's start without a removal.
-type archiveFloor struct{ floor, last int64 }
-
 // raiseArchiveFloor applies a removal. The caller holds mu.
 func (k *Service) raiseArchiveFloor(q *consumequeue.Queue, e *catalog.Entry) error {
-	floor, err := q.MinFor(e.At)
-	if start, _ := k.store.Reader().Bounds(); err != nil || e.At < start { // the archives had to apply it before it expired
-		return err
-	}
-	if _, end := q.Bounds(); e.Kind == catalog.Trim && (floor == end || floor > e.Before) {
-		floor = e.Before
-	}
-	old := k.archived[q]
-	k.archived[q] = archiveFloor{max(old.floor, floor), max(old.last, e.At)}
-	return nil
+	start, _ := k.store.Reader().Bounds()
+	floor := k.archived[q]
+	err := floor.Raise(q, *e, start)
+	k.archived[q] = floor
+	return err
 }
 
 // ArchiveFloor returns the queue offset below which an archive must serve nothing, and the physical offset of the last removal.
@@ -31,7 +23,17 @@ func (k *Service) ArchiveFloor(q *consumequeue.Queue) (floor, physical int64) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	f := k.archived[q]
-	return f.floor, f.last
+	return f.Before, f.Last
+}
+
+// EndsWithDeletion is [catalog.Table.EndsWithDeletion] for a queue that ends at a queue offset. The queue may be nil.
+func (k *Service) EndsWithDeletion(q *consumequeue.Queue, end int64) bool {
+	if k.lastRemoval.Load() == 0 || q == nil {
+		return false
+	}
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.table.EndsWithDeletion(q.Topic(), k.archived[q], end)
 }
 
 // served is bounds with the archive of the queue.

@@ -92,7 +92,7 @@ func (k *Service) reload() (missed int64, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.table, k.floors, k.progress, k.stale = table, floors{}, p, false
-	k.archived = map[*consumequeue.Queue]archiveFloor{}
+	k.archived = map[*consumequeue.Queue]catalog.ArchiveFloor{}
 	for _, last := range []*atomic.Int64{&k.lastRemoval, &k.lastDeletion} {
 		last.Store(min(last.Load(), max(0, table.Last.At)))
 	}
@@ -224,7 +224,7 @@ func (k *Service) apply(records []catalog.Record) (err error) {
 // raiseFloors computes the floors of the queues that some entries name. The caller holds mu.
 func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 	raise := func(q *consumequeue.Queue, e *catalog.Entry) {
-		floor, failure := k.table.Floor(q.Topic(), q.ID(), q.MinFor)
+		floor, failure := k.table.Floor(q)
 		k.floors[q], err = max(k.floors[q], floor), cmp.Or(err, failure, k.raiseArchiveFloor(q, e))
 	}
 	for _, e := range entries {

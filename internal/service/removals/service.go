@@ -56,7 +56,7 @@ type Service struct {
 	mu       sync.RWMutex // a writer also holds following
 	table    *catalog.Table
 	floors   floors
-	archived map[*consumequeue.Queue]archiveFloor
+	archived map[*consumequeue.Queue]catalog.ArchiveFloor
 }
 
 // floors holds the queue offsets below which messages are removed.

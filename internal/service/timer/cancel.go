@@ -140,15 +140,8 @@ func (p *pass) recall(at int64, r *commitlog.Record) bool {
 	list.addNumbers(message.PropertyRealQueueID, 0)
 	list.addNumbers(message.PropertyTimerDeliverMillis, t.Out+1)
 	list.addNumbers(timerindex.PropertyOut, t.Out)
-	list.addNumbers(timerindex.PropertyOrigin, originOf(r, &t), t.Due)
+	list.addNumbers(timerindex.PropertyOrigin, t.FirstRecord(r), t.Due)
 	p.body = append(p.body[:0], '0')
 	p.message = message.Message{Topic: names.TimerTopic, BornTimestamp: p.store.Now(), Body: p.body, Properties: list.list(p.store.Encoder().Dialect)}
 	return p.replace(at) == nil
-}
-
-func originOf(r *commitlog.Record, t *timerindex.Timer) int64 {
-	if t.Origin >= 0 {
-		return t.Origin
-	}
-	return r.PhysicalOffset
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"math"
 
-	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Pause calls f between two passes.
@@ -39,22 +37,24 @@ func (s *Service) dropDeleted(ctx context.Context) (err error) {
 			if index != s.index {
 				index, waiting, from = s.index, s.index.Waiting(timerindex.Messages), 0
 			}
-			left := sweepStep
-			for from = range waiting.Within(from, math.MaxInt64) {
-				if left--; left < 0 {
-					return nil
-				}
-				r, err := s.source.Record(names.TimerTopic, 0, from)
-				if err != nil && !reader.IsGone(err) {
-					return err
-				}
-				if r != nil && s.index.Waits(from) && s.store.Removed(r) {
-					s.index.End(from)
-					s.dropped, s.exported = append(s.dropped, from), exportMark{}
+			more := false
+			step := func(yield func(int64) bool) {
+				left := sweepStep
+				for from = range waiting.Within(from, math.MaxInt64) {
+					if more = left == 0; more || !yield(from) {
+						return
+					}
+					left--
 				}
 			}
-			s.swept = last
-			return nil
+			ended, err := s.index.EndRemoved(ctx, s.source, step, s.store.Removed)
+			if len(ended) > 0 {
+				s.dropped, s.exported = append(s.dropped, ended...), exportMark{}
+			}
+			if !more && err == nil {
+				s.swept = last
+			}
+			return err
 		})
 	}
 	return err

@@ -115,6 +115,6 @@ func (p *pass) roll(at int64) (bool, error) {
 	p.properties.copyOf(r.Properties, timerindex.PropertyRolls)
 	plain := len(p.properties)
 	p.properties.addNumbers(timerindex.PropertyRolls, t.Rolls+1)
-	p.properties.addNumbers(timerindex.PropertyOrigin, originOf(r, &t), t.Due)
+	p.properties.addNumbers(timerindex.PropertyOrigin, t.FirstRecord(r), t.Due)
 	return true, p.replaceByCopy(at, r, names.TimerTopic, 0, plain)
 }

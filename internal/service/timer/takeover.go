@@ -8,7 +8,6 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
@@ -28,31 +27,28 @@ func (s *Service) readForeign() error {
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if p := (timerindex.Progress{ReadTime: c.ReadTime, Enqueued: c.QueueOffset}); err == nil && !c.Own && p != s.foreign {
+	if p := timerindex.ProgressOf(c); err == nil && !c.Own && p != s.foreign {
 		s.foreign, s.adopted = p, false
 	}
-	s.unknown = !c.Own && s.foreign.Enqueued == 0 && s.store.Reader().Queue(names.TimerDoneTopic, 0) == nil
+	s.unknown = s.foreign.Enqueued == 0 && timerindex.LacksProgress(c, s.source)
 	return nil
 }
 
 // adopt ends the timers that RocketMQ has delivered. The index has read the log up to a physical offset.
 func (s *Service) adopt(ctx context.Context, upTo int64) error {
-	// A delivery leaves a record, so a checkpoint counts only up to the log's last second. It may be damaged, or the log may
-	// have lost its end.
-	proven := s.foreign
-	if !s.opts.Copies() {
-		proven.ReadTime = min(proven.ReadTime, timerindex.OutOf(s.opts.LastStoreTime+1))
+	t := timerindex.Takeover{
+		Progress: s.foreign, Lacking: s.unknown, Copy: s.opts.Copies(), Now: s.store.Now(),
+		LastStoreTime: func() (int64, error) { return s.opts.LastStoreTime, nil },
 	}
-	if s.index.Adopt(proven) {
-		s.unlisted.Progress = proven
+	if !s.opts.Hold { // a tool or a copy should not read the whole log
+		t.Search = func(from int64, yield func(*commitlog.Record) bool) error { return s.search(ctx, from, upTo, yield) }
 	}
-	if s.index.WaitsDespite(s.foreign) || s.unknown && s.index.Earliest() <= s.store.Now() {
-		if s.opts.Hold {
-			return nil // a tool or a copy should not read the whole log
-		}
-		if err := s.findDeliveries(ctx, upTo); err != nil {
-			return err
-		}
+	adopted, unsure, err := s.index.TakeOver(s.source, t)
+	if adopted.Enqueued > 0 {
+		s.unlisted.Progress = adopted
+	}
+	if unsure || err != nil {
+		return err
 	}
 	_, end := s.store.Reader().Bounds()
 	next, _ := s.index.Position()
@@ -60,36 +56,34 @@ func (s *Service) adopt(ctx context.Context, upTo int64) error {
 	return nil
 }
 
-// findDeliveries searches the log for the delivered copies of timers. It serves stores whose checkpoint is lost or was
-// never copied, and those in which RocketMQ 5.5 keeps its progress in RocksDB.
-func (s *Service) findDeliveries(ctx context.Context, upTo int64) error {
-	rd := s.store.Reader()
-	from, _ := rd.Bounds()
-	first, _ := s.source.Bounds(names.TimerTopic, 0)
-	if r, _ := s.source.Record(names.TimerTopic, 0, first); r != nil {
-		from = r.PhysicalOffset
-	}
+// search yields the intact records between two physical offsets.
+func (s *Service) search(ctx context.Context, from, upTo int64, yield func(*commitlog.Record) bool) error {
 	s.opts.Logger.Info("the timers have no reliable checkpoint; searching the log for those that were delivered", "from", from, "to", upTo)
+	rd := s.store.Reader()
 	log := rd.NewReader(from)
 	defer log.Close()
-	var readErr error
-	err := s.index.EndDelivered(s.source, func(yield func(*commitlog.Record) bool) {
-		for more := true; more && readErr == nil && log.Offset() < upTo && ctx.Err() == nil; {
-			var r *commitlog.Record
-			if r, readErr = log.Next(); r == nil {
-				return
-			}
-			readErr = log.Guard(func() error {
-				more = string(r.Topic) == names.TimerTopic || yield(r)
+	for more := true; more && log.Offset() < upTo && ctx.Err() == nil; {
+		r, err := log.Next()
+		if more = r != nil; more {
+			err = log.Guard(func() error {
+				more = yield(r)
 				return nil
 			})
+		} else if more = reader.IsGone(err); more {
+			at := log.Offset()
+			next := at - at%rd.SegmentSize() + rd.SegmentSize()
+			if h, failure := rd.Peek(at); failure == nil && errors.Is(err, commitlog.ErrCRC) {
+				next = at + int64(h.Size)
+			}
+			s.opts.Logger.Warn("the search passes over damage; timed messages that were delivered there may arrive again", "to", next, "err", err)
+			log.SeekTo(next)
+			continue
 		}
-	})
-	if reader.IsGone(readErr) {
-		s.opts.Logger.Warn("the search has stopped; timed messages that were delivered later may arrive again", "err", readErr)
-		readErr = nil
+		if err != nil {
+			return err
+		}
 	}
-	return errors.Join(err, readErr, ctx.Err())
+	return ctx.Err()
 }
 
 // lacksProgress reports whether the store copies a log without learning which timers its master has delivered.

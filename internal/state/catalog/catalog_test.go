@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 	"slices"
 	"testing"
 
@@ -97,4 +98,38 @@ func FuzzDecode(f *testing.F) {
 			require.Equal(t, slices.Collect(table.Values("")), slices.Collect(again.Values("")))
 		}
 	})
+}
+
+// queue holds the physical offsets of the messages of queue 1, from queue offset 0 on.
+type queue struct {
+	topic    string
+	physical []int64
+}
+
+func (q queue) Topic() string              { return q.topic }
+func (q queue) ID() int32                  { return 1 }
+func (q queue) Bounds() (first, end int64) { return 0, int64(len(q.physical)) }
+
+func (q queue) MinFor(physical int64) (int64, error) {
+	at, _ := slices.BinarySearch(q.physical, physical)
+	return int64(at), nil
+}
+
+func TestARemovalReachesArchivedMessagesThatTheLogHasLost(t *testing.T) {
+	for name, tt := range map[string]struct {
+		queue
+		logStart, floor, archived int64
+	}{
+		"a trim past the end":         {queue{"T", []int64{10, 20}}, 0, 2, 100},
+		"a queue that started again":  {queue{"T", []int64{600, 700}}, 0, 0, 0},
+		"a deletion at the end":       {queue{"U", []int64{10, 20}}, 0, 2, math.MaxInt64},
+		"a deletion, then a message":  {queue{"U", []int64{10, 20, 600}}, 0, 2, 2},
+		"a deletion that has expired": {queue{"U", []int64{10, 20}}, 1000, 2, 0},
+	} {
+		floor, err := sampleTable().Floor(tt.queue)
+		require.NoError(t, err)
+		archived, err := sampleTable().ArchiveFloor(tt.queue, tt.logStart)
+		require.NoError(t, err)
+		require.Equal(t, [2]int64{tt.floor, tt.archived}, [2]int64{floor, archived.Before}, name)
+	}
 }

@@ -121,19 +121,6 @@ func (t *Table) RemovalOf(r *commitlog.Record) (Entry, bool) {
 	return e, r.PhysicalOffset < e.At && r.QueueOffset < e.Before
 }
 
-// Floor returns the queue offset below which the messages of a queue are removed. minFor is consumequeue.Queue.MinFor.
-func (t *Table) Floor(topic string, id int32, minFor func(physical int64) (int64, error)) (floor int64, err error) {
-	deleted := t.DeletedAt(topic)
-	if deleted > 0 {
-		floor, err = minFor(deleted)
-	}
-	if e := t.trims[names.Queue{Topic: topic, ID: id}]; e.At > deleted && err == nil {
-		end, err := minFor(e.At)
-		return max(floor, min(end, e.Before)), err
-	}
-	return floor, err
-}
-
 // Value returns the entry that has set a key.
 func (t *Table) Value(key string) (Entry, bool) { return t.values.Get(Entry{Name: key}) }
 

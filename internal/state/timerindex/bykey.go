@@ -68,7 +68,7 @@ func (x *Index) carryOut(src state.Source) error {
 		switch {
 		case at < by.at:
 			x.End(at)
-		case by.recall > 0 && t.Rolls > 0 && t.Origin < by.recall: // it was rolled past its recall
+		case t.rolledPast(by.recall):
 			x.End(at)
 			x.unlisted = append(x.unlisted, at)
 		}
@@ -102,7 +102,7 @@ func (x *Index) FindCopy(src state.Source, of *Timer) (found int64, err error) {
 // maxOrders limits the memory of [Index.EndDelivered].
 const maxOrders = 1 << 17
 
-// EndDelivered ends the timers whose delivered copies are among some records, and adds them to [Index.Unnoted].
+// EndDelivered ends the timers whose delivered copies are among some records, and adds them to [Index.Unlisted].
 func (x *Index) EndDelivered(src state.Source, copies iter.Seq[*commitlog.Record]) error {
 	var o orders
 	flush := func() error {
@@ -113,8 +113,7 @@ func (x *Index) EndDelivered(src state.Source, copies iter.Seq[*commitlog.Record
 		})
 	}
 	for r := range copies {
-		if t, ok := Parse(r); ok && !t.Recall && r.StoreTimestamp >= t.Out {
-			t.Topic = r.Topic
+		if t, ok := Delivered(r); ok {
 			o.add(&t, 0, 0)
 		}
 		if len(o.byName) < maxOrders {

@@ -86,7 +86,7 @@ func (x *Index) readTimer(at int64, r *commitlog.Record) {
 	if !ok {
 		return
 	}
-	if t.rolledByRocketMQ() || t.Recall && t.Origin < 0 { // rocketstore's own records come with a done list
+	if t.endsByName() {
 		x.orders.add(&t, at, r.PhysicalOffset)
 	}
 	if t.Recall {

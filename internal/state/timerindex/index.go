@@ -24,7 +24,7 @@ type Index struct {
 
 	doneList DoneList // the latest one
 	orders   orders   // not carried out yet
-	unlisted []int64  // see Unnoted
+	unlisted []int64  // see Unlisted
 }
 
 type takenEntry struct {

@@ -166,3 +166,30 @@ func FuzzParsers(f *testing.F) {
 		}
 	})
 }
+
+func TestAStreamEndsTheSameTimersAsAnIndex(t *testing.T) {
+	l, x := log{}, New()
+	for _, key := range []string{"waits", "recalled", "rolled", "rolled past its recall", "delivered", "forwarded early"} {
+		l.timer(5000, "UNIQ_KEY", key)
+	}
+	l.timer(5000, PropertyRecall, "T+recalled")
+	l.timer(5000, "UNIQ_KEY", "rolled", PropertyRolls, "1", PropertyDequeued, "1")
+	l.timer(5000, PropertyRecall, "T+rolled past its recall")
+	l.timer(5000, "UNIQ_KEY", "rolled past its recall", PropertyRolls, "1", PropertyOrigin, "3 5000")
+	timers := l[names.TimerTopic]
+	copies := []*commitlog.Record{
+		{Topic: []byte("T"), Properties: timers[4].Properties, StoreTimestamp: 5000},
+		{Topic: []byte("T"), Properties: timers[5].Properties, StoreTimestamp: 1000},
+	}
+	require.NoError(t, l.read(t, x).EndDelivered(l, slices.Values(copies)))
+	require.Equal(t, []int64{0, 5, 7}, slices.Collect(x.Waiting(Any).All()))
+
+	var s Stream
+	for _, r := range timers {
+		r.Topic = []byte(names.TimerTopic)
+	}
+	for id, r := range append(slices.Clone(timers), copies...) {
+		s.Add(int64(id), r, true)
+	}
+	require.Equal(t, []int64{1, 2, 3, 4, 9}, slices.Sorted(maps.Keys(s.Finished())))
+}

@@ -51,6 +51,30 @@ func (t *Timer) IsRevive() bool { return bytes.HasPrefix(t.Topic, []byte(names.R
 // rolledByRocketMQ relies on rocketstore leaving PropertyDequeued out when it rolls a record.
 func (t *Timer) rolledByRocketMQ() bool { return t.Rolls > 0 && t.dequeued }
 
+// endsByName reports whether the record is a recall or a roll by RocketMQ. Those of rocketstore come with a done list.
+func (t *Timer) endsByName() bool { return t.rolledByRocketMQ() || t.Recall && t.Origin < 0 }
+
+// rolledPast reports whether the timer was rolled although the recall at a physical offset had come. 0 means no recall.
+func (t *Timer) rolledPast(recall int64) bool { return recall > 0 && t.Rolls > 0 && t.Origin < recall }
+
+// FirstRecord returns the physical offset of the timer's first record. r is its present one.
+func (t *Timer) FirstRecord(r *commitlog.Record) int64 {
+	if t.Origin >= 0 {
+		return t.Origin
+	}
+	return r.PhysicalOffset
+}
+
+// Delivered returns the timer whose delivered copy a record is, if it is one.
+func Delivered(r *commitlog.Record) (Timer, bool) {
+	if string(r.Topic) == names.TimerTopic {
+		return Timer{}, false
+	}
+	t, ok := Parse(r)
+	t.Topic = r.Topic
+	return t, ok && !t.Recall && r.StoreTimestamp >= t.Out
+}
+
 // Parse reads a record of the timer topic. It returns false if the record has no valid time; RocketMQ skips those too.
 func Parse(r *commitlog.Record) (t Timer, ok bool) {
 	t = Timer{QueueID: -1, Out: -1, Origin: -1}

@@ -1,0 +1,126 @@
+package timerindex
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+// ProgressOf returns the progress in a checkpoint. One of rocketstore has none, because the done lists tell more.
+func ProgressOf(c timerlog.Checkpoint) Progress {
+	if c.Own || c.QueueOffset <= 0 {
+		return Progress{}
+	}
+	return Progress{ReadTime: c.ReadTime, Enqueued: c.QueueOffset}
+}
+
+// LacksProgress reports whether neither a checkpoint nor a done list tells which timers were delivered. The checkpoint is zero if
+// it is lost, was never copied, or if RocketMQ 5.5 keeps its progress in RocksDB.
+func LacksProgress(c timerlog.Checkpoint, src state.Source) bool {
+	_, doneLists := src.Bounds(names.TimerDoneTopic, 0)
+	return !c.Own && c.QueueOffset <= 0 && doneLists == 0
+}
+
+// Takeover is the evidence of the deliveries that RocketMQ has made in a store.
+type Takeover struct {
+	Progress
+	Lacking bool  // see [LacksProgress]
+	Copy    bool  // the store copies a log, so the progress may be ahead of its records
+	Now     int64 // ms
+	// LastStoreTime returns the store time of the log's last record, in ms. It is called only if needed.
+	LastStoreTime func() (int64, error)
+	// Search yields the intact records from a physical offset on. It is nil if the log must not be read.
+	Search func(from int64, yield func(*commitlog.Record) bool) error
+}
+
+// TakeOver ends the timers that RocketMQ has delivered. It returns the progress that has ended some, or zero. Unless that
+// explains everything, it searches the log for delivered copies; unsure reports that it could not.
+func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure bool, err error) {
+	lacking := t.Lacking && x.Earliest() != Never
+	if !lacking && !x.WaitsDespite(t.Progress) {
+		return Progress{}, false, nil
+	}
+	last, err := t.LastStoreTime()
+	if err != nil {
+		return Progress{}, true, err
+	}
+	// A delivery leaves a record, so the progress counts only up to the log's last second. The checkpoint may be damaged, or the
+	// log may have lost its end.
+	if adopted = t.Progress; !t.Copy {
+		adopted.ReadTime = min(adopted.ReadTime, OutOf(last+1))
+	}
+	if !x.Adopt(adopted) {
+		adopted = Progress{}
+	}
+	switch due := x.Earliest() != Never && OutOf(x.Earliest()) <= max(t.Now, last); {
+	case !x.WaitsDespite(t.Progress) && (!lacking || !due):
+		return adopted, false, nil
+	case t.Search == nil:
+		return adopted, true, nil
+	}
+	return adopted, false, x.search(src, t)
+}
+
+// search ends the timers whose delivered copies follow them in the log.
+func (x *Index) search(src state.Source, t Takeover) error {
+	for at := range x.Waiting(Any).All() {
+		r, err := state.Intact(src, names.TimerTopic, 0, at)
+		if err != nil {
+			return err
+		}
+		if r != nil {
+			from := r.PhysicalOffset
+			failure := x.EndDelivered(src, func(yield func(*commitlog.Record) bool) { err = t.Search(from, yield) })
+			return errors.Join(failure, err)
+		}
+	}
+	return nil
+}
+
+// EndRemoved ends those of some timers that a deletion of their topic has removed, and returns them. A store writes their done
+// lists only later.
+func (x *Index) EndRemoved(ctx context.Context, src state.Source, timers iter.Seq[int64], removed func(*commitlog.Record) bool) (ended []int64, _ error) {
+	for at := range timers {
+		r, err := state.Intact(src, names.TimerTopic, 0, at)
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return ended, err
+		}
+		if r != nil && x.Waits(at) && removed(r) {
+			x.End(at)
+			ended = append(ended, at)
+		}
+	}
+	return ended, nil
+}
+
+// ListedAfterRemoval returns the timers that a done list has ended after their topic was deleted, so that they never arrived.
+// removedAt returns the physical offset of the deletion that has removed a record.
+func ListedAfterRemoval(ctx context.Context, src state.Source, removedAt func(*commitlog.Record) (int64, bool)) (timers []int64, _ error) {
+	var list DoneList
+	for at, end := src.Bounds(names.TimerDoneTopic, 0); at < end; at++ {
+		r, err := state.Intact(src, names.TimerDoneTopic, 0, at)
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		if r == nil || list.Decode(r.Body) != nil {
+			continue
+		}
+		listedAt := r.PhysicalOffset
+		for _, done := range list.Done {
+			if r, err = state.Intact(src, names.TimerTopic, 0, done); err != nil {
+				return nil, err
+			} else if r == nil {
+				continue
+			}
+			if deletion, removed := removedAt(r); removed && deletion < listedAt {
+				timers = append(timers, done)
+			}
+		}
+	}
+	return timers, nil
+}
