@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -33,8 +34,9 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 type checkpointer struct {
 	store *Store
 
-	mu   sync.Mutex          // held during a checkpoint
-	last recovery.Checkpoint // content of the file
+	mu      sync.Mutex          // held during a checkpoint
+	last    recovery.Checkpoint // content of the file
+	settled *int64              // for the note
 }
 
 // run writes a checkpoint at each interval until ctx ends.
@@ -59,6 +61,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 	s := c.store
 	// Read the positions first: the checkpoint may claim only what the syncs cover.
 	offset, logics, redo := s.dispatch.Offset.Load(), s.dispatch.Live.StoreTime(), s.redoEnd()
+	settled := s.settledUpTo(offset, s.writer.Propose != nil || s.writer.IsCopy())
 	mark, err := s.indexMark()
 	if err != nil {
 		return err
@@ -92,8 +95,20 @@ func (c *checkpointer) write(ctx context.Context) error {
 	if err := recovery.WriteCheckpoint(s.fsys, next, filePerm); err != nil {
 		return err
 	}
-	c.last = next
+	c.last, c.settled = next, &settled
 	return s.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: offset, RedoEnd: redo, Index: mark})
+}
+
+// settledUpTo returns the physical offset from which the next opening must review a log that is dispatched up to an offset.
+// The progress of a copy lags, because it arrives apart from the log.
+func (s *Store) settledUpTo(offset int64, lags bool) int64 {
+	if lags {
+		offset = progress.Recent(offset, s.log.SegmentSize())
+	}
+	for _, service := range s.services {
+		offset = min(offset, service.Settled())
+	}
+	return offset
 }
 
 // recordCleanStop makes everything durable and records that in the store's note.
@@ -106,6 +121,7 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 		return err
 	}
 	_, end := s.log.Bounds()
+	s.checkpoints.settled = new(s.settledUpTo(end, s.writer.IsCopy()))
 	return s.saveMarker(&recovery.Hint{
 		LogEnd: end, LastRecord: s.lastRecord(), Dispatched: end, RedoEnd: s.redoEnd(), Index: mark,
 		Fingerprint: recovery.Fingerprint(s.queues, s.index, s.tx),
@@ -161,7 +177,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	}
 	m.Clean = &config.CleanStop{
 		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ recovery.GapsFingerprint(s.log), Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
-		Boot: mappedfile.BootID(s.fsys),
+		Boot: mappedfile.BootID(s.fsys), Settled: s.checkpoints.settled,
 	}
 	if x := h.Index; x != nil {
 		m.Clean.Index = &config.IndexMark{File: x.File, Header: x.Header.AppendTo(nil), Sum: x.Sum, State: x.State}

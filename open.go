@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -95,6 +96,7 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 type opener struct {
 	*Store
 	warnings    []recovery.Warning // from loading config/
+	lastStop    *config.CleanStop  // from the note, or nil
 	idle        config.IdleQueues  // as loaded
 	mayHaveLost bool               // see trackLosses
 
@@ -150,11 +152,11 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	s.dispatch = dispatch.New(parts, nil, d.LogEnd, s.opts.Logger)
 	s.reader = reader.New(parts, &s.dispatch.Offset)
 	s.createWriter()
-	if err := errors.Join(s.createServices(), s.batches.CatchUp()); err != nil {
+	if err := errors.Join(s.createServices(), s.progress.Replay(s.lastStop, s.batches.CatchUp)); err != nil {
 		return err
 	}
 	s.adoptEnds()
-	return nil
+	return s.services.review(ctx, s.unsettled())
 }
 
 // runRecovery repairs the files and prepares them for writing.
@@ -169,6 +171,9 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	s.dispatch = dispatch.New(parts, live, live.Offset(), s.opts.Logger)
 	s.reader = reader.New(parts, &s.dispatch.Offset)
 	s.checkpoints = &checkpointer{store: s.Store, last: parts.Checkpoint}
+	if known := s.lastStop != nil && s.lastStop.Settled != nil; known || !report.Unclean { // see progress.Tables.Replay
+		s.checkpoints.settled = new(min(s.unsettled(), report.LogEnd))
+	}
 	s.chooseLevels()
 	s.createWriter()
 	// Recovery has synced what it replayed, so the note may claim it.
@@ -183,8 +188,14 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	if err := errors.Join(s.role.resume(s), s.saveMarker(begun), s.makeStateDirs()); err != nil {
 		return err
 	}
-	if err := errors.Join(s.createServices(), s.batches.Resume()); err != nil {
+	if err := errors.Join(s.createServices(), s.progress.Replay(s.lastStop, s.batches.Resume)); err != nil {
 		return err
+	}
+	if err := s.services.review(ctx, s.unsettled()); err != nil {
+		return err
+	}
+	if s.writer.Propose != nil { // a member gets batches that it has not committed
+		s.progress.SignNext()
 	}
 	if s.replayPostponed() {
 		s.writer.Recount()
@@ -201,6 +212,11 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		s.opts.Logger.Warn("compaction logs are not up to date", "err", err)
 	}
 	return s.saveLoweredProgress()
+}
+
+// unsettled returns the physical offset from which the services must review the log.
+func (s *opener) unsettled() int64 {
+	return progress.Unsettled(s.lastStop, s.report.Unclean, s.report.LogEnd, s.log.SegmentSize())
 }
 
 // createWriter builds the way into the log, after recovery.

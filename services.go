@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/statetx"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -37,7 +38,7 @@ func (s *opener) createServices() error {
 		Sync: s.syncLog, LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
 	if s.tx == nil {
-		halves := halftx.New(store, checks, s.opts.ReadOnly)
+		halves := halftx.New(store, halftx.Options{Checks: checks, ReadOnly: s.opts.ReadOnly, Hold: s.opts.HoldDelayed})
 		s.engine, halves.Timed = halves, s.timers.Committed
 	} else {
 		s.writer.Numbers.Next = s.tx.States.Next()
@@ -78,6 +79,7 @@ type serviceStore struct {
 }
 
 func (s serviceStore) Reader() *reader.Reader     { return s.store.reader }
+func (s serviceStore) Log() state.Log             { return state.LogOf(s.store.fsys, s.store.log) }
 func (s serviceStore) Encoder() *change.Encoder   { return s.store.encoder }
 func (s serviceStore) Progress() *progress.Tables { return s.store.progress }
 func (s serviceStore) SaveProgress() error        { return s.store.saveProgress() }
@@ -107,6 +109,11 @@ func (all services) each(f func(service.Service) error) error {
 		}
 	}
 	return nil
+}
+
+// review lets the services take in the work that the log shows from a physical offset on.
+func (all services) review(ctx context.Context, from int64) error {
+	return all.each(func(s service.Service) error { return s.Review(ctx, from) })
 }
 
 // lead lets the services work until ctx ends, and waits for them.

@@ -80,6 +80,7 @@ func (s *opener) identify() error {
 	}
 	s.shape.delayLevels, s.shape.recordCRC = note.DelayLevels, note.RecordCRC
 	if h := note.Clean; h != nil {
+		s.lastStop = h
 		s.shape.hint = &recovery.Hint{
 			LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
 			SameBoot: h.Boot != "" && h.Boot == mappedfile.BootID(s.fsys), Saved: noteTime(s.fsys),

@@ -49,6 +49,8 @@ type CleanStop struct {
 	RedoEnd     int64      `json:"redoEnd,omitempty"` // a unit's index, not an offset
 	Boot        string     `json:"boot,omitempty"`    // see mappedfile.BootID
 	Index       *IndexMark `json:"index,omitempty"`
+	// Settled is the offset before which the saved progress has all deliveries, and all commits have their op messages.
+	Settled *int64 `json:"settled,omitempty"`
 }
 
 // IndexMark describes the durable part of the last index file: its name, its 40-byte header, the xxhash64 of its entries,

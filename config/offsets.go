@@ -15,7 +15,10 @@ type ConsumerOffsets struct {
 	// If a store has one of the files, Load reads that one. If it has both, Load reads the preferred file (by default
 	// LMQOffsetsFile), unless only the other one holds offsets. [Save] writes the file that was read. An explicit
 	// LMQOffsetsFile acts like enableLmq=true: that file is read whenever it exists, and is always the one written.
-	Prefer  string
+	Prefer string
+	// Sign makes [Save] add a checksum, by which a store notices that another program has changed the offsets. Only a store sets it.
+	Sign    bool
+	signed  bool
 	lmq     bool // the table belongs to LMQOffsetsFile
 	ignored string
 	index   offsetIndex
@@ -72,6 +75,7 @@ func (c *ConsumerOffsets) decode(v *value) error {
 		}
 		c.Table.Set(m.name, offsets)
 	}
+	defer c.decodeSignature()
 	return c.decodeLMQ()
 }
 
@@ -89,5 +93,6 @@ func (c *ConsumerOffsets) encode() value {
 		v.set(lmqTable, light)
 		v.sort()
 	}
+	c.encodeSignature(&v)
 	return v
 }

@@ -28,7 +28,7 @@ func (d *Dir) RedoLog(ctx context.Context, report func(Finding)) iter.Seq2[RedoU
 func (d *Dir) HasHalfTopic() bool { return d.opened.HasHalfTopic() }
 
 // HalfTransactions yields the open 4.x transactions by queue offset. A half message is open if it is not before the
-// stored progress, has no later copy, and no op message names it or its original. HalfTransactions reads the whole
+// stored progress, has no later copy and no commit, and no op message names it or its original. HalfTransactions reads the whole
 // log. It reports the same findings as [Dir.Log], and a damaged offsets file.
 func (d *Dir) HalfTransactions(ctx context.Context, report func(Finding)) iter.Seq2[Transaction, error] {
 	return transactions.OpenHalves(ctx, d.configured(), report)

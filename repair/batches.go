@@ -2,7 +2,6 @@ package repair
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -92,7 +91,7 @@ func (p *plan) cutOffsets(ctx context.Context, at int64) error {
 		return nil
 	}
 	for _, o := range slices.Backward(cut) {
-		progress.Undo(&offsets, o, math.MaxInt64)
+		progress.Of(&offsets, nil).UndoTrailer(o)
 	}
 	offsets.Set(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue, first)
 	content, err := config.Text(&offsets)

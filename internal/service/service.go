@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 )
 
@@ -13,6 +14,8 @@ import (
 type Store interface {
 	// Reader reads the queues and the log.
 	Reader() *reader.Reader
+	// Log reads the files of the log, and steps over damage.
+	Log() state.Log
 	// WaitDispatched blocks until the records before a physical offset are in their queues.
 	WaitDispatched(ctx context.Context, upTo int64) error
 	// WaitReadable blocks until every earlier change that consumers may see is in its queues.
@@ -50,6 +53,11 @@ type Service interface {
 	Undo(cut Cut) error
 	// Restore starts again from the log and the progress, after a cut or after a group has replaced the progress.
 	Restore() error
+	// Review takes in the work that the log shows from a physical offset on, and that the saved progress may lack. The store
+	// calls it after an opening and after a cut, before anything is appended.
+	Review(ctx context.Context, from int64) error
+	// Settled returns the physical offset from which the next opening must review the log, or progress.All.
+	Settled() int64
 	// Debt returns what the service still needs of the dispatched log.
 	Debt() (Debt, error)
 }
@@ -68,6 +76,12 @@ func (Passive) Undo(Cut) error { return nil }
 
 // Restore does nothing.
 func (Passive) Restore() error { return nil }
+
+// Review does nothing.
+func (Passive) Review(context.Context, int64) error { return nil }
+
+// Settled asks for no review.
+func (Passive) Settled() int64 { return progress.All }
 
 // Cut describes a truncation of the log.
 type Cut struct {

@@ -3,7 +3,6 @@ package read
 import (
 	"context"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
@@ -22,29 +21,26 @@ func (d *Dir) ApplyBatchOffsets(ctx context.Context, offsets *config.ConsumerOff
 	if !batches.looksBack {
 		return nil
 	}
-	apply := func(r *commitlog.Record) {
-		note, _ := batchlog.DecodeTrailer(r.Body)
-		for _, o := range note.Offsets {
-			progress.Apply(offsets, o)
-		}
-		next = r.QueueOffset + 1
-		offsets.Set(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue, next)
-	}
 	from, ok, err := d.unsavedTrailersFrom(next)
 	if !ok || err != nil {
 		return err
 	}
-	d.WalkLog(ctx, LogRange{From: from}, finding.Ignore, func(r *LogRecord, failed error) bool {
-		if err = failed; err != nil || r.Damaged != "" || !batchlog.IsTrailer(&r.Record) || r.QueueOffset < next {
+	tables := progress.Of(offsets, nil)
+	return tables.Replay(d.Note().Clean, func() error {
+		d.WalkLog(ctx, LogRange{From: from}, finding.Ignore, func(r *LogRecord, failed error) bool {
+			if err = failed; err != nil || r.Damaged != "" || !batchlog.IsTrailer(&r.Record) || r.QueueOffset < next {
+				return err == nil
+			}
+			var b Batch
+			if b, err = batches.Of(r); err == nil && b.State != BatchUnfinished {
+				trailer, _ := batchlog.DecodeTrailer(r.Body)
+				tables.ApplyTrailer(tables.NextTrailer(), r.QueueOffset+1, trailer.Offsets)
+				next = r.QueueOffset + 1
+			}
 			return err == nil
-		}
-		var b Batch
-		if b, err = batches.Of(r); err == nil && b.State != BatchUnfinished {
-			apply(&r.Record)
-		}
-		return err == nil
+		})
+		return err
 	})
-	return err
 }
 
 // unsavedTrailersFrom returns a physical offset at or before the trailer with the queue offset next, or false if there can be none.

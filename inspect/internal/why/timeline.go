@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/find"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
-	"github.com/rocketstore/rocketstore/inspect/internal/transactions"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/message"
@@ -65,8 +64,7 @@ func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report f
 		if string(r.Topic) != names.HalfTopic {
 			continue
 		}
-		h, _ := transactions.HalfOf(&r.Record)
-		op, err := w.findOp(ctx, r, h)
+		op, err := w.findOp(ctx, r)
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/transactions"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/message"
@@ -81,7 +81,7 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
-	t, _ := transactions.HalfOf(&h.Record)
+	t := transactions.OfHalf(h)
 	checks := message.Lookup(h.Properties, message.PropertyTransactionCheckTimes)
 	remark := ""
 	if len(checks) > 0 {
@@ -96,7 +96,7 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	if string(message.Lookup(h.Properties, message.PropertyRealTopic)) == "" {
 		return w.stepAt(h, "end of the transaction", StepBroken, "the half message does not name its topic")
 	}
-	op, err := w.findOp(ctx, h, t)
+	op, err := w.findOp(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -110,13 +110,11 @@ func (w *tracer) followHalf(ctx context.Context) error {
 }
 
 // findOp finds the op message that ends a half message. It uses the op queue, or the log if that queue is missing.
-func (w *tracer) findOp(ctx context.Context, h *read.LogRecord, t *transactions.Half) (*read.LogRecord, error) {
+func (w *tracer) findOp(ctx context.Context, h *read.LogRecord) (*read.LogRecord, error) {
+	half := halves.Of(&h.Record)
 	found := func(r *read.LogRecord) bool {
-		if string(r.Topic) != names.OpTopic || r.QueueID != h.QueueID {
-			return false
-		}
-		for n := range derive.EndedHalves(&r.Record) {
-			if n == h.QueueOffset || n == t.Original {
+		for n := range halves.Ended(&r.Record) {
+			if (n == half.Number || n == half.First) && r.PhysicalOffset > half.PhysicalOffset {
 				return true
 			}
 		}

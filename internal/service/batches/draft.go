@@ -187,6 +187,7 @@ func (d *Draft) addTrailer() error {
 		return nil
 	}
 	for i := range d.Offsets {
+		d.service.store.Progress().SignNext()
 		o := &d.Offsets[i]
 		o.Before = -1
 		if at, ok := d.service.store.Progress().Offset(o.Topic, o.Group, o.QueueID); ok && at >= 0 {

@@ -103,7 +103,8 @@ func (l *Service) Undo(cut service.Cut) error {
 	progress := l.store.Progress()
 	for _, n := range slices.Backward(trailers) {
 		for _, o := range n.Offsets {
-			progress.UndoTrailer(o, cut.QueueEnd(o.Topic, o.QueueID))
+			o.Before = min(o.Before, cut.QueueEnd(o.Topic, o.QueueID))
+			progress.UndoTrailer(o)
 		}
 	}
 	return nil

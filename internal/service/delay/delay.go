@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -179,6 +180,36 @@ func (s *Service) Undo(cut service.Cut) error {
 	}
 	return nil
 }
+
+// Review finishes the messages whose deliveries the progress lacks.
+func (s *Service) Review(ctx context.Context, from int64) error {
+	rd, tables := s.store.Reader(), s.store.Progress()
+	_, end := rd.Bounds()
+	if from >= end {
+		return nil
+	}
+	src, oldest := rd.Source(), end
+	defer src.Release()
+	for q := range rd.Queues(names.ScheduleTopic) {
+		first, next := q.Bounds()
+		if at := max(first, tables.Delay(int(q.ID())+1).Offset); at < next {
+			if r, _ := src.Record(q.Topic(), q.ID(), at); r != nil {
+				oldest = min(oldest, r.PhysicalOffset)
+			} else {
+				oldest = from
+			}
+		}
+	}
+	changed, err := delays.CatchUp(src, s.store.Log().Walk(ctx), max(from, oldest), end, tables)
+	if changed {
+		tables.MarkUnsaved()
+		return tables.Delivering(from, func() error { return err })
+	}
+	return err
+}
+
+// Settled returns the physical offset before which the saved progress has all deliveries.
+func (s *Service) Settled() int64 { return s.store.Progress().Settled() }
 
 // Debt counts the messages that still wait.
 func (s *Service) Debt() (service.Debt, error) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sort"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -13,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -29,6 +29,7 @@ type level struct {
 	opts   *Options
 	number int
 	position
+	resumed delays.Level // as of the last call of resume
 
 	began   time.Time      // start of the current call of deliver
 	staged  *change.Change // of the current pass
@@ -55,22 +56,13 @@ func (l *level) queue() *consumequeue.Queue {
 
 // resume continues from the store's progress.
 func (l *level) resume() {
-	saved := l.store.Progress().Delay(l.number)
-	l.position = position{next: saved.Offset}
-	q, d := l.queue(), saved.After
-	if q == nil || d.Next <= l.next || len(d.Except) == 0 || l.next < d.Except[0][0] {
-		return
+	src := l.store.Reader().Source()
+	defer src.Release()
+	l.resumed = delays.LevelOf(src, l.store.Progress().Delay(l.number))
+	l.position = position{next: l.resumed.Next}
+	for _, run := range l.resumed.Except {
+		l.postponed = append(l.postponed, waitingRun{from: run[0], to: run[1]})
 	}
-	// The queue may have been cut since the save, or another program may have delivered more.
-	if u, err := q.Get(d.Next - 1); err != nil || u.PhysicalOffset != d.Last {
-		return
-	}
-	for _, run := range d.Except {
-		if from := max(run[0], l.next); from < run[1] {
-			l.postponed = append(l.postponed, waitingRun{from: from, to: run[1]})
-		}
-	}
-	l.next = d.Next
 }
 
 // deliver delivers the due messages and returns the time until the next pass.
@@ -211,6 +203,12 @@ func (l *level) endPass(ctx context.Context, q *consumequeue.Queue, before posit
 	if c.Delay = l.progress(q); len(c.Runs) == 0 && l.isStored(c.Delay) {
 		return nil
 	}
+	return l.store.Progress().Delivering(l.store.Reader().Dispatched(), func() error { return l.apply(ctx, q, stored, before) })
+}
+
+// apply stores the staged change. After a failure it goes on from what was stored.
+func (l *level) apply(ctx context.Context, q *consumequeue.Queue, stored progress.Delay, before position) error {
+	c := l.staged
 	err := l.store.Apply(ctx, c)
 	switch n := len(c.Results); {
 	case err == nil:
@@ -295,17 +293,11 @@ func (l *level) stage(q *consumequeue.Queue, at int64, u consumequeue.Unit) erro
 	return nil
 }
 
-// waits reports whether the message at a queue offset is not delivered yet.
-func (l *level) waits(at int64) bool {
-	i := sort.Search(len(l.postponed), func(i int) bool { return l.postponed[i].to > at })
-	return at >= l.next || i < len(l.postponed) && l.postponed[i].from <= at
-}
-
 // countWaiting adds the waiting messages between two physical offsets to n.
 func (l *level) countWaiting(from, to int64, n *service.Owed) error {
 	q := l.queue()
 	return reader.EachUnitWithin(q, from, to, func(at int64, u consumequeue.Unit) error {
-		if !l.waits(at) {
+		if !l.resumed.Waits(at) {
 			return nil
 		}
 		// It may be postponed for damage that would keep the segment for ever, or its topic may be deleted.

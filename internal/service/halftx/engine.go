@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -19,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -31,11 +33,11 @@ type Engine struct {
 	// Timed returns what to store for a committed message with timer properties. It may be nil.
 	Timed func(message.Message) (message.Message, error)
 
-	store    service.Store
-	logger   *slog.Logger
-	readOnly bool
-	rounds   *rounds
-	set      *halfSet
+	store  service.Store
+	logger *slog.Logger
+	opts   Options
+	rounds *rounds
+	set    *halfSet
 	// opProperties are the properties of every op message.
 	opProperties message.Properties
 	// reading is held while the two topics are read into the set.
@@ -43,23 +45,36 @@ type Engine struct {
 	// stripes lock transactions by key, from the test whether one is open until its end or copy is recorded.
 	// Two ends, or an end and a check, must not both find it open.
 	stripes [64]sync.Mutex
+	// ending holds, for each stripe that is storing an outcome, a physical offset before that, plus one.
+	ending [64]atomic.Int64
 	// pending is the progress that is stored once the log is durable up to pendingEnd; guarded by reading.
-	pending    halfProgress
+	pending    halves.Progress
 	pendingEnd int64
 }
 
-// New creates the engine after recovery. In a read-only store it leaves the progress as it is.
-func New(store service.Store, checks transaction.CheckOptions, readOnly bool) *Engine {
-	e := &Engine{store: store, logger: checks.Logger, readOnly: readOnly, set: newHalfSet(0, 0)}
-	e.rounds = newRounds(e, checks)
-	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, derive.OpTag, message.PropertyWait, "true") // constants are valid
+// Options configure an [Engine].
+type Options struct {
+	Checks transaction.CheckOptions
+	// ReadOnly leaves the progress as it is.
+	ReadOnly bool
+	// Hold keeps the engine from storing op messages by itself, as a replica needs.
+	Hold bool
+}
+
+// New creates the engine after recovery.
+func New(store service.Store, o Options) *Engine {
+	e := &Engine{store: store, logger: o.Checks.Logger, opts: o, set: newHalfSet(halves.Progress{})}
+	e.rounds = newRounds(e, o.Checks)
+	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, halves.OpTag, message.PropertyWait, "true") // constants are valid
 	e.reload()
 	return e
 }
 
-func (e *Engine) stripe(key string) *sync.Mutex {
-	return &e.stripes[uint32(message.HashString(key))%uint32(len(e.stripes))]
+func (e *Engine) stripeOf(key string) uint32 {
+	return uint32(message.HashString(key)) % uint32(len(e.stripes))
 }
+
+func (e *Engine) stripe(key string) *sync.Mutex { return &e.stripes[e.stripeOf(key)] }
 
 // Prepare stores a half message, with its real topic and queue as properties.
 func (e *Engine) Prepare(ctx context.Context, m message.Message, wait bool) (change.Result, error) {
@@ -105,11 +120,11 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 		return change.Result{}, err
 	}
 	defer v.Release()
-	named := halfOf(&r)
+	named := halves.Of(&r)
 	if t.Unasked && e.late(&r, &named) {
 		return change.Result{}, transaction.ErrTooLate
 	}
-	stripe := e.stripe(named.key)
+	stripe := e.stripe(named.Key)
 	stripe.Lock()
 	defer stripe.Unlock()
 	h, err := e.find(ctx, named)
@@ -122,7 +137,7 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 	case committed: // its op message could not be written last time
 		err = e.op(ctx, h.Number)
 	case t.Commit:
-		res, err = e.commit(ctx, borrowed(&r), t.PreparedOffset, h.Number)
+		res, err = e.commit(ctx, borrowed(&r), t.PreparedOffset, &h)
 	default:
 		res, err = change.Result{PhysicalOffset: -1, QueueOffset: -1}, e.op(ctx, h.Number)
 	}
@@ -132,7 +147,7 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 	if committed && !t.Commit {
 		return change.Result{}, transaction.ErrAlreadyEnded
 	}
-	if h.Number != t.Number && t.Number >= e.set.progress().half {
+	if h.Number != t.Number && t.Number >= e.set.progress().Half {
 		// The transaction has ended, but a real broker would still ask about the older copy.
 		if err := e.op(ctx, t.Number); err != nil {
 			e.logger.Warn("op message for an older copy of a half message not written", "offset", t.Number, "err", err)
@@ -154,39 +169,39 @@ func (e *Engine) followCopy(t transaction.End) (transaction.End, error) {
 }
 
 // late reports whether the immunity time of a half message has passed. As in 5.3, an invalid time means MinAge.
-func (e *Engine) late(r *commitlog.Record, h *half) bool {
+func (e *Engine) late(r *commitlog.Record, h *halves.Half) bool {
 	if !e.store.Encoder().Dialect.RefusesLateEnds || len(message.Lookup(r.Properties, message.PropertyCheckImmunityTime)) == 0 {
 		return false
 	}
-	immunity := h.immunity
+	immunity := h.Immunity
 	if immunity < 0 {
 		immunity = e.rounds.MinAge.Milliseconds()
 	}
-	return h.age(e.store.Now()) > immunity
+	return h.Age(e.store.Now()) > immunity
 }
 
 // find returns the open copy of a half message's transaction. The caller holds its stripe.
-func (e *Engine) find(ctx context.Context, named half) (half, error) {
+func (e *Engine) find(ctx context.Context, named halves.Half) (halves.Half, error) {
 	if err := e.refresh(); err != nil {
-		return half{}, err
+		return halves.Half{}, err
 	}
 	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(named)) {
 		return h, nil
 	}
 	if err := e.store.WaitDispatched(ctx, named.PhysicalOffset+1); err != nil {
-		return half{}, err
+		return halves.Half{}, err
 	}
 	if err := e.refresh(); err != nil {
-		return half{}, err
+		return halves.Half{}, err
 	}
 	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(named)) {
 		return h, nil
 	}
-	return half{}, transaction.ErrAlreadyEnded
+	return halves.Half{}, transaction.ErrAlreadyEnded
 }
 
 // isQueued reports whether the half topic has a half message. An offset in a request may point to a look-alike within a body.
-func (e *Engine) isQueued(h half) bool {
+func (e *Engine) isQueued(h halves.Half) bool {
 	q := e.store.Reader().Queue(names.HalfTopic, 0)
 	if q == nil {
 		return false
@@ -220,7 +235,7 @@ func (e *Engine) halfMessage(t transaction.End) (commitlog.Record, mappedfile.Vi
 }
 
 // commit appends a half message to its real queue, with its properties unchanged, or to the timer.
-func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset, number int64) (res change.Result, err error) {
+func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset int64, h *halves.Half) (res change.Result, err error) {
 	topic, id, ok := derive.RealQueue(m.Properties)
 	if !ok {
 		return res, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
@@ -239,21 +254,24 @@ func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset, 
 	if err != nil {
 		return res, err
 	}
-	if res, err = e.appendOutcome(ctx, &m, queue, number); err != nil && res.Size > 0 {
-		e.set.commit(number, res)
-	}
-	return res, err
+	return e.appendOutcome(ctx, &m, queue, h)
 }
 
 // appendOutcome stores the message that ends a transaction and its op message as one change, so that no new leader
 // ends the transaction again. If the result has a Size despite an error, only the op message is missing.
-func (e *Engine) appendOutcome(ctx context.Context, m *message.Message, q *consumequeue.Queue, number int64) (change.Result, error) {
+func (e *Engine) appendOutcome(ctx context.Context, m *message.Message, q *consumequeue.Queue, h *halves.Half) (change.Result, error) {
 	c := e.store.Encoder().NewChange()
 	defer c.Release()
 	if err := c.Add(m, q); err != nil {
 		return change.Result{}, err
 	}
-	err := e.applyWithOp(ctx, c, number)
+	ending := &e.ending[e.stripeOf(h.Key)]
+	ending.Store(e.store.Reader().Dispatched() + 1)
+	defer ending.Store(0)
+	err := e.applyWithOp(ctx, c, h.Number)
+	if err != nil && c.Result(0).Size > 0 {
+		e.set.commit(h.Number, c.Result(0))
+	}
 	return c.Result(0), err
 }
 
@@ -299,7 +317,10 @@ func (e *Engine) Open() iter.Seq2[transaction.Open, error] {
 			return
 		}
 		for h := range e.set.all() {
-			if !yield(h.Open, nil) {
+			open := transaction.Open{
+				Number: h.Number, PhysicalOffset: h.PhysicalOffset, Size: h.Size, StoreTimestamp: h.StoreTimestamp, GroupHash: h.GroupHash, Checks: h.Checks,
+			}
+			if !yield(open, nil) {
 				return
 			}
 		}

@@ -18,7 +18,7 @@ import (
 // prepared returns an engine with one open transaction, and the request that commits it.
 func prepared(t *testing.T, store *servicetest.Store) (*halftx.Engine, transaction.End) {
 	t.Helper()
-	e := halftx.New(store, transaction.CheckOptions{Logger: slog.New(slog.DiscardHandler)}, false)
+	e := halftx.New(store, halftx.Options{Checks: transaction.CheckOptions{Logger: slog.New(slog.DiscardHandler)}})
 	res, err := e.Prepare(t.Context(), message.Message{Topic: "T", Body: []byte("paid"), Properties: "PGROUP\x01shop"}, false)
 	require.NoError(t, err)
 	return e, transaction.End{ProducerGroup: "shop", PreparedOffset: res.PhysicalOffset, Number: res.QueueOffset, Commit: true}
@@ -31,7 +31,7 @@ func TestARepeatedCommitStoresOnlyWhatIsMissing(t *testing.T) {
 		store.Room = room
 		_, err := e.End(t.Context(), commit)
 		require.ErrorIs(t, err, syscall.ENOSPC)
-		require.EqualValues(t, 1, servicetest.Owed(t, e).Transactions)
+		require.EqualValues(t, 1-room, servicetest.Owed(t, e).Transactions, "a stored commit has ended the transaction")
 		store.Room = 10
 		_, err = e.End(t.Context(), commit)
 		require.NoError(t, err)

@@ -1,6 +1,7 @@
 package halftx
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -8,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -26,13 +27,13 @@ func (e *Engine) read() error {
 	rd := e.store.Reader()
 	_, endOps := rd.QueueBounds(names.OpTopic, 0)
 	firstHalf, endHalves := rd.QueueBounds(names.HalfTopic, 0)
-	ops, halves := rd.Queue(names.OpTopic, 0), rd.Queue(names.HalfTopic, 0)
+	ops, queue := rd.Queue(names.OpTopic, 0), rd.Queue(names.HalfTopic, 0)
 	for at, ok := e.set.nextHalf(endHalves); ok; at, ok = e.set.nextHalf(endHalves) {
-		u, err := halves.Get(at)
-		var h *half
+		u, err := queue.Get(at)
+		var h *halves.Half
 		if err == nil && !u.IsFiller() {
-			err = e.withUnit(halves, at, u, func(r *commitlog.Record) {
-				read := halfOf(r)
+			err = e.withUnit(queue, at, u, func(r *commitlog.Record) {
+				read := halves.Of(r)
 				read.Number = at
 				h = &read
 			})
@@ -47,7 +48,7 @@ func (e *Engine) read() error {
 		u, err := ops.Get(at)
 		var numbers []int64
 		if err == nil && !u.IsFiller() {
-			err = e.withUnit(ops, at, u, func(r *commitlog.Record) { numbers = slices.Collect(derive.EndedHalves(r)) })
+			err = e.withUnit(ops, at, u, func(r *commitlog.Record) { numbers = slices.Collect(halves.Ended(r)) })
 		}
 		if err := e.skipUnreadable(names.OpTopic, at, err); err != nil {
 			return err
@@ -110,8 +111,8 @@ func (e *Engine) Save() error {
 	}
 	for range 2 { // first the pending progress, then the current progress
 		if e.pendingEnd > 0 && e.store.Reader().Flushed() >= e.pendingEnd {
-			e.setStored(names.HalfTopic, e.pending.half)
-			e.setStored(names.OpTopic, e.pending.op)
+			e.setStored(names.HalfTopic, e.pending.Half)
+			e.setStored(names.OpTopic, e.pending.Op)
 			e.pendingEnd = 0
 		}
 		if e.pendingEnd > 0 {
@@ -129,8 +130,9 @@ func (e *Engine) Restore() error {
 		e.stripes[i].Lock()
 		defer e.stripes[i].Unlock()
 	}
+	from := e.Settled()
 	e.reload()
-	return nil
+	return e.Review(context.Background(), from)
 }
 
 // reload starts again at the stored progress. It resets progress past the end of a topic, which a power cut can
@@ -141,7 +143,7 @@ func (e *Engine) reload() {
 	at := func(topic string) int64 {
 		first, end := e.store.Reader().QueueBounds(topic, 0)
 		stored := e.stored(topic)
-		if stored > end && !e.readOnly {
+		if stored > end && !e.opts.ReadOnly {
 			e.logger.Warn("transaction progress was past the end of its topic", "topic", topic, "offset", stored, "end", end)
 			e.setStored(topic, end)
 			e.store.Progress().MarkUnsaved()
@@ -149,7 +151,7 @@ func (e *Engine) reload() {
 		return max(first, min(stored, end))
 	}
 	e.pendingEnd = 0
-	e.set.restart(at(names.HalfTopic), at(names.OpTopic))
+	e.set.restart(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})
 }
 
 // Undo lowers the progress to the first half message whose end or later copy is cut.
@@ -169,12 +171,12 @@ func (e *Engine) firstReopened(offset, lowest int64) int64 {
 	visit := func(rec *commitlog.Record) {
 		switch string(rec.Topic) {
 		case names.OpTopic:
-			for number := range derive.EndedHalves(rec) {
+			for number := range halves.Ended(rec) {
 				lowest = min(lowest, number)
 			}
 		case names.HalfTopic:
-			if h := halfOf(rec); h.Checks > 0 || h.first >= 0 {
-				lowest = min(lowest, h.first) // -1 if the copy does not name its original
+			if h := halves.Of(rec); h.Checks > 0 || h.First >= 0 {
+				lowest = min(lowest, h.First) // -1 if the copy does not name its original
 			}
 		case names.GiveUpTopic:
 			lowest = 0
@@ -192,20 +194,26 @@ func (e *Engine) firstReopened(offset, lowest int64) int64 {
 	return 0
 }
 
-// Debt counts the open transactions. An engine that nobody has used stays unused, because it would start to move the
-// progress, which a replica gets from its master.
-func (e *Engine) Debt() (service.Debt, error) {
-	halves := e.stored(names.HalfTopic)
+// current returns an engine that has read both topics. An engine that nobody has used stays unused, because it would start to
+// move the progress, which a replica gets from its master.
+func (e *Engine) current() (*Engine, error) {
 	if !e.set.isLoaded() {
-		set := newHalfSet(max(halves, e.first(names.HalfTopic)), max(e.stored(names.OpTopic), e.first(names.OpTopic)))
-		e = &Engine{store: e.store, logger: e.logger, set: set}
+		at := func(topic string) int64 { return max(e.stored(topic), e.first(topic)) }
+		e = &Engine{store: e.store, logger: e.logger, set: newHalfSet(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})}
 	}
-	if err := e.refresh(); err != nil {
+	return e, e.refresh()
+}
+
+// Debt counts the open transactions.
+func (e *Engine) Debt() (service.Debt, error) {
+	saved := e.stored(names.HalfTopic)
+	e, err := e.current()
+	if err != nil {
 		return nil, err
 	}
 	var offsets []int64
 	for h := range e.set.all() {
-		if h.Number >= halves { // RocketMQ 4 gives a transaction up by moving the progress past it
+		if h.Number >= saved { // RocketMQ 4 gives a transaction up by moving the progress past it
 			offsets = append(offsets, h.PhysicalOffset)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -49,7 +50,12 @@ func newRounds(e *Engine, o transaction.CheckOptions) *rounds {
 }
 
 // Lead asks producers about their open transactions until ctx ends.
-func (e *Engine) Lead(ctx context.Context) { e.rounds.Lead(ctx, e.rounds) }
+func (e *Engine) Lead(ctx context.Context) {
+	if !e.opts.Hold {
+		e.completeOutcomes(ctx)
+	}
+	e.rounds.Lead(ctx, e.rounds)
+}
 
 // CheckStats returns what the rounds have done.
 func (e *Engine) CheckStats() transaction.CheckStats {
@@ -95,7 +101,7 @@ func (r *rounds) round(ctx context.Context) {
 // the first messages cannot starve later messages.
 func (r *rounds) walk(ctx context.Context, run *transaction.CheckRun) {
 	set, began := r.engine.set, time.Now()
-	start, end := set.progress().half, set.end()
+	start, end := set.progress().Half, set.end()
 	run.Total, run.Walked = end-start, end-start
 	free := 0 // counted in NoAnswer, but not against InFlight
 	from := max(start, r.from)
@@ -116,7 +122,7 @@ func (r *rounds) walk(ctx context.Context, run *transaction.CheckRun) {
 		}
 		if service.AffectsOneMessage(err) {
 			run.Failed++
-			r.WarnOnce(h.key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
+			r.WarnOnce(h.Key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
 			continue
 		}
 		if run.Err = err; run.Young || run.Limited || err != nil {
@@ -143,16 +149,16 @@ const (
 )
 
 // chooseVerdict decides what the round does with a half message.
-func (r *rounds) chooseVerdict(h *half, now int64) verdict {
-	age := h.age(now)
+func (r *rounds) chooseVerdict(h *halves.Half, now int64) verdict {
+	age := h.Age(now)
 	switch {
 	case r.Max > 0 && h.Checks >= r.Max, age > r.MaxAge.Milliseconds():
 		return halfGiveUp
 	case h.StoreTimestamp >= now:
 		return halfYoung
-	case h.immunity >= 0 && age < h.immunity:
+	case h.Immunity >= 0 && age < h.Immunity:
 		return halfDefer
-	case h.immunity < 0 && age < r.MinAge.Milliseconds():
+	case h.Immunity < 0 && age < r.MinAge.Milliseconds():
 		return halfYoung
 	}
 	start, end := r.store.Reader().Bounds()
@@ -160,7 +166,7 @@ func (r *rounds) chooseVerdict(h *half, now int64) verdict {
 	oldest := h.PhysicalOffset < second && second < end
 	switch {
 	case r.CanAsk == nil || r.CanAsk(r.groupOf(h)):
-		h.unsent = h.unsent && !oldest
+		h.Unsent = h.Unsent && !oldest
 		return halfCheck
 	case oldest:
 		return halfKeep
@@ -169,8 +175,8 @@ func (r *rounds) chooseVerdict(h *half, now int64) verdict {
 }
 
 // groupOf returns the producer group of a half message, or "" if the message is unreadable.
-func (r *rounds) groupOf(h *half) string {
-	if _, group, _ := strings.Cut(h.key, "\x00"); h.key[0] != 0 {
+func (r *rounds) groupOf(h *halves.Half) string {
+	if _, group, _ := strings.Cut(h.Key, "\x00"); h.Key[0] != 0 {
 		return group
 	}
 	rec, v, err := r.store.Reader().Read(h.PhysicalOffset)
@@ -182,7 +188,7 @@ func (r *rounds) groupOf(h *half) string {
 }
 
 // checkOne carries out a verdict. Unless service.AffectsOneMessage accepts the error, the store cannot be written at present.
-func (r *rounds) checkOne(ctx context.Context, run *transaction.CheckRun, h *half, what verdict) error {
+func (r *rounds) checkOne(ctx context.Context, run *transaction.CheckRun, h *halves.Half, what verdict) error {
 	copied, res, err := r.storeCopy(ctx, run, h, what)
 	if err != nil || copied == nil || what != halfCheck {
 		return err
@@ -210,7 +216,7 @@ func (r *rounds) checkOne(ctx context.Context, run *transaction.CheckRun, h *hal
 		r.engine.set.recount(h.Number, h.Checks+1, false)
 	case !sent && !inPlace:
 		copied := *h
-		copied.Number, copied.PhysicalOffset, copied.first = res.QueueOffset, res.PhysicalOffset, h.original()
+		copied.Number, copied.PhysicalOffset, copied.First = res.QueueOffset, res.PhysicalOffset, h.Original()
 		_, _, err = r.storeCopy(ctx, run, &copied, halfUnsent)
 	}
 	return err
@@ -218,9 +224,9 @@ func (r *rounds) checkOne(ctx context.Context, run *transaction.CheckRun, h *hal
 
 // storeCopy stores a half message again and returns the copy, or gives the message up. It does nothing if the
 // transaction has ended meanwhile.
-func (r *rounds) storeCopy(ctx context.Context, run *transaction.CheckRun, h *half, what verdict) (*message.Message, change.Result, error) {
+func (r *rounds) storeCopy(ctx context.Context, run *transaction.CheckRun, h *halves.Half, what verdict) (*message.Message, change.Result, error) {
 	e := r.engine
-	stripe := e.stripe(h.key)
+	stripe := e.stripe(h.Key)
 	stripe.Lock()
 	defer stripe.Unlock()
 	if now, ok := e.set.find(*h); !ok || now.Number != h.Number {
@@ -233,7 +239,7 @@ func (r *rounds) storeCopy(ctx context.Context, run *transaction.CheckRun, h *ha
 	rec, v, err := r.store.Reader().Find(h.PhysicalOffset)
 	if errors.Is(err, reader.ErrNotFound) || errors.Is(err, mappedfile.ErrCorrupt) {
 		run.Orphans++
-		r.WarnOnce(h.key, "open transaction without its message", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
+		r.WarnOnce(h.Key, "open transaction without its message", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
 		if errors.Is(err, reader.ErrNotFound) { // deleted for good
 			return nil, change.Result{}, e.op(ctx, h.Number)
 		}
@@ -259,7 +265,7 @@ func (r *rounds) storeCopy(ctx context.Context, run *transaction.CheckRun, h *ha
 	if what == halfDefer {
 		run.Deferred++
 	}
-	if what == halfCheck && h.unsent { // a copy for every unsent question would fill the log
+	if what == halfCheck && h.Unsent { // a copy for every unsent question would fill the log
 		return m, own, nil
 	}
 	res, err := e.append(ctx, m, false)
@@ -270,7 +276,7 @@ func (r *rounds) storeCopy(ctx context.Context, run *transaction.CheckRun, h *ha
 }
 
 // copyProperties returns the properties of a copy. Without a UNIQ_KEY, the original's queue offset links the copies.
-func (r *rounds) copyProperties(p message.Properties, h *half, what verdict) (message.Properties, error) {
+func (r *rounds) copyProperties(p message.Properties, h *halves.Half, what verdict) (message.Properties, error) {
 	var more []string
 	switch what {
 	case halfCheck:
@@ -279,20 +285,20 @@ func (r *rounds) copyProperties(p message.Properties, h *half, what verdict) (me
 		more = append(more, message.PropertyTransactionCheckTimes, strconv.Itoa(h.Checks))
 	}
 	if _, ok := p.Get(message.PropertyUniqueKey); what != halfCheck || !ok {
-		more = append(more, message.PropertyPreparedQueueOffset, strconv.FormatInt(h.original(), 10))
+		more = append(more, message.PropertyPreparedQueueOffset, strconv.FormatInt(h.Original(), 10))
 	}
 	return r.store.Encoder().WithProperties(p, more...)
 }
 
 // giveUp moves a half message to [names.GiveUpTopic] and ends its transaction.
-func (r *rounds) giveUp(ctx context.Context, run *transaction.CheckRun, h *half, m *message.Message) error {
+func (r *rounds) giveUp(ctx context.Context, run *transaction.CheckRun, h *halves.Half, m *message.Message) error {
 	moved := *m
 	moved.Topic, moved.QueueID = names.GiveUpTopic, 0
 	queue, err := r.store.Encoder().Queue(moved.Topic, moved.QueueID)
 	if err != nil {
 		return service.QueueError(err)
 	}
-	res, err := r.engine.appendOutcome(ctx, &moved, queue, h.Number)
+	res, err := r.engine.appendOutcome(ctx, &moved, queue, h)
 	if res.Size == 0 {
 		return err
 	}

@@ -3,108 +3,35 @@ package halftx
 import (
 	"cmp"
 	"iter"
-	"math"
+	"maps"
 	"slices"
 	"sync"
 
-	"github.com/google/btree"
-
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/service/transaction"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/sys/ordered"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-const (
-	btreeDegree = 32
-	// opBucket is the number of op messages per bucket.
-	opBucket = 256
-)
-
-// half is a half message.
-type half struct {
-	transaction.Open
-	key   string // identifies the transaction; shared by all copies
-	first int64  // queue offset of the original, if this copy names it; else -1
-	born  int64  // ms, the producer's clock
-	// immunity is the time after born without checks, in ms, or -1 if the message sets none.
-	immunity int64
-	unsent   bool // the last question could not be sent
-}
+// opBucket is the number of op messages per bucket.
+const opBucket = 256
 
 // newHalf describes a half message that was just stored.
-func newHalf(res change.Result, m *message.Message) half {
-	h := half{Open: transaction.Open{
+func newHalf(res change.Result, m *message.Message) halves.Half {
+	h := halves.Half{
 		Number: res.QueueOffset, PhysicalOffset: res.PhysicalOffset, Size: int32(res.Size), StoreTimestamp: res.StoreTimestamp,
-	}, born: cmp.Or(m.BornTimestamp, res.StoreTimestamp)}
-	h.describe(string(m.Properties))
+		Born: cmp.Or(m.BornTimestamp, res.StoreTimestamp),
+	}
+	h.Describe(m.Properties)
 	return h
 }
 
-// halfOf describes the half message in a record.
-func halfOf(r *commitlog.Record) half {
-	h := half{Open: transaction.Open{
-		Number: r.QueueOffset, PhysicalOffset: r.PhysicalOffset, Size: r.Size, StoreTimestamp: r.StoreTimestamp,
-	}, born: r.BornTimestamp}
-	h.describe(string(r.Properties))
-	return h
-}
-
-// age returns the ms since the born time, or since the store time if the producer's clock is ahead.
-func (h *half) age(now int64) int64 {
-	if now < h.born {
-		return now - h.StoreTimestamp
-	}
-	return now - h.born
-}
-
-// describe fills in the fields that come from properties.
-func (h *half) describe(properties string) {
-	var topic, group, unique, prepared string
-	h.immunity = -1
-	for name, value := range message.Properties(properties).All() {
-		switch name {
-		case message.PropertyRealTopic:
-			topic = value
-		case message.PropertyProducerGroup:
-			group = value
-		case message.PropertyUniqueKey:
-			unique = value
-		case message.PropertyTransactionCheckTimes:
-			h.Checks = int(max(0, min(derive.ParseCount(value), math.MaxInt32)))
-		case message.PropertyPreparedQueueOffset:
-			prepared = value
-		case message.PropertyCheckImmunityTime:
-			if h.immunity = derive.ParseCount(value); h.immunity > 0 {
-				h.immunity = min(h.immunity, math.MaxInt32) * 1000
-			}
-		}
-	}
-	h.GroupHash = message.HashString(group)
-	h.key, h.first = derive.HalfKey(h.Number, topic, unique, group, prepared)
-}
-
-// original returns the queue offset of the first half message of the transaction, as far as this copy knows it.
-func (h *half) original() int64 {
-	if h.first >= 0 {
-		return h.first
-	}
-	return h.Number
-}
-
-// halfSet holds the open transactions of the half topic. A half message after the stored progress is open unless it has
-// a later copy, or an op message names it or its original. The engine records its own writes at once, and skips them
+// halfSet keeps the open transactions of a running store up to date. The engine records its own writes at once, and skips them
 // when it later reads the two topics in order.
 type halfSet struct {
 	mu       sync.Mutex // guards all below
 	loaded   bool       // both topics have been read once
-	open     ordered.Set[*half]
-	byKey    map[string]*half
-	byAt     map[int64]*half // by physical offset
-	byFirst  map[int64]*half
-	ends     map[int64]change.Result // by number: commits whose op message could not be written
+	open     *halves.Set
+	ends     map[int64]change.Result // by number: outcomes that lack their op messages
 	readHalf int64                   // next queue offset of the half topic to read
 	readOps  int64                   // next queue offset of the op topic to read
 	ownHalf  map[int64]struct{}      // own half messages at or after readHalf
@@ -117,51 +44,40 @@ type halfSet struct {
 // bucket is a run of op messages: its first queue offset and the highest number that it ends.
 type bucket struct{ from, greatest int64 }
 
-// halfProgress holds the queue offsets up to which the two topics are finished.
-type halfProgress struct{ half, op int64 }
-
-func newHalfSet(halves, ops int64) *halfSet {
-	return &halfSet{
-		open:  btree.NewG(btreeDegree, func(a, b *half) bool { return a.Number < b.Number }),
-		byKey: make(map[string]*half), byAt: make(map[int64]*half), byFirst: make(map[int64]*half), ends: make(map[int64]change.Result),
-		readHalf: halves, readOps: ops, ownHalf: make(map[int64]struct{}), ownOps: make(map[int64]int64),
-	}
+func newHalfSet(from halves.Progress) *halfSet {
+	s := &halfSet{}
+	s.restart(from)
+	return s
 }
 
 // restart empties the set, which then reads the two topics from the given queue offsets on.
-func (s *halfSet) restart(halves, ops int64) {
+func (s *halfSet) restart(from halves.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open.Clear(false)
-	clear(s.byKey)
-	clear(s.byAt)
-	clear(s.byFirst)
-	clear(s.ends)
-	clear(s.ownHalf)
-	clear(s.ownOps)
-	s.loaded, s.readHalf, s.readOps, s.buckets, s.unreadable = false, halves, ops, nil, nil
+	s.open, s.ends, s.ownHalf, s.ownOps = halves.NewSet(), map[int64]change.Result{}, map[int64]struct{}{}, map[int64]int64{}
+	s.loaded, s.readHalf, s.readOps, s.buckets, s.unreadable = false, from.Half, from.Op, nil, nil
 }
 
 // put records a half message that was just stored.
-func (s *halfSet) put(h half) {
+func (s *halfSet) put(h halves.Half) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if h.Number < s.readHalf {
 		return // it was read meanwhile
 	}
 	s.ownHalf[h.Number] = struct{}{}
-	s.add(&h)
+	s.open.Add(&h)
 }
 
 // read records a half message read from the topic. h is nil for a filler or an unreadable message.
-func (s *halfSet) read(at int64, h *half, unreadable bool) {
+func (s *halfSet) read(at int64, h *halves.Half, unreadable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.readHalf = at + 1
 	if _, known := s.ownHalf[at]; known { // put recorded it meanwhile
 		delete(s.ownHalf, at)
 	} else if h != nil {
-		s.add(h)
+		s.open.Add(h)
 	} else if unreadable {
 		s.unreadable = append(s.unreadable, at)
 	}
@@ -188,44 +104,13 @@ func (s *halfSet) nextHalf(end int64) (int64, bool) {
 	return 0, false
 }
 
-// add inserts a half message and removes its older copy. The caller holds mu.
-func (s *halfSet) add(h *half) {
-	if other, ok := s.byKey[h.key]; ok {
-		if other.Number > h.Number {
-			return
-		}
-		s.remove(other)
-	}
-	s.open.ReplaceOrInsert(h)
-	s.byKey[h.key], s.byAt[h.PhysicalOffset] = h, h
-	if h.first >= 0 {
-		s.byFirst[h.first] = h
-	}
-}
-
-// remove deletes a half message from the set. The caller holds mu.
-func (s *halfSet) remove(h *half) {
-	s.open.Delete(h)
-	delete(s.byAt, h.PhysicalOffset)
-	delete(s.ends, h.Number)
-	if s.byKey[h.key] == h {
-		delete(s.byKey, h.key)
-	}
-	if s.byFirst[h.first] == h {
-		delete(s.byFirst, h.first)
-	}
-}
-
-// removeEnded removes what the op message at physical offset op ends, and returns the highest number affected.
-// An op message never ends a later half message. The caller holds mu.
+// removeEnded is [halves.Set.End]. The caller holds mu.
 func (s *halfSet) removeEnded(number, op int64) int64 {
-	greatest := number
-	if h, ok := s.open.Get(&half{Open: transaction.Open{Number: number}}); ok && h.PhysicalOffset < op {
-		s.remove(h)
-	}
-	if h, ok := s.byFirst[number]; ok && h.PhysicalOffset < op {
-		s.remove(h)
-		greatest = max(greatest, h.Number)
+	greatest := s.open.End(number, op)
+	for _, n := range [...]int64{number, greatest} {
+		if len(s.ends) > 0 && s.open.Get(n) == nil {
+			delete(s.ends, n)
+		}
 	}
 	return greatest
 }
@@ -279,21 +164,21 @@ func (s *halfSet) passOp(at, greatest int64) {
 
 // progress returns how far both topics are finished. Every earlier half message has ended or has a later copy, and no
 // earlier op message names a later half message.
-func (s *halfSet) progress() halfProgress {
+func (s *halfSet) progress() halves.Progress {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := halfProgress{s.readHalf, s.readOps}
-	if h, ok := s.open.Min(); ok {
-		p.half = min(p.half, h.Number)
+	p := halves.Progress{Half: s.readHalf, Op: s.readOps}
+	if h := s.open.From(0); h != nil {
+		p.Half = min(p.Half, h.Number)
 	}
 	if len(s.unreadable) > 0 {
-		p.half = min(p.half, s.unreadable[0])
+		p.Half = min(p.Half, s.unreadable[0])
 	}
-	for len(s.buckets) > 0 && s.buckets[0].greatest < p.half {
+	for len(s.buckets) > 0 && s.buckets[0].greatest < p.Half {
 		s.buckets = s.buckets[1:]
 	}
 	if len(s.buckets) > 0 {
-		p.op = s.buckets[0].from
+		p.Op = s.buckets[0].from
 	}
 	return p
 }
@@ -302,60 +187,51 @@ func (s *halfSet) progress() halfProgress {
 func (s *halfSet) end() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h, ok := s.open.Max(); ok {
+	if h := s.open.Last(); h != nil {
 		return max(s.readHalf, h.Number+1)
 	}
 	return s.readHalf
 }
 
-// find returns the open copy of a half message's transaction.
-func (s *halfSet) find(named half) (half, bool) {
+// copyOut returns a copy of the half message that lookup finds.
+func (s *halfSet) copyOut(lookup func(*halves.Set) *halves.Half) (halves.Half, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h, ok := s.byAt[named.PhysicalOffset]; ok {
+	if h := lookup(s.open); h != nil {
 		return *h, true
 	}
-	if h, ok := s.byKey[named.key]; ok && h.Number > named.Number {
-		return *h, true
-	}
-	return half{}, false
+	return halves.Half{}, false
+}
+
+// find returns the open copy of a half message's transaction.
+func (s *halfSet) find(named halves.Half) (halves.Half, bool) {
+	return s.copyOut(func(open *halves.Set) *halves.Half { return open.Find(&named) })
 }
 
 // copyOf returns the open copy that names a half message as its original.
-func (s *halfSet) copyOf(number int64) (half, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if h, ok := s.byFirst[number]; ok {
-		return *h, true
-	}
-	return half{}, false
+func (s *halfSet) copyOf(number int64) (halves.Half, bool) {
+	return s.copyOut(func(open *halves.Set) *halves.Half { return open.CopyOf(number) })
 }
 
 // from returns the first open half message at or after a number.
-func (s *halfSet) from(number int64) (h half, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.open.AscendGreaterOrEqual(&half{Open: transaction.Open{Number: number}}, func(found *half) bool {
-		h, ok = *found, true
-		return false
-	})
-	return h, ok
+func (s *halfSet) from(number int64) (halves.Half, bool) {
+	return s.copyOut(func(open *halves.Set) *halves.Half { return open.From(number) })
 }
 
 // recount sets the check count of an open half message, and whether its last question went unsent.
 func (s *halfSet) recount(number int64, checks int, unsent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h, ok := s.open.Get(&half{Open: transaction.Open{Number: number}}); ok {
-		h.Checks, h.unsent = checks, unsent
+	if h := s.open.Get(number); h != nil {
+		h.Checks, h.Unsent = checks, unsent
 	}
 }
 
-// all yields the open half messages by number. It holds no lock while the caller works.
-func (s *halfSet) all() iter.Seq[half] {
-	return func(yield func(half) bool) {
+// all yields the half messages that have no outcome, by number. It holds no lock while the caller works.
+func (s *halfSet) all() iter.Seq[halves.Half] {
+	return func(yield func(halves.Half) bool) {
 		for h, ok := s.from(0); ok; h, ok = s.from(h.Number + 1) {
-			if !yield(h) {
+			if _, ended := s.committed(h.Number); !ended && !yield(h) {
 				return
 			}
 		}
@@ -375,6 +251,14 @@ func (s *halfSet) committed(number int64) (change.Result, bool) {
 	defer s.mu.Unlock()
 	res, ok := s.ends[number]
 	return res, ok
+}
+
+// outcomes returns the outcomes that lack their op messages, by number.
+func (s *halfSet) outcomes() map[int64]change.Result {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.ends, func(number int64, _ change.Result) bool { return s.open.Get(number) == nil }) // a copy has replaced it
+	return maps.Clone(s.ends)
 }
 
 func (s *halfSet) setLoaded() {

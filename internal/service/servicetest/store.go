@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -65,6 +66,9 @@ func New(t *testing.T) *Store {
 
 // Reader reads the store.
 func (s *Store) Reader() *reader.Reader { return s.reader }
+
+// Log reads the files of the log.
+func (s *Store) Log() state.Log { return state.LogOf(s.Parts.FS, s.Parts.Log) }
 
 // Encoder builds changes.
 func (s *Store) Encoder() *change.Encoder { return s.encoder }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -41,6 +42,7 @@ type Tables struct {
 	saveMu  sync.Mutex    // held while the files are written
 	unsaved atomic.Bool   // a group's offset has changed since the last save
 	overdue atomic.Bool   // the files must be saved before the next put; see SaveOrOwe
+	signed  atomic.Bool   // the file of offsets has a signature; see SignNext
 	changed chan struct{} // signalled when unsaved becomes true
 
 	refusal atomic.Pointer[error] // see RememberRefusal
@@ -49,16 +51,19 @@ type Tables struct {
 	offsets *config.ConsumerOffsets
 	delayed *config.DelayOffsets
 	// forgotten holds the offsets that Forget has removed since the last save.
-	forgotten []Offset
+	forgotten  []Offset
+	deliveries deliveries
+	newer      map[batchlog.Offset]bool // during Replay, if another program has written the offsets
 }
 
 // New returns empty tables in the format of a line of RocketMQ.
 func New(line, offsetsFile string) *Tables {
-	return &Tables{
-		changed: make(chan struct{}, 1),
-		offsets: &config.ConsumerOffsets{Header: config.Header{Line: line}, Prefer: offsetsFile},
-		delayed: &config.DelayOffsets{Header: config.Header{Line: line}},
-	}
+	return Of(&config.ConsumerOffsets{Header: config.Header{Line: line}, Prefer: offsetsFile}, &config.DelayOffsets{Header: config.Header{Line: line}})
+}
+
+// Of returns tables that work on the given files.
+func Of(offsets *config.ConsumerOffsets, delayed *config.DelayOffsets) *Tables {
+	return &Tables{changed: make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}}
 }
 
 // Files returns the tables for loading, before any other use.
@@ -74,7 +79,8 @@ func (p *Tables) Save(fsys mappedfile.FS, log *commitlog.Log) error {
 	defer p.saveMu.Unlock()
 	p.mu.Lock()
 	p.unsaved.Store(false)
-	tables, forgotten := p.Files(), len(p.forgotten)
+	p.deliveries.sinceCopy = p.deliveries.running
+	tables, forgotten, signs := p.Files(), len(p.forgotten), p.offsets.Sign
 	for i, t := range tables {
 		tables[i] = config.Freeze(t)
 	}
@@ -88,8 +94,10 @@ func (p *Tables) Save(fsys mappedfile.FS, log *commitlog.Log) error {
 		return err
 	}
 	p.overdue.Store(false)
+	p.signed.Store(signs)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.deliveries.unsaved = p.deliveries.sinceCopy
 	p.forgotten = slices.Clone(p.forgotten[forgotten:])
 	return nil
 }
@@ -252,6 +260,21 @@ func (p *Tables) DelayOffsets() map[int32]int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Collect(p.delayed.Table.All())
+}
+
+// Delays returns the progress of the levels that have one.
+func (p *Tables) Delays() (all []Delay) {
+	for _, level := range slices.Sorted(maps.Keys(p.DelayOffsets())) {
+		all = append(all, p.Delay(int(level)))
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for level, after := range p.delayed.Delivered.All() {
+		if _, listed := p.delayed.Table.Get(level); !listed { // its first message still waits
+			all = append(all, Delay{Level: int(level), After: after})
+		}
+	}
+	return all
 }
 
 // Delay returns the progress of a delay level.

@@ -31,44 +31,83 @@ func (p *Tables) ApplyTrailer(from, to int64, offsets []batchlog.Offset) {
 		return
 	}
 	for _, o := range offsets {
-		Apply(p.offsets, o)
+		if !p.isNewer(o) {
+			p.apply(o)
+		}
 	}
 	if marks, ok := p.offsets.Table.Get(trailersKey); ok {
 		marks.Set(batchlog.TrailerQueue, to)
 	} else {
 		p.offsets.Set(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue, to)
 	}
+	p.offsets.Sign = true
 	p.MarkUnsaved()
 }
 
-// UndoTrailer takes back an offset of a batch that is cut. end is the queue offset at which its queue will end.
-func (p *Tables) UndoTrailer(o batchlog.Offset, end int64) {
+// Replay calls apply, which applies the trailers that the loaded file lacks. If RocketMQ or an operator has written the file
+// since the store did, an offset that they have moved is newer than those trailers, and stays. stop comes from the store's note.
+//
+// The offset before a batch cannot show that alone, because the store's own program may have moved it after the last save.
+// So the store signs the file. Earlier releases, whose notes lack Settled, did not.
+func (p *Tables) Replay(stop *config.CleanStop, apply func() error) error {
+	p.offsets.Sign = p.offsets.Signed()
+	if p.signed.Store(p.offsets.Signed()); stop != nil && stop.Settled != nil && !p.offsets.Signed() && p.offsets.Table.Len() > 0 {
+		p.newer = map[batchlog.Offset]bool{}
+		defer func() { p.newer = nil }()
+	}
+	return apply()
+}
+
+// isNewer reports whether another program has moved an offset. The first trailer that names the offset decides.
+func (p *Tables) isNewer(o batchlog.Offset) bool {
+	if p.newer == nil {
+		return false
+	}
+	key := batchlog.Offset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID}
+	if _, known := p.newer[key]; !known {
+		at, ok := p.offsets.At(o.Topic, o.Group, o.QueueID)
+		p.newer[key] = ok && at >= 0 && at != o.Before || !ok && o.Before >= 0
+	}
+	return p.newer[key]
+}
+
+// SignNext makes sure that the file is signed before the next record is stored. Call it before each trailer with offsets.
+func (p *Tables) SignNext() {
+	if p.signed.Load() {
+		return
+	}
+	p.saveMu.Lock()
+	defer p.saveMu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	Undo(p.offsets, o, end)
+	p.offsets.Sign = true
+	p.overdue.Store(true)
 	p.MarkUnsaved()
 }
 
-// Undo is [Tables.UndoTrailer] for a loaded file.
-func Undo(offsets *config.ConsumerOffsets, o batchlog.Offset, end int64) {
-	at, ok := offsets.At(o.Topic, o.Group, o.QueueID)
+// UndoTrailer takes back an offset of a batch that is cut.
+func (p *Tables) UndoTrailer(o batchlog.Offset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at, ok := p.offsets.At(o.Topic, o.Group, o.QueueID)
 	if o.Offset >= 0 && (!ok || at < o.Before && at != o.Offset) { // it was removed or set back since
 		return
 	}
-	o.Offset = min(o.Before, end)
-	Apply(offsets, o)
+	o.Offset = o.Before
+	p.apply(o)
+	p.MarkUnsaved()
 }
 
-// Apply sets or removes one offset of a batch.
-func Apply(offsets *config.ConsumerOffsets, o batchlog.Offset) {
+// apply sets or removes one offset of a batch.
+func (p *Tables) apply(o batchlog.Offset) {
 	if o.Offset >= 0 {
-		offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
+		p.offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
 		return
 	}
 	key := o.Topic + "@" + o.Group
-	if queues, ok := offsets.Table.Get(key); ok {
+	if queues, ok := p.offsets.Table.Get(key); ok {
 		if queues.Delete(o.QueueID); queues.Len() == 0 {
-			offsets.Table.Delete(key)
+			p.offsets.Table.Delete(key)
 		}
 	}
 }

@@ -1,0 +1,44 @@
+package read
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/internal/state/delays"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
+)
+
+// Unsettled returns the physical offset from which the next opening reviews the log for deliveries and commits, or progress.All.
+func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
+	stop, unclean := d.Note().Clean, !d.Clean()
+	if progress.Unsettled(stop, unclean, 0, 1) == progress.All {
+		return progress.All, nil
+	}
+	segs, size, err := d.Segments(finding.Ignore)
+	if err != nil || len(segs) == 0 || size <= 0 {
+		return progress.All, err
+	}
+	end, err := d.DataEnd(ctx, segs)
+	return progress.Unsettled(stop, unclean, end, size), err
+}
+
+// ApplyDeliveries brings the progress of the delay levels up to date like opening does.
+// See inspect.Dir.ApplyDeliveries for the details.
+func (d *Dir) ApplyDeliveries(ctx context.Context, saved *config.DelayOffsets) (finished func(*commitlog.Record) bool, err error) {
+	from, err := d.Unsettled(ctx)
+	if err != nil {
+		return nil, err
+	}
+	src, tables := d.Source(), progress.Of(nil, saved)
+	defer src.Close()
+	if from != progress.All {
+		walk := func(from, _ int64, visit func(*commitlog.Record)) error {
+			return d.EachServed(ctx, from, func(r *LogRecord) { visit(&r.Record) })
+		}
+		_, err = delays.CatchUp(src, walk, from, progress.All, tables)
+	}
+	return delays.Finished(src, tables), cmp.Or(err, src.Err())
+}

@@ -1,0 +1,151 @@
+package delays
+
+import (
+	"encoding/binary"
+	"strconv"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// identity is a hash of what a waiting record and its delivered copy share. RocketMQ's format has no link between the two.
+// Twins, which are equal messages of one millisecond, share it too, so they are counted.
+type identity uint64
+
+func identityOf(r *commitlog.Record) identity {
+	var h xxhash.Digest
+	h.Reset()
+	var room [40]byte
+	b := room[:0]
+	for _, n := range [...]int64{r.BornTimestamp, int64(r.BodyCRC), int64(len(r.Body)), int64(r.Flag), int64(r.ReconsumeTimes)} {
+		b = binary.BigEndian.AppendUint64(b, uint64(n))
+	}
+	_, _ = h.Write(b) // a hash cannot fail
+	for _, name := range [...]string{message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyUniqueKey, message.PropertyKeys, message.PropertyTags} {
+		_, _ = h.Write(message.Lookup(r.Properties, name))
+		_, _ = h.WriteString("\x02")
+	}
+	return identity(h.Sum64())
+}
+
+// deliveredBy returns the level that has delivered a record, or 0.
+func deliveredBy(r *commitlog.Record) int {
+	text := message.Lookup(r.Properties, message.PropertyDelay)
+	if len(text) == 0 || string(message.Lookup(r.Properties, message.PropertyRealTopic)) != string(r.Topic) || !r.SysFlag.Queued() {
+		return 0
+	}
+	level, err := strconv.Atoi(string(text))
+	if err != nil || level < 0 || level > derive.MaxLevels || string(r.Topic) == names.ScheduleTopic {
+		return 0
+	}
+	return level
+}
+
+// copies counts the delivered copies of one level that have not found their waiting records yet.
+type copies struct {
+	byIdentity map[identity]twins
+	left       int
+}
+
+type twins struct {
+	n          int
+	last, born int64 // physical offset of the last copy; ms
+}
+
+// collect adds a record to the copies of its level, if it is one.
+func collect(byLevel map[int]*copies, r *commitlog.Record) {
+	level := deliveredBy(r)
+	if level == 0 {
+		return
+	}
+	if byLevel[level] == nil {
+		byLevel[level] = &copies{byIdentity: map[identity]twins{}}
+	}
+	c, id := byLevel[level], identityOf(r)
+	c.byIdentity[id] = twins{c.byIdentity[id].n + 1, r.PhysicalOffset, r.BornTimestamp}
+	c.left++
+}
+
+// take removes a copy of the waiting record at a physical offset, and reports whether there was one.
+func (c *copies) take(id identity, physical int64) bool {
+	t := c.byIdentity[id]
+	if t.n == 0 || t.last < physical {
+		return false
+	}
+	t.n--
+	c.byIdentity[id] = t
+	c.left--
+	return true
+}
+
+// takeForWaiting removes the copies of the messages that wait, and calls found for each of those.
+func (c *copies) takeForWaiting(src state.Source, l *Level, found func(at int64)) error {
+	first, end := l.bounds(src)
+	for at := max(first, l.First()); at < end && c.left > 0; at++ {
+		if !l.Waits(at) {
+			continue
+		}
+		r, err := l.record(src, at)
+		if err != nil {
+			return err
+		}
+		if r != nil && c.take(identityOf(r), r.PhysicalOffset) {
+			found(at)
+		}
+	}
+	return nil
+}
+
+// takeForFinished removes the copies that the progress knows already, so that they finish no waiting twin. Those belong to
+// the last finished messages, because a level delivers in order.
+func (c *copies) takeForFinished(src state.Source, l *Level) error {
+	first, end := l.bounds(src)
+	steps, born := c.left, int64(0)
+	for at := min(l.Next, end) - 1; at >= first && c.left > 0; at-- {
+		r, err := l.record(src, at)
+		if err != nil {
+			return err
+		}
+		if r == nil || l.Waits(at) {
+			continue
+		}
+		if steps <= 0 && r.BornTimestamp != born {
+			break
+		}
+		c.take(identityOf(r), r.PhysicalOffset)
+		steps, born = steps-1, r.BornTimestamp
+	}
+	return nil
+}
+
+// CatchUp finishes the waiting messages whose copies lie between two physical offsets. It reports whether there were any.
+// In doubt a twin keeps waiting.
+func CatchUp(src state.Source, walk state.Walk, from, to int64, tables *progress.Tables) (changed bool, _ error) {
+	byLevel := map[int]*copies{}
+	if err := walk(from, to, func(r *commitlog.Record) { collect(byLevel, r) }); err != nil {
+		return false, err
+	}
+	for number, c := range byLevel {
+		l, found := LevelOf(src, tables.Delay(number)), false
+		if err := c.takeForFinished(src, &l); err != nil {
+			return changed, err
+		}
+		if first, _ := l.bounds(src); len(l.Except) == 0 {
+			l.Next = max(l.Next, first)
+		}
+		if err := c.takeForWaiting(src, &l, func(at int64) { l.finish(at); found = true }); err != nil {
+			return changed, err
+		}
+		if found {
+			tables.SetDelay(l.Progress(src))
+			changed = true
+		}
+	}
+	return changed, nil
+}

@@ -1,0 +1,123 @@
+// Package halves knows which transactions of the half topic are open, as RocketMQ keeps them from 4.3 on.
+//
+// A half message after the saved progress is open, unless it has a later copy, an op message names it or its original, or the
+// log has its outcome. The outcome is stored before the op message, so a crash or a cut can separate the two.
+package halves
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// OpTag is the tag of an op message that ends half messages.
+const OpTag = "d"
+
+// Half describes a half message.
+type Half struct {
+	Number         int64 // its queue offset
+	PhysicalOffset int64
+	Size           int32
+	StoreTimestamp int64
+	Born           int64 // ms, the producer's clock
+
+	// Key identifies the transaction, and all copies share it. Producers choose unique key and group freely, so it includes the topic.
+	Key       string
+	First     int64 // queue offset of the original, if this copy names it; else -1
+	GroupHash int32
+	Checks    int
+	// Immunity is the time after Born without checks, in ms, or -1 if the message sets none.
+	Immunity int64
+	// Unsent is set by a store whose last question about the transaction could not be sent.
+	Unsent bool
+}
+
+// Is reports whether a record is a half message.
+func Is(r *commitlog.Record) bool { return string(r.Topic) == names.HalfTopic && r.QueueID == 0 }
+
+// Of describes the half message in a record.
+func Of(r *commitlog.Record) Half {
+	h := Half{Number: r.QueueOffset, PhysicalOffset: r.PhysicalOffset, Size: r.Size, StoreTimestamp: r.StoreTimestamp, Born: r.BornTimestamp}
+	h.Describe(message.Properties(r.Properties))
+	return h
+}
+
+// Describe fills in the fields that come from properties. Number must be set.
+func (h *Half) Describe(properties message.Properties) {
+	var topic, group, unique string
+	h.Immunity, h.First = -1, -1
+	for name, value := range properties.All() {
+		switch name {
+		case message.PropertyRealTopic:
+			topic = value
+		case message.PropertyProducerGroup:
+			group = value
+		case message.PropertyUniqueKey:
+			unique = value
+		case message.PropertyTransactionCheckTimes:
+			h.Checks = int(max(0, min(derive.ParseCount(value), math.MaxInt32)))
+		case message.PropertyPreparedQueueOffset:
+			if h.First = derive.ParseCount(value); h.First >= h.Number { // a copy cannot precede its original
+				h.First = -1
+			}
+		case message.PropertyCheckImmunityTime:
+			if h.Immunity = derive.ParseCount(value); h.Immunity > 0 {
+				h.Immunity = min(h.Immunity, math.MaxInt32) * 1000
+			}
+		}
+	}
+	if h.GroupHash = message.HashString(group); unique != "" {
+		h.Key = topic + "\x02" + unique + "\x00" + group
+	} else {
+		h.Key = "\x00" + strconv.FormatInt(h.Original(), 10) // no topic starts with a zero byte
+	}
+}
+
+// Original returns the queue offset of the first half message of the transaction, as far as this copy knows it.
+func (h *Half) Original() int64 {
+	if h.First >= 0 {
+		return h.First
+	}
+	return h.Number
+}
+
+// Age returns the ms since the born time, or since the store time if the producer's clock is ahead.
+func (h *Half) Age(now int64) int64 {
+	if born := cmp.Or(h.Born, h.StoreTimestamp); now >= born {
+		return now - born
+	}
+	return now - h.StoreTimestamp
+}
+
+// Ended yields the queue offsets that a record ends, if it is an op message. 5.x writes several, each followed by a comma.
+func Ended(op *commitlog.Record) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		if string(op.Topic) != names.OpTopic || op.QueueID != 0 || string(message.Lookup(op.Properties, message.PropertyTags)) != OpTag {
+			return
+		}
+		for word := range strings.SplitSeq(string(op.Body), ",") {
+			if n := derive.ParseCount(word); n >= 0 && !yield(n) {
+				return
+			}
+		}
+	}
+}
+
+// isOutcome reports whether a record is a committed message, or one that was given up.
+func isOutcome(r *commitlog.Record) bool {
+	return r.SysFlag.Transaction() == message.FlagCommit || string(r.Topic) == names.GiveUpTopic
+}
+
+// keyOfOutcome returns the key of an outcome's transaction. It matches none if the properties do not show it.
+func keyOfOutcome(r *commitlog.Record) string {
+	h := Half{Number: math.MaxInt64}
+	h.Describe(message.Properties(r.Properties))
+	return h.Key
+}

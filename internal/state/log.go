@@ -1,0 +1,118 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Walk visits the intact records between two physical offsets, and steps over damage. A record is valid only during its visit.
+type Walk func(from, to int64, visit func(*commitlog.Record)) error
+
+// Log reads the files of a commit log as they are. It needs no queue, and no recovery before it.
+type Log struct {
+	FS          mappedfile.FS
+	Segments    []mappedfile.SegmentInfo
+	SegmentSize int64
+}
+
+// LogOf returns the files of an open log. They lack what is still staged.
+func LogOf(fsys mappedfile.FS, log *commitlog.Log) Log {
+	return Log{fsys, log.Queue().Segments(), log.SegmentSize()}
+}
+
+// Start returns the physical offset at which the log begins.
+func (l Log) Start() int64 {
+	if len(l.Segments) == 0 {
+		return 0
+	}
+	return l.Segments[0].Start
+}
+
+// Walk returns a walk that ends with ctx.
+func (l Log) Walk(ctx context.Context) Walk {
+	return func(from, to int64, visit func(*commitlog.Record)) error {
+		_, err := l.Scan(ctx, from, to, visit)
+		return err
+	}
+}
+
+// Scan is a [Walk] that also counts the bytes which are neither an intact record nor the unused end of a segment.
+func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Record)) (unreadable int64, err error) {
+	next := max(from, l.Start())
+	pass := func(at, size int64) {
+		unreadable, next = unreadable+max(0, at-next), max(next, at+size)
+	}
+	for _, seg := range l.Segments {
+		if seg.Start+seg.Length <= from || seg.Start >= to {
+			continue
+		}
+		err := l.withScanner(seg, max(from, seg.Start), func(s *commitlog.Scanner) error {
+			for {
+				for s.Next() && s.Offset() < to && ctx.Err() == nil {
+					pass(s.Offset(), int64(s.Record().Size))
+					visit(s.Record())
+				}
+				if s.Offset() >= to || ctx.Err() != nil {
+					return ctx.Err()
+				}
+				ends := s.Ending() == commitlog.EndBlank || s.Ending() == commitlog.EndOfSegment
+				if ends {
+					pass(s.Offset(), seg.Start+l.SegmentSize-s.Offset())
+				}
+				// A cut may begin at damage that looks like a blank.
+				if ends && s.Offset() != from || !s.Resume() {
+					return readError(s)
+				}
+			}
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return unreadable + max(0, to-next), nil
+}
+
+// RecordAt returns a copy of the intact record at a physical offset, or nil.
+func (l Log) RecordAt(physical int64) (r *commitlog.Record, err error) {
+	i := slices.IndexFunc(l.Segments, func(s mappedfile.SegmentInfo) bool { return s.Start <= physical && physical < s.Start+s.Length })
+	if i < 0 {
+		return nil, nil
+	}
+	err = l.withScanner(l.Segments[i], physical, func(s *commitlog.Scanner) error {
+		if s.Next() {
+			r = new(s.Record().Clone())
+		}
+		return readError(s)
+	})
+	return r, err
+}
+
+func (l Log) withScanner(seg mappedfile.SegmentInfo, from int64, use func(*commitlog.Scanner) error) error {
+	f, err := l.FS.OpenFile(seg.Name, os.O_RDONLY, 0)
+	if errors.Is(err, os.ErrNotExist) { // a running store has deleted it
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s := commitlog.NewScanner(seg.Name, seg.Start, f, seg.Length)
+	s.CheckCRC = true
+	s.SeekTo(from)
+	return errors.Join(use(s), f.Close())
+}
+
+// readError returns the scanner's error, unless that is damage.
+func readError(s *commitlog.Scanner) error { return IgnoreDamage(s.Err()) }
+
+// IgnoreDamage returns err, unless it reports damaged bytes.
+func IgnoreDamage(err error) error {
+	if errors.Is(err, mappedfile.ErrCorrupt) {
+		return nil
+	}
+	return err
+}

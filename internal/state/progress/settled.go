@@ -1,0 +1,61 @@
+package progress
+
+import (
+	"math"
+
+	"github.com/rocketstore/rocketstore/config"
+)
+
+// All is what [Unsettled] and [Tables.Settled] return if the saved progress lacks nothing.
+const All = math.MaxInt64
+
+// The most bytes at the end of a log in which an opening looks for work that the progress lacks.
+const (
+	reviewIfUnknown = 1 << 30
+	reviewAtMost    = 16 << 30
+)
+
+// Unsettled returns the physical offset from which a log may have deliveries that the saved progress lacks, and commits without
+// their op messages. stop comes from the store's note, and may be nil. The log ends at end.
+func Unsettled(stop *config.CleanStop, unclean bool, end, segmentSize int64) int64 {
+	switch known := stop != nil && stop.Settled != nil; {
+	case !unclean && (!known || *stop.Settled == stop.LogEnd || stop.LogEnd < 0): // RocketMQ too saves its progress when it stops
+		return All
+	case !known, *stop.Settled > end: // the log was cut since
+		return Recent(end, segmentSize)
+	case *stop.Settled == stop.LogEnd: // another program may have written since
+		return max(*stop.Settled, Recent(end, segmentSize))
+	}
+	return max(*stop.Settled, (end-reviewAtMost)/segmentSize*segmentSize)
+}
+
+// Recent is [Unsettled] for a log whose progress is known to lag, but not by how much.
+func Recent(end, segmentSize int64) int64 {
+	return max(0, end-reviewIfUnknown) / segmentSize * segmentSize
+}
+
+// deliveries tracks which deliveries the files lack. Each field is a physical offset, or All.
+type deliveries struct {
+	running   int64 // where the log ended before the delivery that is under way
+	unsaved   int64 // the first one that the files lack
+	sinceCopy int64 // the first one that the save under way lacks
+}
+
+// Delivering calls deliver, which stores delayed messages after a physical offset, and sets their progress.
+func (p *Tables) Delivering(from int64, deliver func() error) error {
+	p.mu.Lock()
+	p.deliveries = deliveries{from, min(from, p.deliveries.unsaved), min(from, p.deliveries.sinceCopy)}
+	p.mu.Unlock()
+	err := deliver()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.deliveries.running = All
+	return err
+}
+
+// Settled returns the physical offset before which the saved progress has all deliveries.
+func (p *Tables) Settled() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.deliveries.unsaved
+}
