@@ -25,6 +25,11 @@ type StateRecord struct {
 	Offset int64  // of the record in File, bytes
 }
 
+// IsFiller reports whether a record only fills a slot. It receives the number of the prepared message that the record points to.
+func IsFiller(s *StateRecord, carried int64) bool {
+	return s.Record == txstate.Filler(s.Record) && carried != s.Number
+}
+
 // StateTable yields the records of the 3.1 state table in order. It handles damage and errors like [read.Dir.Queues].
 func StateTable(ctx context.Context, d *read.Dir, report func(finding.Finding)) iter.Seq2[StateRecord, error] {
 	return func(yield func(StateRecord, error) bool) {

@@ -120,7 +120,7 @@ func withMessage(l *read.RecordReader, s StateRecord, report func(finding.Findin
 	if err != nil {
 		return t, err
 	}
-	if r != nil && s.GroupHash == 0 && s.State == txstate.RolledBack && r.QueueOffset != s.Number {
+	if r != nil && IsFiller(&s, r.QueueOffset) {
 		t.Filler = true
 		return t, nil
 	}

@@ -55,7 +55,7 @@ func (w *tracer) findOutcome(ctx context.Context, r *read.LogRecord) error {
 		if err != nil {
 			return err
 		}
-		if s.CommitOffset != r.PhysicalOffset {
+		if s.CommitOffset != r.PhysicalOffset || transactions.IsFiller(&s, r.QueueOffset) {
 			continue
 		}
 		if s.State != txstate.Prepared {

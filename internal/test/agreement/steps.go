@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -59,6 +60,7 @@ func (p *player) steps() map[string]func(a []string) {
 		"expire":    p.expire,
 		"reopen":    func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
 		"kill":      func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
+		"lose PATH": p.lose,
 		"cut-here":  func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
 	}
 }
@@ -230,6 +232,13 @@ func (p *player) job(a []string) *workqueue.Job {
 		failf("the crew has not received %s", a[1])
 	}
 	return j
+}
+
+// lose removes derived files from the closed store.
+func (p *player) lose(a []string) {
+	check(p.store.Close(p.ctx))
+	check(safefile.RemoveAll(p.fsys, a[0]))
+	p.open(rocketstore.Checks{})
 }
 
 // fill begins a new segment. Its messages go to a topic that no question reads.
