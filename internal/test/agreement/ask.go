@@ -126,7 +126,9 @@ func (x *trial) askTx() {
 }
 
 func (x *trial) askStat() {
-	for _, l := range must(x.dir().Stat(x.ctx, inspect.StatOptions{}, report)).Lags {
+	stat := must(x.dir().Stat(x.ctx, inspect.StatOptions{}, report))
+	x.facts.setCount("jobs", int64(stat.Jobs))
+	for _, l := range stat.Lags {
 		x.addOffset(names.Queue{Topic: l.Topic, ID: l.QueueID}, l.Group, l.Offset, l.End)
 	}
 }

@@ -49,10 +49,25 @@ func (w *Way) Differences(want, got Facts) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(both)) {
 		if w.answers(name) && want[name] != got[name] {
-			fmt.Fprintf(&b, "%s: want %q, got %q\n", name, want[name], got[name])
+			fmt.Fprintf(&b, "%s: want %q, got %q\n", name, apart(want[name], got[name]), apart(got[name], want[name]))
 		}
 	}
 	return b.String()
+}
+
+// apart shortens a long list to the words that another one lacks.
+func apart(list, other string) string {
+	const longest = 60
+	if len(list) <= longest || len(other) == 0 {
+		return list
+	}
+	words := strings.Fields(list)
+	for word := range strings.FieldsSeq(other) {
+		if i := slices.Index(words, word); i >= 0 {
+			words = slices.Delete(words, i, i+1)
+		}
+	}
+	return strings.Join(append(words, "…"), " ")
 }
 
 // answers reports whether a way knows the fact with a name.

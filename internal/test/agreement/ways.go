@@ -1,6 +1,10 @@
 package agreement
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/rocketstore/rocketstore"
+)
 
 // Kind is what a way does with a store.
 type Kind string
@@ -23,7 +27,7 @@ type Way struct {
 	run           func(*trial) *home
 	only, without string // the questions that the way answers, or does not; default: all
 	sockets       bool   // the way runs in real time, on loopback ports
-	notFor        string // a dialect that the way refuses
+	noStateTable  bool   // the way refuses the transactions of 3.1, or lists them as lost
 }
 
 // Ways returns all ways. The first to copy and the first to cut answer every question.
@@ -34,7 +38,7 @@ func Ways() []Way {
 		{Kind: Copy, Name: "Store.Snapshot", run: (*trial).snapshotOpen, Cost: 7},
 		{Kind: Copy, Name: "snapshot", run: (*trial).snapshotClosed, Cost: 7},
 		{Kind: Copy, Name: "follow", run: (*trial).follow, sockets: true, Cost: 7},
-		{Kind: Copy, Name: "convert", run: (*trial).convert, notFor: "3.1", Cost: 7},
+		{Kind: Copy, Name: "convert", run: (*trial).convert, noStateTable: true, Cost: 7},
 		{Kind: Copy, Name: "export", run: (*trial).export, only: "timers delays transactions messages arrives value wrong", Cost: 7},
 		{Kind: Copy, Name: "export-state", run: (*trial).exportState, Cost: 3},
 		{Kind: Copy, Name: "swap", run: (*trial).swap, Cost: 7},
@@ -45,9 +49,9 @@ func Ways() []Way {
 		{Kind: Ask, Name: "pending", run: asking((*trial).askPending), only: "timers delays jobs transactions"},
 		{Kind: Ask, Name: "why", run: asking((*trial).askWhy), only: "timers delays jobs transactions"},
 		{Kind: Ask, Name: "tx", run: asking((*trial).askTx), only: "transactions"},
-		{Kind: Ask, Name: "stat", run: asking((*trial).askStat), only: "offset"},
+		{Kind: Ask, Name: "stat", run: asking((*trial).askStat), only: "offset jobs"},
 		{Kind: Ask, Name: "values", run: asking((*trial).askValues), only: "value"},
-		{Kind: Ask, Name: "convert", run: asking((*trial).askConvert), only: "timers jobs", notFor: "3.1", Cost: 7},
+		{Kind: Ask, Name: "convert", run: asking((*trial).askConvert), only: "timers jobs", noStateTable: true, Cost: 7},
 
 		{Kind: Cut, Name: "Truncate", run: (*trial).truncate},
 		{Kind: Cut, Name: "repair", run: (*trial).repairCut},
@@ -65,7 +69,8 @@ func (w *Way) String() string { return string(w.Kind) + "/" + w.Name }
 
 // Fits reports whether the way can be used on a subject.
 func (w *Way) Fits(s *Subject) bool {
-	return w.notFor != s.Options.Dialect && (w.Kind != Cut || s.Cut > 0)
+	table := s.Options.Dialect == "3.1" || s.Options.Transactions == rocketstore.StateTable
+	return (!w.noStateTable || !table) && (w.Kind != Cut || s.Cut > 0)
 }
 
 // Run uses the way on a subject. It must be called outside a synctest bubble.
