@@ -141,9 +141,7 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 		s.w.Warn(fmt.Errorf("the record at %d is left out: %w", r.PhysicalOffset, err))
 	}
 	if next, _ := s.offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue); r.QueueOffset >= next { // committed since begin
-		for _, o := range trailer.Offsets {
-			progress.Apply(&s.offsets, o)
-		}
+		progress.Of(&s.offsets, nil).ApplyTrailer(next, r.QueueOffset+1, trailer.Offsets)
 	}
 	if trailer.Offsets = nil; len(trailer.IDs) == 0 {
 		return nil
