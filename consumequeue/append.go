@@ -31,7 +31,7 @@ func (q *Queue) AppendAfterGap(index int64, filler, u Unit) error {
 	if err := q.load(); err != nil {
 		return err
 	}
-	if q.table.opts.ReadOnly {
+	if q.table.opts.ReadOnly && !q.table.inMemory {
 		return q.fail(index, mappedfile.ErrReadOnly)
 	}
 	if index < 0 || index > math.MaxInt64/UnitSize-1 {
@@ -40,6 +40,9 @@ func (q *Queue) AppendAfterGap(index int64, filler, u Unit) error {
 	end := q.max.Load()
 	if index < end {
 		return q.compare(index, u)
+	}
+	if q.table.opts.ReadOnly {
+		return q.appendInMemory(index, filler, u)
 	}
 	if q.short {
 		if err := q.repairAndLog(); err != nil {
@@ -197,11 +200,14 @@ func (q *Queue) Set(index int64, u Unit) error {
 	if err := q.load(); err != nil {
 		return err
 	}
-	if q.table.opts.ReadOnly {
+	if q.table.opts.ReadOnly && !q.table.inMemory {
 		return q.fail(index, mappedfile.ErrReadOnly)
 	}
 	if index < 0 || index >= q.max.Load() {
 		return q.outOfRange(index)
+	}
+	if q.table.opts.ReadOnly {
+		return q.setInMemory(index, u)
 	}
 	q.edges.Store(nil)
 	u.put(q.scratch[:])

@@ -23,8 +23,9 @@ type Queue struct {
 	segs    *mappedfile.Queue
 
 	reserved atomic.Int64 // see Reserved
+	overlay  *overlay     // nil unless Table.InMemory has changed the queue
 
-	_ [32]byte // makes the size 320 bytes, at which the fields above get a cache line of their own
+	_ [24]byte // makes the size 320 bytes, at which the fields above get a cache line of their own
 
 	loadMu sync.Mutex
 	loaded atomic.Bool // max is known; set once, under loadMu
@@ -115,7 +116,7 @@ func (q *Queue) Get(index int64) (Unit, error) {
 		return u, nil
 	}
 	u, err := q.unit(index)
-	if err == nil && u.Size == 0 {
+	if err == nil && u.Size == 0 && !q.overlay.covers(index) {
 		again := []Unit{u}
 		err = q.readAgain(index, again)
 		u = again[0]
@@ -125,7 +126,7 @@ func (q *Queue) Get(index int64) (Unit, error) {
 
 // Peek is Get for a caller that reads a few units of many queues. It maps no file of a queue that has no mapping yet.
 func (q *Queue) Peek(index int64) (Unit, error) {
-	if _, known := q.edges.Load().unit(index); known || q.segs.Stats().Mapped > 0 {
+	if _, known := q.edges.Load().unit(index); known || q.overlay.covers(index) || q.segs.Stats().Mapped > 0 {
 		return q.Get(index)
 	}
 	b := make([]byte, UnitSize)
@@ -137,6 +138,13 @@ func (q *Queue) Peek(index int64) (Unit, error) {
 
 // unit is Get without the check against the end.
 func (q *Queue) unit(index int64) (Unit, error) {
+	if q.overlay.covers(index) {
+		b, err := q.overlaid(index)
+		if err != nil {
+			return Unit{}, err
+		}
+		return decode(b), nil
+	}
 	v, err := q.segs.Peek(index*UnitSize, UnitSize)
 	if err != nil {
 		return Unit{}, q.fail(index, err)
@@ -187,7 +195,12 @@ func (q *Queue) ReadRaw(from int64, b []byte) error {
 		return q.outOfRange(from)
 	}
 	for off, size := from*UnitSize, q.segs.SegmentSize(); len(b) > 0; {
-		n := min(int64(len(b)), size-off%size)
+		if q.overlay.covers(off / UnitSize) {
+			units, err := q.overlaid(off / UnitSize)
+			copy(b, units)
+			return err
+		}
+		n := min(int64(len(q.overlay.inFiles(off/UnitSize, b))), size-off%size)
 		if err := q.segs.ReadAt(b[:n], off); err != nil {
 			return q.fail(off/UnitSize, err)
 		}
@@ -198,12 +211,20 @@ func (q *Queue) ReadRaw(from int64, b []byte) error {
 
 // readSegment reads units up to the end of the segment that holds the first one.
 func (q *Queue) readSegment(from int64, dst []Unit) (int, error) {
+	if q.overlay.covers(from) {
+		b, err := q.overlaid(from)
+		n := min(len(dst), len(b)/UnitSize)
+		for i := range dst[:n] {
+			dst[i] = decode(b[i*UnitSize:])
+		}
+		return n, err
+	}
 	v, err := q.segs.ViewFrom(from * UnitSize)
 	if err != nil {
 		return 0, q.fail(from, err)
 	}
 	defer v.Release()
-	n := min(len(dst), len(v.Bytes())/UnitSize)
+	n := min(len(dst), len(q.overlay.inFiles(from, v.Bytes()))/UnitSize)
 	if n == 0 {
 		return 0, q.outOfRange(from)
 	}

@@ -18,6 +18,9 @@ func (q *Queue) MinFor(logMin int64) (int64, error) {
 	}
 	start, _ := q.segs.Bounds()
 	first, end := start/UnitSize, q.max.Load()
+	if q.overlay.covers(first) {
+		first = q.overlay.from
+	}
 	if u, ok := q.edges.Load().unit(first); ok && first < end && u.real() && u.PhysicalOffset >= logMin {
 		return first, nil
 	}
@@ -147,15 +150,22 @@ func (q *Queue) nextReal(from, end int64) (int64, Unit, error) {
 // segmentAfter returns the offset of the first unit of the first file that starts after from.
 func (q *Queue) segmentAfter(from int64) int64 {
 	for _, s := range q.segs.Segments() {
-		if s.Start/UnitSize > from {
-			return s.Start / UnitSize
+		if start := s.Start / UnitSize; start > from && !q.overlay.covers(start) {
+			return start
 		}
+	}
+	if q.overlay != nil && q.overlay.from > from {
+		return q.overlay.from
 	}
 	return 1<<63 - 1
 }
 
 // lastReal returns the last unit in [first, end) that is not a filler, and false if there is none.
 func (q *Queue) lastReal(first, end int64) (last Unit, ok bool, err error) {
+	if q.overlay != nil {
+		last, ok = q.lastOverlaid(first, end)
+		end = min(end, q.overlay.filesEnd)
+	}
 	segments := q.segs.Segments()
 	for i := len(segments) - 1; i >= 0 && !ok && err == nil; i-- {
 		start := segments[i].Start / UnitSize
@@ -195,13 +205,20 @@ func (q *Queue) DeleteBefore(logMin int64) ([]string, error) {
 
 // withUnits calls f with the bytes from a unit to the end of its segment, or to the end of the queue.
 func (q *Queue) withUnits(from int64, f func(b []byte) error) error {
+	if q.overlay.covers(from) {
+		b, err := q.overlaid(from)
+		if err != nil {
+			return err
+		}
+		return f(b)
+	}
 	v, err := q.segs.ViewFrom(from * UnitSize)
 	if err != nil {
 		return q.fail(from, err)
 	}
 	defer v.Release()
 	v.Load(0, UnitSize, nil)
-	return mappedfile.Guard(v.File(), func() error { return f(v.Bytes()) })
+	return mappedfile.Guard(v.File(), func() error { return f(q.overlay.inFiles(from, v.Bytes())) })
 }
 
 // withSegment calls f with the bytes of a whole file, and perhaps again: see [mappedfile.Queue.WithSegment].

@@ -37,6 +37,8 @@ type Table struct {
 	dir  string
 	opts Options
 
+	inMemory bool // during InMemory
+
 	mu      sync.RWMutex
 	topics  map[string]map[int32]*Queue // for lookups without allocation; guarded by mu
 	order   ordered.Set[*Queue]         // the same queues by topic and id; guarded by mu
@@ -286,7 +288,7 @@ func (t *Table) Ensure(topic string, id int32) (*Queue, error) {
 	if err := CheckName(topic, id); err != nil {
 		return nil, err
 	}
-	if t.opts.ReadOnly {
+	if t.opts.ReadOnly && !t.inMemory {
 		return nil, fmt.Errorf("make queue %s/%d: %w", topic, id, mappedfile.ErrReadOnly)
 	}
 	return t.Declare(topic, id)

@@ -15,11 +15,15 @@ func (q *Queue) TruncateAfter(index int64) error {
 	if err := q.load(); err != nil {
 		return err
 	}
-	if q.table.opts.ReadOnly {
+	if q.table.opts.ReadOnly && !q.table.inMemory {
 		return q.fail(index, mappedfile.ErrReadOnly)
 	}
 	if index < 0 {
 		return q.outOfRange(index)
+	}
+	if q.table.opts.ReadOnly {
+		q.truncateInMemory(min(index, q.max.Load()))
+		return nil
 	}
 	if q.short {
 		if err := q.repairAndLog(); err != nil {

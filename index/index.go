@@ -36,6 +36,7 @@ type Index struct {
 	failed  error               // guarded by mu: the first failed sync or fault; nothing is written after it
 	closed  bool                // guarded by mu
 	hidden  func(int64) bool    // guarded by mu: see Hide
+	adopted *adopted            // guarded by mu: see Adopt
 	dropped dropped             // guarded by mu
 }
 

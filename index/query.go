@@ -48,7 +48,7 @@ func (x *Index) Hide(hidden func(physicalOffset int64) bool) {
 func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
 		x.mu.RLock()
-		files, closed, hidden := slices.Clone(x.files), x.closed, x.hidden
+		files, closed, hidden, adopted := slices.Clone(x.files), x.closed, x.hidden, x.adopted
 		x.mu.RUnlock()
 		if closed {
 			yield(Hit{}, fmt.Errorf("index: %w", mappedfile.ErrClosed))
@@ -58,6 +58,11 @@ func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error]
 		q := search{
 			x: x, begin: begin, end: end,
 			signed: (&rules{signedHash: true}).stored(hash), absolute: message.AbsHash(hash), slot: Slot(hash, x.shape.Slots),
+		}
+		if adopted != nil {
+			if files = files[:min(adopted.keep, len(files))]; !adopted.query(x, x.rules.stored(hash), yield) {
+				return
+			}
 		}
 		for _, f := range slices.Backward(files) {
 			q.f, q.next, q.started = f, 0, false
@@ -127,7 +132,9 @@ func (q *search) start() error {
 	}
 	newest := int32(binary.BigEndian.Uint32(b))
 	q.header, q.damaged = q.f.header, q.f.damaged
-	if q.x.opts.ReadOnly {
+	if proof := q.x.adopted.proofOf(q.f); proof != nil {
+		newest, q.header = proof.slots[q.slot], proof.Header
+	} else if q.x.opts.ReadOnly {
 		if q.header, q.damaged, err = q.f.readHeader(); err != nil {
 			return err
 		}

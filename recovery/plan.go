@@ -93,12 +93,10 @@ func (o *Options) withDefaults() Options {
 
 // queuePlan describes how one queue is changed before the replay.
 type queuePlan struct {
-	queue   *consumequeue.Queue
-	end     int64 // units from here on are cut, or missing
-	cut     bool  // the queue is truncated at end
-	rebuild bool  // the queue is removed and rebuilt
-	// readable replaces end in a read-only store, where a missing file must not hide later ones.
-	readable  int64
+	queue     *consumequeue.Queue
+	end       int64   // units from here on are cut, or missing
+	cut       bool    // the queue is truncated at end
+	rebuild   bool    // the queue is removed and rebuilt
 	walkedEnd int64   // after the last unit that the replay writes or confirms
 	keepEnd   int64   // a rebuilt queue must not end before this offset
 	voids     []int64 // units that become fillers because the log has no record for them
@@ -126,6 +124,8 @@ type Decision struct {
 	readable      int64                        // offset after the last readable record, even past damage
 	lastReadable  int64                        // physical offset of that record
 	lostOwn       []Lost                       // see omitBatchRecords
+	lacksUnits    int64                        // physical offset of the first record that a queue may lack
+	redoUnits     []redolog.Unit               // that the replay adds; only Plan collects them
 	lastHead      int64                        // physical offset of the last batch head that the walk saw, even past damage, or -1
 	batch         *unfinishedBatch             // ends the log and is cut, or nil
 	keep          Beyond                       // the cut bytes that go to lost+found
@@ -231,7 +231,7 @@ func (p *planner) decide(ctx context.Context) error {
 		p.d.replayFrom, p.d.indexFrom = p.d.LogEnd, p.d.LogEnd
 		for q := range p.Queues.All() {
 			_, end := q.Bounds()
-			p.d.queues = append(p.d.queues, queuePlan{queue: q, end: end, readable: end})
+			p.d.queues = append(p.d.queues, queuePlan{queue: q, end: end})
 		}
 		return p.findLost()
 	}
@@ -314,7 +314,7 @@ func (p *planner) walkFrom(ctx context.Context, start int64) error {
 	}
 	if p.Tx != nil {
 		p.w.redo = newRedoCheck(p.Tx.Redo, p.Log, start, p.gaps())
-		p.w.redo.collect = p.opts.Foresee && !p.replay
+		p.w.redo.collect = !p.replay
 	}
 	err := p.w.run(ctx, start)
 	if p.w.redo != nil {
@@ -409,24 +409,24 @@ func (p *planner) predictWarnings(ctx context.Context) error {
 		return nil
 	}
 	first, end := p.Tx.Redo.Bounds()
-	rows, err := foldRedo(ctx, p.Log, p.plannedEvents(first), int(end-first), p.d.warn)
+	rows, err := foldRedo(ctx, p.Log, p.plannedEvents(p.d, first), int(end-first), p.d.warn)
 	assignNumbers(rows, p.Tx.States.SegmentSize(), p.d.warn)
 	return err
 }
 
 // plannedEvents yields the units that the redo log will hold after the replay.
-func (p *planner) plannedEvents(first int64) iter.Seq2[redolog.Entry, error] {
+func (p *Parts) plannedEvents(d *Decision, first int64) iter.Seq2[redolog.Entry, error] {
 	return func(yield func(redolog.Entry, error) bool) {
 		for e, err := range p.Tx.Redo.Replay(first) {
-			if e.Index >= p.d.redoCut || errors.Is(err, mappedfile.ErrCorrupt) {
+			if e.Index >= d.redoCut || errors.Is(err, mappedfile.ErrCorrupt) {
 				break
 			}
 			if !yield(e, err) {
 				return
 			}
 		}
-		for i, u := range p.w.redo.lacking {
-			if !yield(redolog.Entry{Index: p.d.redoCut + int64(i), Unit: u}, nil) {
+		for i, u := range d.redoUnits {
+			if !yield(redolog.Entry{Index: d.redoCut + int64(i), Unit: u}, nil) {
 				return
 			}
 		}

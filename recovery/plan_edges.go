@@ -2,12 +2,15 @@ package recovery
 
 import (
 	"context"
+	"os"
+	"path"
 	"slices"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // unitPlace names a unit by its queue and queue offset.
@@ -77,4 +80,21 @@ func (p *planner) probe(b []byte, offset int64) (commitlog.Record, bool) {
 	}
 	r, err := commitlog.Decode(b)
 	return r, err == nil && r.PhysicalOffset == offset && r.CheckBody() == nil
+}
+
+// writerWentOn reports whether a running writer has appended to the log since the walk. The units past its end are then new,
+// and not those of lost messages.
+func (p *planner) writerWentOn() bool {
+	start := p.w.end - p.w.end%p.Log.SegmentSize()
+	name := path.Join(CommitLogDir, mappedfile.SegmentName(start))
+	f, err := p.FS.OpenFile(name, os.O_RDONLY, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // only read
+	size, _ := f.Size()              // an unreadable file shows no record
+	s := commitlog.NewScanner(name, start, f, size)
+	s.CheckTorn = true
+	s.SeekTo(p.w.end)
+	return p.Unclean && p.w.beyond.Records == 0 && (s.Next() || s.Ending() == commitlog.EndBlank)
 }

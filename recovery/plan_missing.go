@@ -25,6 +25,10 @@ func (p *planner) findMissing() error {
 	if err := p.findUnitsPastEnd(); err != nil {
 		return err
 	}
+	if len(p.d.lacking) > 0 && !p.replay && p.writerWentOn() {
+		p.d.lacking = nil
+		return nil
+	}
 	if p.refusePartialLog() {
 		return nil
 	}

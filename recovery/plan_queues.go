@@ -27,7 +27,6 @@ func (p *planner) planQueues() error {
 		if pl.end, err = p.queueEnd(q, found); err != nil {
 			return err
 		}
-		pl.readable = pl.end
 		if sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]; sp != nil {
 			pl.walkedEnd = sp.last + 1
 		}
@@ -53,7 +52,29 @@ func (p *planner) planQueues() error {
 			p.d.warn(Warning{Kind: KindQueueGone, File: path.Join(QueueDir, k.String()), Text: "the queue is missing; rebuilt from the log"})
 		}
 	}
+	p.d.lacksUnits = p.firstLacking()
 	return nil
+}
+
+// firstLacking returns the physical offset of the first walked record that the planned queues may lack, or the end of the log.
+func (p *planner) firstLacking() int64 {
+	from := p.d.LogEnd
+	for k, sp := range p.w.queues {
+		if p.Queues.Lookup(k.Topic, k.ID) == nil {
+			from = min(from, sp.firstPhysical)
+		}
+	}
+	for _, pl := range p.d.queues {
+		sp := p.w.queues[names.Queue{Topic: pl.queue.Topic(), ID: pl.queue.ID()}]
+		switch {
+		case sp == nil:
+		case pl.rebuild:
+			from = min(from, sp.firstPhysical)
+		case pl.end <= sp.last && sp.firstPhysical < from:
+			from = min(from, max(sp.firstPhysical, p.endOf(pl.queue, pl.end)))
+		}
+	}
+	return from
 }
 
 // shortQueues returns the folders of the queues whose last file is short or empty.

@@ -29,7 +29,7 @@ func (p *planner) planTransactions() error {
 	p.warnOfLostPrepared()
 	_, end := p.Tx.Redo.Bounds()
 	c := p.w.redo
-	p.d.redoCut, p.d.redoLacks = c.good, c.missing >= 0
+	p.d.redoCut, p.d.redoLacks, p.d.redoUnits = c.good, c.missing >= 0, c.lacking
 	stale := c.good < end || c.missing >= 0
 	if stale && (!p.Unclean || c.good < end) {
 		text := fmt.Sprintf("the unit of the record at %d is missing; what follows is rebuilt from the log", c.missing)

@@ -54,36 +54,6 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	return &d.Report, live, err
 }
 
-// Adopt applies a decision to a read-only store by setting the ends of log and queues in memory. If the store would
-// be refused for writing, all records stay visible and reading a damaged one fails. An atomic batch is
-// visible whole or not at all.
-func Adopt(p *Parts, d *Decision) error {
-	if err := p.adoptEnds(d); err != nil {
-		return err
-	}
-	return p.hidePartialBatches(d)
-}
-
-func (p *Parts) adoptEnds(d *Decision) error {
-	if d.Refused != nil {
-		for q, l := range d.lacking {
-			if err := q.SetMax(l.From); err != nil {
-				return err
-			}
-		}
-		return p.Log.SetEnd(max(d.readable, d.LogEnd), d.lastTime)
-	}
-	if err := p.Log.SetEnd(d.LogEnd, d.lastTime); err != nil {
-		return err
-	}
-	for _, q := range d.queues {
-		if err := q.queue.SetMax(q.readable); err != nil {
-			return err
-		}
-	}
-	return p.setMinOffsets(d.LogStart)
-}
-
 // setMinOffsets makes each queue begin with its first unit whose record is still in the log.
 func (p *Parts) setMinOffsets(logStart int64) error {
 	return p.Queues.Each(func(q *consumequeue.Queue) error { return q.SetMin(logStart) })

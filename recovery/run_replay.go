@@ -12,13 +12,7 @@ import (
 
 // replay feeds the sinks the records that they lack.
 func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
-	p := &planner{Parts: r.Parts, d: r.d}
-	queues := newQueueSink(r.Queues, r.Derive, r.d.replayFrom, r.warn, func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
-		return p.compareUnit(q, at, u) == unitRight
-	})
-	queues.ext = &derive.Extensions{FS: r.FS}
-	queues.recreated = r.d.recreated
-	queues.skipped, queues.rewrote = r.trackSkipped, r.trackChanged
+	queues := r.newQueueSink()
 	sinks := []Sink{queues}
 	if r.Tx != nil { // RocketMQ's order: queues, state table, redo log, index
 		sinks = append(sinks, NewStateSink(r.Log, r.Tx.States, r.d.LogEnd, r.warn), NewRedoSink(r.Tx.Redo, r.d.replayFrom))
@@ -55,6 +49,18 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 		return nil, err
 	}
 	return live, nil
+}
+
+// newQueueSink returns the sink that repairs the queues during a replay.
+func (r *runner) newQueueSink() *queueSink {
+	p := &planner{Parts: r.Parts, d: r.d}
+	queues := newQueueSink(r.Queues, r.Derive, r.d.replayFrom, r.warn, func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
+		return p.compareUnit(q, at, u) == unitRight
+	})
+	queues.ext = &derive.Extensions{FS: r.FS}
+	queues.recreated = r.d.recreated
+	queues.skipped, queues.rewrote = r.trackSkipped, r.trackChanged
+	return queues
 }
 
 // followReplay returns the function that reports the replay's progress and unmaps the segments that it has left.

@@ -29,10 +29,13 @@ func Honours(d *Deriver, q *consumequeue.Queue, p Placement) bool {
 	if bytes.HasPrefix(p.Topic, []byte(names.LightQueuePrefix)) {
 		return true
 	}
-	if q == nil || len(q.Segments()) == 0 { // retention may have deleted the earlier claims
+	var first, end int64
+	if q != nil {
+		first, end = q.Bounds()
+	}
+	if q == nil || first == end && len(q.Segments()) == 0 { // retention may have deleted the earlier claims
 		return p.QueueOffset == 0 || d.Shape().Start > 0 && InRange(p.QueueOffset)
 	}
-	_, end := q.Bounds()
 	return p.QueueOffset == end && p.Unit.PhysicalOffset >= q.MaxPhysical()
 }
 

@@ -69,7 +69,6 @@ func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*
 func (w *world) openReadOnly() {
 	if w.sync(); w.healthy() {
 		m := w.model.view(w.model.end)
-		m.hidesKeys = w.disk.boot == 0 || w.faulty // a full disk may have left the note of an earlier boot
 		w.second("the read-only store", rocketstore.Options{FS: &disk{power: w.disk.power, boot: w.disk.boot}, ReadOnly: true, NoIndex: w.shape.NoIndex}, m, nil)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // queueEnds says where each queue may continue.
@@ -108,4 +111,37 @@ func (w *world) readTooFar() {
 	w.whole = false // only a lone store goes by its groups
 	w.open()
 	w.checkEnds()
+}
+
+// lookFirst sometimes returns a copy of the stopped store for checkLook. Otherwise it returns nil.
+func (w *world) lookFirst() *memfs.FS {
+	if len(w.model.log) == 0 || w.model.onDamage != recovery.Refuse || !w.oneIn(3) {
+		return nil
+	}
+	files := memfs.New()
+	for name, f := range copyFiles(w.disk.power) {
+		if f.Mode.IsDir() {
+			check(files.MkdirAll(name, 0o750))
+		} else {
+			check(files.WriteFile(name, f.Data))
+		}
+	}
+	return files
+}
+
+// checkLook checks that a read-only opening of the stopped store would have given what opening for writing has found.
+func (w *world) checkLook(files *memfs.FS, report *recovery.Report) {
+	if files == nil || !w.healthy() {
+		return
+	}
+	w.say("the stopped store is opened read-only")
+	o := rocketstore.Options{FS: &disk{power: crashfs.New(files), boot: w.disk.boot}, ReadOnly: true, NoIndex: w.shape.NoIndex, Now: w.now}
+	s, err := rocketstore.Open("", &o)
+	if err != nil {
+		fail("the stopped store does not open read-only: %v", err)
+	}
+	defer func() { _ = s.Abandon() }() // only read
+	m := w.model.view(report.LogEnd)
+	m.keyed.follow(isCompacted(s))
+	w.read(s, m)
 }

@@ -69,8 +69,6 @@ type model struct {
 	skipped bool                  // a repair has skipped a record
 	partial bool                  // an unfinished batch follows end
 	unsure  bool                  // a repair may have left offsets of batches that are gone
-	// hidesKeys is set for a read-only store that cannot rule out a power cut. Its searches may omit whole batches.
-	hidesKeys bool
 
 	removals []entry // the trims and deletions in log
 	values   []entry // the changes of values in log

@@ -205,15 +205,6 @@ func (r reading) keys() {
 	})
 	slices.Reverse(want)
 	req := rocketstore.QueryRequest{Topic: "Orders", Key: key, Begin: math.MinInt64}
-	if r.model.hidesKeys {
-		shown := map[*batch]bool{nil: true}
-		for got, err := range r.store.Query(r.ctx, req) {
-			if i := slices.IndexFunc(want, func(rec *record) bool { return sameRecord(rec, &got) }); err == nil && i >= 0 {
-				shown[r.model.batchOf(want[i])] = true
-			}
-		}
-		want = slices.DeleteFunc(want, func(rec *record) bool { return !shown[r.model.batchOf(rec)] })
-	}
 	r.expect("Query", queue{topic: key}, r.store.Query(r.ctx, req), want)
 }
 

@@ -258,6 +258,7 @@ func (w *world) open() {
 				plan = d
 			}
 		}
+		before := w.lookFirst()
 		w.model.clean = false
 		if w.ok("Open", w.openStore()) {
 			r := w.store.Report()
@@ -271,6 +272,7 @@ func (w *world) open() {
 			w.model.keyed.unsure = w.model.keyed.unsure && !w.healthy()
 			w.model.offsets.loaded(w.store)
 			w.checkTable()
+			w.checkLook(before, r)
 			w.group.lead()
 			w.settle()
 			if w.disk.state().death == alive {

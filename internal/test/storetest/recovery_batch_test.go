@@ -259,19 +259,18 @@ func TestRecoveryCutsAHalfZeroedBatch(t *testing.T) {
 	}
 }
 
-func TestReadOnlyStoreHidesPartlyDispatchedBatches(t *testing.T) {
+func TestReadOnlyStoreShowsPartlyDispatchedBatches(t *testing.T) {
 	for _, c := range []struct {
-		queue         string // loses its bytes from an offset on
-		from          int64
-		queued, notes int
+		queue string // loses its bytes from an offset on
+		from  int64
 	}{
-		{names.BatchTopic + "/0", 0, 11, 2},
-		{"E/0", 0, 9, 2},
-		{"C/0", 0, 9, 2},
-		{"D/0", 12, 9, 2},                        // only the tags code
-		{"A/0", 4 * consumequeue.UnitSize, 6, 1}, // the third batch follows the second in B
-		{names.BatchTopic + "/1", consumequeue.UnitSize, 6, 1},
-		{"B/0", 0, 4, 0},
+		{names.BatchTopic + "/0", 0},
+		{"E/0", 0},
+		{"C/0", 0},
+		{"D/0", 12}, // only the tags code
+		{"A/0", 4 * consumequeue.UnitSize},
+		{names.BatchTopic + "/1", consumequeue.UnitSize},
+		{"B/0", 0},
 	} {
 		t.Run(c.queue, func(t *testing.T) {
 			h := newHandLog(t, "5.3", 2)
@@ -283,25 +282,25 @@ func TestReadOnlyStoreHidesPartlyDispatchedBatches(t *testing.T) {
 			require.NoError(t, h.fs.WriteFile(config.MarkerFile, []byte(note)))
 			overwrite(t, h.fs, "consumequeue/"+c.queue+"/"+mappedfile.SegmentName(0), c.from, make([]byte, 100))
 			s, notes := h.readOnly(), 0
-			require.Equal(t, [3]int{c.queued, c.queued, 11}, h.shown(s, "ABCDE"))
+			require.Equal(t, [3]int{11, 11, 11}, h.shown(s, "ABCDE"))
 			for _, err := range s.Messages(names.BatchTopic, batchlog.TrailerQueue, 0) {
 				require.NoError(t, err)
 				notes++
 			}
-			require.Equal(t, c.notes, notes)
+			require.Equal(t, 2, notes)
 			require.Equal(t, [3]int{11, 11, 11}, h.shown(h.open(), "ABCDE"))
 		})
 	}
 }
 
-func TestReadOnlyStoreHidesABatchThatACheckpointSplits(t *testing.T) {
+func TestReadOnlyStoreShowsABatchThatACheckpointSplits(t *testing.T) {
 	for whole := 1; whole <= len(threeSegments); whole++ {
 		h := newHandLog(t, "5.3", 2)
 		batch := h.layBatch(threeSegments)
 		h.write(batch[:whole]...)
 		h.serve(batch[0], byOlderKilled)
 		h.write(batch...)
-		require.Equal(t, [3]int{2, 2, 10}, h.shown(h.readOnly(), "AB"))
+		require.Equal(t, [3]int{10, 10, 10}, h.shown(h.readOnly(), "AB"))
 
 		before := h.files() // now only the index is behind
 		require.NoError(t, h.open().Abandon())
@@ -310,18 +309,17 @@ func TestReadOnlyStoreHidesABatchThatACheckpointSplits(t *testing.T) {
 				require.NoError(t, h.fs.WriteFile(name, []byte(b)))
 			}
 		}
-		require.Equal(t, [3]int{10, 2 + 8*(whole/9), 10}, h.shown(h.readOnly(), "AB"))
+		require.Equal(t, [3]int{10, 10, 10}, h.shown(h.readOnly(), "AB"))
 	}
 }
 
-func TestReadOnlyStoreHidesAPartlyDispatchedBatchAfterDamage(t *testing.T) {
+func TestReadOnlyStoreShowsAPartlyDispatchedBatchAfterDamage(t *testing.T) {
 	h := newHandLog(t, "5.3", 0)
 	damaged, batch := h.lay("C", 0, []byte("body")), h.layBatch("AB")
 	h.write(damaged, batch[0], batch[1])
 	h.serve(batch[0], byRocketMQKilled)
 	h.write(batch...)
 	h.patch(4, []byte("junk"))
-	got, err := h.readOnly().Get(t.Context(), rocketstore.GetRequest{Topic: "A", Max: 1})
-	require.NoError(t, err)
-	require.Empty(t, got.Records)
+	require.Len(t, bodies(t, h.readOnly(), "A", 0), 1)
+	require.Len(t, bodies(t, h.readOnly(), "B", 0), 1)
 }

@@ -1,0 +1,231 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/txstate"
+)
+
+// Adopt applies a decision to a read-only store in memory, so that it answers as it would after [Run]. It reads the units,
+// keys and transactions that the files lack from the log. If the store would be refused for writing, all records stay visible and
+// reading a damaged one fails. An atomic batch is visible whole or not at all.
+func Adopt(p *Parts, d *Decision) error {
+	a := &adopter{runner{Parts: p, d: d, opts: new(Options).withDefaults(), over: true}}
+	if err := p.Log.SetEnd(d.LogEnd, d.lastTime); err != nil || d.Trusted {
+		return errors.Join(err, p.setMinOffsets(d.LogStart))
+	}
+	if d.Refused != nil {
+		return p.Queues.InMemory(a.adoptRefused)
+	}
+	return p.Queues.InMemory(a.adopt)
+}
+
+// adopter carries out a Decision without changing a file.
+type adopter struct{ runner }
+
+func (a *adopter) adopt() error {
+	for _, pl := range a.d.queues {
+		err := pl.queue.SetMax(pl.end)
+		if err == nil && pl.rebuild {
+			err = pl.queue.TruncateAfter(0)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	end := a.d.LogEnd
+	if a.d.batch != nil {
+		end = a.d.batch.Start
+	}
+	if err := a.replayUnits(min(a.undispatched(), a.d.lacksUnits), end); err != nil {
+		return err
+	}
+	if err := errors.Join(a.mendGaps(), a.keepEnds(), a.adoptStates()); err != nil {
+		return err
+	}
+	a.adoptIndex(a.d.indexKeep, a.d.indexProof, a.d.indexFrom)
+	a.d.indexProof = nil // it is large
+	return a.setMinOffsets(a.d.LogStart)
+}
+
+// adoptRefused leaves the queues and the index as they are, and adds what was not dispatched.
+func (a *adopter) adoptRefused() error {
+	for q, l := range a.d.lacking {
+		if err := q.SetMax(l.From); err != nil {
+			return err
+		}
+	}
+	if err := a.Log.SetEnd(max(a.d.readable, a.d.LogEnd), a.d.lastTime); err != nil {
+		return err
+	}
+	if err := a.hideUnfinished(); err != nil {
+		return err
+	}
+	_, end := a.Log.Bounds()
+	a.adoptIndex(math.MaxInt, nil, a.undispatched())
+	return a.replayUnits(a.undispatched(), end)
+}
+
+// undispatched returns the physical offset before which all records were dispatched durably.
+func (a *adopter) undispatched() int64 {
+	_, end := a.Log.Bounds()
+	switch {
+	case a.Unclean && a.checkpointWithdrawn():
+	case a.Hint != nil:
+		return min(max(a.d.Start, a.Hint.Dispatched), end)
+	case !a.Unclean:
+		return end
+	}
+	return a.d.Start
+}
+
+// replayUnits gives the records between two physical offsets their units.
+func (a *adopter) replayUnits(from, to int64) error {
+	sink := a.newQueueSink()
+	return a.eachRecord(from, to, func(r *commitlog.Record) error {
+		err := sink.Apply(r)
+		if a.d.Refused != nil && (errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, consumequeue.ErrHole)) {
+			return nil // the queue lacks a file, which its readers are told
+		}
+		return err
+	})
+}
+
+// adoptIndex makes searches read the keys of the records from a physical offset on from the log.
+func (a *adopter) adoptIndex(keep int, proof *index.Proof, from int64) {
+	if a.Index == nil {
+		return
+	}
+	p := a.Parts // the decision need not stay in memory
+	_, end := p.Log.Bounds()
+	p.Index.Adopt(keep, proof, func(put func(index.Keys)) error {
+		return p.eachRecord(from, end, func(r *commitlog.Record) error {
+			unique, keys := p.Derive.Keys(r)
+			put(index.Keys{Topic: r.Topic, UniqueKey: unique, Keys: keys, PhysicalOffset: r.PhysicalOffset})
+			return nil
+		})
+	})
+}
+
+// adoptStates replaces a state table that recovery would rebuild with one in memory.
+func (a *adopter) adoptStates() error {
+	if a.Tx == nil || !a.d.rebuildStates {
+		return nil
+	}
+	states, err := txstate.Open(memfs.New(), txstate.Dir, &txstate.Options{SegmentSize: a.Tx.States.SegmentSize()})
+	if err != nil {
+		return err
+	}
+	stored := a.Tx.States
+	a.Tx.States = states
+	first, end := a.Tx.Redo.Bounds()
+	return errors.Join(stored.Close(), MakeStates(context.Background(), a.Log, a.plannedEvents(a.d, first), int(end-first), states, a.warn))
+}
+
+// hideUnfinished ends the log of a refused store, and its queues, before an unfinished batch. The plan has not cut it.
+func (a *adopter) hideUnfinished() error {
+	from := a.undispatched()
+	head := max(a.d.lastHead, a.headBefore(from))
+	// A live writer that overtakes the walk looks like damage, and the walk may have missed its head.
+	overtaken := a.Unclean && a.Hint != nil && a.d.LogEnd >= a.Hint.Dispatched
+	var span batchlog.Span
+	_, end := a.Log.Bounds()
+	follow := func(r *commitlog.Record) error {
+		if span.Add(r) {
+			return nil
+		}
+		if span, _ = batchlog.Begin(r); span.State == batchlog.None && !overtaken {
+			return errNoBatch
+		}
+		return nil
+	}
+	if head < 0 && overtaken {
+		head = from
+	}
+	if head < 0 {
+		return nil
+	}
+	if err := a.eachRecord(head, end, follow); err != nil && !errors.Is(err, errNoBatch) {
+		return err
+	}
+	if span.State != batchlog.Unfinished || span.End <= a.d.lastReadable {
+		return nil
+	}
+	for q := range a.Queues.All() {
+		if q.MaxPhysical() <= span.Start {
+			continue
+		}
+		at, err := q.MinFor(span.Start)
+		if err == nil {
+			err = q.TruncateAfter(at)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return a.Log.SetEnd(span.Start, a.d.lastTime)
+}
+
+// errNoBatch ends the search for an unfinished batch.
+var errNoBatch = errors.New("a record follows the last batch")
+
+// eachRecord visits the good records that start between two physical offsets, and passes over damage.
+func (p *Parts) eachRecord(from, to int64, visit func(*commitlog.Record) error) (err error) {
+	for from < to && err == nil {
+		if from, err = p.untilDamage(from, to, visit); from < to && err == nil {
+			from, err = p.afterDamage(from)
+		}
+	}
+	return err
+}
+
+// untilDamage is eachRecord that stops at damage. It returns where it stopped.
+func (p *Parts) untilDamage(from, to int64, visit func(*commitlog.Record) error) (int64, error) {
+	reader := p.Log.NewReader(from)
+	defer reader.Close()
+	reader.Gap = func(_, _ int64) {}
+	for {
+		r, err := reader.Next()
+		switch {
+		case r == nil && (err == nil || errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, mappedfile.ErrOutOfRange)):
+			return reader.Offset(), nil
+		case err == nil && r.PhysicalOffset >= to:
+			return to, nil
+		case err == nil:
+			err = reader.Guard(func() error { return visit(r) })
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+}
+
+// afterDamage returns the physical offset of the next good record in the segment, or the start of the next segment.
+func (p *Parts) afterDamage(at int64) (int64, error) {
+	start := at - at%p.Log.SegmentSize()
+	next := start + p.Log.SegmentSize()
+	v, err := p.Log.Queue().ViewSegment(start)
+	if errors.Is(err, mappedfile.ErrOutOfRange) {
+		return next, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer v.Release()
+	err = mappedfile.Guard(v.File(), func() error {
+		s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
+		if s.SeekTo(at); !s.Next() && s.Resume() && s.Next() && s.Offset() > at {
+			next = s.Offset()
+		}
+		return nil
+	})
+	return next, err
+}
