@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
@@ -17,10 +19,22 @@ import (
 // createJobs creates the service behind work queues.
 func (s *Store) createJobs() {
 	s.jobs = jobs.New(jobsStore{serviceStore{s.writer, s}}, s.batches, s.opts.Logger, jobs.Options{
-		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, SharedTables: s.role.sharesTables(),
+		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: jobsTables{s},
 		CheckInLog: s.tiered.CheckInLog,
 	})
 }
+
+// jobsTables are the tables that a store saves for RocketMQ. Those of a member pass through its broker group.
+type jobsTables struct{ store *Store }
+
+func (t jobsTables) LoadTable(table config.Table) error {
+	if slices.ContainsFunc(t.store.opts.Tables, func(kept config.Table) bool { return kept.File() == table.File() }) {
+		return errors.ErrUnsupported
+	}
+	return t.store.role.loadTable(table)
+}
+
+func (t jobsTables) SaveTable(table config.Table) error { return t.store.role.saveTable(table) }
 
 // jobsStore is a store as work queues see it.
 type jobsStore struct{ serviceStore }

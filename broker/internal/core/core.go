@@ -120,7 +120,8 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 	c.locks.Restore(time.Now())
 	c.Sends.stamp = newStamp(c.settings(), c.dialect, c.Address().Addr)
 	if !c.follows() {
-		c.disown = inside.Of(c.store).Compactor.EditWith(c.Topics.editPolicies)
+		policies, listings := inside.Of(c.store).Compactor.EditWith(c.Topics.editPolicies), inside.Of(c.store).Jobs.ListWith(c.listJobs)
+		c.disown = func() { policies(); listings() }
 	}
 	c.ready.Store(true)
 	return nil
@@ -136,8 +137,8 @@ func (c *Core) Close() error {
 	if c.follows() {
 		return nil
 	}
-	c.disown()
 	c.popping.Close()
+	c.disown()
 	if c.term != nil {
 		return c.locks.Save(c.store)
 	}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"errors"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
@@ -107,6 +108,31 @@ func (c *state) listCopies(k pop.Key) {
 		}
 		lock.RUnlock()
 	}
+}
+
+// listJobs saves what RocketMQ needs to continue a work queue, before the store writes the records. It takes no lock of a topic,
+// because a deletion holds that while it closes the topic's work queues.
+func (c *state) listJobs(l jobs.Listing, first bool) (err error) {
+	if first {
+		err = c.groups.Create([]string{l.Name})
+	} else if c.groups.Lacks(l.Name) {
+		return nil // an administrator has deleted it
+	}
+	var missing []*config.Topic
+	add := func(topic string, queues int32, needed bool) {
+		if needed && c.topics.Lacks(topic) && len(topic) <= c.dialect.MaxRetryTopicLength && c.topics.HasSpareRoom(topic) {
+			missing = append(missing, meta.PlainTopic(topic, queues))
+		}
+	}
+	add(l.Topic, min(l.Queues, meta.MaxQueues), l.Open && l.Queues > 0)
+	add(jobs.RetryTopic(l.Topic, l.Name), 1, l.Retries || l.Dead)
+	add(l.DeadLetters(), 1, l.Dead)
+	made, failure := c.topics.CreateAll(missing)
+	if made {
+		c.log.Info("topics of a work queue created", "topic", l.Topic, "group", l.Name, "topics", len(missing))
+		c.host.TopicsChanged()
+	}
+	return errors.Join(err, failure, c.topics.SaveEdits(), c.groups.SaveEdits())
 }
 
 // unlistRetries removes the retry topics that the store has deleted together with a topic.

@@ -122,7 +122,8 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 		return &commitlog.LimitError{What: "copy of a job", Size: int64(size), Limit: limit}
 	}
 	if err = e.draft.Add(encoder.WithoutTransaction(&m), true); err == nil {
-		e.bytes += size
+		dead := topic == e.g.DeadLetters()
+		e.bytes, e.retries, e.dead = e.bytes+size, e.retries || !dead, e.dead || dead
 	}
 	return err
 }
@@ -140,15 +141,25 @@ func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error 
 }
 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
-// After an error the edit is as before.
+// After an error the job is still open.
 func (e *edit) move(j *job, reject bool) error {
 	var read Stored
 	g := e.g
 	err := g.readJob(j, &read)
+	if j.lost = g.isLostCopy(j.lane, j.offset, err); j.lost && !reject {
+		if replaced, err := e.replaceCopy(j, err); err != nil {
+			return err
+		} else if replaced {
+			e.finish(j)
+			return nil
+		}
+	}
 	switch m := read.Message; {
 	case reader.IsGone(err):
 		e.finish(j)
-		e.then(func() { g.reportLoss(j.lane, j.offset, err) })
+		if j.size > 0 || len(j.points) > 0 || !j.lost || errors.Is(err, mappedfile.ErrCorrupt) { // a filler may be the gap of a cut
+			e.then(func() { g.reportLoss(j.lane, j.offset, err) })
+		}
 		return nil
 	case err != nil:
 	case !reject && !g.exhausted(j):
@@ -203,7 +214,7 @@ func (g *group) expire(ctx context.Context, now int64) error {
 
 // keep handles a due job that could not be moved.
 func (g *group) keep(j *job, now int64) {
-	if g.queue == nil || j.physical < 0 || g.exhausted(j) && !j.unfit {
+	if g.queue == nil || j.physical < 0 || j.lost || g.exhausted(j) && !j.unfit {
 		g.schedule(j, now+retryPause)
 	} else {
 		g.release(j)

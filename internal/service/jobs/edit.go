@@ -18,14 +18,15 @@ import (
 
 // edit is one atomic change of a group. Its methods need group.mu.
 type edit struct {
-	g       *group
-	draft   *batches.Draft
-	jobs    []*job // busy until the edit ends
-	marks   []pops.Mark
-	revives []reviveRecord
-	bytes   int      // of the copies
-	issued  int64    // ms: the time of a new receipt, which its check point needs too
-	effects []func() // change the memory once the edit is stored
+	g                     *group
+	draft                 *batches.Draft
+	jobs                  []*job // busy until the edit ends
+	marks                 []pops.Mark
+	revives               []reviveRecord
+	bytes                 int      // of the copies
+	points, retries, dead bool     // what it adds; see Listing
+	issued                int64    // ms: the time of a new receipt, which its check point needs too
+	effects               []func() // change the memory once the edit is stored
 }
 
 type reviveRecord struct {
@@ -120,7 +121,7 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	n := e.g.namesFor(j)
 	// Queue 0 is the only revive queue that every broker reads.
 	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
-	l.maxPop = max(l.maxPop, pop.Time)
+	l.maxPop, e.points = max(l.maxPop, pop.Time), true
 	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries})
 	return p
 }
@@ -208,6 +209,11 @@ func (e *edit) commit(ctx context.Context) error {
 	}
 	if err := cmp.Or(ctx.Err(), context.Cause(e.g.term), e.seal()); err != nil {
 		return err
+	}
+	if e.points || e.retries || e.dead {
+		l := e.g.listing()
+		l.Retries, l.Dead = l.Retries || e.retries, l.Dead || e.dead
+		e.g.list(l)
 	}
 	if e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit

@@ -69,6 +69,7 @@ type job struct {
 	alone    bool // a process has died during its last attempt
 	unfit    bool // it is too large for a copy
 	adopted  bool // only revive.OrderFile knows its last attempt
+	lost     bool // its record is a retry copy that damage has taken
 	removed  bool // its message was found to be removed, rather than lost
 	finished bool
 }
@@ -96,9 +97,9 @@ type group struct {
 	spares   []*job // acknowledged jobs, to be used again
 	damage   error  // for the next Receive
 
-	unclean     bool             // the log had limits when it was read
-	announcedAt int64            // physical offset of the last MarkLimit, or -1
-	listed      map[string]int32 // the numbers of queues that register has saved, by topic; guarded by the turn
+	unclean     bool  // the log had limits when it was read
+	announcedAt int64 // physical offset of the last MarkLimit, or -1
+	listed      listed
 
 	written int64         // physical offset after the last stored edit
 	writes  int           // edits in progress
@@ -202,7 +203,7 @@ func (g *group) ordered() bool { return g.queue != nil && g.queue.config.Ordered
 
 // staysInPlace reports whether a job keeps its place in the queue when it comes again.
 func (g *group) staysInPlace(j *job) bool {
-	return len(j.points) == 0 && (g.queue == nil || g.ordered())
+	return len(j.points) == 0 && !j.lost && (g.queue == nil || g.ordered())
 }
 
 // selectJobs returns the matching jobs, by lane and offset.

@@ -177,7 +177,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	g := found.groups[q.key]
 	q.names = s.readSetup(q, found.names())
 	g.mu.Lock()
-	g.queue = q
+	g.queue, g.damage = q, s.untraced
 	for id := range s.store.Progress().GroupOffsets(g.Topic, g.Name) {
 		g.lane(pops.LaneKey{From: pops.FromTopic, ID: max(0, id)})
 	}
@@ -187,12 +187,10 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		}
 	}
 	g.discover()
+	g.list(g.listing())
 	g.mu.Unlock()
 	q.group.Store(g)
 	signal(s.nudged)
-	if !s.SharedTables {
-		s.complain(s.register(g))
-	}
 	return nil
 }
 
@@ -268,11 +266,9 @@ func (q *Queue) Close(ctx context.Context) error {
 		}
 		err := g.exclusively(context.WithoutCancel(ctx), func() error {
 			defer func() { g.queue = nil }()
+			g.list(g.listing())
 			return g.flush(ctx, true)
 		})
-		if !s.SharedTables {
-			s.complain(s.register(g))
-		}
 		return errors.Join(err, s.saveOrder(g), s.saveOffsets())
 	})
 }

@@ -230,6 +230,8 @@ func (r *round) takeAgain(j *job) bool {
 		err = r.check(&d.Stored)
 	}
 	switch {
+	case r.isLostCopy(j.lane, j.offset, err):
+		r.replaceSoon(j)
 	case reader.IsGone(err) && len(j.points) > 0:
 		r.schedule(j, r.now+retryPause) // its check point needs an acknowledgement
 	case reader.IsGone(err):
@@ -256,6 +258,7 @@ func (r *round) takeNew(l *lane) {
 		first, end = r.store.Visible(q)
 		r.again = r.again || l.next < first // an ordered job before first may be ready
 	}
+	lostAt := int64(-2) // one search covers a run of lost copies
 	for l.next = max(l.next, first); l.next < end && !r.full() && !r.blocked(l); l.next++ {
 		if l.done[l.next] || l.jobs[l.next] != nil {
 			r.again = true // an ordered job may be ready
@@ -265,6 +268,11 @@ func (r *round) takeNew(l *lane) {
 		case err == nil:
 		case errors.Is(err, errFenced):
 			return
+		case r.isLostCopy(l, l.next, err):
+			if lostAt != l.next-1 {
+				r.replaceSoon(r.lostJob(l, l.next))
+			}
+			lostAt = l.next
 		case errors.Is(err, mappedfile.ErrCorrupt):
 			r.reportLoss(l, l.next, err)
 		case reader.IsGone(err):
@@ -274,6 +282,12 @@ func (r *round) takeNew(l *lane) {
 			return
 		}
 	}
+}
+
+// replaceSoon makes a job due whose retry copy is lost. The group's offset waits at it until it has a new copy.
+func (r *round) replaceSoon(j *job) {
+	j.lost, r.skips, r.again = true, r.skips+1, true
+	r.schedule(j, r.now)
 }
 
 var errFenced = errors.New("retention may be deleting the message")

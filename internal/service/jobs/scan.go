@@ -93,6 +93,8 @@ func (g *group) adopt(from *pops.Lane) {
 		j.points, j.attemptID = found.Points, found.AttemptID
 		j.marked, j.recorded, j.alone, j.adopted = found.Marked, found.Recorded, !found.Recorded, found.Adopted
 		switch {
+		case found.Physical < 0 && !found.Removed && l.From != pops.FromTopic && at < pops.Resume(g.source(), l.topic, l.ID, at+1):
+			g.schedule(g.lostJob(l, at), 0) // a repair has skipped the copy
 		case found.Physical < 0, found.Removed:
 			g.abandon(j)
 		case j.recorded:

@@ -52,8 +52,8 @@ type Options struct {
 	CheckInLog func(topic string, from map[int32]int64) error
 	// Tables is held while the table of topics is edited.
 	Tables sync.Locker
-	// SharedTables reports that others write the tables of topics and groups until the store closes.
-	SharedTables bool
+	// Files holds the tables of topics and groups.
+	Files TableFiles
 }
 
 // Service implements [service.Service].
@@ -67,20 +67,23 @@ type Service struct {
 	stop    context.CancelCauseFunc
 	nudged  chan struct{} // capacity 1
 
-	fence      atomic.Int64 // physical offset before which no new job is handed out
-	started    atomic.Int64 // end of the log when the store opened or was restored
-	complained atomic.Int64 // time of the last logged failure, s
-	bulks      sync.Pool    // of *bulk
-	unreadable sync.Map     // the errors of damaged records that were logged
+	fence      atomic.Int64           // physical offset before which no new job is handed out
+	started    atomic.Int64           // end of the log when the store opened or was restored
+	complained atomic.Int64           // time of the last logged failure, s
+	lister     atomic.Pointer[Lister] // see ListWith
+	bulks      sync.Pool              // of *bulk
+	unreadable sync.Map               // the errors of damaged records that were logged
 
 	// turn is held for all work that concerns more than one job, and to change the fields below.
-	turn    service.Turn
-	leading context.Context // nil between two terms
-	book    atomic.Pointer[book]
-	queues  sync.Map // pops.Key to *Queue
-	opened  atomic.Int32
-	unsaved bool
-	vacated int64 // physical offset before which retention has last moved the jobs
+	turn     service.Turn
+	leading  context.Context // nil between two terms
+	book     atomic.Pointer[book]
+	queues   sync.Map // pops.Key to *Queue
+	opened   atomic.Int32
+	unsaved  bool
+	unmended bool  // the last attempt to mend has failed
+	untraced error // tells each group that is opened of a hole whose jobs are unknown
+	vacated  int64 // physical offset before which retention has last moved the jobs
 }
 
 // book holds all groups. Its map never changes.
@@ -88,6 +91,11 @@ type book struct {
 	groups map[pops.Key]*group
 	term   context.Context
 	end    context.CancelCauseFunc
+
+	// The turn guards these.
+	mended   []pops.Mark
+	searched bool // the holes that only a search finds are mended
+	opening  bool // a group is about to be opened
 }
 
 var (
@@ -145,7 +153,7 @@ func (s *Service) dropBook(cause error) {
 	}
 }
 
-// refresh reads the groups that are not open from the log, and adds the given ones. The caller holds the turn.
+// refresh reads the groups that are not open from the log, adds the given ones, and mends what is lost. The caller holds the turn.
 func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	if s.leading == nil || s.leading.Err() != nil || s.open.Err() != nil {
 		return nil, errNotLeading
@@ -160,14 +168,14 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	for _, k := range add {
 		found.group(k)
 	}
-	b := &book{groups: found.groups}
+	b := &book{groups: found.groups, mended: found.Mended, opening: len(add) > 0}
 	old := s.book.Load()
 	if old == nil {
 		old = new(book)
 		old.term, old.end = context.WithCancelCause(context.Background())
 		context.AfterFunc(s.leading, func() { old.end(errNotLeading) })
 	}
-	b.term, b.end = old.term, old.end
+	b.term, b.end, b.searched = old.term, old.end, old.searched
 	for _, g := range b.groups {
 		g.term = b.term //nolint:fatcontext // it is shared, not nested
 	}
@@ -177,7 +185,9 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 		}
 	}
 	s.book.Store(b)
-	return found, nil
+	err = s.mend(ctx, b, found)
+	s.unmended = err != nil
+	return found, err
 }
 
 // awaitOwnRecords fails if the queues lack a record of a closed group. Reading that group from the log would lose jobs.
@@ -255,8 +265,10 @@ func (s *Service) Close(ctx context.Context) {
 		}
 		groups, err := s.groups(ctx)
 		for _, g := range groups {
-			if !g.forgotten() {
-				err = errors.Join(err, s.register(g))
+			g.mu.Lock()
+			l, forgotten := g.listing(), g.forgotten()
+			if g.mu.Unlock(); !forgotten {
+				err = errors.Join(err, s.enter(ownFiles{s.FS}, l))
 			}
 		}
 		return err
@@ -289,7 +301,7 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for _, j := range l.jobs {
-				if !g.isRemoved(j) && !g.isPassed(j) && j.physical >= start {
+				if !g.isRemoved(j) && !g.isPassed(j) && j.physical >= start && (j.size > 0 || !j.lost) {
 					n, oldest = n+1, min(oldest, j.since)
 				}
 			}

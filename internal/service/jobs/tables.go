@@ -3,14 +3,11 @@ package jobs
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -68,46 +65,6 @@ func (s *Service) warnOfClash(k pops.Key) {
 			s.logger.Warn("two groups share a retry topic; RocketMQ would mix up their jobs", "retryTopic", k.TopicOf(pops.FromRetry), "group", k.Name, "other", other.Name)
 		}
 	}
-}
-
-// register enters a group and its topics into RocketMQ's tables, because RocketMQ drops check points for unknown names.
-// The caller holds the turn.
-func (s *Service) register(g *group) error {
-	rd := s.store.Reader()
-	needed := map[string]int32{}
-	if s.hasRetryTopic(g.Key) {
-		needed[g.TopicOf(pops.FromRetry)] = 1
-	}
-	for _, topic := range []string{g.Topic, g.DeadLetters()} {
-		for q := range rd.Queues(topic) {
-			needed[topic] = max(q.ID(), q.ID()+1)
-		}
-	}
-	if g.listed != nil && maps.Equal(needed, g.listed) {
-		return nil
-	}
-	s.Tables.Lock()
-	defer s.Tables.Unlock()
-	line := s.store.Encoder().Dialect.Name
-	topics, groups := &config.Topics{Header: config.Header{Line: line}}, &config.SubscriptionGroups{Header: config.Header{Line: line}}
-	for _, t := range []config.Table{topics, groups} {
-		if _, err := config.Load[mappedfile.File](s.FS, t); err != nil {
-			return err
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(needed)) {
-		service.ListTopic(topics, name, needed[name])
-	}
-	if _, known := groups.Table.Get(g.Name); !known {
-		entry := config.NewGroup(g.Name)
-		entry.ConsumeMessageOrderly = g.ordered()
-		groups.Table.Set(g.Name, entry)
-	}
-	err := errors.Join(config.SaveChanges[mappedfile.File](s.FS, topics), config.SaveChanges[mappedfile.File](s.FS, groups))
-	if err == nil {
-		g.listed = needed
-	}
-	return err
 }
 
 // saveOrder tells RocketMQ which jobs block the queues of a closed group. The caller holds the turn.

@@ -39,7 +39,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		}
 	}
 	b := u.book.Load()
-	if b == nil && !u.Hold {
+	if (b == nil || u.unmended) && !u.Hold {
 		if _, err := u.refresh(ctx); err != nil {
 			u.complain(err)
 			return sweepEvery
@@ -55,10 +55,10 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 			u.complain(g.poll(ctx))
 		}
 		if g.queue != nil && tick {
-			u.complain(g.exclusively(ctx, func() error { return cmp.Or(g.flush(ctx, false), g.renew(ctx)) }))
-			if !u.SharedTables {
-				u.complain(u.register(g))
-			}
+			u.complain(g.exclusively(ctx, func() error {
+				g.list(g.listing())
+				return cmp.Or(g.flush(ctx, false), g.renew(ctx))
+			}))
 		}
 	}
 	if tick {
@@ -135,7 +135,8 @@ func (g *group) advance(l *lane) (floor int64, ok bool) {
 	if !l.IsRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && g.isDeleted(l) {
 		return floor, false
 	}
-	if floor > l.saved && !l.restsOnRecords(floor) { // without a mark, a lower offset would look like a reset
+	trimmed := l.saved < g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID)) // a cut may take the removal back
+	if floor > l.saved && !trimmed && !l.restsOnRecords(floor) {                 // without a mark, a lower offset would look like a reset
 		g.store.Progress().SetOffset(l.topic, g.Name, l.ID, floor)
 		l.saved, g.unsaved = floor, true
 	}
@@ -275,10 +276,11 @@ func (u *upkeep) compact(ctx context.Context, b *book) error {
 		return nil
 	}
 	u.restated = 0
+	mended := u.validMends(b)
 	for _, g := range b.groups {
 		err := g.exclusively(ctx, func() error {
 			e := g.newEdit()
-			e.marks = g.validMarks()
+			e.marks, mended = append(g.validMarks(), mended...), nil
 			u.restated += int64(len(e.marks)/pops.MarksPerRecord + 1)
 			return e.commit(ctx)
 		})

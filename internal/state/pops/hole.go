@@ -20,10 +20,11 @@ type Hole struct {
 	Err error // the damage; nil for skipped records
 }
 
-// Mark returns the mark which says that a hole is mended. Its Tries are the hash of the topic. logEnd goes into its Deadline:
-// once the log starts there, the mark is not needed.
+// Mark returns the mark which says that a hole is mended. Its Tries are the hash of the topic, and Since is the end of the hole.
+// logEnd goes into its Deadline: once the log starts there, the mark is not needed.
 func (h Hole) Mark(logEnd int64) Mark {
-	return Mark{Kind: MarkMended, Lane: LaneKey{ID: h.ID}, Offset: h.From, Tries: message.HashMore(0, []byte(h.Topic)) & math.MaxInt32, Deadline: logEnd}
+	topic := message.HashMore(0, []byte(h.Topic)) & math.MaxInt32
+	return Mark{Kind: MarkMended, Lane: LaneKey{ID: h.ID}, Offset: h.From, Tries: topic, Since: h.To, Deadline: logEnd}
 }
 
 // IsMended reports whether a hole has its mark.
@@ -43,14 +44,24 @@ func hasTag(u consumequeue.Unit, tag string) bool {
 	return u.TagsCode == int64(message.HashMore(0, []byte(tag)))
 }
 
-func isAck(u consumequeue.Unit) bool { return hasTag(u, revive.TagAck) || hasTag(u, revive.TagBatchAck) }
+func isAck(u consumequeue.Unit) bool {
+	return hasTag(u, revive.TagAck) || hasTag(u, revive.TagBatchAck)
+}
 
-// LostTails returns the records that are skipped at the ends of the timer queue and the revive queues. Dispatch may still bring
-// some of them, so [Trace] has the last word.
-func LostTails(src Source) (holes []Hole) {
+// LostEdges returns the records that may be skipped at the ends of the timer queue and of the revive queues, where no filler
+// stands for them. Retention or a slow dispatch look the same, so [Trace] has the last word. With heads it includes the
+// records before the start of each queue.
+func LostEdges(src Source, heads bool) (holes []Hole) {
 	for _, q := range append(src.ReviveQueues(), timerQueue) {
-		next := src.NextOffset(q.Topic, q.ID)
-		if _, end := src.Bounds(q.Topic, q.ID); end < next {
+		next, from := src.NextOffset(q.Topic, q.ID), int64(0)
+		first, end := src.Bounds(q.Topic, q.ID)
+		if last, ok := src.Offset(q.Topic, revive.Group, q.ID); ok {
+			from = max(0, last+1)
+		}
+		if heads && from < first {
+			holes = append(holes, Hole{Range: Range{q, from, first}})
+		}
+		if end < next {
 			holes = append(holes, Hole{Range: Range{q, end, next}})
 		}
 	}

@@ -104,7 +104,9 @@ func (r *Reader) add(record *commitlog.Record, q names.Queue, at int64) {
 	}
 }
 
-func tagOf(r *commitlog.Record) string { return string(message.Lookup(r.Properties, message.PropertyTags)) }
+func tagOf(r *commitlog.Record) string {
+	return string(message.Lookup(r.Properties, message.PropertyTags))
+}
 
 // revivePlace returns the revive queue in which a record lies, or for which it waits in the timer.
 func revivePlace(r *commitlog.Record) (names.Queue, bool) {

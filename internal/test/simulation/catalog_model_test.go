@@ -104,7 +104,10 @@ func (m *model) acceptEntries(r *record, b *batch) {
 		for _, c := range m.crews {
 			for _, j := range m.jobsOf(c) {
 				// A parked copy counts only with its check point, which a crash may have taken while the message stays.
-				j.dropped = j.dropped || removes(e, j.record) && (m.isRemoved(c, j, endOf(r)) || j.PhysicalOffset >= m.start && !m.hasRetryCopy(c, j, 0))
+				ends := removes(e, j.record) && (m.isRemoved(c, j, endOf(r)) || j.PhysicalOffset >= m.start && !m.hasRetryCopy(c, j, 0))
+				if j.removed == 0 && (ends || j.source != nil && removes(e, j.source)) {
+					j.removed = fact(endOf(r))
+				}
 			}
 		}
 	}
@@ -149,9 +152,7 @@ const parkingQueue = 1
 
 // hasRetryCopy reports whether a job has a copy in the retry queues up to an id.
 func (m *model) hasRetryCopy(c *crew, j *job, upTo int32) bool {
-	return slices.ContainsFunc(m.log, func(r *record) bool {
-		return r.Flag == j.Flag && r.QueueID <= upTo && strings.HasPrefix(string(r.Topic), names.RetryPrefix+c.name)
-	})
+	return slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return r.QueueID <= upTo })
 }
 
 // unknownValue is the kind of a change that damage or force has taken. A file may still have its result.
@@ -187,7 +188,7 @@ func (m *model) doubtForcedValues(start int64) {
 
 // loseEntries forgets the entries of a damaged record. Its messages are readable again, but the services may have passed them.
 func (m *model) loseEntries(lost *record) {
-	m.removals = slices.DeleteFunc(m.removals, func(e entry) bool {
+	m.removals = slices.DeleteFunc(slices.Clone(m.removals), func(e entry) bool {
 		if e.At != lost.PhysicalOffset {
 			return false
 		}
@@ -196,8 +197,12 @@ func (m *model) loseEntries(lost *record) {
 				s.excused = true
 			}
 		}
-		if e.Name == jobTopic {
-			m.excuseJobs()
+		for _, c := range m.crews {
+			for _, j := range m.jobsOf(c) {
+				if removes(e, j.record) { // the user has asked for that, and the group may have passed it
+					j.dropped, j.repeats = true, true
+				}
+			}
 		}
 		return true
 	})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -52,14 +53,18 @@ type job struct {
 	taken   fact // retention must keep it
 	current fact // attempt and deadline
 	acked   fact
+	removed fact     // a trim or a deletion has ended it
 	results []*batch // that were to finish it
+	source  *record  // from which its lost retry copy can be made again, or nil
 	letter  *record  // its dead letter, if the log still has that
 
 	mayBeAcked, mayBeRejected bool
 	mayBeReserved             bool // by a Receive that could not read it
 	overtook                  bool // it was acknowledged before an earlier job of its run, so it may come again
 	dropped                   bool // it need not come again
-	excused                   bool // nothing is promised
+	hidden                    bool // it was removed before its first attempt
+	repeats                   bool // damage has taken a record about jobs, so it may come again at any time; it is still owed
+	excused                   bool // its own record is lost, so nothing is promised
 }
 
 func (c *crew) job(r *record) *job {
@@ -78,7 +83,13 @@ func (j *job) finished() bool {
 }
 
 // owed reports whether a job must come again.
-func (j *job) owed() bool { return !j.finished() && !j.mayBeAcked && !j.dropped && !j.excused }
+func (j *job) owed() bool { return !j.finished() && !j.mayBeAcked && !j.mayBeGone() && !j.excused }
+
+// mayBeGone reports whether retention or a removal may have taken a job.
+func (j *job) mayBeGone() bool { return j.dropped || j.hidden || j.removed != 0 }
+
+// erratic reports whether the model cannot tell when and how often a job comes.
+func (j *job) erratic() bool { return j.repeats || j.excused }
 
 // jobsOf returns the jobs for all messages that a group's filter selects, in the order of the log.
 func (m *model) jobsOf(c *crew) (list []*job) {
@@ -91,7 +102,7 @@ func (m *model) jobsOf(c *crew) (list []*job) {
 		if twin := seen[r.Flag]; twin != nil { // a worker cannot tell two deliveries of a delayed message apart
 			twin.excused, j.excused = true, true
 		}
-		j.dropped = j.dropped || j.handouts == 0 && (r.PhysicalOffset < m.start || m.hides(r))
+		j.dropped, j.hidden = j.dropped || j.handouts == 0 && r.PhysicalOffset < m.start, j.handouts == 0 && m.hides(r)
 		seen[r.Flag], list = j, append(list, j)
 	}
 	return list
@@ -146,7 +157,10 @@ func (m *model) acceptJobCopy(r *record) {
 	c := m.crews[slices.IndexFunc(m.crews, func(c *crew) bool { return strings.Contains(string(r.Topic), c.name) })]
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
 	switch dead := string(r.Topic) == names.DeadLetterPrefix+c.name; {
-	case j.excused:
+	case j.erratic():
+		if dead {
+			j.letter = r
+		}
 	case j.PhysicalOffset < m.deletedAt(jobTopic):
 		fail("the job #%d is copied to %s after the deletion of its topic", r.Flag, r.Topic)
 	case !j.touched() && !c.receiving || j.finished():
@@ -172,7 +186,7 @@ func (c *crew) forget(end int64) {
 	}
 	for _, j := range c.jobs {
 		j.overtook = false
-		for _, f := range []*fact{&j.taken, &j.current, &j.acked} {
+		for _, f := range []*fact{&j.taken, &j.current, &j.acked, &j.removed} {
 			if *f > fact(end) {
 				*f = 0
 			}
@@ -200,7 +214,7 @@ func (m *model) eachJob(f func(*job)) {
 // dropJobs notes which jobs may go with a deleted record. Without force, those are the ones that count as unread.
 func (m *model) dropJobs(r *record, forced bool) {
 	m.eachJob(func(j *job) {
-		j.dropped = j.dropped || j.record == r && j.taken == 0 || forced && j.Flag == r.Flag
+		j.dropped = j.dropped || j.record == r && j.taken == 0 || j.source == r || forced && j.Flag == r.Flag
 	})
 }
 
@@ -209,15 +223,65 @@ func (m *model) holdsJobState(r *record) bool {
 	return isJobRecord(r) || isDoneNote(r) && slices.ContainsFunc(m.parts[r], isJobRecord)
 }
 
-// excuseJobs gives up the promises about all jobs so far, because damage has taken a record of their state.
-func (m *model) excuseJobs() { m.eachJob(func(j *job) { j.excused = j.excused || j.touched() }) }
+func (m *model) repeatJobs() { m.eachJob(func(j *job) { j.repeats = j.repeats || j.touched() }) }
 
-// undoJobs notes that a cut cannot bring back a job whose message is deleted, nor take back half of a broken batch.
-func (m *model) undoJobs(from int64) {
-	m.eachJob(func(j *job) { j.dropped = j.dropped || j.PhysicalOffset < m.start })
-	for _, b := range m.batches {
-		if b.records[0].PhysicalOffset < from && from <= b.last().PhysicalOffset && slices.ContainsFunc(b.records, m.holdsJobState) {
-			m.excuseJobs()
+// loseJobRecord notes that damage has taken a record for good. The store cannot tell the start of a batch from a check point.
+func (m *model) loseJobRecord(lost *record) {
+	if b := m.batchOf(lost); m.holdsJobState(lost) || b != nil && slices.Index(b.records, lost) < 2 {
+		m.repeatJobs()
+	}
+	for _, c := range m.crews {
+		for _, j := range c.jobs {
+			j.excused = j.excused || j.record == lost
+			// A new copy is made from the record before the lost one.
+			if isJobCopy(lost) && lost.Flag == j.Flag && strings.Contains(string(lost.Topic), c.name) {
+				j.source = j.record
+				for _, r := range m.copiesOf(c, j) {
+					if r.PhysicalOffset < lost.PhysicalOffset {
+						j.source = r
+					}
+				}
+				j.dropped = j.dropped || j.source.PhysicalOffset < m.start || m.hides(j.source)
+			}
 		}
 	}
+}
+
+// copiesOf returns the retry copies of a job, in the order of the log.
+func (m *model) copiesOf(c *crew, j *job) (all []*record) {
+	for _, r := range m.log {
+		if r.Flag == j.Flag && strings.HasPrefix(string(r.Topic), names.RetryPrefix+c.name) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// undoJobs notes that a cut cannot bring back a job whose records are all deleted or cut. A parked copy counts only with its
+// check point. The first half of a broken batch may repeat jobs.
+func (m *model) undoJobs(from int64) {
+	for _, c := range m.crews {
+		for _, j := range c.jobs {
+			stays := func(r *record) bool {
+				return m.start <= r.PhysicalOffset && r.PhysicalOffset < from && (r.QueueID != parkingQueue || m.hasPoint(r, from))
+			}
+			j.dropped = j.dropped || j.PhysicalOffset < m.start && !slices.ContainsFunc(m.copiesOf(c, j), stays)
+		}
+	}
+	for _, b := range m.batches {
+		if b.records[0].PhysicalOffset < from && from <= b.last().PhysicalOffset && slices.ContainsFunc(b.records, m.holdsJobState) {
+			m.repeatJobs()
+		}
+	}
+}
+
+// hasPoint reports whether a check point before a physical offset lists a record.
+func (m *model) hasPoint(r *record, before int64) bool {
+	return slices.ContainsFunc(m.log, func(stored *record) bool {
+		if stored.PhysicalOffset >= before || !isTimer(stored) || !isJobRecord(stored) {
+			return false
+		}
+		p := must(revive.Decode(string(message.Lookup(stored.Properties, message.PropertyTags)), stored.Body))
+		return p.CheckPoint && p.Topic == string(r.Topic) && p.QueueID == r.QueueID && slices.Contains(p.Offsets, r.QueueOffset)
+	})
 }

@@ -116,7 +116,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		m := handed.Message
 		j := w.model.jobFor(c, m.Flag, m.Body, m.Properties)
 		w.say("%s gets #%d, attempt %d", c.name, m.Flag, handed.Attempt)
-		if j.handouts++; !j.excused {
+		if j.handouts++; !j.erratic() {
 			if w.model.isRemoved(c, j, end) {
 				fail("%s gets the removed job #%d", c.name, j.Flag)
 			}
@@ -152,7 +152,7 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 		fail("the finished job #%d of %s comes again", j.Flag, c.name)
 	case got.Attempt < 1 || got.Attempt > j.handouts || got.Attempt > c.MaxAttempts && !w.mayBeTooLarge(j):
 		fail("the job #%d of %s has the attempt %d at its handout %d", j.Flag, c.name, got.Attempt, j.handouts)
-	case j.dropped:
+	case j.mayBeGone():
 		return
 	case j.current != 0 && now < j.deadline:
 		fail("the job #%d of %s comes again %d ms early", j.Flag, c.name, j.deadline-now)
@@ -162,7 +162,7 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 	for _, e := range w.model.jobsOf(c) {
 		staged := e.handouts >= c.MaxAttempts && !w.healthy() // its dead letter may not have reached the file
 		inRun := c.pops && slices.ContainsFunc(before, func(h *receipt) bool { return h.state == e })
-		if c.Ordered && !inRun && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() && !staged {
+		if c.Ordered && !inRun && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() && !e.repeats && !staged {
 			fail("the ordered job #%d overtakes #%d", j.Flag, e.Flag)
 		}
 	}
@@ -172,8 +172,8 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 func (w *world) dueJob(c *crew, now, before int64) *job {
 	blocked := map[int32]bool{}
 	for _, j := range c.jobs {
-		if c.Ordered && (j.excused || !j.finished()) && j.dueAt() > now {
-			if blocked[j.QueueID] = true; j.excused || w.model.deletes || len(w.model.removals) > 0 {
+		if c.Ordered && (j.erratic() || !j.finished()) && j.dueAt() > now {
+			if blocked[j.QueueID] = true; j.erratic() || w.model.deletes || len(w.model.removals) > 0 {
 				return nil // a job that retention has moved blocks all queues
 			}
 		}
@@ -188,7 +188,7 @@ func (w *world) dueJob(c *crew, now, before int64) *job {
 
 // dueAt returns the time in ms from which an open job must come again.
 func (j *job) dueAt() int64 {
-	if j.current != 0 && j.deadline != 0 && !j.excused {
+	if j.current != 0 && j.deadline != 0 && !j.erratic() {
 		return j.deadline
 	}
 	return j.latest
@@ -257,7 +257,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	switch expired := errors.Is(err, workqueue.ErrExpired); {
 	case err == nil && (h.ended || h.until <= now):
 		fail("%s accepts an expired receipt", way)
-	case expired && !h.ended && !h.unsure && h.until > w.now() && !j.dropped && w.healthy():
+	case expired && !h.ended && !h.unsure && h.until > w.now() && !j.mayBeGone() && !j.repeats && w.healthy():
 		fail("%s refuses a valid receipt: %v", way, err)
 	case expired, errors.Is(err, rocketstore.ErrDuplicate), errors.Is(err, rocketstore.ErrMessageIllegal) && (way == "AckIn" || w.mayBeTooLarge(j)):
 		return
@@ -292,7 +292,7 @@ func (w *world) ackIn(h *receipt) error {
 		b.ids = []string{pick(w, batchIDs...)}
 	}
 	results, err := w.commit(w.store, b)
-	if err == nil && h.state.finished() && !h.state.excused {
+	if err == nil && h.state.finished() && !h.state.erratic() {
 		fail("the job #%d has a result, although it was finished", h.state.Flag)
 	}
 	if !errors.Is(err, workqueue.ErrExpired) {
@@ -307,10 +307,10 @@ func (w *world) countJobs() {
 	w.sync()
 	var least, most int64
 	w.model.eachJob(func(j *job) {
-		if j.owed() && j.current != 0 && j.deadline > w.now() {
+		if j.owed() && !j.repeats && j.current != 0 && j.deadline > w.now() {
 			least++
 		}
-		if j.excused {
+		if j.erratic() {
 			most += math.MaxInt32
 		} else if j.touched() && !j.finished() && j.PhysicalOffset >= w.model.deletedAt(jobTopic) {
 			most++

@@ -209,7 +209,7 @@ func (w *world) putTogether() {
 // flood fills several segments at once. MaxBytes must hold unless something is owed.
 func (w *world) flood() {
 	owed := slices.ContainsFunc(w.model.live(), waits) || w.owesIDs() // a delivery may start the deletion just before the check
-	w.model.eachJob(func(j *job) { owed = owed || j.touched() && (j.excused || !j.finished()) })
+	w.model.eachJob(func(j *job) { owed = owed || j.touched() && (j.erratic() || !j.finished()) })
 	for range 4 + w.rng.IntN(12) {
 		m := w.drawMessage(plain)
 		m.Body, m.tight, m.waited = make([]byte, w.shape.SegmentSize/3), true, w.waits(m)

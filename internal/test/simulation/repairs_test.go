@@ -65,9 +65,7 @@ func (w *world) damageAndRepair() {
 		w.remove(catalog.CacheFile) // with it, the lost entries would last for an unknown time
 	}
 	m.troubles, m.repaired, w.whole = m.troubles+1, true, false
-	if m.offsets.forget(); m.holdsJobState(r) {
-		m.excuseJobs()
-	}
+	m.offsets.forget()
 	switch w.rng.IntN(3) {
 	case 0:
 		w.repair("skip", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Skip(w.ctx) })
@@ -114,7 +112,7 @@ func (m *model) lose(r *record) {
 	m.loseTimerEnd(r)
 	m.loseOriginals(r.PhysicalOffset, r.PhysicalOffset+1)
 	m.loseEntries(r)
-	m.eachJob(func(j *job) { j.excused = j.excused || j.record == r })
+	m.loseJobRecord(r)
 	if b := m.batchOf(r); b != nil && b.last() == r {
 		b.excused = true
 	}

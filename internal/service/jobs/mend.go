@@ -1,0 +1,286 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// mend lets the jobs of lost check points come again, and marks each hole afterwards. The caller holds the turn.
+func (s *Service) mend(ctx context.Context, b *book, found *scan) error {
+	if len(b.groups) == 0 {
+		return nil
+	}
+	holes := slices.Clone(found.Holes)
+	if !b.searched {
+		hidden, err := s.hiddenHoles(ctx)
+		if err != nil {
+			return err
+		}
+		holes = append(holes, hidden...)
+		for _, k := range slices.SortedFunc(maps.Keys(b.groups), compareKeys) {
+			g := b.groups[k]
+			if err := g.exclusively(ctx, func() error { return g.replaceOuterCopies(ctx) }); err != nil {
+				return err
+			}
+		}
+	}
+	var waiting []pops.Hole
+	for _, h := range holes {
+		if found.IsMended(h) || slices.ContainsFunc(waiting, func(w pops.Hole) bool { return w.Range == h.Range }) {
+			continue
+		}
+		mended, err := s.mendHole(ctx, b, h)
+		if err != nil {
+			return fmt.Errorf("recover the jobs of the lost record of topic %s at queue offset %d: %w", h.Topic, h.From, err)
+		}
+		if found.Mended = b.mended; !mended {
+			waiting = append(waiting, h)
+		}
+	}
+	b.searched = len(waiting) == 0
+	return nil
+}
+
+// hiddenHoles returns the holes that a scan does not meet.
+func (s *Service) hiddenHoles(ctx context.Context) ([]pops.Hole, error) {
+	src := s.source()
+	defer src.Release()
+	holes := pops.LostEdges(src, s.mayLackHeads())
+	err := s.store.WithTimers(ctx, func(index *timerindex.Index) error {
+		lost, err := pops.LostTimers(ctx, src, index)
+		holes = append(holes, lost...)
+		return err
+	})
+	return holes, err
+}
+
+// mayLackHeads reports whether a queue may begin late because of skipped damage, and not only because of retention. A repair
+// keeps the bytes that it skips.
+func (s *Service) mayLackHeads() bool {
+	if start, _ := s.store.Reader().Bounds(); start == 0 {
+		return true
+	}
+	kept, _ := s.FS.ReadDir(derive.KeepDir(s.FS))
+	return len(kept) > 0
+}
+
+// mendHole returns false if the hole has to wait for a worker, to whom it can be reported.
+func (s *Service) mendHole(ctx context.Context, b *book, h pops.Hole) (bool, error) {
+	src := s.source()
+	loss, err := pops.Trace(ctx, src, h)
+	first, end := src.Bounds(h.Topic, h.ID)
+	if src.Release(); err != nil {
+		return false, err
+	}
+	if (h.From < first || h.From >= end) && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
+		return true, nil // its records may have expired, or be on their way to the queue
+	}
+	if loss.Untraced {
+		s.untraced = untracedError(h)
+		if !b.opening && s.opened.Load() == 0 {
+			return false, nil
+		}
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(b.groups), compareKeys) {
+		g := b.groups[k]
+		if err := g.exclusively(ctx, func() error { return g.recover(ctx, h, loss) }); err != nil {
+			return false, err
+		}
+	}
+	_, logEnd := s.store.Reader().Bounds()
+	g, m := b.groups[slices.MinFunc(slices.Collect(maps.Keys(b.groups)), compareKeys)], h.Mark(logEnd)
+	return true, g.exclusively(ctx, func() error {
+		e := g.newEdit()
+		e.marks = append(e.marks, m)
+		e.then(func() { b.mended = append(b.mended, m) })
+		return e.commit(ctx)
+	})
+}
+
+func compareKeys(a, b pops.Key) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
+}
+
+func untracedError(h pops.Hole) error {
+	return fmt.Errorf("RocketMQ may have noted open jobs in the lost record of topic %s at queue offset %d: %w; "+
+		"set the group's offsets back to get them again", h.Topic, h.From, cmp.Or(h.Err, mappedfile.ErrCorrupt))
+}
+
+// recover carries out the group's part of a loss. The caller has the group exclusively.
+func (g *group) recover(ctx context.Context, h pops.Hole, loss pops.Loss) error {
+	if loss.Untraced && g.queue != nil {
+		g.damage = g.untraced
+		g.queue.wake()
+	}
+	places := slices.DeleteFunc(slices.Clone(loss.Jobs), func(p pops.Place) bool { return p.Key != g.Key })
+	for len(places) > 0 {
+		g.logger.Warn("a check point is lost, so jobs come again", "topic", g.Topic, "group", g.Name, "jobs", len(places), "err", h.Err)
+		e := g.newEdit()
+		var err error
+		for n := 0; len(places) > 0 && n < maxEditJobs && !e.full() && err == nil; n, places = n+1, places[1:] {
+			err = e.bringBack(places[0])
+		}
+		if err := cmp.Or(e.commit(ctx), err); err != nil {
+			return err
+		}
+	}
+	for k, back := range loss.Back {
+		if k.Key == g.Key {
+			g.logger.Warn("a check point is lost, so the group's offset goes back", "topic", k.StoredTopic(), "group", g.Name, "queue", k.ID, "offset", back.Offset, "err", h.Err)
+			if err := g.rewind(ctx, g.lane(k.LaneKey), back); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// bringBack lets a message come again that the group counts as finished. It does nothing if the message is lost too.
+func (e *edit) bringBack(p pops.Place) error {
+	g := e.g
+	l := g.lane(p.LaneKey)
+	if l.jobs[p.Offset] != nil || l.IsRead() && p.Offset >= l.next && !l.done[p.Offset] {
+		return nil
+	}
+	var read Stored
+	j := &job{lane: l, offset: p.Offset, since: g.store.Now(), tries: 1}
+	err := g.readJob(j, &read)
+	if err == nil {
+		err = e.addRetryCopy(j, &read, 0, j.attempt())
+	}
+	switch {
+	case errors.Is(err, commitlog.ErrMessageIllegal) && l.IsRead(): // there is no room for a copy
+		e.setOffset(l, pops.MarkReset, min(p.Offset, max(0, l.saved)))
+		e.then(func() {
+			g.seek(l, l.saved)
+			clear(l.done)
+			g.queue.wake()
+		})
+	case !reader.IsGone(err):
+		return err
+	}
+	return nil
+}
+
+// rewind sets the group's offset in a lane back. Its open jobs stay as they are. The marks come first, so that a crash
+// repeats no settled job.
+func (g *group) rewind(ctx context.Context, l *lane, back pops.Rewind) error {
+	if g.storedOffset(l) <= back.Offset {
+		return nil
+	}
+	settled := slices.DeleteFunc(slices.Clone(back.Settled), func(at int64) bool { return l.jobs[at] != nil })
+	for part := range slices.Chunk(settled, maxEditJobs*pops.MarksPerRecord) {
+		e := g.newEdit()
+		for _, at := range part {
+			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
+		}
+		if err := e.commit(ctx); err != nil {
+			return err
+		}
+	}
+	e := g.newEdit()
+	e.setOffset(l, pops.MarkPassed, back.Offset)
+	e.then(func() {
+		for _, at := range settled {
+			l.done[at] = true
+		}
+		g.seek(l, back.Offset)
+		l.minPop, l.rewound, g.unsaved = l.maxPop+1, false, true
+		g.queue.wake()
+	})
+	return e.commit(ctx)
+}
+
+// isLostCopy reports whether an error in reading a record of a retry topic means that damage has taken it.
+func (g *group) isLostCopy(l *lane, at int64, err error) bool {
+	if l.From == pops.FromTopic || !reader.IsGone(err) || errors.Is(err, errForeign) || errors.Is(err, errRemoved) {
+		return false
+	}
+	first, _ := g.store.Visible(g.store.Reader().Queue(l.topic, l.ID))
+	return at >= first || g.mayLackHeads()
+}
+
+// lostJob adds a job for a retry copy that damage has taken. It has no record, so it keeps no old segment.
+func (g *group) lostJob(l *lane, at int64) *job {
+	j := l.job(at)
+	j.physical, j.since, j.lost = g.store.Reader().Dispatched(), g.store.Now(), true
+	return j
+}
+
+// replaceOuterCopies replaces the unread copies that a repair has skipped at the ends of a retry queue. They have no unit that
+// a worker could meet. The caller has the group exclusively.
+func (g *group) replaceOuterCopies(ctx context.Context) error {
+	l, src := g.lane(pops.LaneKey{From: pops.FromRetry}), g.source()
+	from, next := max(l.next, src.Floor(l.topic, l.ID)), src.NextOffset(l.topic, l.ID)
+	_, logEnd := g.store.Reader().Bounds()
+	if from >= next || g.forgotten() {
+		return nil
+	}
+	_ = g.store.WaitReadable(ctx) // Dispatched tells whether it has worked
+	dispatched := g.store.Reader().Dispatched() >= logEnd
+	first, end := src.Bounds(l.topic, l.ID)
+	var err error
+	if from < first && g.mayLackHeads() {
+		err = g.replaceRun(ctx, l, from, first)
+	}
+	if err == nil && dispatched {
+		err = g.replaceRun(ctx, l, max(from, end), next)
+	}
+	return err
+}
+
+// replaceRun replaces the lost copies between two queue offsets.
+func (g *group) replaceRun(ctx context.Context, l *lane, from, to int64) error {
+	if from >= to || l.done[from] {
+		return nil
+	}
+	e := g.newEdit()
+	replaced, err := e.replaceCopy(&job{lane: l, offset: from}, nil)
+	for at := from; replaced && err == nil && at < min(to, from+maxEditJobs); at++ {
+		if j := l.jobs[at]; j != nil {
+			e.finish(j)
+		} else {
+			e.leave(&job{lane: l, offset: at})
+		}
+	}
+	return cmp.Or(e.commit(ctx), err)
+}
+
+// replaceCopy adds new copies for the lost copy of a job, from the messages that it may have been made of. It reports whether
+// there were any.
+func (e *edit) replaceCopy(j *job, cause error) (bool, error) {
+	g, before := e.g, len(e.marks)+e.bytes
+	if !errors.Is(cause, mappedfile.ErrCorrupt) {
+		cause = nil
+	}
+	src := g.source()
+	originals, err := pops.Originals(g.term, src, pops.Place{GroupLane: pops.GroupLane{Key: g.Key, LaneKey: j.lane.LaneKey}, Offset: j.offset}, cause)
+	src.Release()
+	for _, p := range originals {
+		if err == nil {
+			err = e.bringBack(p)
+		}
+	}
+	if len(e.marks)+e.bytes == before {
+		return false, err
+	}
+	g.logger.Warn("a retry copy is lost, so it is made again", "topic", j.lane.topic, "group", g.Name, "offset", j.offset, "jobs", len(originals), "err", cause)
+	return true, err
+}
+
+// validMends returns the marks of the mended holes that the log may still have.
+func (s *Service) validMends(b *book) []pops.Mark {
+	start, _ := s.store.Reader().Bounds()
+	return slices.DeleteFunc(slices.Clone(b.mended), func(m pops.Mark) bool { return m.Deadline < start })
+}

@@ -1,0 +1,418 @@
+package pops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Place is a message as one group reads it.
+type Place struct {
+	GroupLane
+	Offset int64
+}
+
+// Loss says what must come again so that a hole costs no job. It may name more than the hole has held.
+//
+// The store writes each check point and each retry copy in an atomic batch. The rest of that batch, and the later batches that
+// moved offsets, tell what the lost record stood for.
+type Loss struct {
+	// Jobs lists the messages that come again singly.
+	Jobs []Place
+	// Back holds the offsets that go back.
+	Back map[GroupLane]Rewind
+	// Untraced is true if RocketMQ may have written a check point there. Nothing then tells which jobs it had.
+	Untraced bool
+}
+
+// Rewind sets a group's offset back.
+type Rewind struct {
+	Offset int64
+	// Settled lists the later messages that intact records account for, ascending. They need not come again.
+	Settled []int64
+}
+
+// Trace finds out what a hole in the timer queue or in a revive queue has taken.
+func Trace(ctx context.Context, log Log, h Hole) (loss Loss, _ error) {
+	s := &search{ctx, log, h}
+	batches, err := s.brokenBatches()
+	if err != nil || len(batches) == 0 && !s.mayBeForeignPoint() {
+		return loss, err
+	}
+	if ended, err := s.timersEnded(); ended || err != nil {
+		return loss, err
+	}
+	loss.Back, loss.Untraced = map[GroupLane]Rewind{}, len(batches) == 0
+	for _, b := range batches {
+		listed, err := s.listedTimers(b)
+		switch {
+		case err != nil:
+		case len(listed) > 0:
+			err = s.tracePass(b, listed, &loss)
+		case h.Queue == timerQueue && !b.foreign:
+			err = errors.Join(s.traceReplaced(b, &loss), s.tracePassed(b, &loss))
+		}
+		if err != nil {
+			return loss, err
+		}
+	}
+	return loss, nil
+}
+
+// Originals returns the messages of which a lost record of a group's retry topic may have been the copy.
+func Originals(ctx context.Context, log Log, lost Place, cause error) (all []Place, err error) {
+	s := &search{ctx, log, Hole{Range{names.Queue{Topic: lost.StoredTopic(), ID: lost.ID}, lost.Offset, lost.Offset + 1}, cause}}
+	if !lost.IsRead() { // a parked copy comes alone, and its first check point ends the original
+		found := false
+		err := s.eachRevive(0, func(at int64, r *revive.Record) bool {
+			if found = r.CheckPoint && laneOfPop(r.Pop) == lost.GroupLane && slices.Contains(r.Offsets, lost.Offset); found {
+				s.Hole = Hole{Range{timerQueue, at, at + 1}, errFound}
+			}
+			return !found
+		})
+		if !found {
+			return nil, err
+		}
+	}
+	batches, err := s.brokenBatches()
+	for _, b := range batches {
+		ended, failure := s.endedIn(b)
+		maps.DeleteFunc(ended, func(p Place, _ int64) bool { return p.Key != lost.Key || p == lost })
+		uncopied, unread := s.withoutCopy(b, lost.Key, slices.Collect(maps.Keys(ended)))
+		all, err = append(all, uncopied...), errors.Join(err, failure, unread)
+	}
+	return sortPlaces(all), err
+}
+
+// likeness is what a copy has in common with its original. Several messages can have the same.
+type likeness struct {
+	crc, flag, size int64
+	born            int64
+	key             string
+}
+
+func likenessOf(r *commitlog.Record) likeness {
+	return likeness{int64(r.BodyCRC), int64(r.Flag), int64(len(r.Body)), r.BornTimestamp, string(message.Lookup(r.Properties, message.PropertyUniqueKey))}
+}
+
+// withoutCopy returns those of a group's messages for which a batch may lack an intact copy.
+func (s *search) withoutCopy(b brokenBatch, k Key, places []Place) (missing []Place, err error) {
+	alike := map[likeness][]Place{}
+	for _, p := range places {
+		r, failure := state.Intact(s.log, p.StoredTopic(), p.ID, p.Offset)
+		if err = errors.Join(err, failure); r != nil {
+			alike[likenessOf(r)] = append(alike[likenessOf(r)], p)
+		}
+	}
+	copies := map[likeness]int{}
+	for _, topic := range []string{k.TopicOf(FromRetry), k.DeadLetters()} {
+		err = errors.Join(err, s.eachIn(b, names.Queue{Topic: topic}, func(r *commitlog.Record) { copies[likenessOf(r)]++ }))
+	}
+	for l, list := range alike {
+		if copies[l] < len(list) {
+			missing = append(missing, list...)
+		}
+	}
+	return missing, err
+}
+
+// errFound makes a search treat an intact record as its hole.
+var errFound = errors.New("the record that is looked for")
+
+func laneOfPop(p revive.Pop) GroupLane { return LaneOf(p.Topic, p.Group, p.QueueID) }
+
+func decodeRevive(stored *commitlog.Record) (revive.Record, bool) {
+	if _, ok := revivePlace(stored); !ok {
+		return revive.Record{}, false
+	}
+	r, err := revive.Decode(tagOf(stored), stored.Body)
+	return r, err == nil
+}
+
+// eachRevive visits the check points and acknowledgements of the timer queue from a physical offset on, waiting or not.
+func (s *search) eachRevive(from int64, visit func(at int64, r *revive.Record) bool) error {
+	return s.each(timerQueue, from, func(at int64, stored *commitlog.Record) bool {
+		r, ok := decodeRevive(stored)
+		return !ok || visit(at, &r)
+	})
+}
+
+// timersEnded reports whether done lists have ended all timers of the hole. Those were finished, or have a later record.
+func (s *search) timersEnded() (bool, error) {
+	if s.Queue != timerQueue {
+		return false, nil
+	}
+	from, _, err := s.window()
+	if err != nil {
+		return false, err
+	}
+	ended := map[int64]bool{}
+	err = s.each(doneQueue, from, func(_ int64, r *commitlog.Record) bool {
+		var list timerindex.DoneList
+		_ = list.Decode(r.Body) // the timer reports it
+		for _, at := range list.Done {
+			if s.From <= at && at < s.To {
+				ended[at] = true
+			}
+		}
+		return int64(len(ended)) < s.To-s.From
+	})
+	return int64(len(ended)) == s.To-s.From, err
+}
+
+// mayBeForeignPoint reports whether a hole outside all batches may have been a check point.
+func (s *search) mayBeForeignPoint() bool {
+	first, end := s.log.Bounds(s.Topic, s.ID)
+	if s.From < first {
+		return false // retention may have deleted it
+	}
+	if u, err := s.log.Unit(s.Topic, s.ID, s.From); err == nil && u.Valid() {
+		return true // it is a hole because of its tag or its queue
+	}
+	if _, marks := s.log.Bounds(names.JobsTopic, 0); marks > 0 || s.From >= end {
+		return false // a cut leaves fillers too
+	}
+	if s.Queue != timerQueue {
+		return true
+	}
+	return slices.ContainsFunc([]int64{s.From - 1, s.To}, func(at int64) bool {
+		r, _ := s.log.Record(s.Topic, s.ID, at) // a failure is no evidence
+		if r == nil {
+			return false
+		}
+		_, ok := revivePlace(r)
+		return ok
+	})
+}
+
+// listedTimers returns the timers that a batch has ended.
+func (s *search) listedTimers(b brokenBatch) (listed []int64, err error) {
+	err = s.eachIn(b, doneQueue, func(r *commitlog.Record) {
+		var list timerindex.DoneList
+		_ = list.Decode(r.Body) // the timer reports it
+		listed = append(listed, list.Done...)
+	})
+	return listed, err
+}
+
+// tracePass handles a pass of the timer, which has delivered or rolled the lost record. Its earlier record has the same content.
+func (s *search) tracePass(b brokenBatch, listed []int64, loss *Loss) error {
+	missing := map[revive.Pop][]int64{}
+	for _, at := range listed {
+		stored, err := state.Intact(s.log, names.TimerTopic, 0, at)
+		if err != nil {
+			return err
+		} else if stored == nil {
+			continue // retention has deleted it, and its messages before it
+		}
+		if r, ok := decodeRevive(stored); ok && r.CheckPoint {
+			missing[r.Pop] = r.Offsets
+		}
+	}
+	account := func(_ int64, stored *commitlog.Record) bool {
+		if r, ok := decodeRevive(stored); ok && missing[r.Pop] != nil && (!r.CheckPoint || stored.PhysicalOffset > b.from) {
+			missing[r.Pop] = slices.DeleteFunc(missing[r.Pop], func(at int64) bool { return slices.Contains(r.Offsets, at) })
+		}
+		return true
+	}
+	for _, q := range append(s.log.ReviveQueues(), timerQueue) {
+		if err := s.each(q, 0, account); err != nil {
+			return err
+		}
+	}
+	for id, offsets := range missing {
+		for _, at := range offsets {
+			loss.Jobs = append(loss.Jobs, Place{laneOfPop(id), at})
+		}
+	}
+	sortPlaces(loss.Jobs)
+	return nil
+}
+
+// endedIn returns the messages that a batch has acknowledged or marked as done, with the time of their check point or 0.
+func (s *search) endedIn(b brokenBatch) (map[Place]int64, error) {
+	ended := map[Place]int64{}
+	err := s.eachIn(b, journalQueue, func(r *commitlog.Record) {
+		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
+		for _, m := range marks {
+			if m.Kind == MarkDone {
+				ended[Place{GroupLane{k, m.Lane}, m.Offset}] = 0
+			}
+		}
+	})
+	return ended, errors.Join(err, s.eachIn(b, timerQueue, func(stored *commitlog.Record) {
+		if r, ok := decodeRevive(stored); ok && !r.CheckPoint {
+			for _, at := range r.Offsets {
+				ended[Place{laneOfPop(r.Pop), at}] = r.Time
+			}
+		}
+	}))
+}
+
+// traceReplaced finds the jobs whose earlier check point or earlier place the lost record has replaced.
+func (s *search) traceReplaced(b brokenBatch, loss *Loss) error {
+	ended, err := s.endedIn(b)
+	if len(ended) == 0 || err != nil {
+		return err
+	}
+	named := map[Place]bool{}
+	err = s.eachRevive(b.from, func(_ int64, r *revive.Record) bool {
+		for _, at := range r.Offsets {
+			p := Place{laneOfPop(r.Pop), at}
+			if time, ok := ended[p]; ok && r.Time > time { // a later record accounts for it
+				delete(ended, p)
+			}
+			if !p.IsRead() {
+				named[p] = true
+			}
+		}
+		return true
+	})
+	parked := map[Key]bool{}
+	for p := range ended {
+		if first, _ := s.log.Bounds(p.StoredTopic(), p.ID); p.Offset >= first {
+			loss.Jobs = append(loss.Jobs, p)
+		} else {
+			parked[p.Key] = true // retention has deleted it, so the lost record may lead to a parked copy
+		}
+	}
+	for k := range parked {
+		lane := GroupLane{k, LaneKey{FromRetry, ParkingQueue}}
+		err = errors.Join(err, s.each(names.Queue{Topic: lane.StoredTopic(), ID: lane.ID}, 0, func(at int64, r *commitlog.Record) bool {
+			if p := (Place{lane, at}); r.PhysicalOffset < b.from && IsParked(r) && !named[p] {
+				loss.Jobs = append(loss.Jobs, p)
+			}
+			return r.PhysicalOffset < b.from
+		}))
+	}
+	sortPlaces(loss.Jobs)
+	return err
+}
+
+// passedLane is what a group has done in a lane after a batch.
+type passedLane struct {
+	steps   []batchlog.Offset // the moves of its offset that rested on records
+	since   int64             // physical offset of the first message of the steps
+	settled map[int64]bool
+}
+
+// tracePassed finds the jobs that had no record before the lost one. Their group's offset has passed them in a later batch.
+func (s *search) tracePassed(b brokenBatch, loss *Loss) error {
+	lanes, err := s.passedAfter(b)
+	if len(lanes) == 0 || err != nil {
+		return err
+	}
+	if err := s.findSettled(lanes); err != nil {
+		return err
+	}
+	for k, l := range lanes {
+		at, found, err := s.firstUnsettled(k, l, b)
+		if err != nil {
+			return err
+		}
+		if old, known := loss.Back[k]; found && (!known || at < old.Offset) {
+			maps.DeleteFunc(l.settled, func(settled int64, _ bool) bool { return settled < at })
+			loss.Back[k] = Rewind{at, slices.Sorted(maps.Keys(l.settled))}
+		}
+	}
+	return nil
+}
+
+// passedAfter returns the lanes whose offsets a work queue has moved in batches after b.
+func (s *search) passedAfter(b brokenBatch) (map[GroupLane]*passedLane, error) {
+	lanes := map[GroupLane]*passedLane{}
+	targets := map[Place]bool{} // of the marks whose trailer is not found yet
+	err := s.each(journalQueue, b.from, func(_ int64, r *commitlog.Record) bool {
+		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
+		for _, m := range marks {
+			if lane := (GroupLane{k, m.Lane}); m.Kind == MarkPassed && r.PhysicalOffset > s.log.DeletedAt(k.Topic) {
+				lanes[lane], targets[Place{lane, m.Offset}] = &passedLane{settled: map[int64]bool{}}, true
+			}
+		}
+		return true
+	})
+	err = errors.Join(err, s.each(trailerQueue, b.from, func(_ int64, r *commitlog.Record) bool {
+		trailer, _ := batchlog.DecodeTrailer(r.Body) // the service of batches reports it
+		for _, o := range trailer.Offsets {
+			if lane := LaneOf(o.Topic, o.Group, o.QueueID); lanes[lane] != nil {
+				lanes[lane].steps = append(lanes[lane].steps, o)
+				delete(targets, Place{lane, o.Offset})
+			}
+		}
+		return true
+	}))
+	for p := range targets { // the trailer is lost too
+		lanes[p.GroupLane].steps = append(lanes[p.GroupLane].steps, batchlog.Offset{Offset: p.Offset})
+	}
+	return lanes, err
+}
+
+// findSettled notes the messages of some lanes that a check point, an acknowledgement or a mark names.
+func (s *search) findSettled(lanes map[GroupLane]*passedLane) error {
+	from := int64(math.MaxInt64)
+	for k, l := range lanes {
+		slices.SortFunc(l.steps, func(a, b batchlog.Offset) int { return cmp.Compare(a.Before, b.Before) })
+		first, end := s.log.Bounds(k.StoredTopic(), k.ID)
+		_, u, err := nextUnit(s.log, Range{names.Queue{Topic: k.StoredTopic(), ID: k.ID}, max(first, l.steps[0].Before), end})
+		if err != nil {
+			return err
+		}
+		l.since, from = u.PhysicalOffset, min(from, u.PhysicalOffset)
+	}
+	err := s.each(timerQueue, from, func(_ int64, stored *commitlog.Record) bool {
+		if r, ok := decodeRevive(stored); ok {
+			if l := lanes[laneOfPop(r.Pop)]; l != nil && stored.PhysicalOffset > l.since {
+				for _, at := range r.Offsets {
+					l.settled[at] = true
+				}
+			}
+		}
+		return true
+	})
+	return errors.Join(err, s.each(journalQueue, from, func(_ int64, r *commitlog.Record) bool {
+		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
+		for _, m := range marks {
+			switch l := lanes[GroupLane{k, m.Lane}]; {
+			case l == nil || r.PhysicalOffset < l.since:
+			case m.Kind == MarkDone:
+				l.settled[m.Offset] = true
+			case m.Kind == MarkReset:
+				clear(l.settled)
+			}
+		}
+		return true
+	}))
+}
+
+// firstUnsettled returns the first message before b that a step has passed, and that no intact record accounts for.
+func (s *search) firstUnsettled(k GroupLane, l *passedLane, b brokenBatch) (at int64, found bool, err error) {
+	q := names.Queue{Topic: k.StoredTopic(), ID: k.ID}
+	first, _ := s.log.Bounds(q.Topic, q.ID)
+	end, err := Seek(s.log, q, b.from)
+	for _, step := range l.steps {
+		for at := max(first, step.Before); at < min(end, step.Offset); at++ {
+			if !l.settled[at] {
+				return at, true, err
+			}
+		}
+	}
+	return 0, false, err
+}
+
+func sortPlaces(all []Place) []Place {
+	slices.SortFunc(all, func(a, b Place) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name), cmp.Compare(a.From, b.From), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Offset, b.Offset))
+	})
+	return all
+}

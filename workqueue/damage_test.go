@@ -1,0 +1,239 @@
+package workqueue_test
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
+)
+
+// records returns the records of the log that a test selects.
+func (r *rig) records(match func(*commitlog.Record) bool) (all []commitlog.Record) {
+	start, _ := r.store.Bounds()
+	for record, err := range r.store.Records(start) {
+		if r.ok(err); match(record) {
+			all = append(all, record.Clone())
+		}
+	}
+	return all
+}
+
+func isCheckPoint(r *commitlog.Record) bool {
+	return string(message.Lookup(r.Properties, message.PropertyTags)) == "ck"
+}
+
+// overwrite changes bytes of the stopped store.
+func (r *rig) overwrite(fsys mappedfile.FS, name string, at int64, b []byte) {
+	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+	r.ok(err)
+	_, err = f.WriteAt(b, at)
+	r.ok(err)
+	r.ok(f.Close())
+}
+
+// harms holds the ways to lose a record of the stopped store.
+var harms = map[string]func(*rig, *commitlog.Record){
+	"bit": func(r *rig, record *commitlog.Record) {
+		r.overwrite(r.disk, segmentOf(record), record.PhysicalOffset%segment+88, []byte{^record.Body[0]})
+	},
+	"repair skip": func(r *rig, record *commitlog.Record) {
+		r.overwrite(r.disk, segmentOf(record), record.PhysicalOffset%segment, make([]byte, record.Size))
+		fix, err := repair.Open(r.disk)
+		r.ok(err)
+		_, err = fix.Skip(r.ctx)
+		r.ok(err)
+		r.ok(fix.Close())
+	},
+	"recover skip": func(r *rig, record *commitlog.Record) {
+		r.overwrite(r.disk, segmentOf(record), record.PhysicalOffset%segment+88, []byte{^record.Body[0]})
+		r.ok(r.disk.WriteFile(recovery.AbortFile, nil))
+		r.ok(r.disk.Remove(recovery.CheckpointFile))
+		options := r.options
+		options.HoldDelayed, options.Recovery.OnDamage = true, recovery.Skip
+		store, err := rocketstore.Open("", &options)
+		r.ok(err)
+		r.ok(store.Close(r.ctx))
+	},
+	"unit": func(r *rig, record *commitlog.Record) {
+		name := fmt.Sprintf("consumequeue/%s/%d/%s", record.Topic, record.QueueID, mappedfile.SegmentName(0))
+		r.overwrite(r.disk, name, record.QueueOffset*20+11, []byte{byte(record.Size) ^ 1})
+	},
+}
+
+func segmentOf(r *commitlog.Record) string {
+	return "commitlog/" + mappedfile.SegmentName(r.PhysicalOffset/segment*segment)
+}
+
+// leaveJobs stops a store that owes jobs in each way, and returns their bodies. The jobs named "once" end with AckIn.
+func (r *rig) leaveJobs() (owed []string) {
+	r.rules.Invisible = time.Hour
+	r.start("once 1", "held", "extended", "once 2", "retried", "waits", "expired 1", "expired 2", "once 3")
+	jobs := r.receive(9)
+	r.ok(r.commit(r.resultOf(jobs[0])))
+	r.ok(jobs[2].Extend(r.ctx, 2*time.Hour))
+	r.ok(jobs[6].Extend(r.ctx, 5*time.Second))
+	r.ok(jobs[7].Extend(r.ctx, 5*time.Second))
+	time.Sleep(time.Second)
+	r.ok(jobs[2].Extend(r.ctx, 3*time.Hour))
+	r.ok(r.commit(r.resultOf(jobs[3])))
+	r.ok(r.commit(r.resultOf(jobs[8])))
+	time.Sleep(7 * time.Second)
+	r.ok(jobs[5].Retry(r.ctx, 1500*time.Millisecond))
+	r.ok(jobs[4].Retry(r.ctx, 0))
+	time.Sleep(600 * time.Millisecond) // the check point of "waits" reaches the revive queue
+	r.ok(r.queue.Close(r.ctx))
+	for range 4 { // so that opening does not look at the damage
+		r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+	}
+	return []string{"held", "extended", "retried", "waits", "expired 1", "expired 2"}
+}
+
+func TestNoLostRecordOfAWorkQueueTakesAJobWithIt(t *testing.T) {
+	stride := longtest.Size(7, 1)
+	bubble(t, func(r *rig) {
+		owed := r.leaveJobs()
+		own := r.records(func(c *commitlog.Record) bool {
+			return !slices.Contains([]string{topic, "Filler", "Results"}, string(c.Topic))
+		})
+		r.ok(r.store.Close(r.ctx))
+		whole, stopped, n := r.disk, r.now(), 0
+		for _, how := range []string{"bit", "repair skip", "recover skip", "unit"} {
+			for _, record := range own {
+				if n++; n%stride != 0 {
+					continue
+				}
+				what := fmt.Sprintf("%s: %s/%d/%d %q", how, record.Topic, record.QueueID, record.QueueOffset, record.Body)
+				r.log.Reset()
+				r.disk = copyOf(r, whole)
+				r.options.FS = r.disk
+				r.ahead.Store(stopped - time.Now().UnixMilli())
+				harms[how](r, &record)
+				r.start()
+				r.jump(24 * time.Hour)
+				got := append(r.drain(), r.drain()...)
+				require.Subset(r, got, owed, what)
+				if isCheckPoint(&record) || string(record.Topic) == retryTopic {
+					require.NotContains(r, strings.Join(got, ","), "once", what)
+				}
+				if string(record.Topic) == retryTopic {
+					require.Len(r, got, len(owed), what)
+				}
+				time.Sleep(3 * time.Second)
+				r.finished()
+				r.ok(r.store.Abandon())
+			}
+		}
+	})
+}
+
+func copyOf(r *rig, from *memfs.FS) *memfs.FS {
+	to := memfs.New()
+	var walk func(dir string)
+	walk = func(dir string) {
+		entries, err := from.ReadDir(dir)
+		r.ok(err)
+		for _, e := range entries {
+			if name := strings.TrimPrefix(dir+"/"+e.Name(), "./"); e.IsDir() {
+				walk(name)
+			} else if !strings.HasPrefix(name, "timerwheel") && !strings.HasPrefix(name, "timerlog") {
+				r.ok(to.WriteFile(name, []byte(golden.ReadFile(r, from, name))))
+			}
+		}
+	}
+	walk(".")
+	return to
+}
+
+func TestTheOnlyCheckPointIsLost(t *testing.T) {
+	for how, harm := range harms {
+		t.Run(how, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.start("open", "once")
+				r.ok(r.commit(r.resultOf(r.receive(2)[1])))
+				r.ok(r.queue.Close(r.ctx))
+				for range 4 {
+					r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+				}
+				points := r.records(isCheckPoint)
+				r.ok(r.store.Close(r.ctx))
+				harm(r, &points[0])
+				r.start()
+				r.jump(time.Minute)
+				require.Equal(r, []string{"open"}, r.drain())
+				r.finished()
+			})
+		})
+	}
+}
+
+func TestAParkedJobOutlivesTheLossOfItsCheckPoint(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Invisible = time.Hour
+		r.start("parked")
+		r.expect("parked", 1)
+		time.Sleep(time.Second)
+		require.Positive(r, r.expire().LogStart)
+		r.send(&message.Message{Topic: "Filler"})
+		points := r.records(func(c *commitlog.Record) bool { return isCheckPoint(c) && strings.Contains(string(c.Body), retryTopic) })
+		r.ok(r.store.Close(r.ctx))
+		harms["repair skip"](r, &points[0])
+		r.start()
+		require.Equal(r, []string{"parked"}, r.drain())
+		r.finished()
+	})
+}
+
+func TestALostResetHidesNoMessage(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		r.ok(r.commit(r.resultOf(r.expect("a", 1))))
+		r.store.SetConsumerOffset(topic, group, 0, 0)
+		time.Sleep(time.Second)
+		r.ok(r.queue.Close(r.ctx))
+		resets := r.records(func(c *commitlog.Record) bool {
+			_, marks, _ := pops.DecodeMarks(c.Body)
+			return slices.ContainsFunc(marks, func(m pops.Mark) bool { return m.Kind == pops.MarkReset })
+		})
+		r.ok(r.store.Close(r.ctx))
+		harms["repair skip"](r, &resets[0])
+		r.start()
+		require.Equal(r, []string{"a"}, r.drain())
+	})
+}
+
+func TestALostCheckPointOfRocketMQIsAnError(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.popped("a")
+		r.revive("ck", 0, `"n":1,"it":1000000000000000`)
+		for range 4 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+		}
+		points := r.records(isCheckPoint)
+		r.ok(r.store.Close(r.ctx))
+		harms["bit"](r, &points[0])
+		r.openStore()
+		time.Sleep(time.Minute)
+		r.restart()
+		_, err := r.queue.Receive(r.ctx, 1)
+		require.ErrorIs(r, err, rocketstore.ErrCorrupt)
+		require.ErrorContains(r, err, "set the group's offsets back")
+		r.store.SetConsumerOffset(topic, group, 0, 0)
+		require.Equal(r, []string{"a"}, r.drain())
+		r.finished()
+	})
+}
