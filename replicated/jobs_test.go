@@ -56,3 +56,16 @@ func TestAWorkQueueForgetsWhatItKnewInAnEarlierTerm(t *testing.T) {
 	_, err := queues[(g.leader()+1)%3].Receive(ctx, 1)
 	require.ErrorIs(t, err, ErrNotLeader)
 }
+
+func TestMembersAgreeOnAWorkQueuesTablesBeforeItsFirstRetry(t *testing.T) {
+	g, ctx := startGroup(t), t.Context()
+	g.put("Jobs", 1)
+	leader := g.members[g.leader()]
+	q, err := workqueue.Open(leader.Store(), "Jobs", "workers", nil)
+	require.NoError(t, err)
+	jobs, err := q.Receive(ctx, 1)
+	require.NoError(t, err)
+	require.NoError(t, jobs[0].Retry(ctx, 0))
+	require.Contains(t, string(leader.Table("config/topics.json")), `"%RETRY%workers_Jobs"`)
+	require.Contains(t, string(leader.Table("config/subscriptionGroup.json")), `"workers"`)
+}

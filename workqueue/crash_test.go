@@ -243,3 +243,17 @@ func TestOffsetsOfALongerLogHideNothing(t *testing.T) {
 		r.finished()
 	})
 }
+
+func TestTruncateBringsBackTheJobsOfATrimThatItCuts(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		r.options.HoldDelayed = true
+		r.start("a", "b", "c")
+		time.Sleep(time.Second)
+		_, end := r.store.Bounds()
+		r.ok(r.store.Trim(r.ctx, topic, 0, 2))
+		r.ok(r.expect("c", 1).Ack(r.ctx))
+		time.Sleep(time.Second)
+		r.ok(r.store.Truncate(r.ctx, end))
+		require.Equal(r, []string{"a", "b", "c"}, r.drain())
+	})
+}

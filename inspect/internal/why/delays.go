@@ -71,10 +71,14 @@ func (w *tracer) followDelay(ctx context.Context) error {
 	if delivered != nil {
 		return w.stepAt(delivered, "delivery after the delay", StepOK, "%s", archived.Describe(&delivered.Record))
 	}
-	progress, ok := w.Delays.Table.Get(waits.QueueID + 1)
+	finished, err := w.dir.ApplyDeliveries(ctx, &w.Delays)
+	if err != nil {
+		return err
+	}
+	progress, _ := w.Delays.Table.Get(waits.QueueID + 1)
 	file := w.Delays.File()
 	switch {
-	case ok && waits.QueueOffset < progress:
+	case finished(&waits.Record):
 		return w.step("delivery after the delay", StepBroken, file, 0, "level %d is delivered up to %d, and there is no record of the message in its topic: it was removed, or lost", waits.QueueID+1, progress)
 	case due > w.q.Now:
 		return w.step("delivery after the delay", StepWaiting, file, 0, "it is not due yet")

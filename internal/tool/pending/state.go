@@ -23,7 +23,6 @@ const propertyHalfOffset = "TRANS_OFFSET"
 // state is what the first pass learns.
 type state struct {
 	*Tables
-	delays   config.DelayOffsets
 	removals *inspect.Catalog
 	deriver  *derive.Deriver
 	starts   map[names.Queue]int64 // see queueStart
@@ -31,10 +30,9 @@ type state struct {
 	span            inspect.LogRange // holds all items
 	end             int64            // physical offset after the last record
 	delayed, halves bool             // the log has waiting delayed messages; it has half messages
-	// deliveredAhead holds the delay levels whose entry in delays.Delivered matches the log.
-	deliveredAhead map[int32]bool
-	timerFinished  func(*commitlog.Record) bool // nil until the first timer
-	transactions   map[int64]bool               // the open ones, by physical offset
+	delayFinished   func(*commitlog.Record) bool
+	timerFinished   func(*commitlog.Record) bool // nil until the first timer
+	transactions    map[int64]bool               // the open ones, by physical offset
 
 	hasJobRecords bool // the log has marks, check points or acknowledgements
 	jobs          *pops.State
@@ -43,10 +41,14 @@ type state struct {
 
 func (l *lister) readState(ctx context.Context) (err error) {
 	l.state = state{
-		Tables: LoadTables(l.dir, l.report), starts: map[names.Queue]int64{}, deliveredAhead: map[int32]bool{}, transactions: map[int64]bool{},
+		Tables: LoadTables(l.dir, l.report), starts: map[names.Queue]int64{}, transactions: map[int64]bool{},
 		jobs: new(pops.State), popped: map[string]map[position]map[string]int64{},
 	}
-	loadTable(l.dir, &l.delays, l.report)
+	var delays config.DelayOffsets
+	loadTable(l.dir, &delays, l.report)
+	if l.delayFinished, err = l.dir.ApplyDeliveries(ctx, &delays); err != nil {
+		return err
+	}
 	if err := l.dir.ApplyBatchOffsets(ctx, &l.Offsets); err != nil {
 		return err
 	}
@@ -108,10 +110,7 @@ func (l *lister) survey(ctx context.Context, r *inspect.LogRecord) {
 			delete(l.transactions, at)
 		}
 	case string(topic) == names.ScheduleTopic:
-		if ahead, ok := l.delays.Delivered.Get(r.QueueID + 1); ok && ahead.Next == r.QueueOffset+1 {
-			l.deliveredAhead[r.QueueID+1] = ahead.Last == r.PhysicalOffset
-		}
-		if l.delayWaits(r) {
+		if !l.delayFinished(&r.Record) {
 			l.delayed = true
 			l.include(r.PhysicalOffset)
 		}

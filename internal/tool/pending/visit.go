@@ -3,7 +3,6 @@ package pending
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -21,7 +20,7 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 		return l.emit(it, r)
 	case !r.SysFlag.Queued(), r.PhysicalOffset >= l.end:
 	case string(r.Topic) == names.ScheduleTopic:
-		if l.delayWaits(r) {
+		if !l.delayFinished(&r.Record) {
 			return l.emitTimed(Delay, l.delayDue(r), r)
 		}
 	case string(r.Topic) == names.TimerTopic:
@@ -55,15 +54,6 @@ func (l *lister) emitTimed(kind string, due int64, r *inspect.LogRecord) error {
 		it.Due = due
 	}
 	return l.emit(it, r)
-}
-
-func (s *state) delayWaits(r *inspect.LogRecord) bool {
-	level, at := r.QueueID+1, r.QueueOffset
-	if next, _ := s.delays.Table.Get(level); at < next {
-		return false
-	}
-	ahead, _ := s.delays.Delivered.Get(level)
-	return !s.deliveredAhead[level] || at >= ahead.Next || slices.ContainsFunc(ahead.Except, func(e [2]int64) bool { return e[0] <= at && at < e[1] })
 }
 
 func (s *state) delayDue(r *inspect.LogRecord) int64 {
