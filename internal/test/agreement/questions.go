@@ -40,6 +40,7 @@ func questions() []question {
 		{reading, (*consumer).listTransactions}, // transactions, which are open
 		{reading, (*consumer).readQueues},       // messages, with their offsets; end; compacted
 		{reading, (*consumer).readOffsets},      // offset, of a group, and the end of its queue
+		{reading, (*consumer).listUnread},       // unread: the messages that a group still gets
 		{reading, (*consumer).readValues},       // value
 		{writing, (*consumer).tryIDs},           // ids, which the store remembers
 		{writing, (*consumer).compact},
@@ -191,6 +192,22 @@ func (c *consumer) readOffsets() {
 func (x *trial) addOffset(q names.Queue, group string, offset, end int64) {
 	if offset > 0 && slices.Contains(x.Queues, q) && x.crewOf(group) == nil {
 		x.facts["offset "+q.String()+" "+group] = fmt.Sprintf("%d of %d", offset, end)
+	}
+}
+
+func (c *consumer) listUnread() {
+	for _, r := range c.Readers {
+		name, from := r.String()+" "+r.Group, c.store.Cursor(r.Topic, r.Group, r.ID).Offset()
+		if from > c.ends[r.Queue] {
+			c.facts["wrong offset "+name] = "the group would skip new messages"
+		}
+		var unread []string
+		for m := range strings.FieldsSeq(c.facts["messages "+r.String()]) {
+			if offset, label, _ := strings.Cut(m, ":"); number(offset) >= from {
+				unread = append(unread, label)
+			}
+		}
+		c.facts.setList("unread "+name, unread)
 	}
 }
 

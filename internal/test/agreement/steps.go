@@ -32,11 +32,11 @@ func (p *player) steps() map[string]func(a []string) {
 		"rollback MESSAGE...":      func(a []string) { p.end(a[0], false) },
 		"ask-producers":            p.askProducers,
 
-		"offset QUEUE GROUP OFFSET": func(a []string) { q := p.queue(a[0]); p.store.SetConsumerOffset(q.Topic, a[1], q.ID, number(a[2])) },
+		"offset QUEUE GROUP OFFSET": func(a []string) { q := p.reader(a); p.store.SetConsumerOffset(q.Topic, a[1], q.ID, number(a[2])) },
 
 		"batch":                      func([]string) { p.batch = p.store.NewBatch() },
 		"+put QUEUE MESSAGE...":      func(a []string) { p.batch.Put(p.message(a)) },
-		"+offset QUEUE GROUP OFFSET": func(a []string) { q := p.queue(a[0]); p.batch.SetOffset(q.Topic, a[1], q.ID, number(a[2])) },
+		"+offset QUEUE GROUP OFFSET": func(a []string) { q := p.reader(a); p.batch.SetOffset(q.Topic, a[1], q.ID, number(a[2])) },
 		"+id ID...":                  func(a []string) { p.batch.IfNew(a[0]); p.IDs = append(p.IDs, a[0]) },
 		"+value KEY VALUE":           func(a []string) { p.batch.SetValue(a[0], []byte(a[1])) },
 		"+unset KEY...":              func(a []string) { p.batch.DeleteValue(a[0]) },
@@ -125,6 +125,15 @@ func (p *player) queue(word string) names.Queue {
 		p.Queues = append(p.Queues, q)
 	}
 	return q
+}
+
+// reader parses QUEUE GROUP, and adds it to the subject.
+func (p *player) reader(a []string) Reader {
+	r := Reader{p.queue(a[0]), a[1]}
+	if !slices.Contains(p.Readers, r) {
+		p.Readers = append(p.Readers, r)
+	}
+	return r
 }
 
 func newMessage(q names.Queue, text string) *message.Message {

@@ -24,12 +24,19 @@ type Subject struct {
 	// Now is the time of the store's clock at the close, in ms.
 	Now int64
 	// Queues lists the queues that producers have used, also those that are gone.
-	Queues []names.Queue
-	Crews  []Crew
+	Queues  []names.Queue
+	Readers []Reader
+	Crews   []Crew
 	// IDs lists the ids that batches have used.
 	IDs []string
 	// Cut is the physical offset of the first record that the ways to cut remove.
 	Cut int64
+}
+
+// Reader is a consumer group that reads a queue in order.
+type Reader struct {
+	names.Queue
+	Group string
 }
 
 // Crew is a consumer group that works on the jobs of a topic.

@@ -32,7 +32,8 @@ type Way struct {
 
 // Ways returns all ways. The first to copy and the first to cut answer every question.
 func Ways() []Way {
-	const ofStore = "timers jobs transactions messages end offset value compacted"
+	const ofStore = "timers jobs transactions messages end offset unread value compacted"
+	const gaps = "end offset" // after damage, clients may still hold the cut queue offsets, so those are not used again
 	return []Way{
 		{Kind: Copy, Name: "original", run: (*trial).inMemory},
 		{Kind: Copy, Name: "Store.Snapshot", run: (*trial).snapshotOpen, Cost: 7},
@@ -54,8 +55,8 @@ func Ways() []Way {
 		{Kind: Ask, Name: "convert", run: asking((*trial).askConvert), only: "timers jobs", noStateTable: true, Cost: 7},
 
 		{Kind: Cut, Name: "Truncate", run: (*trial).truncate},
-		{Kind: Cut, Name: "repair", run: (*trial).repairCut},
-		{Kind: Cut, Name: "recovery", run: (*trial).recoverCut},
+		{Kind: Cut, Name: "repair", run: (*trial).repairCut, without: gaps},
+		{Kind: Cut, Name: "recovery", run: (*trial).recoverCut, without: gaps},
 		{Kind: Cut, Name: "follower", run: (*trial).stepBack, sockets: true, Cost: 7},
 	}
 }
