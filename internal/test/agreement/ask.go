@@ -61,10 +61,8 @@ func (x *trial) askWhy() {
 		for _, group := range x.groupsToAsk(r) {
 			why := must(d.Why(x.ctx, inspect.WhyRequest{ID: r.ID(), Group: group, Now: x.Now}, report))
 			for _, step := range why.Steps {
-				if kind := kindOf(step); kind == pending.Unacknowledged {
-					waits[kind][group+" "+labelOf(&r.Record)] = true
-				} else if kind != "" {
-					waits[kind][labelOf(&r.Record)] = true
+				if kind := kindOf(step); kind != "" && (kind == pending.Unacknowledged) == (group != "") {
+					waits[kind][group+labelOf(&r.Record)] = true
 				}
 			}
 		}
