@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -142,7 +143,7 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 				if err := cmp.Or(q.Resume(at-1), q.AppendAfterGap(at-1, filler, filler), q.SetMin(log.Start)); err != nil {
 					return err
 				}
-				q.SetNext(at)
+				ends.Set(q, at)
 			}
 		}
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -56,13 +57,22 @@ func (x *Exporter) writeAll(ctx context.Context, report func(inspect.Finding), w
 	defer batches.Close()
 	var batch inspect.Batch
 	log := func(yield func(inspect.LogRecord, error) bool) {
-		for limits := (inspect.LogRange{}); ; limits = (inspect.LogRange{From: end, To: batch.End}) {
+		// A running broker may begin a segment that a walk has not listed. It may hold the end of a batch, or the delivery of a marked timer.
+		for limits := (inspect.LogRange{}); ; {
+			hadTimers := x.hasReadTimers
 			for r, err := range x.dir.Log(ctx, limits, report) {
 				if !yield(r, err) {
 					return
 				}
 			}
-			if batch.State != inspect.BatchWhole || end >= batch.End || end == limits.From { // else it ends in a segment that is new
+			switch {
+			case end == limits.From:
+				return
+			case hadTimers != x.hasReadTimers && !x.dir.Clean():
+				limits = inspect.LogRange{From: end}
+			case batch.State == inspect.BatchWhole && end < batch.End:
+				limits = inspect.LogRange{From: end, To: batch.End}
+			default:
 				return
 			}
 		}
@@ -123,7 +133,7 @@ func (s *stateExporter) load(t config.Table) (string, error) {
 		return t.File(), nil
 	}
 	s.w.Warn(fmt.Errorf("the export has the older content of %s.bak: %s", notice.File, notice.Text))
-	return t.File() + ".bak", nil
+	return t.File() + layout.Backup, nil
 }
 
 // write is [Exporter.Write] that keeps the marks of work queues and the ids of batches.
@@ -197,7 +207,7 @@ func (s *stateExporter) settings() (lines []StateLine, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		text, err := safefile.Read(s.fsys, sources[name], maxSetting)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 { // as RocketMQ does
-			if text, err = safefile.Read(s.fsys, name+".bak", maxSetting); errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+			if text, err = safefile.Read(s.fsys, name+layout.Backup, maxSetting); errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
 				continue
 			}
 		}
@@ -249,15 +259,15 @@ func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.
 
 // warnOfRocksDB names the state that no plain store can hold.
 func (s *stateExporter) warnOfRocksDB(ctx context.Context) error {
-	layout, err := s.dir.Layout()
-	if err != nil || len(layout.Databases) == 0 {
+	found, err := s.dir.Layout()
+	if err != nil || len(found.Databases) == 0 {
 		return err
 	}
 	waiting, err := s.dir.Waiting(ctx)
 	if err != nil {
 		return err
 	}
-	if files, _ := s.fsys.ReadDir("kvStore"); len(files) > 0 && len(waiting.Popped) > 0 {
+	if files, _ := s.fsys.ReadDir(layout.PopDatabase); len(files) > 0 && len(waiting.Popped) > 0 {
 		s.w.Warn(fmt.Errorf("the export lacks the POP state in kvStore, so %d unacknowledged messages do not come again: "+
 			"let the consumers finish them first, or use storectl convert", len(waiting.Popped)))
 	}

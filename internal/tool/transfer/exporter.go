@@ -36,13 +36,14 @@ type Exporter struct {
 	w   *Writer
 	o   ExportOptions
 
-	removals *inspect.Catalog
-	archives *archived.Set
-	delays   config.DelayOffsets
-	timers   finishedRecords
-	marked   map[string]bool // the compacted topics that have a line
-	leftOut  int64           // removed messages
-	written  map[string]bool // the keys whose present values are in the output
+	removals      *inspect.Catalog
+	archives      *archived.Set
+	delays        finishedRecords
+	timers        finishedRecords
+	hasReadTimers bool
+	marked        map[string]bool // the compacted topics that have a line
+	leftOut       int64           // removed messages
+	written       map[string]bool // the keys whose present values are in the output
 }
 
 // ErrLeftOut reports a record that is omitted on purpose. It is not a failure, and the record counts toward no limit.
@@ -58,10 +59,14 @@ func (x *Exporter) Close() { x.archives.Close() }
 
 // Begin writes what precedes the first record.
 func (x *Exporter) Begin(ctx context.Context) error {
+	if len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, names.ScheduleTopic) { // before the log is read, which then has each delivery
+		var saved config.DelayOffsets
+		_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
+		x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
+	}
 	if x.removals.Last.Next <= 0 {
 		return nil
 	}
-	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &x.delays) // without it, the store too delivers them again
 	return x.writeOutlived(ctx)
 }
 
@@ -84,47 +89,45 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		}
 		return ErrLeftOut
 	}
-	var state TimerState
+	marks := Marks{Compacted: x.archives.IsCompacted(string(r.Topic))}
 	switch topic := string(r.Topic); {
-	case topic == names.ScheduleTopic && x.isTargetTrimmed(r):
-		if next, _ := x.delays.Table.Get(r.QueueID + 1); r.QueueOffset < next {
+	case topic == names.ScheduleTopic:
+		if marks.Delay, err = x.stateOf(ctx, r, &x.delays, "delayed messages"); marks.Delay != TimerFinished {
+			marks.Delay = ""
+		} else if x.isTargetTrimmed(r) {
 			return ErrLeftOut
 		}
 	case topic == names.TimerTopic && (x.w.Raw == nil || x.isTargetTrimmed(r)):
-		if state, err = x.stateOf(ctx, r, &x.timers, "timers", x.dir.FinishedTimers); err != nil {
-			return err
+		if !x.hasReadTimers {
+			x.hasReadTimers = true
+			x.timers.has, x.timers.err = x.dir.FinishedTimers(ctx, r.PhysicalOffset)
 		}
-		if state == TimerFinished && x.w.Raw != nil {
+		if marks.Timer, err = x.stateOf(ctx, r, &x.timers, "timers"); marks.Timer == TimerFinished && x.w.Raw != nil {
 			return ErrLeftOut
 		}
-	}
-	compacted := x.archives.IsCompacted(string(r.Topic))
-	if compacted && x.w.Raw == nil && !x.marked[string(r.Topic)] {
+	case marks.Compacted && x.w.Raw == nil && !x.marked[topic]:
 		x.marked[string(r.Topic)] = true
 	}
-	return x.w.Write(r, Marks{Timer: state, Compacted: compacted})
+	if err != nil {
+		return err
+	}
+	return x.w.Write(r, marks)
 }
 
 // finishedRecords tells the finished records of a topic from those that wait.
 type finishedRecords struct {
-	asked bool
-	has   func(*commitlog.Record) bool // nil if that is not known
+	has func(*commitlog.Record) bool
+	err error // why that is not known, until it is reported
 }
 
-// stateOf returns the state of a timed or delayed message, or "" if it is not known. Its first call reads the log from r on.
-func (x *Exporter) stateOf(ctx context.Context, r *inspect.LogRecord, f *finishedRecords, what string,
-	read func(context.Context, int64) (func(*commitlog.Record) bool, error),
-) (TimerState, error) {
-	if !f.asked {
-		has, err := read(ctx, r.PhysicalOffset)
-		switch f.asked = true; {
-		case err == nil:
-			f.has = has
-		case ctx.Err() != nil || x.o.Trouble == nil:
-			return "", cmp.Or(ctx.Err(), err)
-		default:
-			x.o.Trouble(fmt.Errorf("finished %s are not marked, so an import may deliver them again: %w", what, err))
+// stateOf returns the state of a timed or delayed message, or "" if it is not known.
+func (x *Exporter) stateOf(ctx context.Context, r *inspect.LogRecord, f *finishedRecords, what string) (TimerState, error) {
+	if f.err != nil {
+		if ctx.Err() != nil || x.o.Trouble == nil {
+			return "", cmp.Or(ctx.Err(), f.err)
 		}
+		x.o.Trouble(fmt.Errorf("finished %s are not marked, so an import may deliver them again: %w", what, f.err))
+		*f = finishedRecords{}
 	}
 	switch {
 	case f.has == nil:

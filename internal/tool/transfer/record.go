@@ -27,6 +27,7 @@ type Record struct {
 
 	timer     TimerState // also of a delayed message
 	compacted bool       // its line says so of its topic
+	inFile    int64      // where a spool has it
 	before    int64      // of an archived record: the physical offset of the next record of the log
 }
 

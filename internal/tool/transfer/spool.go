@@ -44,6 +44,9 @@ type Spool struct {
 	hasTimers      bool           // that the export has not marked as finished
 	finishedTimers map[int64]bool // by Number
 
+	hasDelayed bool           // that the export has not marked as finished
+	delivered  map[int64]bool // by Number
+
 	hasCatalog bool
 	removals   *catalog.Table
 
@@ -92,6 +95,9 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 	if err == nil && s.hasTimers {
 		err = s.findFinishedTimers(ctx)
 	}
+	if err == nil && s.hasDelayed {
+		err = s.findDelivered(ctx)
+	}
 	if err == nil && s.hasCatalog {
 		err = s.findRemovals(ctx)
 	}
@@ -125,6 +131,8 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 			b[headerSize-1] |= flagFinished
 		} else if string(r.Topic) == names.TimerTopic {
 			s.hasTimers = true
+		} else if string(r.Topic) == names.ScheduleTopic {
+			s.hasDelayed = true
 		}
 		b = r.AppendTo(b)
 		if _, err := w.Write(b); err != nil {
@@ -251,8 +259,9 @@ func (s *Spool) readAt(offset int64, b []byte, r *Record) ([]byte, error) {
 	if err == nil {
 		r.Record, err = commitlog.Decode(b)
 	}
+	r.inFile = offset
 	r.Number, r.moved = int64(binary.BigEndian.Uint64(head[:])), head[headerSize-1]&flagMoved != 0
-	if r.timer = TimerWaiting; head[headerSize-1]&flagFinished != 0 || s.finishedTimers[r.Number] {
+	if r.timer = TimerWaiting; head[headerSize-1]&flagFinished != 0 || s.finishedTimers[r.Number] || s.delivered[r.Number] {
 		r.timer = TimerFinished
 	}
 	_, _, r.hasCRC = commitlog.PropertyCRC(b)

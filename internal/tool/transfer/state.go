@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
-	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -47,16 +47,13 @@ const (
 	stateEnd    = "end"
 )
 
-// mappingFile holds the static topics of 5.x.
-const mappingFile = "config/topicQueueMapping.json"
-
 // settingTables returns the tables that travel as lines of the kind "file".
 func settingTables() []config.Table {
 	return []config.Table{new(config.Topics), new(config.SubscriptionGroups), new(config.RequestModes)}
 }
 
 // settingFiles returns the other files that travel as such lines.
-func settingFiles() []string { return []string{revive.OrderFile, mappingFile} }
+func settingFiles() []string { return []string{layout.OrderInfo, layout.QueueMappings} }
 
 // ErrHasState refuses an export with state where only messages can go.
 var ErrHasState = errors.New("the export has state, which running brokers cannot take because they assign new queue offsets: " +

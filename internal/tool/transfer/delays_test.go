@@ -1,0 +1,72 @@
+package transfer
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+func TestEachDelayedMessageArrivesOnceInAnImport(t *testing.T) {
+	const mark = `,"delay":"finished"`
+	for name, tt := range map[string]struct {
+		state bool
+		edit  func(line string) string
+		want  []string
+	}{
+		"plain":         {want: []string{"0=same", "1=same", "2=same"}},
+		"state":         {state: true, want: []string{"0=same", "1=same", "2=same"}},
+		"without marks": {edit: func(l string) string { return strings.Replace(l, mark, "", 1) }, want: []string{"0=same", "1=same", "2=same"}},
+		"without the copies": {want: []string{"0=same"}, edit: func(l string) string {
+			return map[bool]string{true: l}[strings.Contains(l, names.ScheduleTopic)]
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				from := golden.TempDir(t)
+				using(t, from, func(s *rocketstore.Store) {
+					for _, pause := range []time.Duration{0, 3 * time.Second, 0} {
+						m := &message.Message{Topic: "T", Body: []byte("same")}
+						m.SetDelayLevel(1)
+						_, err := s.Put(t.Context(), m)
+						require.NoError(t, err)
+						time.Sleep(pause)
+					}
+				})
+				lines, _ := exportOf(t, from, tt.state)
+				require.Equal(t, 2, strings.Count(strings.Join(lines, ""), mark))
+				for i := 0; i < len(lines) && tt.edit != nil; i++ {
+					lines[i] = tt.edit(lines[i])
+				}
+				using(t, imported(t, lines), func(s *rocketstore.Store) {
+					time.Sleep(5 * time.Second)
+					require.Equal(t, tt.want, served(t, s, "T"))
+				})
+			})
+		})
+	}
+}
+
+func TestADeliveredMessageAfterAWaitingOneIsLeftOut(t *testing.T) {
+	var lines []string
+	for n, state := range []string{"finished", "waiting", "finished", "waiting"} {
+		r := sample(int64(n))
+		r.Topic, r.Properties = []byte(names.ScheduleTopic), []byte("DELAY\x011\x02REAL_TOPIC\x01T\x02REAL_QID\x010\x02")
+		lines = append(lines, edit(lineOf(t, r), `"delay":"`+state+`"`))
+	}
+	slices.Reverse(lines)
+	synctest.Test(t, func(t *testing.T) {
+		using(t, imported(t, lines), func(s *rocketstore.Store) {
+			time.Sleep(5 * time.Second)
+			require.Equal(t, []string{"0=m1", "1=m3"}, served(t, s, "T"))
+		})
+	})
+}

@@ -1,0 +1,67 @@
+package transfer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// consumerView returns what consumers find in a store, and what it owes them.
+func consumerView(t *testing.T, dir string) (view []string) {
+	s, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true, Now: func() int64 { return 1 }})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close(t.Context())) }()
+	var delayed int64
+	for q, err := range s.Queues(t.Context()) {
+		require.NoError(t, err)
+		if q.Topic == names.ScheduleTopic {
+			delayed += q.Max - max(q.Min, s.DelayOffsets()[q.QueueID+1])
+		}
+		if names.OfStore(q.Topic) || q.Max == 0 {
+			continue
+		}
+		view = append(view, fmt.Sprintf("%s/%d ends at %d", q.Topic, q.QueueID, q.Max))
+		for r, err := range s.Messages(q.Topic, q.QueueID, q.Min) {
+			require.NoError(t, err)
+			view = append(view, fmt.Sprintf("%s/%d %d: %x", q.Topic, q.QueueID, r.QueueOffset, r.BodyCRC))
+		}
+	}
+	for _, o := range s.ConsumerOffsets() {
+		if !names.StoreGroup(o.Group) {
+			view = append(view, fmt.Sprint(o))
+		}
+	}
+	for _, err := range s.OpenTransactions(t.Context()) {
+		require.NoError(t, err)
+		view = append(view, "an open transaction")
+	}
+	stats := s.Stats()
+	return append(view, fmt.Sprintf("%d delayed, %d timers, %d jobs", delayed, stats.Timers, stats.Jobs))
+}
+
+func TestConsumersFindTheSameInAnImportOfARealStore(t *testing.T) {
+	for _, name := range longtest.Size([]string{"rocketmq-5.3.3/timer"}, append(golden.Names(), golden.Releases()...)) {
+		if strings.Contains(name, "batchcq") { // the store cannot open the source
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			from, to := golden.Unpack(t, name), golden.TempDir(t)
+			lines, _ := exportOf(t, from, true)
+			records, err := NewSpool(t.Context(), strings.NewReader(strings.Join(lines, "")), golden.TempDir(t))
+			require.NoError(t, err)
+			o := small()
+			o.SegmentSize = 1 << 20
+			_, err = Import(t.Context(), to, o, records, rocketstore.OpenContext)
+			require.NoError(t, err)
+			require.NoError(t, records.Close())
+			require.ElementsMatch(t, consumerView(t, from), consumerView(t, to))
+		})
+	}
+}
