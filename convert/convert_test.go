@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -26,6 +27,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 func open(t *testing.T, dir string) *inspect.Dir {
@@ -260,4 +262,24 @@ func TestTopicThatWasCreatedAgainServesOnlyItsNewMessages(t *testing.T) {
 	defer got.Release()
 	require.Len(t, got.Records, 2)
 	require.EqualValues(t, 3, got.Records[0].Flag)
+}
+
+func TestADeliveryThatACrashKeptOutOfTheProgressIsNotRepeated(t *testing.T) {
+	source := golden.TempDir(t)
+	synctest.Test(t, func(t *testing.T) {
+		s, err := rocketstore.Open(source, &rocketstore.Options{SegmentSize: 1 << 16, QueueSegmentSize: 2000, IndexSlots: 20, IndexEntries: 40})
+		require.NoError(t, err)
+		m := &message.Message{Topic: "T", Body: []byte("once")}
+		m.SetDelayLevel(1)
+		_, err = s.Put(t.Context(), m)
+		require.NoError(t, err)
+		time.Sleep(2 * time.Second)
+		require.NoError(t, s.Abandon())
+	})
+	var before, after config.DelayOffsets
+	dir, _ := run(t, source, convert.Options{})
+	load(t, source, &before)
+	load(t, dir, &after)
+	require.Zero(t, before.Table.Len())
+	require.Equal(t, map[int32]int64{1: 1}, maps.Collect(after.Table.All()))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -35,7 +36,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(c.adaptTopics(), c.adaptOffsets(ctx)); err != nil {
+	if err := errors.Join(c.adaptTopics(), c.addDeliveries(ctx), c.adaptOffsets(ctx)); err != nil {
 		return err
 	}
 	c.load(&config.SubscriptionGroups{})
@@ -121,6 +122,26 @@ func (c *conversion) adaptTopics() error {
 		plain.Table.Set(name, topic)
 	}
 	return config.Save[mappedfile.File](c.target, &plain)
+}
+
+// addDeliveries adds the deliveries of delayed messages that a crash has kept out of the saved progress. It also makes the first
+// opening look for commits without op messages, and for the deliveries that the progress names by a physical offset.
+func (c *conversion) addDeliveries(ctx context.Context) error {
+	var delays config.DelayOffsets
+	if !c.load(&delays) {
+		return nil
+	}
+	before := maps.Collect(delays.Table.All())
+	if _, err := c.source.ApplyDeliveries(ctx, &delays); err != nil {
+		c.lostf("the last deliveries of delayed messages, which may arrive a second time: %v", err)
+	}
+	if !c.source.Clean() || delays.Delivered.Len() > 0 {
+		c.clean.Settled = new(int64(0))
+	}
+	if maps.Equal(before, maps.Collect(delays.Table.All())) {
+		return nil
+	}
+	return config.Save[mappedfile.File](c.target, &delays)
 }
 
 // adaptOffsets lowers the progress in queues that have become shorter. Otherwise readers would skip the next messages.

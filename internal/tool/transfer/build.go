@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/message"
@@ -130,12 +131,13 @@ type builder struct {
 	compacted   map[string]bool
 	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
+	nextNumber  int64                   // of a prepared message
 }
 
-// preparedPlace holds the new physical offset of a prepared message of 3.1.
+// preparedPlace holds the new physical offset and the number of a prepared message of 3.1.
 type preparedPlace struct {
-	at   int64
-	open bool
+	at, number int64
+	open       bool
 }
 
 // add decides what the new log gets for a record.
@@ -197,19 +199,7 @@ func (b *builder) place(ctx context.Context, r *Record) error {
 			return err
 		}
 	}
-	switch r.SysFlag.Transaction() {
-	case message.FlagPrepared:
-		b.prepared[r.PhysicalOffset] = preparedPlace{at: b.End, open: true}
-		b.Prepared++
-	case message.FlagCommit, message.FlagRollback:
-		if p, ok := b.prepared[r.PreparedTransactionOffset]; ok {
-			if p.open {
-				b.Prepared--
-			}
-			b.prepared[r.PreparedTransactionOffset] = preparedPlace{at: p.at}
-			r.PreparedTransactionOffset = p.at
-		}
-	}
+	b.linkTransaction(r)
 	r.PhysicalOffset = b.End
 	if r.SysFlag.Queued() {
 		if err := b.assignQueueOffset(ctx, r); err != nil {
@@ -224,6 +214,32 @@ func (b *builder) place(ctx context.Context, r *Record) error {
 		return b.flush(ctx)
 	}
 	return nil
+}
+
+// linkTransaction makes an outcome of 3.1 name the new place of its prepared message. RocketMQ gives out numbers twice after it has lost
+// its state table. The new table holds each number once, so such a message gets the next one.
+func (b *builder) linkTransaction(r *Record) {
+	switch kind := r.SysFlag.Transaction(); kind {
+	case message.FlagPrepared:
+		r.QueueOffset = max(r.QueueOffset, b.nextNumber)
+		if derive.InRange(r.QueueOffset) {
+			b.nextNumber = r.QueueOffset + 1
+		}
+		b.prepared[r.PhysicalOffset] = preparedPlace{at: b.End, number: r.QueueOffset, open: true}
+		b.Prepared++
+	case message.FlagCommit, message.FlagRollback:
+		p, ok := b.prepared[r.PreparedTransactionOffset]
+		if !ok {
+			return
+		}
+		if p.open {
+			b.Prepared--
+		}
+		b.prepared[r.PreparedTransactionOffset] = preparedPlace{at: p.at, number: p.number}
+		if r.PreparedTransactionOffset = p.at; kind == message.FlagRollback {
+			r.QueueOffset = p.number
+		}
+	}
 }
 
 // padSegment fills the rest of a segment with a blank.

@@ -70,3 +70,22 @@ func TestADeliveredMessageAfterAWaitingOneIsLeftOut(t *testing.T) {
 		})
 	})
 }
+
+func TestACommitWithoutItsOpMessageDoesNotReopenInAnImport(t *testing.T) {
+	from := golden.TempDir(t)
+	using(t, from, func(s *rocketstore.Store) {
+		m := &message.Message{Topic: "T", Body: []byte("paid"), Properties: "TRAN_MSG\x01true\x02PGROUP\x01shop\x02UNIQ_KEY\x01one\x02"}
+		half, err := s.Put(t.Context(), m)
+		require.NoError(t, err)
+		_, err = s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "shop", PreparedOffset: half.PhysicalOffset, Commit: true})
+		require.NoError(t, err)
+	})
+	lines, _ := exportOf(t, from, false)
+	require.Contains(t, lines[2], names.OpTopic)
+	using(t, imported(t, lines[:2]), func(s *rocketstore.Store) {
+		for open, err := range s.OpenTransactions(t.Context()) {
+			t.Errorf("open: %v, %v", open, err)
+		}
+		require.Equal(t, []string{"0=paid"}, served(t, s, "T"))
+	})
+}

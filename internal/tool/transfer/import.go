@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -28,6 +29,7 @@ func Import(ctx context.Context, dir string, o *rocketstore.Options, records *Sp
 		return Result{}, err
 	}
 	f := finisher{state: &records.state, line: store.Dialect().Name, offsetsFile: o.ConsumerOffsetsFile}
+	_, f.hasHalves = records.first[names.Queue{Topic: names.HalfTopic}]
 	f.done, err = Build(ctx, store, store.Layout().SegmentSize, records)
 	if err = errors.Join(err, store.Close(context.WithoutCancel(ctx))); err != nil {
 		return f.done, err
@@ -43,6 +45,7 @@ type finisher struct {
 	state             *sourceState
 	done              Result
 	line, offsetsFile string
+	hasHalves         bool
 }
 
 const fileMode = 0o640
@@ -53,7 +56,7 @@ func (f *finisher) finish(fsys mappedfile.FS) error {
 			return err
 		}
 	}
-	return cmp.Or(f.saveOffsets(fsys), f.saveDelays(fsys), clampCheckpoint(fsys, f.done.Latest))
+	return cmp.Or(f.saveOffsets(fsys), f.saveDelays(fsys), f.askForReview(fsys), clampCheckpoint(fsys, f.done.Latest))
 }
 
 func (f *finisher) saveOffsets(fsys mappedfile.FS) error {
@@ -79,6 +82,19 @@ func (f *finisher) saveDelays(fsys mappedfile.FS) error {
 		delays.Table.Set(id+1, f.done.deliveredTo[id])
 	}
 	return config.Save[mappedfile.File](fsys, delays)
+}
+
+// askForReview makes the first opening look for commits without op messages, which a crash of the source may have left.
+func (f *finisher) askForReview(fsys mappedfile.FS) error {
+	if !f.hasHalves {
+		return nil
+	}
+	note, err := config.LoadMarker[mappedfile.File](fsys)
+	if err != nil || note.Clean == nil {
+		return err
+	}
+	note.Clean.Settled = new(int64(0))
+	return config.SaveMarker[mappedfile.File](fsys, note)
 }
 
 // clampCheckpoint limits the checkpoint's times to the latest store time. Imported records were stored in the past, and

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,17 +39,17 @@ func consumerView(t *testing.T, dir string) (view []string) {
 			view = append(view, fmt.Sprint(o))
 		}
 	}
-	for _, err := range s.OpenTransactions(t.Context()) {
+	for open, err := range s.OpenTransactions(t.Context()) {
 		require.NoError(t, err)
-		view = append(view, "an open transaction")
+		view = append(view, fmt.Sprintf("a transaction of %d bytes is open", open.Size))
 	}
 	stats := s.Stats()
 	return append(view, fmt.Sprintf("%d delayed, %d timers, %d jobs", delayed, stats.Timers, stats.Jobs))
 }
 
 func TestConsumersFindTheSameInAnImportOfARealStore(t *testing.T) {
-	for _, name := range longtest.Size([]string{"rocketmq-5.3.3/timer"}, append(golden.Names(), golden.Releases()...)) {
-		if strings.Contains(name, "batchcq") { // the store cannot open the source
+	for _, name := range longtest.Size([]string{"rocketmq-5.3.3/timer", "rocketmq-3.1.4/rebuilt-continued"}, append(golden.Names(), golden.Releases()...)) {
+		if strings.Contains(name, "batchcq") || strings.Contains(name, "badcrc") { // the store refuses to open the source
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +62,15 @@ func TestConsumersFindTheSameInAnImportOfARealStore(t *testing.T) {
 			_, err = Import(t.Context(), to, o, records, rocketstore.OpenContext)
 			require.NoError(t, err)
 			require.NoError(t, records.Close())
-			require.ElementsMatch(t, consumerView(t, from), consumerView(t, to))
+			want, got := consumerView(t, from), consumerView(t, to)
+			if strings.Contains(name, "torn") { // the offset of the torn message may stay unused
+				isEnd := func(fact string) bool { return strings.Contains(fact, " ends at ") }
+				want, got = slices.DeleteFunc(want, isEnd), slices.DeleteFunc(got, isEnd)
+			}
+			if strings.HasSuffix(name, "continued") { // the log also has open transactions that RocketMQ's table has lost
+				got = slices.DeleteFunc(got, func(fact string) bool { return strings.HasSuffix(fact, "open") && !slices.Contains(want, fact) })
+			}
+			require.ElementsMatch(t, want, got)
 		})
 	}
 }
