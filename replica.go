@@ -137,13 +137,15 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 			filler, _ := derive.Gap{Topic: topic}.Filler(log)
 			for id, at := range queues {
 				q := s.queues.Lookup(topic, id)
-				if q == nil || log.Start == 0 || len(q.Segments()) > 0 || derive.KeptEnd(topic, 0, at, readTo[topic][id]) == 0 {
+				if q == nil {
 					continue
 				}
-				if err := cmp.Or(q.Resume(at-1), q.AppendAfterGap(at-1, filler, filler), q.SetMin(log.Start)); err != nil {
-					return err
+				if log.Start > 0 && len(q.Segments()) == 0 && derive.KeptEnd(topic, 0, at, readTo[topic][id]) > 0 {
+					if err := cmp.Or(q.Resume(at-1), q.AppendAfterGap(at-1, filler, filler), q.SetMin(log.Start)); err != nil {
+						return err
+					}
 				}
-				ends.Set(q, at)
+				s.log.Hold(func() { ends.Set(q, max(at, ends.Assigned(q))) })
 			}
 		}
 		return nil

@@ -12,16 +12,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// copyEnds continues the queues whose messages all lie before the copy's log. Later messages show the other ends, so once in a run is enough.
+// copyEnds continues the queues that end later at the master than their records show.
 func (l *link) copyEnds(ctx context.Context, t *tables) error {
-	if l.tables.hasEnds || t.state.start == 0 {
-		return nil
-	}
 	ends, err := l.askEnds(ctx, t)
-	if err != nil {
+	if l.tables.hasEnds = l.tables.hasEnds || err == nil && len(ends) == 0; len(ends) == 0 {
 		return err
 	}
-	state, err := l.master.state(ctx) // a queue may have got its first messages since the snapshot
+	state, err := l.master.state(ctx) // a queue may have got messages since the snapshot
 	if err == nil {
 		err = l.awaitSynced(ctx, state.end)
 	}
@@ -30,7 +27,7 @@ func (l *link) copyEnds(ctx context.Context, t *tables) error {
 	}
 	next := derive.NextOffsets{}
 	for q, end := range ends {
-		if own, _ := l.store.Queue(q.Topic, q.ID); own.Max == 0 {
+		if own, _ := l.store.Queue(q.Topic, q.ID); own.Max < end {
 			next.Raise(q.Topic, q.ID, end)
 		}
 	}
@@ -41,15 +38,18 @@ func (l *link) copyEnds(ctx context.Context, t *tables) error {
 	return err
 }
 
-// askEnds returns the master's ends of the queues that the copy lacks.
+// askEnds returns the master's ends that lie after the copy's. It asks about the queues in which a group has passed the end. Once in a
+// run, it also asks about those whose messages may all lie before the copy's log.
 func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, error) {
-	ends := map[names.Queue]int64{}
-	for _, q := range t.queues() {
-		if own, _ := l.store.Queue(q.Topic, q.ID); own.Max > 0 {
+	ends, readTo := map[names.Queue]int64{}, derive.ReadOffsets(&t.offsets)
+	mayLack := !l.tables.hasEnds && t.state.start > 0
+	for _, q := range t.queues(mayLack) {
+		own, _ := l.store.Queue(q.Topic, q.ID)
+		if (own.Max > 0 || !mayLack) && readTo[q.Topic][q.ID] <= own.Max {
 			continue
 		}
 		end, err := l.master.queueEnd(ctx, q)
-		if err == nil && end > 0 && derive.InRange(end) {
+		if err == nil && end > own.Max && derive.InRange(end) {
 			ends[q] = end
 		}
 		if err == nil {
@@ -58,7 +58,7 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 		if _, broken := l.master.state(ctx); broken != nil {
 			return nil, broken
 		}
-		if l.Logger != nil {
+		if l.Logger != nil && !l.tables.hasEnds {
 			l.Logger.Warn("the master does not tell where a queue ends; on the copy it may restart at 0", "topic", q.Topic, "queue", q.ID, "err", err)
 		}
 	}
@@ -68,11 +68,11 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 // maxQueuesOfTopic limits the requests for a topic with an absurd number of queues.
 const maxQueuesOfTopic = 1 << 12
 
-// queues returns the queues that the tables name, sorted.
-func (t *tables) queues() []names.Queue {
+// queues returns the queues that have progress, sorted. withUnread adds the other queues of the topics.
+func (t *tables) queues(withUnread bool) []names.Queue {
 	all := map[names.Queue]bool{}
 	for name, topic := range t.topics.Table.All() {
-		for id := range min(max(topic.ReadQueues, topic.WriteQueues), maxQueuesOfTopic) {
+		for id := int32(0); withUnread && id < min(max(topic.ReadQueues, topic.WriteQueues), maxQueuesOfTopic); id++ {
 			all[names.Queue{Topic: name, ID: id}] = true
 		}
 	}

@@ -15,9 +15,9 @@ func TestACopyContinuesTheQueuesWhoseMessagesHaveExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startJavaMaster(t)
 		m.with(func() { m.knowsQueues = true })
-		m.answer(remoting.GetAllTopicConfig, `{"topicConfigTable":{"T":{},"Read":{},"Unread":{},"Woken":{}}}`)
+		m.answer(remoting.GetAllTopicConfig, `{"topicConfigTable":{"T":{},"Read":{},"Unread":{},"Woken":{},"Anew":{}}}`)
 		m.answer(remoting.GetAllConsumerOffset, `{"offsetTable":{"Read@G":{0:2},"Woken@G":{0:1}}}`)
-		for _, topic := range []string{"Read", "Read", "Read", "Unread", "Woken"} {
+		for _, topic := range []string{"Read", "Read", "Read", "Unread", "Woken", "Anew", "Anew"} {
 			_, err := m.store.Put(t.Context(), &message.Message{Topic: topic, Body: []byte("x")})
 			require.NoError(t, err)
 		}
@@ -25,14 +25,17 @@ func TestACopyContinuesTheQueuesWhoseMessagesHaveExpired(t *testing.T) {
 		expire(t, m.store)
 		disk := memfs.New()
 		require.NoError(t, m.copyTo(disk).Run(t.Context()))
-		_, err := m.store.Put(t.Context(), &message.Message{Topic: "Woken", Body: []byte("y")})
-		require.NoError(t, err)
+		require.NoError(t, m.store.DropQueue(t.Context(), "Anew", 0, endOf(m.store)))
+		for _, topic := range []string{"Woken", "Anew"} {
+			_, err := m.store.Put(t.Context(), &message.Message{Topic: topic, Body: []byte("y")})
+			require.NoError(t, err)
+		}
 		require.NoError(t, m.copyTo(disk).Run(t.Context()))
 
 		s := open(t, "", small(disk))
 		offset, _ := s.ConsumerOffset("Read", "G", 0)
 		require.EqualValues(t, 2, offset)
-		for topic, want := range map[string]int64{"Read": 3, "Unread": 1, "Woken": 2} {
+		for topic, want := range map[string]int64{"Read": 3, "Unread": 1, "Woken": 2, "Anew": 1} {
 			res, err := s.Put(t.Context(), &message.Message{Topic: topic, Body: []byte("z")})
 			require.NoError(t, err)
 			require.Equal(t, want, res.QueueOffset, topic)

@@ -28,7 +28,7 @@ type Parts struct {
 	// on a leader, or in a broker's table.
 	SetOffset func(topic, group string, queueID int32, offset int64)
 	// ContinueQueues makes the queues of a copy continue at offsets that its log does not show. readTo holds what groups have read.
-	// Nothing may append to those queues meanwhile.
+	// The log must have all earlier records of those queues.
 	ContinueQueues func(ctx context.Context, next, readTo derive.NextOffsets) error
 }
 
