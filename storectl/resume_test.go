@@ -102,11 +102,12 @@ func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
 		return
 	}
 	dir := idleStore(t)
-	input := exportOf(t, dir)
+	input, withState := exportOf(t, dir), tempFile(t, succeed(t, "export", dir, "--state"))
 	for verb, args := range map[string]func(to string) []string{
-		"rebuild":  func(to string) []string { return []string{"rebuild", dir, "--to", to} },
-		"snapshot": func(to string) []string { return []string{"snapshot", dir, "--to", to, "--share", "copy"} },
-		"import":   func(to string) []string { return importArgs(to, input) },
+		"rebuild":         func(to string) []string { return []string{"rebuild", dir, "--to", to} },
+		"snapshot":        func(to string) []string { return []string{"snapshot", dir, "--to", to, "--share", "copy"} },
+		"import":          func(to string) []string { return importArgs(to, input) },
+		"import of state": func(to string) []string { return importArgs(to, withState) },
 	} {
 		whole := newPath(t)
 		steps := countSteps(t, args(whole)...)
@@ -124,7 +125,7 @@ func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
 					status, _, errOut := call(t, args(to)...)
 					require.Equal(t, cli.StatusFine, status, errOut)
 					if verb != "rebuild" || how != "kill" { // this log is too short for a periodic save
-						require.Contains(t, errOut, "resumed an interrupted "+verb)
+						require.Contains(t, errOut, "resumed an interrupted "+args(to)[0])
 					}
 					requireSameFiles(t, whole, to)
 					require.NoDirExists(t, to+".partial")

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -302,4 +304,53 @@ func TestBatchRecordsOf5xBecomeOrdinaryMessages(t *testing.T) {
 			require.NoError(t, err)
 		}
 	})
+}
+
+// countdown is a context that ends after a number of looks at its error.
+type countdown struct {
+	context.Context
+	left atomic.Int64
+}
+
+func (c *countdown) Err() error {
+	if c.left.Add(-1) < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+func TestAnImportWithStateResumesAfterAKillAtEachStep(t *testing.T) {
+	var lines []string
+	for i, at := range []int64{1, 3000, 6000, 6001} {
+		r := sample(int64(i))
+		r.QueueOffset = at
+		lines = append(lines, lineOf(t, r))
+		r.Topic, r.PhysicalOffset = []byte("Prices"), r.PhysicalOffset+500
+		r.Properties = fmt.Appendf(nil, "KEYS\x01k%d\x02", i)
+		lines = append(lines, edit(lineOf(t, r), `"compacted":true`))
+	}
+	lines = withState(6005, append(lines, `{"state":"queue","topic":"Idle","queueId":0,"offset":7}`,
+		`{"state":"offset","topic":"Idle","queueId":0,"group":"g","offset":7}`)...)
+	records, err := NewSpool(t.Context(), strings.NewReader(strings.Join(lines, "")), golden.TempDir(t))
+	require.NoError(t, err)
+	defer func() { require.NoError(t, records.Close()) }()
+	for step, stride, stopped := int64(0), longtest.Size[int64](7, 1), true; stopped; step += stride {
+		dir, ctx := golden.TempDir(t), &countdown{Context: t.Context()}
+		ctx.left.Store(step)
+		s, err := rocketstore.Open(dir, &rocketstore.Options{
+			SegmentSize: 1 << 16, QueueSegmentSize: 4000, IndexSlots: 20, IndexEntries: 400, Compaction: small().Compaction, HoldDelayed: true,
+		})
+		require.NoError(t, err)
+		_, err = Build(ctx, s, 1<<16, records)
+		stopped = err != nil
+		require.NoError(t, s.Abandon())
+		_, err = Import(t.Context(), dir, small(), records, rocketstore.OpenContext)
+		require.NoError(t, err, "step %d", step)
+		using(t, dir, func(s *rocketstore.Store) {
+			for _, topic := range []string{"T", "Prices"} {
+				require.Equal(t, []string{"1=m0", "3000=m1", "6000=m2", "6001=m3"}, served(t, s, topic), "step %d", step)
+			}
+			require.Equal(t, [2]int64{6005, 7}, [2]int64{put(t, s, "T", "x").QueueOffset, put(t, s, "Idle", "x").QueueOffset}, "step %d", step)
+		})
+	}
 }
