@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -36,7 +37,9 @@ type checkpointer struct {
 
 	mu      sync.Mutex          // held during a checkpoint
 	last    recovery.Checkpoint // content of the file
-	settled *int64              // for the note
+	counter ends.Counter
+	units   int64  // in the note
+	settled *int64 // for the note
 }
 
 // run writes a checkpoint at each interval until ctx ends.
@@ -89,14 +92,21 @@ func (c *checkpointer) write(ctx context.Context) error {
 	if s.index != nil {
 		next.Index = s.index.FullThrough()
 	}
-	if next == c.last {
+	units := c.countUnits(offset)
+	if next == c.last && units >= c.units { // a replica may have dropped a queue
 		return nil
 	}
 	if err := recovery.WriteCheckpoint(s.fsys, next, filePerm); err != nil {
 		return err
 	}
 	c.last, c.settled = next, &settled
-	return s.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: offset, RedoEnd: redo, Index: mark})
+	return s.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: offset, RedoEnd: redo, Units: units, Index: mark})
+}
+
+// countUnits returns the value of recovery.Hint.Units for a log that is dispatched up to an offset.
+func (c *checkpointer) countUnits(offset int64) int64 {
+	units, _ := c.counter.Before(c.store.queues, offset, c.store.log.Queue().Written) // 0 stands for unknown
+	return units
 }
 
 // settledUpTo returns the physical offset from which the next opening must review a log that is dispatched up to an offset.
@@ -175,8 +185,9 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	if s.tx != nil {
 		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment
 	}
+	s.checkpoints.units = h.Units
 	m.Clean = &config.CleanStop{
-		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ recovery.GapsFingerprint(s.log), Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
+		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ recovery.GapsFingerprint(s.log), Dispatched: h.Dispatched, RedoEnd: h.RedoEnd, Units: h.Units,
 		Boot: mappedfile.BootID(s.fsys), Settled: s.checkpoints.settled,
 	}
 	if x := h.Index; x != nil {

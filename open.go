@@ -35,16 +35,27 @@ func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 
 // openWith opens a store in the role that newRole returns.
 func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store) role) (*Store, error) {
-	s, err := openStore(ctx, dir, opts, newRole, false)
+	var try attempt
+	s, err := openStore(ctx, dir, opts, newRole, &try)
+	if try.collected {
+		s, err = openStore(ctx, dir, opts, newRole, &try)
+	}
 	if errors.Is(err, ErrDiskFull) && errors.Is(err, mappedfile.ErrFault) {
 		// A full copy-on-write disk cannot repair the last index file in place. Rebuilding it frees its space first.
-		return openStore(ctx, dir, opts, newRole, true)
+		try.ignoreIndexMark = true
+		return openStore(ctx, dir, opts, newRole, &try)
 	}
 	return s, err
 }
 
-func openStore(ctx context.Context, dir string, opts Options, newRole func(*Store) role, ignoreIndexMark bool) (*Store, error) {
-	s := &opener{Store: &Store{opts: opts, fsys: opts.FS, inherited: map[*consumequeue.Queue]bool{}}, ignoreIndexMark: ignoreIndexMark}
+// attempt is what one try to open a store leaves for the next.
+type attempt struct {
+	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
+	collected       bool // see collectOldFailures
+}
+
+func openStore(ctx context.Context, dir string, opts Options, newRole func(*Store) role, try *attempt) (*Store, error) {
+	s := &opener{Store: &Store{opts: opts, fsys: opts.FS, inherited: map[*consumequeue.Queue]bool{}}, attempt: try}
 	s.role = newRole(s.Store)
 	s.spares.New = func() any { return &spare{pool: &s.spares} }
 	if err := s.openDir(dir, opts.ReadOnly); err != nil {
@@ -63,7 +74,7 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 		return nil, nil, err
 	}
 	opts.ReadOnly = false // so that a store that can only be read is refused
-	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}}
+	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}, attempt: &attempt{}}
 	s.role = newLoneRole(s.Store)
 	if err := s.openDir(dir, true); err != nil {
 		return nil, nil, err
@@ -99,8 +110,7 @@ type opener struct {
 	lastStop    *config.CleanStop  // from the note, or nil
 	idle        config.IdleQueues  // as loaded
 	mayHaveLost bool               // see trackLosses
-
-	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
+	*attempt
 }
 
 // open runs the steps of opening. After an error the caller releases the files and the lock.
@@ -128,6 +138,7 @@ func (s *opener) open(ctx context.Context) error {
 		return s.adopt(ctx, parts)
 	}
 	if err := s.runRecovery(ctx, parts); err != nil {
+		s.collected = s.collected || parts.Unclean && s.collectOldFailures(ctx, err)
 		return err
 	}
 	s.startBackground()
@@ -185,7 +196,9 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	// Write the note first: without it, the folders of a state table would identify the store as 3.1.
-	if err := errors.Join(s.role.resume(s), s.saveMarker(begun), s.makeStateDirs()); err != nil {
+	err = s.role.resume(s)
+	begun.Units = s.checkpoints.countUnits(live.Offset())
+	if err := errors.Join(err, s.saveMarker(begun), s.makeStateDirs()); err != nil {
 		return err
 	}
 	if err := errors.Join(s.createServices(), s.progress.Replay(s.lastStop, s.batches.Resume)); err != nil {

@@ -82,7 +82,7 @@ func (s *opener) identify() error {
 	if h := note.Clean; h != nil {
 		s.lastStop = h
 		s.shape.hint = &recovery.Hint{
-			LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd,
+			LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd, Units: h.Units,
 			SameBoot: h.Boot != "" && h.Boot == mappedfile.BootID(s.fsys), Saved: noteTime(s.fsys),
 		}
 		if m := h.Index; m != nil && !s.ignoreIndexMark {
@@ -157,14 +157,30 @@ func (s *opener) chooseSizes(id *derive.Identity, note *config.Marker) (err erro
 		}
 		return size
 	}
+	derived := func(k fileKind, asked int64, shown derive.Size, noted int64) int64 {
+		cut := noted == 0 && shown.Bytes != k.standard && shown.Bytes != asked && s.endsBeforeLog(shown)
+		if cut && asked == 0 { // the log has all that the file has lost
+			asked = derive.GuessSize(shown.Start(), shown.Bytes, k.standard, k.unit)
+		}
+		return choose(k, asked, shown, noted, cut)
+	}
 	s.shape.segment = choose(fileKind{"SegmentSize", defaultSegment, commitlog.MinSegmentSize, 1}, o.SegmentSize, logSize, note.SegmentSize, logCut)
-	s.shape.queueSegment = choose(fileKind{"QueueSegmentSize", defaultQueueSegment, consumequeue.UnitSize, consumequeue.UnitSize},
-		(o.QueueSegmentSize+19)/20*20, id.Queue, note.QueueSegmentSize, false)
-	s.shape.stateSegment = choose(fileKind{"StateSegmentSize", txstate.DefaultSegmentSize, txstate.RecordSize, txstate.RecordSize},
-		o.StateSegmentSize, id.StateTable, note.StateSegmentSize, false)
-	s.shape.redoSegment = choose(fileKind{"RedoSegmentSize", redolog.DefaultSegmentSize, redolog.UnitSize, redolog.UnitSize},
-		o.RedoSegmentSize, id.Redo, note.RedoSegmentSize, false)
+	s.shape.queueSegment = derived(fileKind{"QueueSegmentSize", defaultQueueSegment, consumequeue.UnitSize, consumequeue.UnitSize},
+		(o.QueueSegmentSize+19)/20*20, id.Queue, note.QueueSegmentSize)
+	s.shape.stateSegment = derived(fileKind{"StateSegmentSize", txstate.DefaultSegmentSize, txstate.RecordSize, txstate.RecordSize},
+		o.StateSegmentSize, id.StateTable, note.StateSegmentSize)
+	s.shape.redoSegment = derived(fileKind{"RedoSegmentSize", redolog.DefaultSegmentSize, redolog.UnitSize, redolog.UnitSize},
+		o.RedoSegmentSize, id.Redo, note.RedoSegmentSize)
 	return err
+}
+
+// endsBeforeLog reports whether a lone derived file was cut between two units. After a crash it may just be full.
+func (s *opener) endsBeforeLog(size derive.Size) bool {
+	if !size.Alone {
+		return false
+	}
+	unclean, _ := recovery.Aborted(s.fsys) // openParts reports the error
+	return !unclean && size.EndsBeforeLog(s.fsys)
 }
 
 // examineOnlySegment reads a file of the log whose length nothing else confirms. It reports whether the file was cut short.

@@ -47,6 +47,7 @@ type CleanStop struct {
 	Fingerprint uint64     `json:"fingerprint,string"`
 	Dispatched  int64      `json:"dispatched"`
 	RedoEnd     int64      `json:"redoEnd,omitempty"` // a unit's index, not an offset
+	Units       int64      `json:"units,omitempty"`   // the sum of the queue offsets that the queues had reached at Dispatched
 	Boot        string     `json:"boot,omitempty"`    // see mappedfile.BootID
 	Index       *IndexMark `json:"index,omitempty"`
 	// Settled is the offset before which the saved progress has all deliveries, and all commits have their op messages.

@@ -152,6 +152,7 @@ type Hint struct {
 	Fingerprint uint64      // [GapsFingerprint], xored with [Fingerprint] after a clean stop
 	Dispatched  int64       // log and all derived structures were durable up to here
 	RedoEnd     int64       // index after the last durable redo unit, or 0 if unknown
+	Units       int64       // the sum of the queue offsets that the queues had reached at Dispatched, or 0 if unknown
 	Saved       time.Time   // modification time of the note; zero if unknown
 	SameBoot    bool        // the system has not restarted since, so there was no power cut
 	Index       *index.Mark // the durable part of the last index file, or nil

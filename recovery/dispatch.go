@@ -248,7 +248,7 @@ type queueSink struct {
 	skipped func(Lost)                            // receives the queue offsets for which the log has no record
 	rewrote func(q *consumequeue.Queue, at int64) // receives the units that are replaced
 
-	recent [recentQueues]unitRun
+	recent [recentQueues]derive.UnitRun
 	held   uint64 // one bit per entry of recent with buffered units; 0 between batches
 }
 
@@ -284,7 +284,7 @@ func (s *queueSink) Sync(context.Context) error { return s.table.Sync(0) }
 // because a queue is flushed before any unit that does not simply continue it.
 func (s *queueSink) applyBatch(b *batch) error {
 	for ; s.held != 0; s.held &= s.held - 1 { // left by a failed batch, which is now repeated
-		s.recent[bits.TrailingZeros64(s.held)].reset()
+		s.recent[bits.TrailingZeros64(s.held)].Reset()
 	}
 	for i := range b.records {
 		x := &b.derived[i]
@@ -299,7 +299,7 @@ func (s *queueSink) applyBatch(b *batch) error {
 		}
 	}
 	for ; s.held != 0; s.held &= s.held - 1 {
-		if err := s.recent[bits.TrailingZeros64(s.held)].flush(); err != nil {
+		if err := s.recent[bits.TrailingZeros64(s.held)].Flush(); err != nil {
 			return err
 		}
 	}
@@ -310,20 +310,20 @@ func (s *queueSink) applyBatch(b *batch) error {
 func (s *queueSink) hold(p Placement, own bool) error {
 	slot := consumequeue.Slot(p.Topic, p.QueueID, recentQueues)
 	u := &s.recent[slot]
-	if u.queue == nil || u.queue.ID() != p.QueueID || u.queue.Topic() != string(p.Topic) || u.queue.Removed() {
-		if err := u.flush(); err != nil {
+	if u.Queue == nil || u.Queue.ID() != p.QueueID || u.Queue.Topic() != string(p.Topic) || u.Queue.Removed() {
+		if err := u.Flush(); err != nil {
 			return err
 		}
 		q, err := s.find(p)
 		if q == nil {
 			return err
 		}
-		u.queue = q
+		u.Queue = q
 	}
-	if err := u.put(s, p, own, longestRun); err != nil {
+	if err := s.putInRun(u, p, own, longestRun); err != nil {
 		return err
 	}
-	if len(u.units) > 0 {
+	if !u.Empty() {
 		s.held |= 1 << slot
 	}
 	return nil
@@ -414,45 +414,13 @@ func (s *queueSink) putAtEnd(q *consumequeue.Queue, p Placement) error {
 	return q.Append(end, p.Unit)
 }
 
-// unitRun buffers consecutive units for the end of a queue, to write them together.
-type unitRun struct {
-	queue *consumequeue.Queue
-	from  int64 // queue offset of the first unit
-	units []byte
-	runs  int // number of runs written
-}
-
-// put buffers a unit that continues the queue, up to long units. It flushes the buffer before writing any other
-// unit.
-func (u *unitRun) put(s *queueSink, p Placement, own bool, long int) error {
+// putInRun buffers a unit that continues its queue, up to long units. It flushes the buffer before writing any other unit.
+func (s *queueSink) putInRun(run *derive.UnitRun, p Placement, own bool, long int) error {
 	if s.ofDeletedTopic(&p) {
 		return nil
 	}
-	if n := len(u.units) / consumequeue.UnitSize; n > 0 {
-		if p.QueueOffset == u.from+int64(n) && n < long {
-			u.units = p.Unit.AppendTo(u.units)
-			return nil
-		}
-		if err := u.flush(); err != nil {
-			return err
-		}
+	if held, err := run.Add(&p, long); held || err != nil {
+		return err
 	}
-	if first, end := u.queue.Bounds(); long > 0 && end > first && p.QueueOffset == end && derive.InRange(end) {
-		u.from, u.units = end, p.Unit.AppendTo(u.units)
-		return nil
-	}
-	return s.putIn(u.queue, p, own)
+	return s.putIn(run.Queue, p, own)
 }
-
-// flush writes the buffered units. The buffer is empty afterwards, even after an error.
-func (u *unitRun) flush() error {
-	if len(u.units) == 0 {
-		return nil
-	}
-	err := u.queue.AppendRun(u.from, u.units)
-	u.runs++
-	u.reset()
-	return err
-}
-
-func (u *unitRun) reset() { u.units = u.units[:0] }

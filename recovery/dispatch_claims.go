@@ -22,7 +22,7 @@ func (s *queueSink) holdClaim(p Placement) error {
 	if bytes.HasPrefix(p.Topic, []byte(LightQueuePrefix)) {
 		return s.hold(p, false)
 	}
-	if err := s.recent[consumequeue.Slot(p.Topic, p.QueueID, recentQueues)].flush(); err != nil {
+	if err := s.recent[consumequeue.Slot(p.Topic, p.QueueID, recentQueues)].Flush(); err != nil {
 		return err
 	}
 	return s.putClaim(p)

@@ -63,7 +63,7 @@ func isLight(q *consumequeue.Queue) bool {
 	return strings.HasPrefix(q.Topic(), names.LightQueuePrefix)
 }
 
-// doubtsAbout returns the ranges of the log for which a queue may have lost whole files.
+// doubtsAbout returns the ranges of the log for which a queue may have lost whole files, or its last units.
 func (p *planner) doubtsAbout(q *consumequeue.Queue) (doubts []doubt) {
 	k := names.Queue{Topic: q.Topic(), ID: q.ID()}
 	add := func(from, to int64, format string) { doubts = append(doubts, doubt{from, to, fmt.Sprintf(format, k)}) }
@@ -84,6 +84,10 @@ func (p *planner) doubtsAbout(q *consumequeue.Queue) (doubts []doubt) {
 		}
 	case end*consumequeue.UnitSize%p.Queues.SegmentSize() == 0:
 		add(p.endOf(q, end), p.w.end, "queue %v ends with a full file, another may be missing")
+	default:
+		if from, ok := p.idleDoubt(q, end); ok {
+			add(from, p.w.end, "queue %v may have lost its last units")
+		}
 	}
 	return doubts
 }

@@ -117,9 +117,8 @@ func (w *walk) scanRest(start, offset int64) error {
 		b := v.Bytes()
 		w.beyond.NotZero = true
 		w.beyond.End = max(w.beyond.End, end)
-		if r, err := commitlog.Decode(b); err == nil && offset == start && r.PhysicalOffset != start {
-			text := "by its first record, this file may be the segment " + mappedfile.SegmentName(r.PhysicalOffset)
-			w.misnamed = append(w.misnamed, Warning{Kind: KindStaleRecords, File: v.File(), From: start, To: end, Text: text})
+		if offset == start {
+			w.trackMisnamed(v.File(), b, start, end)
 		}
 		s := commitlog.NewBytesScanner(v.File(), start, b)
 		s.CheckTorn = w.unclean
@@ -134,6 +133,14 @@ func (w *walk) scanRest(start, offset int64) error {
 			}
 		}
 	})
+}
+
+// trackMisnamed notes a segment past the end whose first record states another place. Its bytes b are zero from end on.
+func (w *walk) trackMisnamed(file string, b []byte, start, end int64) {
+	if r, err := commitlog.Decode(b); err == nil && r.PhysicalOffset != start {
+		text := "by its first record, this file may be the segment " + mappedfile.SegmentName(r.PhysicalOffset)
+		w.misnamed = append(w.misnamed, Warning{Kind: KindStaleRecords, File: file, From: start, To: end, Text: text})
+	}
 }
 
 // keepMisnamed saves what is cut if that includes a file with a wrong name. Its records look stale, but may be the only copy.
@@ -182,11 +189,9 @@ func (p *planner) offsetTaken(pl Placement, end int64) bool {
 
 // hiddenRecords describes whole records after a blank, where no reader finds them.
 type hiddenRecords struct {
-	file    string
-	blank   int64 // physical offset of the blank
-	records int64
-	queues  map[names.Queue]*span
-	after   map[names.Queue]int64 // the queue offset of the first record of a later segment
+	file  string
+	blank int64 // physical offset of the blank
+	derive.Hidden
 }
 
 // validBlank reports whether the blank at offset states the remaining length of its segment and hides no live records. b
@@ -202,20 +207,20 @@ func (w *walk) scanAfterBlank(p *segmentScan, file string, b []byte, start, offs
 	if w.onlyZerosFrom(b, start, offset+commitlog.BlankSize) {
 		return
 	}
-	found := &hiddenRecords{file: file, blank: offset, queues: make(map[names.Queue]*span), after: make(map[names.Queue]int64)}
+	found := &hiddenRecords{file: file, blank: offset}
 	after := commitlog.NewBytesScanner(file, start, b)
 	after.CheckTorn = w.unclean
 	after.SeekTo(offset)
 	after.Next()
 	for after.Resume() {
 		for w.zeros.Next(after) {
-			found.add(w.derive, after.Record(), p.lastTime)
+			found.Add(after.Record(), p.lastTime)
 		}
 	}
-	if found.records == 0 {
+	if found.Records == 0 {
 		return
 	}
-	if !w.validBlank(b, start, offset) {
+	if found.BlankIsFalse(!w.validBlank(b, start, offset)) {
 		p.end, p.continues = offset, false
 		p.stop = &mappedfile.CorruptError{File: file, Offset: offset - start, Err: fmt.Errorf(
 			"%w: a blank of %d bytes where %d remain in the file, followed by records",
@@ -238,60 +243,11 @@ func (w *walk) onlyZerosFrom(b []byte, start, offset int64) bool {
 	return mappedfile.AllZero(rest)
 }
 
-// add counts a record unless it is older than the last record before the blank.
-func (h *hiddenRecords) add(d *Deriver, r *commitlog.Record, lastTime int64) {
-	if r.StoreTimestamp < lastTime {
-		return
-	}
-	h.records++
-	_ = d.Units(r, func(at Placement) error {
-		k := names.Queue{Topic: string(at.Topic), ID: at.QueueID}
-		if sp := h.queues[k]; sp == nil {
-			h.queues[k] = &span{first: at.QueueOffset, last: at.QueueOffset}
-		} else {
-			sp.first, sp.last = min(sp.first, at.QueueOffset), max(sp.last, at.QueueOffset)
-		}
-		return nil
-	})
-}
-
-// trackContinuation notes where the queues continue in a later segment.
-func (h *hiddenRecords) trackContinuation(queues map[names.Queue]*span) {
-	for k := range h.queues {
-		if sp := queues[k]; sp != nil {
-			if _, met := h.after[k]; !met {
-				h.after[k] = sp.first
-			}
-		}
-	}
-}
-
-// stale reports whether later records reuse all queue offsets of the hidden records.
-func (h *hiddenRecords) stale() bool {
-	for k, sp := range h.queues {
-		if next, met := h.after[k]; !met || next > sp.first {
-			return false
-		}
-	}
-	return true
-}
-
-// wereLive reports whether a queue continues right after the offsets of the hidden records. If so, the records were
-// part of the log, and the blank is damage.
-func (h *hiddenRecords) wereLive() bool {
-	for k, sp := range h.queues {
-		if next, met := h.after[k]; met && next == sp.last+1 {
-			return true
-		}
-	}
-	return false
-}
-
 // markBlanks marks the blanks that turned out to be damage, and reports whether the walk must be repeated.
 func (p *planner) markBlanks() bool {
 	found := false
 	for _, h := range p.w.hidden {
-		if h.wereLive() {
+		if h.BlankIsFalse(false) {
 			p.badBlanks[h.blank] = true
 			found = true
 		}
@@ -302,13 +258,13 @@ func (p *planner) markBlanks() bool {
 // warnOfHidden warns about hidden records that are not known to be stale.
 func (p *planner) warnOfHidden() {
 	for _, h := range p.w.hidden {
-		if h.blank >= p.w.end || h.stale() {
+		if h.blank >= p.w.end || h.Stale() {
 			continue
 		}
 		at := h.blank % p.Log.SegmentSize()
 		p.d.warn(Warning{
 			Kind: KindHidden, File: h.file, Offset: at, From: h.blank, To: h.blank - at + p.Log.SegmentSize(),
-			Text: fmt.Sprintf("%d whole records follow the blank at %d, which ends this file; they stay there and enter no queue", h.records, h.blank),
+			Text: fmt.Sprintf("%d whole records follow the blank at %d, which ends this file; they stay there and enter no queue", h.Records, h.blank),
 		})
 	}
 }

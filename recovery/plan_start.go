@@ -164,6 +164,9 @@ func (p *planner) requiredStart(ctx context.Context, start int64) (int64, string
 			lower(from, why)
 		}
 	}
+	if p.lostDurableUnits() {
+		lower(p.d.LogStart, "the queues have fewer units than at our last checkpoint")
+	}
 	if from, why := p.indexNeeds(start); from >= 0 {
 		lower(from, why)
 	}

@@ -188,7 +188,9 @@ func (w *walk) merge(p *segmentScan) {
 		w.unindexed = p.unindexed
 	}
 	for _, h := range w.hidden {
-		h.trackContinuation(p.queues)
+		for k, sp := range p.queues {
+			h.Continue(k, sp.first)
+		}
 	}
 	if p.hidden != nil {
 		w.hidden = append(w.hidden, p.hidden)

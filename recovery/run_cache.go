@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 const (
@@ -213,7 +214,7 @@ func (r *runner) queueCached(ctx context.Context, all []*segmentCache, live *Dis
 			}
 		}
 		for i := range runs {
-			if err := runs[i].flush(); err != nil {
+			if err := runs[i].Flush(); err != nil {
 				return fmt.Errorf("%s: %w", queues.Name(), err)
 			}
 		}
@@ -239,7 +240,7 @@ const (
 
 // cachedRun buffers the cached units of one queue in one segment.
 type cachedRun struct {
-	unitRun
+	derive.UnitRun
 	settled int // value of runs at the last Settle
 
 	ahead      int64  // the most units that are read ahead
@@ -251,17 +252,17 @@ type cachedRun struct {
 // offset last, so that the queue's file is neither mapped nor opened for each unit.
 func (u *cachedRun) isStored(p *Placement, last int64) bool {
 	if len(u.stored) == 0 || u.storedFrom != p.QueueOffset {
-		_, end := u.queue.Bounds()
+		_, end := u.Queue.Bounds()
 		n := min(end, last+1, p.QueueOffset+u.ahead) - p.QueueOffset
 		if u.stored = nil; n <= 0 {
 			return false
 		}
 		if n == 1 { // mostly the last unit, which the queue remembers
-			have, err := u.queue.Peek(p.QueueOffset)
+			have, err := u.Queue.Peek(p.QueueOffset)
 			return err == nil && have == p.Unit
 		}
 		b := make([]byte, n*consumequeue.UnitSize)
-		if u.queue.ReadRaw(p.QueueOffset, b) != nil {
+		if u.Queue.ReadRaw(p.QueueOffset, b) != nil {
 			return false
 		}
 		u.stored = b
@@ -273,12 +274,12 @@ func (u *cachedRun) isStored(p *Placement, last int64) bool {
 
 func (u *cachedRun) put(s *queueSink, d *digest, sp *span) error {
 	p := Placement{Topic: sp.topic, QueueID: sp.id, QueueOffset: d.queueOffset, Unit: d.unit}
-	if u.queue == nil {
+	if u.Queue == nil {
 		q, err := s.find(p)
 		if q == nil {
 			return err
 		}
-		u.queue = q
+		u.Queue = q
 	}
 	if u.isStored(&p, sp.last) {
 		return nil
@@ -287,12 +288,12 @@ func (u *cachedRun) put(s *queueSink, d *digest, sp *span) error {
 	if sp.number >= maxRuns {
 		long = 0
 	}
-	if err := u.unitRun.put(s, p, !d.extra, long); err != nil {
+	if err := s.putInRun(&u.UnitRun, p, !d.extra, long); err != nil {
 		return err
 	}
-	if u.runs-u.settled < settleRuns {
+	if u.Runs-u.settled < settleRuns {
 		return nil
 	}
-	u.settled = u.runs
-	return u.queue.Settle()
+	u.settled = u.Runs
+	return u.Queue.Settle()
 }

@@ -95,8 +95,8 @@ func (r *runner) keepEnds() error {
 			continue
 		}
 		tail, err := r.Derive.TailOf(q, end, pl.keepEnd)
-		if err == nil {
-			err = q.AppendAfterGap(pl.keepEnd-1, tail.Filler, tail.Filler)
+		if tail.End = pl.keepEnd; err == nil { // opening cuts the spare fillers once it has saved the end
+			err = tail.Write(q, r.Derive.Shape())
 		}
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ import (
 
 // Swap replaces the store's files with those that [inspect.Dir.Rebuild] wrote to made, which is only read. It
 // replaces each structure that made contains: queues, index, state table, redo log, timer files, checkpoint. A partial rebuild
-// replaces only its topic, queue or range. Queues whose messages have all expired stay. An interrupted rebuild
+// replaces only its topic, queue or range. Sound queues whose messages have all expired stay, and every queue keeps its end. An interrupted rebuild
 // is refused with [inspect.ErrInterrupted].
 func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error) {
 	if err := r.checkPlain(); err != nil {
@@ -66,7 +66,7 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		}
 	}
 	if slices.ContainsFunc(p.steps, func(s Step) bool { return strings.HasPrefix(s.File, recovery.QueueDir+"/") }) {
-		if err := p.findLost(ctx, made, part); err != nil {
+		if err := errors.Join(p.findLost(ctx, made, part), p.keepEnds(ctx, made, part)); err != nil {
 			return nil, fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
@@ -92,8 +92,8 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 
 const nextCheck = `run "storectl check DIR"`
 
-// emptiedQueues returns the folders of the sound queues whose messages have all expired. The log cannot rebuild them, and
-// without their files they would start again at offset 0, below the offsets of their groups. sample is a rebuilt file.
+// emptiedQueues returns the folders of the sound queues whose messages have all expired. The log cannot rebuild their
+// units. sample is a rebuilt file.
 func (p *plan) emptiedQueues(ctx context.Context, made mappedfile.FS, old []string, sample string) map[string]bool {
 	if !strings.HasPrefix(sample, recovery.QueueDir+"/") {
 		return nil
@@ -114,14 +114,15 @@ func (p *plan) emptiedQueues(ctx context.Context, made mappedfile.FS, old []stri
 		have, err := sizeOf(p.fsys, name)
 		p.err = errors.Join(p.err, err)
 		queue := inspect.QueueFilter{Topic: parts[1], Queue: new(int32(id))}
-		emptied[path.Dir(name)] = idErr == nil && have == size && !p.hasMessage(ctx, rebuilt, queue) && p.endsBefore(ctx, queue, segs[0].Start)
+		emptied[path.Dir(name)] = idErr == nil && have == size && !p.hasMessage(ctx, rebuilt, queue, segs[0].Start) && p.endsBefore(ctx, queue, segs[0].Start)
 	}
 	return emptied
 }
 
-func (p *plan) hasMessage(ctx context.Context, d *inspect.Dir, queue inspect.QueueFilter) bool {
+// hasMessage reports whether a queue has a message at or after a physical offset.
+func (p *plan) hasMessage(ctx context.Context, d *inspect.Dir, queue inspect.QueueFilter, physical int64) bool {
 	for u, err := range d.Queues(ctx, queue, func(inspect.Finding) {}) {
-		if p.err = errors.Join(p.err, err); !u.IsFiller() {
+		if p.err = errors.Join(p.err, err); !u.IsFiller() && u.PhysicalOffset >= physical {
 			return true
 		}
 	}

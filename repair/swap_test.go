@@ -4,8 +4,10 @@ package repair_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/largestore"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -116,5 +119,46 @@ func TestCheckAndRecoveryNameAnUnfinishedRepair(t *testing.T) {
 			require.Contains(t, found[0], j.Dir())
 			require.Equal(t, j.Dir(), plan.Warnings[0].File)
 		}
+	}
+}
+
+func TestSwapKeepsTheEndOfAQueueWithoutMessages(t *testing.T) {
+	const idle = "consumequeue/Idle/0/00000000000000000000"
+	for name, c := range map[string]struct {
+		size     int64 // of the rebuilt files
+		damaged  bool
+		oldStyle bool // the rebuild lacks the queue, as one by an earlier release does
+	}{
+		"sound": {}, "other size": {size: 400}, "damaged": {damaged: true}, "other size, earlier release": {size: 400, oldStyle: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := golden.TempDir(t)
+			s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true})
+			require.NoError(t, err)
+			for _, topic := range append(slices.Repeat([]string{"Idle"}, 5), slices.Repeat([]string{"Busy"}, 50)...) {
+				_, err := s.Put(t.Context(), &message.Message{Topic: topic, Body: []byte("body")})
+				require.NoError(t, err)
+			}
+			require.NoError(t, s.Close(t.Context()))
+			require.NoError(t, os.Remove(filepath.Join(dir, "commitlog", mappedfile.SegmentName(0))))
+			if c.damaged {
+				require.NoError(t, os.Truncate(filepath.Join(dir, idle), 110))
+			}
+			made := rebuild(t, dir, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}, Sizes: inspect.Sizes{Queue: c.size}})
+			if c.oldStyle {
+				require.NoError(t, made.Remove(idle))
+			}
+			r := open(t, dir)
+			_, err = r.Swap(t.Context(), made)
+			require.NoError(t, errors.Join(err, r.Close()))
+			if !c.oldStyle {
+				require.FileExists(t, filepath.Join(dir, idle), "RocketMQ goes by the files")
+			}
+			s, err = rocketstore.Open(dir, &rocketstore.Options{NoIndex: true})
+			require.NoError(t, err)
+			res, err := s.Put(t.Context(), &message.Message{Topic: "Idle", Body: []byte("next")})
+			require.NoError(t, errors.Join(err, s.Close(t.Context())))
+			require.EqualValues(t, 5, res.QueueOffset)
+		})
 	}
 }

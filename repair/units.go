@@ -188,9 +188,8 @@ func (e *queueEditor) endQueue() {
 		if !e.loss.keepsOffsets && names.ReadByStore(u.Topic) && e.listed < len(e.lost) {
 			given = e.lost[e.listed].From
 		}
-		if filler, ok := (derive.Gap{Topic: u.Topic, Before: e.before}).Filler(e.log); ok {
-			e.fill(derive.KeptEnd(u.Topic, e.gap[0].index, given, e.readTo[u.Topic][u.QueueID]), filler)
-		}
+		tail := derive.Gap{Topic: u.Topic, Before: e.before}.Tail(e.gap[0].index, given, e.readTo[u.Topic][u.QueueID], e.log)
+		e.fill(tail.End, tail.Filler)
 		if e.loss.keepsOffsets && len(e.gap) > 0 {
 			e.next[config.IdleKey(u.Topic, u.QueueID)] = end
 		} else if len(e.gap) > 0 && e.before == (consumequeue.Unit{}) && e.listed < len(e.lost) && e.lost[e.listed].From > e.gap[0].index {

@@ -29,25 +29,29 @@ func (l *LogFile) checkZeros(rules *derive.ZeroRules) (finding.Finding, bool) {
 }
 
 // skipFalseBlank reports whether the current blank is damage that hides live records, and then moves to the first of them.
-// Records after a blank of the right length may be left over from a cut. They are live if a queue continues after them.
 func (w *logWalk) skipFalseBlank(ctx context.Context, d *Dir, l *LogFile, wrongLength bool) bool {
 	blank, first := l.Offset(), int64(-1)
-	last := make(map[names.Queue]int64)
+	lastTime := int64(0)
+	if w.rec.File == l.Segment.File {
+		lastTime = w.rec.StoreTimestamp
+	}
+	var hidden derive.Hidden
 	for l.SkipToRecord() {
 		for l.Next() {
-			r := l.Record()
-			if r.StoreTimestamp < w.rec.StoreTimestamp && w.rec.File == l.Segment.File {
-				continue
-			}
-			if first < 0 {
+			if r := l.Record(); hidden.Add(r, lastTime) && first < 0 {
 				first = r.PhysicalOffset
-			}
-			if r.SysFlag.Queued() {
-				last[names.Queue{Topic: string(r.Topic), ID: r.QueueID}] = r.QueueOffset
 			}
 		}
 	}
-	if first < 0 || !wrongLength && !d.continuesAfter(ctx, l.Segment.End(), last) {
+	if first >= 0 && !wrongLength {
+		d.WalkLog(ctx, LogRange{From: l.Segment.End()}, finding.Ignore, func(r *LogRecord, err error) bool {
+			if err != nil || !r.SysFlag.Queued() { // the check reports what cannot be read
+				return true
+			}
+			return hidden.Continue(names.Queue{Topic: string(r.Topic), ID: r.QueueID}, r.QueueOffset)
+		})
+	}
+	if !hidden.BlankIsFalse(wrongLength) {
 		return false
 	}
 	w.open = &finding.Finding{
@@ -56,18 +60,4 @@ func (w *logWalk) skipFalseBlank(ctx context.Context, d *Dir, l *LogFile, wrongL
 	}
 	l.SeekTo(first)
 	return true
-}
-
-// continuesAfter reports whether one of the queues goes on, from a physical offset, right after its last queue offset.
-func (d *Dir) continuesAfter(ctx context.Context, from int64, last map[names.Queue]int64) (continues bool) {
-	d.WalkLog(ctx, LogRange{From: from}, finding.Ignore, func(r *LogRecord, err error) bool {
-		if err == nil && r.SysFlag.Queued() { // the check reports what cannot be read
-			q := names.Queue{Topic: string(r.Topic), ID: r.QueueID}
-			offset, hidden := last[q]
-			continues = hidden && r.QueueOffset == offset+1
-			delete(last, q)
-		}
-		return !continues && len(last) > 0
-	})
-	return continues
 }

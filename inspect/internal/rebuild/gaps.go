@@ -45,11 +45,35 @@ func (b *builder) keepEnds(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		if err := b.keepLastExpired(ctx, source); err != nil {
+			return err
+		}
 		if err := b.keepEnd(source, noted[config.IdleKey(source.Topic, source.QueueID)]); err != nil {
 			return err
 		}
 	}
 	return b.queues.Sync(0)
+}
+
+// keepLastExpired copies the last unit of a queue whose messages have all expired. Without it RocketMQ would restart the queue at 0.
+func (b *builder) keepLastExpired(ctx context.Context, source read.QueueFiles) error {
+	if b.log.Start == 0 || b.queues.Lookup(source.Topic, source.QueueID) != nil || consumequeue.CheckName(source.Topic, source.QueueID) != nil {
+		return nil
+	}
+	var last read.QueueUnit
+	for u, err := range b.dir.Queues(ctx, read.QueueFilter{Topic: source.Topic, Queue: &source.QueueID}, finding.Ignore) {
+		if err == nil && u.Batch == nil && u.Valid() && !u.IsFiller() && u.End() <= b.log.Start && derive.InRange(u.Index) {
+			last = u
+		}
+	}
+	if !last.Valid() || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	q, err := b.queues.Ensure(source.Topic, source.QueueID)
+	if err != nil {
+		return err
+	}
+	return q.Append(last.Index, last.Unit)
 }
 
 // keepEnd is keepEnds for one queue of the source. noted is its next offset according to the store's note, or 0.

@@ -17,7 +17,7 @@ type bufferedQueues struct {
 	recovery.Sink
 	table   *consumequeue.Table
 	deriver *derive.Deriver
-	buffers map[*consumequeue.Queue][]byte
+	buffers map[*consumequeue.Queue]*derive.UnitRun
 
 	placements []derive.Placement // of the current record
 	collect    func(derive.Placement) error
@@ -27,7 +27,7 @@ func newBufferedQueues(t *consumequeue.Table, d *derive.Deriver, report func(fin
 	firstStays := func(*consumequeue.Queue, int64, consumequeue.Unit) bool { return true }
 	s := &bufferedQueues{
 		Sink:  recovery.NewQueueSink(t, d, 0, warningSink(report), firstStays),
-		table: t, deriver: d, buffers: make(map[*consumequeue.Queue][]byte),
+		table: t, deriver: d, buffers: make(map[*consumequeue.Queue]*derive.UnitRun),
 	}
 	s.collect = func(p derive.Placement) error {
 		s.placements = append(s.placements, p)
@@ -47,16 +47,16 @@ func (s *bufferedQueues) Apply(r *commitlog.Record) error {
 		if q == nil {
 			continue
 		}
-		units := s.buffers[q]
-		first, end := q.Bounds()
-		if len(s.placements) == 1 && end > first && p.QueueOffset == end+int64(len(units)/consumequeue.UnitSize) && derive.InRange(p.QueueOffset) {
-			s.buffers[q] = p.Unit.AppendTo(units)
-			if len(units) < unitfile.WindowShare(len(s.buffers)) {
-				return nil
-			}
-			return s.flush(q)
+		run := s.buffers[q]
+		if run == nil {
+			run = &derive.UnitRun{Queue: q}
+			s.buffers[q] = run
 		}
-		if err := s.flush(q); err != nil {
+		most := 0 // the sink decides about claims
+		if len(s.placements) == 1 {
+			most = unitfile.WindowShare(len(s.buffers)) / consumequeue.UnitSize
+		}
+		if held, err := run.Add(&p, most); held || err != nil {
 			return err
 		}
 	}
@@ -66,21 +66,13 @@ func (s *bufferedQueues) Apply(r *commitlog.Record) error {
 // Sync implements recovery.Sink.
 func (s *bufferedQueues) Sync(ctx context.Context) error {
 	for q := range s.table.All() {
-		if err := s.flush(q); err != nil {
-			return err
+		if run := s.buffers[q]; run != nil {
+			if err := run.Flush(); err != nil {
+				return err
+			}
 		}
 	}
 	return s.Sink.Sync(ctx)
-}
-
-func (s *bufferedQueues) flush(q *consumequeue.Queue) error {
-	units := s.buffers[q]
-	if len(units) == 0 {
-		return nil
-	}
-	s.buffers[q] = units[:0]
-	_, end := q.Bounds()
-	return q.AppendRun(end, units)
 }
 
 // claimed implements derive.Deriver.Claimed.

@@ -154,12 +154,16 @@ type Tail struct {
 // TailOf returns how a queue should end whose units are those before end. Its offsets before next were given out.
 func (d *Deriver) TailOf(q *consumequeue.Queue, end, next int64) (Tail, error) {
 	from, before, err := lastMessage(q, end)
-	t := Tail{From: from, End: KeptEnd(q.Topic(), from, next, d.ReadTo[q.Topic()][q.ID()])}
-	var ok bool
-	if t.Filler, ok = (Gap{Topic: q.Topic(), Before: before}).Filler(d.Shape()); !ok && !names.ReadByStore(q.Topic()) {
-		t.End = from
+	return Gap{Topic: q.Topic(), Before: before}.Tail(from, next, d.ReadTo[q.Topic()][q.ID()], d.Shape()), err
+}
+
+// Tail returns how a queue should end with this gap, which begins at the queue offset from. next and readTo are as for [KeptEnd].
+func (g Gap) Tail(from, next, readTo int64, log LogShape) Tail {
+	filler, ok := g.Filler(log)
+	if !ok && !names.ReadByStore(g.Topic) {
+		return Tail{From: from, End: from, Filler: filler}
 	}
-	return t, err
+	return Tail{From: from, End: KeptEnd(g.Topic, from, next, readTo), Filler: filler}
 }
 
 // Write makes the queue end as t says. Nobody may read the queue meanwhile.
@@ -191,7 +195,7 @@ func (d *Deriver) KeepEnd(q *consumequeue.Queue, former int64) error {
 	if err != nil || t.End <= end || t.End-end > MaxHole && len(q.Segments()) > 0 {
 		return err
 	}
-	return q.AppendAfterGap(t.End-1, t.Filler, t.Filler)
+	return t.Write(q, d.Shape())
 }
 
 // MendGaps turns the lost units from one queue offset to another into fillers, and renews the other fillers of their

@@ -2,9 +2,14 @@ package simulation
 
 import (
 	"errors"
+	"path"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -15,6 +20,7 @@ type queueEnds struct {
 	numbered []*record       // all records that got a queue offset and were not cut, including those that damage took
 	given    map[queue]int64 // after the highest offset that a record or a group has ever had
 	shown    map[queue]int64 // the end of a gap that the store has shown to readers
+	zeroed   bool            // the next opening finds a zeroed unit
 }
 
 func (e *queueEnds) give(q queue, next int64) {
@@ -144,4 +150,32 @@ func (w *world) checkLook(files *memfs.FS, report *recovery.Report) {
 	m := w.model.view(report.LogEnd)
 	m.keyed.follow(isCompacted(s))
 	w.read(s, m)
+}
+
+// zeroLastUnit kills the store after a checkpoint, and zeroes the last unit of a queue. Opening must restore it.
+func (w *world) zeroLastUnit() {
+	w.checkpoint()
+	w.stop(killed)
+	defer func() { w.open(); w.model.ends.zeroed = false }()
+	q := w.drawQueue()
+	stored := slices.DeleteFunc(slices.Clone(w.model.live()), func(r *record) bool { return !r.SysFlag.Queued() || queueOf(r) != q })
+	if len(stored) == 0 || w.faulty {
+		return
+	}
+	at, size := stored[len(stored)-1].QueueOffset*consumequeue.UnitSize, w.shape.QueueSegmentSize
+	name := path.Join(recovery.QueueDir, q.topic, strconv.Itoa(int(q.id)), mappedfile.SegmentName(at-at%size))
+	if b := readFile(w.disk.power, name); int64(len(b)) == size && mappedfile.AllZero(b[at%size+consumequeue.UnitSize:]) {
+		w.say("the last unit of %v is zeroed", q)
+		clear(b[at%size:])
+		w.disk.locked(func() { delete(w.disk.links, name) })
+		writeFile(w.disk.power, name, b)
+		w.model.ends.zeroed, w.whole = true, false
+	}
+}
+
+// checkCount checks that no crash makes opening miss units that a checkpoint has counted. It would read the whole log.
+func (w *world) checkCount(report *recovery.Report) {
+	if strings.Contains(report.Reason, "fewer units") && !w.model.ends.zeroed && w.healthy() {
+		fail("opening walks the whole log: %s", report.Reason)
+	}
 }

@@ -65,6 +65,7 @@ func operations() []operation {
 		{"consume", 3, (*world).consume},
 		{"set an offset", 1, (*world).setOffset},
 		{"set an offset too far", 2, (*world).readTooFar},
+		{"zero the last unit", 1, (*world).zeroLastUnit},
 		{"ask for the ends", 3, (*world).checkEnds},
 		{"save offsets", 1, (*world).saveOffsets},
 		{"save a table", 1, (*world).saveTable},

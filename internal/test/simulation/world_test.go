@@ -272,6 +272,7 @@ func (w *world) open() {
 			w.model.keyed.unsure = w.model.keyed.unsure && !w.healthy()
 			w.model.offsets.loaded(w.store)
 			w.checkTable()
+			w.checkCount(r)
 			w.checkLook(before, r)
 			w.group.lead()
 			w.settle()

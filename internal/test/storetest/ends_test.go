@@ -5,16 +5,21 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // requireReadersEnd checks that all readers of T/0 see the end next, after messages that end at stored.
@@ -185,4 +190,52 @@ func TestAMemberEndsAQueueWhereItsGroupDoes(t *testing.T) {
 	b.IfEnd("T", 0, 5)
 	_, err = b.Commit(t.Context())
 	require.Equal(t, &rocketstore.ConflictError{Topic: "T", Next: 8, Want: 5}, err)
+}
+
+func TestOpeningRestoresZeroedUnitsAtTheEndOfAnIdleQueue(t *testing.T) {
+	for _, stop := range []string{"our kill", "our clean stop", "a kill without a note", "a clean stop without a note"} {
+		t.Run(stop, func(t *testing.T) {
+			dir, records := filled(t, true)
+			if strings.Contains(stop, "kill") {
+				var ahead atomic.Int64
+				s := open(t, dir, &rocketstore.Options{Now: func() int64 { return time.Now().UnixMilli() + ahead.Load() }})
+				for range 12 { // they leave the zeroed units far behind the checkpoint
+					ahead.Add(10_000)
+					putFive(t, s)
+				}
+				require.NoError(t, errors.Join(s.Checkpoint(t.Context()), s.Abandon()))
+			}
+			if strings.Contains(stop, "without") {
+				remove(t, filepath.Join(dir, config.MarkerFile))
+			}
+			o := &rocketstore.Options{Recovery: recovery.Options{VerifyBytes: 1}}
+			healthy, _, err := rocketstore.Plan(t.Context(), dir, o)
+			require.NoError(t, err)
+			require.Positive(t, healthy.Start, healthy.Reason)
+
+			writeAt(t, filepath.Join(dir, "consumequeue/Idle/0", mappedfile.SegmentName(0)), 7*consumequeue.UnitSize, make([]byte, 3*consumequeue.UnitSize))
+			for _, o.ReadOnly = range []bool{true, false} {
+				s := open(t, dir, o)
+				require.Len(t, bodies(t, s, "Idle", 0), 10)
+				require.NoError(t, s.Close(t.Context()))
+			}
+			complete(t, dir, records)
+		})
+	}
+}
+
+func TestOpeningPadsALoneFileThatWasCutBetweenUnits(t *testing.T) {
+	for _, c := range []struct{ size, cutTo, want int64 }{{0, 60, 6_000_000}, {100, 100, 100}} {
+		dir, o := golden.TempDir(t), small()
+		o.QueueSegmentSize, o.NoIndex = c.size, true
+		s := open(t, dir, o)
+		putFive(t, s)
+		require.NoError(t, s.Close(t.Context()))
+		remove(t, filepath.Join(dir, config.MarkerFile))
+		require.NoError(t, os.Truncate(filepath.Join(dir, "consumequeue/T/0", mappedfile.SegmentName(0)), c.cutTo))
+		s = open(t, dir, &rocketstore.Options{NoIndex: true})
+		require.Equal(t, c.want, s.Layout().QueueSegmentSize)
+		require.Equal(t, c.cutTo != c.want, len(s.Report().Warnings) > 0, s.Report().Warnings)
+		require.Len(t, bodies(t, s, "T", 0), 5)
+	}
 }

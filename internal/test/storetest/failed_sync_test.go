@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -124,4 +126,28 @@ func TestOpeningAfterAFailedRecoveryMakesItsPagesDurable(t *testing.T) {
 
 		requireDurable(t, cuttable{open(t, "", roomyOptions(disk)), t}, disk)
 	}
+}
+
+// Linux reports the failed write of each file once, even to another process.
+func TestOneOpeningIsEnoughAfterFailedWrites(t *testing.T) {
+	disk := crashfs.New(memfs.New())
+	s := cuttable{open(t, "", roomyOptions(disk)), t}
+	s.putUntilRefused(50)
+	require.NoError(t, s.Abandon())
+	var unreported sync.Map
+	for _, dir := range []string{"commitlog", "consumequeue/T/0", "index"} {
+		entries, err := disk.ReadDir(dir)
+		require.NoError(t, err)
+		unreported.Store(dir+"/"+entries[0].Name(), true)
+	}
+	o := roomyOptions(fileByFile{faultfs.On(disk, faultfs.Sync, func(c faultfs.Call) error {
+		if _, failed := unreported.LoadAndDelete(c.Name); failed {
+			return &os.PathError{Op: "sync", Path: c.Name, Err: syscall.EIO}
+		}
+		return c.Do()
+	})})
+	s = cuttable{open(t, "", o), t}
+	s.putUntilRefused(1)
+	require.Len(t, bodies(t, s.Store, "T", 0), 51)
+	requireDurable(t, s, disk)
 }

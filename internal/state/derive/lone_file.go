@@ -1,0 +1,65 @@
+package derive
+
+import (
+	"encoding/binary"
+	"os"
+	"path"
+	"strconv"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// EndsBeforeLog reports whether the only file of the queues, the state table or the redo log is full, although the log has a
+// record for the next place. After a clean stop, such a file was cut between two units. Unreadable files show nothing.
+func (s Size) EndsBeforeLog(fsys mappedfile.FS) bool {
+	unit := unitOf(s.File)
+	if !s.Alone || s.impossible || unit == 1 {
+		return false
+	}
+	f, err := fsys.OpenFile(s.File, os.O_RDONLY, 0)
+	if err != nil {
+		return false
+	}
+	last := make([]byte, unit) // each kind begins with the physical offset and the size of its record
+	_, err = f.ReadAt(last, s.Bytes-unit)
+	if _ = f.Close(); err != nil || mappedfile.AllZero(last) {
+		return false
+	}
+	from := int64(binary.BigEndian.Uint64(last)) + int64(binary.BigEndian.Uint32(last[8:]))
+	next, dir := (s.Start()+s.Bytes)/unit, path.Dir(s.File)
+	belongs := func(r *commitlog.Record) bool {
+		switch dir {
+		case RedoLogDir:
+			_, isEvent := Event(r)
+			return isEvent
+		case StateTableDir:
+			return r.QueueOffset == next && r.SysFlag.Transaction() == message.FlagPrepared
+		}
+		return r.QueueOffset == next && r.SysFlag.Queued() && dir == path.Join(QueueDir, string(r.Topic), strconv.Itoa(int(r.QueueID)))
+	}
+	segments, _ := segmentFiles(fsys, CommitLogDir)
+	for _, seg := range segments {
+		if seg.End() > from && hasRecord(fsys, seg, max(from, seg.Start), belongs) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasRecord reports whether a segment has a matching record from a physical offset on.
+func hasRecord(fsys mappedfile.FS, seg Segment, from int64, matches func(*commitlog.Record) bool) bool {
+	f, err := fsys.OpenFile(seg.File, os.O_RDONLY, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // only read
+	s := commitlog.NewScanner(seg.File, seg.Start, f, seg.Length)
+	for s.SeekTo(from); s.Next(); {
+		if matches(s.Record()) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,29 @@
+package ends
+
+import "github.com/rocketstore/rocketstore/consumequeue"
+
+// Counter adds up how far all queues reach before a place in the log. A checkpoint saves the sum. After a crash, a lower
+// sum shows that a queue has lost durable units, which the end of the log cannot show for an idle queue.
+type Counter struct {
+	physical int64
+	counted  map[*consumequeue.Queue]int64 // spares reading the queues that have not grown
+}
+
+// Before returns the sum of the queue offsets at which the queues pass a physical offset. All earlier records must be
+// dispatched, and dispatch may go on meanwhile. logEnd returns the present end of the log.
+func (c *Counter) Before(table *consumequeue.Table, physical int64, logEnd func() int64) (sum int64, err error) {
+	if c.counted == nil || physical < c.physical {
+		c.counted = make(map[*consumequeue.Queue]int64, table.Stats().Queues)
+	}
+	c.physical = physical
+	for q := range table.All() {
+		_, at := q.Bounds()
+		if c.counted[q] != at && logEnd() > physical {
+			if at, err = q.MinFor(physical); err != nil {
+				return 0, err
+			}
+		}
+		c.counted[q], sum = at, sum+at
+	}
+	return sum, nil
+}

@@ -1,0 +1,42 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+	"syscall"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// collectOldFailures reports whether a second recovery may succeed where the first failed with cause.
+//
+// Linux keeps the error of a failed write until a sync has reported it, even across processes. It keeps one for each file,
+// and one for the file system. So this syncs them all, and ignores the errors. The second recovery writes the pages again.
+func (s *opener) collectOldFailures(ctx context.Context, cause error) bool {
+	failed, _ := errors.AsType[*fs.PathError](cause)
+	if !errors.Is(cause, syscall.EIO) && (failed == nil || !strings.Contains(failed.Op, "sync")) {
+		return false
+	}
+	s.opts.Logger.Warn("recovery has failed, perhaps with an error from before this opening; trying once more", "err", cause)
+	_ = mappedfile.SyncAll(s.fsys)
+	for dirs := []string{"."}; len(dirs) > 0 && ctx.Err() == nil; dirs = dirs[1:] {
+		entries, _ := s.fsys.ReadDir(dirs[0])
+		for _, e := range entries {
+			name := path.Join(dirs[0], e.Name())
+			if e.IsDir() {
+				dirs = append(dirs, name)
+			} else if e.Type().IsRegular() && name != recovery.LockFile { // closing that file would release the lock on some systems
+				if f, err := s.fsys.OpenFile(name, os.O_RDONLY, 0); err == nil {
+					_ = errors.Join(f.Sync(), f.Close())
+				}
+			}
+		}
+		_ = s.fsys.SyncDir(dirs[0])
+	}
+	return true
+}

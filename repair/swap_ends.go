@@ -1,0 +1,76 @@
+package repair
+
+import (
+	"context"
+	"iter"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// keepEnds saves the next offset of each queue that ends later in the store than in the rebuild, so that no offset is used twice.
+// It ignores what it cannot read of the store's queues, because a swap is the remedy for those.
+func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart) error {
+	rebuilt, err := inspect.Open(readFS{made})
+	if err != nil {
+		return err
+	}
+	segs, _, err := p.dir.Segments(func(inspect.Finding) {})
+	if err != nil || len(segs) == 0 {
+		return err
+	}
+	filter, logEnd := inspect.QueueFilter{Topic: part.Topic, Queue: part.Queue}, segs[len(segs)-1].Start
+	last := map[string]inspect.QueueUnit{} // of each rebuilt queue
+	for u, err := range lastUnits(rebuilt.Queues(ctx, filter, func(inspect.Finding) {})) {
+		if err != nil {
+			return err
+		}
+		last[config.IdleKey(u.Topic, u.QueueID)], logEnd = u, max(logEnd, u.End())
+	}
+	next := config.IdleQueues{}
+	keep := func(key string, end int64) {
+		if have, ok := last[key]; !ok || end > have.Index+1 {
+			next[key] = max(next[key], end)
+		}
+	}
+	var of, have inspect.QueueUnit
+	for u, err := range p.dir.Queues(ctx, filter, func(inspect.Finding) {}) {
+		if u.Topic != of.Topic || u.QueueID != of.QueueID {
+			of, have = u, last[config.IdleKey(u.Topic, u.QueueID)]
+		}
+		// Units past the end of the log are left over from a cut, and those out of order belong to another queue.
+		given := u.IsFiller() && u.Unit != consumequeue.Filler() || !u.IsFiller() && have.PhysicalOffset <= u.PhysicalOffset && u.PhysicalOffset < logEnd
+		if err == nil && u.Batch == nil && u.Valid() && given && u.Index >= have.Index {
+			keep(config.IdleKey(u.Topic, u.QueueID), u.Index+1)
+		}
+	}
+	for _, l := range p.lost {
+		keep(config.IdleKey(l.Topic, l.QueueID), l.To+1)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return p.keepNextOffsets(next)
+}
+
+// lastUnits yields the last unit of each queue, and the errors.
+func lastUnits(all iter.Seq2[inspect.QueueUnit, error]) iter.Seq2[inspect.QueueUnit, error] {
+	return func(yield func(inspect.QueueUnit, error) bool) {
+		var last inspect.QueueUnit
+		for u, err := range all {
+			if err != nil {
+				yield(u, err)
+				return
+			}
+			if last.Topic != "" && (u.Topic != last.Topic || u.QueueID != last.QueueID) && !yield(last, nil) {
+				return
+			}
+			last = u
+		}
+		if last.Topic != "" {
+			yield(last, nil)
+		}
+	}
+}
