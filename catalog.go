@@ -44,7 +44,7 @@ func (s *Store) DeleteTopic(ctx context.Context, topic string) error {
 		// A delivery or a retry that has passed its test must not land after the deletion.
 		return s.jobs.DeleteTopic(ctx, topic, func(topics []string) error {
 			return s.timers.Pause(ctx, func() error {
-				return s.delays.Pause(ctx, func() error { return s.removals.DeleteTopics(ctx, topics...) })
+				return s.delays.Pause(ctx, func() error { return s.removals.DeleteTopics(ctx, s.compactor.Describe, topics...) })
 			})
 		})
 	}

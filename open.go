@@ -3,6 +3,7 @@ package rocketstore
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -178,6 +179,13 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	s.trackLosses()
+	if slices.ContainsFunc(report.Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindTakenBack }) {
+		for _, t := range s.opts.Tables { // a topic may be compacted again
+			if _, err := config.Load[mappedfile.File](s.fsys, t); err != nil {
+				return err
+			}
+		}
+	}
 	s.report.Warnings = append(s.report.Warnings, s.warnings...)
 	s.dispatch = dispatch.New(parts, live, live.Offset(), s.opts.Logger)
 	s.reader = reader.New(parts, &s.dispatch.Offset)

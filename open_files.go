@@ -79,7 +79,7 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 		}
 	}
 	s.deriver = &derive.Deriver{Dialect: s.dialect, Next: s.idle.ByTopic(), ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
-	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.hint, SizeUnsure: s.shape.unsure}
+	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.hint, SizeUnsure: s.shape.unsure, Progress: s.progress}
 	if err := s.learnLevels(p); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -20,14 +21,13 @@ import (
 var ErrTruncated = errors.New("the log was truncated during the read")
 
 // Truncate durably ends the log at a physical offset where a record starts or ends. Later messages leave queues and
-// index, and their queue offsets are used again. Transactions that ended later are open again. Consumer and delay
-// offsets fall to the new ends of their queues. A delayed message whose delivery is removed is not delivered again,
-// unless you call [Store.SetDelayOffset]. A timer waits again if its delivery or its cancellation is removed.
+// index, and their queue offsets are used again. Consumer offsets fall to the new ends of their queues.
+//
+// What the cut takes back is owed again: a transaction is open, a delayed message or a timer waits, and a compacted topic is what
+// it was. If retention has deleted what that needs, Truncate changes nothing and says what is gone. Package repair can cut anyway.
 //
 // A [Batch] goes whole or not at all: the offset of its first message stands for its start, and a later one inside it
 // is refused. Its ids are forgotten, and its groups return to the offsets that they had before it.
-//
-// In a compacted topic the earlier values count again. If a round may have dropped one that has expired, the cut is refused.
 //
 // The store needs [Options].HoldDelayed and no Checker. Do not append or use transactions during the call. Readers may
 // continue: they wait, and borrowed records stay valid. Truncate copies one segment, and rebuilds each index file that
@@ -36,7 +36,8 @@ var ErrTruncated = errors.New("the log was truncated during the read")
 // After a crash during the call, the store is consistent and ends at or after offset: call Truncate again. If a write
 // fails, the store stops as after [Store.Abandon]. ctx applies only until the first change.
 func (s *Store) Truncate(ctx context.Context, offset int64) error {
-	c := &cut{Store: s, offset: offset, last: -1}
+	c := &truncation{Store: s, offset: offset, last: -1, source: s.reader.Source()}
+	defer c.source.Release()
 	err := c.run(ctx)
 	if err == nil {
 		return nil
@@ -66,17 +67,19 @@ func (h *cutHistory) all() []queueEnds {
 	return h.list
 }
 
-// cut is one call of Truncate.
-type cut struct {
+// truncation is one call of Truncate.
+type truncation struct {
 	*Store
 	offset         int64
 	last, lastTime int64 // physical offset and store time of the last record that stays, or -1 and 0
 	ends           queueEnds
-	begun          bool // files may have changed
+	plan           *cut.Plan
+	source         *reader.Source // of the plan
+	begun          bool           // files may have changed
 }
 
 // run stops everything else that uses the files, and then cuts them in the dispatch goroutine.
-func (c *cut) run(ctx context.Context) error {
+func (c *truncation) run(ctx context.Context) error {
 	c.closing.Lock()
 	defer c.closing.Unlock()
 	if err := c.checkOpenForWriting(); err != nil {
@@ -97,8 +100,13 @@ func (c *cut) run(ctx context.Context) error {
 	if err := c.findLastRecord(ctx); err != nil {
 		return err
 	}
-	if err := c.compactor.CheckCut(c.offset); err != nil { // before the receipts of jobs expire
+	if err := c.makePlan(ctx); err != nil { // before the receipts of jobs expire
 		return err
+	}
+	for _, was := range c.plan.Undeleted() {
+		if err := c.compactor.Undelete(was); err != nil {
+			return fmt.Errorf("the cut makes %s a compacted topic again: %w", was.Topic, err)
+		}
 	}
 	if err := c.jobs.Truncate(ctx, c.apply); err != nil {
 		return err
@@ -109,7 +117,7 @@ func (c *cut) run(ctx context.Context) error {
 }
 
 // keepBatchWhole refuses an offset inside a batch, or moves it from the first message to the head.
-func (c *cut) keepBatchWhole() error {
+func (c *truncation) keepBatchWhole() error {
 	dispatched := c.dispatch.Offset.Load()
 	span, err := batchlog.Around(c.log, c.queues.Lookup(names.BatchTopic, batchlog.HeadQueue), dispatched, c.offset)
 	switch {
@@ -126,7 +134,7 @@ func (c *cut) keepBatchWhole() error {
 
 // findLastRecord finds the record before the offset. It reads the segment from its start, because a body can look like
 // a record.
-func (c *cut) findLastRecord(ctx context.Context) error {
+func (c *truncation) findLastRecord(ctx context.Context) error {
 	start, end := c.log.Bounds()
 	if c.offset == 0 && start == 0 {
 		return nil
@@ -153,17 +161,17 @@ func (c *cut) findLastRecord(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (c *cut) apply(ctx context.Context) error {
+func (c *truncation) apply(ctx context.Context) error {
 	c.checkpoints.mu.Lock()
 	defer c.checkpoints.mu.Unlock()
 	return c.compactor.Pause(ctx, func() error { return c.applyAlone(ctx) })
 }
 
-func (c *cut) applyAlone(ctx context.Context) error {
+func (c *truncation) applyAlone(ctx context.Context) error {
 	c.cuts.Lock()
 	defer c.cuts.Unlock()
 	err := c.dispatch.RunIdleJob(ctx, func() error {
-		if err := errors.Join(c.findQueueEnds(), c.compactor.CheckCut(c.offset)); err != nil {
+		if err := c.makePlan(ctx); err != nil {
 			return err
 		}
 		c.begun = true
@@ -178,10 +186,13 @@ func (c *cut) applyAlone(ctx context.Context) error {
 	if !c.begun {
 		return err
 	}
-	return errors.Join(err, c.services.each(service.Service.Restore))
+	if err = errors.Join(err, c.services.each(service.Service.Restore)); err != nil {
+		return err
+	}
+	return c.services.review(context.WithoutCancel(ctx), *c.checkpoints.settled)
 }
 
-func (c *cut) findQueueEnds() error {
+func (c *truncation) findQueueEnds() error {
 	c.ends = queueEnds{}
 	for q := range c.queues.All() {
 		end, reaches, err := firstUnitFrom(q, c.offset)
@@ -213,11 +224,11 @@ func firstUnitFrom(q *consumequeue.Queue, physical int64) (at int64, found bool,
 }
 
 // cutFiles cuts the log last. Until then, recovery can rebuild everything that the earlier steps remove.
-func (c *cut) cutFiles(ctx context.Context) error {
-	if err := c.lowerProgress(); err != nil {
+func (c *truncation) cutFiles(ctx context.Context) error {
+	if err := c.withdrawCheckpoint(); err != nil { // first, so that an opening finds the work again that the next steps take back
 		return err
 	}
-	if err := errors.Join(c.progress.Save(c.fsys, c.log), c.withdrawCheckpoint()); err != nil {
+	if err := c.takeBack(); err != nil {
 		return err
 	}
 	for q := range c.queues.All() {
@@ -241,35 +252,16 @@ func (c *cut) cutFiles(ctx context.Context) error {
 }
 
 // withdrawCheckpoint makes a recovery compare the whole log with the derived files.
-func (c *cut) withdrawCheckpoint() error {
-	c.checkpoints.last = recovery.Checkpoint{}
+func (c *truncation) withdrawCheckpoint() error {
+	c.checkpoints.last, c.checkpoints.settled = recovery.Checkpoint{}, new(c.settledUpTo(c.offset, true))
 	if err := recovery.WriteCheckpoint(c.fsys, c.checkpoints.last, filePerm); err != nil {
 		return err
 	}
 	return c.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())})
 }
 
-// endOf returns where a queue ends after the cut.
-func (c *cut) endOf(topic string, id int32) int64 {
-	end, ok := c.ends[names.Queue{Topic: topic, ID: id}]
-	if !ok {
-		_, end = c.reader.QueueBounds(topic, id)
-	}
-	return max(end, c.retention.idle[config.IdleKey(topic, id)])
-}
-
-// lowerProgress lowers the offsets of groups to the new ends of their queues, and then the progress of the services.
-func (c *cut) lowerProgress() error {
-	for _, p := range c.progress.List() {
-		if end := c.endOf(p.Topic, p.QueueID); p.Offset > end {
-			c.progress.SetOffset(p.Topic, p.Group, p.QueueID, end)
-		}
-	}
-	return c.services.each(func(s service.Service) error { return s.Undo(service.Cut{Offset: c.offset, QueueEnd: c.endOf}) })
-}
-
 // resetSequences makes the next put take its queue offset or transaction number from the shortened files.
-func (c *cut) resetSequences() {
+func (c *truncation) resetSequences() {
 	c.log.Hold(func() {
 		for q := range c.queues.All() {
 			_, end := q.Bounds()

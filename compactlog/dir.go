@@ -221,9 +221,7 @@ func (d *Dir) setCovered(n Name, end int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	positions := maps.Clone(d.positions)
-	if positions[n.positionKey()] = end - 1; end == 0 {
-		delete(positions, n.positionKey())
-	}
+	setPosition(positions, n, end)
 	err := d.savePositions(positions)
 	if err == nil {
 		d.positions = positions
@@ -231,9 +229,34 @@ func (d *Dir) setCovered(n Name, end int64) error {
 	return err
 }
 
+func setPosition(positions map[string]int64, n Name, end int64) {
+	if positions[n.positionKey()] = end - 1; end == 0 {
+		delete(positions, n.positionKey())
+	}
+}
+
+// LowerPositions returns the text of PositionFile after the logs of some queues are cut at the given queue offsets. It is for
+// a program that journals its changes, and so cannot call [Log.Truncate].
+func LowerPositions(fsys mappedfile.FS, ends map[Name]int64) ([]byte, error) {
+	d, err := Open(fsys, Options{ReadOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	for n, end := range ends {
+		if end < d.covered(n) {
+			setPosition(d.positions, n, end)
+		}
+	}
+	return encodePositions(d.positions)
+}
+
+func encodePositions(positions map[string]int64) ([]byte, error) {
+	return json.MarshalIndent(positionTable{len(positions) == 0, positions}, "", "\t")
+}
+
 // savePositions removes RocketMQ's backup, which could claim too much after a cut.
 func (d *Dir) savePositions(positions map[string]int64) error {
-	b, err := json.MarshalIndent(positionTable{len(positions) == 0, positions}, "", "\t")
+	b, err := encodePositions(positions)
 	if err == nil {
 		err = safefile.Replace[mappedfile.File](d.fsys, PositionFile, b, filePerm)
 	}

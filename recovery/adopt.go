@@ -25,6 +25,11 @@ func Adopt(p *Parts, d *Decision) error {
 	if d.Refused != nil {
 		return p.Queues.InMemory(a.adoptRefused)
 	}
+	if d.owed != nil {
+		if _, err := d.owed.Apply(); err != nil {
+			return err
+		}
+	}
 	return p.Queues.InMemory(a.adopt)
 }
 

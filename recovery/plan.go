@@ -11,9 +11,10 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
 )
@@ -47,6 +48,8 @@ type Parts struct {
 	Hint       *Hint // nil: none
 	// SizeUnsure is true if the segment size comes from a single file, which may have been cut short.
 	SizeUnsure bool
+	// Progress is set by a store that has loaded its offsets already. With nil, a cut loads them from FS.
+	Progress *progress.Tables
 }
 
 // Options configure recovery. The zero value works.
@@ -130,6 +133,9 @@ type Decision struct {
 	batch         *unfinishedBatch             // ends the log and is cut, or nil
 	keep          Beyond                       // the cut bytes that go to lost+found
 	holes         []hole                       // skipped damage
+	owed          *cut.Plan                    // nil unless the saved progress may rest on records that go
+	staleCatalog  bool                         // the cache of the catalog does
+	cutsArchives  bool                         // the compaction logs are cut too
 	caches        []*segmentCache              // digests for the replay
 }
 
@@ -153,14 +159,17 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 		badBlanks: make(map[int64]bool), ends: make(map[*consumequeue.Queue]int64), fits: make(map[index.Header]bool),
 	}
 	pl.d.Unclean, pl.d.TruncatedAt, pl.d.LastRecord = p.Unclean, -1, -1
-	for _, dir := range derive.UnfinishedRepairs(p.FS) {
-		pl.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired: " + remedy.Remedy{Action: remedy.FinishRepair}.TextFor(remedy.Store{})})
+	if err := pl.checkRepairs(); err != nil || pl.d.Refused != nil {
+		return pl.d, err
 	}
 	pl.warnOfNotices()
 	pl.warnOfRocksDBTransactions()
 	err := pl.decide(ctx)
 	if err == nil && pl.touched && pl.contradictsNote() {
 		return pl.believeNote(ctx)
+	}
+	if err == nil {
+		err = pl.planOwed(ctx)
 	}
 	if err == nil && pl.opts.Foresee && !replay {
 		err = pl.predictWarnings(ctx)

@@ -59,13 +59,15 @@ const (
 	KindIdleQueues    = "note of queues damaged"    // the next offsets of queues without files are unknown
 	KindNoPrepared    = "prepared not readable"     // a prepared message is damaged
 	KindDelayLevels   = "delay levels guessed"      // delivery times that were computed with the default levels
-	KindHalfRepaired  = "unfinished repair"         // a repair or its undo stopped halfway
+	KindHalfRepaired  = "unfinished repair"         // refused: a repair or its undo stopped halfway
 	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
 	KindCompaction    = "compaction log"            // the files of a compacted topic were repaired, are damaged, or are left over
 	KindNotRead       = "not read"                  // tiered storage is not found, or some of its messages cannot be served
 	KindTiered        = "tiered storage"            // its files are unusual, but no message is missing
 
 	KindUnfinishedBatch = "unfinished batch" // the log ended inside an atomic batch, which was cut
+	KindTakenBack       = "taken back"       // a trim, a deletion of a topic or a value went with a record that was cut or skipped
+	KindGone            = "not owed again"   // a cut took back the end of some work, and the earlier state of that work is gone
 )
 
 // Warning describes a problem that did not stop recovery.

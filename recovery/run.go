@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -44,7 +43,6 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	if d.Trusted || d.LogEnd == 0 { // little is left to do, and an interruption would leave the store unclean
 		ctx = context.WithoutCancel(ctx)
 	}
-	derive.MarkOpening(p.FS)
 	began := time.Now()
 	r := &runner{Parts: p, d: d, opts: o.withDefaults()}
 	live, err := r.run(ctx)
@@ -107,6 +105,9 @@ func (r *runner) cut() error {
 		return r.Log.SetEnd(r.d.LogEnd, r.d.lastTime)
 	}
 	if err := errors.Join(r.saveIfRoom(), r.resetCheckpoint()); err != nil {
+		return err
+	}
+	if err := r.takeBack(); err != nil {
 		return err
 	}
 	if _, err := r.Log.Queue().Repair(); err != nil {
@@ -322,15 +323,6 @@ const fillerBody = 64 << 10
 // fillHoles overwrites skipped damage with filler records, or with a blank if the damage reaches the end of its
 // segment.
 func (r *runner) fillHoles() error {
-	if len(r.d.holes) > 0 { // the cache may list a timer that is lost now
-		err := r.FS.Remove(timerindex.CacheFile)
-		if err == nil || errors.Is(err, fs.ErrNotExist) {
-			err = r.FS.SyncDir(path.Dir(timerindex.CacheFile))
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
 	for _, h := range r.d.holes {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
 		b := Fillers(h.from, h.to, r.d.lastTime)

@@ -4,12 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
-	"github.com/rocketstore/rocketstore/internal/state/progress"
-	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -63,43 +59,4 @@ func (p *plan) keepPlaceOfHead(ctx context.Context, segs []inspect.Segment, at i
 		}
 	}
 	return end, nil
-}
-
-// cutOffsets takes back the saved consumer offsets of the atomic batches that a cut removes. Their groups then read the
-// messages again whose results are lost.
-func (p *plan) cutOffsets(ctx context.Context, at int64) error {
-	var offsets config.ConsumerOffsets
-	_, _ = config.Load[mappedfile.File](p.fsys, &offsets) // a damaged file needs a repair of its own
-	saved, _ := offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue)
-	if saved <= 0 {
-		return nil
-	}
-	first := saved
-	var cut []batchlog.Offset
-	for r, err := range p.dir.Log(ctx, inspect.LogRange{From: at}, func(inspect.Finding) {}) {
-		if err != nil {
-			return err
-		}
-		if r.Damaged != "" || !batchlog.IsTrailer(&r.Record) || r.QueueOffset >= saved {
-			continue
-		}
-		first = min(first, r.QueueOffset)
-		note, _ := batchlog.DecodeTrailer(r.Body) // an invalid note has set nothing
-		cut = append(cut, note.Offsets...)
-	}
-	if first == saved {
-		return nil
-	}
-	for _, o := range slices.Backward(cut) {
-		progress.Of(&offsets, nil).UndoTrailer(o)
-	}
-	offsets.Set(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue, first)
-	content, err := config.Text(&offsets)
-	if err != nil {
-		return err
-	}
-	const why = "the groups go back to their offsets before the cut batches"
-	p.moveAside(offsets.File(), why)
-	p.steps = append(p.steps, Step{Op: Place, File: offsets.File(), content: content, Why: why})
-	return nil
 }

@@ -83,11 +83,15 @@ func (p *plan) replaceCompacted(q audit.RewrittenQueue, made mappedfile.FS, scra
 	p.steps = append(p.steps, placed...)
 }
 
-// archivesStay returns a remark for a repair of the commit log, if an archive may have some of the lost messages.
-func (p *plan) archivesStay() string {
+// archivesStay returns a remark for a repair of the commit log, if an archive may have some of the lost messages. Only a cut
+// changes compaction logs.
+func (p *plan) archivesStay(compaction bool) string {
 	topics, _ := compacted.Topics(p.fsys) // a check reports the error
-	if slices.ContainsFunc(p.lost, func(l Lost) bool { return slices.Contains(topics, l.Topic) }) || len(p.lost) > 0 && tiered.HasSigns(p.fsys) {
+	switch {
+	case compaction && slices.ContainsFunc(p.lost, func(l Lost) bool { return slices.Contains(topics, l.Topic) }):
 		return "; compaction logs and tiered storage keep their copies of the lost messages"
+	case len(p.lost) > 0 && tiered.HasSigns(p.fsys):
+		return "; tiered storage keeps its copies of the lost messages"
 	}
 	return ""
 }

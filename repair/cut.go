@@ -20,7 +20,8 @@ const nextOpen = `run "storectl recover DIR" to rebuild what was removed, then "
 // log into the journal, with everything that points there: queue units, redo units, index files, the state table and
 // the checkpoint. The next opening then reads the whole log.
 //
-// A cut inside an atomic batch removes the whole batch. Groups go back to the offsets that they had before the cut batches.
+// A cut inside an atomic batch removes the whole batch. What the cut takes back is owed again, as after Store.Truncate.
+// [Journal].Gone names what cannot be.
 func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if err := r.checkLog(ctx); err != nil {
 		return nil, err
@@ -40,12 +41,15 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 		return nil, err
 	}
 	p := &plan{Repair: r}
+	if err := p.takeBack(ctx, at); err != nil {
+		return nil, err
+	}
 	end, err := p.keepPlaceOfHead(ctx, segs, at)
 	if err != nil {
 		return nil, err
 	}
 	p.cutLog(segs, size, end)
-	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates, p.cutOffsets, p.cutTimers} {
+	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates, p.cutTimers} {
 		if err := part(ctx, at); err != nil {
 			return nil, err
 		}
@@ -56,7 +60,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	return p.run(ctx, "cut", nextOpen+p.archivesStay())
+	return p.run(ctx, "cut", nextOpen+p.archivesStay(false))
 }
 
 // firstDamage returns the physical offset of the first damage in the log.
@@ -125,10 +129,10 @@ type plan struct {
 	steps []Step
 	err   error
 
-	lost         []Lost
-	lostPrepared []int64
-	takenBack    []string
-	incomplete   []batchlog.Span // atomic batches that lack records; only Skip fills it
+	lost            []Lost
+	lostPrepared    []int64
+	takenBack, gone []string
+	incomplete      []batchlog.Span // atomic batches that lack records; only Skip fills it
 }
 
 // cutLog ends the log.
@@ -190,6 +194,12 @@ func (p *plan) moveAside(file, why string) {
 	if there {
 		p.steps = append(p.steps, Step{Op: Move, File: file, Why: why})
 	}
+}
+
+// replace adds the steps that give a file new content.
+func (p *plan) replace(file string, content []byte, why string) {
+	p.moveAside(file, why)
+	p.steps = append(p.steps, Step{Op: Place, File: file, content: content, Why: why})
 }
 
 // markUnclean adds a step that creates the abort file, so that the next opening recovers the store.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -79,13 +80,17 @@ type Journal struct {
 	Number int    `json:"number"`
 	Kind   string `json:"kind"` // cut, skip, drop, restore, compaction, swap
 	State  State  `json:"state"`
-	Steps  []Step `json:"steps"`
+	// Note is a hash of the store's note while the steps run. It shows whether an earlier release has opened the store meanwhile.
+	Note  string `json:"note,omitempty"`
+	Steps []Step `json:"steps"`
 	// Lost lists the messages that their queues had before the repair and lack after it, by topic, queue and offset.
 	Lost []Lost `json:"lost,omitempty"`
 	// LostPrepared lists the physical offsets of the prepared messages of 3.1 that were lost while their transactions were open.
 	LostPrepared []int64 `json:"lostPrepared,omitempty"`
 	// TakenBack describes the trims, deletions of topics and changes of values whose records the repair gave up.
 	TakenBack []string `json:"takenBack,omitempty"`
+	// Gone names what a cut loses for good although it has taken back only its end, because the earlier state has expired.
+	Gone []string `json:"gone,omitempty"`
 	// After is a hash of the store right after the repair, or "" if unknown.
 	After string `json:"after,omitempty"`
 	// Next tells the operator what to do next. In its commands, DIR stands for the store and NEW for a new directory.
@@ -104,8 +109,7 @@ const (
 	journalFile   = derive.JournalFile
 	filePerm      = 0o640
 	dirPerm       = 0o750
-	// maxJournal is the largest journal in bytes.
-	maxJournal = 256 << 20
+	maxJournal    = derive.MaxJournal
 )
 
 // readJournals returns the journals of a store, oldest first, and the next free number. A folder without a journal
@@ -187,6 +191,12 @@ func (s *Step) check() error {
 
 // save sets the state and replaces the journal file atomically.
 func (j *Journal) save(fsys mappedfile.FS, state State) error {
+	if state != j.State && (state == Begun || state == Undoing) && !slices.ContainsFunc(j.Steps, func(s Step) bool { return s.File == config.MarkerFile }) {
+		var err error
+		if j.Note, err = derive.NoteSum(fsys); err != nil {
+			return err
+		}
+	}
 	j.State = state
 	b, err := json.MarshalIndent(j, "", " ")
 	if err != nil {

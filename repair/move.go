@@ -9,6 +9,7 @@ import (
 	"path"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -88,7 +89,7 @@ func sameBytes(fsys mappedfile.FS, a, b string) (bool, error) {
 	}
 	x, y := make([]byte, min(size, chunk)), make([]byte, min(size, chunk))
 	for at := int64(0); at < size; at += chunk {
-		if err := errors.Join(readPadded(fsys, a, x, at), readPadded(fsys, b, y, at)); err != nil || !bytes.Equal(x, y) {
+		if err := errors.Join(derive.ReadPadded(fsys, a, x, at), derive.ReadPadded(fsys, b, y, at)); err != nil || !bytes.Equal(x, y) {
 			return false, err
 		}
 	}

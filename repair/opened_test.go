@@ -1,6 +1,7 @@
 package repair_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,26 +10,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
 )
 
 // A cut is interrupted before it is marked as done, and the store gets a new message where the log was cut.
 func TestAnInterruptedRepairDoesNotOverwriteLaterMessages(t *testing.T) {
 	for name, writer := range map[string]func(t *testing.T, dir string, end int64){
-		"this library": func(t *testing.T, dir string, _ int64) {
-			s, err := rocketstore.Open(dir, nil)
-			require.NoError(t, err)
-			_, err = s.Put(t.Context(), &message.Message{Topic: "Later", Body: []byte("acknowledged")})
-			require.NoError(t, err)
-			require.NoError(t, s.Close(t.Context()))
+		"the first release, which rewrites the note": func(t *testing.T, dir string, _ int64) {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, config.MarkerFile), []byte(`{"dialect":"4.9"}`), 0o600))
 		},
-		"this library, without a put": func(t *testing.T, dir string, _ int64) {
-			s, err := rocketstore.Open(dir, nil)
-			require.NoError(t, err)
-			require.NoError(t, s.Close(t.Context()))
+		"the second and third, which leave a sign": func(t *testing.T, dir string, _ int64) {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "lost+found", "repair.1", "opened"), nil, 0o600))
 		},
 		"RocketMQ, which knows no journal": func(t *testing.T, dir string, end int64) {
 			write(t, dir, log0, end, []byte("a new record"))
@@ -49,7 +45,17 @@ func TestAnInterruptedRepairDoesNotOverwriteLaterMessages(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(journal, []byte(strings.Replace(string(text), `"done"`, `"begun"`, 1)), 0o600))
 
+			_, err = rocketstore.Open(dir, nil)
+			refusal, _ := errors.AsType[*recovery.RefusedError](err)
+			require.Equal(t, recovery.KindHalfRepaired, refusal.Kind, "this release keeps its writers out")
+			require.ErrorContains(t, err, "--finish")
+
 			writer(t, dir, end)
+
+			s, err := rocketstore.Open(golden.Copy(t, dir), nil)
+			require.NoError(t, err)
+			require.Contains(t, s.Report().Warnings[0].Text, "the store is only partly repaired")
+			require.NoError(t, s.Close(t.Context()))
 
 			before := golden.ReadFile(t, fsys, log0)
 			r, err = repair.Open(fsys)

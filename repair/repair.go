@@ -33,6 +33,9 @@ type Repair struct {
 	DryRun bool
 	// Force allows Undo after the store has changed. Queues, index and transactions must then be rebuilt.
 	Force bool
+	// Reuse makes Cut move the groups back to the new ends of their queues, as a replica needs. By default, the queue offsets that
+	// groups have read are not used again.
+	Reuse bool
 	dry   bool // opened by OpenDry
 }
 
@@ -129,7 +132,7 @@ func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
 	if err := checkObstacles(r.fsys, steps); err != nil {
 		return nil, err
 	}
-	j := &Journal{Number: number, Kind: kind, Steps: steps, Lost: p.lost, LostPrepared: p.lostPrepared, TakenBack: p.takenBack, Next: next}
+	j := &Journal{Number: number, Kind: kind, Steps: steps, Lost: p.lost, LostPrepared: p.lostPrepared, TakenBack: p.takenBack, Gone: p.gone, Next: next}
 	j.keepDir = derive.KeepDir(r.fsys)
 	if r.DryRun || r.dry {
 		return j, nil

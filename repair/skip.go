@@ -73,7 +73,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	j, err := p.run(ctx, "skip", nextOpen+p.archivesStay())
+	j, err := p.run(ctx, "skip", nextOpen+p.archivesStay(true))
 	if errors.Is(err, ErrNothing) {
 		err = remedy.Errorf("%w in the middle of the log; %v handles a damaged end and missing files", err, remedy.Run("recover", "--on-damage", "skip"))
 	}

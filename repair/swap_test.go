@@ -114,10 +114,10 @@ func TestCheckAndRecoveryNameAnUnfinishedRepair(t *testing.T) {
 		plan, _, err := rocketstore.Plan(t.Context(), dir, nil)
 		require.NoError(t, err)
 		require.Len(t, found, unfinished, state)
-		require.Len(t, plan.Warnings, unfinished, state)
+		require.Equal(t, unfinished > 0, plan.Refused != nil, state)
 		if unfinished > 0 {
 			require.Contains(t, found[0], j.Dir())
-			require.Equal(t, j.Dir(), plan.Warnings[0].File)
+			require.Equal(t, j.Dir(), plan.Refused.File)
 		}
 	}
 }

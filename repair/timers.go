@@ -65,9 +65,7 @@ func (p *plan) lowerTimerOffset() {
 		}
 	}
 	if c != before {
-		const why = "the timer queue has become shorter"
-		p.moveAside(timerlog.CheckpointFile, why)
-		p.steps = append(p.steps, Step{Op: Place, File: timerlog.CheckpointFile, content: c.Append(nil), Why: why})
+		p.replace(timerlog.CheckpointFile, c.Append(nil), "the timer queue has become shorter")
 	}
 }
 
@@ -75,7 +73,7 @@ func (p *plan) lowerTimerOffset() {
 // checkpoint since the rebuild.
 func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
 	source := make([]byte, timerlog.CheckpointSize)
-	err = readPadded(made, derive.TimerSourceFile, source, 0)
+	err = derive.ReadPadded(made, derive.TimerSourceFile, source, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

@@ -91,7 +91,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 	}
 	slices.Reverse(e.cuts) // an interruption then leaves no zeros between units
 	p.steps = append(p.steps, e.cuts...)
-	if err := p.findTakenBack(ctx, l, e.log.Start); err != nil {
+	if err := p.findTakenBack(ctx, l); err != nil {
 		return err
 	}
 	return p.findLostPrepared(ctx, l)

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 )
 
@@ -48,9 +49,9 @@ type Service interface {
 	Lead(ctx context.Context)
 	// Save brings the service's progress up to date. A store that leads calls it before it saves the progress.
 	Save() error
-	// Undo takes back the progress that rests on the records which a cut is about to remove. They are still readable.
+	// Undo drops what the service holds about the records that a cut is about to remove. Package cut has taken back the progress.
 	// Dispatch stands still during the call, and the next call is Restore.
-	Undo(cut Cut) error
+	Undo(c Cut) error
 	// Restore starts again from the log and the progress, after a cut or after a group has replaced the progress.
 	Restore() error
 	// Review takes in the work that the log shows from a physical offset on, and that the saved progress may lack. The store
@@ -87,6 +88,7 @@ func (Passive) Settled() int64 { return progress.All }
 type Cut struct {
 	// Offset is the physical offset at which the log will end.
 	Offset int64
+	Plan   *cut.Plan
 	// QueueEnd returns the queue offset at which a queue will end.
 	QueueEnd func(topic string, id int32) int64
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"os"
 	"slices"
@@ -51,8 +52,9 @@ func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Rec
 		if seg.Start+seg.Length <= from || seg.Start >= to {
 			continue
 		}
-		err := l.withScanner(seg, max(from, seg.Start), func(s *commitlog.Scanner) error {
-			for {
+		err := l.withFile(seg, func(f mappedfile.File) error {
+			s := commitlog.NewScanner(seg.Name, seg.Start, f, seg.Length)
+			for s.SeekTo(max(from, seg.Start)); ; {
 				for s.Next() && s.Offset() < to && ctx.Err() == nil {
 					pass(s.Offset(), int64(s.Record().Size))
 					visit(s.Record())
@@ -77,22 +79,29 @@ func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Rec
 	return unreadable + max(0, to-next), nil
 }
 
-// RecordAt returns a copy of the intact record at a physical offset, or nil.
+// RecordAt returns the intact record at a physical offset, or nil.
 func (l Log) RecordAt(physical int64) (r *commitlog.Record, err error) {
 	i := slices.IndexFunc(l.Segments, func(s mappedfile.SegmentInfo) bool { return s.Start <= physical && physical < s.Start+s.Length })
 	if i < 0 {
 		return nil, nil
 	}
-	err = l.withScanner(l.Segments[i], physical, func(s *commitlog.Scanner) error {
-		if s.Next() {
-			r = new(s.Record().Clone())
+	seg := l.Segments[i]
+	err = l.withFile(seg, func(f mappedfile.File) error {
+		at := physical - seg.Start
+		var size [4]byte
+		if _, err := f.ReadAt(size[:min(int64(len(size)), seg.Length-at)], at); err != nil {
+			return err
+		}
+		s := commitlog.NewScanner(seg.Name, seg.Start, f, min(seg.Length, at+int64(binary.BigEndian.Uint32(size[:]))+commitlog.BlankSize))
+		if s.SeekTo(physical); s.Next() {
+			r = s.Record()
 		}
 		return readError(s)
 	})
 	return r, err
 }
 
-func (l Log) withScanner(seg mappedfile.SegmentInfo, from int64, use func(*commitlog.Scanner) error) error {
+func (l Log) withFile(seg mappedfile.SegmentInfo, use func(mappedfile.File) error) error {
 	f, err := l.FS.OpenFile(seg.Name, os.O_RDONLY, 0)
 	if errors.Is(err, os.ErrNotExist) { // a running store has deleted it
 		return nil
@@ -100,19 +109,13 @@ func (l Log) withScanner(seg mappedfile.SegmentInfo, from int64, use func(*commi
 	if err != nil {
 		return err
 	}
-	s := commitlog.NewScanner(seg.Name, seg.Start, f, seg.Length)
-	s.CheckCRC = true
-	s.SeekTo(from)
-	return errors.Join(use(s), f.Close())
+	return errors.Join(use(f), f.Close())
 }
 
 // readError returns the scanner's error, unless that is damage.
-func readError(s *commitlog.Scanner) error { return IgnoreDamage(s.Err()) }
-
-// IgnoreDamage returns err, unless it reports damaged bytes.
-func IgnoreDamage(err error) error {
-	if errors.Is(err, mappedfile.ErrCorrupt) {
+func readError(s *commitlog.Scanner) error {
+	if errors.Is(s.Err(), mappedfile.ErrCorrupt) {
 		return nil
 	}
-	return err
+	return s.Err()
 }

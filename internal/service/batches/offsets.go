@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -89,25 +87,6 @@ func (d *Draft) ShowOffsets(ctx context.Context, failed bool) {
 	if next := progress.NextTrailer(); !shown() { // the log cannot be read that far
 		progress.ApplyTrailer(next, next, d.Offsets)
 	}
-}
-
-// Undo sets the groups back, so that they repeat the work whose results are cut.
-func (l *Service) Undo(cut service.Cut) error {
-	if l.trailers() == nil {
-		return nil
-	}
-	trailers, err := l.trailersWithin(cut.Offset, math.MaxInt64)
-	if err != nil {
-		return err
-	}
-	progress := l.store.Progress()
-	for _, n := range slices.Backward(trailers) {
-		for _, o := range n.Offsets {
-			o.Before = min(o.Before, cut.QueueEnd(o.Topic, o.QueueID))
-			progress.UndoTrailer(o)
-		}
-	}
-	return nil
 }
 
 // trailersWithin reads the log between two physical offsets, or up to damage, and returns its trailers without their ids.

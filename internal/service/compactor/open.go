@@ -1,20 +1,17 @@
 package compactor
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
-	"math"
-	"os"
 	"path"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/internal/format/keyindex"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
@@ -218,32 +215,12 @@ func (q *queue) cutSaving(at int64) (text string, err error) {
 }
 
 func (q *queue) saveUnlogged(from int64, name string) (n int, _ error) {
-	write := func(w io.Writer) error {
-		n = 0
-		return q.log.Scan(from, math.MaxInt64, 0, func(e *compactlog.Entry) bool {
-			keep := e.Err == nil
-			_ = q.readLogged(e.QueueOffset, func(original *compactlog.Entry) bool { // after a failure it is kept
-				keep = keep && (original.Err != nil || !isCopy(e, original))
-				return false
-			})
-			if keep {
-				n++
-				_, _ = w.Write(e.Raw) // Flush reports it
-			}
-			return true
+	return archive.Save(q.opts.FS, name, q.log, from, func(e *compactlog.Entry) bool {
+		keep := true
+		_ = q.readLogged(e.QueueOffset, func(original *compactlog.Entry) bool { // after a failure it is kept
+			keep = original.Err != nil || !isCopy(e, original)
+			return false
 		})
-	}
-	fsys := q.opts.FS
-	if err := write(io.Discard); err != nil || n == 0 {
-		return 0, err
-	}
-	if err := fsys.MkdirAll(path.Dir(name), 0o750); err != nil {
-		return 0, err
-	}
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
-	if err != nil {
-		return 0, err
-	}
-	w := bufio.NewWriter(io.NewOffsetWriter(f, 0))
-	return n, errors.Join(write(w), w.Flush(), f.Sync(), f.Close(), fsys.SyncDir(path.Dir(name)), fsys.SyncDir("."))
+		return keep
+	})
 }

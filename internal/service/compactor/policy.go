@@ -9,9 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Errors about the policy of a topic.
@@ -112,17 +110,44 @@ func (s *Service) enterAll(table *config.Topics) (changed bool) {
 
 // enter gives a topic its policy, and enough queues for RocketMQ to serve them all.
 func (s *Service) enter(table *config.Topics, topic string) (changed bool) {
+	return compacted.Enter(table, topic, s.queueCount(topic))
+}
+
+func (s *Service) queueCount(topic string) int32 {
 	queues := int32(1)
 	for q := range s.store.Reader().Queues(topic) {
 		queues = max(queues, q.ID()+1)
 	}
-	t, changed := service.ListTopic(table, topic, queues)
-	if names.PartialTable(table.Table.Get) { // so that a producer can reach the queue of each key
-		t.WriteQueues = t.ReadQueues
+	return queues
+}
+
+// Describe returns what the deletion of a topic must record about its compaction, or "".
+func (s *Service) Describe(topic string) string {
+	if !s.Has(topic) {
+		return ""
 	}
-	changed = changed || !compactlog.IsCompacted(t)
-	t.Attributes.Set(compactlog.PolicyAttribute, compactlog.PolicyCompaction)
-	return changed
+	was := compacted.Deleted{Topic: topic, Queues: s.queueCount(topic), Oldest: s.store.Reader().Dispatched()}
+	for _, q := range s.queuesOf(topic) {
+		logged, loggedEnd := q.logged()
+		if first, end := q.Widen(0, loggedEnd); first < end && (first < logged || first >= loggedEnd) {
+			was.Oldest = -1
+		} else if first < end {
+			u, _ := q.source().Get(first) // after a failure the oldest possible offset counts
+			was.Oldest = min(was.Oldest, u.PhysicalOffset)
+		}
+	}
+	return was.Text()
+}
+
+// Undelete makes a topic compacted again, before a cut takes back its deletion.
+func (s *Service) Undelete(was compacted.Deleted) error {
+	if s.Has(was.Topic) {
+		return s.saveAgain()
+	}
+	return s.editTopics(func(table *config.Topics) bool {
+		s.EnterMissing(table)
+		return compacted.Enter(table, was.Topic, was.Queues)
+	})
 }
 
 // listQueues enters new queues into the table, unless that is the job of a broker.

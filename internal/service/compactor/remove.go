@@ -1,15 +1,14 @@
 package compactor
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 )
 
 // tidy frees what removals have emptied, and keeps the indexes up to date.
@@ -110,47 +109,34 @@ func (s *Service) Drop(of *consumequeue.Queue) error {
 	})
 }
 
-// cutPoint returns the queue offset from which the copies go if the commit log ends at a physical offset.
-func (q *queue) cutPoint(physical int64) (int64, error) {
+// archiveOf returns what a cut does to the queue.
+func (q *queue) archiveOf(plan *cut.Plan) (cut.Archive, error) {
 	if q.source() == nil || q.unchecked.Load() {
-		return math.MaxInt64, nil
+		return cut.Archive{From: math.MaxInt64}, nil
 	}
-	_, end := q.source().Bounds()
-	start, _ := q.store.Reader().Bounds()
-	first, err := q.source().MinFor(start)
-	at, failure := q.source().MinFor(physical)
-	floor, removal := q.opts.Removals.ArchiveFloor(q.source())
-	undone, covered := removal >= physical, at < min(end, q.log.Covered())
-	switch err = cmp.Or(err, failure); {
-	case err != nil:
-		return 0, err
-	case covered && start > 0 && (first > floor || undone && first > 0):
-		return 0, fmt.Errorf("a round has covered queue offset %d, and the values that it dropped have expired; cut after offset %d, or make a new copy of the store",
-			at, q.log.Covered()-1)
-	case covered || undone && floor > first: // the dropped messages come back from the commit log
-		return first, nil
-	case at < end:
-		return at, nil
-	}
-	return math.MaxInt64, nil
+	return plan.ArchiveOf(q.name, q.log)
 }
 
-// CheckCut refuses a cut of the commit log that would leave a key without its earlier value.
-func (s *Service) CheckCut(physical int64) error {
-	return each(s.all(), func(q *queue) error {
-		_, err := q.cutPoint(physical)
+// Gone is [cut.Plan].Gone for the compacted queues.
+func (s *Service) Gone(plan *cut.Plan) (gone []string, _ error) {
+	err := each(s.all(), func(q *queue) error {
+		a, err := q.archiveOf(plan)
+		if a.Gone != "" {
+			gone = append(gone, a.Gone)
+		}
 		return err
 	})
+	return gone, err
 }
 
 // Undo removes the copies of the records that go. Call it within Pause.
-func (s *Service) Undo(cut service.Cut) error {
+func (s *Service) Undo(c service.Cut) error {
 	return each(s.all(), func(q *queue) error {
-		at, err := q.cutPoint(cut.Offset)
+		a, err := q.archiveOf(c.Plan)
 		if err != nil {
 			return err
 		}
-		note, err := q.cutSaving(at)
+		note, err := q.cutSaving(a.From)
 		if note != "" {
 			s.opts.Logger.Warn("a cut takes copies that the commit log cannot bring back"+note, "queue", q.name)
 		}

@@ -170,17 +170,6 @@ func (s *Service) LowerProgress() {
 	}
 }
 
-// Undo lowers the progress to the new ends of the levels' queues.
-func (s *Service) Undo(cut service.Cut) error {
-	for q := range s.store.Reader().Queues(names.ScheduleTopic) {
-		end := cut.QueueEnd(q.Topic(), q.ID())
-		if p := s.store.Progress().Delay(int(q.ID()) + 1); max(p.Offset, p.After.Next) > end {
-			s.store.Progress().SetDelay(progress.Delay{Level: p.Level, Offset: min(p.Offset, end)})
-		}
-	}
-	return nil
-}
-
 // Review finishes the messages whose deliveries the progress lacks.
 func (s *Service) Review(ctx context.Context, from int64) error {
 	rd, tables := s.store.Reader(), s.store.Progress()

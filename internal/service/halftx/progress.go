@@ -154,45 +154,8 @@ func (e *Engine) reload() {
 	e.set.restart(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})
 }
 
-// Undo lowers the progress to the first half message whose end or later copy is cut.
-func (e *Engine) Undo(cut service.Cut) error {
-	stored := e.stored(names.HalfTopic)
-	if half := max(e.first(names.HalfTopic), e.firstReopened(cut.Offset, stored)); half < stored {
-		e.setStored(names.HalfTopic, half)
-		e.setStored(names.OpTopic, e.first(names.OpTopic))
-	}
-	return nil
-}
-
-// firstReopened returns the lowest number of a half message that a cut at offset opens again, but at most lowest.
-func (e *Engine) firstReopened(offset, lowest int64) int64 {
-	r := e.store.Reader().NewReader(offset)
-	defer r.Close()
-	visit := func(rec *commitlog.Record) {
-		switch string(rec.Topic) {
-		case names.OpTopic:
-			for number := range halves.Ended(rec) {
-				lowest = min(lowest, number)
-			}
-		case names.HalfTopic:
-			if h := halves.Of(rec); h.Checks > 0 || h.First >= 0 {
-				lowest = min(lowest, h.First) // -1 if the copy does not name its original
-			}
-		case names.GiveUpTopic:
-			lowest = 0
-		}
-	}
-	for lowest > 0 {
-		rec, err := r.Next()
-		if rec == nil && err == nil {
-			return lowest
-		}
-		if err != nil || r.Guard(func() error { visit(rec); return nil }) != nil {
-			break // the damaged part may end any transaction
-		}
-	}
-	return 0
-}
+// Undo has nothing to drop, because Restore reads both topics again.
+func (e *Engine) Undo(service.Cut) error { return nil }
 
 // current returns an engine that has read both topics. An engine that nobody has used stays unused, because it would start to
 // move the progress, which a replica gets from its master.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -92,7 +92,7 @@ func (s *Service) enter(files TableFiles, l Listing) error {
 	changed := false
 	listTopic := func(name string, queues int32, needed bool) {
 		if needed {
-			_, grown := service.ListTopic(topics, name, queues)
+			_, grown := state.ListTopic(topics, name, queues)
 			changed = changed || grown
 		}
 	}

@@ -35,15 +35,16 @@ func (k *Service) Trim(ctx context.Context, trims ...catalog.Entry) error {
 	})
 }
 
-// DeleteTopics stores and applies the deletion of topics, together with that of their consumer offsets.
-func (k *Service) DeleteTopics(ctx context.Context, topics ...string) error {
+// DeleteTopics stores and applies the deletion of topics, together with that of their consumer offsets. describe returns
+// the value of a topic's entry.
+func (k *Service) DeleteTopics(ctx context.Context, describe func(topic string) string, topics ...string) error {
 	return k.turn.Do(ctx, func() error {
 		d := k.opts.Batches.NewDraft()
 		defer d.Release()
 		var entries []catalog.Entry
 		for _, topic := range topics {
-			if k.isKnown(topic) {
-				entries = append(entries, catalog.Entry{Kind: catalog.DeleteTopic, Name: topic})
+			if value := describe(topic); value != "" || k.isKnown(topic) {
+				entries = append(entries, catalog.Entry{Kind: catalog.DeleteTopic, Name: topic, Value: value})
 			}
 		}
 		if err := cmp.Or(k.addEntries(d, entries, false), d.RemoveOffsets(topics, k.recordRoom())); err != nil {

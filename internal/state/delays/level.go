@@ -108,8 +108,7 @@ func (l *Level) bounds(src state.Source) (first, end int64) {
 
 // record returns nil for a message that is deleted or damaged.
 func (l *Level) record(src state.Source, at int64) (*commitlog.Record, error) {
-	r, err := src.Record(names.ScheduleTopic, int32(l.Number-1), at)
-	return r, state.IgnoreDamage(err)
+	return state.Intact(src, names.ScheduleTopic, int32(l.Number-1), at)
 }
 
 // Finished returns a function that reports whether a record is in the schedule topic, and does not wait.

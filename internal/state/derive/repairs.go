@@ -21,7 +21,7 @@ const (
 	JournalFile   = "journal.json"
 	// OwnLostAndFound is used instead of a LostAndFound that belongs to root.
 	OwnLostAndFound = layout.OwnLostAndFound
-	// OpenedFile beside a journal says that the store was opened for writing while the repair was unfinished.
+	// OpenedFile beside a journal says that an earlier release has opened the store for writing while the repair was unfinished.
 	OpenedFile = "opened"
 )
 
@@ -82,16 +82,6 @@ func UnfinishedRepairs(fsys mappedfile.FS) (dirs []string) {
 		}
 	}
 	return dirs
-}
-
-// MarkOpening creates OpenedFile for each unfinished repair. It ignores failures, because the store must open all the same.
-func MarkOpening(fsys mappedfile.FS) {
-	for _, dir := range UnfinishedRepairs(fsys) {
-		if f, err := fsys.OpenFile(path.Join(dir, OpenedFile), os.O_RDWR|os.O_CREATE, 0o640); err == nil {
-			_ = f.Close()
-			_ = fsys.SyncDir(dir)
-		}
-	}
 }
 
 // TimerSourceFile is a rebuild's copy of the timer checkpoint that it read. It shows a swap whether the timer has run since.

@@ -50,12 +50,21 @@ func (p *Tables) ApplyTrailer(from, to int64, offsets []batchlog.Offset) {
 // The offset before a batch cannot show that alone, because the store's own program may have moved it after the last save.
 // So the store signs the file. Earlier releases, whose notes lack Settled, did not.
 func (p *Tables) Replay(stop *config.CleanStop, apply func() error) error {
-	p.offsets.Sign = p.offsets.Signed()
-	if p.signed.Store(p.offsets.Signed()); stop != nil && stop.Settled != nil && !p.offsets.Signed() && p.offsets.Table.Len() > 0 {
+	if p.KeepSignature(); stop != nil && stop.Settled != nil && !p.offsets.Signed() && p.offsets.Table.Len() > 0 {
 		p.newer = map[batchlog.Offset]bool{}
 		defer func() { p.newer = nil }()
 	}
 	return apply()
+}
+
+// KeepSignature makes saves sign the file if it was signed when it was loaded.
+func (p *Tables) KeepSignature() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.offsets.Signed() {
+		p.offsets.Sign = true
+		p.signed.Store(true)
+	}
 }
 
 // isNewer reports whether another program has moved an offset. The first trailer that names the offset decides.

@@ -88,7 +88,11 @@ func catalogBatch(records []*record) *batch {
 // acceptEntries checks that there is a reason for each entry in a new record of a batch.
 func (m *model) acceptEntries(r *record, b *batch) {
 	for _, e := range entriesOf(r) {
-		asked := slices.Contains(m.asked, e) || e.Kind == catalog.DeleteTopic && strings.HasPrefix(e.Name, names.RetryPrefix) &&
+		plain := e
+		if e.Kind == catalog.DeleteTopic {
+			plain.Value = ""
+		}
+		asked := slices.Contains(m.asked, plain) || e.Kind == catalog.DeleteTopic && strings.HasPrefix(e.Name, names.RetryPrefix) &&
 			slices.Contains(m.asked, entry{Kind: e.Kind, Name: jobTopic})
 		if e.At = r.PhysicalOffset; e.Kind == catalog.SetValue || e.Kind == catalog.DeleteValue {
 			if old := m.lastValues()[e.Name]; b.values == nil && old.Kind != unknownValue && (old.Kind != e.Kind || old.Value != e.Value) {
@@ -209,17 +213,6 @@ func (m *model) loseEntries(lost *record) {
 	for i, e := range m.values {
 		if e.At == lost.PhysicalOffset {
 			m.values[i].Kind = unknownValue
-		}
-	}
-}
-
-// undoDeletions excuses the delayed messages whose deletion a cut takes back. Their level may have passed them.
-func (m *model) undoDeletions(from int64) {
-	for _, e := range m.removals {
-		for _, r := range m.log {
-			if e.At >= from && string(r.Topic) == names.ScheduleTopic && removes(e, r) {
-				m.sent[r.Flag].excused = true
-			}
 		}
 	}
 }

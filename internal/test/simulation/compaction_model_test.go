@@ -101,12 +101,12 @@ func (c *compaction) follow(on bool) {
 	c.on = on
 }
 
-// undoRemovals notes that the removals between two physical offsets go. Their copies may be gone already. Only Truncate
+// undoRemovals notes that the removals between two physical offsets go. Their copies may be gone already. Only a cut
 // promises to make those again, as far as the commit log has them. It returns the queues concerned.
-func (m *model) undoRemovals(from, to int64, truncates bool) (queues []int32) {
+func (m *model) undoRemovals(from, to int64, cuts bool) (queues []int32) {
 	for i, u := range m.keyed.updates {
 		undone := slices.ContainsFunc(m.removals, func(e entry) bool { return e.At >= from && e.At < to && removes(e, u.record) })
-		m.keyed.updates[i].optional = u.optional || undone && (!truncates || u.orphan || u.PhysicalOffset < m.start)
+		m.keyed.updates[i].optional = u.optional || undone && (!cuts || u.orphan || u.PhysicalOffset < m.start)
 		m.keyed.updates[i].replaced = false
 		if undone {
 			queues = append(queues, u.QueueID)
@@ -115,7 +115,7 @@ func (m *model) undoRemovals(from, to int64, truncates bool) (queues []int32) {
 	return queues
 }
 
-// undoUpdates prepares a Truncate at a physical offset.
+// undoUpdates prepares a cut at a physical offset.
 func (m *model) undoUpdates(at int64) {
 	queues := m.undoRemovals(at, math.MaxInt64, true)
 	for _, u := range m.keyed.updates {

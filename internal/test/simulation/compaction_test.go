@@ -12,9 +12,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/repair"
@@ -80,7 +80,7 @@ func (w *world) setCompacted() {
 			return false
 		}
 		if table := w.ownTable(); table != nil && (err == nil || errors.Is(err, compactor.ErrTableOwned)) {
-			t, _ := service.ListTopic(table, keyedTopic, int32(len(keyedQueues)))
+			t, _ := state.ListTopic(table, keyedTopic, int32(len(keyedQueues)))
 			t.Attributes.Set(compactlog.PolicyAttribute, compactlog.PolicyCompaction)
 			err = w.store.SaveTable(table)
 		}
@@ -325,9 +325,4 @@ func (r reading) span(q queue) int64 {
 		fail("Queue returns %+v, %t for the compacted messages %v", info, known, numbers(want))
 	}
 	return info.Max - info.Min
-}
-
-// mayRefuseCut reports whether a round may have replaced an expired value by one from a physical offset on.
-func (m *model) mayRefuseCut(at int64) bool {
-	return m.keyed.rounds && m.start > 0 && slices.ContainsFunc(m.keyed.updates, func(u update) bool { return u.PhysicalOffset >= at })
 }

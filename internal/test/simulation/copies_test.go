@@ -2,15 +2,12 @@ package simulation
 
 import (
 	"bytes"
-	"errors"
 	"io/fs"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
@@ -196,88 +193,6 @@ func (w *world) examineBackup() {
 	}
 	w.doneReading()
 	w.second("the snapshot", rocketstore.Options{FS: b.FS, NoIndex: w.shape.NoIndex}, b.model, nil)
-}
-
-func (w *world) canTruncate() bool {
-	return w.opts.HoldDelayed && w.opts.Checks.Checker == nil && w.group == nil
-}
-
-// truncate cuts the log of the running store, as a replica does.
-func (w *world) truncate() {
-	if !w.canTruncate() {
-		return
-	}
-	if w.oneIn(2) {
-		pick(w, w.commitBatch, w.commitBatch, w.setValues, w.trimAny, w.deleteAny)()
-	}
-	w.sync()
-	w.sleep(2 * time.Second) // retention ends its run
-	live := w.model.live()
-	if len(live) < 2 || !w.healthy() {
-		return
-	}
-	r := live[len(live)-1-w.rng.IntN(min(len(live)-1, pick(w, 2, 10, 100)))]
-	w.say("at %d", r.PhysicalOffset)
-	at := r.PhysicalOffset
-	if part := w.model.partBefore(r); len(part) > 0 {
-		if len(part) > 1 {
-			if w.store.Truncate(w.ctx, at) == nil {
-				fail("Truncate at %d leaves a part of a batch", at)
-			}
-			r = part[1]
-		}
-		at = part[0].PhysicalOffset
-	}
-	w.model.undo(at, true)
-	w.model.undoUpdates(at)
-	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
-	if errors.Is(err, mappedfile.ErrOutOfRange) {
-		return // retention came first
-	}
-	if err != nil && strings.Contains(err.Error(), "a round has covered") && w.model.mayRefuseCut(at) {
-		w.say("refused: %v", err)
-		return
-	}
-	if !w.ok("Truncate", err) {
-		w.abandon()
-		w.store = nil // the log may end anywhere from the offset on
-		return
-	}
-	w.catchUp()
-	w.model.cut(at)
-	w.model.offsets.loaded(w.store)
-	w.model.checkBatchOffsets(w.store)
-	if _, end := w.store.Bounds(); end > at || w.store.Truncations() != before+1 {
-		fail("after Truncate at %d the log ends at %d", at, end)
-	}
-	if w.oneIn(2) {
-		w.readWhole(w.store, w.model)
-		w.checkIDs(w.store, w.model)
-		w.checkTimerStats(w.store, w.model)
-	}
-}
-
-// undo gives up the promises about the log from an offset on. A delayed message whose delivery goes is not delivered again.
-// A transaction whose end goes is open again, if the cut does that and its message is still there.
-func (m *model) undo(from int64, reopens bool) {
-	m.undoTimers(from)
-	m.undoJobs(from)
-	m.undoDeletions(from)
-	first := map[int32]int64{}
-	for _, r := range m.log {
-		number := m.numberOf(r)
-		if _, ok := first[number]; !ok {
-			first[number] = r.PhysicalOffset
-		}
-		if s := m.sent[number]; s != nil && s.kind != timed && !isJobCopy(r) && r.PhysicalOffset >= from && first[number] < from {
-			s.excused = s.excused || s.kind == delayed || !reopens || first[number] < m.start
-		}
-	}
-	m.keptEnd, m.durableEnd = min(m.keptEnd, from), min(m.durableEnd, from)
-	m.troubles++
-	if m.offsets.forget(); m.skipped { // a cut cannot take back a lost note, nor return to a lost message
-		m.doubtOffsets()
-	}
 }
 
 // limitDispatch hides a put from readers for a while.

@@ -29,11 +29,10 @@ const (
 // sent is a message that was given to the store. Its Flag is its number, which every copy keeps.
 type sent struct {
 	*message.Message
-	kind     kind
-	level    int
-	troubles int    // model.troubles at its put
-	batch    *batch // or nil
-	headers  map[string]string
+	kind    kind
+	level   int
+	batch   *batch // or nil
+	headers map[string]string
 
 	due, delay int64 // of a timer, ms; delay is 0 if the message names a time
 	target     *sent // of a recall, or nil
@@ -43,7 +42,7 @@ type sent struct {
 	refused bool // as illegal, so it must not appear
 	waited  bool // its put waited for a sync
 	ended   bool // its producer has asked for the end of its transaction, or of its timer
-	excused bool // damage, force or a truncation may have taken it, or may repeat it
+	excused bool // damage or force has taken a record of it, or a cut has said that it is lost
 }
 
 // commits reports whether the producer commits the transaction with this message.
@@ -56,7 +55,7 @@ var queues = []queue{{"Orders", 0}, {"Orders", 0}, {"Orders", 0}, {"Orders", 1},
 var distinctQueues = slices.Compact(slices.Concat(queues, keyedQueues))
 
 func (w *world) newMessage(k kind, q queue) *sent {
-	m := &sent{Message: &message.Message{Topic: q.topic, QueueID: q.id, Flag: int32(len(w.model.sent) + 1)}, kind: k, troubles: w.model.troubles}
+	m := &sent{Message: &message.Message{Topic: q.topic, QueueID: q.id, Flag: int32(len(w.model.sent) + 1)}, kind: k}
 	w.model.sent[m.Flag] = m
 	return m
 }

@@ -78,7 +78,7 @@ type model struct {
 	removed  map[int64]removedSegment
 	deletes  bool        // a rule or a call has allowed the store to delete segments
 	forcing  atomic.Bool // and also what it owes
-	troubles int         // faults and unclean stops so far; each may repeat a delivery
+	troubles int         // faults and unclean stops so far; each may skip queue offsets
 	repaired bool        // the log was damaged
 	clean    bool        // the store is closed
 	ending   bool        // the history is over, and the store must pay what it owes
@@ -344,14 +344,13 @@ func (m *model) accept(r *record) {
 	}
 	earlier := slices.DeleteFunc(slices.Clone(m.log), func(e *record) bool { return e.Flag != r.Flag })
 	repeats := slices.ContainsFunc(earlier, func(e *record) bool { return !waits(e) && string(e.Topic) != names.GiveUpTopic })
-	atLeastOnce := s.kind == delayed || s.kind == prepared && m.shape.Transactions == rocketstore.HalfTopic
 	switch {
 	case queueOf(r) != queue{s.Topic, s.QueueID}:
 		fail("%v arrived in %v", s, queueOf(r))
 	case s.kind == delayed && len(earlier) > 0 && waits(earlier[0]) && m.hides(earlier[0]):
 		fail("%v arrived after the deletion of its topic", s)
 	case s.excused:
-	case repeats && (!atLeastOnce || s.troubles == m.troubles):
+	case repeats:
 		fail("%v arrived twice", s)
 	case s.kind == prepared && (!s.ended || commits(r.Flag) != (r.SysFlag.Transaction() == message.FlagCommit)):
 		fail("%v got an end that its producer did not ask for", s)
@@ -391,7 +390,8 @@ func (m *model) openTransactions() (open []*record) {
 			number = halves[string(r.Body)]
 		case topic == names.HalfTopic:
 			halves[strconv.FormatInt(r.QueueOffset, 10)] = number
-		case m.shape.Transactions == rocketstore.HalfTopic || r.SysFlag.Transaction() == 0:
+		case topic == names.GiveUpTopic && namesTransaction(r):
+		case r.SysFlag.Transaction() == 0:
 			continue
 		}
 		open = slices.DeleteFunc(open, func(e *record) bool { return e.Flag == number })
@@ -400,6 +400,11 @@ func (m *model) openTransactions() (open []*record) {
 		}
 	}
 	return slices.DeleteFunc(open, func(r *record) bool { return r.PhysicalOffset < m.start })
+}
+
+// namesTransaction reports whether the properties of a record link it to its half message.
+func namesTransaction(r *record) bool {
+	return message.Lookup(r.Properties, message.PropertyUniqueKey) != nil || message.Lookup(r.Properties, message.PropertyPreparedQueueOffset) != nil
 }
 
 // checkPaid checks that the store owes nothing for the messages whose newest waiting record lies before an offset.
@@ -430,7 +435,7 @@ func (m *model) checkPaid(before int64) {
 	}
 }
 
-// wasPaid reports whether the message of a half record has arrived somewhere. After a crash it may be open all the same.
+// wasPaid reports whether the message of a half record has arrived somewhere.
 func (m *model) wasPaid(half *record) bool {
 	return slices.ContainsFunc(m.log, func(r *record) bool { return r.Flag == half.Flag && !waits(r) })
 }

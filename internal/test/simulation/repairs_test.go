@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"maps"
-	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -14,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -66,28 +64,26 @@ func (w *world) damageAndRepair() {
 	}
 	m.troubles, m.repaired, w.whole = m.troubles+1, true, false
 	m.offsets.forget()
-	switch w.rng.IntN(3) {
+	switch w.rng.IntN(4) {
 	case 0:
 		w.repair("skip", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Skip(w.ctx) })
 		m.lose(r)
 	case 1:
-		w.repair("cut", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Cut(w.ctx, -1) })
-		if batchlog.IsTrailer(r) { // only the note knew the offsets before its batch
-			m.doubtOffsets()
-		}
-		if part := m.partBefore(r); len(part) > 0 {
-			r = part[0]
-		}
-		m.undo(r.PhysicalOffset, false)
-		m.loseOriginals(r.PhysicalOffset, math.MaxInt64)
-		m.cut(r.PhysicalOffset)
+		w.cutAtDamage(r, w.repairCut)
 	case 2:
-		w.say("the next opening reads the whole log and skips the damage")
-		writeFile(w.disk.power, recovery.AbortFile, nil)
-		w.remove(recovery.CheckpointFile)
+		w.readAllNextTime(recovery.Skip)
 		m.lose(r)
-		m.onDamage = recovery.Skip
+	case 3:
+		w.cutAtDamage(r, w.recoveryCut)
 	}
+}
+
+// readAllNextTime makes the next opening find the damage.
+func (w *world) readAllNextTime(choice recovery.OnDamage) {
+	w.say("the next opening reads the whole log, with OnDamage %d", choice)
+	writeFile(w.disk.power, recovery.AbortFile, nil)
+	w.remove(recovery.CheckpointFile)
+	w.model.onDamage = choice
 }
 
 // damage changes a byte of a record's body, or zeroes the whole record.

@@ -155,22 +155,6 @@ func (m *model) checkTimersKept(before int64) {
 	}
 }
 
-// undoTimers excuses the timers that a cut cannot bring back: those whose remaining records are deleted, and those of a
-// broken pass that it divides.
-func (m *model) undoTimers(from int64) {
-	for _, t := range m.timers() {
-		left := slices.DeleteFunc(slices.Clone(t.records), func(r *record) bool { return r.PhysicalOffset >= from })
-		if len(left) > 0 && left[len(left)-1].PhysicalOffset < m.start && (t.end == nil || t.end.PhysicalOffset >= from) {
-			t.excused = true
-		}
-	}
-	for _, b := range m.batches {
-		if b.records[0].PhysicalOffset < from && from <= b.last().PhysicalOffset {
-			m.loseTimerEnd(b.last())
-		}
-	}
-}
-
 // loseTimerEnd excuses the timers that a lost note or recall has ended.
 func (m *model) loseTimerEnd(lost *record) {
 	named := func(r *record) bool { return isDoneNote(lost) && slices.Contains(doneBy(lost), r.QueueOffset) }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -187,10 +189,15 @@ func TestSetCompactedHoldsAfterAFailedDeletion(t *testing.T) {
 	p.check()
 }
 
-// loseOriginals cuts the commit log of the closed store, which leaves the copies.
+// loseOriginals cuts the commit log of the closed store, and leaves the copies, as earlier releases did.
 func (p *prices) loseOriginals(from int64) {
 	require.NoError(p.t, p.Close(p.t.Context()))
-	fix, err := repair.Open(p.opts.FS)
+	fix, err := repair.Open(faultfs.On(p.opts.FS, faultfs.ReadDir, func(c faultfs.Call) error {
+		if strings.HasPrefix(c.Name, "compaction") {
+			return fs.ErrNotExist
+		}
+		return c.Do()
+	}))
 	require.NoError(p.t, err)
 	_, err = fix.Cut(p.t.Context(), from)
 	require.NoError(p.t, errors.Join(err, fix.Close()))

@@ -219,7 +219,7 @@ func TestACutBringsEarlierValuesBackOrIsRefused(t *testing.T) {
 			step()
 			compacted := p.check()[0] > 0
 			if err := p.Truncate(ctx, end); expired && compacted {
-				require.ErrorContains(t, err, "the values that it dropped have expired")
+				require.ErrorContains(t, err, "those that it dropped have expired")
 			} else {
 				require.NoError(t, err)
 				p.want = want

@@ -167,6 +167,9 @@ func printGivenUp(a *cli.App, label string, j *repair.Journal) {
 	for _, text := range j.TakenBack {
 		a.Labeled("takes back", "%s", text)
 	}
+	for _, text := range j.Gone {
+		a.Labeled(label, "%s", text)
+	}
 }
 
 // maxSteps is how many steps are printed; the journal has them all.

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/replica"
@@ -55,39 +54,30 @@ func moveCopyAside(a *cli.App, dir string) error {
 	return jobdir.MakeStoreDir(account, dir)
 }
 
-// CutCopyBack exports the records from a physical offset on, and then cuts them off. That is journaled, unless a topic is compacted.
+// CutCopyBack exports the records from a physical offset on, and then cuts them off with a journal.
 func CutCopyBack(ctx context.Context, a *cli.App, dir, file string, at int64) error {
 	s, err := stores.Open(ctx, a, dir, &rocketstore.Options{HoldDelayed: true})
 	if err != nil {
 		return err
 	}
-	err = exportTail(a, s, file, volume.OwnerOfStore(dir), at)
-	compacted := len(inside.Of(s).Compactor.Topics()) > 0
-	if err == nil && compacted { // a repair would keep their copies of the tail
-		err = truncateCopy(ctx, a, s, file, at)
-	} else if err == nil {
-		err = lowerOffsetsToCut(s, at)
-	}
-	if err := errors.Join(err, s.Close(context.WithoutCancel(ctx))); err != nil || compacted {
+	if err := errors.Join(exportTail(a, s, file, volume.OwnerOfStore(dir), at), s.Close(context.WithoutCancel(ctx))); err != nil {
 		return err
 	}
 	return stores.Repair(a, dir, &rocketstore.Options{}, false, func(r *repair.Repair) error {
-		_, err := r.Cut(ctx, at)
+		r.Reuse, r.DryRun = true, true // the master uses those queue offsets again
+		j, err := r.Cut(ctx, at)
+		if err == nil && len(j.Gone) > 0 {
+			return fmt.Errorf("the copy is not cut back, because it would lose %s\nthe tail is in %s; begin a new copy from `storectl snapshot` of the master",
+				strings.Join(j.Gone, "; and "), file)
+		}
+		if r.DryRun = false; err == nil {
+			_, err = r.Cut(ctx, at)
+		}
 		if err == nil {
-			a.Remark(fmt.Sprintf(cutRemark, at, file))
+			a.Remark(fmt.Sprintf("cut the copy back to offset %d; its tail is in %s", at, file))
 		}
 		return stores.WithRepairAdvice(err)
 	})
-}
-
-const cutRemark = "cut the copy back to offset %d; its tail is in %s"
-
-func truncateCopy(ctx context.Context, a *cli.App, s *rocketstore.Store, file string, at int64) error {
-	if err := s.Truncate(ctx, at); err != nil {
-		return fmt.Errorf("%w\nthe tail is in %s; begin a new copy from `storectl snapshot` of the master", err, file)
-	}
-	a.Remark(fmt.Sprintf(cutRemark, at, file))
-	return nil
 }
 
 // exportTail writes the records from a physical offset on to a new file, in the format of export.
@@ -108,25 +98,4 @@ func exportTail(a *cli.App, s *rocketstore.Store, file string, account volume.Ow
 		}
 	}
 	return errors.Join(to.Out.Flush(), account.Give(f), f.Sync())
-}
-
-// lowerOffsetsToCut moves each group back to the first message that a cut will remove, because the master reuses those
-// queue offsets. The store lowers the delay progress itself when it opens, and the repair handles the notes of batches.
-func lowerOffsetsToCut(s *rocketstore.Store, at int64) error {
-	firstCut := map[names.Queue]int64{}
-	for r, err := range s.Records(at) {
-		if err != nil {
-			return err
-		}
-		q := names.Queue{Topic: string(r.Topic), ID: r.QueueID}
-		if _, seen := firstCut[q]; !seen && r.SysFlag.Queued() {
-			firstCut[q] = r.QueueOffset
-		}
-	}
-	for _, p := range s.ConsumerOffsets() {
-		if end, ok := firstCut[names.Queue{Topic: p.Topic, ID: p.QueueID}]; ok && p.Offset > end && p.Group != names.BatchGroup {
-			s.SetConsumerOffset(p.Topic, p.Group, p.QueueID, end)
-		}
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package service
+package state
 
 import (
 	"github.com/rocketstore/rocketstore/config"

@@ -1,0 +1,207 @@
+package cut
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Undeleted returns the topics that were compacted at the place of the cut, and deleted later.
+func (p *Plan) Undeleted() (topics []compacted.Deleted) {
+	seen := map[string]bool{}
+	for _, e := range p.removals {
+		if e.Kind != catalog.DeleteTopic || seen[e.Name] {
+			continue
+		}
+		seen[e.Name] = true
+		if was, ok := compacted.ParseDeleted(e.Name, e.Value); ok {
+			topics = append(topics, was)
+		}
+	}
+	return topics
+}
+
+func (p *Plan) planDeletions(context.Context) error {
+	for _, was := range p.Undeleted() {
+		if was.Oldest < p.Log.Start() {
+			p.gonef("the expired keys of the compacted topic %s, which its deletion has removed", was.Topic)
+		}
+	}
+	return nil
+}
+
+// Topics returns the store's table of topics with the policies that the cut brings back, or nil if there are none.
+func (p *Plan) Topics(line string) (*config.Topics, error) {
+	if len(p.Undeleted()) == 0 {
+		return nil, nil
+	}
+	table := &config.Topics{Header: config.Header{Line: line}}
+	if _, err := config.Load[mappedfile.File](p.Log.FS, table); err != nil {
+		return nil, fmt.Errorf("the cut makes %s a compacted topic again, so correct or restore this file first: %w", p.Undeleted()[0].Topic, err)
+	}
+	for _, was := range p.Undeleted() {
+		compacted.Enter(table, was.Topic, was.Queues)
+	}
+	return table, nil
+}
+
+// Archive is what a cut does to one compaction log.
+type Archive struct {
+	Name compactlog.Name
+	// From is the queue offset from which the copies go. The store copies the messages again that the commit log keeps.
+	From int64
+	// Gone is like [Plan].Gone, or empty.
+	Gone string
+}
+
+// ArchiveOf decides about one compaction log.
+func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, error) {
+	a, q := Archive{Name: name, From: math.MaxInt64}, names.Queue{Topic: name.Topic, ID: name.QueueID}
+	undone := p.removesFrom(q, -1)
+	oldest, end := log.Bounds()
+	if cut, known := p.Queues.EndOf(q); !undone && (!known || cut >= end) {
+		return a, p.Queues.Err()
+	}
+	span := p.Queues.Span(q)
+	if !undone && span.Cut >= end {
+		return a, p.Queues.Err()
+	}
+	floor, err := p.floorAfter(q, span)
+	expired, covered := p.Log.Start() > 0 && span.First > floor, coveredOf(log, floor)
+	switch {
+	case span.Cut < covered && expired:
+		a.From = covered // the later values are better than none
+		a.Gone = fmt.Sprintf("earlier values of the compacted queue %s: a round has covered queue offset %d, and those that it dropped have expired",
+			name, span.Cut)
+	case span.Cut < covered, p.removesFrom(q, span.First): // the dropped messages come back from the commit log
+		a.From = span.First
+	default:
+		a.From = span.Cut
+	}
+	if undone && expired && a.Gone == "" && (oldest > floor || end == 0) && p.trims(q) {
+		a.Gone = fmt.Sprintf("the expired keys of the compacted queue %s, which a trim has removed", name)
+	}
+	if err != nil {
+		return a, err
+	}
+	return a, p.Queues.Err()
+}
+
+// removesFrom reports whether a removal that is cut has reached past a queue offset.
+func (p *Plan) removesFrom(q names.Queue, at int64) bool {
+	return slices.ContainsFunc(p.removals, func(e catalog.Entry) bool {
+		return e.Name == q.Topic && (e.Kind == catalog.DeleteTopic || e.QueueID == q.ID && e.Before > at)
+	})
+}
+
+func (p *Plan) trims(q names.Queue) bool {
+	return slices.ContainsFunc(p.removals, func(e catalog.Entry) bool { return e.Kind == catalog.Trim && e.Name == q.Topic && e.QueueID == q.ID })
+}
+
+// coveredOf returns the queue offset below which rounds may have dropped values. If the position is lost, a gap shows a round.
+func coveredOf(log *compactlog.Log, floor int64) int64 {
+	oldest, end := log.Bounds()
+	var records int64
+	for _, f := range log.Files() {
+		records += int64(f.Records)
+	}
+	if log.Covered() == 0 && records < end-min(oldest, floor) && (oldest > floor || records < end-oldest) {
+		return end
+	}
+	return log.Covered()
+}
+
+// floorAfter returns the queue offset below which the messages of a queue stay removed.
+func (p *Plan) floorAfter(q names.Queue, span Span) (floor int64, err error) {
+	if p.after == nil {
+		if p.after, err = p.catalogAfter(); err != nil {
+			return 0, err
+		}
+	}
+	for _, e := range p.after.RemovalsOf(q.Topic, q.ID) {
+		if e.Kind == catalog.Trim {
+			floor = max(floor, e.Before)
+		} else if e.Kind == catalog.DeleteTopic && e.At >= p.Log.Start() { // the log has all that came later
+			floor = max(floor, span.First)
+		}
+	}
+	return floor, nil
+}
+
+func (p *Plan) catalogAfter() (*catalog.Table, error) {
+	t, err := Loss{Log: p.Log, Covers: func(physical int64) bool { return physical >= p.At }}.load()
+	if err != nil {
+		return nil, err
+	}
+	first, end := p.Queues.Bounds(names.CatalogTopic, 0)
+	for at := max(first, t.Last.Next); at < end; at++ {
+		r, err := state.Intact(p.Queues, names.CatalogTopic, 0, at)
+		if err != nil {
+			return nil, err
+		}
+		if r == nil || r.PhysicalOffset >= p.At {
+			continue
+		}
+		if decoded, err := catalog.Decode(r); err == nil {
+			t.Apply(decoded)
+		}
+	}
+	return t, nil
+}
+
+// Archives decides about the compaction logs of a closed store, and calls use for each that changes. It adds to Gone.
+func (p *Plan) Archives(readOnly bool, use func(Archive, *compactlog.Log) error) error {
+	dir, err := compactlog.Open(p.Log.FS, compactlog.Options{ReadOnly: readOnly})
+	if err != nil || len(dir.Queues()) == 0 {
+		return p.passDamage(err)
+	}
+	topics, err := compacted.Topics(p.Log.FS)
+	if err != nil {
+		return p.passDamage(err)
+	}
+	for _, name := range dir.Queues() {
+		if err == nil && slices.Contains(topics, name.Topic) {
+			err = p.passDamage(p.withArchive(dir, name, use))
+		}
+	}
+	return err
+}
+
+// passDamage lets a cut go on without a damaged compaction log, whose repair needs a sound commit log.
+func (p *Plan) passDamage(err error) error {
+	if !errors.Is(err, mappedfile.ErrCorrupt) {
+		return err
+	}
+	p.addGone(fmt.Sprintf("the earlier state of a compacted topic, which keeps its copies of the cut messages: %v", err))
+	return nil
+}
+
+func (p *Plan) addGone(text string) {
+	if text != "" && !slices.Contains(p.Gone, text) {
+		p.Gone = append(p.Gone, text)
+	}
+}
+
+func (p *Plan) withArchive(dir *compactlog.Dir, name compactlog.Name, use func(Archive, *compactlog.Log) error) error {
+	log, err := dir.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = log.Close() }() // a change is durable by then
+	a, err := p.ArchiveOf(name, log)
+	p.addGone(a.Gone)
+	if _, end := log.Bounds(); err != nil || a.From >= end {
+		return err
+	}
+	return use(a, log)
+}

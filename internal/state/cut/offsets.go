@@ -1,0 +1,94 @@
+package cut
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+var trailerQueue = names.Queue{Topic: names.BatchTopic, ID: batchlog.TrailerQueue}
+
+// trailer holds the offsets of a batch.
+type trailer struct {
+	number  int64 // its queue offset
+	offsets []batchlog.Offset
+}
+
+func (p *Plan) planOffsets(context.Context) error {
+	expired := map[string]bool{}
+	for _, t := range p.trailers {
+		for _, o := range t.offsets {
+			q := names.Queue{Topic: o.Topic, ID: o.QueueID}
+			if p.Log.Start() > 0 && o.Offset > max(0, o.Before) && !names.ReadByStore(o.Topic) && o.Offset <= p.Queues.Span(q).First {
+				expired["group "+o.Group+" in "+q.String()] = true
+			}
+		}
+	}
+	for _, reader := range slices.Sorted(maps.Keys(expired)) {
+		p.gonef("the work of %s, whose input has expired", reader)
+	}
+	if p.unreadable == 0 {
+		return nil
+	}
+	return p.planUnreadableTrailers()
+}
+
+// planUnreadableTrailers sets each group back to its last batch that stays, if the saved offsets have batches that nobody can read.
+func (p *Plan) planUnreadableTrailers() error {
+	saved := p.Tables.NextTrailer()
+	if saved == 0 {
+		return nil
+	}
+	first, _ := p.Queues.Bounds(trailerQueue.Topic, trailerQueue.ID)
+	end := p.endOf(trailerQueue)
+	lost := saved - min(end, saved)
+	for _, t := range p.trailers {
+		if t.number < saved {
+			lost--
+		}
+	}
+	if lost <= 0 {
+		return nil
+	}
+	p.gonef("the offsets in unreadable batches (%d): each group goes back to its last batch that stays, and one without any may be ahead", lost)
+	last := map[batchlog.Offset]int{}
+	for at := first; at < end; at++ {
+		r, err := state.Intact(p.Queues, trailerQueue.Topic, trailerQueue.ID, at)
+		if err != nil {
+			return err
+		}
+		if r == nil {
+			continue
+		}
+		t, _ := batchlog.DecodeTrailer(r.Body) // an invalid one has set nothing
+		for _, o := range t.Offsets {
+			key := batchlog.Offset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID}
+			if _, seen := last[key]; !seen {
+				last[key], p.setBacks = len(p.setBacks), append(p.setBacks, o)
+			}
+			p.setBacks[last[key]] = o
+		}
+	}
+	return nil
+}
+
+// undoTrailers sets the groups back, so that they repeat the work whose results are cut.
+func (p *Plan) undoTrailers() {
+	saved := p.Tables.NextTrailer()
+	for _, t := range slices.Backward(p.trailers) {
+		for _, o := range t.offsets {
+			if t.number < saved {
+				p.Tables.UndoTrailer(o)
+			}
+		}
+	}
+	for _, o := range p.setBacks {
+		if at, ok := p.Tables.Offset(o.Topic, o.Group, o.QueueID); ok && at > o.Offset && o.Offset >= 0 {
+			p.Tables.SetOffset(o.Topic, o.Group, o.QueueID, o.Offset)
+		}
+	}
+}

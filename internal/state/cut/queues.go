@@ -1,0 +1,125 @@
+package cut
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// Queues are the queues of a store before a cut.
+type Queues interface {
+	state.Source
+	// EndOf returns the queue offset at which a queue ends after the cut, if that is known.
+	EndOf(q names.Queue) (end int64, known bool)
+	// Span returns the queue offsets that the log has before and after the cut.
+	Span(q names.Queue) Span
+	// Err returns the first failure of the methods that return none.
+	Err() error
+}
+
+// Span describes the records of one queue.
+type Span struct {
+	First int64 // the oldest one that has not expired, even if it is removed or cut
+	Cut   int64 // the first one that is cut, or math.MaxInt64
+}
+
+// scannedQueues finds the queues in the log, because their files may be damaged too. It reads the log at its first use.
+type scannedQueues struct {
+	ctx     context.Context //nolint:containedctx // the methods of a source take none
+	log     state.Log
+	at, end int64
+	firsts  map[names.Queue]int64
+	damaged bool // so firsts may lack the first record of a queue
+
+	queues map[names.Queue]*scannedQueue
+	err    error
+}
+
+type scannedQueue struct {
+	first, kept, end int64   // queue offsets; kept is after the last record that stays
+	places           []place // ascending; only in the topics that the store reads
+}
+
+type place struct{ queueOffset, physical int64 }
+
+func (s *scannedQueues) queue(name names.Queue) *scannedQueue {
+	if s.queues == nil {
+		s.queues = map[names.Queue]*scannedQueue{}
+		s.err = s.log.Walk(s.ctx)(0, s.end, s.add)
+	}
+	return s.queues[name]
+}
+
+func (s *scannedQueues) add(r *commitlog.Record) {
+	if !r.SysFlag.Queued() || !derive.InRange(r.QueueOffset) {
+		return
+	}
+	q, stays := s.queues[names.Queue{Topic: string(r.Topic), ID: r.QueueID}], r.PhysicalOffset < s.at
+	if q == nil || r.QueueOffset < q.first && stays { // RocketMQ starts a deleted topic again at 0
+		q = &scannedQueue{first: r.QueueOffset, kept: -1, end: r.QueueOffset}
+		s.queues[names.Queue{Topic: string(r.Topic), ID: r.QueueID}] = q
+	}
+	if r.QueueOffset < q.end && !stays { // left over from a cut by RocketMQ
+		return
+	}
+	if q.end = r.QueueOffset + 1; stays {
+		q.kept = q.end
+	}
+	if names.ReadByStore(string(r.Topic)) {
+		n, _ := q.search(r.QueueOffset)
+		q.places = append(q.places[:n], place{r.QueueOffset, r.PhysicalOffset})
+	}
+}
+
+func (q *scannedQueue) search(at int64) (int, bool) {
+	return slices.BinarySearchFunc(q.places, at, func(p place, at int64) int { return cmp.Compare(p.queueOffset, at) })
+}
+
+func (s *scannedQueues) Bounds(topic string, id int32) (first, end int64) {
+	if q := s.queue(names.Queue{Topic: topic, ID: id}); q != nil {
+		return q.first, q.end
+	}
+	return 0, 0
+}
+
+func (s *scannedQueues) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
+	if q := s.queue(names.Queue{Topic: topic, ID: id}); q != nil {
+		if i, ok := q.search(at); ok {
+			return s.log.RecordAt(q.places[i].physical)
+		}
+	}
+	return nil, s.err
+}
+
+func (s *scannedQueues) EndOf(name names.Queue) (int64, bool) {
+	if s.damaged {
+		if q := s.queue(name); q != nil && q.kept >= 0 {
+			return q.kept, true
+		} else if s.log.Start() == 0 {
+			return 0, true
+		}
+	}
+	first, ok := s.firsts[name]
+	return first, ok
+}
+
+func (s *scannedQueues) Span(name names.Queue) Span {
+	span := Span{First: math.MaxInt64, Cut: math.MaxInt64}
+	if q := s.queue(name); s.log.Start() == 0 {
+		span.First = 0
+	} else if q != nil {
+		span.First = q.first
+	}
+	if end, known := s.EndOf(name); known {
+		span.Cut = end
+	}
+	return span
+}
+
+func (s *scannedQueues) Err() error { return s.err }

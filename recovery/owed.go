@@ -1,0 +1,173 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// checkRepairs keeps writers out while a repair is half done, because it could be neither finished nor undone afterwards.
+// If that has happened already, it only warns.
+func (p *planner) checkRepairs() error {
+	for _, dir := range derive.UnfinishedRepairs(p.FS) {
+		sign, err := derive.Overtaken(p.FS, dir)
+		switch {
+		case err != nil && !errors.Is(err, mappedfile.ErrCorrupt):
+			return err
+		case sign != "":
+			p.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired, and " + sign +
+				" since; move this folder out of the store, and check the store again"})
+		case p.replay || p.opts.Foresee:
+			p.d.Refused = refuse(KindHalfRepaired, dir, 0, "the store is only partly repaired; nothing was changed: %v", remedy.Remedy{Action: remedy.FinishRepair})
+		default:
+			p.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired: " + remedy.Remedy{Action: remedy.FinishRepair}.TextFor(remedy.Store{})})
+		}
+	}
+	return nil
+}
+
+// cutsByChoice reports whether good records are cut because OnDamage says so.
+func (p *planner) cutsByChoice() bool {
+	return p.opts.OnDamage == CutAndKeep && (p.d.keep.Records > 0 || p.d.batch != nil)
+}
+
+// reach returns how far the log went, if the saved progress may rest on a part that is cut or missing. Otherwise it returns 0.
+// A crash alone does not cause that, because a save syncs the log first.
+func (p *planner) reach() (end int64) {
+	if p.Hint != nil && p.Hint.Dispatched > p.d.LogEnd {
+		end = p.Hint.Dispatched
+	}
+	if end == 0 && !p.cutsByChoice() && (len(p.d.lacking) == 0 || p.Unclean && p.opts.OnDamage == Refuse) {
+		return 0
+	}
+	for q := range p.d.lacking {
+		end = max(end, q.MaxPhysical())
+	}
+	return max(end, p.d.readable)
+}
+
+// planOwed finds out what goes with the records that are cut or skipped, and says so.
+func (p *planner) planOwed(ctx context.Context) (err error) {
+	d, at := p.d, p.d.LogEnd
+	if d.Refused != nil || d.Trusted || d.dropDerived {
+		return nil
+	}
+	if d.batch != nil {
+		at = d.batch.Start
+	}
+	log, end := state.LogOf(p.FS, p.Log), p.reach()
+	if end > at {
+		if err := p.planCut(ctx, cut.Request{Log: log, At: at, End: end, Tables: p.Progress}); err != nil {
+			return err
+		}
+	}
+	if end <= at && len(d.holes) == 0 {
+		return nil
+	}
+	lost := cut.Loss{Log: log, End: max(end, at), Covers: func(physical int64) bool {
+		return physical >= at || slices.ContainsFunc(d.holes, func(h hole) bool { return h.from <= physical && physical < h.to })
+	}}
+	if q := p.Queues.Lookup(names.CatalogTopic, 0); q != nil {
+		for n, next := q.Bounds(); n < max(next, d.lacking[q].To+1); n++ {
+			if u, err := q.Peek(n); err == nil && u.Valid() && !u.IsFiller() && lost.Covers(u.PhysicalOffset) {
+				lost.Catalog++
+			}
+		}
+	}
+	texts, stale, err := lost.TakenBack(ctx)
+	for _, text := range texts {
+		d.warn(Warning{Kind: KindTakenBack, File: CommitLogDir, Text: text})
+	}
+	d.staleCatalog = stale
+	return err
+}
+
+func (p *planner) planCut(ctx context.Context, req cut.Request) (err error) {
+	if req.Tables == nil {
+		req.Tables = progress.New(p.Derive.Dialect.Name, "")
+		for _, t := range req.Tables.Files() {
+			if _, err := config.Load[mappedfile.File](p.FS, t); err != nil {
+				return err
+			}
+		}
+	}
+	if p.d.owed, err = cut.New(ctx, req); err != nil {
+		return err
+	}
+	if p.d.cutsArchives = p.cutsByChoice(); p.d.cutsArchives { // after an accident, a compaction log may have the only copies
+		err = p.d.owed.Archives(true, func(cut.Archive, *compactlog.Log) error { return nil })
+	}
+	for _, text := range p.d.owed.Gone {
+		p.d.warn(Warning{Kind: KindGone, File: CommitLogDir, From: req.At, To: req.End, Text: "the cut loses " + text})
+	}
+	return err
+}
+
+// takeBack makes the store owe again what the cut removes.
+func (r *runner) takeBack() error {
+	if err := r.dropCaches(); err != nil {
+		return err
+	}
+	owed := r.d.owed
+	if owed == nil {
+		return nil
+	}
+	changed, err := owed.Apply()
+	for _, t := range owed.Tables.Files() {
+		if err == nil && changed {
+			err = config.SaveChanges[mappedfile.File](r.FS, t)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	topics, err := owed.Topics(r.Derive.Dialect.Name)
+	if topics != nil {
+		err = config.Save[mappedfile.File](r.FS, topics)
+	}
+	if err != nil || !r.d.cutsArchives {
+		return err
+	}
+	return owed.Archives(false, func(a cut.Archive, log *compactlog.Log) error {
+		name := path.Join(derive.KeepDir(r.FS), fmt.Sprintf("compacted.%s.%d.%d.%d", a.Name.Topic, a.Name.QueueID, a.From, r.d.lastTime))
+		if _, err := archive.Save(r.FS, name, log, a.From, func(*compactlog.Entry) bool { return true }); err != nil {
+			return err
+		}
+		return log.Truncate(a.From)
+	})
+}
+
+// dropCaches removes the caches that may rest on records which are cut or skipped.
+func (r *runner) dropCaches() error {
+	if r.d.owed == nil && len(r.d.holes) == 0 {
+		return nil
+	}
+	err := safefile.Remove(r.FS, timerindex.CacheFile)
+	if err == nil && r.d.staleCatalog {
+		err = safefile.Remove(r.FS, catalog.CacheFile)
+	}
+	if err == nil { // an interrupted recovery may have removed them
+		err = r.FS.SyncDir(path.Dir(timerindex.CacheFile))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,150 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// log returns the files of the commit log, and the physical offset after its last byte that is not zero.
+func (p *plan) log() (log state.Log, end int64, _ error) {
+	segs, size, err := p.dir.Segments(func(inspect.Finding) {})
+	log = state.Log{FS: p.fsys, SegmentSize: size}
+	for _, s := range segs {
+		log.Segments = append(log.Segments, mappedfile.SegmentInfo{Name: s.File, Start: s.Start, Length: s.Length})
+	}
+	for _, s := range slices.Backward(segs) {
+		if n, failure := nonzeroEnd(p.fsys, s.File, 0, s.Length); n > 0 || failure != nil {
+			return log, s.Start + n, failure
+		}
+	}
+	return log, 0, err
+}
+
+// takeBack adds the steps after which the store owes again what a cut removes. They come first, as package cut asks.
+func (p *plan) takeBack(ctx context.Context, at int64) error {
+	log, end, err := p.log()
+	if err != nil {
+		return err
+	}
+	if note, _ := config.LoadMarker[mappedfile.File](p.fsys); note != nil && note.Clean != nil { // the last records may be zeroed
+		end = max(end, note.Clean.Dispatched)
+	}
+	if end <= at {
+		return nil
+	}
+	tables, before := progress.New("", ""), map[string][]byte{}
+	for _, t := range tables.Files() {
+		if _, err := config.Load[mappedfile.File](p.fsys, t); err == nil { // a damaged file needs a repair of its own
+			before[t.File()], _ = config.Text(t)
+		} else if _, damaged := errors.AsType[*config.DamageError](err); !damaged {
+			return err
+		}
+	}
+	owed, err := cut.New(ctx, cut.Request{Log: log, At: at, End: end, Tables: tables, Reuse: p.Reuse})
+	if err != nil {
+		return err
+	}
+	if _, err := owed.Apply(); err != nil {
+		return err
+	}
+	for _, t := range tables.Files() {
+		if text, err := config.Text(t); err != nil {
+			return err
+		} else if old, loaded := before[t.File()]; loaded && !slices.Equal(text, old) {
+			p.replace(t.File(), text, "what the cut takes back is owed again")
+		}
+	}
+	err = cmp.Or(p.undelete(owed), p.cutArchives(owed))
+	p.gone = owed.Gone
+	return err
+}
+
+// undelete makes the topics compacted again whose deletion is cut.
+func (p *plan) undelete(owed *cut.Plan) error {
+	table, err := owed.Topics("")
+	if table == nil {
+		return err
+	}
+	text, err := config.Text(table)
+	p.replace(table.File(), text, "the cut takes back the deletion of a compacted topic")
+	return err
+}
+
+// cutArchives removes the copies of the cut messages from the compaction logs.
+func (p *plan) cutArchives(owed *cut.Plan) error {
+	const why = "copies of messages that the cut takes back"
+	first, covered := len(p.steps), map[compactlog.Name]int64{}
+	err := owed.Archives(true, func(a cut.Archive, log *compactlog.Log) error {
+		if a.From < log.Covered() {
+			covered[a.Name] = a.From
+		}
+		for _, f := range slices.Backward(log.Files()) {
+			if f.First >= a.From {
+				p.steps = append(p.steps, Step{Op: Move, File: f.Units, Why: why}, Step{Op: Move, File: f.Log, Why: why})
+				continue
+			}
+			var records, bytes int64
+			err := log.Scan(f.First, min(a.From, f.End), 0, func(e *compactlog.Entry) bool {
+				records, bytes = records+1, e.Position+int64(e.Size)-f.Start
+				return true
+			})
+			p.zeroRest(f.Units, records*compactlog.UnitSize, why)
+			p.zeroRest(f.Log, bytes, why)
+			return err
+		}
+		return nil
+	})
+	if err != nil || len(covered) == 0 {
+		return err
+	}
+	text, err := compactlog.LowerPositions(p.fsys, covered)
+	files := slices.Clone(p.steps[first:])
+	p.steps = p.steps[:first]
+	p.moveAside(compactlog.PositionFile+".bak", why)
+	p.replace(compactlog.PositionFile, text, why)
+	p.steps = append(p.steps, files...)
+	return err
+}
+
+// zeroRest adds a step that zeroes a file from an offset on.
+func (p *plan) zeroRest(file string, from int64, why string) {
+	info, err := fs.Stat(readFS{p.fsys}, file)
+	if err != nil {
+		p.err = cmp.Or(p.err, fmt.Errorf("%s: %w", file, err))
+		return
+	}
+	p.zero(file, from, info.Size(), why)
+}
+
+// findTakenBack lists the trims, deletions and values that go with the lost records.
+func (p *plan) findTakenBack(ctx context.Context, l loss) error {
+	log, end, err := p.log()
+	if err != nil {
+		return err
+	}
+	lost := cut.Loss{Log: log, End: end, Covers: l.covers}
+	for _, units := range p.lost {
+		if units.Topic == names.CatalogTopic {
+			lost.Catalog += units.To - units.From + 1
+		}
+	}
+	var stale bool
+	if p.takenBack, stale, err = lost.TakenBack(ctx); stale {
+		p.moveAside(catalog.CacheFile, "it rests on a lost record")
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+package rocketstore
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
+)
+
+// makePlan finds out what the cut takes back, and refuses it if the store could not owe that again.
+func (c *truncation) makePlan(ctx context.Context) error {
+	end, _, err := c.log.Sync()
+	if err := cmp.Or(err, c.findQueueEnds()); err != nil {
+		return err
+	}
+	if c.plan == nil || c.plan.End != end {
+		queues := &truncatedQueues{Source: c.source, of: c}
+		c.plan, err = cut.New(ctx, cut.Request{Log: state.LogOf(c.fsys, c.log), At: c.offset, End: end, Tables: c.progress, Queues: queues, Reuse: true})
+		if err != nil {
+			return err
+		}
+	}
+	gone, err := c.compactor.Gone(c.plan)
+	if gone = slices.Concat(c.plan.Gone, gone); err != nil || len(gone) == 0 {
+		return err
+	}
+	return remedy.Errorf("nothing was changed, because the cut would lose %s; cut further on, or accept the loss with %v",
+		strings.Join(gone, "; and "), remedy.Run("repair", "cut", strconv.FormatInt(c.offset, 10)))
+}
+
+// takeBack lowers and saves the progress that rests on the records that go.
+func (c *truncation) takeBack() error {
+	if _, err := c.plan.Apply(); err != nil {
+		return err
+	}
+	if err := c.services.each(func(s service.Service) error {
+		return s.Undo(service.Cut{Offset: c.offset, Plan: c.plan, QueueEnd: c.endOf})
+	}); err != nil {
+		return err
+	}
+	return c.progress.Save(c.fsys, c.log)
+}
+
+// endOf returns where a queue ends after the cut.
+func (c *truncation) endOf(topic string, id int32) int64 {
+	end, ok := c.ends[names.Queue{Topic: topic, ID: id}]
+	if !ok {
+		_, end = c.reader.QueueBounds(topic, id)
+	}
+	return max(end, c.retention.idle[config.IdleKey(topic, id)])
+}
+
+// truncatedQueues implements [cut.Queues] for an open store.
+type truncatedQueues struct {
+	*reader.Source
+	of  *truncation
+	err error
+}
+
+func (t *truncatedQueues) EndOf(q names.Queue) (int64, bool) { return t.of.endOf(q.Topic, q.ID), true }
+
+func (t *truncatedQueues) Span(name names.Queue) cut.Span {
+	span := cut.Span{Cut: math.MaxInt64}
+	if end, ok := t.of.ends[name]; ok {
+		span.Cut = end
+	}
+	if q := t.of.queues.Lookup(name.Topic, name.ID); q != nil {
+		start, _ := t.of.log.Bounds()
+		var err error
+		span.First, err = q.MinFor(start)
+		t.err = cmp.Or(t.err, err)
+	}
+	return span
+}
+
+func (t *truncatedQueues) Err() error { return t.err }
