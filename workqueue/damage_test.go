@@ -172,6 +172,12 @@ func TestTheOnlyCheckPointIsLost(t *testing.T) {
 				points := r.records(isCheckPoint)
 				r.ok(r.store.Close(r.ctx))
 				harm(r, &points[0])
+				for _, r.options.HoldDelayed = range []bool{true, false} { // retention runs before and after the offset has gone back
+					r.openStore()
+					time.Sleep(time.Second)
+					r.expire()
+					r.ok(r.store.Close(r.ctx))
+				}
 				r.start()
 				r.jump(time.Minute)
 				require.Equal(r, []string{"open"}, r.drain())

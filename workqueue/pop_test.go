@@ -3,6 +3,7 @@ package workqueue_test
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -393,4 +394,30 @@ func TestAJobThatIsExtendedAndAcknowledgedNeverComesAgain(t *testing.T) {
 		r.kill()
 		r.finished()
 	})
+}
+
+func TestACutBringsBackTheJobsWhoseRecordsRocketMQWrote(t *testing.T) {
+	for name, cutAt := range map[string]func(*commitlog.Record) bool{
+		"check points": isCheckPoint,
+		"retry copies": func(c *commitlog.Record) bool { return strings.HasPrefix(string(c.Topic), "%RETRY%") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.dir, r.options = golden.UnpackMode(r, "pop-5.3.3"), rocketstore.Options{Now: r.now, HoldDelayed: true}
+				r.jump(time.Until(time.UnixMilli(1798125020000)) + time.Hour)
+				r.openStore()
+				r.ok(r.store.Truncate(r.ctx, r.records(cutAt)[0].PhysicalOffset))
+				r.openQueue("AmberTasks", "AmberWorkers")
+				var keys []string
+				for _, job := range r.receive(100) {
+					keys = append(keys, job.Message.Keys()...)
+				}
+				for _, m := range golden.LoadMode(t, "pop-5.3.3").Owed.Messages {
+					if m[3] == "owed" || m[3] == "in retry topic" {
+						require.Contains(r, keys, m[2])
+					}
+				}
+			})
+		})
+	}
 }

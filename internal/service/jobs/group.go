@@ -25,6 +25,7 @@ type lane struct {
 
 	limit   int64 // a mark covers unrecorded jobs before it
 	suspect int64 // a dead process may have worked on the messages before it
+	owed    int64 // retention keeps the unread messages before it; see pops.MarkOwed
 	trimmed int64 // no job is left before it
 	watched bool
 	rewound bool // the offset was set back while the group was closed

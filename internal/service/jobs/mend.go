@@ -52,6 +52,30 @@ func (s *Service) mend(ctx context.Context, b *book, found *scan) error {
 	return nil
 }
 
+// atRisk returns the messages that mending the holes of a scan would bring back. Retention must keep them until then.
+func (s *Service) atRisk(ctx context.Context, found *scan) (all []pops.Place, _ error) {
+	if len(found.groups) == 0 {
+		return nil, nil
+	}
+	hidden, err := s.hiddenHoles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	src := s.source()
+	defer src.Release()
+	for _, h := range slices.DeleteFunc(append(hidden, found.Holes...), found.IsMended) {
+		loss, err := pops.Trace(ctx, src, h)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, loss.Jobs...)
+		for k, back := range loss.Back {
+			all = append(all, pops.Place{GroupLane: k, Offset: back.Offset})
+		}
+	}
+	return all, nil
+}
+
 // hiddenHoles returns the holes that a scan does not meet.
 func (s *Service) hiddenHoles(ctx context.Context) ([]pops.Hole, error) {
 	src := s.source()
@@ -176,10 +200,11 @@ func (e *edit) bringBack(p pops.Place) error {
 // rewind sets the group's offset in a lane back. Its open jobs stay as they are. The marks come first, so that a crash
 // repeats no settled job.
 func (g *group) rewind(ctx context.Context, l *lane, back pops.Rewind) error {
-	if g.storedOffset(l) <= back.Offset {
-		return nil
+	saved := g.storedOffset(l)
+	settled := slices.DeleteFunc(slices.Clone(back.Settled), func(at int64) bool { return at >= saved || l.jobs[at] != nil })
+	if saved <= back.Offset {
+		settled = nil
 	}
-	settled := slices.DeleteFunc(slices.Clone(back.Settled), func(at int64) bool { return l.jobs[at] != nil })
 	for part := range slices.Chunk(settled, maxEditJobs*pops.MarksPerRecord) {
 		e := g.newEdit()
 		for _, at := range part {
@@ -190,6 +215,10 @@ func (g *group) rewind(ctx context.Context, l *lane, back pops.Rewind) error {
 		}
 	}
 	e := g.newEdit()
+	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkOwed, Lane: l.LaneKey, Offset: back.End})
+	if e.then(func() { l.owed = max(l.owed, back.End) }); saved <= back.Offset {
+		return e.commit(ctx)
+	}
 	e.setOffset(l, pops.MarkPassed, back.Offset)
 	e.then(func() {
 		for _, at := range settled {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
@@ -18,11 +19,36 @@ type debt struct {
 	retries []unreadCopies
 }
 
-// unreadCopies are the copies in a retry queue that a group has not looked at.
+// unreadCopies are the copies in a retry queue that a group has not looked at, or the messages to which it has gone back.
 type unreadCopies struct {
-	queue  *consumequeue.Queue
-	from   int64
-	except map[int64]bool
+	queue    *consumequeue.Queue
+	from, to int64
+	except   map[int64]bool
+}
+
+// debtors is groups for retention. Without a book it also returns the messages that wait for a hole to be mended.
+func (s *Service) debtors(ctx context.Context) (map[pops.Key]*group, []pops.Place, error) {
+	if b := s.book.Load(); b != nil {
+		return b.groups, nil, nil
+	}
+	found, err := s.scan(ctx, true)
+	if err != nil {
+		return nil, nil, err
+	}
+	risked, err := s.atRisk(ctx, found)
+	return found.groups, risked, err
+}
+
+// debt returns the whole debt, and the part of it that cannot move.
+func (s *Service) debt(ctx context.Context) (all, fixed debt, _ error) {
+	groups, risked, err := s.debtors(ctx)
+	all, fixed = debtOf(groups)
+	for _, p := range risked {
+		if u, err := s.source().Unit(p.StoredTopic(), p.ID, p.Offset); err == nil {
+			all.jobs, fixed.jobs = append(all.jobs, u), append(fixed.jobs, u)
+		}
+	}
+	return all, fixed, err
 }
 
 // debtOf returns the whole debt, and the part of it that cannot move.
@@ -40,9 +66,9 @@ func debtOf(groups map[pops.Key]*group) (all, fixed debt) {
 					fixed.jobs = append(fixed.jobs, u)
 				}
 			}
-			if l.From != pops.FromTopic && l.IsRead() {
+			if l.owesUnread() {
 				c := g.unreadCopies(l)
-				if all.retries = append(all.retries, c); g.ordered() {
+				if all.retries = append(all.retries, c); g.ordered() || l.From == pops.FromTopic {
 					fixed.retries = append(fixed.retries, c)
 				}
 			}
@@ -52,8 +78,19 @@ func debtOf(groups map[pops.Key]*group) (all, fixed debt) {
 	return all, fixed
 }
 
+// owesUnread reports whether retention keeps messages of the lane that are not jobs.
+func (l *lane) owesUnread() bool {
+	if l.From == pops.FromTopic {
+		return l.next < l.owed
+	}
+	return l.IsRead()
+}
+
 func (g *group) unreadCopies(l *lane) unreadCopies {
-	c := unreadCopies{g.store.Reader().Queue(l.topic, l.ID), l.next, maps.Clone(l.done)}
+	c := unreadCopies{g.store.Reader().Queue(l.topic, l.ID), l.next, math.MaxInt64, maps.Clone(l.done)}
+	if l.From == pops.FromTopic {
+		c.to = l.owed
+	}
 	if g.queue == nil {
 		c.from = g.storedOffset(l)
 	}
@@ -69,7 +106,7 @@ func (g *group) unreadCopies(l *lane) unreadCopies {
 // each visits the copies between two physical offsets.
 func (c unreadCopies) each(from, to int64, visit func(at int64, u consumequeue.Unit)) error {
 	return reader.EachUnitWithin(c.queue, from, to, func(at int64, u consumequeue.Unit) error {
-		if at >= c.from && !c.except[at] && !u.IsFiller() {
+		if c.from <= at && at < c.to && !c.except[at] && !u.IsFiller() {
 			visit(at, u)
 		}
 		return nil
@@ -92,8 +129,7 @@ func (d debt) within(from, to int64) (n, bytes int64, err error) {
 
 // Debt counts the jobs and the retry copies that wait for a worker.
 func (s *Service) Debt() (service.Debt, error) {
-	groups, err := s.groups(context.Background())
-	all, _ := debtOf(groups)
+	all, _, err := s.debt(context.Background())
 	return all.count, err
 }
 
@@ -137,8 +173,7 @@ func (s *Service) Unfence() {
 
 // DebtAfterVacate is the dry run of Vacate. Its count replaces that of Debt.
 func (s *Service) DebtAfterVacate(ctx context.Context, before int64) (service.Debt, error) {
-	groups, err := s.groups(ctx)
-	all, fixed := debtOf(groups)
+	all, fixed, err := s.debt(ctx)
 	if !s.Hold && s.rollPays(all, before) {
 		return fixed.count, err
 	}
@@ -264,14 +299,17 @@ func (s *Service) FirstOwed(ctx context.Context) (map[*consumequeue.Queue]int64,
 			first[q] = at
 		}
 	}
-	groups, err := s.groups(ctx)
+	groups, risked, err := s.debtors(ctx)
+	for _, p := range risked {
+		lower(s.store.Reader().Queue(p.StoredTopic(), p.ID), p.Offset)
+	}
 	for _, g := range groups {
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for at := range l.jobs {
 				lower(s.store.Reader().Queue(l.topic, l.ID), at)
 			}
-			if l.From != pops.FromTopic && l.IsRead() {
+			if l.owesUnread() {
 				c := g.unreadCopies(l)
 				lower(c.queue, c.from)
 			}

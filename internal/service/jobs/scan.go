@@ -83,7 +83,7 @@ func (c *scan) group(k pops.Key) *group {
 func (g *group) adopt(from *pops.Lane) {
 	l := g.lane(from.LaneKey)
 	g.seek(l, from.Saved)
-	l.done, l.suspect, l.rewound = from.Done, max(l.suspect, from.Limit), from.Rewound
+	l.done, l.owed, l.suspect, l.rewound = from.Done, from.Owed, max(l.suspect, from.Limit), from.Rewound
 	if from.LastPop > 0 {
 		l.minPop, l.maxPop = from.LastPop+1, from.LastPop
 	}

@@ -135,7 +135,7 @@ func (g *group) advance(l *lane) (floor int64, ok bool) {
 	if !l.IsRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && g.isDeleted(l) {
 		return floor, false
 	}
-	trimmed := l.saved < g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID)) // a cut may take the removal back
+	trimmed := max(0, l.saved) < g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID)) // a cut may take the removal back
 	if floor > l.saved && !trimmed && !l.restsOnRecords(floor) {                 // without a mark, a lower offset would look like a reset
 		g.store.Progress().SetOffset(l.topic, g.Name, l.ID, floor)
 		l.saved, g.unsaved = floor, true
@@ -217,7 +217,7 @@ func (g *group) reset(ctx context.Context, l *lane, to int64) error {
 	e.setOffset(l, pops.MarkReset, to)
 	e.then(func() {
 		g.seek(l, to)
-		l.minPop = l.maxPop + 1
+		l.minPop, l.owed = l.maxPop+1, 0
 		clear(l.done)
 		g.queue.wake()
 	})
@@ -295,6 +295,9 @@ func (g *group) validMarks() (marks []pops.Mark) {
 	for _, l := range g.lanes {
 		if g.unclean || g.announcedAt >= 0 {
 			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Lane: l.LaneKey, Offset: max(l.limit, l.suspect)})
+		}
+		if l.owed > max(0, l.saved) {
+			marks = append(marks, pops.Mark{Kind: pops.MarkOwed, Lane: l.LaneKey, Offset: l.owed})
 		}
 		for _, at := range slices.Sorted(maps.Keys(l.done)) {
 			marks = append(marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})

@@ -39,6 +39,8 @@ type Loss struct {
 // Rewind sets a group's offset back.
 type Rewind struct {
 	Offset int64
+	// End is the queue offset after the last message that may be a lost job.
+	End int64
 	// Settled lists the later messages that intact records account for, ascending. They need not come again.
 	Settled []int64
 }
@@ -317,14 +319,18 @@ func (s *search) tracePassed(b brokenBatch, loss *Loss) error {
 		return err
 	}
 	for k, l := range lanes {
-		at, found, err := s.firstUnsettled(k, l, b)
+		from, to, err := s.unsettled(k, l, b)
 		if err != nil {
 			return err
 		}
-		if old, known := loss.Back[k]; found && (!known || at < old.Offset) {
-			maps.DeleteFunc(l.settled, func(settled int64, _ bool) bool { return settled < at })
-			loss.Back[k] = Rewind{at, slices.Sorted(maps.Keys(l.settled))}
+		if from >= to {
+			continue
 		}
+		if old, known := loss.Back[k]; known {
+			from, to = min(from, old.Offset), max(to, old.End)
+		}
+		maps.DeleteFunc(l.settled, func(at int64, _ bool) bool { return at < from })
+		loss.Back[k] = Rewind{from, to, slices.Sorted(maps.Keys(l.settled))}
 	}
 	return nil
 }
@@ -395,19 +401,20 @@ func (s *search) findSettled(lanes map[GroupLane]*passedLane) error {
 	}))
 }
 
-// firstUnsettled returns the first message before b that a step has passed, and that no intact record accounts for.
-func (s *search) firstUnsettled(k GroupLane, l *passedLane, b brokenBatch) (at int64, found bool, err error) {
+// unsettled returns the range of the messages before b that a step has passed, and that no intact record accounts for.
+func (s *search) unsettled(k GroupLane, l *passedLane, b brokenBatch) (from, to int64, err error) {
 	q := names.Queue{Topic: k.StoredTopic(), ID: k.ID}
 	first, _ := s.log.Bounds(q.Topic, q.ID)
 	end, err := Seek(s.log, q, b.from)
+	from = end
 	for _, step := range l.steps {
 		for at := max(first, step.Before); at < min(end, step.Offset); at++ {
 			if !l.settled[at] {
-				return at, true, err
+				from, to = min(from, at), max(to, at+1)
 			}
 		}
 	}
-	return 0, false, err
+	return from, to, err
 }
 
 func sortPlaces(all []Place) []Place {

@@ -21,6 +21,7 @@ const (
 	MarkPassed                     // the group's offset has reached Offset, which ends the marks before it
 	MarkReset                      // the group's offset was set from outside, which ends all marks of the lane
 	MarkMended                     // the jobs of a lost record are owed again, in all groups; see [Hole.Mark]
+	MarkOwed                       // the unread messages before Offset may be the jobs of a lost check point
 )
 
 // Mark is one fact about a group. The body of a record in names.JobsTopic is "topic@group\n" and a list of marks. Each mark

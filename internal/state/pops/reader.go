@@ -208,9 +208,11 @@ func (r *Reader) addMark(l *Lane, m Mark, physical int64) {
 		maps.DeleteFunc(l.Done, func(at int64, _ bool) bool { return at < m.Offset })
 		maps.DeleteFunc(l.Jobs, func(at int64, _ *Job) bool { return at < m.Offset })
 	case MarkReset:
-		l.Rewound = l.Saved < m.Offset
+		l.Rewound, l.Owed = l.Saved < m.Offset, 0
 		clear(l.Done)
 		clear(l.Jobs)
+	case MarkOwed:
+		l.Owed = max(l.Owed, m.Offset)
 	case MarkMended: // it belongs to no lane
 	}
 }
@@ -290,7 +292,7 @@ func (r *Reader) locate(l *Lane) error {
 		j := l.Jobs[at]
 		u, err := r.src.Unit(topic, l.ID, at)
 		if j.Physical, j.Size = max(0, u.PhysicalOffset), u.Size; errors.Is(err, mappedfile.ErrOutOfRange) {
-			j.Physical = -1
+			j.Physical, j.Size = -1, 0
 		} else if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 			return err
 		}
