@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -36,10 +37,43 @@ type checkpointer struct {
 	store *Store
 
 	mu      sync.Mutex          // held during a checkpoint
-	last    recovery.Checkpoint // content of the file
+	last    recovery.Checkpoint // content of the file, unless that is blank
 	counter ends.Counter
 	units   int64  // in the note
 	settled *int64 // for the note
+
+	file      sync.Mutex // held while the file is written; taken after mu
+	blank     bool       // the file claims nothing
+	suspended int
+	resumed   atomic.Int64 // counts the ends of suspensions
+}
+
+// suspend blanks the checkpoint file. It stays so until a checkpoint that begins after resume. Call resume even after an error.
+func (c *checkpointer) suspend() (resume func(), err error) {
+	c.file.Lock()
+	defer c.file.Unlock()
+	c.blank, c.suspended = true, c.suspended+1
+	return func() {
+		c.file.Lock()
+		defer c.file.Unlock()
+		c.suspended--
+		c.resumed.Add(1)
+	}, recovery.WriteCheckpoint(c.store.fsys, recovery.Checkpoint{}, filePerm)
+}
+
+// writeFile reports whether it has written the file, which it does after a change, or if the note is stale. resumed is that
+// field's value when the checkpoint began.
+func (c *checkpointer) writeFile(next recovery.Checkpoint, resumed int64, staleNote bool) (written bool, _ error) {
+	c.file.Lock()
+	defer c.file.Unlock()
+	if next == c.last && !c.blank && !staleNote || c.suspended > 0 || c.resumed.Load() != resumed {
+		return false, nil
+	}
+	if err := recovery.WriteCheckpoint(c.store.fsys, next, filePerm); err != nil {
+		return false, err
+	}
+	c.last, c.blank = next, false
+	return true, nil
 }
 
 // run writes a checkpoint at each interval until ctx ends.
@@ -61,7 +95,7 @@ func (c *checkpointer) run(ctx context.Context) {
 func (c *checkpointer) write(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.store
+	s, resumed := c.store, c.resumed.Load()
 	// Read the positions first: the checkpoint may claim only what the syncs cover.
 	offset, logics, redo := s.dispatch.Offset.Load(), s.dispatch.Live.StoreTime(), s.redoEnd()
 	settled := s.settledUpTo(offset, s.writer.Propose != nil || s.writer.IsCopy())
@@ -93,13 +127,10 @@ func (c *checkpointer) write(ctx context.Context) error {
 		next.Index = s.index.FullThrough()
 	}
 	units := c.countUnits(offset)
-	if next == c.last && units >= c.units { // a replica may have dropped a queue
-		return nil
-	}
-	if err := recovery.WriteCheckpoint(s.fsys, next, filePerm); err != nil {
+	if written, err := c.writeFile(next, resumed, units < c.units); !written { // a replica may have dropped a queue
 		return err
 	}
-	c.last, c.settled = next, &settled
+	c.settled = &settled
 	return s.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: offset, RedoEnd: redo, Units: units, Index: mark})
 }
 

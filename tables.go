@@ -17,14 +17,25 @@ func (s *Store) SaveTable(t config.Table) error {
 }
 
 func (s *Store) saveTable(t config.Table) error {
-	err := s.role.saveTable(t)
+	topics, _ := t.(*config.Topics)
 	if frozen, ok := t.(interface{ Attributes() *config.Topics }); ok {
-		t = frozen.Attributes()
+		topics = frozen.Attributes()
 	}
-	if topics, ok := t.(*config.Topics); ok && err == nil {
-		return s.compactor.Follow(topics)
+	if topics == nil {
+		return s.role.saveTable(t)
 	}
-	return err
+	// After a kill, RocketMQ copies only the messages after the checkpoint. The next checkpoint waits for our own copies.
+	if s.compactor.Begins(topics) {
+		resume, err := s.checkpoints.suspend()
+		defer resume()
+		if err != nil {
+			return err
+		}
+	}
+	if err := s.role.saveTable(t); err != nil {
+		return err
+	}
+	return s.compactor.Follow(topics)
 }
 
 // editTopics lets edit change config/topics.json, unless the program keeps that table.

@@ -45,10 +45,7 @@ func (l *Log) append(u Unit, raw []byte) error {
 	case !l.fits(0, 0, len(raw)):
 		return &commitlog.LimitError{What: "record of a compacted topic", Size: int64(u.Size), Limit: l.dir.sizes.MaxRecord()}
 	case p == nil || p.closed || !l.fits(p.Bytes+int64(len(w.records)), p.Records+len(w.units)/UnitSize, len(raw)):
-		if err := l.roll(); err != nil {
-			return err
-		}
-		p = l.newest()
+		return l.roll(u, raw)
 	}
 	at := len(w.records)
 	u.Position = p.Start + p.Bytes + int64(at)
@@ -66,8 +63,11 @@ func (l *Log) fits(bytes int64, records, size int) bool {
 	return bytes+int64(size) <= l.dir.sizes.MaxRecord() && records < l.dir.sizes.maxUnits()
 }
 
-// roll begins a new pair. It syncs the old one first, so a power cut can tear only the newest.
-func (l *Log) roll() error {
+// roll begins a new pair with a record. It syncs the old one first, so a power cut can tear only the newest.
+//
+// RocketMQ deletes a last log file that lacks its queue file, so the log file comes first. It would go on after an empty pair,
+// where its pulls get stuck, so both files appear with their content.
+func (l *Log) roll(u Unit, raw []byte) error {
 	if err := l.sync(); err != nil {
 		return err
 	}
@@ -82,14 +82,21 @@ func (l *Log) roll() error {
 			return err
 		}
 	}
-	if err := l.create(p.Log, nil, sizes.Log); err != nil {
-		return err
-	}
-	if err := l.create(p.Units, nil, sizes.Units); err != nil {
-		return errors.Join(err, l.unlink(p))
+	u.Position = p.Start
+	record, unit := slices.Clone(raw), u.AppendTo(nil)
+	binary.BigEndian.PutUint64(record[positionAt:], uint64(u.Position))
+	err := l.create(p.Log, record, sizes.Log)
+	if err == nil {
+		err = l.create(p.Units, unit, sizes.Units)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if err != nil {
+		l.failure = l.unlink(p)
+		return errors.Join(err, l.failure)
+	}
+	p.add(unit)
+	l.synced = p.End
 	if l.pairs = append(l.pairs, p); old != nil {
 		old.Full = true
 	}

@@ -169,7 +169,8 @@ func (l *Log) loadPair(p *pair, y *layout, newest bool, units *[]byte) (err erro
 	if sound && !changed {
 		return nil
 	}
-	if !y.theirs && (!sound || !newest) { // a record is written before its unit
+	begun := newest && queue.path == "" && p.Records == 1
+	if !y.theirs && !begun && (!sound || !newest) { // a record is written before its unit
 		l.notice(p.Units, false, "missing or damaged; its units come from the log file")
 	}
 	if l.dir.readOnly || l.writeUnits(p, *units) != nil { // a full disk must open too

@@ -13,8 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Log is the compaction log of one queue. Its methods may be called from many goroutines, but Rewrite, Truncate and Remove must
-// not overlap.
+// Log is the compaction log of one queue. Its methods may be called from many goroutines, but Rewrite, Truncate, Remove and
+// Discard must not overlap.
 type Log struct {
 	dir                      *Dir
 	name                     Name

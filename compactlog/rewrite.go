@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path"
 	"runtime"
@@ -207,27 +208,57 @@ func (l *Log) unlink(p *pair) error {
 // Remove durably removes the files whose records all lie below a queue offset, oldest first. That needs no room on the disk.
 // With the last file go the queue's folders and its position. The log stays usable.
 func (l *Log) Remove(before int64) error {
+	return l.change(func() error { return l.remove(before) })
+}
+
+// Discard is [Log.Remove] of all files, for a topic that is no longer compacted. RocketMQ can then start after each step.
+func (l *Log) Discard() error {
 	return l.change(func() error {
 		if err := l.flush(); err != nil {
 			return err
 		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		for ; len(l.pairs) > 0; l.pairs = l.pairs[1:] {
-			if l.pairs[0].End > before {
-				return nil
-			}
-			if l.failure = l.removePair(l.pairs[0]); l.failure != nil {
-				return l.failure
-			}
-			l.rewrites++
+		if len(l.pairs) > 0 {
+			l.mu.Lock()
+			l.hideUnits()
+			l.mu.Unlock()
 		}
-		l.synced, l.hasFolders = 0, false
-		l.failure = l.setCovered(0)
-		for _, root := range []string{OwnRoot, UnitRoot, LogRoot} {
-			l.failure = errors.Join(l.failure, safefile.RemoveAll(l.dir.fsys, path.Join(root, l.name.String())))
-			_ = safefile.Remove(l.dir.fsys, path.Join(root, l.name.Topic)) // other queues may remain
-		}
-		return l.failure
+		return l.remove(math.MaxInt64)
 	})
+}
+
+// hideUnits moves the folder of the queue files away. RocketMQ passes over a queue without it, but refuses one that lacks a
+// single file. A full disk may prevent the move, and the removal must go on all the same. The caller holds both locks.
+func (l *Log) hideUnits() {
+	fsys, aside := l.dir.fsys, path.Join(l.scratch, "removed")
+	if errors.Join(l.files.closeAll(), safefile.RemoveAll(fsys, aside), makeDirs(fsys, l.scratch)) == nil && fsys.Rename(l.unitDir, aside) == nil {
+		l.hasFolders = false
+		_ = fsys.SyncDir(path.Dir(l.unitDir)) // each removal of a queue file is synced too
+		for _, p := range l.pairs {
+			p.Units = fileName(aside, p.Start)
+		}
+	}
+}
+
+func (l *Log) remove(before int64) error {
+	if err := l.flush(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for ; len(l.pairs) > 0; l.pairs = l.pairs[1:] {
+		if l.pairs[0].End > before {
+			return nil
+		}
+		if l.failure = l.removePair(l.pairs[0]); l.failure != nil {
+			return l.failure
+		}
+		l.rewrites++
+	}
+	l.synced, l.hasFolders = 0, false
+	l.failure = l.setCovered(0)
+	for _, root := range []string{OwnRoot, UnitRoot, LogRoot} {
+		l.failure = errors.Join(l.failure, safefile.RemoveAll(l.dir.fsys, path.Join(root, l.name.String())))
+		_ = safefile.Remove(l.dir.fsys, path.Join(root, l.name.Topic)) // other queues may remain
+	}
+	return l.failure
 }

@@ -31,6 +31,7 @@ type compacted struct {
 	embedded *rocketstore.Store // nil while a broker runs
 	sent     [][2]string        // key and body
 	trimmed  int
+	now      func() int64 // of the embedded store
 }
 
 func newCompacted(s *shifts, small bool) *compacted {
@@ -42,14 +43,19 @@ func newCompacted(s *shifts, small bool) *compacted {
 }
 
 func (c *compacted) embed(fsys mappedfile.FS) {
+	c.open(fsys)
+	require.NoError(c.t, c.embedded.SetCompacted("Prices"))
+}
+
+func (c *compacted) open(fsys mappedfile.FS) {
 	o := &rocketstore.Options{FS: fsys, SegmentSize: 16384, QueueSegmentSize: 60000, IndexSlots: 1000, IndexEntries: 4000}
 	if c.settings["compactionMappedFileSize"] != "" {
 		o.Compaction = rocketstore.Compaction{SegmentSize: 3400, QueueSegmentSize: 560}
 	}
 	var err error
+	o.Now = c.now
 	c.embedded, err = rocketstore.Open(c.masterDir, o)
 	require.NoError(c.t, err)
-	require.NoError(c.t, c.embedded.SetCompacted("Prices"))
 }
 
 func (c *compacted) leave(kill bool) {
@@ -196,9 +202,7 @@ func TestRocketMQContinuesAnEmbeddedCompactedTopic(t *testing.T) {
 				c.send(5)
 			}
 			c.leave(has("kill"))
-			if s.beginReal(nil); has("young") { // the table lists a new queue only after a second
-				s.must(remoting.CreateTopic, twoQueues)
-			}
+			s.beginReal(nil)
 			c.goOn()
 			s.end(has("kill"))
 			s.beginOurs()

@@ -42,8 +42,16 @@ func removeAside(fsys FS, dir string) error {
 }
 
 func removeOne(fsys FS, dir string, e fs.DirEntry) error {
-	if !strings.HasPrefix(e.Name(), layout.AsidePrefix) || !e.Type().IsRegular() {
-		return nil
+	name := path.Join(dir, e.Name())
+	switch {
+	case !strings.HasPrefix(e.Name(), layout.AsidePrefix):
+	case e.Type().IsRegular():
+		return fsys.Remove(name)
+	case e.IsDir():
+		if err := fsys.Remove(path.Join(name, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		_ = fsys.Remove(name) // it may have gone with its file, or belong to somebody else
 	}
-	return fsys.Remove(path.Join(dir, e.Name()))
+	return nil
 }

@@ -14,6 +14,9 @@ import (
 
 // Compacted is the set of compacted topics. It may change while it is read.
 type Compacted struct {
+	// BeforeQueue is called before a queue of such a topic is created. Set it before the first topic.
+	BeforeQueue func(topic string, id int32)
+
 	limits atomic.Pointer[map[string]int64] // the largest record of each topic; nil without any
 }
 

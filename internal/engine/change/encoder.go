@@ -35,6 +35,9 @@ func (e *Encoder) Queue(topic string, id int32) (*consumequeue.Queue, error) {
 	if q := e.Queues.Lookup(topic, id); q != nil {
 		return q, nil
 	}
+	if e.Compacted.Has(topic) && e.Compacted.BeforeQueue != nil {
+		e.Compacted.BeforeQueue(topic, id)
+	}
 	return e.Queues.Ensure(topic, id)
 }
 

@@ -28,7 +28,8 @@ const (
 	Lock          = "lock"
 	TimerWheel    = "timerwheel"
 	DLedgerPrefix = "dledger-"
-	// AsidePrefix starts the name of a segment that is being created. Such a file may also lie in a top-level folder.
+	// AsidePrefix starts the name of a segment that is being created. Such a file may also lie in a top-level folder, or
+	// there in a folder of its own name.
 	AsidePrefix = "rocketstore.new."
 )
 

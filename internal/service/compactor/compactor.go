@@ -95,6 +95,7 @@ func New(store service.Store, o Options) *Service {
 		queues: map[compactlog.Name]*queue{},
 	}
 	s.use = sync.OnceFunc(func() { close(s.used) })
+	store.Encoder().Compacted.BeforeQueue = s.listQueue
 	return s
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -163,7 +164,8 @@ func (s *Service) listQueues() error {
 	return err
 }
 
-// Delete lets write store the deletion of a topic durably. Then it removes the topic's files, and last its policy.
+// Delete lets write store the deletion of a topic durably. Then it removes the topic's policy, and last its files. RocketMQ
+// would serve a part of the files while the policy lasts.
 func (s *Service) Delete(ctx context.Context, topic string, write func() error) error {
 	ends := map[*queue]int64{} // a compaction log may have messages that the commit log has lost
 	for _, q := range s.queuesOf(topic) {
@@ -175,16 +177,32 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 	remove := func(f func(*queue) error) error {
 		return s.rewriting.Do(ctx, func() error { return each(s.queuesOf(topic), f) })
 	}
-	if err := remove(func(q *queue) error { return q.remove(ctx, max(ends[q], q.floor()), true) }); err != nil || !s.Has(topic) {
+	removePolicy := func() error {
+		if !s.Has(topic) {
+			return nil
+		}
+		err := s.editTopics(func(table *config.Topics) bool {
+			s.EnterMissing(table)
+			table.Table.Delete(topic)
+			return true
+		})
+		if err == nil || errors.Is(err, ErrTableOwned) {
+			return nil
+		}
+		s.unsaved.Store(true)
 		return err
 	}
-	err := s.editTopics(func(table *config.Topics) bool {
-		s.EnterMissing(table)
-		table.Table.Delete(topic)
-		return true
+	failed := removePolicy()
+	err := remove(func(q *queue) error {
+		if !s.Has(topic) { // the commit log has all that came later
+			return q.remove(ctx, math.MaxInt64, true)
+		}
+		return q.remove(ctx, max(ends[q], q.floor()), true)
 	})
-	if err != nil && !errors.Is(err, ErrTableOwned) {
-		s.unsaved.Store(true)
+	if err != nil || failed == nil {
+		return errors.Join(failed, err)
+	}
+	if err := removePolicy(); err != nil { // a full disk has room now
 		return err
 	}
 	return remove(func(q *queue) error { return q.followRemovals(ctx) })

@@ -83,6 +83,9 @@ func (q *queue) removeAll(ctx context.Context) error {
 	if err := q.forgetFrom(ctx, 0); err != nil {
 		return err
 	}
+	if !q.Has(q.name.Topic) {
+		return q.log.Discard()
+	}
 	return q.log.Remove(math.MaxInt64)
 }
 

@@ -184,20 +184,26 @@ func TestOpeningCopiesWhatARepairHasUntrimmed(t *testing.T) {
 }
 
 func TestAnInterruptedDeletionTakesTheCopiesOfLostMessages(t *testing.T) {
-	p := newPrices(t)
-	p.set("a", "1")
-	lost := p.set("b", "2")
-	p.compact()
-	require.NoError(t, p.Abandon())
-	harm(t, p.disk, make([]byte, lost.Size), lost.PhysicalOffset)
-	disk := crashfs.New(p.disk)
-	p.opts.FS = disk
-	p.kill()
-	p.check()
-	disk.Fail(crashfs.OpRemove, compactlog.UnitRoot+"/*/*/*", syscall.EIO)
-	require.ErrorIs(t, p.DeleteTopic(t.Context(), "Prices"), syscall.EIO)
-	p.opts.FS = disk.Image(1)
-	p.kill()
-	clear(p.want)
-	require.Empty(t, p.check())
+	for _, root := range []string{compactlog.UnitRoot, compactlog.LogRoot} {
+		p := newPrices(t)
+		p.set("a", "1")
+		lost := p.set("b", "2")
+		p.compact()
+		require.NoError(t, p.Abandon())
+		harm(t, p.disk, make([]byte, lost.Size), lost.PhysicalOffset)
+		disk := crashfs.New(p.disk)
+		p.opts.FS = disk
+		p.kill()
+		p.check()
+		disk.Fail(crashfs.OpRemove, root+"/*/*/*", syscall.EIO)
+		if root == compactlog.UnitRoot { // the policy stays
+			disk.Fail(crashfs.OpRename, "config/topics.json*", syscall.EIO)
+		}
+		require.ErrorIs(t, p.DeleteTopic(t.Context(), "Prices"), syscall.EIO)
+		p.opts.FS = disk.Image(1)
+		p.kill()
+		require.NoError(t, p.SetCompacted("Prices"))
+		clear(p.want)
+		require.Empty(t, p.check())
+	}
 }

@@ -118,7 +118,11 @@ func (p *Plan) replace(ctx context.Context, f *file, patch func([]byte, io.Write
 	if err := fsys.Rename(next.Name(), name); err != nil {
 		return errors.Join(err, fsys.Remove(next.Name()))
 	}
-	if err := errors.Join(fsys.SyncDir(path.Dir(name)), fsys.SyncDir(path.Dir(next.Name()))); err != nil || old == nil {
+	from := path.Dir(next.Name())
+	if path.Base(from) == path.Base(next.Name()) { // that folder has gone with the rename
+		from = path.Dir(from)
+	}
+	if err := errors.Join(fsys.SyncDir(path.Dir(name)), fsys.SyncDir(from)); err != nil || old == nil {
 		return err
 	}
 	return p.scrub(f, old)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 func TestAHardLinkedFileIsReplacedWithItsLike(t *testing.T) {
@@ -71,4 +72,55 @@ func TestAKillBetweenTwoDirectoriesOfTheLog(t *testing.T) {
 	require.ErrorContains(t, child.Run(), "killed")
 	require.Len(t, run(t, fsys, selecting(t, firstCopy)).Records, 1)
 	requireErased(t, fsys, before)
+}
+
+// successors calls after for each step in which erase replaces a file.
+type successors struct {
+	mappedfile.FS
+	after func()
+}
+
+func (s successors) CreateSuccessor(name string) (mappedfile.File, error) {
+	defer s.after()
+	return s.FS.(interface {
+		CreateSuccessor(name string) (mappedfile.File, error)
+	}).CreateSuccessor(name)
+}
+
+func (s successors) Rename(from, to string) error {
+	s.after()
+	defer s.after()
+	return s.FS.Rename(from, to)
+}
+
+// RocketMQ 5 does not start if a directory of the log has another file.
+func TestNoStepPutsAFileAmongTheSegments(t *testing.T) {
+	top := golden.TempDir(t)
+	dir, log := filepath.Join(top, "store"), filepath.Join(top, "log")
+	fillStore(t, dir, rocketstore.Options{LogDirs: []string{log}})
+	fsys, err := rocketstore.OpenDir(dir, nil)
+	require.NoError(t, err)
+	others := func() (folders int) {
+		entries, err := os.ReadDir(log)
+		require.NoError(t, err)
+		for _, e := range entries {
+			if _, segment := mappedfile.ParseSegmentName(e.Name()); !segment {
+				require.True(t, e.IsDir(), e.Name())
+				folders++
+			}
+		}
+		return folders
+	}
+	before, seen := logOf(t, filesOf(t, fsys)), 0
+	run(t, successors{fsys, func() { seen += others() }}, selecting(t, firstCopy))
+	require.Positive(t, seen)
+	require.Zero(t, others())
+	requireErased(t, fsys, before)
+
+	left, err := successors{fsys, func() {}}.CreateSuccessor("commitlog/" + mappedfile.SegmentName(0))
+	require.NoError(t, err)
+	require.NoError(t, left.Close())
+	require.Equal(t, 1, others())
+	require.NoError(t, mappedfile.RemoveAside(fsys))
+	require.Zero(t, others())
 }

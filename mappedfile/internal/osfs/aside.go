@@ -29,17 +29,26 @@ func (d *Dir) Aside(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return d.asideOf(name, info), nil
+	return d.asideOf(name, info)
 }
 
 // asideOf returns the temporary name for a copy. It is in the store's root, unless the file is on another device. Then it
-// is in the file's top-level folder, so that the rename works.
-func (d *Dir) asideOf(name string, file fs.FileInfo) string {
+// is below the file's top-level folder, so that the rename works. It has a folder of its own there, which goes with it, because
+// RocketMQ 5 passes over a folder among the segments, but not over a file.
+func (d *Dir) asideOf(name string, file fs.FileInfo) (string, error) {
 	aside := AsideName(name)
 	root, err := d.root.Stat(".")
 	if d.under == "" && (err != nil || device(root) == device(file)) {
-		return aside
+		return aside, nil
 	}
 	top, _, _ := strings.Cut(name, "/")
-	return path.Join(top, aside)
+	folder := path.Join(top, aside)
+	return path.Join(folder, aside), d.MkdirAll(folder, 0o750)
+}
+
+// removeAsideFolder removes the folder of a temporary file that is gone, if it had one.
+func (d *Dir) removeAsideFolder(name string) {
+	if base := path.Base(name); strings.HasPrefix(base, layout.AsidePrefix) && path.Base(path.Dir(name)) == base {
+		_ = d.root.Remove(d.path(path.Dir(name))) // otherwise the next writer does it
+	}
 }

@@ -178,6 +178,7 @@ func (d *Dir) Rename(oldname, newname string) error {
 	if d.readOnly {
 		return ReadOnlyError("rename", oldname)
 	}
+	defer d.removeAsideFolder(oldname)
 	return d.root.Rename(d.path(oldname), d.path(newname))
 }
 
@@ -186,6 +187,7 @@ func (d *Dir) Remove(name string) error {
 	if d.readOnly {
 		return ReadOnlyError("remove", name)
 	}
+	defer d.removeAsideFolder(name)
 	if err := d.root.Remove(d.path(name)); err != nil {
 		return d.located(name, err)
 	}

@@ -19,7 +19,11 @@ func (d *Dir) unshare(name string, f *os.File, flag int) (_ *os.File, err error)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	aside := d.asideOf(name, info)
+	aside, err := d.asideOf(name, info)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	defer d.removeAsideFolder(aside)
 	to, err := d.openInRoot(aside, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
 	if err != nil {
 		return nil, errors.Join(d.located(name, err), f.Close())

@@ -18,7 +18,10 @@ func (d *Dir) CreateSuccessor(name string) (*File, error) {
 	if err != nil {
 		return nil, d.located(name, err)
 	}
-	aside := d.asideOf(name, info)
+	aside, err := d.asideOf(name, info)
+	if err != nil {
+		return nil, err
+	}
 	f, err := d.openRegular(aside, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
