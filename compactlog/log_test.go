@@ -368,3 +368,15 @@ func FuzzOpen(f *testing.F) {
 		}
 	})
 }
+
+func TestACutInAGapEndsTheLogAfterItsLastRecord(t *testing.T) {
+	fsys := memfs.New()
+	l := filled(t, fsys, 30)
+	require.NoError(t, l.Rewrite(12, 12, without(3)))
+	for _, l := range []*compactlog.Log{open(t, fsys, true), l} {
+		require.NoError(t, l.Truncate(7))
+		_, end := l.Bounds()
+		require.Equal(t, []int64{1, 2, 4, 5}, offsets(t, l))
+		require.EqualValues(t, 6, end)
+	}
+}

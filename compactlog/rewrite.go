@@ -142,8 +142,9 @@ func (l *Log) setCovered(end int64) error {
 func (l *Log) Truncate(at int64) error {
 	if l.dir.readOnly {
 		return l.exclusively(func() error {
-			l.limit, l.covered = min(l.limit, at), min(l.covered, at)
-			return nil
+			end, err := l.endBelow(at)
+			l.limit, l.covered = min(l.limit, end), min(l.covered, end)
+			return err
 		})
 	}
 	return l.change(func() error {
@@ -161,6 +162,25 @@ func (l *Log) Truncate(at int64) error {
 		}
 		return l.setCovered(min(l.covered, l.end()))
 	})
+}
+
+// endBelow returns the queue offset after the last record below one. A log must not end in a gap, where readers would find nothing.
+func (l *Log) endBelow(at int64) (int64, error) {
+	if at >= l.end() {
+		return at, nil
+	}
+	for _, p := range slices.Backward(l.filled()) {
+		if p.First >= at {
+			continue
+		}
+		units, err := l.readBlock(p, p.blockOf(at-1), make([]byte, blockUnits*UnitSize))
+		if err != nil {
+			return at, err
+		}
+		last, _ := DecodeUnit(units[bytesBelow(units, at)-UnitSize:])
+		return last.QueueOffset + 1, nil
+	}
+	return 0, nil
 }
 
 // cut removes the records from a queue offset on, newest first. The caller holds both locks.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"syscall"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
@@ -199,7 +200,7 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 		}
 		return q.remove(ctx, max(ends[q], q.floor()), true)
 	})
-	if err != nil || failed == nil {
+	if err != nil || !errors.Is(failed, syscall.ENOSPC) {
 		return errors.Join(failed, err)
 	}
 	if err := removePolicy(); err != nil { // a full disk has room now

@@ -173,9 +173,9 @@ func TestAPowerCutAfterARoundDoesNotBlockAnUndo(t *testing.T) {
 func TestSetCompactedHoldsAfterAFailedDeletion(t *testing.T) {
 	p, disk := newFailingPrices(t)
 	require.NoError(t, p.SetCompacted("Rates"))
-	var failed atomic.Int32
+	var failed atomic.Bool
 	p.opts.FS = faultfs.On(disk, faultfs.Rename, func(c faultfs.Call) error {
-		if err := c.Do(); err != nil || c.NewName != "config/topics.json" || failed.Add(1) > 2 { // a deletion tries twice
+		if err := c.Do(); err != nil || c.NewName != "config/topics.json" || failed.Swap(true) {
 			return err
 		}
 		return syscall.EIO // the file is replaced, as after a failed sync of the folder
