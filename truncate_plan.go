@@ -44,7 +44,7 @@ func (c *truncation) takeBack() error {
 		return err
 	}
 	if err := c.services.each(func(s service.Service) error {
-		return s.Undo(service.Cut{Offset: c.offset, Plan: c.plan, QueueEnd: c.endOf})
+		return s.Undo(c.plan)
 	}); err != nil {
 		return err
 	}

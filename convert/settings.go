@@ -15,7 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
-	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -148,36 +149,33 @@ func (c *conversion) addDeliveries(ctx context.Context) error {
 // It also adds the offsets that only the notes of atomic batches hold, because RocketMQ does not read those.
 func (c *conversion) adaptOffsets(ctx context.Context) (err error) {
 	var groups config.ConsumerOffsets
-	if c.load(&groups) {
-		saved, _ := groups.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue)
+	var delays config.DelayOffsets
+	hasGroups, hasDelays, tables := c.load(&groups), c.load(&delays), progress.Of(&groups, &delays)
+	offsets, levels := tables.List(), tables.DelayOffsets()
+	if hasGroups {
 		if err := c.source.ApplyBatchOffsets(ctx, &groups); err != nil {
 			return err
 		}
-		applied, _ := groups.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue)
-		changed := applied != saved
-		for key, offsets := range groups.Table.All() {
-			topic, group := config.SplitKey(key)
-			changed = c.lowerOffsets("group "+group, topic, offsets, 0) || changed
-		}
-		if changed {
-			err = config.Save[mappedfile.File](c.target, &groups)
-		}
 	}
-	var delays config.DelayOffsets
-	if err == nil && c.load(&delays) && c.lowerOffsets("delayed delivery", names.ScheduleTopic, &delays.Table, 1) {
+	cut.Lower(tables, c.endFor)
+	if hasGroups && !slices.Equal(offsets, tables.List()) {
+		err = config.Save[mappedfile.File](c.target, &groups)
+	}
+	if err == nil && hasDelays && !maps.Equal(levels, tables.DelayOffsets()) {
 		err = config.Save[mappedfile.File](c.target, &delays)
 	}
 	return err
 }
 
-// lowerOffsets reports whether it changed an offset. firstKey is the key of queue 0.
-func (c *conversion) lowerOffsets(reader, topic string, offsets *config.Offsets, firstKey int32) (changed bool) {
-	for key, offset := range offsets.All() {
-		if q := c.queues[names.Queue{Topic: topic, ID: key - firstKey}]; q != nil && !q.batch && q.newEnd < min(q.end, offset) {
-			c.notef("%s continues at the new end of %s/%d, offset %d instead of %d", reader, topic, key-firstKey, q.newEnd, offset)
-			offsets.Set(key, q.newEnd)
-			changed = true
-		}
+// endFor returns where a reader continues that stands at a queue offset.
+func (c *conversion) endFor(group string, name names.Queue, at int64) int64 {
+	q, reader := c.queues[name], "group "+group
+	if q == nil || q.batch || q.newEnd >= min(q.end, at) {
+		return at
 	}
-	return changed
+	if group == "" {
+		reader = "delayed delivery"
+	}
+	c.notef("%s continues at the new end of %s, offset %d instead of %d", reader, name, q.newEnd, at)
+	return q.newEnd
 }

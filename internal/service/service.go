@@ -51,7 +51,7 @@ type Service interface {
 	Save() error
 	// Undo drops what the service holds about the records that a cut is about to remove. Package cut has taken back the progress.
 	// Dispatch stands still during the call, and the next call is Restore.
-	Undo(c Cut) error
+	Undo(plan *cut.Plan) error
 	// Restore starts again from the log and the progress, after a cut or after a group has replaced the progress.
 	Restore() error
 	// Review takes in the work that the log shows from a physical offset on, and that the saved progress may lack. The store
@@ -73,7 +73,7 @@ func (Passive) Lead(context.Context) {}
 func (Passive) Save() error { return nil }
 
 // Undo does nothing.
-func (Passive) Undo(Cut) error { return nil }
+func (Passive) Undo(*cut.Plan) error { return nil }
 
 // Restore does nothing.
 func (Passive) Restore() error { return nil }
@@ -83,15 +83,6 @@ func (Passive) Review(context.Context, int64) error { return nil }
 
 // Settled asks for no review.
 func (Passive) Settled() int64 { return progress.All }
-
-// Cut describes a truncation of the log.
-type Cut struct {
-	// Offset is the physical offset at which the log will end.
-	Offset int64
-	Plan   *cut.Plan
-	// QueueEnd returns the queue offset at which a queue will end.
-	QueueEnd func(topic string, id int32) int64
-}
 
 // Debt is what a service owed at one moment. It adds the owed messages between two physical offsets to n. Whatever the
 // service settled before that moment is in the log, but may not be durable yet.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 )
 
@@ -133,9 +132,9 @@ func (s *Service) Gone(plan *cut.Plan) (gone []string, _ error) {
 }
 
 // Undo removes the copies of the records that go. Call it within Pause.
-func (s *Service) Undo(c service.Cut) error {
+func (s *Service) Undo(plan *cut.Plan) error {
 	return each(s.all(), func(q *queue) error {
-		a, err := q.archiveOf(c.Plan)
+		a, err := q.archiveOf(plan)
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -159,15 +160,16 @@ func (s *Service) resumeLevels() []*level {
 // LowerProgress resets progress that is past the end of its queue, for example after the log lost messages.
 // Otherwise delivery would skip new messages until the queue reached that offset.
 func (s *Service) LowerProgress() {
-	for id := range s.lastLevel() {
-		_, end := s.store.Reader().QueueBounds(names.ScheduleTopic, int32(id))
-		if p := s.store.Progress().Delay(id + 1); p.Offset > end {
-			s.opts.Logger.Warn("delay progress was past the end of its queue", "level", p.Level, "offset", p.Offset, "end", end)
-			p.Offset = end
-			s.store.Progress().SetDelay(p)
-			s.store.Progress().MarkUnsaved()
+	cut.Lower(s.store.Progress(), func(group string, q names.Queue, at int64) int64 {
+		if group != "" {
+			return at
 		}
-	}
+		_, end := s.store.Reader().QueueBounds(q.Topic, q.ID)
+		if at > end {
+			s.opts.Logger.Warn("delay progress was past the end of its queue", "level", q.ID+1, "offset", at, "end", end)
+		}
+		return end
+	})
 }
 
 // Review finishes the messages whose deliveries the progress lacks.

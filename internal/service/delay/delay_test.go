@@ -9,10 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/delay"
 	"github.com/rocketstore/rocketstore/internal/service/servicetest"
-	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -74,12 +72,4 @@ func TestPostponedMessagesOutlastAPartlyStoredPass(t *testing.T) {
 			require.Equal(t, []string{"early 1", "early 2", "late 1", "late 2", "late 3", "last"}, store.Bodies(t, "T"))
 		})
 	}
-}
-
-func TestUndoLowersTheProgressToTheNewEnd(t *testing.T) {
-	store := servicetest.New(t)
-	schedule(t, store, "a", "b", "c")
-	store.Progress().SetDelay(progress.Delay{Level: 1, Offset: 3})
-	require.NoError(t, newService(store).Undo(service.Cut{QueueEnd: func(string, int32) int64 { return 1 }}))
-	require.EqualValues(t, 1, store.Progress().Delay(1).Offset)
 }

@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/halftx"
 	"github.com/rocketstore/rocketstore/internal/service/servicetest"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -52,6 +52,10 @@ func TestProgressCoversOnlyDurableEndsThatStay(t *testing.T) {
 	require.NoError(t, store.SaveProgress())
 	require.NoError(t, e.Save())
 	require.EqualValues(t, 1, finished())
-	require.NoError(t, e.Undo(service.Cut{Offset: res.PhysicalOffset}))
+	_, end := store.Reader().Bounds()
+	plan, err := cut.New(t.Context(), cut.Request{Log: store.Log(), At: res.PhysicalOffset, End: end, Tables: store.Progress()})
+	require.NoError(t, err)
+	_, err = plan.Apply()
+	require.NoError(t, err)
 	require.Zero(t, finished())
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -155,7 +156,7 @@ func (e *Engine) reload() {
 }
 
 // Undo has nothing to drop, because Restore reads both topics again.
-func (e *Engine) Undo(service.Cut) error { return nil }
+func (e *Engine) Undo(*cut.Plan) error { return nil }
 
 // current returns an engine that has read both topics. An engine that nobody has used stays unused, because it would start to
 // move the progress, which a replica gets from its master.

@@ -170,7 +170,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	if err != nil {
 		return err
 	}
-	if s.lowerOffsets(s.store.NextOffset) { // a repair or an import has shortened the queues
+	if s.lowerOffsets() { // a repair or an import has shortened the queues
 		s.unsaved = true
 		s.complain(s.saveOffsets())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -215,29 +216,14 @@ func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error)
 	})
 }
 
-// Undo lowers the service's own offsets.
-func (s *Service) Undo(cut service.Cut) error {
-	s.lowerOffsets(cut.QueueEnd)
-	return nil
-}
-
 // lowerOffsets keeps the offsets in the revive topics and in the marks from hiding the next records of those queues.
-func (s *Service) lowerOffsets(next func(topic string, id int32) int64) (changed bool) {
-	progress := s.store.Progress()
-	for _, o := range progress.List() {
-		if o.Group != revive.Group && o.Group != names.JobsGroup {
-			continue
+func (s *Service) lowerOffsets() (changed bool) {
+	return cut.Lower(s.store.Progress(), func(group string, q names.Queue, at int64) int64 {
+		if group != revive.Group && group != names.JobsGroup {
+			return at
 		}
-		most := next(o.Topic, o.QueueID)
-		if o.Group == revive.Group {
-			most-- // it names the last finished record
-		}
-		if o.Offset > most {
-			progress.SetOffset(o.Topic, o.Group, o.QueueID, most)
-			changed = true
-		}
-	}
-	return changed
+		return s.store.NextOffset(q.Topic, q.ID)
+	})
 }
 
 // Restore notes which messages an earlier process may have handed out. The book has ended before.

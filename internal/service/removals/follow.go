@@ -8,9 +8,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -47,10 +47,10 @@ func (k *Service) Open() (warnings []string, err error) {
 const effectOfDamage = "removed messages may be served again, and values may be out of date"
 
 // Undo notes that the table may rest on records that go.
-func (k *Service) Undo(cut service.Cut) error {
+func (k *Service) Undo(plan *cut.Plan) error {
 	k.following.Lock()
 	defer k.following.Unlock()
-	k.upTo, k.stale = min(k.upTo, cut.Offset), true
+	k.upTo, k.stale = min(k.upTo, plan.At), true
 	return nil
 }
 

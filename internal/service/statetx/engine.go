@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -185,7 +186,7 @@ func (e *Engine) Open() iter.Seq2[transaction.Open, error] {
 }
 
 // Undo forgets the recent ends, because the cut may open their transactions again.
-func (e *Engine) Undo(service.Cut) error {
+func (e *Engine) Undo(*cut.Plan) error {
 	e.claims.reset()
 	return nil
 }

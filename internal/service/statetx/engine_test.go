@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/servicetest"
 	"github.com/rocketstore/rocketstore/internal/service/statetx"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/txstate"
 )
@@ -46,7 +46,7 @@ func TestAnEndCountsBeforeItIsInTheTableUntilACut(t *testing.T) {
 	require.NoError(t, e.Restore())
 	_, err = e.End(t.Context(), commit)
 	require.ErrorIs(t, err, transaction.ErrAlreadyEnded)
-	require.NoError(t, e.Undo(service.Cut{Offset: res.PhysicalOffset}))
+	require.NoError(t, e.Undo(&cut.Plan{Request: cut.Request{At: res.PhysicalOffset}}))
 	_, err = e.End(t.Context(), commit)
 	require.NoError(t, err)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -122,7 +123,7 @@ func (s *Service) settle(ctx context.Context) error {
 }
 
 // Undo removes the cache, which may cover the records that go.
-func (s *Service) Undo(service.Cut) error {
+func (s *Service) Undo(*cut.Plan) error {
 	if s.unused() {
 		return nil
 	}

@@ -167,22 +167,16 @@ func (p *Plan) Apply() (changed bool, _ error) {
 			}
 		}
 	}
-	for _, o := range t.List() {
-		if !p.Reuse && !names.ReadByStore(o.Topic) && o.Group != revive.Group {
-			continue
-		}
-		end := p.endOf(names.Queue{Topic: o.Topic, ID: o.QueueID})
-		if o.Group == revive.Group {
-			end-- // its offset names the last finished record
-		}
-		if o.Offset > end {
-			t.SetOffset(o.Topic, o.Group, o.QueueID, end)
-		}
-	}
 	for _, l := range p.levels {
 		l.EndAt(p.endOf(names.Queue{Topic: names.ScheduleTopic, ID: int32(l.Number - 1)}))
 		t.SetDelay(l.Progress(p.Queues))
 	}
+	Lower(t, func(group string, q names.Queue, _ int64) int64 {
+		if p.Reuse || names.ReadByStore(q.Topic) || group == revive.Group {
+			return p.endOf(q)
+		}
+		return math.MaxInt64
+	})
 	sameLevel := func(a, b progress.Delay) bool {
 		return a.Offset == b.Offset && slices.Equal(a.After.Except, b.After.Except)
 	}
