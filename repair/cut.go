@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -132,7 +133,8 @@ type plan struct {
 	lost            []Lost
 	lostPrepared    []int64
 	takenBack, gone []string
-	incomplete      []batchlog.Span // atomic batches that lack records; only Skip fills it
+	incomplete      []batchlog.Span         // atomic batches that lack records; only Skip fills it
+	offsets         *config.ConsumerOffsets // as the steps leave them; only Cut fills it
 }
 
 // cutLog ends the log.

@@ -69,7 +69,7 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 		}
 	}
 	err = cmp.Or(p.undelete(owed), p.cutArchives(owed))
-	p.gone = owed.Gone
+	p.gone, p.offsets = owed.Gone, tables.OffsetsFile()
 	return err
 }
 

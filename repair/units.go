@@ -66,15 +66,18 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 	if err != nil {
 		return err
 	}
-	var offsets config.ConsumerOffsets
-	_, _ = config.Load[mappedfile.File](p.fsys, &offsets) // a damaged file needs a repair of its own
+	offsets := p.offsets
+	if offsets == nil {
+		offsets = &config.ConsumerOffsets{}
+		_, _ = config.Load[mappedfile.File](p.fsys, offsets) // a damaged file needs a repair of its own
+	}
 	if l.keepsOffsets {
-		if err := p.dir.ApplyBatchOffsets(ctx, &offsets); err != nil {
+		if err := p.dir.ApplyBatchOffsets(ctx, offsets); err != nil {
 			return err
 		}
 	}
 	e := &queueEditor{
-		plan: p, loss: l, log: derive.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(&offsets), next: config.IdleQueues{},
+		plan: p, loss: l, log: derive.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets), next: config.IdleQueues{},
 	}
 	if len(segs) > 0 {
 		e.log.Start = segs[0].Start

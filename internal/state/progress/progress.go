@@ -69,7 +69,7 @@ func Of(offsets *config.ConsumerOffsets, delayed *config.DelayOffsets) *Tables {
 // Files returns the tables for loading, before any other use.
 func (p *Tables) Files() []config.Table { return []config.Table{p.offsets, p.delayed} }
 
-// OffsetsFile returns the table of the groups' offsets. Only opening may use it, because it has no lock.
+// OffsetsFile returns the table of the groups' offsets. Only an opening or a repair may use it, because it has no lock.
 func (p *Tables) OffsetsFile() *config.ConsumerOffsets { return p.offsets }
 
 // Save writes the tables that have changed. It copies them and then syncs the log, so that the files never refer to a
