@@ -8,10 +8,12 @@ import (
 	"math"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -73,8 +75,8 @@ func (s *Store) SetDelayOffset(level int32, offset int64) error {
 }
 
 // DropQueue removes a replica's queue after its master deleted it. The queue and its groups restart at offset 0; the
-// records stay in the log. DropQueue does nothing if the queue has a record at or after the physical offset before.
-// Do not call it at the same time as Put.
+// records stay in the log, and no recovery queues them again. DropQueue does nothing if the queue has a record at or after
+// the physical offset before. Do not call it at the same time as Put.
 func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, before int64) error {
 	if err := errors.Join(s.checkWritable(), s.waitReadable(ctx)); err != nil {
 		return err
@@ -85,6 +87,9 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 	}
 	if s.dispatch.HoldsBack() {
 		return dispatch.ErrHeldBack // they may belong to the queue
+	}
+	if q.MaxPhysical() > before {
+		return nil
 	}
 	if err := s.Checkpoint(ctx); err != nil { // so that recovery need not replay the dropped records
 		return err
@@ -108,7 +113,7 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 			err = config.SaveIdleQueues[mappedfile.File](s.fsys, r.idle)
 		}
 		if err == nil {
-			err = s.compactor.Drop(q)
+			err = cmp.Or(s.noteDropped(q), s.compactor.Drop(q))
 		}
 		if err != nil {
 			return err
@@ -202,4 +207,23 @@ func (s *Store) LastRecord(ctx context.Context) (offset int64, err error) {
 		return nil
 	})
 	return offset, err
+}
+
+// noteDropped keeps a later recovery or rebuild from queueing the records of a dropped queue again.
+func (s *Store) noteDropped(q *consumequeue.Queue) error {
+	for first, end := q.Bounds(); end > first; end-- {
+		u, err := q.Peek(end - 1)
+		if err != nil || u.IsFiller() {
+			continue
+		}
+		last, err := s.log.Peek(u.PhysicalOffset)
+		if errors.Is(err, mappedfile.ErrOutOfRange) {
+			return nil // the log has none of them
+		} else if err == nil {
+			return derive.EditDeletions(s.fsys, func(d *derive.Deletions) bool {
+				return d.AddQueue(names.Queue{Topic: q.Topic(), ID: q.ID()}, u.PhysicalOffset, last.StoreTimestamp)
+			})
+		}
+	}
+	return nil
 }

@@ -109,7 +109,7 @@ func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {
 	name := cmp.Or(s.opts.Dialect, note.Dialect, "4.9")
 	if !id.Empty {
 		id.Weigh(note.Dialect, note.TransactionEngine == StateTable.String())
-		if s.opts.Dialect != "" && s.opts.Dialect != id.Line && id.Certain {
+		if s.opts.Dialect != "" && !derive.AllowsLine(id, s.opts.Dialect) {
 			return fmt.Errorf("dialect %s requested, but the directory was written by %s: %s", s.opts.Dialect, id.Line, id.Why)
 		}
 		if s.opts.Dialect == "" {
@@ -127,11 +127,12 @@ func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {
 // chooseEngine selects the transaction engine. An existing store keeps its engine.
 func (s *opener) chooseEngine(id *derive.Identity, note *config.Marker) error {
 	shown := HalfTopic
-	if s.dialect.HasStateTable || note.TransactionEngine == StateTable.String() {
+	stateTable, known := derive.ShownEngine(id, note)
+	if s.dialect.HasStateTable || stateTable {
 		shown = StateTable
 	}
 	s.shape.engine = cmp.Or(s.opts.Transactions, shown)
-	if !id.Empty && s.shape.engine != shown && (note.TransactionEngine != "" || s.dialect.HasStateTable) {
+	if !id.Empty && s.shape.engine != shown && (known || s.dialect.HasStateTable) {
 		return fmt.Errorf("engine %v requested, but the directory uses %v", s.shape.engine, shown)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -246,6 +247,10 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 	}
 	c.resetSequences()
 	if err := c.log.TruncateLive(c.offset, c.lastTime); err != nil {
+		return err
+	}
+	start, _ := c.log.Bounds()
+	if err := derive.EditDeletions(c.fsys, func(d *derive.Deletions) bool { return d.Limit(start, c.offset) }); err != nil {
 		return err
 	}
 	return c.endQueues(nil) // a queue may have only the fillers before its first message left

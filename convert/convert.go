@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -56,7 +55,7 @@ type Report struct {
 // Store converts source into the new directory dir and compares the two. Stop the source's broker first. The directory
 // appears only when it is complete and durable; until then its name ends in ".partial".
 func Store(ctx context.Context, source *inspect.Dir, dir string, o *Options) (*Report, error) {
-	dir = filepath.Clean(dir)
+	dir = newdir.Resolve(dir)
 	if _, err := os.Lstat(dir); err == nil {
 		return nil, fmt.Errorf("%s: %w: a conversion creates a new directory", dir, fs.ErrExist)
 	}
@@ -111,8 +110,9 @@ type conversion struct {
 
 	dir        string
 	target     mappedfile.FS
-	tieredRoot string // in the result, or ""
-	// clean tells the first opening that all records are dispatched. Otherwise it would queue deleted topics again.
+	tieredRoot string           // in the result, or ""
+	deleted    derive.Deletions // by the physical offsets of the result
+	// clean tells the first opening that all records are dispatched.
 	clean config.CleanStop
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -64,7 +65,7 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 	c.clean = config.CleanStop{
 		LogEnd: log.next, Dispatched: log.next, LastRecord: log.last, Fingerprint: recovery.Fingerprint(queues, keys, nil),
 	}
-	return queues.Sync(0)
+	return errors.Join(queues.Sync(0), c.deleted.Save(c.target))
 }
 
 func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *consumequeue.Table, keys recovery.Sink) error {
@@ -97,7 +98,11 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 // appendUnit appends the unit of a source record. r is that record at its new place.
 func (c *conversion) appendUnit(queues *consumequeue.Table, p derive.Placement, r *commitlog.Record) (err error) {
 	source := c.queue(p.Topic, p.QueueID)
-	if source.batch || p.Unit.PhysicalOffset < source.deletedBefore {
+	if source.batch {
+		return nil
+	}
+	if p.Unit.PhysicalOffset < source.deletedBefore {
+		c.deleted.AddQueue(names.Queue{Topic: string(p.Topic), ID: p.QueueID}, r.PhysicalOffset, r.StoreTimestamp)
 		return nil
 	}
 	q := queues.LookupBytes(p.Topic, p.QueueID)

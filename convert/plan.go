@@ -8,23 +8,19 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // sourceQueue is what the source's units and records show of one queue.
 type sourceQueue struct {
 	end        int64             // queue offset after the last unit; 0 without units
 	last       consumequeue.Unit // the last unit
-	zeroAt     int64             // physical offset in the unit with queue offset 0
 	lastRecord int64             // physical offset after the queue's last record
 	batch      bool
 	// Records before this physical offset get no unit, because their topic was deleted.
@@ -120,9 +116,6 @@ func (c *conversion) surveyQueues(ctx context.Context) (dispatched int64) {
 		}
 		q := c.queue([]byte(u.Topic), u.QueueID)
 		q.end, q.last, q.batch = u.Index+1, u.Unit, u.Batch != nil
-		if u.Index == 0 {
-			q.zeroAt = u.PhysicalOffset
-		}
 		dispatched = max(dispatched, u.PhysicalOffset)
 	}
 	if !complete {
@@ -140,7 +133,7 @@ func (c *conversion) keeps(r *inspect.LogRecord) bool {
 func (c *conversion) surveyLog(ctx context.Context) error {
 	next := c.logStart
 	c.report.Moved = c.logStart%c.sizes.CommitLog != 0
-	batches := c.source.BatchFinder()
+	batches, isDeleted := c.source.BatchFinder(), c.source.DeletedByRocketMQ(c.reportLogFinding)
 	defer batches.Close()
 	for r, err := range c.source.Log(ctx, inspect.LogRange{}, c.reportLogFinding) {
 		if err != nil {
@@ -163,6 +156,9 @@ func (c *conversion) surveyLog(ctx context.Context) error {
 		}
 		next = r.PhysicalOffset + int64(r.Size)
 		c.report.Records++
+		if isDeleted(ctx, &r.Record) {
+			c.queue(r.Topic, r.QueueID).deletedBefore = next
+		}
 		if err := c.deriver.Units(&r.Record, c.surveyUnit); err != nil {
 			return err
 		}
@@ -182,30 +178,18 @@ func (c *conversion) reportLogFinding(f inspect.Finding) {
 }
 
 func (c *conversion) surveyUnit(p derive.Placement) error {
-	q := c.queue(p.Topic, p.QueueID)
-	if q.lastRecord > 0 && p.QueueOffset == 0 && p.Unit.PhysicalOffset == q.zeroAt { // the topic was created again
-		q.deletedBefore = q.zeroAt
-	}
-	q.lastRecord = p.Unit.End()
+	c.queue(p.Topic, p.QueueID).lastRecord = p.Unit.End()
 	return nil
 }
 
-// findDeletedQueues keeps the records of deleted topics from being delivered again. A queue that is merely missing is
-// rebuilt. RocksDB verifies its files, so there a queue cannot go missing unnoticed.
+// findDeletedQueues reports the deleted topics. RocksDB verifies its files, so a queue that is missing there is deleted too.
 func (c *conversion) findDeletedQueues(dispatched int64) {
-	var topics config.Topics
-	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(c.source.FS()), &topics) // writeSettings reports errors
 	deleted := make(map[string]int64)
 	for id, q := range c.queues {
-		deleted[id.Topic] = max(deleted[id.Topic], q.deletedBefore)
-	}
-	for id, q := range c.queues {
-		_, listed := topics.Table.Get(id.Topic)
-		unlisted := !listed && topics.Table.Len() > 0 && !names.IsSystem(id.Topic) && !strings.HasPrefix(id.Topic, "%") && c.source.Clean()
-		if q.end == 0 && (q.lastRecord <= deleted[id.Topic] || unlisted && dispatched > 0 || c.layout.RocksDBQueues && q.lastRecord <= dispatched) {
+		if q.end == 0 && c.layout.RocksDBQueues && q.lastRecord <= dispatched {
 			q.deletedBefore = q.lastRecord
-			deleted[id.Topic] = max(deleted[id.Topic], q.lastRecord)
 		}
+		deleted[id.Topic] = max(deleted[id.Topic], q.deletedBefore)
 	}
 	for _, topic := range slices.Sorted(maps.Keys(deleted)) {
 		if deleted[topic] > 0 {

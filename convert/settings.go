@@ -57,7 +57,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 
 func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) error {
 	switch f := layout.Of(name); {
-	case f.Name == layout.Note, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
+	case f.Name == layout.Note, f.Name == layout.DeletedTopics, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
 	case f.Name == layout.TimerCheckpoint && (c.hasTimers() || !c.targetIs5()):
 	case f.Is(layout.Cache) && (f.Is(layout.Offsets) && c.report.Moved || f.Since > c.rules.Name):
 	case slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool { return db.Path == name }):

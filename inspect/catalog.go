@@ -40,3 +40,9 @@ func (c *Catalog) current() *removal.Catalog {
 	c.removals.Table = c.Table
 	return &c.removals
 }
+
+// DeletedByRocketMQ returns a test for the records that no queue serves, because RocketMQ has deleted their topic. Such a
+// deletion is not in the [Catalog], and the records stay readable by id and key. The test is not safe for concurrent use.
+func (d *Dir) DeletedByRocketMQ(report func(Finding)) func(context.Context, *commitlog.Record) bool {
+	return d.configured().Deleted(report).Has
+}

@@ -6,12 +6,14 @@ import (
 	"os"
 	"path"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
@@ -139,6 +141,7 @@ func TestARebuildResumesOnlyOnTheSameRecords(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &state{newTree(), inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}, Sizes: inspect.Sizes{Queue: 200}}, memfs.New()}
+			s.MapFS[layout.Note] = &fstest.MapFile{Data: []byte(`{"dialect":"4.9"}`)} // or the log is searched for the line
 			for n := range int64(5) {
 				fill(s.tree, n, 3)
 			}

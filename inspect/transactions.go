@@ -39,11 +39,10 @@ func (d *Dir) HalfTransactions(ctx context.Context, report func(Finding)) iter.S
 type Transaction = transactions.Transaction
 
 // HasStateTable reports whether the store keeps transactions the 3.1 way, even if the files are missing. The
-// evidence is the folder, the store's note, the line, or a prepared message near the start of the first or last
-// segment.
+// evidence is the folder, the store's note, the line, or, without a note, a prepared message in the log.
 func (d *Dir) HasStateTable() bool { return d.opened.HasStateTable() }
 
-// Transactions yields the state records with their messages. It reports the same findings as [Dir.StateTable], and
+// Transactions yields the state records with their messages, or the open transactions if the table is lost. It reports the same findings as [Dir.StateTable], and
 // also records that are open without a message, renumbered, or inconsistent with their message.
 func (d *Dir) Transactions(ctx context.Context, report func(Finding)) iter.Seq2[Transaction, error] {
 	return transactions.InStateTable(ctx, d.configured(), report)

@@ -30,9 +30,15 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 			}
 			kinds := make(map[inspect.Kind]int)
 			count := func(f inspect.Finding) { kinds[f.Kind]++ }
-			n := 0
+			n, withoutTable := 0, 0
 			for tx, err := range d.Transactions(t.Context(), count) {
 				require.NoError(t, err)
+				if len(exp.StateTable()) == 0 { // the open ones come from the redo log
+					require.Equal(t, messages[tx.CommitOffset].MsgID, tx.MsgID)
+					require.True(t, tx.Open())
+					withoutTable++
+					continue
+				}
 				want := exp.StateTable()[n]
 				require.Equal(t, want.Number, tx.Number)
 				require.Equal(t, want.PhysicalOffset, tx.CommitOffset)
@@ -54,7 +60,8 @@ func TestTransactionsOfGoldenStores(t *testing.T) {
 			if want, ok := renumbered[base]; ok {
 				require.Equal(t, want, kinds[inspect.Renumbered])
 			}
-			if base == "missing-statetable" { // a lost table looks as if nothing were open
+			if base == "missing-statetable" {
+				require.Equal(t, 10, withoutTable)
 				require.Equal(t, map[inspect.Kind]int{inspect.MissingState: 10}, kinds)
 			}
 			if base == "clean" || base == "abort" || base == "mid-transaction" {

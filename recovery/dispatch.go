@@ -308,6 +308,9 @@ func (s *queueSink) applyBatch(b *batch) error {
 
 // hold writes a unit, or buffers it until the batch ends. own is false for a claim.
 func (s *queueSink) hold(p Placement, own bool) error {
+	if s.ofDeletedTopic(&p) {
+		return nil
+	}
 	slot := consumequeue.Slot(p.Topic, p.QueueID, recentQueues)
 	u := &s.recent[slot]
 	if u.Queue == nil || u.Queue.ID() != p.QueueID || u.Queue.Topic() != string(p.Topic) || u.Queue.Removed() {
@@ -330,8 +333,11 @@ func (s *queueSink) hold(p Placement, own bool) error {
 }
 
 func (s *queueSink) put(p Placement, own bool) error {
+	if s.ofDeletedTopic(&p) {
+		return nil
+	}
 	q, err := s.find(p)
-	if q == nil || s.ofDeletedTopic(&p) {
+	if q == nil {
 		return err
 	}
 	return s.putIn(q, p, own)

@@ -34,7 +34,8 @@ type Identity = derive.Identity
 // Size holds the length of the files of one kind (Bytes), one such file (File) and whether nothing else confirms that length (Alone).
 type Size = derive.Size
 
-// Identify examines a directory. It reads at most one whole segment, and changes nothing.
+// Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's note nor any
+// other file shows how the store keeps transactions.
 func Identify(fsys mappedfile.FS) (*Identity, error) { return derive.Identify(fsys) }
 
 // CheckWritable returns a [*RefusedError] if a store uses a format that this library only reads.

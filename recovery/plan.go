@@ -69,6 +69,9 @@ type Options struct {
 	// DelayLevels is the messageDelayLevel of the stored messages. Opening is refused if a waiting message contradicts
 	// it. Default: the levels in the store's note, then those that waiting messages show, then the dialect's.
 	DelayLevels string
+	// Undelete names topics that RocketMQ has deleted. Their queues are rebuilt from the whole log. Opening is refused if such a
+	// topic has had messages since.
+	Undelete []string
 	// Foresee makes [Plan] include the warnings of the replay, as far as they can be predicted.
 	Foresee bool
 	// Progress is called periodically with the bytes done and the total of the phase "check" or "replay".
@@ -123,6 +126,7 @@ type Decision struct {
 	dropDerived   bool
 	addedUnits    []Change                     // queues that the replay adds to
 	recreated     map[names.Queue]int64        // physical offsets at which the queues of recreated topics begin
+	deleted       deletedTopics                // see plan_deleted.go
 	lacking       map[*consumequeue.Queue]Lost // messages of which only the units are left, see findMissing
 	readable      int64                        // offset after the last readable record, even past damage
 	lastReadable  int64                        // physical offset of that record
@@ -234,7 +238,7 @@ func (p *planner) warnOfNotices() {
 // decide walks the log and completes the decision.
 func (p *planner) decide(ctx context.Context) error {
 	p.d.LogStart, _ = p.Log.Bounds()
-	if p.trusted() {
+	if len(p.opts.Undelete) == 0 && p.trusted() {
 		p.d.Trusted, p.d.Reason = true, "clean stop of our own"
 		p.d.Start, p.d.LogEnd, p.d.LastRecord = p.Hint.LogEnd, p.Hint.LogEnd, p.Hint.LastRecord
 		p.d.replayFrom, p.d.indexFrom = p.d.LogEnd, p.d.LogEnd
@@ -243,6 +247,9 @@ func (p *planner) decide(ctx context.Context) error {
 			p.d.queues = append(p.d.queues, queuePlan{queue: q, end: end})
 		}
 		return p.findLost()
+	}
+	if err := p.loadDeleted(); err != nil {
+		return err
 	}
 	start, reason, err := p.chooseStart()
 	if err != nil {
@@ -283,7 +290,9 @@ func (p *planner) walkEnough(ctx context.Context) error {
 		if p.markBlanks() {
 			continue
 		}
-		p.findRecreated()
+		if p.findRecreated(); p.reviseDeleted() {
+			continue
+		}
 		need, why, err := p.requiredStart(ctx, p.d.Start)
 		if err != nil || need >= p.d.Start {
 			return err
@@ -308,6 +317,7 @@ func (p *planner) walkFrom(ctx context.Context, start int64) error {
 	}
 	p.w = newWalk(p.Log, p.Derive)
 	p.w.offsetTaken, p.w.skip, p.w.unclean = p.offsetTaken, p.opts.OnDamage == Skip, p.Unclean
+	p.w.deletions = p.d.deleted.rules
 	p.w.badBlanks, p.w.zeros, p.w.ownEnd = p.badBlanks, p.zeroRules(), p.ownEnd()
 	if p.d.batch != nil {
 		p.w.limit = p.d.batch.Start
@@ -386,7 +396,11 @@ func (p *planner) checkEnd() error {
 
 // planDerived decides about queues, index and transactions.
 func (p *planner) planDerived() error {
+	if p.planDeleted(); p.d.Refused != nil {
+		return nil
+	}
 	p.warnOfRecreated()
+	p.warnOfOtherEngine()
 	if err := p.planQueues(); err != nil {
 		return err
 	}

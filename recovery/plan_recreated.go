@@ -90,7 +90,7 @@ func (p *planner) warnOfRecreated() {
 	}
 }
 
-// ofDeletedTopic reports whether a record was stored before its topic was deleted and created again.
+// ofDeletedTopic reports whether a record was stored before RocketMQ deleted its topic.
 func (s *queueSink) ofDeletedTopic(p *Placement) bool {
 	return len(s.recreated) > 0 && p.Unit.PhysicalOffset < s.recreated[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]
 }

@@ -51,6 +51,9 @@ func (p *planner) chooseStart() (int64, string, error) {
 		// 3.1 renumbers transactions and leaves stale units, so everything is compared.
 		return segments[0].Start, "state table and redo log are compared with the whole log", nil
 	}
+	if len(p.opts.Undelete) > 0 {
+		return segments[0].Start, "deleted topics are brought back", nil
+	}
 	if p.changed {
 		return segments[0].Start, "queues, index or transactions changed since the clean stop", nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/redolog"
 )
 
@@ -60,13 +61,16 @@ type walk struct {
 	// unclean is true if a power cut may have left records with a missing sector.
 	unclean     bool
 	zeros       derive.ZeroRules
-	ownEnd      int64          // see planner.ownEnd
-	limit       int64          // physical offset of the record at which the walk stops early
-	badBlanks   map[int64]bool // physical offsets of blanks that an earlier walk found to be damage
+	ownEnd      int64             // see planner.ownEnd
+	limit       int64             // physical offset of the record at which the walk stops early
+	badBlanks   map[int64]bool    // physical offsets of blanks that an earlier walk found to be damage
+	deletions   *derive.Deletions // may be nil
 	offsetTaken func(p Placement, end int64) bool
 	// progress is called with the number of bytes walked so far.
 	progress func(done int64)
 
+	deleted   deletedSpans
+	prepared  []int64 // without a state table: the first prepared record of each segment that has one
 	queues    map[names.Queue]*span
 	records   int64
 	bytes     int64
@@ -187,6 +191,10 @@ func (w *walk) merge(p *segmentScan) {
 	if w.unindexed < 0 {
 		w.unindexed = p.unindexed
 	}
+	w.prepared = append(w.prepared, p.prepared...)
+	for k, sp := range p.deleted {
+		w.deleted.add(k, sp)
+	}
 	for _, h := range w.hidden {
 		for k, sp := range p.queues {
 			h.Continue(k, sp.first)
@@ -260,6 +268,9 @@ type segmentScan struct {
 	zeroed    []int64          // see walk
 	err       error            // the segment could not be read
 	cache     *segmentCache    // for the replay
+	deletions *derive.Deletions
+	deleted   deletedSpans
+	prepared  []int64 // see walk
 	derive    *Deriver
 	derived   Derived // of the current record
 }
@@ -268,7 +279,7 @@ type segmentScan struct {
 func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentScan {
 	p := &segmentScan{
 		queues: make(map[names.Queue]*span), last: -1, lastKeyed: -1, unindexed: -1, number: -1, head: -1,
-		index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive,
+		index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive, deletions: w.deletions,
 	}
 	v, err := w.log.Queue().ViewSegment(start)
 	if err != nil {
@@ -327,13 +338,13 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	p.derive.Derive(r, &p.derived)
 	unique, keys := p.derived.Unique, p.derived.Keys
 	if p.derived.Queued {
-		p.addUnit(p.derived.Own(r), true)
+		p.addUnit(p.derived.Own(r), r)
 	}
 	_ = p.derived.Light(r, func(at Placement) error {
 		if derive.IsForeignClaim(r, &at) {
 			p.addForeignClaim(at)
 		} else {
-			p.addUnit(at, false)
+			p.addUnit(at, nil)
 		}
 		return nil
 	})
@@ -345,6 +356,8 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 				p.number = max(p.number, r.QueueOffset)
 			}
 		}
+	} else if r.SysFlag.Transaction() == message.FlagPrepared && p.prepared == nil {
+		p.prepared = []int64{r.PhysicalOffset}
 	}
 	if len(unique)+len(keys) > 0 {
 		p.lastKeyed = r.PhysicalOffset
@@ -352,18 +365,21 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	}
 }
 
-// addUnit notes a unit of a good record.
-func (p *segmentScan) addUnit(at Placement, own bool) {
+// addUnit notes a unit of a good record. own is that record, or nil for a claim.
+func (p *segmentScan) addUnit(at Placement, own *commitlog.Record) {
 	if !derive.InRange(at.QueueOffset) {
 		p.cache.stop()
 		return // the replay rejects this offset too
 	}
-	sp := p.span(at)
+	sp := p.span(at, own)
+	if sp == nil {
+		return
+	}
 	if at.QueueOffset > sp.last && p.derive.Believes(at, sp.last+1, sp.lastPhysical) {
 		sp.extend(at.QueueOffset, at.QueueOffset, at.Unit.PhysicalOffset)
 	}
 	sp.lastPhysical = at.Unit.PhysicalOffset
-	sp.restart.add(&at, own)
+	sp.restart.add(&at, own != nil)
 	p.cache.addUnit(sp, at)
 }
 
@@ -375,13 +391,18 @@ func (p *segmentScan) addForeignClaim(at Placement) {
 	}
 }
 
-// span returns the span of a unit's queue, creating it if necessary.
-func (p *segmentScan) span(at Placement) *span {
+// span returns the span of a unit's queue, creating it if necessary. It returns nil for a record of a deleted topic. Those
+// precede all others of their queue, so a queue that has a span needs no test.
+func (p *segmentScan) span(at Placement, own *commitlog.Record) *span {
 	recent := &p.recent[consumequeue.Slot(at.Topic, at.QueueID, len(p.recent))]
 	if sp := *recent; sp != nil && sp.id == at.QueueID && bytes.Equal(sp.topic, at.Topic) {
 		return sp
 	}
 	sp := p.queues[names.Queue{Topic: string(at.Topic), ID: at.QueueID}]
+	if sp == nil && own != nil && p.deletions.Has(own) {
+		p.deleted.add(names.Queue{Topic: string(at.Topic), ID: at.QueueID}, deletedSpan{1, own.PhysicalOffset + 1})
+		return nil
+	}
 	if sp == nil {
 		sp = &span{
 			topic: bytes.Clone(at.Topic), id: at.QueueID, number: int32(len(p.queues)),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -64,6 +65,8 @@ const (
 	KindCompaction    = "compaction log"            // the files of a compacted topic were repaired, are damaged, or are left over
 	KindNotRead       = "not read"                  // tiered storage is not found, or some of its messages cannot be served
 	KindTiered        = "tiered storage"            // its files are unusual, but no message is missing
+	KindDeletedTopic  = "deleted topic"             // RocketMQ has deleted the topic, so its records get no units; refused: it cannot come back
+	KindOtherEngine   = "transactions not served"   // open transactions of the engine that the store does not use
 
 	KindUnfinishedBatch = "unfinished batch" // the log ended inside an atomic batch, which was cut
 	KindTakenBack       = "taken back"       // a trim, a deletion of a topic or a value went with a record that was cut or skipped
@@ -169,6 +172,9 @@ func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
 	}
 	add := func(file, format string, args ...any) {
 		changes = append(changes, Change{file, fmt.Sprintf(format, args...)})
+	}
+	if d.deleted.unsaved || len(d.deleted.undone) > 0 {
+		add(layout.DeletedTopics, "updated")
 	}
 	if err := d.logChanges(p, add); err != nil {
 		return nil, err
@@ -311,7 +317,7 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 	ext := &derive.Extensions{FS: p.FS}
 	compare := func(pl Placement) error {
 		q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
-		if q == nil || told[q] || pl.QueueOffset >= ends[q] {
+		if q == nil || told[q] || pl.QueueOffset >= ends[q] || pl.Unit.PhysicalOffset < d.recreated[names.Queue{Topic: q.Topic(), ID: q.ID()}] {
 			return nil
 		}
 		if u, err := q.Get(pl.QueueOffset); err == nil && !p.Derive.SameUnit(u, pl.Unit, q, ext) {

@@ -77,6 +77,9 @@ func (r *runner) warn(w Warning) {
 }
 
 func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
+	if err := r.saveDeleted(); err != nil { // first, because the later steps destroy the evidence
+		return nil, err
+	}
 	if err := errors.Join(MarkOpen(r.FS, r.Derive.Dialect, filePerm), mappedfile.RemoveAside(r.FS), derive.SyncErased(r.FS)); err != nil {
 		return nil, err
 	}
@@ -87,7 +90,7 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.setMinOffsets(r.d.LogStart); err != nil {
+	if err := errors.Join(r.setMinOffsets(r.d.LogStart), r.saveUndeleted(live)); err != nil {
 		live.Close()
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -200,13 +203,13 @@ func TestARecreatedTopicServesOnlyItsNewMessages(t *testing.T) {
 				backup := open(t, "", small(disk))
 				require.ErrorIs(t, replay(t, backup, frames(logOf(t, master), segment)), io.EOF)
 				requireNew(backup, fresh)
-				switch stop {
-				case "close":
+				if stop == "close" {
 					require.NoError(t, backup.Close(t.Context()))
-				case "kill without the queue":
-					require.NoError(t, backup.DropQueue(t.Context(), "T", 0, endOf(backup)))
 				}
 				require.NoError(t, backup.Abandon())
+				if stop == "kill without the queue" { // the log alone must show it
+					require.NoError(t, errors.Join(safefile.RemoveAll(disk, "consumequeue/T"), disk.Remove(layout.DeletedTopics)))
+				}
 				backup = open(t, "", small(disk))
 				put(t, backup, "b", 1)
 				requireNew(backup, fresh+1)

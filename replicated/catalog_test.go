@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"errors"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"os"
 	"path/filepath"
 	"strings"
@@ -314,4 +315,23 @@ func TestANewLeaderKnowsTheSubscribersThatRetentionWaitsFor(t *testing.T) {
 	g.kill(old)
 	g.put("T", 1)
 	require.Equal(t, []string{"readers", "workers"}, g.members[g.leader()].Store().ConsumerGroups("T"))
+}
+
+func TestATopicThatRocketMQDeletedIsNewOnAllMembers(t *testing.T) {
+	longtest.Only(t)
+	g := newGroup(t, func(_ int, o *Options) { o.Store = rocketstore.Options{} })
+	g.opts[0].Dir = golden.Unpack(t, "deleted-topics/4.9.7-clean")
+	g.start(0, 1, 2)
+	g.awaitVoters(0, 1, 2)
+	g.store(&message.Message{Topic: "Gone", Body: []byte("again")})
+	g.onAll(func(s *rocketstore.Store) {
+		var bodies []string
+		for id := range int32(2) {
+			for r, err := range s.Messages("Gone", id, 0) {
+				require.NoError(t, err)
+				bodies = append(bodies, string(r.Body))
+			}
+		}
+		require.Equal(t, []string{"again"}, bodies)
+	})
 }

@@ -164,6 +164,9 @@ func (m *Member) mayExpire(machine *rocketstore.StateMachine) bool {
 
 // restoreQueues passes a state to the store. A copied log may start after the state, whose queue offsets are then too low.
 func (f fsm) restoreQueues(s *state) error {
+	if err := f.dropDeletedQueues(s); err != nil {
+		return err
+	}
 	if err := f.machine.Load().Restore(f.ctx, s.forStore()); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replica"
 )
@@ -199,6 +200,29 @@ func (c *logCopy) handleBreak(addr string, err error) error {
 	default:
 		c.opts.Logger.Warn("log not copied; will retry", "peer", addr, "err", err)
 		sleep.For(c.ctx, c.pollEvery())
+	}
+	return nil
+}
+
+// dropDeletedQueues drops the queues that only a copy of the log has brought. RocketMQ deleted their topics before the group was
+// founded, so the leader would use their offsets again.
+func (m *Member) dropDeletedQueues(s *state) error {
+	store := m.Store()
+	if start, _ := store.Bounds(); start >= s.End {
+		return nil
+	}
+	for topic, queues := range store.State().Next {
+		for id := range queues {
+			if s.Next[topic][id] > 0 || topic == "" || names.IsSystem(topic) || names.IsLight(topic) {
+				continue
+			}
+			if q, _ := store.Queue(topic, id); q.Min == q.Max {
+				continue
+			}
+			if err := store.DropQueue(m.ctx, topic, id, s.End); err != nil { // it spares a queue that is younger than the snapshot
+				return err
+			}
+		}
 	}
 	return nil
 }

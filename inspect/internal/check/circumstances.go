@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // withCircumstances returns a function that adds the circumstances to each finding and calls yield.
@@ -21,12 +22,15 @@ func withCircumstances(ctx context.Context, d *read.Dir, yield func(finding.Find
 		segs, _ := d.LogSegments(finding.Ignore) // the check reports what cannot be read
 		return segs
 	})
+	misnamed := sync.OnceValue(func() map[string]remedy.Remedy { return d.MisnamedSegments(segments()) })
 	return func(f finding.Finding, err error) bool {
 		if err == nil {
 			c := store
 			c.AtLogEnd = finding.IsLogDamage(f) && lastGood() <= f.From
 			if (f.Kind == finding.ForeignFile || f.Kind == finding.WrongSize) && d.InLogFolder(f.File) {
 				c.Segment = d.SegmentRemedy(f, segments())
+			} else if f.Severity != finding.Info && d.InLogFolder(f.File) {
+				c.Segment = misnamed()[f.File]
 			}
 			f = c.AttachTo(f)
 		}

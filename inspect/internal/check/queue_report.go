@@ -89,16 +89,7 @@ func (c *queueChecker) reportAbsent(indexed bool) {
 	if !c.dir.Exists(derive.QueueDir) && (indexed || c.checkpointCoversQueues()) {
 		severity = finding.Warning
 	}
-	var topics config.Topics
-	_ = c.dir.LoadTable(&topics, finding.Ignore) // the config check reports errors
 	for _, topic := range slices.Sorted(maps.Keys(c.absent)) {
-		if _, listed := topics.Table.Get(topic); !listed && topics.Table.Len() > 0 && read.NeedsTopicEntry(topic) && len(c.byTopic[topic]) == 0 && len(c.byTopic) > 0 {
-			c.out.report(finding.Finding{
-				Kind: finding.DeletedTopic, Severity: finding.Info, File: path.Join(derive.QueueDir, topic),
-				Text: fmt.Sprintf("the log has records of %s, but the topic has neither queues nor settings", topic),
-			})
-			continue
-		}
 		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
 			a := c.absent[topic][id]
 			if c.precedesRecreation(topic, a) {

@@ -17,6 +17,9 @@ import (
 // queueChecker compares the consume queues with the log. It looks up the unit of each record, and afterwards examines
 // the units that matched no record.
 type queueChecker struct {
+	deletions     *derive.Deletions // nil until a record lacks its unit
+	deletedTopics map[string]bool   // that are reported
+
 	dir       *read.Dir
 	out       *reporter
 	log       *checkedLog
@@ -86,7 +89,7 @@ func newQueueChecker(d *read.Dir, out *reporter, log *checkedLog, deriver *deriv
 		dir: d, out: out, log: log, deriver: deriver, tolerance: tolerance,
 		byTopic: make(map[string]map[int32]*checkedQueue), absent: make(map[string]map[int32]*absence),
 	}
-	q.each = q.compareClaim
+	q.each, q.deletedTopics = q.compareClaim, map[string]bool{}
 	return q
 }
 
@@ -151,6 +154,9 @@ func (q *checkedQueue) matchNext(r *read.LogRecord, want consumequeue.Unit) bool
 // compareUnit compares the unit on disk with the one derived from the record.
 func (c *queueChecker) compareUnit(r *read.LogRecord, p derive.Placement) error {
 	q := c.find(p.Topic, p.QueueID)
+	if c.leavesOut(r, p, q) {
+		return nil
+	}
 	if q == nil {
 		c.addAbsent(r, p)
 		return nil

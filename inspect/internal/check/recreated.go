@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // ofDeletedTopic reports whether a record precedes the record at queue offset 0 of its queue. RocketMQ removes the queues
@@ -41,4 +42,22 @@ func (c *queueChecker) reportRecreated(q *checkedQueue) {
 			Text: fmt.Sprintf("the log has %s of %s from before the topic was deleted and created again", finding.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles)),
 		})
 	}
+}
+
+// leavesOut reports whether the next opening gives a record no unit, because RocketMQ has deleted its topic. q may be nil.
+func (c *queueChecker) leavesOut(r *read.LogRecord, p derive.Placement, q *checkedQueue) bool {
+	if q != nil && q.filled >= 0 && q.firstUnit.PhysicalOffset <= r.PhysicalOffset || !derive.IsOwn(&r.Record, string(p.Topic), p.QueueID) {
+		return false
+	}
+	if c.deletions == nil {
+		c.deletions = c.dir.Deleted(c.out.report).Rules
+	}
+	if !c.deletions.Has(&r.Record) {
+		return false
+	}
+	if !c.deletedTopics[string(r.Topic)] && len(c.deletedTopics) <= finding.MaxKept {
+		c.deletedTopics[string(r.Topic)] = true
+		c.out.report(read.DeletedFinding(string(r.Topic)))
+	}
+	return true
 }

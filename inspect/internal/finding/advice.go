@@ -147,7 +147,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BadFile:      by("the file cannot be used", remedy.Copy),
 	BrokerMode:   byHand("the reading verbs work as on a plain store", "nothing; the verb convert makes a plain store"),
 	Uncommitted:  byHand("the next leader keeps or cuts these messages", "nothing; for the verb convert, choose with --uncommitted"),
-	DeletedTopic: byHand("consumers do not get these messages", "nothing; the verb export still finds them"),
+	DeletedTopic: byHand("consumers do not get these messages", "nothing; to get them back, run the verb recover with --undelete TOPIC, or export with --removed"),
 	NotRead:      byHand("this kind of data is recognized but not checked", doNothing),
 	More:         byHand("there are more of the same sort", "deal with the first ones and check again"),
 	Unreadable:   byHand("the file could not be read", "check permissions and the disk"),

@@ -117,8 +117,6 @@ type survey struct {
 	dir    *read.Dir
 	id     *Identity
 	queues map[string]map[int32]*QueueSummary
-	later  string // "4.9" or "5.3" if any record shows that line; a sample may miss it
-	why    string
 	seen   map[finding.Finding]bool // findings already recorded
 }
 
@@ -212,9 +210,6 @@ func (s *survey) record(r *read.LogRecord) {
 	}
 	l.LastStoreTime = r.StoreTimestamp
 	s.queue(r.Topic, r.QueueID).Records++
-	if line, why := derive.LineOf(&r.Record, s.later); line != "" {
-		s.later, s.why = line, why
-	}
 }
 
 // units reads the queues.
@@ -325,7 +320,7 @@ func (s *survey) transactions(ctx context.Context) error {
 	return nil
 }
 
-// line sets the line that wrote the store. Evidence from the whole log overrides the sample.
+// line sets the line that wrote the store.
 func (s *survey) line(ctx context.Context) error {
 	id, err := s.dir.Line()
 	if err != nil {
@@ -335,9 +330,6 @@ func (s *survey) line(ctx context.Context) error {
 		}
 	}
 	s.id.Dialect, s.id.Why = id.Line, id.Why
-	if s.later > id.Line && !s.dir.Exists(derive.TransactionDir) {
-		s.id.Dialect, s.id.Why = s.later, s.why
-	}
 	s.id.Line = read.LineName(s.id.Dialect)
 	return nil
 }

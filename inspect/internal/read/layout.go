@@ -10,12 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
-// The RocksDB databases in the root of a store, apart from the queues.
-const (
-	PopStateDir     = layout.PopDatabase
-	MessageStateDir = layout.MessageDatabase // 5.5.0 always creates it
-)
-
 // Layout describes how a store differs from a plain one. Paths are relative to the store directory.
 type Layout struct {
 	// DLedger is the folder of the DLedger member, or "".
@@ -40,8 +34,8 @@ func (d *Dir) Layout() (Layout, error) {
 		{"subscription groups in RocksDB", groupsDatabase},
 		{"consumer offsets in RocksDB", offsetsDatabase},
 		{"settings in RocksDB", settingsDatabase},
-		{"POP state in RocksDB", PopStateDir},
-		{"timers and transactions in RocksDB", MessageStateDir},
+		{"POP state in RocksDB", layout.PopDatabase},
+		{"timers and transactions in RocksDB", layout.MessageDatabase},
 	} {
 		if d.Stored().hasDatabase(db.Path) {
 			l.Databases = append(l.Databases, db)

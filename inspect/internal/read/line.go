@@ -32,7 +32,7 @@ func (d *Dir) findLine() (*recovery.Identity, error) {
 	if _, err := dialect.Parse(note.Dialect); err != nil {
 		return id, nil //nolint:nilerr // the note names no known dialect
 	}
-	id.Weigh(note.Dialect, note.TransactionEngine == stateTableEngine)
+	id.Weigh(note.Dialect, note.TransactionEngine == derive.StateTableEngine)
 	return id, nil
 }
 

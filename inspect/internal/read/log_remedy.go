@@ -1,6 +1,8 @@
 package read
 
 import (
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -47,4 +49,40 @@ func (d *Dir) shorteningTask(s derive.Segment, size int64) string {
 			"and overwrite no other segment", first, size, mappedfile.SegmentName(s.Start+size))
 	}
 	return fmt.Sprintf("%scut it to size, in its folder: truncate -s %d %s", first, size, path.Base(s.File))
+}
+
+// MisnamedSegments returns the remedies for the segments whose first record states another place, which no segment has.
+// The keys are the files.
+func (d *Dir) MisnamedSegments(segs []derive.Segment) map[string]remedy.Remedy {
+	remedies := map[string]remedy.Remedy{}
+	for _, s := range segs {
+		l, err := d.openLog(s)
+		if err != nil { // the check reports what cannot be read
+			continue
+		}
+		start, misplaced := l.statedStart()
+		l.close()
+		if misplaced && start >= 0 && start%s.Length == 0 && !slices.ContainsFunc(segs, func(o derive.Segment) bool { return o.Start == start }) {
+			remedies[s.File] = remedy.Remedy{
+				Reason: "by its records, a file of the log has the wrong name", Action: remedy.MendSegment,
+				Task: "stop the broker and rename " + path.Base(s.File) + " to " + mappedfile.SegmentName(start) + ", in its folder",
+			}
+		}
+	}
+	return remedies
+}
+
+// statedStart returns the physical offset in the first record of a file, if that differs from the file's name. No checksum
+// covers the field, so the next record must not fit the name either.
+func (l *LogFile) statedStart() (start int64, misplaced bool) {
+	if l.Next() || !errors.Is(l.Err(), commitlog.ErrPlace) {
+		return 0, false
+	}
+	const physicalAt = 28
+	var b [physicalAt + 8]byte
+	if _, err := l.f.ReadAt(b[:], 0); err != nil {
+		return 0, false
+	}
+	l.SeekTo(l.Segment.Start + int64(binary.BigEndian.Uint32(b[:])))
+	return int64(binary.BigEndian.Uint64(b[physicalAt:])), !l.Next()
 }

@@ -65,6 +65,8 @@ func (d *Dir) ZeroRules(rules *dialect.Dialect, segmentSize int64) *derive.ZeroR
 // tailScan finds the records that an opening keeps, from a physical offset on. The log ends before a torn record, an unfinished
 // batch, or a sector that a power cut has lost. Other damage makes an opening refuse; the scan goes on after it.
 type tailScan struct {
+	deleted *derive.Deletions // nil until it is needed
+
 	from, to  int64                   // physical offsets; to is 0 for the whole rest
 	remembers func(topic []byte) bool // selects the topics whose places are kept
 	onlyThose bool                    // other topics do not even get their bounds
@@ -187,12 +189,20 @@ func (t *tailScan) add(r *LogRecord) {
 		}
 		t.batch, _ = batchlog.Begin(&r.Record)
 	}
-	if r.SysFlag.Queued() && derive.InRange(r.QueueOffset) && (!t.onlyThose || t.remembers(r.Topic)) {
+	if r.SysFlag.Queued() && derive.InRange(r.QueueOffset) && (!t.onlyThose || t.remembers(r.Topic)) && !t.isDeleted(r) {
 		t.held = append(t.held, heldRecord{t.queueOf(r), scannedPlace{r.QueueOffset, r.PhysicalOffset}, r.Damaged != ""})
 	}
 	if t.heldEnd = r.PhysicalOffset + int64(r.Size); r.Damaged == "" && t.batch.State != batchlog.Unfinished {
 		t.keepHeld()
 	}
+}
+
+// isDeleted reports whether RocketMQ has deleted the topic of a record.
+func (t *tailScan) isDeleted(r *LogRecord) bool {
+	if t.deleted == nil {
+		t.deleted = t.dir.Deleted(finding.Ignore).Rules
+	}
+	return t.deleted.Has(&r.Record)
 }
 
 func (t *tailScan) queueOf(r *LogRecord) *scannedQueue {

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/unitfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -79,4 +80,24 @@ func (s *bufferedQueues) Sync(ctx context.Context) error {
 func (b *builder) claimed(q *consumequeue.Queue, u consumequeue.Unit) bool {
 	r, ok, _ := b.dir.RecordAt(u.PhysicalOffset, finding.Ignore) // the rebuild has read it before
 	return ok && derive.IsClaim(b.deriver, &r.Record, q.Topic(), q.ID())
+}
+
+// claimsOnly is the sink for a record of a deleted topic. Its light queues outlive the topic.
+type claimsOnly struct{ *bufferedQueues }
+
+// Apply implements recovery.Sink.
+func (s claimsOnly) Apply(r *commitlog.Record) error {
+	return s.deriver.Units(r, func(p derive.Placement) error {
+		if !names.IsLight(string(p.Topic)) || consumequeue.CheckName(string(p.Topic), p.QueueID) != nil || !derive.InRange(p.QueueOffset) {
+			return nil
+		}
+		q, err := s.table.Ensure(string(p.Topic), p.QueueID)
+		if err != nil {
+			return err
+		}
+		if first, end := q.Bounds(); end > first && (p.QueueOffset < end || !s.deriver.Believes(p, end, q.MaxPhysical())) {
+			return nil
+		}
+		return s.deriver.AppendUnit(q, p.QueueOffset, p.Unit)
+	})
 }

@@ -105,6 +105,7 @@ type builder struct {
 	releaseDelays func()
 	made          Result
 	deriver       *derive.Deriver
+	deleted       *read.Deleted
 	log           derive.LogShape // of the source; its end is known once it is read
 
 	progress *progress
@@ -209,6 +210,7 @@ func (b *builder) open(context.Context) error {
 		if err != nil {
 			return err
 		}
+		b.deleted = b.dir.Deleted(b.report)
 		b.sinks = append(b.sinks, newBufferedQueues(b.queues, deriver, b.reportOfQueues))
 	}
 	if o.Index {
@@ -276,7 +278,7 @@ func (b *builder) run(ctx context.Context) error {
 			return true
 		}
 		if wanted {
-			writeErr = b.apply(&r.Record)
+			writeErr = b.apply(ctx, &r.Record)
 		}
 		p.Log.add(r)
 		p.Findings = b.findings // a later run finds those after this record again
@@ -291,8 +293,15 @@ func (b *builder) run(ctx context.Context) error {
 	return errors.Join(readErr, b.save(ctx))
 }
 
-func (b *builder) apply(r *commitlog.Record) error {
+func (b *builder) apply(ctx context.Context, r *commitlog.Record) error {
 	for _, s := range b.sinks {
+		if queues, ok := s.(*bufferedQueues); ok && b.deleted.Has(ctx, r) {
+			if f := read.DeletedFinding(string(r.Topic)); !b.reported[f] {
+				b.report(f)
+				b.reported[f] = true
+			}
+			s = claimsOnly{queues}
+		}
 		if err := s.Apply(r); err != nil {
 			return fmt.Errorf("%s: record at %d: %w", s.Name(), r.PhysicalOffset, err)
 		}

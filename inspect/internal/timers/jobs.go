@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -62,7 +63,7 @@ func (t *state) readJobs(ctx context.Context, where pops.Where) (_ *pops.State, 
 		return nil, err
 	}
 	if unreadable != nil {
-		jobs.Unreadable = append(jobs.Unreadable, &pops.FileError{File: read.PopStateDir, Err: unreadable})
+		jobs.Unreadable = append(jobs.Unreadable, &pops.FileError{File: layout.PopDatabase, Err: unreadable})
 	}
 	return jobs, nil
 }
@@ -144,10 +145,10 @@ const popFamily = "popState"
 
 // addStored adds the pops in RocksDB. Only the deleted keys show which retries of a group's last pop are finished.
 func addStored(ctx context.Context, d *read.Dir, r *pops.Reader) error {
-	if files, _ := d.List(read.PopStateDir); len(files) == 0 {
+	if files, _ := d.List(layout.PopDatabase); len(files) == 0 {
 		return nil
 	}
-	db, err := d.OpenDatabase(read.PopStateDir)
+	db, err := d.OpenDatabase(layout.PopDatabase)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -109,7 +110,7 @@ func (t *state) readProgress(d *read.Dir) error {
 	}
 	t.checkpoint, t.checkpointErr, t.progress = c, err, timerindex.ProgressOf(c)
 	var stored timerindex.Progress
-	err = d.EachPair(read.MessageStateDir, "timer", func(p rocksdb.Pair) bool {
+	err = d.EachPair(layout.MessageDatabase, "timer", func(p rocksdb.Pair) bool {
 		switch {
 		case len(p.Value) != 8:
 			t.inRocksDB = true

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -47,7 +48,7 @@ func ReadWaiting(ctx context.Context, d *read.Dir) (*Waiting, error) {
 		}
 		return err
 	})
-	err = errors.Join(err, d.EachPair(read.MessageStateDir, "trans", func(p rocksdb.Pair) bool {
+	err = errors.Join(err, d.EachPair(layout.MessageDatabase, "trans", func(p rocksdb.Pair) bool {
 		if string(p.Key) != "lastOffsetPy" {
 			w.RocksDBTransactions++
 		}

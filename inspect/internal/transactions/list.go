@@ -54,19 +54,31 @@ func InStateTable(ctx context.Context, d *read.Dir, report func(finding.Finding)
 		if hasRecords || !d.HasStateTable() {
 			return
 		}
-		if err := openWithoutTable(ctx, d, report); err != nil {
+		open, err := openWithoutTable(ctx, d, report)
+		if err != nil {
 			yield(Transaction{}, err)
+		}
+		for _, u := range open { // the next opening puts them into the table
+			r, err := l.At(u.PhysicalOffset)
+			var t Transaction
+			if r != nil {
+				t.Record, t.Number, t.File, t.Offset = derive.StateRecord(r), r.QueueOffset, u.File, u.Offset
+				t.describe(r)
+			}
+			if (r != nil || err != nil) && !yield(t, err) {
+				return
+			}
 		}
 	}
 }
 
-// openWithoutTable reports the open transactions of a store with an empty state table. It uses the redo log, or the
+// openWithoutTable reports and returns the open transactions of a store with an empty state table. It uses the redo log, or the
 // commit log if that is empty too. 3.1 mistakes a lost table for "no open transactions".
-func openWithoutTable(ctx context.Context, d *read.Dir, report func(finding.Finding)) error {
+func openWithoutTable(ctx context.Context, d *read.Dir, report func(finding.Finding)) (open []RedoUnit, _ error) {
 	o := openEvents{open: make(map[int64]RedoUnit)}
 	for u, err := range RedoLog(ctx, d, finding.Ignore) {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		o.add(u)
 	}
@@ -78,7 +90,7 @@ func openWithoutTable(ctx context.Context, d *read.Dir, report func(finding.Find
 		}
 		for r, err := range d.Log(ctx, read.LogRange{}, report) {
 			if err != nil {
-				return err
+				return nil, err
 			}
 			if u, ok := derive.Event(&r.Record); ok && r.Damaged == "" {
 				file, offset := read.PlaceOf(&r)
@@ -88,12 +100,13 @@ func openWithoutTable(ctx context.Context, d *read.Dir, report func(finding.Find
 	}
 	for _, at := range slices.Sorted(maps.Keys(o.open)) {
 		u := o.open[at]
+		open = append(open, u)
 		report(finding.Finding{
 			Kind: finding.MissingState, Severity: severity, File: u.File, Offset: u.Offset, Expected: "a record of the state table",
 			Text: fmt.Sprintf("the prepared message at %d is open %s", at, by),
 		})
 	}
-	return nil
+	return open, nil
 }
 
 const maxOpenEvents = 1 << 16

@@ -11,11 +11,14 @@ import (
 )
 
 // checkRemoval stops at a message that was trimmed, or whose topic was deleted.
-func (w *tracer) checkRemoval(context.Context) error {
+func (w *tracer) checkRemoval(ctx context.Context) error {
 	r := cmp.Or(w.target(), &w.copies[len(w.copies)-1])
 	place := "the log"
 	if r.Archive != "" {
 		place = archived.Title(r.Archive)
+	}
+	if w.dir.Deleted(finding.Ignore).Has(ctx, &r.Record) {
+		return w.stepAt(r, "removal", StepBroken, "%s is still in the log, but RocketMQ has deleted its topic", archived.Describe(&r.Record))
 	}
 	return w.stepIfRemoved(&r.Record, archived.Describe(&r.Record)+", still in "+place+",")
 }

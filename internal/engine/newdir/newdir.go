@@ -5,10 +5,14 @@
 package newdir
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -78,6 +82,40 @@ func syncFolders(fsys mappedfile.FS, top string) error {
 	for _, dir := range folders {
 		if err := fsys.SyncDir(dir); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// Resolve returns the absolute path at which the system would create a directory. Unlike [filepath.Abs], it follows a
+// symbolic link before it applies a later "..". It keeps a link at the end of the path.
+func Resolve(name string) string {
+	name = cmp.Or(strings.TrimRight(name, "/"+string(filepath.Separator)), name)
+	parent, base := filepath.Split(name)
+	if wd, err := os.Getwd(); parent == "" && err == nil {
+		parent = wd
+	}
+	if parent != name && parent != "" {
+		parent = follow(Resolve(parent))
+	}
+	return filepath.Join(parent, base)
+}
+
+func follow(name string) string {
+	if target, err := filepath.EvalSymlinks(name); err == nil {
+		return target
+	}
+	return name // it does not exist yet
+}
+
+// CheckOutside returns an error if the resolved path of a new directory lies in one of a store's directories.
+func CheckOutside(resolved string, store ...string) error {
+	for _, own := range store {
+		ownInfo, _ := os.Stat(own) // nil is the same as no file
+		for p := follow(resolved); p != filepath.Dir(p); p = filepath.Dir(p) {
+			if info, _ := os.Stat(p); os.SameFile(info, ownInfo) {
+				return fmt.Errorf("%s is inside the source: want a directory outside of %s, which belongs to the store", resolved, own)
+			}
 		}
 	}
 	return nil

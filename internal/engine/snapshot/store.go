@@ -61,26 +61,11 @@ func forgetLogDirs(fsys mappedfile.FS) error {
 
 // checkTarget returns the absolute path of a new directory outside the store.
 func (h Home) checkTarget(dir string) (string, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return "", err
-	}
+	dir = newdir.Resolve(dir)
 	if _, err := os.Lstat(dir); err == nil {
 		return "", fmt.Errorf("%w: a snapshot needs a new directory", fs.ErrExist)
 	}
-	parent, err := filepath.EvalSymlinks(filepath.Dir(dir))
-	if err != nil {
-		return "", err
-	}
-	for _, own := range append([]string{h.Dir}, h.Logs...) {
-		ownInfo, _ := os.Stat(own) // nil is the same as no file
-		for p := parent; p != filepath.Dir(p); p = filepath.Dir(p) {
-			if info, _ := os.Stat(p); os.SameFile(info, ownInfo) {
-				return "", fmt.Errorf("want a directory outside of %s, which belongs to the store", own)
-			}
-		}
-	}
-	return dir, nil
+	return dir, newdir.CheckOutside(dir, append([]string{h.Dir}, h.Logs...)...)
 }
 
 // FS implements [Source].

@@ -74,19 +74,20 @@ const (
 
 // Our own files in Config.
 const (
-	Note         = Config + "/rocketstore.json"
-	IdleQueues   = Config + "/rocketstoreQueues.json"
-	QueueLocks   = Config + "/rocketstoreLocks.json"
-	Catalog      = Config + "/rocketstoreCatalog"
-	CatalogCache = Catalog + ".cache"
-	TimerCache   = Config + "/rocketstoreTimers"
-	TimerSource  = TimerCheckpoint + ".source"
-	Beginnings   = Config + "/rocketstoreCompacted"
-	Losses       = Config + "/rocketstoreLost.txt"
-	PartialCopy  = Config + "/rocketstorePartial.txt"
-	TieredFloors = Config + "/rocketstoreTiered.json"
-	Moved        = Config + "/rocketstoreMoved"
-	EraseJournal = Config + "/rocketstoreErase"
+	Note          = Config + "/rocketstore.json"
+	IdleQueues    = Config + "/rocketstoreQueues.json"
+	QueueLocks    = Config + "/rocketstoreLocks.json"
+	Catalog       = Config + "/rocketstoreCatalog"
+	CatalogCache  = Catalog + ".cache"
+	TimerCache    = Config + "/rocketstoreTimers"
+	TimerSource   = TimerCheckpoint + ".source"
+	Beginnings    = Config + "/rocketstoreCompacted"
+	Losses        = Config + "/rocketstoreLost.txt"
+	PartialCopy   = Config + "/rocketstorePartial.txt"
+	TieredFloors  = Config + "/rocketstoreTiered.json"
+	DeletedTopics = Config + "/rocketstoreDeleted.json"
+	Moved         = Config + "/rocketstoreMoved"
+	EraseJournal  = Config + "/rocketstoreErase"
 )
 
 // The files in Raft that this module writes itself.

@@ -75,6 +75,7 @@ var table = []File{
 	{Name: Losses, Owner: Ours, Limit: MaxSettings},
 	{Name: PartialCopy, Owner: Ours, Limit: MaxSettings},
 	{Name: TieredFloors, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
+	{Name: DeletedTopics, Owner: Ours, Traits: Offsets, Limit: MaxSettings},
 	{Name: Moved, Owner: Ours, Traits: Offsets},
 	{Name: EraseJournal, Owner: Ours, Limit: 1 << 30},
 

@@ -3,7 +3,6 @@ package derive
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -11,14 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // Paths in a store.
@@ -51,9 +46,12 @@ type Identity struct {
 	CommitLog, Queue, StateTable, Redo Size
 	IndexSlots, IndexEntries           int32 // 0 if unknown
 	IndexFile                          string
+
+	seen evidence
 }
 
-// Identify examines a directory. It reads at most one whole segment, and changes nothing.
+// Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's note nor any
+// other file shows how the store keeps transactions.
 func Identify(fsys mappedfile.FS) (*Identity, error) {
 	id, err := IdentifyModes(fsys)
 	if err != nil {
@@ -80,11 +78,10 @@ func Identify(fsys mappedfile.FS) (*Identity, error) {
 	if id.Redo, err = segmentSize(fsys, RedoLogDir); err != nil {
 		return nil, err
 	}
-	signed, err := id.sampleIndex(fsys)
-	if err != nil {
+	if err := id.sampleIndex(fsys); err != nil {
 		return nil, err
 	}
-	return id, id.findLine(fsys, names, signed)
+	return id, id.findLine(fsys, names)
 }
 
 // IdentifyModes sets only DLedger, RocksDB, RocksDBConfig and BatchQueues. Unlike [Identify], it reads no segment or index file.
@@ -115,73 +112,6 @@ func dledgerFolder(fsys mappedfile.FS, root []fs.DirEntry) (string, error) {
 	return "", nil
 }
 
-// findLine determines which line wrote the directory, trying the strongest evidence first.
-func (id *Identity) findLine(fsys mappedfile.FS, names map[string]bool, signedHash bool) error {
-	set := func(line, why string) error {
-		id.Line, id.Why, id.Certain = line, why, true
-		return nil
-	}
-	if names[layout.Transactions] {
-		return set("3.1", "there is a folder transaction")
-	}
-	if names[timerlog.WheelFile] && isRocketMQsWheel(fsys) {
-		return set("5.3", "there is "+timerlog.WheelFile)
-	}
-	for _, n := range []string{layout.AbortBackup, BatchQueueDir} {
-		if names[n] {
-			return set("5.3", "there is "+n)
-		}
-	}
-	if id.RocksDB || id.RocksDBConfig != "" {
-		return set("5.3", "the store uses RocksDB")
-	}
-	const offsetsStart, offsetsEnd = 24, 40 // the checkpoint fields that 5.x added
-	if b, err := safefile.ReadPrefix(fsys, CheckpointFile, offsetsEnd); err != nil {
-		return err
-	} else if len(b) == offsetsEnd && !mappedfile.AllZero(b[offsetsStart:]) {
-		return set("5.3", "the checkpoint holds a confirm offset")
-	}
-	// Attributes alone prove nothing, because this module's broker also writes them in a 4.9 store.
-	if has, err := contains(fsys, layout.Topics, `"attributes"`, `"stateVersion"`); err != nil {
-		return err
-	} else if has {
-		return set("5.3", "a topic in config/topics.json has attributes")
-	}
-	line, why, err := sampleLog(fsys)
-	switch {
-	case err != nil:
-		return err
-	case line != "":
-		return set(line, why)
-	case signedHash:
-		return set("3.1", "the index holds a negative key hash")
-	}
-	id.Line, id.Why = "4.9", "nothing tells otherwise"
-	return nil
-}
-
-// isRocketMQsWheel reports whether RocketMQ wrote the timer's files. This module writes them in every dialect.
-func isRocketMQsWheel(fsys mappedfile.FS) bool {
-	if c, err := timerlog.ReadCheckpoint(fsys); err == nil {
-		return !c.Own && !c.Carried
-	}
-	note, _ := safefile.ReadPrefix(fsys, config.MarkerFile, 1) // loading the note reports an error
-	return len(note) == 0
-}
-
-// Weigh reconciles Line with the dialect in the store's note; stateTable is true if the note names that engine. The
-// note wins in three cases: the files prove nothing; they suggest 4.9, whose records 5.3 also writes; or they
-// suggest 3.1 only through an empty folder or a state table that the store chose.
-func (id *Identity) Weigh(noted string, stateTable bool) {
-	if noted == "" {
-		return
-	}
-	looks31 := id.Line == "3.1" && (stateTable || id.StateTable.Bytes == 0 && id.Redo.Bytes == 0)
-	if !id.Certain || looks31 || noted == "5.3" && id.Line == "4.9" {
-		id.Line, id.Why, id.Certain = noted, "the note config/rocketstore.json says so", true
-	}
-}
-
 // isRocksDB reports whether a directory is a RocksDB database: its file CURRENT names a manifest.
 func isRocksDB(fsys mappedfile.FS, dir string) bool {
 	has, err := contains(fsys, path.Join(dir, "CURRENT"), "MANIFEST-")
@@ -199,79 +129,15 @@ func rocksDBConfig(fsys mappedfile.FS) string {
 	return ""
 }
 
-// The sample of the first and of the last segment ends after this many records or bytes.
-const (
-	sampleRecords = 1000
-	sampleBytes   = 8 << 20
-)
-
-// sampleLog returns the latest line that sampled records prove, or "".
-func sampleLog(fsys mappedfile.FS) (line, why string, err error) {
-	files, err := segmentFiles(fsys, CommitLogDir)
-	if err != nil || len(files) == 0 {
-		return "", "", err
-	}
-	if len(files) > 2 {
-		files = []Segment{files[0], files[len(files)-1]}
-	}
-	for _, f := range files {
-		l, w, err := sampleSegment(fsys, f)
-		if err != nil {
-			return "", "", err
-		}
-		if l > line {
-			line, why = l, w
-		}
-	}
-	return line, why, nil
-}
-
-func sampleSegment(fsys mappedfile.FS, sf Segment) (line, why string, err error) {
-	f, err := fsys.OpenFile(sf.File, os.O_RDONLY, 0)
-	if err != nil {
-		return "", "", err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	s := commitlog.NewScanner(sf.File, sf.Start, f, sf.Length)
-	for range sampleRecords {
-		if !s.Next() {
-			break
-		}
-		if l, w := LineOf(s.Record(), line); l != "" {
-			line, why = l, w
-		}
-		if s.Offset()-sf.Start+int64(s.Record().Size) >= sampleBytes {
-			break
-		}
-	}
-	return line, why, nil
-}
-
-// LineOf returns the oldest line that can have written a record, and the evidence. It returns "" unless that line is later
-// than both 3.1 and known.
-func LineOf(r *commitlog.Record, known string) (line, why string) {
-	switch {
-	case known == "5.3":
-	case r.Magic == commitlog.MagicV2:
-		return "5.3", fmt.Sprintf("record of version 2 at %d", r.PhysicalOffset)
-	case known == "4.9":
-	case message.Lookup(r.Properties, message.PropertyUniqueKey) != nil, message.Lookup(r.Properties, message.PropertyCluster) != nil:
-		return "4.9", fmt.Sprintf("record at %d has UNIQ_KEY or CLUSTER", r.PhysicalOffset)
-	case r.BornHost.Is6() || r.StoreHost.Is6():
-		return "4.9", fmt.Sprintf("record at %d has an IPv6 host", r.PhysicalOffset)
-	}
-	return "", ""
-}
-
-// sampleIndex infers the index sizes and reports whether an entry has a negative hash, which only 3.1 writes.
-func (id *Identity) sampleIndex(fsys mappedfile.FS) (signed bool, err error) {
+// sampleIndex infers the index sizes, and looks for the signs of 3.1 in the index.
+func (id *Identity) sampleIndex(fsys mappedfile.FS) error {
 	shape, ok, err := index.InferDir(fsys, IndexDir)
 	if err != nil || !ok {
-		return false, err
+		return err
 	}
 	entries, err := fsys.ReadDir(IndexDir)
 	if err != nil {
-		return false, err
+		return err
 	}
 	id.IndexSlots, id.IndexEntries = shape.Slots, shape.Entries
 	for _, e := range entries {
@@ -279,31 +145,35 @@ func (id *Identity) sampleIndex(fsys mappedfile.FS) (signed bool, err error) {
 			continue
 		}
 		id.IndexFile = path.Join(IndexDir, e.Name())
-		if signed, err = hasNegativeHash(fsys, id.IndexFile, shape); signed || err != nil {
-			return signed, err
+		if err := id.seen.addIndexFile(fsys, id.IndexFile, shape); id.seen.signedHash || err != nil {
+			return err
 		}
 	}
-	return false, nil
+	return nil
 }
 
-// hasNegativeHash reports whether one of the first entries of an index file has a negative hash.
-func hasNegativeHash(fsys mappedfile.FS, name string, shape index.Shape) (negative bool, err error) {
+// addIndexFile reads the header and the first entries of an index file.
+func (e *evidence) addIndexFile(fsys mappedfile.FS, name string, shape index.Shape) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	var head [index.HeaderSize]byte
+	if _, err := f.ReadAt(head[:], 0); err == nil {
+		h, err := index.DecodeHeader(head[:])
+		e.sharedSlots = e.sharedSlots || err == nil && h.SlotCount > 0 && int64(h.SlotCount) < int64(h.Keys())
+	}
 	b := make([]byte, min(sampleRecords, int64(shape.Entries))*index.EntrySize)
 	n, err := f.ReadAt(b, index.HeaderSize+int64(shape.Slots)*index.SlotSize)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return false, err
+		return err
 	}
-	for b = b[:n]; len(b) >= index.EntrySize; b = b[index.EntrySize:] {
-		if e, err := index.DecodeEntry(b); err == nil && e.KeyHash < 0 {
-			return true, nil
-		}
+	for b = b[:n]; len(b) >= index.EntrySize && !e.signedHash; b = b[index.EntrySize:] {
+		entry, err := index.DecodeEntry(b)
+		e.signedHash = err == nil && entry.KeyHash < 0
 	}
-	return false, nil
+	return nil
 }
 
 // contains reports whether the first megabyte of a file holds all texts.

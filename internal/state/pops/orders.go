@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -14,9 +15,6 @@ import (
 // OwnAttempt is the attempt id of an entry in revive.OrderFile that only repeats a mark. Such an entry is never read, because
 // after a cut of the log its offset names another message.
 const OwnAttempt = "rocketstore"
-
-// maxOrderFile limits revive.OrderFile, in bytes.
-const maxOrderFile = 64 << 20
 
 // LoadOrders reads revive.OrderFile, or its backup as RocketMQ does.
 func LoadOrders(fsys mappedfile.FS) (revive.Orders, error) {
@@ -34,7 +32,7 @@ func LoadOrders(fsys mappedfile.FS) (revive.Orders, error) {
 }
 
 func readOrders(fsys mappedfile.FS, name string) (revive.Orders, error) {
-	text, err := safefile.Read(fsys, name, maxOrderFile)
+	text, err := safefile.Read(fsys, name, layout.Limit(name))
 	if err != nil {
 		return nil, err
 	}

@@ -155,8 +155,8 @@ func (l *lister) emit(it Item, r *inspect.LogRecord) error {
 	if !q.wants(it.Kind) || !q.wantsGroup(it.Group) || max(0, r.PhysicalOffset) < q.Range.From || q.Range.To > 0 && r.PhysicalOffset >= q.Range.To {
 		return nil
 	}
-	if removed, err := l.isRemoved(&it, r); removed || err != nil {
-		return err
+	if l.isRemoved(&it, r) {
+		return nil
 	}
 	if l.view = *r; !NamesTopic(&q.Filter, r.Topic) {
 		l.view.Topic, l.view.QueueID = []byte(it.Topic), it.QueueID

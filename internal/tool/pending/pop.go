@@ -84,8 +84,10 @@ func (l *lister) visitPopped(r *inspect.LogRecord) error {
 	if groups == nil {
 		return nil
 	}
-	if start, err := l.queueStart(r); err != nil || r.PhysicalOffset < start && start != never && r.Archive == "" {
-		return err // a newer message has this queue offset
+	if r.Archive == "" && l.deleted(&r.Record) {
+		if u, ok, err := l.dir.UnitAt(string(r.Topic), r.QueueID, r.QueueOffset); err != nil || ok && u.PhysicalOffset > r.PhysicalOffset {
+			return err // a newer message has this queue offset
+		}
 	}
 	delete(open, at)
 	it := l.Origin(r)

@@ -25,7 +25,7 @@ type state struct {
 	*Tables
 	removals *inspect.Catalog
 	deriver  *derive.Deriver
-	starts   map[names.Queue]int64 // see queueStart
+	deleted  func(*commitlog.Record) bool // by RocketMQ, with its topic
 
 	span            inspect.LogRange // holds all items
 	end             int64            // physical offset after the last record
@@ -41,9 +41,11 @@ type state struct {
 
 func (l *lister) readState(ctx context.Context) (err error) {
 	l.state = state{
-		Tables: LoadTables(l.dir, l.report), starts: map[names.Queue]int64{}, transactions: map[int64]bool{},
+		Tables: LoadTables(l.dir, l.report), transactions: map[int64]bool{},
 		jobs: new(pops.State), popped: map[string]map[position]map[string]int64{},
 	}
+	deleted := l.dir.DeletedByRocketMQ(l.report)
+	l.deleted = func(r *commitlog.Record) bool { return deleted(ctx, r) }
 	var delays config.DelayOffsets
 	loadTable(l.dir, &delays, l.report)
 	if l.delayFinished, err = l.dir.ApplyDeliveries(ctx, &delays); err != nil {

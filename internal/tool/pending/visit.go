@@ -2,7 +2,6 @@ package pending
 
 import (
 	"cmp"
-	"math"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -74,45 +73,12 @@ func (s *state) retryWaits(group string, r *inspect.LogRecord) bool {
 }
 
 // isRemoved reports whether a trim or the deletion of a topic has ended an item.
-func (l *lister) isRemoved(it *Item, r *inspect.LogRecord) (bool, error) {
+func (l *lister) isRemoved(it *Item, r *inspect.LogRecord) bool {
 	if _, removed := l.removals.RemovalOf(&r.Record); removed || r.Archive != "" || !names.OfGroup(r.Topic) && it.Kind != Unacknowledged {
-		return removed, nil
+		return removed
 	}
 	if poppedTopic(string(r.Topic), it.Group) != "" && r.PhysicalOffset < l.removals.DeletedAt(it.Topic) {
-		return true, nil
+		return true
 	}
-	start, err := l.queueStart(r)
-	return r.PhysicalOffset < start, err
-}
-
-// never is the start of a deleted queue.
-const never = math.MaxInt64
-
-// queueStart returns the physical offset before which the records of r's queue are void. RocketMQ deletes a topic without a
-// trace in the log, and begins at queue offset 0 if it is used again.
-func (l *lister) queueStart(r *inspect.LogRecord) (int64, error) {
-	k := names.Queue{Topic: string(r.Topic), ID: r.QueueID}
-	start, known := l.starts[k]
-	if known {
-		return start, nil
-	}
-	u, ok, err := l.dir.UnitAt(k.Topic, k.ID, 0)
-	if err != nil {
-		return 0, err
-	}
-	if ok && u.Valid() && !u.IsFiller() {
-		if first, found, _ := l.dir.RecordAt(u.PhysicalOffset, ignore); found && string(first.Topic) == k.Topic && first.QueueOffset == 0 {
-			start = u.PhysicalOffset // a damaged unit must not hide messages
-		}
-	} else if l.Lacks(k.Topic) {
-		files, err := l.dir.QueueFiles(inspect.QueueFilter{Topic: k.Topic})
-		if err != nil {
-			return 0, err
-		}
-		if len(files) == 0 {
-			start = never
-		}
-	}
-	l.starts[k] = start
-	return start, nil
+	return l.deleted(&r.Record)
 }

@@ -37,6 +37,7 @@ type Exporter struct {
 	o   ExportOptions
 
 	removals      *inspect.Catalog
+	deleted       func(context.Context, *commitlog.Record) bool
 	archives      *archived.Set
 	delays        finishedRecords
 	timers        finishedRecords
@@ -51,7 +52,8 @@ var ErrLeftOut = errors.New("the record is left out")
 
 // NewExporter returns an exporter for a store and its catalog. The caller closes it.
 func NewExporter(d *inspect.Dir, removals *inspect.Catalog, w *Writer, o ExportOptions) *Exporter {
-	return &Exporter{dir: d, w: w, o: o, removals: removals, archives: d.Archives(), written: map[string]bool{}, marked: map[string]bool{}}
+	deleted := d.DeletedByRocketMQ(func(f inspect.Finding) { w.Warn(errors.New(f.Text)) })
+	return &Exporter{dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(), written: map[string]bool{}, marked: map[string]bool{}}
 }
 
 // Close releases the archives of the store.
@@ -82,7 +84,7 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		}
 		return x.writeEntries(r, decoded.Entries)
 	}
-	if _, removed := x.removals.RemovalOf(&r.Record); removed && !x.o.WithRemoved {
+	if _, removed := x.removals.RemovalOf(&r.Record); !x.o.WithRemoved && (removed || x.deleted(ctx, &r.Record)) {
 		x.leftOut++
 		if outcome := r.Record; RollBack(&outcome) {
 			return x.w.writeBytes(&outcome, inspect.WithPlainBody(&outcome, nil), Marks{})

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -153,4 +158,17 @@ func resolveRetriesIn(a *cli.App, d *inspect.Dir) {
 		tables := sync.OnceValue(func() *pending.Tables { return pending.LoadTables(d, a.Finding) })
 		e.PopTopic = func(r *commitlog.Record) string { return tables().Origin(&inspect.LogRecord{Record: *r}).Topic }
 	}
+}
+
+// Target returns the path of the new directory that --to names, or an error if that lies inside the store at dir.
+func (r *Reading) Target(dir, to string) (string, error) {
+	logs, _ := r.Logs(dir) // reading the store reports the error
+	resolved := newdir.Resolve(to)
+	if err := newdir.CheckOutside(resolved, append(logs, dir, filepath.Join(dir, layout.CommitLog))...); err != nil {
+		return "", fmt.Errorf("--to %w", err)
+	}
+	if slices.Contains(strings.Split(filepath.ToSlash(to), "/"), "..") { // later steps would clean it without regard to links
+		return resolved, nil
+	}
+	return to, nil
 }

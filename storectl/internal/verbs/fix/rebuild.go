@@ -30,8 +30,7 @@ func rebuildVerb(a *cli.App) *cobra.Command {
 		Long: `Rebuild consume queues and index from the commit log of DIR into the new or empty directory NEW. DIR is
 only read. Queues can be limited to a topic, a queue or a range of the log.
 
-For a 3.1 store, "all" includes the state table and the redo log, and transactions keep their numbers. If the
-store has lost its folder "transaction", it may not be recognized as 3.1: name "states" and "redo" then.
+For a 3.1 store, "all" includes the state table and the redo log, and transactions keep their numbers.
 "timers" is part of "all". It makes timerwheel, timerlog and config/timercheck if the store has timers.
 "checkpoint" is not part of "all"; it declares everything up to the last record durable.
 
@@ -47,6 +46,10 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 			}
 			if !slices.Contains(kinds, what) {
 				return fmt.Errorf("%q: want %s", what, strings.Join(kinds, ", "))
+			}
+			to, err := r.Target(args[0], to)
+			if err != nil {
+				return err
 			}
 			o.Sizes = r.Sizes
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {

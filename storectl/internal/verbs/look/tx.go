@@ -51,14 +51,12 @@ message after the stored progress ends it. Copies of one message are listed once
 
 For 3.1, tx lists the state table. The states are 4 (prepared), 8 (committed) and 12 (rolled back).
 A record that does not match its message, or is open without one, is a finding. If the state table
-is missing, each open transaction in the redo log or commit log is a finding. --redo lists the redo
-log instead, and reports stale or mismatched units. A store upgraded from 3.1 shows its state table
+is missing, each open transaction in the redo log or commit log is listed, and is a finding.
+--redo lists the redo log instead, and reports stale or mismatched units. A store upgraded from 3.1 shows its state table
 first, then its half messages with the state "half".
 
 A 3.1 store that lost its "transaction" folder is recognized by config/rocketstore.json, the index,
-or the first 1000 records of the first and last segment. If these show nothing, tx, diff and a full
-rebuild treat it as 4.x. check still reports the missing files, and rebuild creates them if you ask
-for "states" or "redo".`,
+or its records.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return stores.ReadDerived(a, &r, args[0], func(d *inspect.Dir) error {

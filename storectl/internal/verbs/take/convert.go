@@ -10,7 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -40,8 +39,9 @@ func convertVerb(a *cli.App) *cobra.Command {
 				return fmt.Errorf("--uncommitted %s: want keep or drop", uncommitted)
 			}
 			o.DropUncommitted = uncommitted == "drop"
-			if jobdir.IsBelow(to, args[0]) {
-				return fmt.Errorf("--to %s is inside the source: choose a directory beside it", to)
+			to, err := r.Target(args[0], to)
+			if err != nil {
+				return err
 			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
 				report, err := convert.Store(cmd.Context(), d, to, &o)

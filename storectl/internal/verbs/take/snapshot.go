@@ -39,10 +39,14 @@ open the backup, use --share clone or --share copy.`,
 			if !slices.Contains(ways, share) {
 				return fmt.Errorf("--share %s: must be auto, clone, link or copy", share)
 			}
-			if _, err := os.Lstat(to); err == nil {
-				return fmt.Errorf("%s: %w", to, errSnapshotTo)
-			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				to, err := r.Target(args[0], to)
+				if err != nil {
+					return err
+				}
+				if _, err := os.Lstat(to); err == nil {
+					return fmt.Errorf("%s: %w", to, errSnapshotTo)
+				}
 				logs, err := r.Logs(args[0])
 				if err != nil {
 					return err

@@ -1,0 +1,181 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// deletedTopics is the part of a decision about the topics that RocketMQ has deleted.
+type deletedTopics struct {
+	rules   *derive.Deletions // for this walk; nil after a trusted stop
+	before  *derive.Deletions // rules, but with the undeleted topics
+	unsaved bool              // the file lacks before
+	undone  []string          // the topics that this opening brings back
+}
+
+// deletedSpan counts the walked records of a queue that belong to a deleted topic.
+type deletedSpan struct {
+	records int64
+	end     int64 // a physical offset between the last of them and the next record
+}
+
+type deletedSpans map[names.Queue]deletedSpan
+
+func (all *deletedSpans) add(k names.Queue, sp deletedSpan) {
+	if *all == nil {
+		*all = deletedSpans{}
+	}
+	(*all)[k] = deletedSpan{(*all)[k].records + sp.records, sp.end}
+}
+
+// byTopic returns the number of records of each topic.
+func (all *deletedSpans) byTopic() map[string]int64 {
+	records := map[string]int64{}
+	for k, sp := range *all {
+		records[k.Topic] += sp.records
+	}
+	return records
+}
+
+// loadDeleted reads what earlier openings have noted about deleted topics, and what RocketMQ has done since.
+func (p *planner) loadDeleted() error {
+	rules, err := derive.ReadDeletions(p.FS)
+	if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
+		p.d.warn(Warning{Kind: KindDamagedTable, File: damage.File, Text: damage.Err.Error()})
+		err = nil
+	}
+	p.d.deleted = deletedTopics{rules: rules, before: rules}
+	return err
+}
+
+// reviseDeleted adapts the rules to the result of a walk, and reports whether the walk must be repeated.
+func (p *planner) reviseDeleted() (again bool) {
+	d := &p.d.deleted
+	again = d.rules.AfterRocketMQ() && len(p.d.recreated) > 0 && p.noteRecreated()
+	if again || d.undone != nil {
+		d.rules = d.before.Without(d.undone)
+		return again
+	}
+	for topic := range p.w.deleted.byTopic() {
+		if slices.Contains(p.opts.Undelete, topic) && !p.hasWalked(topic) {
+			d.undone = append(d.undone, topic)
+		}
+	}
+	d.rules = d.before.Without(d.undone)
+	return d.undone != nil
+}
+
+// noteRecreated adds rules for the earlier records of topics that were created again, and reports whether any is new. The
+// log alone would not prove them, once their queues are lost.
+func (p *planner) noteRecreated() (added bool) {
+	for k, sp := range p.w.queues {
+		at, last := sp.lastPhysical, sp.lastPhysical
+		if first, restarts := p.d.recreated[k]; restarts && !sp.restart.inferred {
+			at, last = first, first-1
+		} else if p.Queues.Lookup(k.Topic, k.ID) != nil || !p.precedesRecreation(k.Topic, sp) {
+			continue
+		}
+		if r, err := p.Log.Peek(at); err == nil && !names.IsSystem(k.Topic) && !names.IsLight(k.Topic) {
+			added = p.d.deleted.before.AddQueue(k, last, r.StoreTimestamp) || added
+		}
+	}
+	return added
+}
+
+// precedesRecreation reports whether a topic was created again, and all its queues begin after the records of a span.
+func (p *planner) precedesRecreation(topic string, sp *span) (recreated bool) {
+	for k := range p.d.recreated {
+		recreated = recreated || k.Topic == topic && !p.w.queues[k].restart.inferred
+	}
+	if !recreated {
+		return false
+	}
+	for q := range p.Queues.All() {
+		if q.Topic() != topic {
+			continue
+		}
+		if first, ok := p.firstUnit(names.Queue{Topic: topic, ID: q.ID()}); ok && first < sp.lastPhysical {
+			return false
+		}
+	}
+	return true
+}
+
+// hasWalked reports whether a topic has walked records that are not deleted.
+func (p *planner) hasWalked(topic string) bool {
+	for k := range p.w.queues {
+		if k.Topic == topic {
+			return true
+		}
+	}
+	return false
+}
+
+// planDeleted keeps the records of deleted topics from the replay, and reports them.
+func (p *planner) planDeleted() {
+	for k, sp := range p.w.deleted {
+		p.d.recreated[k] = max(p.d.recreated[k], sp.end)
+	}
+	d, records := &p.d.deleted, p.w.deleted.byTopic()
+	for _, topic := range p.opts.Undelete {
+		if records[topic] > 0 {
+			p.d.Refused = refuse(KindDeletedTopic, path.Join(QueueDir, topic), 0,
+				"topic %s has had messages since its deletion, and they have taken its queue offsets; nothing was changed: get the earlier ones with %v",
+				topic, remedy.Run("export", "--removed", "--topic", topic))
+			return
+		}
+		if !slices.Contains(d.undone, topic) {
+			p.d.warn(Warning{Kind: KindDeletedTopic, File: path.Join(QueueDir, topic), Text: "nothing is brought back: the log has no " +
+				"message that is left out because RocketMQ has deleted topic " + topic})
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(records)) {
+		way := remedy.Run("recover", "--undelete", topic)
+		if p.hasWalked(topic) {
+			way = remedy.Run("export", "--removed", "--topic", topic)
+		}
+		p.d.warn(Warning{Kind: KindDeletedTopic, File: path.Join(QueueDir, topic), Text: fmt.Sprintf(
+			"RocketMQ has deleted topic %s, so no queue gets its %s; to bring the messages back, run %s",
+			topic, countOf(records[topic], "record", "records"), way.TextFor(remedy.Store{}))})
+	}
+	// The part of the log before the walk may have such records too, and a later walk must leave them out.
+	needed := len(records) > 0 || len(d.undone) > 0 || p.d.Start > p.d.LogStart
+	d.unsaved = d.before.Limit(p.d.LogStart, p.d.LogEnd) || d.before.Inferred() && needed
+}
+
+// saveDeleted writes the rules for deleted topics. A full disk must still open.
+func (r *runner) saveDeleted() error {
+	if !r.d.deleted.unsaved {
+		return nil
+	}
+	err := r.d.deleted.before.Save(r.FS)
+	if errors.Is(err, syscall.ENOSPC) {
+		r.warn(Warning{Kind: KindDeletedTopic, File: layout.DeletedTopics, Text: "the disk has no room for this file, so the " +
+			"messages of topics that RocketMQ has deleted may return after a crash; DeleteTopic then removes them"})
+		return nil
+	}
+	return err
+}
+
+// saveUndeleted ends the rules for the undeleted topics, once their queues are complete and durable.
+func (r *runner) saveUndeleted(live *Dispatcher) error {
+	d := &r.d.deleted
+	if len(d.undone) == 0 {
+		return nil
+	}
+	if live.Offset() < r.d.LogEnd {
+		return fmt.Errorf("bring back %s: %w; make room, and try again", strings.Join(d.undone, ", "), syscall.ENOSPC)
+	}
+	return d.before.Without(d.undone).Save(r.FS)
+}
