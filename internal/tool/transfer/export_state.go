@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
@@ -35,11 +37,11 @@ func Export(ctx context.Context, d *inspect.Dir, w *Writer, report func(inspect.
 		_, err = x.writeAll(ctx, report, x.Write)
 		return x.Omissions(), err
 	}
-	s := &stateExporter{Exporter: x, fsys: mappedfile.IOFS(d.FS()), report: report}
+	s := &stateExporter{Exporter: x, fsys: mappedfile.IOFS(d.FS()), report: report, isDeleted: d.DeletedByRocketMQ(report)}
 	if err := s.begin(ctx); err != nil {
 		return Omissions{}, err
 	}
-	logEnd, err := x.writeAll(ctx, report, s.write)
+	logEnd, err := x.writeAll(ctx, s.reportDamage, s.write)
 	if err == nil {
 		err = s.end(ctx, logEnd)
 	}
@@ -101,6 +103,9 @@ type stateExporter struct {
 	fsys    mappedfile.FS
 	report  func(inspect.Finding)
 	offsets config.ConsumerOffsets
+	// isDeleted finds the messages of a topic that RocketMQ has deleted. Those of a new topic of that name have the same offsets.
+	isDeleted          func(context.Context, *commitlog.Record) bool
+	hasJobs, hasDamage bool
 }
 
 func (s *stateExporter) begin(ctx context.Context) error {
@@ -138,8 +143,16 @@ func (s *stateExporter) load(t config.Table) (string, error) {
 
 // write is [Exporter.Write] that keeps the marks of work queues and the ids of batches.
 func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
+	s.hasJobs = s.hasJobs || string(r.Topic) == names.JobsTopic || bytes.HasPrefix(r.Topic, []byte(names.RevivePrefix))
 	switch {
 	case r.Damaged != "":
+		s.hasDamage = true
+		return nil
+	case s.isDeleted(ctx, &r.Record):
+		s.leftOut++
+		if outcome := r.Record; RollBack(&outcome) {
+			return s.w.writeBytes(&outcome, inspect.WithPlainBody(&outcome, nil), Marks{})
+		}
 		return nil
 	case string(r.Topic) == names.JobsTopic:
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
@@ -157,6 +170,11 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 		return nil
 	}
 	return s.w.writeBytes(&r.Record, inspect.WithPlainBody(&r.Record, trailer.AppendTo(nil)), Marks{})
+}
+
+func (s *stateExporter) reportDamage(f inspect.Finding) {
+	s.hasDamage = s.hasDamage || f.Severity == inspect.Error
+	s.report(f)
 }
 
 func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
@@ -184,6 +202,10 @@ func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
 		if err := s.w.State(l); err != nil {
 			return err
 		}
+	}
+	if s.hasJobs && s.hasDamage {
+		s.w.Warn(errors.New("a damaged record may have listed open jobs, which only the source can trace: " +
+			"open its work queues once, and export again"))
 	}
 	return s.warnOfRocksDB(ctx)
 }

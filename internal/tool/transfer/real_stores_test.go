@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -27,6 +29,9 @@ func consumerView(t *testing.T, dir string) (view []string) {
 		}
 		if names.OfStore(q.Topic) || q.Max == 0 {
 			continue
+		}
+		if err := s.Compact(t.Context(), q.Topic); !errors.Is(err, compactor.ErrNotCompacted) { // each store runs its own rounds
+			require.NoError(t, err)
 		}
 		view = append(view, fmt.Sprintf("%s/%d ends at %d", q.Topic, q.QueueID, q.Max))
 		for r, err := range s.Messages(q.Topic, q.QueueID, q.Min) {
@@ -48,7 +53,8 @@ func consumerView(t *testing.T, dir string) (view []string) {
 }
 
 func TestConsumersFindTheSameInAnImportOfARealStore(t *testing.T) {
-	for _, name := range longtest.Size([]string{"rocketmq-5.3.3/timer", "rocketmq-3.1.4/rebuilt-continued"}, append(golden.Names(), golden.Releases()...)) {
+	features := []string{"rocketstore-c1eb98c2/features/4.9-format7-killed", "rocketstore-c1eb98c2/features/5.3-format7-clean"}
+	for _, name := range longtest.Size([]string{"rocketmq-3.1.4/rebuilt-continued", features[0]}, slices.Concat(golden.Names(), golden.Releases(), features)) {
 		if strings.Contains(name, "batchcq") || strings.Contains(name, "badcrc") { // the store refuses to open the source
 			continue
 		}

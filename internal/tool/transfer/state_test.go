@@ -354,3 +354,19 @@ func TestAnImportWithStateResumesAfterAKillAtEachStep(t *testing.T) {
 		})
 	}
 }
+
+func TestTheStateLeavesOutATopicThatRocketMQHasDeleted(t *testing.T) {
+	from := golden.TempDir(t)
+	using(t, from, func(s *rocketstore.Store) {
+		for _, topic := range []string{"Gone", "Anew"} {
+			put(t, s, topic, "old", "old")
+			_, end := s.Bounds()
+			require.NoError(t, s.DropQueue(t.Context(), topic, 0, end))
+		}
+		put(t, s, "Anew", "new")
+	})
+	using(t, copyWithState(t, from), func(s *rocketstore.Store) {
+		require.Empty(t, served(t, s, "Gone"))
+		require.Equal(t, []string{"0=new"}, served(t, s, "Anew"))
+	})
+}
