@@ -136,7 +136,7 @@ func (g *group) advance(l *lane) (floor int64, ok bool) {
 		return floor, false
 	}
 	trimmed := max(0, l.saved) < g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID)) // a cut may take the removal back
-	if floor > l.saved && !trimmed && !l.restsOnRecords(floor) {                 // without a mark, a lower offset would look like a reset
+	if floor > l.saved && !trimmed && !l.restsOnRecords(floor) {                         // without a mark, a lower offset would look like a reset
 		g.store.Progress().SetOffset(l.topic, g.Name, l.ID, floor)
 		l.saved, g.unsaved = floor, true
 	}
