@@ -9,7 +9,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -33,6 +35,7 @@ func (x *trial) follow() *home {
 
 // catchUp starts a broker on a store, and follows it.
 func (x *trial) catchUp(master, follower *home) error {
+	x.listQueues(master)
 	addr := netip.MustParseAddrPort(testport.Addr(x.t))
 	b := must(broker.Start(x.ctx, &broker.Options{
 		Dir: "master", Name: "master", BindAddress: addr.Addr().String(), Port: int(addr.Port()), HA: true,
@@ -42,6 +45,25 @@ func (x *trial) catchUp(master, follower *home) error {
 	ctx, cancel := context.WithTimeout(x.ctx, patience)
 	defer cancel()
 	return (&replica.Copy{Master: b.Addr(), Dir: follower.dir, Store: *x.held(follower), UntilCaughtUp: true}).Run(ctx)
+}
+
+// listQueues completes a table of topics that a program has written. A copy can only ask for the queues that its master names.
+// Without such a table, the broker lists them by itself.
+func (x *trial) listQueues(h *home) {
+	var topics config.Topics
+	must(config.Load[mappedfile.File](h.memory, &topics))
+	if topics.Table.Len() == 0 || names.PartialTable(topics.Table.Get) {
+		return
+	}
+	for _, q := range x.queues() {
+		t, listed := topics.Table.Get(q.Topic)
+		if !listed {
+			t = config.NewTopic(q.Topic)
+			topics.Table.Set(q.Topic, t)
+		}
+		t.ReadQueues = max(t.ReadQueues, q.ID+1)
+	}
+	check(config.Save[mappedfile.File](h.memory, &topics))
 }
 
 // stepBack lets the master of a live copy lose its tail. The copy finds the last common record, and cuts its log there.

@@ -46,7 +46,7 @@ func questions() []question {
 		{writing, (*consumer).compact},
 		{later, (*consumer).commitAll},
 		{later, (*consumer).workOffJobs},  // works: the jobs that a crew gets, with their attempts
-		{later, (*consumer).readArrivals}, // arrives; delays, which are among them
+		{later, (*consumer).readArrivals}, // arrives; delays, which are among them; dies, for dead letters
 		{later, (*consumer).putNext},
 	}
 }
@@ -122,9 +122,9 @@ func (c *consumer) listTransactions() {
 }
 
 // queues returns the queues of the subject, and the dead letters of its crews.
-func (c *consumer) queues() []names.Queue {
-	all := slices.Clone(c.Queues)
-	for _, crew := range c.Crews {
+func (x *trial) queues() []names.Queue {
+	all := slices.Clone(x.Queues)
+	for _, crew := range x.Crews {
 		all = append(all, names.Queue{Topic: names.DeadLetterPrefix + crew.Group})
 	}
 	return all
@@ -293,20 +293,21 @@ func (c *consumer) readArrivals() {
 				continue
 			}
 			arrived = append(arrived, labelOf(&r))
-			if c.cameFromSchedule(&r) {
+			if slices.Contains(c.Queues, q) && c.cameFromSchedule(&r) {
 				delays++
 			}
 		}
-		c.facts.setSorted("arrives "+q.String(), arrived)
+		if slices.Contains(c.Queues, q) {
+			c.facts.setSorted("arrives "+q.String(), arrived)
+		} else {
+			c.facts.setSorted("dies "+q.String(), arrived)
+		}
 	}
 	c.facts.setCount("delays", delays)
 }
 
 // cameFromSchedule reports whether a record is the delivery of a message with a delay level.
 func (c *consumer) cameFromSchedule(r *commitlog.Record) bool {
-	if strings.HasPrefix(string(r.Topic), names.DeadLetterPrefix) && r.ReconsumeTimes > 0 {
-		return false
-	}
 	for level := range int32(len(strings.Fields(c.store.DelayLevels()))) {
 		for _, waited := range c.read(names.Queue{Topic: names.ScheduleTopic, ID: level}, rocketstore.FromOldest) {
 			if labelOf(&waited) == labelOf(r) {
