@@ -1,7 +1,9 @@
 package agreement
 
 import (
+	"os"
 	"path"
+	"strings"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -21,40 +23,61 @@ func (x *trial) truncateAt(h *home, at int64) *home {
 			check(refusal)
 		}
 	})
-	return x.unless(refusal, h)
-}
-
-// unless returns the result of a cut, or notes its refusal.
-func (x *trial) unless(refusal error, result *home) *home {
 	if refusal != nil {
 		x.facts[says] = refusal.Error()
 		return nil
 	}
-	return result
+	return h
 }
 
-func (x *trial) repairCut() *home {
-	h := x.inMemory()
-	r := must(repair.Open(h.memory))
-	defer func() { check(r.Close()) }()
-	j, err := r.Cut(x.ctx, x.Cut)
-	if j != nil { // it has begun
-		check(err)
+func (x *trial) repairCut() *home { return x.repairAt(x.inMemory(), x.Cut, false) }
+
+// repairAt cuts, unless the dry run announces a loss. With reuse, the cut queue offsets are used again.
+func (x *trial) repairAt(h *home, at int64, reuse bool) *home {
+	fsys := h.memory
+	if fsys == nil {
+		fsys = x.openDir(h.dir)
 	}
-	return x.unless(err, h)
+	r := must(repair.Open(fsys))
+	defer func() { check(r.Close()) }()
+	r.Reuse, r.DryRun = reuse, true
+	if gone := must(r.Cut(x.ctx, at)).Gone; len(gone) > 0 {
+		x.facts[says] = strings.Join(gone, "; ")
+		return nil
+	}
+	r.DryRun = false
+	must(r.Cut(x.ctx, at))
+	return h
 }
 
-// recoverCut damages the record at the cut, and recovers as after a crash.
+// damage changes the checksum of the record at a physical offset, and marks the store as crashed.
+func (x *trial) damage(fsys mappedfile.FS, at int64) {
+	const lastByteOfCRC = 11
+	within := at % x.Options.SegmentSize
+	f := must(fsys.OpenFile(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(at-within)), os.O_RDWR, 0))
+	b := []byte{0}
+	must(f.ReadAt(b, within+lastByteOfCRC))
+	must(f.WriteAt([]byte{b[0] ^ 1}, within+lastByteOfCRC))
+	check(f.Close())
+	check(safefile.Replace(fsys, recovery.AbortFile, nil, 0o640))
+}
+
+// recoverCut damages the record at the cut, and recovers as after a crash, unless the plan announces a loss.
 func (x *trial) recoverCut() *home {
-	const bodyCRCAt = 8
-	h, within := x.inMemory(), x.Cut%x.Options.SegmentSize
-	name := path.Join(recovery.CommitLogDir, mappedfile.SegmentName(x.Cut-within))
-	segment := must(x.Files.ReadFile(name))
-	segment[within+bodyCRCAt+3] ^= 1
-	check(safefile.Replace(h.memory, name, segment, 0o640))
-	check(safefile.Replace(h.memory, recovery.AbortFile, nil, 0o640))
+	h := x.inMemory()
+	x.damage(h.memory, x.Cut)
 	o := x.held(h)
 	o.Recovery.OnDamage, o.Recovery.VerifyBytes = recovery.CutAndKeep, 1<<40
+	plan, _, err := rocketstore.Plan(x.ctx, "", o)
+	check(err)
+	for _, w := range plan.Warnings {
+		if w.Kind == recovery.KindGone {
+			x.facts[says] += w.Text + "; "
+		}
+	}
+	if x.facts[says] != "" {
+		return nil
+	}
 	x.with(h, o, func(s *rocketstore.Store) {
 		if end := s.Report().LogEnd; end > x.Cut {
 			failf("recovery ends the log at %d, after the damage at %d", end, x.Cut)

@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
-	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/replica"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -22,15 +21,29 @@ import (
 // patience ends a wait for a peer that will never be ready.
 const patience = 3 * time.Minute
 
-// follow makes a live copy. The protocol carries only the log, so a late copy of compacted topics begins with a snapshot.
+// follow makes a live copy. The protocol carries only the log, so the copy begins with a snapshot if the log lacks keys or values.
 func (x *trial) follow() *home {
 	to := &home{memory: memfs.New()}
-	_, compacts := fs.Stat(x.Files, compactlog.LogRoot)
-	if _, whole := fs.Stat(x.Files, recovery.CommitLogDir+"/"+mappedfile.SegmentName(0)); whole != nil && compacts == nil {
+	if x.outlivesLog() {
 		to = x.snapshotClosed()
 	}
 	check(x.catchUp(x.inMemory(), to))
 	return to
+}
+
+// outlivesLog reports whether retention may have deleted the records of compacted keys or of values.
+func (x *trial) outlivesLog() bool {
+	d := x.dir()
+	segments, _, err := d.Segments(report)
+	check(err)
+	start := segments[0].Start
+	for e := range must(d.Catalog(x.ctx, report)).Values("") {
+		if e.At < start {
+			return true
+		}
+	}
+	_, err = fs.Stat(x.Files, compactlog.LogRoot)
+	return start > 0 && err == nil
 }
 
 // catchUp starts a broker on a store, and follows it.
@@ -66,8 +79,16 @@ func (x *trial) listQueues(h *home) {
 	check(config.Save[mappedfile.File](h.memory, &topics))
 }
 
+// followerTruncates steps back as the comment of package replica advises.
+func (x *trial) followerTruncates() *home { return x.stepBack(x.truncateAt) }
+
+// followerRepairs steps back as follow --cut-back does.
+func (x *trial) followerRepairs() *home {
+	return x.stepBack(func(h *home, at int64) *home { return x.repairAt(h, at, true) })
+}
+
 // stepBack lets the master of a live copy lose its tail. The copy finds the last common record, and cuts its log there.
-func (x *trial) stepBack() *home {
+func (x *trial) stepBack(cut func(h *home, at int64) *home) *home {
 	master := x.truncate()
 	if master == nil {
 		return nil
@@ -78,7 +99,7 @@ func (x *trial) stepBack() *home {
 	if diverged == nil || diverged.Common == nil {
 		failf("the copy finds no common record with a master that has lost its tail: %v", err)
 	}
-	return x.truncateAt(follower, diverged.Common.PhysicalOffset+int64(diverged.Common.Size))
+	return cut(follower, diverged.Common.PhysicalOffset+int64(diverged.Common.Size))
 }
 
 // join founds a broker group with the store, and returns a member that has joined it as a lone store.

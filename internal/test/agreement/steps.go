@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -25,7 +26,7 @@ func (p *player) steps() map[string]func(a []string) {
 
 		"delay QUEUE MESSAGE TIME": p.delay,
 		"timer QUEUE MESSAGE TIME": p.timer,
-		"cancel MESSAGE...":        func(a []string) { check(p.store.CancelTimer(p.ctx, p.timers[a[0]])) },
+		"cancel MESSAGE...":        func(a []string) { check(p.store.CancelTimer(p.ctx, p.places[a[0]])) },
 
 		"prepare QUEUE MESSAGE...": p.prepare,
 		"commit MESSAGE...":        func(a []string) { p.end(a[0], true) },
@@ -55,13 +56,14 @@ func (p *player) steps() map[string]func(a []string) {
 		"compacted TOPIC":   func(a []string) { check(p.store.SetCompacted(p.queue(a[0]).Topic)) },
 		"compact TOPIC":     func(a []string) { check(p.store.Compact(p.ctx, a[0])) },
 
-		"wait TIME": func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
-		"fill":      func([]string) { p.fill() },
-		"expire":    p.expire,
-		"reopen":    func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
-		"kill":      func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
-		"lose PATH": p.lose,
-		"cut-here":  func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
+		"wait TIME":    func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
+		"fill":         func([]string) { p.fill() },
+		"expire":       p.expire,
+		"reopen":       func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
+		"kill":         func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
+		"lose PATH":    p.lose,
+		"skip MESSAGE": p.skip,
+		"cut-here":     func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
 	}
 }
 
@@ -74,14 +76,14 @@ type player struct {
 	skew  atomic.Int64 // ms
 
 	sent   int
-	timers map[string]int64 // physical offsets by label
+	places map[string]int64 // physical offsets by label
 	batch  *rocketstore.Batch
 	queues map[string]*workqueue.Queue // by group
 	jobs   map[string]*workqueue.Job   // by group and label
 }
 
 func newPlayer(x *trial) *player {
-	p := &player{trial: x, fsys: memfs.New(), clock: running(time.Now().UnixMilli()), timers: map[string]int64{}}
+	p := &player{trial: x, fsys: memfs.New(), clock: running(time.Now().UnixMilli()), places: map[string]int64{}}
 	p.open(rocketstore.Checks{})
 	return p
 }
@@ -154,7 +156,9 @@ func (p *player) message(a []string) *message.Message {
 }
 
 func (p *player) put(m *message.Message) (physicalOffset int64) {
-	return must(p.store.Put(p.ctx, m)).PhysicalOffset
+	at := must(p.store.Put(p.ctx, m)).PhysicalOffset
+	p.places[label(0, []byte(m.Properties), m.Body)] = at
+	return at
 }
 
 func (p *player) repeat(a []string) {
@@ -175,7 +179,7 @@ func (p *player) delay(a []string) {
 func (p *player) timer(a []string) {
 	m := p.message(a)
 	m.SetDeliverAt(time.UnixMilli(p.now()).Add(duration(a[2])))
-	p.timers[a[1]] = p.put(m)
+	p.put(m)
 }
 
 func (p *player) prepare(a []string) {
@@ -247,6 +251,16 @@ func (p *player) job(a []string) *workqueue.Job {
 func (p *player) lose(a []string) {
 	check(p.store.Close(p.ctx))
 	check(safefile.RemoveAll(p.fsys, a[0]))
+	p.open(rocketstore.Checks{})
+}
+
+// skip damages the record of a put, and repairs the closed store.
+func (p *player) skip(a []string) {
+	check(p.store.Close(p.ctx))
+	p.damage(p.fsys, p.places[a[0]])
+	r := must(repair.Open(p.fsys))
+	must(r.Skip(p.ctx))
+	check(r.Close())
 	p.open(rocketstore.Checks{})
 }
 

@@ -57,7 +57,8 @@ func Ways() []Way {
 		{Kind: Cut, Name: "Truncate", run: (*trial).truncate},
 		{Kind: Cut, Name: "repair", run: (*trial).repairCut, without: gaps},
 		{Kind: Cut, Name: "recovery", run: (*trial).recoverCut, without: gaps},
-		{Kind: Cut, Name: "follower", run: (*trial).stepBack, sockets: true, Cost: 7},
+		{Kind: Cut, Name: "follower", run: (*trial).followerTruncates, sockets: true, Cost: 14},
+		{Kind: Cut, Name: "cut-back", run: (*trial).followerRepairs, sockets: true, Cost: 14},
 	}
 }
 
