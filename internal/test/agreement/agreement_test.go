@@ -50,38 +50,19 @@ func play(t *testing.T, file, dialect string, chosen func(way, cost int) bool) {
 		}
 		t.Run(way.String(), func(t *testing.T) {
 			got, err := way.Run(t, subject)
+			require.NoError(t, err)
 			want := c.Want(way.Kind)
-			if *update && err == nil && !renewed[way.Kind] {
+			if *update && !renewed[way.Kind] {
 				clear(want)
 				maps.Copy(want, got)
 				require.NoError(t, os.WriteFile(file, []byte(c.String()), 0o644))
 			}
 			renewed[way.Kind] = true
-			wrong := way.Differences(want, got)
-			if err != nil {
-				wrong = err.Error()
-			}
-			switch known := isKnown(t); {
-			case wrong != "" && !known:
+			if wrong := way.Differences(want, got); wrong != "" {
 				t.Error(wrong)
-			case wrong == "" && known:
-				t.Error("it passes now: remove it from testdata/known.txt")
 			}
 		})
 	}
-}
-
-// isKnown reports whether testdata/known.txt lists a test as failing. A line is CASE DIALECTS WAY: REASON.
-func isKnown(t *testing.T) bool {
-	text, err := os.ReadFile("testdata/known.txt")
-	require.NoError(t, err)
-	name := strings.SplitN(t.Name(), "/", 4)
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); f[0] == name[1] && strings.Contains(f[1], name[2]) && f[2] == name[3]+":" {
-			return true
-		}
-	}
-	return false
 }
 
 func FuzzParseCase(f *testing.F) {
