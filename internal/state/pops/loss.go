@@ -180,7 +180,7 @@ func (s *search) mayBeForeignPoint() bool {
 		return false // retention may have deleted it
 	}
 	if u, err := s.log.Unit(s.Topic, s.ID, s.From); err == nil && u.Valid() {
-		return true // it is a hole because of its tag or its queue
+		return s.Err != nil // damage is a hole because of its tag or its queue; otherwise dispatch was only slow
 	}
 	if _, marks := s.log.Bounds(names.JobsTopic, 0); marks > 0 || s.From >= end {
 		return false // a cut leaves fillers too
