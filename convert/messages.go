@@ -140,13 +140,14 @@ func (c *conversion) appendUnit(queues *consumequeue.Table, p derive.Placement, 
 func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
 	for id, source := range c.queues {
 		if source.newEnd == 0 && source.end > 0 && !source.batch && source.last.PhysicalOffset < c.logStart {
-			last := source.last
-			if last.IsFiller() {
+			last, before := source.last, consumequeue.Filler()
+			if last.IsFiller() { // a plain filler misleads RocketMQ unless a message follows
 				last = consumequeue.FillerAt(c.deriver.Shape().Start-1, 1)
+				before = last
 			}
 			q, err := queues.Ensure(id.Topic, id.ID)
 			if err == nil {
-				err = q.Append(source.end-1, last)
+				err = q.AppendAfterGap(source.end-1, before, last)
 			}
 			if err != nil {
 				return err
