@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -20,9 +21,13 @@ type trailer struct {
 
 func (p *Plan) planOffsets(context.Context) error {
 	expired := map[string]bool{}
+	kept, _ := compacted.Topics(p.Log.FS) // their messages do not expire; without the table, the plan only warns of more
 	for _, t := range p.trailers {
 		for _, o := range t.offsets {
 			q := names.Queue{Topic: o.Topic, ID: o.QueueID}
+			if slices.Contains(kept, o.Topic) {
+				continue
+			}
 			if p.Log.Start() > 0 && o.Offset > max(0, o.Before) && !names.ReadByStore(o.Topic) && o.Offset <= p.Queues.Span(q).First {
 				expired["group "+o.Group+" in "+q.String()] = true
 			}
