@@ -39,13 +39,12 @@ func (l *link) copyEnds(ctx context.Context, t *tables) error {
 }
 
 // askEnds returns the master's ends that lie after the copy's. It asks about the queues in which a group has passed the end. Once in a
-// run, it also asks about those whose messages may all lie before the copy's log.
+// run, it asks about all: their messages may lie before the copy's log, or a repair may have skipped the last ones.
 func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, error) {
 	ends, readTo := map[names.Queue]int64{}, derive.ReadOffsets(&t.offsets)
-	mayLack := !l.tables.hasEnds && t.state.start > 0
-	for _, q := range t.queues(mayLack) {
+	for _, q := range t.queues(!l.tables.hasEnds) {
 		own, _ := l.store.Queue(q.Topic, q.ID)
-		if (own.Max > 0 || !mayLack) && readTo[q.Topic][q.ID] <= own.Max {
+		if l.tables.hasEnds && readTo[q.Topic][q.ID] <= own.Max {
 			continue
 		}
 		end, err := l.master.queueEnd(ctx, q)
