@@ -111,7 +111,7 @@ func (p *planner) findUnfinished() (*unfinishedBatch, error) {
 		last = w.beyond.Last
 	}
 	if h, err := p.Log.Peek(last); err == nil && last >= b.End {
-		b.scattered = h.StoreTimestamp == b.StoreTime && last+int64(h.Size) < b.End+b.Missing
+		b.scattered = b.Scatters(h.StoreTimestamp, last+int64(h.Size))
 	}
 	if w.last >= b.End && !b.scattered {
 		return nil, nil // skipped damage breaks the batch

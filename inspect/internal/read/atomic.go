@@ -127,7 +127,7 @@ func (f *BatchFinder) lookBack(r *LogRecord) error {
 	for back, older := int64(firstLookBack), false; !older && from > floor && back <= lastLookBack; back *= 4 {
 		to := from
 		from = max(r.PhysicalOffset-back, floor)
-		_, err := f.walk(from, func(other *commitlog.Record) bool {
+		_, err := f.walk(from, func(other *commitlog.Record, _ bool) bool {
 			if other.PhysicalOffset >= to {
 				return false
 			}
@@ -159,12 +159,15 @@ func (f *BatchFinder) follow(head int64) (err error) {
 }
 
 func (f *BatchFinder) read(head int64) (b Batch, storeTime int64, err error) {
-	var span batchlog.Span
-	damaged, err := f.walk(head, func(r *commitlog.Record) bool {
+	var span, intact batchlog.Span // intact ends before any damage
+	damaged, err := f.walk(head, func(r *commitlog.Record, skipped bool) bool {
 		if r.PhysicalOffset == head {
 			span, _ = batchlog.Begin(r)
 		} else {
 			span.Add(r)
+		}
+		if !skipped {
+			intact = span
 		}
 		return span.State == batchlog.Unfinished
 	})
@@ -175,7 +178,7 @@ func (f *BatchFinder) read(head int64) (b Batch, storeTime int64, err error) {
 	switch {
 	case span.State == batchlog.Whole && !damaged:
 		b.State = BatchWhole
-	case span.State == batchlog.Unfinished && (!damaged || !f.log.dir.Clean()): // a power cut may lose any page
+	case span.State == batchlog.Unfinished && (!damaged || intact.Scatters(span.StoreTime, span.End) || !f.log.dir.Clean()): // a power cut may lose any page
 		b.State = BatchUnfinished
 	}
 	return b, span.StoreTime, nil
@@ -183,7 +186,7 @@ func (f *BatchFinder) read(head int64) (b Batch, storeTime int64, err error) {
 
 // walk yields the intact records that start at or after any physical offset. It reports whether it skipped other bytes than
 // blanks to reach one. Unlike [Dir.Log], it keeps its files open, and does not read a segment from its start.
-func (f *BatchFinder) walk(at int64, yield func(*commitlog.Record) bool) (skipped bool, err error) {
+func (f *BatchFinder) walk(at int64, yield func(r *commitlog.Record, skipped bool) bool) (skipped bool, err error) {
 	for lost := false; ; {
 		l, err := f.log.logAt(at)
 		if err != nil {
@@ -199,7 +202,7 @@ func (f *BatchFinder) walk(at int64, yield func(*commitlog.Record) bool) (skippe
 		}
 		for l.SeekTo(at); ; {
 			if l.Next() || l.readAgain() {
-				if skipped = lost; !yield(l.Record()) {
+				if skipped = lost; !yield(l.Record(), skipped) {
 					return skipped, nil
 				}
 				continue

@@ -90,6 +90,12 @@ func (s *Span) Add(r *commitlog.Record) bool {
 	return true
 }
 
+// Scatters reports whether a batch stays unfinished although records follow damage in it, as after an interrupted cut. The span
+// holds the records before the damage. The log's last record has a store time and ends at a physical offset.
+func (s *Span) Scatters(storeTime, end int64) bool {
+	return s.State == Unfinished && storeTime == s.StoreTime && end < s.End+s.Missing
+}
+
 // Follow adds the records of a log until the batch or the log ends. It checks no CRC. After an error, the span holds the
 // records before the damage.
 func (s *Span) Follow(log *commitlog.Log) error {

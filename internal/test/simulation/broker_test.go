@@ -161,7 +161,7 @@ func (w *world) checkBounds(s *rocketstore.Store, m *model) {
 			fail("Queue reports %t for %+v, which has %d messages and was deleted at %d", known, info, n, deleted)
 		case n > 0 && (info.Min > want[0].QueueOffset || info.Max <= want[n-1].QueueOffset), !gaps && info.Max-info.Min != n:
 			fail("Queue returns %+v for the messages %v", info, numbers(want))
-		case s == w.store && !gaps && info.Max != m.nextOffset(q):
+		case s == w.store && (info.Max < m.nextOffset(q) || info.Max > m.ends.given[q] || !gaps && info.Max != m.nextOffset(q)):
 			fail("Queue returns %+v, but the queue continues at %d", info, m.nextOffset(q))
 		}
 	}

@@ -3,13 +3,16 @@ package storetest
 import (
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 func TestAReadOnlyOpeningOfACrashedStoreAnswersAsRecoveryDoes(t *testing.T) {
@@ -52,4 +55,30 @@ func TestAReadOnlyOpeningDoesNotTakeNewMessagesForLost(t *testing.T) {
 	require.Less(t, info.Max, int64(200*rounds))
 	require.Len(t, bodies(t, reader, "T", 0), int(info.Max))
 	require.Empty(t, reader.Report().Lost)
+}
+
+// An interrupted cut leaves such a batch, and RocketMQ may then open and close the store.
+func TestInspectAndOpeningAgreeOnAScatteredBatch(t *testing.T) {
+	h := newHandLog(t, "5.3", 2)
+	batch := h.layBatch("ABAB.")
+	h.write(batch[0], batch[2])
+	files := fstest.MapFS{}
+	for name, content := range h.files() {
+		if name != recovery.AbortFile {
+			files[name] = &fstest.MapFile{Data: []byte(content)}
+		}
+	}
+	d, err := inspect.Open(files)
+	require.NoError(t, err)
+	var last inspect.LogRecord
+	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+		require.NoError(t, err)
+		last = r
+	}
+	batches := d.BatchFinder()
+	defer batches.Close()
+	found, err := batches.Of(&last)
+	require.NoError(t, err)
+	require.Equal(t, inspect.BatchUnfinished, found.State)
+	h.requireCut(batch[0])
 }
