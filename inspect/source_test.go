@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -202,4 +203,25 @@ func TestToolsAndTheStoreFindTheSameDeliveriesOfRocketMQ(t *testing.T) {
 	count("with the checkpoint")
 	require.NoError(t, os.Remove(filepath.Join(dir, "config", "timercheck")))
 	count("without it")
+}
+
+func TestATimerWaitsAgainIfDamageTakesTheDeletionOfItsTopic(t *testing.T) {
+	fsys := memfs.New()
+	s := openSmall(t, fsys)
+	putMixed(t, s, 2)
+	require.NoError(t, s.DeleteTopic(t.Context(), "A"))
+	deletion := inside.Of(s).Removals.DeletedAt("A")
+	putMixed(t, s, 1)
+	require.EqualValues(t, 1, s.Stats().Timers)
+	require.NoError(t, s.Close(t.Context()))
+	f, err := fsys.OpenFile("commitlog/00000000000000000000", os.O_RDWR, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte("!"), deletion+88) // its body
+	require.NoError(t, errors.Join(err, f.Close(), fsys.Remove(catalog.CacheFile)))
+
+	d, err := inspect.Open(filesOf(t, fsys))
+	require.NoError(t, err)
+	waiting, err := d.Waiting(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, [2]int{3, 3}, [2]int{waiting.Timers, int(openSmall(t, fsys).Stats().Timers)})
 }

@@ -70,8 +70,11 @@ func TestRocketMQStartsAfterAKillInCompaction(t *testing.T) {
 		_ = c.embedded.Abandon()
 		c.embedded = nil
 		leaveErase(t, s.masterDir)
+		s.settings["compactionScheduleInternal"] = "3600000" // RocketMQ's own rounds race with its new files
 		s.beginReal(nil)
-		c.goOn()
+		c.awaitState(len(c.sent))
+		c.send(80)
+		c.awaitState(len(c.sent))
 	})
 	for name, root := range map[string]string{"new_log_file": compactlog.LogRoot, "new_pair": compactlog.UnitRoot} {
 		inShifts(t, wireLines()[2], name, func(t *testing.T, s *shifts) {

@@ -60,6 +60,7 @@ func (s *Service) export(ctx context.Context) error {
 	var state *timerlog.State
 	var mark exportMark
 	var cacheErr error
+	cached := false
 	err := s.updateSwept(ctx, func() error {
 		if s.store.Reader().Dispatched() < s.written {
 			if err := s.store.WaitReadable(ctx); err != nil || s.store.Reader().Dispatched() < s.written {
@@ -72,14 +73,17 @@ func (s *Service) export(ctx context.Context) error {
 		mark.timer, mark.doneList = s.index.Position()
 		mark.period = s.store.Now() / exportLasts
 		if mark != s.exported && !s.needsForeignFiles() {
-			state, cacheErr = s.state(ctx), s.writeCache()
+			// Timers without a done list wait again if damage takes the deletion of their topic, so the old cache stays.
+			if state, cached = s.state(ctx), len(s.dropped) == 0; cached {
+				cacheErr = s.writeCache()
+			}
 		}
 		return nil
 	})
 	if state == nil {
 		return err
 	}
-	if err = s.opts.Sync(); err == nil && cacheErr == nil {
+	if err = s.opts.Sync(); err == nil && cached && cacheErr == nil {
 		cacheErr = s.opts.FS.Rename(newCacheFile, timerindex.CacheFile)
 	}
 	if err != nil || cacheErr != nil {

@@ -197,8 +197,8 @@ func (m *model) loseEntries(lost *record) {
 			return false
 		}
 		for _, r := range m.log {
-			if s := m.sent[r.Flag]; s != nil && waits(r) && removes(e, r) {
-				s.excused = true
+			if s := m.sent[r.Flag]; s != nil && waits(r) && removes(e, r) && (!isTimer(r) || r.PhysicalOffset < m.start) {
+				s.excused = true // a timer waits again, unless its record has expired
 			}
 		}
 		for _, c := range m.crews {
