@@ -157,6 +157,7 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	s.trackLosses()
+	s.restartDeleted()
 	if r := d.Refused; r != nil && (r.Kind == recovery.KindEmptyLog || r.Kind == recovery.KindMissing) { // the store would pass for complete
 		s.warnings = append(s.warnings, recovery.Warning{Kind: r.Kind, File: r.File, Text: r.Text, Refused: r})
 	}
@@ -179,6 +180,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 		return err
 	}
 	s.trackLosses()
+	s.restartDeleted()
 	if slices.ContainsFunc(report.Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindTakenBack }) {
 		for _, t := range s.opts.Tables { // a topic may be compacted again
 			if _, err := config.Load[mappedfile.File](s.fsys, t); err != nil {

@@ -2,7 +2,9 @@ package rocketstore
 
 import (
 	"errors"
+	"path"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -60,6 +62,33 @@ func (s *opener) raiseEnds() bool {
 func (s *opener) trackLosses() {
 	_, end := s.log.Bounds()
 	s.mayHaveLost = end > 0 && (s.report.Unclean || len(s.report.Warnings) > 0)
+}
+
+// restartDeleted moves the groups of a topic that RocketMQ has deleted to offset 0; 4.9 keeps their offsets. The queues then
+// begin again at 0, which is how a copy of the log tells the new messages from the deleted ones.
+func (s *opener) restartDeleted() {
+	reported := map[string]bool{}
+	for _, w := range s.report.Warnings {
+		if w.Kind == recovery.KindDeletedTopic {
+			reported[w.File] = true
+		}
+	}
+	var rules *derive.Deletions
+	if s.shape.hint == nil { // the records may lie before the walk
+		rules, _ = derive.LoadDeletions(s.fsys) // recovery has reported damage
+	}
+	if rules == nil && len(reported) == 0 {
+		return
+	}
+	for _, p := range s.progress.List() {
+		if _, end := bounds(s.queues.Lookup(p.Topic, p.QueueID)); p.Offset <= 0 || end > 0 || s.idle[config.IdleKey(p.Topic, p.QueueID)] > 0 {
+			continue
+		}
+		if reported[path.Join(recovery.QueueDir, p.Topic)] || rules.Has(&commitlog.Record{Topic: []byte(p.Topic), QueueID: p.QueueID}) {
+			s.progress.SetOffset(p.Topic, p.Group, p.QueueID, 0)
+			s.progress.MarkUnsaved()
+		}
+	}
 }
 
 // adoptEnds gives the queues of a read-only store the ends that opening for writing would. A member gets its lost messages

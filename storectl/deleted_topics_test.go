@@ -287,6 +287,17 @@ func TestADelayedMessageOutlivesADeletionAsInRocketMQ(t *testing.T) {
 	requireServes(t, dir, strings.Replace(afterDeletions, "Kept", "Gone/0:delayed Kept", 1))
 }
 
+func TestADeletedTopicBeginsAgainAtZeroForItsGroups(t *testing.T) {
+	t.Parallel()
+	dir := withDeletions(t, "4.9.7-clean") // 4.9 has kept offset 1 of Readers
+	afterOurRun(t, dir, func(s *rocketstore.Store) {
+		res, err := s.Put(t.Context(), &message.Message{Topic: "Gone", Body: []byte("again")})
+		require.NoError(t, err)
+		require.Zero(t, res.QueueOffset)
+	})
+	afterOurRun(t, dir, func(s *rocketstore.Store) { require.Equal(t, map[int32]int64{0: 0}, s.GroupOffsets("Gone", "Readers")) })
+}
+
 func TestACutKeepsNewMessagesOutOfADeletion(t *testing.T) {
 	t.Parallel()
 	dir := withDeletions(t, "4.9.7-clean")
