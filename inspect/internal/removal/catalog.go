@@ -157,7 +157,7 @@ func (c *Catalog) floorOf(topic string, id int32) (int64, error) {
 	defer c.source.Log.Close()
 	defer queue.Close()
 	expired, err := queue.MinFor(0)
-	floor, failure := c.Floor(queue)
+	floor, failure := c.Floor(topic, id, queue.MinFor)
 	return max(floor, expired), cmp.Or(err, failure)
 }
 

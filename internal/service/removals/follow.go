@@ -224,7 +224,7 @@ func (k *Service) apply(records []catalog.Record) (err error) {
 // raiseFloors computes the floors of the queues that some entries name. The caller holds mu.
 func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 	raise := func(q *consumequeue.Queue, e *catalog.Entry) {
-		floor, failure := k.table.Floor(q)
+		floor, failure := k.table.Floor(q.Topic(), q.ID(), q.MinFor)
 		k.floors[q], err = max(k.floors[q], floor), cmp.Or(err, failure, k.raiseArchiveFloor(q, e))
 	}
 	for _, e := range entries {

@@ -126,7 +126,7 @@ func TestARemovalReachesArchivedMessagesThatTheLogHasLost(t *testing.T) {
 		"a deletion, then a message":  {queue{"U", []int64{10, 20, 600}}, 0, 2, 2},
 		"a deletion that has expired": {queue{"U", []int64{10, 20}}, 1000, 2, 0},
 	} {
-		floor, err := sampleTable().Floor(tt.queue)
+		floor, err := sampleTable().Floor(tt.topic, 1, tt.MinFor)
 		require.NoError(t, err)
 		archived, err := sampleTable().ArchiveFloor(tt.queue, tt.logStart)
 		require.NoError(t, err)

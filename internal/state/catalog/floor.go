@@ -11,15 +11,15 @@ type Queue interface {
 	MinFor(physical int64) (int64, error)
 }
 
-// Floor returns the queue offset below which the messages of a queue are removed.
-func (t *Table) Floor(q Queue) (floor int64, err error) {
-	removals := t.RemovalsOf(q.Topic(), q.ID())
+// Floor returns the queue offset below which the messages of a queue are removed. minFor is [Queue.MinFor].
+func (t *Table) Floor(topic string, id int32, minFor func(physical int64) (int64, error)) (floor int64, err error) {
+	removals := t.RemovalsOf(topic, id)
 	deletion, trim := removals[0], removals[1]
 	if deletion.At > 0 {
-		floor, err = q.MinFor(deletion.At)
+		floor, err = minFor(deletion.At)
 	}
 	if trim.At > deletion.At && err == nil {
-		end, err := q.MinFor(trim.At)
+		end, err := minFor(trim.At)
 		return max(floor, min(end, trim.Before)), err
 	}
 	return floor, err
