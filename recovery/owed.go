@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -149,6 +150,11 @@ func (r *runner) takeBack() error {
 		name := path.Join(derive.KeepDir(r.FS), fmt.Sprintf("compacted.%s.%d.%d.%d", a.Name.Topic, a.Name.QueueID, a.From, r.d.lastTime))
 		if _, err := archive.Save(r.FS, name, log, a.From, func(*compactlog.Entry) bool { return true }); err != nil {
 			return err
+		}
+		if a.Empties(log) {
+			if err := safefile.Remove(r.FS, layout.Beginnings); err != nil {
+				return err
+			}
 		}
 		return log.Truncate(a.From)
 	})

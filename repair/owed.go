@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -87,8 +88,12 @@ func (p *plan) undelete(owed *cut.Plan) error {
 // cutArchives removes the copies of the cut messages from the compaction logs.
 func (p *plan) cutArchives(owed *cut.Plan) error {
 	const why = "copies of messages that the cut takes back"
-	first, covered := len(p.steps), map[compactlog.Name]int64{}
+	first, covered, emptied := len(p.steps), map[compactlog.Name]int64{}, false
 	err := owed.Archives(true, func(a cut.Archive, log *compactlog.Log) error {
+		if a.Empties(log) && !emptied {
+			emptied = true
+			p.moveAside(layout.Beginnings, why)
+		}
 		if a.From < log.Covered() {
 			covered[a.Name] = a.From
 		}

@@ -64,6 +64,12 @@ type Archive struct {
 	Gone string
 }
 
+// Empties reports whether no copy stays. The store must then forget where the log began, or it would take that for lost files.
+func (a Archive) Empties(log *compactlog.Log) bool {
+	first, _ := log.Bounds()
+	return a.From <= first
+}
+
 // ArchiveOf decides about one compaction log.
 func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, error) {
 	a, q := Archive{Name: name, From: math.MaxInt64}, names.Queue{Topic: name.Topic, ID: name.QueueID}

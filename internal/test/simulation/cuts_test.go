@@ -54,6 +54,7 @@ func (w *world) truncate() {
 	}
 	if m.undo(at, nil); !w.ok("Truncate", err) {
 		m.keyed.unsure = m.keyed.unsure || m.undeletes(at)
+		m.offsets.forget() // they depend on how far the cut has come
 		w.abandon()
 		w.store = nil // the log may end anywhere from the offset on
 		return
@@ -61,6 +62,7 @@ func (w *world) truncate() {
 	w.catchUp()
 	m.keyed.on = m.keyed.on || m.undeletes(at)
 	m.cut(at)
+	m.offsets.lower(w.store)
 	m.offsets.loaded(w.store)
 	m.checkBatchOffsets(w.store)
 	if _, end := w.store.Bounds(); end > at || w.store.Truncations() != before+1 {
@@ -129,6 +131,7 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 		at = part[0].PhysicalOffset
 	}
 	if batchlog.IsTrailer(damaged) { // only the trailer knew the offsets before its batch
+		m.offsets.forget()
 		m.doubtOffsets()
 	}
 	if catalog.Is(damaged) {
@@ -185,7 +188,9 @@ func (m *model) undo(at int64, gone []string) {
 	}
 	m.keptEnd, m.durableEnd = min(m.keptEnd, at), min(m.durableEnd, at)
 	m.troubles++
-	if m.offsets.forget(); m.skipped { // a cut cannot take back a lost trailer, nor return to a lost message
+	m.offsets.undo(m.log, at)
+	if m.skipped { // a cut cannot take back a lost trailer, nor return to a lost message
+		m.offsets.forget()
 		m.doubtOffsets()
 	}
 }

@@ -79,7 +79,6 @@ type model struct {
 	deletes  bool        // a rule or a call has allowed the store to delete segments
 	forcing  atomic.Bool // and also what it owes
 	troubles int         // faults and unclean stops so far; each may skip queue offsets
-	repaired bool        // the log was damaged
 	clean    bool        // the store is closed
 	ending   bool        // the history is over, and the store must pay what it owes
 	onDamage recovery.OnDamage

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 )
 
 const consumerGroup = "billing"
@@ -33,10 +34,45 @@ func (o offsets) saved() {
 	}
 }
 
-// forget allows any offset, because a truncation or a repair lowers them.
+// forget allows any offset, because the records that would decide are lost.
 func (o offsets) forget() {
 	for q := range o {
 		o[q] = nil
+	}
+}
+
+// undo moves the group back to where it was before the first batch that a cut takes. It stays if it was set further back since.
+func (o offsets) undo(log []*record, at int64) {
+	for q := range o {
+		var after []move
+		for _, offset := range o.possible(q) {
+			for _, r := range slices.Backward(log) {
+				if r.PhysicalOffset >= at && batchlog.IsTrailer(r) {
+					offset = offsetBefore(r, q, offset)
+				}
+			}
+			after = append(after, move{offset: offset})
+		}
+		o[q] = after
+	}
+}
+
+func offsetBefore(trailer *record, q queue, now int64) int64 {
+	for _, set := range must(batchlog.DecodeTrailer(trailer.Body)).Offsets {
+		if set.Group == consumerGroup && q == (queue{set.Topic, set.QueueID}) && (set.Offset < 0 || now >= 0 && (now == set.Offset || now >= set.Before)) {
+			return set.Before
+		}
+	}
+	return now
+}
+
+// lower moves the group back to the ends of the queues.
+func (o offsets) lower(s *rocketstore.Store) {
+	for q, list := range o {
+		info, _ := s.Queue(q.topic, q.id)
+		for i := range list {
+			list[i].offset = min(list[i].offset, info.Max)
+		}
 	}
 }
 

@@ -62,8 +62,7 @@ func (w *world) damageAndRepair() {
 	if w.damage(r); catalog.Is(r) {
 		w.remove(catalog.CacheFile) // with it, the lost entries would last for an unknown time
 	}
-	m.troubles, m.repaired, w.whole = m.troubles+1, true, false
-	m.offsets.forget()
+	m.troubles, w.whole = m.troubles+1, false
 	switch w.rng.IntN(4) {
 	case 0:
 		w.repair("skip", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Skip(w.ctx) })
