@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -50,14 +51,16 @@ func (x *trial) repairAt(h *home, at int64, reuse bool) *home {
 	return h
 }
 
-// damage changes the checksum of the record at a physical offset, and marks the store as crashed.
+// damage changes a byte of the record at a physical offset, and marks the store as crashed.
 func (x *trial) damage(fsys mappedfile.FS, at int64) {
-	const lastByteOfCRC = 11
+	const lastByteOfMagic, lastByteOfCRC = 7, 11
 	within := at % x.Options.SegmentSize
 	f := must(fsys.OpenFile(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(at-within)), os.O_RDWR, 0))
-	b := []byte{0}
-	must(f.ReadAt(b, within+lastByteOfCRC))
-	must(f.WriteAt([]byte{b[0] ^ 1}, within+lastByteOfCRC))
+	b, place := make([]byte, x.Options.SegmentSize-within), int64(lastByteOfCRC)
+	if must(f.ReadAt(b, within)); len(must(commitlog.Decode(b)).Body) == 0 { // nobody checks its CRC
+		place = lastByteOfMagic
+	}
+	must(f.WriteAt([]byte{b[place] ^ 1}, within+place))
 	check(f.Close())
 	check(safefile.Replace(fsys, recovery.AbortFile, nil, 0o640))
 }
