@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -107,6 +110,34 @@ func (s *scannedQueues) EndOf(name names.Queue) (int64, bool) {
 	}
 	first, ok := s.firsts[name]
 	return first, ok
+}
+
+// consultUnits looks in the files of some queues for records that go, and that are unreadable. If all earlier records of such a
+// queue have expired, nothing else shows where it ends. Files that cannot be read add nothing.
+func (s *scannedQueues) consultUnits(queues []compactlog.Name) {
+	if !s.damaged || s.log.Start() == 0 {
+		return
+	}
+	id, err := derive.Identify(s.log.FS)
+	if err != nil {
+		return
+	}
+	table, err := consumequeue.OpenTable(s.log.FS, layout.Queues, &consumequeue.Options{SegmentSize: id.Queue.Bytes, ReadOnly: true})
+	if err != nil {
+		return
+	}
+	defer func() { _ = table.Close() }() // only read
+	for _, n := range queues {
+		name, q := names.Queue{Topic: n.Topic, ID: n.QueueID}, table.Lookup(n.Topic, n.QueueID)
+		if q == nil {
+			continue
+		}
+		at, err := q.MinFor(s.at)
+		_, end := q.Bounds()
+		if first, known := s.firsts[name]; err == nil && at < end && (!known || at < first) {
+			s.firsts[name] = at
+		}
+	}
 }
 
 func (s *scannedQueues) Span(name names.Queue) Span {

@@ -47,7 +47,7 @@ func parseFacts(text string) (Facts, error) {
 // String returns the text of the case.
 func (c *Case) String() string {
 	text := c.History + outcomeHead + c.Outcome.String()
-	if strings.Contains("\n"+c.History, "\ncut-here") {
+	if strings.Contains("\n"+c.History, "\ncut-") {
 		text += cutHead + c.AfterCut.String()
 	}
 	return text

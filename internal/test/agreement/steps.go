@@ -56,14 +56,15 @@ func (p *player) steps() map[string]func(a []string) {
 		"compacted TOPIC":   func(a []string) { check(p.store.SetCompacted(p.queue(a[0]).Topic)) },
 		"compact TOPIC":     func(a []string) { check(p.store.Compact(p.ctx, a[0])) },
 
-		"wait TIME":    func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
-		"fill":         func([]string) { p.fill() },
-		"expire":       p.expire,
-		"reopen":       func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
-		"kill":         func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
-		"lose PATH":    p.lose,
-		"skip MESSAGE": p.skip,
-		"cut-here":     func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
+		"wait TIME":      func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
+		"fill":           func([]string) { p.fill() },
+		"expire":         p.expire,
+		"reopen":         func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
+		"kill":           func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
+		"lose PATH":      p.lose,
+		"skip MESSAGE":   p.skip,
+		"cut-at MESSAGE": func(a []string) { p.Cut = p.places[a[0]] },
+		"cut-here":       func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
 	}
 }
 
