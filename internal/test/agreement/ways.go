@@ -58,7 +58,7 @@ func Ways() []Way {
 		{Kind: Cut, Name: "repair", run: (*trial).repairCut, without: gaps},
 		{Kind: Cut, Name: "recovery", run: (*trial).recoverCut, without: gaps},
 		{Kind: Cut, Name: "follower", run: (*trial).followerTruncates, sockets: true, Cost: 14},
-		{Kind: Cut, Name: "cut-back", run: (*trial).followerRepairs, sockets: true, Cost: 14},
+		{Kind: Cut, Name: "cut-back", run: (*trial).followerRepairs, sockets: true, Cost: 14, without: "offset"}, // it may name another place in a gap
 	}
 }
 
