@@ -69,18 +69,22 @@ type truncatedQueues struct {
 
 func (t *truncatedQueues) EndOf(q names.Queue) (int64, bool) { return t.of.endOf(q.Topic, q.ID), true }
 
-func (t *truncatedQueues) Span(name names.Queue) cut.Span {
-	span := cut.Span{Cut: math.MaxInt64}
+func (t *truncatedQueues) Oldest(name names.Queue) int64 {
+	q := t.of.queues.Lookup(name.Topic, name.ID)
+	if q == nil {
+		return 0
+	}
+	start, _ := t.of.log.Bounds()
+	first, err := q.MinFor(start)
+	t.err = cmp.Or(t.err, err)
+	return first
+}
+
+func (t *truncatedQueues) FirstCut(name names.Queue) int64 {
 	if end, ok := t.of.ends[name]; ok {
-		span.Cut = end
+		return end
 	}
-	if q := t.of.queues.Lookup(name.Topic, name.ID); q != nil {
-		start, _ := t.of.log.Bounds()
-		var err error
-		span.First, err = q.MinFor(start)
-		t.err = cmp.Or(t.err, err)
-	}
-	return span
+	return math.MaxInt64
 }
 
 func (t *truncatedQueues) Err() error { return t.err }

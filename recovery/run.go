@@ -127,6 +127,9 @@ func (r *runner) cut() error {
 	if err := r.cutIndex(); err != nil { // first, because a filled hole no longer shows that entries point into it
 		return err
 	}
+	if err := r.saveLostEnds(); err != nil {
+		return err
+	}
 	if err := r.fillHoles(); err != nil {
 		return err
 	}

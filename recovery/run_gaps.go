@@ -1,10 +1,13 @@
 package recovery
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // trackSkipped reports queue offsets that the replay found neither in the log nor in their queue. They count as lost if
@@ -16,6 +19,29 @@ func (r *runner) trackSkipped(l Lost) {
 	if len(r.d.holes) > 0 && !slices.ContainsFunc(r.d.Lost, known) {
 		r.d.Lost = append(r.d.Lost, l)
 	}
+}
+
+// saveLostEnds notes where the queues continue whose last messages are skipped. Once the damage is replaced, their units look
+// stale, so the next recovery would use those offsets again.
+func (r *runner) saveLostEnds() error {
+	if len(r.d.holes) == 0 {
+		return nil
+	}
+	noted, _, err := config.LoadIdleQueues[mappedfile.File](r.FS)
+	next := maps.Collect(maps.All(noted))
+	for _, l := range r.d.Lost {
+		q, key := r.Queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)
+		if q == nil {
+			continue
+		}
+		if _, end := q.Bounds(); l.NextReadable >= end {
+			next[key] = max(next[key], l.To+1)
+		}
+	}
+	if err != nil || maps.Equal(next, noted) {
+		return err
+	}
+	return config.SaveIdleQueues[mappedfile.File](r.FS, next)
 }
 
 // trackChanged notes a unit that is replaced or lost. Fillers next to it may point to what it pointed to.

@@ -75,24 +75,22 @@ func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, er
 	a, q := Archive{Name: name, From: math.MaxInt64}, names.Queue{Topic: name.Topic, ID: name.QueueID}
 	undone := p.removesFrom(q, -1)
 	oldest, end := log.Bounds()
-	if cut, known := p.Queues.EndOf(q); !undone && (!known || cut >= end) {
+	cut := p.Queues.FirstCut(q)
+	if !undone && cut >= end {
 		return a, p.Queues.Err()
 	}
-	span := p.Queues.Span(q)
-	if !undone && span.Cut >= end {
-		return a, p.Queues.Err()
-	}
-	floor, err := p.floorAfter(q, span)
-	expired, covered := p.Log.Start() > 0 && span.First > floor, coveredOf(log, floor)
+	first := p.Queues.Oldest(q)
+	floor, err := p.floorAfter(q, first)
+	expired, covered := p.Log.Start() > 0 && first > floor, coveredOf(log, floor)
 	switch {
-	case span.Cut < covered && expired:
+	case cut < covered && expired:
 		a.From = covered // the later values are better than none
 		a.Gone = fmt.Sprintf("earlier values of the compacted queue %s: a round has covered queue offset %d, and those that it dropped have expired",
-			name, span.Cut)
-	case span.Cut < covered, p.removesFrom(q, span.First): // the dropped messages come back from the commit log
-		a.From = span.First
+			name, cut)
+	case cut < covered, p.removesFrom(q, first): // the dropped messages come back from the commit log
+		a.From = first
 	default:
-		a.From = span.Cut
+		a.From = cut
 	}
 	if undone && expired && a.Gone == "" && (oldest > floor || end == 0) && p.trims(q) {
 		a.Gone = fmt.Sprintf("the expired keys of the compacted queue %s, which a trim has removed", name)
@@ -128,7 +126,7 @@ func coveredOf(log *compactlog.Log, floor int64) int64 {
 }
 
 // floorAfter returns the queue offset below which the messages of a queue stay removed.
-func (p *Plan) floorAfter(q names.Queue, span Span) (floor int64, err error) {
+func (p *Plan) floorAfter(q names.Queue, first int64) (floor int64, err error) {
 	if p.after == nil {
 		if p.after, err = p.catalogAfter(); err != nil {
 			return 0, err
@@ -138,7 +136,7 @@ func (p *Plan) floorAfter(q names.Queue, span Span) (floor int64, err error) {
 		if e.Kind == catalog.Trim {
 			floor = max(floor, e.Before)
 		} else if e.Kind == catalog.DeleteTopic && e.At >= p.Log.Start() { // the log has all that came later
-			floor = max(floor, span.First)
+			floor = max(floor, first)
 		}
 	}
 	return floor, nil

@@ -28,7 +28,7 @@ func (p *Plan) planOffsets(context.Context) error {
 			if slices.Contains(kept, o.Topic) {
 				continue
 			}
-			if p.Log.Start() > 0 && o.Offset > max(0, o.Before) && !names.ReadByStore(o.Topic) && o.Offset <= p.Queues.Span(q).First {
+			if p.Log.Start() > 0 && o.Offset > max(0, o.Before) && !names.ReadByStore(o.Topic) && o.Offset <= p.Queues.Oldest(q) {
 				expired["group "+o.Group+" in "+q.String()] = true
 			}
 		}

@@ -145,7 +145,7 @@ func (p *Plan) planTimers(context.Context) error {
 	if len(p.doneTimers) == 0 {
 		return nil
 	}
-	first := p.Queues.Span(names.Queue{Topic: names.TimerTopic}).First
+	first := p.Queues.Oldest(names.Queue{Topic: names.TimerTopic})
 	if gone := slices.DeleteFunc(p.doneTimers, func(at int64) bool { return at >= first }); len(gone) > 0 {
 		p.gonef("timers or jobs whose earlier records have expired (%d)", len(gone))
 	}

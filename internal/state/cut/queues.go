@@ -20,16 +20,12 @@ type Queues interface {
 	state.Source
 	// EndOf returns the queue offset at which a queue ends after the cut, if that is known.
 	EndOf(q names.Queue) (end int64, known bool)
-	// Span returns the queue offsets that the log has before and after the cut.
-	Span(q names.Queue) Span
+	// Oldest returns the queue offset of the oldest record that has not expired, even if it is removed or cut.
+	Oldest(q names.Queue) int64
+	// FirstCut returns the queue offset of the first record that is cut, or math.MaxInt64.
+	FirstCut(q names.Queue) int64
 	// Err returns the first failure of the methods that return none.
 	Err() error
-}
-
-// Span describes the records of one queue.
-type Span struct {
-	First int64 // the oldest one that has not expired, even if it is removed or cut
-	Cut   int64 // the first one that is cut, or math.MaxInt64
 }
 
 // scannedQueues finds the queues in the log, because their files may be damaged too. It reads the log at its first use.
@@ -140,17 +136,21 @@ func (s *scannedQueues) consultUnits(queues []compactlog.Name) {
 	}
 }
 
-func (s *scannedQueues) Span(name names.Queue) Span {
-	span := Span{First: math.MaxInt64, Cut: math.MaxInt64}
-	if q := s.queue(name); s.log.Start() == 0 {
-		span.First = 0
-	} else if q != nil {
-		span.First = q.first
+func (s *scannedQueues) Oldest(name names.Queue) int64 {
+	if s.log.Start() == 0 {
+		return 0
 	}
+	if q := s.queue(name); q != nil {
+		return q.first
+	}
+	return math.MaxInt64
+}
+
+func (s *scannedQueues) FirstCut(name names.Queue) int64 {
 	if end, known := s.EndOf(name); known {
-		span.Cut = end
+		return end
 	}
-	return span
+	return math.MaxInt64
 }
 
 func (s *scannedQueues) Err() error { return s.err }
