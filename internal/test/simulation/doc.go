@@ -20,6 +20,9 @@
 // Every third seed has a compacted topic. Its model does not know when rounds run. It accepts any part of the queue that gives each
 // key its last value, and all readers must then get just that part. -sim.from=3 -sim.stride=3 runs only those histories.
 //
+// Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
+// take turns, unless -sim.allways is set.
+//
 // # A new feature
 //
 // Add its operations to the table in operations_test.go, its options to options_test.go, and its promises to the model.

@@ -85,6 +85,8 @@ func operations() []operation {
 		{"damage and repair", 1, (*world).damageAndRepair},
 		{"erase", 1, (*world).eraseAny},
 		{"rebuild", 1, (*world).rebuild},
+		{"compare the ways to ask and to copy", 1, (*world).compareCopies},
+		{"compare the ways to cut", 1, (*world).compareCuts},
 		{"time passes", 6, (*world).wait},
 		{"the clock jumps", 1, (*world).jumpClock},
 		{"the disk's use changes", 1, (*world).changeDiskUse},

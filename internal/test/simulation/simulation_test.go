@@ -73,6 +73,7 @@ const mostRecords = 2000
 func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string, found *violation) {
 	const patience = 5 * time.Minute // of real time
 	defer time.AfterFunc(patience, func() { debug.SetTraceback("all"); panic(fmt.Sprintf("seed %d hangs", seed)) }).Stop()
+	var comparisons []comparison
 	synctest.Test(t, func(*testing.T) {
 		w := newWorld(seed, log)
 		defer func() {
@@ -88,7 +89,7 @@ func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string
 			}
 			w.disk.die(killed)
 			w.abandon()
-			trace = w.trace
+			trace, comparisons = w.trace, w.comparisons
 		}()
 		if w.open(); w.usesKeys && !w.oneIn(4) {
 			w.setCompacted()
@@ -98,8 +99,14 @@ func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string
 				w.do(s)
 			}
 		}
+		if *allWays {
+			w.do(step{-1, &operation{name: "compare all ways", run: func(w *world) { w.compareCopies(); w.compareCuts() }}, seed})
+		}
 		w.do(step{-1, &operation{name: "the end", run: (*world).finish}, seed})
 	})
+	if found == nil {
+		found = compare(t, comparisons)
+	}
 	return trace, found
 }
 

@@ -41,6 +41,8 @@ type world struct {
 	// founding holds the next queue offsets of the last lone store. A group starts with them.
 	founding map[string]map[int32]int64
 
+	comparisons []comparison // closed stores that are not examined yet
+
 	trace []string
 	log   io.Writer // receives the trace and the store's log, or nil
 

@@ -1,0 +1,90 @@
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/test/agreement"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+var allWays = flag.Bool("sim.allways", false, "end each history with a comparison, and use every way to ask, copy and cut in each")
+
+// comparison is a closed store, and the ways that must agree about it.
+type comparison struct {
+	subject agreement.Subject
+	ways    []agreement.Way
+}
+
+// compareCopies keeps a closed store for the ways to ask and to copy.
+func (w *world) compareCopies() { w.keepForWays(false) }
+
+// compareCuts keeps a closed store for the ways to cut.
+func (w *world) compareCuts() { w.keepForWays(true) }
+
+// keepForWays only copies the files. The ways have their own clocks, so they run when the history is over.
+func (w *world) keepForWays(cuts bool) {
+	defer w.open()
+	w.stop(alive)
+	live := w.model.live()
+	if !w.model.clean || len(live) < 2 {
+		return
+	}
+	c := comparison{subject: agreement.Subject{Files: copyFiles(w.disk.power), Options: w.shape, Now: w.now(), IDs: batchIDs}}
+	s := &c.subject
+	s.Options.DelayLevels, s.Options.DedupWindow = w.opts.DelayLevels, w.opts.DedupWindow
+	if s.Options.NoIndex { // no file shows these sizes, so a copy may choose others
+		s.Options.IndexSlots, s.Options.IndexEntries = 0, 0
+	}
+	for _, q := range distinctQueues {
+		name := names.Queue{Topic: q.topic, ID: q.id}
+		s.Queues = append(s.Queues, name)
+		s.Readers = append(s.Readers, agreement.Reader{Queue: name, Group: consumerGroup}, agreement.Reader{Queue: name, Group: batchGroup})
+	}
+	for _, crew := range w.model.crews {
+		if crew.jobs != nil {
+			s.Crews = append(s.Crews, agreement.Crew{Topic: jobTopic, Group: crew.name, Options: crew.Options})
+		}
+	}
+	if cuts {
+		// Recovery cuts at a damaged record. That is a choice only if a record follows, and it destroys the offsets of a trailer.
+		r := live[len(live)-2-w.rng.IntN(min(len(live)-1, pick(w, 3, 10, 100)))]
+		if part := w.model.partBefore(r); len(part) > 0 {
+			r = part[0]
+		}
+		if r.PhysicalOffset <= live[0].PhysicalOffset || batchlog.IsTrailer(r) {
+			return
+		}
+		s.Cut = r.PhysicalOffset
+		w.say("at %d", s.Cut)
+	}
+	for _, way := range agreement.Ways() {
+		if drawn := w.oneIn(max(1, way.Cost)); way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {
+			c.ways = append(c.ways, way)
+		}
+	}
+	w.comparisons = append(w.comparisons, c)
+}
+
+// compare returns the first way that disagrees with the first way of its comparison, or nil.
+func compare(t *testing.T, comparisons []comparison) *violation {
+	for i, c := range comparisons {
+		var want agreement.Facts
+		for _, way := range c.ways {
+			got, err := way.Run(t, &c.subject)
+			if want == nil {
+				want = got.AsWanted()
+			}
+			wrong := way.Differences(want, got)
+			if err != nil {
+				wrong = err.Error()
+			}
+			if wrong != "" {
+				return &violation{way.String(), fmt.Sprintf("in comparison %d, %v disagrees with %v:\n%s", i+1, &way, &c.ways[0], wrong)}
+			}
+		}
+	}
+	return nil
+}
