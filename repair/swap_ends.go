@@ -3,10 +3,12 @@ package repair
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -36,14 +38,27 @@ func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.Re
 		}
 	}
 	var of, have inspect.QueueUnit
+	unsure := map[string]inspect.QueueUnit{} // the last unit of a queue whose record is lost, unless the unit is stale
 	for u, err := range p.dir.Queues(ctx, filter, func(inspect.Finding) {}) {
 		if u.Topic != of.Topic || u.QueueID != of.QueueID {
 			of, have = u, last[config.IdleKey(u.Topic, u.QueueID)]
 		}
 		// Units past the end of the log are left over from a cut, and those out of order belong to another queue.
-		given := u.IsFiller() && u.Unit != consumequeue.Filler() || !u.IsFiller() && have.PhysicalOffset <= u.PhysicalOffset && u.PhysicalOffset < logEnd
-		if err == nil && u.Batch == nil && u.Valid() && given && u.Index >= have.Index {
-			keep(config.IdleKey(u.Topic, u.QueueID), u.Index+1)
+		switch key := config.IdleKey(u.Topic, u.QueueID); {
+		case err != nil || u.Batch != nil || !u.Valid() || u.Index < have.Index || u.Unit == consumequeue.Filler():
+		case u.IsFiller():
+			keep(key, u.Index+1)
+		case have.PhysicalOffset <= u.PhysicalOffset && u.PhysicalOffset < logEnd && u.Unit != have.Unit:
+			unsure[key] = u
+		}
+	}
+	for key, u := range unsure {
+		stale, err := p.liesInRecord(ctx, segs, u.PhysicalOffset)
+		if err != nil {
+			return err
+		}
+		if !stale {
+			keep(key, u.Index+1)
 		}
 	}
 	for _, l := range p.lost {
@@ -53,6 +68,20 @@ func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.Re
 		return err
 	}
 	return p.keepNextOffsets(next)
+}
+
+// liesInRecord reports whether a sound message covers a physical offset. The log has then grown past a unit from before a cut.
+func (p *plan) liesInRecord(ctx context.Context, segs []inspect.Segment, physical int64) (bool, error) {
+	i := slices.IndexFunc(segs, func(s inspect.Segment) bool { return s.Start <= physical && physical < s.End() })
+	if i < 0 {
+		return false, nil
+	}
+	for r, err := range p.dir.Log(ctx, inspect.LogRange{From: segs[i].Start, To: physical + 1}, func(inspect.Finding) {}) {
+		if err != nil || physical < r.PhysicalOffset+int64(r.Size) {
+			return r.Damaged == "" && !derive.StandsForLoss(&r.Record), err
+		}
+	}
+	return false, nil
 }
 
 // lastUnits yields the last unit of each queue, and the errors.

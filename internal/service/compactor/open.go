@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"path"
 
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -46,8 +47,22 @@ func (s *Service) Open(unclean, foreign bool) (notices []compactlog.Notice, err 
 			notices = append(notices, compactlog.Notice{File: path.Join(compactlog.LogRoot, name.String()), Text: text})
 		}
 	}
+	s.dropDeletedPositions()
 	lost, err := s.checkBeginnings(foreign)
 	return append(notices, lost...), err
+}
+
+// dropDeletedPositions completes the deletions that have removed the files of a queue, but not its position.
+func (s *Service) dropDeletedPositions() {
+	if s.opts.ReadOnly || s.store.LastDeletion() == 0 {
+		return
+	}
+	for of := range s.store.Encoder().Queues.All() {
+		name := compactlog.Name{Topic: of.Topic(), QueueID: of.ID()}
+		if s.opts.Removals.DeletedAt(name.Topic) > 0 && !s.Has(name.Topic) && s.dir.Covered(name) > 0 {
+			_ = s.queueOf(of).dropPosition(math.MaxInt64) // a full disk must still open
+		}
+	}
 }
 
 // open returns the text of a warning, or "".
