@@ -110,8 +110,8 @@ func Ended(op *commitlog.Record) iter.Seq[int64] {
 	}
 }
 
-// isOutcome reports whether a record is a committed message, or one that was given up.
-func isOutcome(r *commitlog.Record) bool {
+// IsOutcome reports whether a record is a committed message, or one that was given up.
+func IsOutcome(r *commitlog.Record) bool {
 	return r.SysFlag.Transaction() == message.FlagCommit || string(r.Topic) == names.GiveUpTopic
 }
 

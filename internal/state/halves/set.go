@@ -66,7 +66,7 @@ func (s *Set) End(number, op int64) (greatest int64) {
 
 // OutcomeOf returns the open half message that a record commits or gives up, or nil.
 func (s *Set) OutcomeOf(r *commitlog.Record) *Half {
-	if len(s.byAt) == 0 || !isOutcome(r) {
+	if len(s.byAt) == 0 || !IsOutcome(r) {
 		return nil
 	}
 	// An import or a conversion may have moved the records, so a physical offset alone proves nothing.

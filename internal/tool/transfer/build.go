@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/message"
@@ -58,7 +59,7 @@ func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, rec
 		store: store, segmentSize: segmentSize, first: maps.Clone(records.first), compacted: records.compacted, state: &records.state,
 		topics: map[string]bool{}, queues: map[names.Queue]*queueEnd{}, logFrom: map[names.Queue]int64{}, prepared: map[int64]preparedPlace{},
 	}
-	b.deliveredTo = map[int32]int64{}
+	b.deliveredTo, b.halves = map[int32]int64{}, map[int64]int64{}
 	if err := b.applySettings(ctx, records); err != nil {
 		return b.Result, err
 	}
@@ -131,6 +132,7 @@ type builder struct {
 	compacted   map[string]bool
 	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
+	halves      map[int64]int64         // the new physical offsets of the half messages, by the old ones
 	nextNumber  int64                   // of a prepared message
 }
 
@@ -199,6 +201,7 @@ func (b *builder) place(ctx context.Context, r *Record) error {
 			return err
 		}
 	}
+	b.linkHalf(r)
 	b.linkTransaction(r)
 	r.PhysicalOffset = b.End
 	if r.SysFlag.Queued() {
@@ -214,6 +217,16 @@ func (b *builder) place(ctx context.Context, r *Record) error {
 		return b.flush(ctx)
 	}
 	return nil
+}
+
+// linkHalf makes an outcome name the new place of its half message. Without a unique key, nothing else ties the two together.
+func (b *builder) linkHalf(r *Record) {
+	if string(r.Topic) == names.HalfTopic {
+		b.halves[r.PhysicalOffset] = b.End
+	} else if at, ok := b.halves[r.PreparedTransactionOffset]; ok && halves.IsOutcome(&r.Record) {
+		delete(b.halves, r.PreparedTransactionOffset)
+		r.PreparedTransactionOffset = at
+	}
 }
 
 // linkTransaction makes an outcome of 3.1 name the new place of its prepared message. RocketMQ gives out numbers twice after it has lost

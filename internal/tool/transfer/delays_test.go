@@ -72,20 +72,25 @@ func TestADeliveredMessageAfterAWaitingOneIsLeftOut(t *testing.T) {
 }
 
 func TestACommitWithoutItsOpMessageDoesNotReopenInAnImport(t *testing.T) {
-	from := golden.TempDir(t)
-	using(t, from, func(s *rocketstore.Store) {
-		m := &message.Message{Topic: "T", Body: []byte("paid"), Properties: "TRAN_MSG\x01true\x02PGROUP\x01shop\x02UNIQ_KEY\x01one\x02"}
-		half, err := s.Put(t.Context(), m)
-		require.NoError(t, err)
-		_, err = s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "shop", PreparedOffset: half.PhysicalOffset, Commit: true})
-		require.NoError(t, err)
-	})
-	lines, _ := exportOf(t, from, false)
-	require.Contains(t, lines[2], names.OpTopic)
-	using(t, imported(t, lines[:2]), func(s *rocketstore.Store) {
-		for open, err := range s.OpenTransactions(t.Context()) {
-			t.Errorf("open: %v, %v", open, err)
-		}
-		require.Equal(t, []string{"0=paid"}, served(t, s, "T"))
-	})
+	for name, key := range map[string]message.Properties{"with a unique key": "UNIQ_KEY\x01one\x02", "without": ""} {
+		t.Run(name, func(t *testing.T) {
+			from := golden.TempDir(t)
+			using(t, from, func(s *rocketstore.Store) {
+				_, err := s.Put(t.Context(), &message.Message{Topic: "LeftOut"}) // so that the other records move
+				require.NoError(t, err)
+				half, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("paid"), Properties: "TRAN_MSG\x01true\x02PGROUP\x01shop\x02" + key})
+				require.NoError(t, err)
+				_, err = s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "shop", PreparedOffset: half.PhysicalOffset, Commit: true})
+				require.NoError(t, err)
+			})
+			lines, _ := exportOf(t, from, false)
+			require.Contains(t, lines[3], names.OpTopic)
+			using(t, imported(t, lines[1:3]), func(s *rocketstore.Store) {
+				for open, err := range s.OpenTransactions(t.Context()) {
+					t.Errorf("open: %v, %v", open, err)
+				}
+				require.Equal(t, []string{"0=paid"}, served(t, s, "T"))
+			})
+		})
+	}
 }
