@@ -5,12 +5,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
+
+// addCachedRemovals takes the removals in unreadable records from the catalog's cache.
+func (p *Plan) addCachedRemovals() {
+	cache, err := catalog.Read(p.Log.FS, catalog.CacheFile)
+	if err != nil {
+		return // [Loss.TakenBack] reports the records that nothing explains
+	}
+	for _, e := range cache.Removals() {
+		if p.At <= e.At && e.At < p.End && !slices.Contains(p.removals, e) {
+			p.removals = append(p.removals, e)
+		}
+	}
+	slices.SortStableFunc(p.removals, func(a, b catalog.Entry) int { return cmp.Compare(a.At, b.At) })
+}
+
+// deletions returns the topics whose deletion is cut.
+func (p *Plan) deletions() map[string]bool {
+	topics := map[string]bool{}
+	for _, e := range p.removals {
+		if e.Kind == catalog.DeleteTopic {
+			topics[e.Name] = true
+		}
+	}
+	return topics
+}
 
 // Loss describes the records that a cut or a skip gives up.
 type Loss struct {

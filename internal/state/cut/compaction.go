@@ -173,9 +173,6 @@ func (p *Plan) Archives(readOnly bool, use func(Archive, *compactlog.Log) error)
 	if err != nil {
 		return p.passDamage(err)
 	}
-	if scanned, ok := p.Queues.(*scannedQueues); ok {
-		scanned.consultUnits(dir.Queues())
-	}
 	for _, name := range dir.Queues() {
 		if err == nil && slices.Contains(topics, name.Topic) {
 			err = p.passDamage(p.withArchive(dir, name, use))

@@ -91,8 +91,9 @@ func (p *Plan) undoTrailers() {
 			}
 		}
 	}
+	deleted := p.deletions() // their groups have lost their offsets
 	for _, o := range p.setBacks {
-		if at, ok := p.Tables.Offset(o.Topic, o.Group, o.QueueID); ok && at > o.Offset && o.Offset >= 0 {
+		if at, ok := p.Tables.Offset(o.Topic, o.Group, o.QueueID); o.Offset >= 0 && (ok && at > o.Offset || !ok && deleted[o.Topic]) {
 			p.Tables.SetOffset(o.Topic, o.Group, o.QueueID, o.Offset)
 		}
 	}

@@ -63,6 +63,9 @@ func New(ctx context.Context, req Request) (_ *Plan, err error) {
 	if p.unreadable, err = p.Log.Scan(ctx, p.At, p.End, p.add); err != nil {
 		return nil, err
 	}
+	if p.unreadable > 0 {
+		p.addCachedRemovals()
+	}
 	if p.Queues == nil {
 		p.Queues = &scannedQueues{ctx: ctx, log: p.Log, at: p.At, end: p.End, firsts: p.firsts, damaged: p.unreadable > 0}
 	}
@@ -111,12 +114,7 @@ func (p *Plan) gonef(format string, args ...any) {
 
 func (p *Plan) planDelays(ctx context.Context) (err error) {
 	u := &p.delays
-	u.Source, u.Walk, u.Start, u.At, u.Unreadable, u.Undeleted = p.Queues, p.Log.Walk(ctx), p.Log.Start(), p.At, p.unreadable, map[string]bool{}
-	for _, e := range p.removals {
-		if e.Kind == catalog.DeleteTopic {
-			u.Undeleted[e.Name] = true
-		}
-	}
+	u.Source, u.Walk, u.Start, u.At, u.Unreadable, u.Undeleted = p.Queues, p.Log.Walk(ctx), p.Log.Start(), p.At, p.unreadable, p.deletions()
 	var gone map[int]int
 	p.levels, gone, err = u.Levels(p.Tables)
 	for _, level := range slices.Sorted(maps.Keys(gone)) {

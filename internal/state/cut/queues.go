@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Queues are the queues of a store before a cut.
@@ -36,8 +36,9 @@ type scannedQueues struct {
 	firsts  map[names.Queue]int64
 	damaged bool // so firsts may lack the first record of a queue
 
-	queues map[names.Queue]*scannedQueue
-	err    error
+	queues   map[names.Queue]*scannedQueue
+	cutUnits map[names.Queue]int64 // nil until it is needed
+	err      error
 }
 
 type scannedQueue struct {
@@ -104,46 +105,55 @@ func (s *scannedQueues) EndOf(name names.Queue) (int64, bool) {
 			return 0, true
 		}
 	}
+	s.consultUnits(name)
 	first, ok := s.firsts[name]
 	return first, ok
 }
 
-// consultUnits looks in the files of some queues for records that go, and that are unreadable. If all earlier records of such a
+// consultUnits looks in the files of a queue for records that go, and that are unreadable. If all earlier records of the
 // queue have expired, nothing else shows where it ends. Files that cannot be read add nothing.
-func (s *scannedQueues) consultUnits(queues []compactlog.Name) {
+func (s *scannedQueues) consultUnits(name names.Queue) {
 	if !s.damaged || s.log.Start() == 0 {
 		return
 	}
-	id, err := derive.Identify(s.log.FS)
-	if err != nil {
-		return
+	if s.cutUnits == nil {
+		s.cutUnits = firstUnitsFrom(s.log.FS, s.at)
 	}
-	table, err := consumequeue.OpenTable(s.log.FS, layout.Queues, &consumequeue.Options{SegmentSize: id.Queue.Bytes, ReadOnly: true})
+	at, ok := s.cutUnits[name]
+	if first, known := s.firsts[name]; ok && (!known || at < first) {
+		s.firsts[name] = at
+	}
+}
+
+// firstUnitsFrom returns for each queue the queue offset of its first unit at or after a physical offset.
+func firstUnitsFrom(fsys mappedfile.FS, physical int64) map[names.Queue]int64 {
+	firsts := map[names.Queue]int64{}
+	id, err := derive.Identify(fsys)
 	if err != nil {
-		return
+		return firsts
+	}
+	table, err := consumequeue.OpenTable(fsys, layout.Queues, &consumequeue.Options{SegmentSize: id.Queue.Bytes, ReadOnly: true})
+	if err != nil {
+		return firsts
 	}
 	defer func() { _ = table.Close() }() // only read
-	for _, n := range queues {
-		name, q := names.Queue{Topic: n.Topic, ID: n.QueueID}, table.Lookup(n.Topic, n.QueueID)
-		if q == nil {
-			continue
-		}
-		at, err := q.MinFor(s.at)
-		_, end := q.Bounds()
-		if first, known := s.firsts[name]; err == nil && at < end && (!known || at < first) {
-			s.firsts[name] = at
+	for q := range table.All() {
+		at, err := q.MinFor(physical)
+		if _, end := q.Bounds(); err == nil && at < end {
+			firsts[names.Queue{Topic: q.Topic(), ID: q.ID()}] = at
 		}
 	}
+	return firsts
 }
 
 func (s *scannedQueues) Oldest(name names.Queue) int64 {
 	if s.log.Start() == 0 {
 		return 0
 	}
-	if q := s.queue(name); q != nil {
+	if q := s.queue(name); q != nil && q.kept >= 0 {
 		return q.first
 	}
-	return math.MaxInt64
+	return s.FirstCut(name)
 }
 
 func (s *scannedQueues) FirstCut(name names.Queue) int64 {

@@ -130,17 +130,18 @@ var cutsAtDamage = map[string]func(w *workshop) (said string){
 		w.reopen(running)
 		return strings.Join(slices.Concat(j.TakenBack, j.Gone), "\n")
 	},
-	"recovery": func(w *workshop) (said string) {
+	"recovery": func(w *workshop) string {
 		require.NoError(w, os.WriteFile(filepath.Join(w.dir, recovery.AbortFile), nil, 0o600))
 		d, _, err := rocketstore.Plan(w.Context(), w.dir, &rocketstore.Options{Recovery: recovery.Options{OnDamage: recovery.CutAndKeep}})
 		require.NoError(w, err)
+		var texts []string
 		for _, warning := range d.Warnings {
 			if warning.Kind == recovery.KindGone || warning.Kind == recovery.KindTakenBack {
-				said += warning.Text + "\n"
+				texts = append(texts, warning.Text)
 			}
 		}
 		w.reopen(func(o *rocketstore.Options) { o.Recovery.OnDamage = recovery.CutAndKeep })
-		return said
+		return strings.Join(texts, "\n")
 	},
 }
 
@@ -393,6 +394,56 @@ func TestTruncateRecognizesTheDeliveriesOfRocketMQ(t *testing.T) {
 			before := s.DelayOffsets()[level]
 			require.NoError(t, s.Truncate(t.Context(), last))
 			require.Equal(t, before-1, s.DelayOffsets()[level])
+		})
+	}
+}
+
+func TestACutAtADamagedDeletionBringsBackThePolicyAndTheOffsets(t *testing.T) {
+	for way, cut := range cutsAtDamage {
+		for _, damaged := range []string{names.CatalogTopic, names.BatchTopic} {
+			t.Run(way+"/"+damaged, func(t *testing.T) {
+				inWorkshop(t, func(w *workshop) {
+					require.NoError(w, w.SetCompacted("T"))
+					w.put(&message.Message{Topic: "T", Body: []byte("kept"), Properties: "KEYS\x01k\x02"})
+					w.setOffset(1)
+					deletion, last := w.end(), int64(0)
+					require.NoError(w, w.DeleteTopic(w.Context(), "T"))
+					for r, err := range w.Records(deletion) {
+						require.NoError(w, err)
+						if string(r.Topic) == damaged {
+							last = r.PhysicalOffset
+						}
+					}
+					w.put(&message.Message{Topic: "Later"})
+					w.stop()
+					require.Positive(w, last)
+					w.zero(last)
+					cut(w)
+					r, ok, err := w.Last(w.Context(), "T", 0, "k")
+					require.NoError(w, err)
+					require.True(w, ok)
+					require.Equal(w, "kept", string(r.Body))
+					at, _ := w.ConsumerOffset("T", "g", 0)
+					require.Equal(w, int64(1), at)
+				})
+			})
+		}
+	}
+}
+
+func TestACutAtTheOnlyTimerBlamesNoRetention(t *testing.T) {
+	for way, cut := range cutsAtDamage {
+		t.Run(way, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.expire()
+				m := &message.Message{Topic: "T"}
+				m.SetDeliverAt(time.Now().Add(time.Second))
+				timer := w.put(m)
+				require.Len(w, w.arrived(), 1)
+				w.stop()
+				w.zero(timer.PhysicalOffset)
+				require.NotContains(w, cut(w), "expired")
+			})
 		})
 	}
 }
