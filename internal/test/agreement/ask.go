@@ -125,7 +125,7 @@ func (x *trial) askTx() {
 
 func (x *trial) askStat() {
 	stat := must(x.dir().Stat(x.ctx, inspect.StatOptions{}, report))
-	x.facts.setCount("jobs", int64(stat.Jobs))
+	x.facts.setCount("jobs", stat.Jobs)
 	for _, l := range stat.Lags {
 		x.addOffset(names.Queue{Topic: l.Topic, ID: l.QueueID}, l.Group, l.Offset, l.End)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -22,9 +23,11 @@ import (
 const patience = 3 * time.Minute
 
 // follow makes a live copy. The protocol carries only the log, so the copy begins with a snapshot if the log lacks keys or values.
-func (x *trial) follow() *home {
+func (x *trial) follow() *home { return x.followFrom(x.outlivesLog(x.Files)) }
+
+func (x *trial) followFrom(snapshot bool) *home {
 	to := &home{memory: memfs.New()}
-	if x.outlivesLog() {
+	if snapshot {
 		to = x.snapshotClosed()
 	}
 	check(x.catchUp(x.inMemory(), to))
@@ -32,8 +35,8 @@ func (x *trial) follow() *home {
 }
 
 // outlivesLog reports whether retention may have deleted the records of compacted keys or of values.
-func (x *trial) outlivesLog() bool {
-	d := x.dir()
+func (x *trial) outlivesLog(files fs.FS) bool {
+	d := must(inspect.Open(files))
 	segments, _, err := d.Segments(report)
 	check(err)
 	start := segments[0].Start
@@ -42,7 +45,7 @@ func (x *trial) outlivesLog() bool {
 			return true
 		}
 	}
-	_, err = fs.Stat(x.Files, compactlog.LogRoot)
+	_, err = fs.Stat(files, compactlog.LogRoot)
 	return start > 0 && err == nil
 }
 
@@ -93,7 +96,7 @@ func (x *trial) stepBack(cut func(h *home, at int64) *home) *home {
 	if master == nil {
 		return nil
 	}
-	follower := x.follow()
+	follower := x.followFrom(x.outlivesLog(x.Files) || x.outlivesLog(master.files())) // a copy cannot return to a value that it never had
 	err := x.catchUp(master, follower)
 	diverged, _ := errors.AsType[*replica.DivergedError](err)
 	if diverged == nil || diverged.Common == nil {

@@ -173,7 +173,9 @@ func (m *model) undo(at int64, gone []string) {
 	}
 	for _, s := range m.sent {
 		word := map[kind]string{delayed: "delayed", prepared: "transactions", timed: "timers"}[s.kind]
-		harmless := s.ended && (s.kind == timed || !commits(s.Flag)) // its producer has asked that it does not arrive
+		timer := m.timerOf(s)
+		recalled := timer != nil && timer.end != nil && isTimer(timer.end)
+		harmless := recalled || s.ended && (s.kind == timed || !commits(s.Flag)) // its producer has asked that it does not arrive
 		s.excused = s.excused || word != "" && (harmless || says(gone, word)) && m.isGone(s, at)
 	}
 	for _, r := range m.log[:len(m.log)-len(m.live())] { // the user has deleted its topic, and retention has taken it since
