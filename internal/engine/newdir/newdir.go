@@ -90,7 +90,7 @@ func syncFolders(fsys mappedfile.FS, top string) error {
 // Resolve returns the absolute path at which the system would create a directory. Unlike [filepath.Abs], it follows a
 // symbolic link before it applies a later "..". It keeps a link at the end of the path.
 func Resolve(name string) string {
-	name = cmp.Or(strings.TrimRight(name, "/"+string(filepath.Separator)), name)
+	name = cmp.Or(strings.TrimRight(filepath.FromSlash(name), string(filepath.Separator)), name)
 	parent, base := filepath.Split(name)
 	if wd, err := os.Getwd(); parent == "" && err == nil {
 		parent = wd
