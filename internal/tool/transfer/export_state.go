@@ -38,6 +38,9 @@ func Export(ctx context.Context, d *inspect.Dir, w *Writer, report func(inspect.
 		return x.Omissions(), err
 	}
 	s := &stateExporter{Exporter: x, fsys: mappedfile.IOFS(d.FS()), report: report, isDeleted: d.DeletedByRocketMQ(report)}
+	for _, dir := range derive.UnfinishedRepairs(s.fsys) {
+		report(inspect.Finding{Kind: inspect.HalfRepaired, Severity: inspect.Error, File: dir, Text: "the offsets may not match the messages"})
+	}
 	if err := s.begin(ctx); err != nil {
 		return Omissions{}, err
 	}

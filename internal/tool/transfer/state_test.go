@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -369,4 +371,19 @@ func TestTheStateLeavesOutATopicThatRocketMQHasDeleted(t *testing.T) {
 		require.Empty(t, served(t, s, "Gone"))
 		require.Equal(t, []string{"0=new"}, served(t, s, "Anew"))
 	})
+}
+
+func TestTheStateOfAHalfRepairedStoreIsReported(t *testing.T) {
+	dir := golden.TempDir(t)
+	using(t, dir, func(*rocketstore.Store) {})
+	journal := filepath.Join(dir, derive.LostAndFound, derive.JournalPrefix+"1")
+	require.NoError(t, os.MkdirAll(journal, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(journal, derive.JournalFile), []byte(`{"state": "begun"}`), 0o600))
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	var kinds []inspect.Kind
+	w := &Writer{Line: func(Line) error { return nil }, State: func(StateLine) error { return nil }, Warn: func(err error) { t.Error(err) }}
+	_, err = Export(t.Context(), d, w, func(f inspect.Finding) { kinds = append(kinds, f.Kind) })
+	require.NoError(t, err)
+	require.Equal(t, []inspect.Kind{inspect.HalfRepaired}, kinds)
 }
