@@ -16,8 +16,9 @@ import (
 type call struct {
 	op   crashfs.Op
 	name string
-	n    int  // length of an msync, which a hook may change
-	skip bool // set by a hook: claim success and do nothing
+	n    int    // length of an msync, which a hook may change
+	data []byte // of a write, which a hook may replace
+	skip bool   // set by a hook: claim success and do nothing
 }
 
 // hooked is a file system that passes each changing operation to its hooks first.
@@ -34,11 +35,11 @@ func withHooks(fsys mappedfile.FS, hooks ...func(*call)) *hooked {
 	return h
 }
 
-func (h *hooked) see(op crashfs.Op, name string, n int) *call {
+func (h *hooked) see(op crashfs.Op, name string, n int, data []byte) *call {
 	if now, ok := h.renamed.Load(name); ok {
 		name = now.(string)
 	}
-	c := &call{op: op, name: name, n: n}
+	c := &call{op: op, name: name, n: n, data: data}
 	for _, hook := range h.hooks {
 		hook(c)
 	}
@@ -49,18 +50,20 @@ func (h *hooked) intercept(c faultfs.Call) error {
 	switch c.Op {
 	case faultfs.Open:
 		if c.Flag&os.O_CREATE != 0 {
-			h.see(crashfs.OpCreate, c.Name, 0)
+			h.see(crashfs.OpCreate, c.Name, 0, nil)
 			h.renamed.Delete(c.Name)
 		}
 	case faultfs.ReadDir, faultfs.Read, faultfs.Map, faultfs.Advise, faultfs.Close: // they change nothing
 	default:
-		seen := h.see(c.Op, c.Name, int(c.N))
+		seen := h.see(c.Op, c.Name, int(c.N), c.Data)
 		if seen.skip || c.Op == faultfs.SyncRange && seen.n <= 0 {
 			return nil
 		}
 		switch c.Op {
 		case faultfs.Rename:
 			h.renamed.Store(c.Name, c.NewName)
+		case faultfs.Write:
+			c.Data = seen.data
 		case faultfs.SyncRange:
 			c.N = int64(seen.n)
 		}
@@ -70,7 +73,7 @@ func (h *hooked) intercept(c faultfs.Call) error {
 
 // SyncAll is the method that mappedfile.SyncAll prefers.
 func (h *hooked) SyncAll() error {
-	if h.see(crashfs.OpSyncAll, ".", 0).skip {
+	if h.see(crashfs.OpSyncAll, ".", 0, nil).skip {
 		return nil
 	}
 	return mappedfile.SyncAll(h.inner)

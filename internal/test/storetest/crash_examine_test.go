@@ -323,7 +323,11 @@ func checkContinues(o *rocketstore.Options, m *model) (err error) {
 		p, _ := message.NewProperties(message.PropertyKeys, "afterwards key"+strconv.Itoa(int(k.id)))
 		msg := &message.Message{Topic: k.topic, QueueID: k.id, Body: []byte("afterwards"), Properties: p}
 		m.doing = append(m.doing, plain(msg))
+		q, _ := s.Queue(k.topic, k.id)
 		res, err := s.Put(ctx, msg)
+		if err == nil && res.QueueOffset != q.Max {
+			return fmt.Errorf("put afterwards into %v: queue offset %d, but its Max was %d", k, res.QueueOffset, q.Max)
+		}
 		if next := nextOf(queues[k]); err != nil || res.QueueOffset < next || res.QueueOffset > max(next, m.given[k]) {
 			return fmt.Errorf("put afterwards into %v, which ends at %d and gave out offsets up to %d: queue offset %d, %w", k, next, m.given[k], res.QueueOffset, err)
 		}

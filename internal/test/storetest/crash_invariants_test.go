@@ -33,11 +33,11 @@ func (m *model) checkQueues(s *rocketstore.Store) error {
 		end, first := nextOf(want[k]), int64(0)
 		if len(want[k]) > 0 {
 			first = want[k][0].QueueOffset
-		} else if q.Min == q.Max && q.Max <= m.given[k] { // all its messages are lost, so it continues there
-			end, first = q.Max, q.Min
+		} else if q.Min == q.Max { // all its messages are lost, so it continues there
+			first = q.Min
 		}
-		if q.Max != end || q.Min != 0 && q.Min != first {
-			return fmt.Errorf("queue %v holds %d to %d, want 0 to %d", k, q.Min, q.Max, end)
+		if last := max(end, m.given[k]); q.Max < end || q.Max > last || q.Min != 0 && q.Min != first { // Max includes the offsets of lost messages
+			return fmt.Errorf("queue %v holds %d to %d, want 0 to %d, or to at most %d after a loss", k, q.Min, q.Max, end, last)
 		}
 		if err := m.inOrder(k, want[k]); err != nil {
 			return err

@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"flag"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -36,6 +37,15 @@ func shortSync(dir string) func(*call) {
 	}
 }
 
+var unitCount = regexp.MustCompile(`"units": \d+`)
+
+// lowerUnitCount makes the store's note count one unit. With the true count, recovery rebuilds the units that were not synced.
+func lowerUnitCount(c *call) {
+	if c.op == crashfs.OpWrite && strings.HasPrefix(c.name, "config/") {
+		c.data = unitCount.ReplaceAll(c.data, []byte(`"units": 1`))
+	}
+}
+
 // plantedBug is something that an implementation may do wrong.
 type plantedBug struct {
 	name string
@@ -52,6 +62,7 @@ func plantedBugs() []plantedBug {
 		{name: "msync a page too short", harm: shortSync("commitlog"), where: func(h *history) { h.opts.Write = mappedfile.Mapped }},
 		{name: "checkpoint before its data", more: 5, harm: skip("consumequeue", crashfs.OpSyncRange), where: func(h *history) {
 			h.opts.Recovery.VerifyBytes, h.opts.NoIndex, h.past, h.idle, h.long = 1, true, nil, true, 3
+			h.harm = append(h.harm, lowerUnitCount)
 			h.often = append(h.often, (*history).checkpoint, (*history).checkpoint, (*history).timePasses, (*history).timePasses)
 		}},
 		{name: "index not cut", harm: skip("index", crashfs.OpRemove), where: func(h *history) {
