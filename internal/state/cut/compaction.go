@@ -1,6 +1,7 @@
 package cut
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,7 +94,7 @@ func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, er
 		a.From = cut
 	}
 	if undone && expired && a.Gone == "" && (oldest > floor || end == 0) && p.trims(q) {
-		a.Gone = fmt.Sprintf("the expired keys of the compacted queue %s, which a trim has removed", name)
+		a.Gone = trimmedKeys(name)
 	}
 	if err != nil {
 		return a, err
@@ -166,7 +167,7 @@ func (p *Plan) catalogAfter() (*catalog.Table, error) {
 // Archives decides about the compaction logs of a closed store, and calls use for each that changes. It adds to Gone.
 func (p *Plan) Archives(readOnly bool, use func(Archive, *compactlog.Log) error) error {
 	dir, err := compactlog.Open(p.Log.FS, compactlog.Options{ReadOnly: readOnly})
-	if err != nil || len(dir.Queues()) == 0 {
+	if err != nil || len(dir.Queues()) == 0 && len(p.removals) == 0 {
 		return p.passDamage(err)
 	}
 	topics, err := compacted.Topics(p.Log.FS)
@@ -178,7 +179,28 @@ func (p *Plan) Archives(readOnly bool, use func(Archive, *compactlog.Log) error)
 			err = p.passDamage(p.withArchive(dir, name, use))
 		}
 	}
+	for _, e := range p.removals {
+		name := compactlog.Name{Topic: e.Name, QueueID: e.QueueID}
+		if err == nil && e.Kind == catalog.Trim && slices.Contains(topics, e.Name) && !slices.Contains(dir.Queues(), name) {
+			err = p.judgeEmptied(name)
+		}
+	}
 	return err
+}
+
+// judgeEmptied adds to Gone for a compacted queue whose files have all gone in a trim.
+func (p *Plan) judgeEmptied(name compactlog.Name) error {
+	q := names.Queue{Topic: name.Topic, ID: name.QueueID}
+	first := p.Queues.Oldest(q)
+	floor, err := p.floorAfter(q, first)
+	if p.Log.Start() > 0 && first > floor && p.removesFrom(q, floor) {
+		p.addGone(trimmedKeys(name))
+	}
+	return cmp.Or(err, p.Queues.Err())
+}
+
+func trimmedKeys(name compactlog.Name) string {
+	return fmt.Sprintf("the expired keys of the compacted queue %s, which a trim has removed", name)
 }
 
 // passDamage lets a cut go on without a damaged compaction log, whose repair needs a sound commit log.
