@@ -107,10 +107,11 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 // opener is a store that is being opened, with the state that only opening needs.
 type opener struct {
 	*Store
-	warnings    []recovery.Warning // from loading config/
-	lastStop    *config.CleanStop  // from the note, or nil
-	idle        config.IdleQueues  // as loaded
-	mayHaveLost bool               // see trackLosses
+	warnings     []recovery.Warning // from loading config/
+	lastStop     *config.CleanStop  // from the note, or nil
+	noCheckpoint bool               // the file is missing, damaged or blank
+	idle         config.IdleQueues  // as loaded
+	mayHaveLost  bool               // see trackLosses
 	*attempt
 }
 
@@ -181,7 +182,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	}
 	s.trackLosses()
 	s.restartDeleted()
-	if slices.ContainsFunc(report.Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindTakenBack }) {
+	if s.warned(recovery.KindTakenBack) {
 		for _, t := range s.opts.Tables { // a topic may be compacted again
 			if _, err := config.Load[mappedfile.File](s.fsys, t); err != nil {
 				return err
@@ -239,7 +240,16 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 
 // unsettled returns the physical offset from which the services must review the log.
 func (s *opener) unsettled() int64 {
-	return progress.Unsettled(s.lastStop, s.report.Unclean, s.report.LogEnd, s.log.SegmentSize())
+	end, size := s.report.LogEnd, s.log.SegmentSize()
+	from := progress.Unsettled(s.lastStop, s.report.Unclean, end, size)
+	if s.noCheckpoint && s.report.Unclean || s.warned(recovery.KindSkipped) {
+		return progress.AfterLoss(from, end, size)
+	}
+	return from
+}
+
+func (s *opener) warned(kind string) bool {
+	return slices.ContainsFunc(s.report.Warnings, func(w recovery.Warning) bool { return w.Kind == kind })
 }
 
 // createWriter builds the way into the log, after recovery.

@@ -86,6 +86,7 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 	if p.Checkpoint, p.Damaged, err = recovery.ReadCheckpoint(s.fsys); err != nil {
 		return nil, err
 	}
+	s.noCheckpoint = p.Checkpoint == recovery.Checkpoint{}
 	p.Unclean, err = recovery.Aborted(s.fsys)
 	return p, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -65,6 +66,9 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		if err := p.cutIndex(ctx, first.From); err != nil {
 			return nil, err
 		}
+	}
+	if slices.ContainsFunc(p.lost, func(l Lost) bool { return l.Topic == names.OpTopic }) {
+		p.moveAside(recovery.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
 	}
 	if len(holes) > 0 {
 		p.dropTimerCache()

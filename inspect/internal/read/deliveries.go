@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // Unsettled returns the physical offset from which the next opening reviews the log for deliveries and commits, or progress.All.
@@ -22,7 +23,11 @@ func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
 		return progress.All, err
 	}
 	end, err := d.DataEnd(ctx, segs)
-	return progress.Unsettled(stop, unclean, end, size), err
+	from := progress.Unsettled(stop, unclean, end, size)
+	if checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()); unclean && checkpoint == (recovery.Checkpoint{}) {
+		from = progress.AfterLoss(from, end, size)
+	}
+	return from, err
 }
 
 // ApplyDeliveries brings the progress of the delay levels up to date like opening does.

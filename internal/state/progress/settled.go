@@ -29,6 +29,12 @@ func Unsettled(stop *config.CleanStop, unclean bool, end, segmentSize int64) int
 	return max(*stop.Settled, (end-reviewAtMost)/segmentSize*segmentSize)
 }
 
+// AfterLoss lowers the result of [Unsettled] for a log that may have lost op messages. Recovery has then skipped damage, or a
+// repair has taken the checkpoint away.
+func AfterLoss(unsettled, end, segmentSize int64) int64 {
+	return min(unsettled, Recent(end, segmentSize))
+}
+
 // Recent is [Unsettled] for a log whose progress is known to lag, but not by how much.
 func Recent(end, segmentSize int64) int64 {
 	return max(0, end-reviewIfUnknown) / segmentSize * segmentSize

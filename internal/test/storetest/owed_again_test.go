@@ -117,16 +117,21 @@ func (w *workshop) inspect() *inspect.Dir {
 	return d
 }
 
+func (w *workshop) repair(do func(*repair.Repair) (*repair.Journal, error)) *repair.Journal {
+	fsys, err := mappedfile.OpenDir(w.dir, nil)
+	require.NoError(w, err)
+	r, err := repair.Open(fsys)
+	require.NoError(w, err)
+	j, err := do(r)
+	require.NoError(w, err)
+	require.NoError(w, r.Close())
+	return j
+}
+
 // cutsAtDamage are the ways to cut a stopped store at its damage. Each opens the store, and returns what its plan has said.
 var cutsAtDamage = map[string]func(w *workshop) (said string){
 	"repair": func(w *workshop) string {
-		fsys, err := mappedfile.OpenDir(w.dir, nil)
-		require.NoError(w, err)
-		r, err := repair.Open(fsys)
-		require.NoError(w, err)
-		j, err := r.Cut(w.Context(), -1)
-		require.NoError(w, err)
-		require.NoError(w, r.Close())
+		j := w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), -1) })
 		w.reopen(running)
 		return strings.Join(slices.Concat(j.TakenBack, j.Gone), "\n")
 	},
@@ -446,4 +451,77 @@ func TestACutAtTheOnlyTimerBlamesNoRetention(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestASkippedOpMessageReopensNoCommit(t *testing.T) {
+	for way, skip := range map[string]func(w *workshop){
+		"repair": func(w *workshop) {
+			w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Skip(w.Context()) })
+			for open, err := range w.inspect().HalfTransactions(w.Context(), func(inspect.Finding) {}) {
+				require.NoError(w, err)
+				require.Zero(w, open.Number, "only the older one is open for the tools")
+			}
+			w.reopen(running)
+		},
+		"recovery": func(w *workshop) {
+			require.NoError(w, os.WriteFile(filepath.Join(w.dir, recovery.AbortFile), nil, 0o600))
+			w.reopen(func(o *rocketstore.Options) { o.Recovery.OnDamage = recovery.Skip })
+		},
+	} {
+		t.Run(way, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				prepare := func(key string) rocketstore.PutResult {
+					return w.put(&message.Message{Topic: "T", Properties: message.Properties("TRAN_MSG\x01true\x02PGROUP\x01shop\x02UNIQ_KEY\x01" + key)})
+				}
+				older, half := prepare("older"), prepare("paid") // the older one holds the progress back
+				commit, err := w.EndTransaction(w.Context(), rocketstore.TransactionEnd{
+					ProducerGroup: "shop", PreparedOffset: half.PhysicalOffset, Number: half.QueueOffset, Commit: true,
+				})
+				require.NoError(w, err)
+				w.put(&message.Message{Topic: "Later"})
+				w.stop()
+				w.zero(commit.PhysicalOffset + int64(commit.Size))
+				skip(w)
+				var open []int64
+				for tx, err := range w.OpenTransactions(w.Context()) {
+					require.NoError(w, err)
+					open = append(open, tx.PhysicalOffset)
+				}
+				require.Equal(w, []int64{older.PhysicalOffset}, open)
+			})
+		})
+	}
+}
+
+func TestARepairLeavesNoQueueFileOfZeros(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		const unitsInAFile = 100
+		for range unitsInAFile {
+			w.put(&message.Message{Topic: "Full"})
+		}
+		at := w.put(&message.Message{Topic: "Full"}).PhysicalOffset
+		w.put(&message.Message{Topic: "New"})
+		w.stop()
+		w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), at) })
+		files, err := filepath.Glob(filepath.Join(w.dir, "consumequeue", "*", "0", "*"))
+		require.NoError(w, err)
+		require.Equal(w, []string{filepath.Join(w.dir, "consumequeue", "Full", "0", mappedfile.SegmentName(0))}, files)
+		w.reopen(running)
+		require.Equal(w, int64(unitsInAFile), w.put(&message.Message{Topic: "Full"}).QueueOffset)
+	})
+}
+
+func TestACutNamesTheKeysThatATrimOfAWholeQueueHasRemoved(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		require.NoError(w, w.SetCompacted("T"))
+		w.put(&message.Message{Topic: "T", Body: []byte("v"), Properties: "KEYS\x01k\x02"})
+		require.NoError(w, w.Compact(w.Context(), "T"))
+		w.expire()
+		at := w.end()
+		require.NoError(w, w.Trim(w.Context(), "T", 0, 1))
+		require.NoError(w, w.Compact(w.Context(), "T"))
+		w.stop()
+		j := w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), at) })
+		require.Contains(w, strings.Join(j.Gone, "\n"), "which a trim has removed")
+	})
 }
