@@ -201,11 +201,11 @@ func (e *queueEditor) endQueue() {
 		}
 	}
 	if e.stale {
-		for _, r := range e.gap {
+		for i, r := range e.gap {
 			step := Step{Op: Patch, File: r.file, Offset: r.from, Length: r.to - r.from}
 			// After a crash, RocketMQ takes the zeros at the start of a queue's last file for a unit. So an emptied file goes,
 			// unless only its name shows where the queue continues.
-			if r.from == 0 && (r.index == 0 || e.before != consumequeue.Unit{}) {
+			if r.from == 0 && (i > 0 || r.index == 0 || e.before != consumequeue.Unit{}) {
 				step = Step{Op: Move, File: r.file}
 			}
 			step.Why = fmt.Sprintf("%s; %s/%d has none from unit %d on", e.loss.why, u.Topic, u.QueueID, r.index)

@@ -500,7 +500,9 @@ func TestARepairLeavesNoQueueFileOfZeros(t *testing.T) {
 			w.put(&message.Message{Topic: "Full"})
 		}
 		at := w.put(&message.Message{Topic: "Full"}).PhysicalOffset
-		w.put(&message.Message{Topic: "New"})
+		for range unitsInAFile + 1 {
+			w.put(&message.Message{Topic: "New"})
+		}
 		w.stop()
 		w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), at) })
 		files, err := filepath.Glob(filepath.Join(w.dir, "consumequeue", "*", "0", "*"))
