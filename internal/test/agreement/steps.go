@@ -56,15 +56,16 @@ func (p *player) steps() map[string]func(a []string) {
 		"compacted TOPIC":   func(a []string) { check(p.store.SetCompacted(p.queue(a[0]).Topic)) },
 		"compact TOPIC":     func(a []string) { check(p.store.Compact(p.ctx, a[0])) },
 
-		"wait TIME":      func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
-		"fill":           func([]string) { p.fill() },
-		"expire":         p.expire,
-		"reopen":         func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
-		"kill":           func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
-		"lose PATH":      p.lose,
-		"skip MESSAGE":   p.skip,
-		"cut-at MESSAGE": func(a []string) { p.Cut = p.places[a[0]] },
-		"cut-here":       func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
+		"wait TIME":       func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
+		"fill":            func([]string) { p.fill() },
+		"expire":          p.expire,
+		"reopen":          func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
+		"kill":            func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
+		"lose PATH":       p.lose,
+		"skip MESSAGE":    func(a []string) { p.skip(p.places[a[0]]) },
+		"skip-last QUEUE": p.skipLast,
+		"cut-at MESSAGE":  func(a []string) { p.Cut = p.places[a[0]] },
+		"cut-here":        func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
 	}
 }
 
@@ -255,10 +256,17 @@ func (p *player) lose(a []string) {
 	p.open(rocketstore.Checks{})
 }
 
-// skip damages the record of a put, and repairs the closed store.
-func (p *player) skip(a []string) {
+// skipLast skips the last message of a queue, which a service may have delivered.
+func (p *player) skipLast(a []string) {
+	q := p.queue(a[0])
+	info, _ := p.store.Queue(q.Topic, q.ID)
+	p.skip(must(p.store.Message(p.ctx, q.Topic, q.ID, info.Max-1)).PhysicalOffset)
+}
+
+// skip damages the record at a physical offset, and repairs the closed store.
+func (p *player) skip(at int64) {
 	check(p.store.Close(p.ctx))
-	p.damage(p.fsys, p.places[a[0]])
+	p.damage(p.fsys, at)
 	r := must(repair.Open(p.fsys))
 	must(r.Skip(p.ctx))
 	check(r.Close())
