@@ -72,8 +72,9 @@ func (h *cutHistory) all() []queueEnds {
 type truncation struct {
 	*Store
 	offset         int64
-	last, lastTime int64 // physical offset and store time of the last record that stays, or -1 and 0
-	ends           queueEnds
+	last, lastTime int64     // physical offset and store time of the last record that stays, or -1 and 0
+	ends           queueEnds // of the units
+	firstCut       queueEnds // where the queues continue that lose a message; a gap before it stays
 	plan           *cut.Plan
 	source         *reader.Source // of the plan
 	begun          bool           // files may have changed
@@ -194,7 +195,7 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 }
 
 func (c *truncation) findQueueEnds() error {
-	c.ends = queueEnds{}
+	c.ends, c.firstCut = queueEnds{}, queueEnds{}
 	for q := range c.queues.All() {
 		end, reaches, err := firstUnitFrom(q, c.offset)
 		if err != nil {
@@ -203,14 +204,33 @@ func (c *truncation) findQueueEnds() error {
 		if !reaches {
 			continue
 		}
-		for first, _ := q.Bounds(); end > first; end-- { // RocketMQ misreads a queue that ends with a filler
+		name := names.Queue{Topic: q.Topic(), ID: q.ID()}
+		first, stored := q.Bounds()
+		if end < stored {
+			c.firstCut[name] = end
+		}
+		for ; end > first; end-- { // RocketMQ misreads a queue that ends with a filler
 			if u, err := q.Get(end - 1); err != nil || !u.IsFiller() {
 				break
 			}
 		}
-		c.ends[names.Queue{Topic: q.Topic(), ID: q.ID()}] = end
+		c.ends[name] = end
 	}
 	return nil
+}
+
+// noteEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it lowers no note.
+func (c *truncation) noteEnds(isCut bool) error {
+	idle, changed := c.retention.idle, false
+	for q, next := range c.firstCut {
+		if key := config.IdleKey(q.Topic, q.ID); next > max(c.ends[q], idle[key]) || isCut && next < idle[key] {
+			idle[key], changed = next, true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return config.SaveIdleQueues[mappedfile.File](c.fsys, idle)
 }
 
 // firstUnitFrom returns the queue offset of the first message at or after a physical offset, if the queue has one.
@@ -227,6 +247,9 @@ func firstUnitFrom(q *consumequeue.Queue, physical int64) (at int64, found bool,
 // cutFiles cuts the log last. Until then, recovery can rebuild everything that the earlier steps remove.
 func (c *truncation) cutFiles(ctx context.Context) error {
 	if err := c.withdrawCheckpoint(); err != nil { // first, so that an opening finds the work again that the next steps take back
+		return err
+	}
+	if err := c.noteEnds(false); err != nil {
 		return err
 	}
 	if err := c.takeBack(); err != nil {
@@ -247,6 +270,9 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 	}
 	c.resetSequences()
 	if err := c.log.TruncateLive(c.offset, c.lastTime); err != nil {
+		return err
+	}
+	if err := c.noteEnds(true); err != nil {
 		return err
 	}
 	start, _ := c.log.Bounds()
@@ -270,7 +296,7 @@ func (c *truncation) resetSequences() {
 	c.log.Hold(func() {
 		for q := range c.queues.All() {
 			_, end := q.Bounds()
-			q.SetNext(max(end, c.retention.idle[config.IdleKey(q.Topic(), q.ID())]))
+			q.SetNext(max(end, c.nextOf(names.Queue{Topic: q.Topic(), ID: q.ID()})))
 		}
 		if c.tx != nil {
 			c.writer.Numbers.Next = c.tx.States.Next()

@@ -57,7 +57,15 @@ func (c *truncation) endOf(topic string, id int32) int64 {
 	if !ok {
 		_, end = c.reader.QueueBounds(topic, id)
 	}
-	return max(end, c.retention.idle[config.IdleKey(topic, id)])
+	return max(end, c.nextOf(names.Queue{Topic: topic, ID: id}))
+}
+
+// nextOf returns where a queue continues after the cut, whatever its units show.
+func (c *truncation) nextOf(q names.Queue) int64 {
+	if next, ok := c.firstCut[q]; ok {
+		return next
+	}
+	return c.retention.idle[config.IdleKey(q.Topic, q.ID)]
 }
 
 // truncatedQueues implements [cut.Queues] for an open store.

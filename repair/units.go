@@ -195,8 +195,8 @@ func (e *queueEditor) endQueue() {
 		e.fill(tail.End, tail.Filler)
 		if e.loss.keepsOffsets && len(e.gap) > 0 {
 			e.next[config.IdleKey(u.Topic, u.QueueID)] = end
-		} else if len(e.gap) > 0 && e.before == (consumequeue.Unit{}) && e.listed < len(e.lost) && e.lost[e.listed].From > e.gap[0].index {
-			// Only the leading fillers show where the queue began, and they are cleared too.
+		} else if len(e.gap) > 0 && e.listed < len(e.lost) && e.lost[e.listed].From > e.gap[0].index {
+			// Only fillers show the gap before the first cut message, and they are cleared too.
 			e.next[config.IdleKey(u.Topic, u.QueueID)] = e.lost[e.listed].From
 		}
 	}

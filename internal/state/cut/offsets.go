@@ -48,37 +48,46 @@ func (p *Plan) planUnreadableTrailers() error {
 	if saved == 0 {
 		return nil
 	}
-	first, _ := p.Queues.Bounds(trailerQueue.Topic, trailerQueue.ID)
-	end := p.endOf(trailerQueue)
+	last, end, err := p.lastKeptOffsets()
 	lost := saved - min(end, saved)
 	for _, t := range p.trailers {
 		if t.number < saved {
 			lost--
 		}
 	}
-	if lost <= 0 {
-		return nil
+	if lost > 0 && err == nil {
+		p.gonef("the offsets in unreadable batches (%d): each group goes back to its last batch that stays, and one without any may be ahead", lost)
+		p.setBacks = last
 	}
-	p.gonef("the offsets in unreadable batches (%d): each group goes back to its last batch that stays, and one without any may be ahead", lost)
-	last := map[batchlog.Offset]int{}
-	for at := first; at < end; at++ {
+	return err
+}
+
+// lastKeptOffsets returns the last offset of each group in the trailers that stay, and the number after the last readable one.
+func (p *Plan) lastKeptOffsets() (last []batchlog.Offset, next int64, _ error) {
+	first, stored := p.Queues.Bounds(trailerQueue.Topic, trailerQueue.ID)
+	end, index := p.endOf(trailerQueue), map[batchlog.Offset]int{}
+	if p.Log.Start() > 0 { // the earlier ones may have expired
+		next = end
+	}
+	for at := first; at < min(end, stored); at++ {
 		r, err := state.Intact(p.Queues, trailerQueue.Topic, trailerQueue.ID, at)
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
 		if r == nil {
 			continue
 		}
+		next = at + 1
 		t, _ := batchlog.DecodeTrailer(r.Body) // an invalid one has set nothing
 		for _, o := range t.Offsets {
 			key := batchlog.Offset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID}
-			if _, seen := last[key]; !seen {
-				last[key], p.setBacks = len(p.setBacks), append(p.setBacks, o)
+			if _, seen := index[key]; !seen {
+				index[key], last = len(last), append(last, o)
 			}
-			p.setBacks[last[key]] = o
+			last[index[key]] = o
 		}
 	}
-	return nil
+	return last, next, nil
 }
 
 // undoTrailers sets the groups back, so that they repeat the work whose results are cut.

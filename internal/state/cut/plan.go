@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -41,7 +42,7 @@ type Plan struct {
 	// Gone names what the cut loses for good, because the earlier state is gone.
 	Gone []string
 
-	unreadable int64
+	unreadable int64                 // bytes that go, and that are damaged or were skipped as damage
 	firsts     map[names.Queue]int64 // the first queue offset among the readable records that go
 	removals   []catalog.Entry       // that go
 	trailers   []trailer             // that go
@@ -58,16 +59,17 @@ type Plan struct {
 }
 
 // New reads the records that go, and as many earlier ones as their meaning needs.
-func New(ctx context.Context, req Request) (_ *Plan, err error) {
+func New(ctx context.Context, req Request) (*Plan, error) {
 	p := &Plan{Request: req, firsts: map[names.Queue]int64{}}
-	if p.unreadable, err = p.Log.Scan(ctx, p.At, p.End, p.add); err != nil {
+	damaged, err := p.Log.Scan(ctx, p.At, p.End, p.add)
+	if err != nil {
 		return nil, err
 	}
-	if p.unreadable > 0 {
+	if p.unreadable += damaged; damaged > 0 {
 		p.addCachedRemovals()
 	}
 	if p.Queues == nil {
-		p.Queues = &scannedQueues{ctx: ctx, log: p.Log, at: p.At, end: p.End, firsts: p.firsts, damaged: p.unreadable > 0}
+		p.Queues = &scannedQueues{ctx: ctx, log: p.Log, at: p.At, end: p.End, firsts: p.firsts, damaged: damaged > 0}
 	}
 	for _, step := range []func(context.Context) error{p.planDelays, p.planTransactions, p.planTimers, p.planOffsets, p.planDeletions} {
 		if err := cmp.Or(step(ctx), p.Queues.Err()); err != nil {
@@ -86,6 +88,8 @@ func (p *Plan) add(r *commitlog.Record) {
 	p.halves.Add(r)
 	p.pops.Add(r)
 	switch { // an invalid record has had no effect
+	case derive.StandsForLoss(r):
+		p.unreadable += int64(r.Size)
 	case r.SysFlag.Transaction() == message.FlagCommit && r.PreparedTransactionOffset < p.Log.Start() && p.isCommit(r):
 		p.commits++
 	case batchlog.IsTrailer(r):

@@ -6,7 +6,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -27,7 +26,6 @@ type Undo struct {
 	copies    map[int]*copies
 	originals []original // in the cut part, where the source may lack them
 	kept      map[int]*lastCopies
-	skipped   int64 // bytes of the cut part that a repair has given up; they are unreadable too
 }
 
 type original struct {
@@ -40,9 +38,6 @@ type original struct {
 func (u *Undo) Add(r *commitlog.Record) {
 	if u.copies == nil {
 		u.copies = map[int]*copies{}
-	}
-	if derive.StandsForLoss(r) {
-		u.skipped += int64(r.Size)
 	}
 	if collect(u.copies, r); string(r.Topic) == names.ScheduleTopic {
 		u.originals = append(u.originals, original{int(r.QueueID) + 1, r.QueueOffset, r.PhysicalOffset, identityOf(r)})
@@ -81,8 +76,7 @@ func (u *Undo) Levels(tables *progress.Tables) (levels []Level, gone map[int]int
 // reopen goes back through the finished messages of a level. It reports whether it has met one that stays finished.
 func (u *Undo) reopen(l *Level, c *copies) (stays bool, _ error) {
 	// A level delivers in order. So without a copy to go by, only messages after the last one that has a kept copy can be concerned.
-	room := u.Unreadable + u.skipped
-	guesses := room > 0 || len(u.Undeleted) > 0
+	guesses, room := u.Unreadable > 0 || len(u.Undeleted) > 0, u.Unreadable
 	first, end := l.bounds(u.Source)
 	for at := min(l.Next, end) - 1; at >= first && (c.left > 0 || guesses); at-- {
 		r, err := l.record(u.Source, at)

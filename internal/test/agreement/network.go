@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker"
@@ -22,7 +23,7 @@ import (
 // patience ends a wait for a peer that will never be ready.
 const patience = 3 * time.Minute
 
-// follow makes a live copy. The protocol carries only the log, so the copy begins with a snapshot if the log lacks keys or values.
+// follow makes a live copy. The protocol carries only the log, so the copy begins with a snapshot if the log lacks something.
 func (x *trial) follow() *home { return x.followFrom(x.outlivesLog(x.Files)) }
 
 func (x *trial) followFrom(snapshot bool) *home {
@@ -34,16 +35,20 @@ func (x *trial) followFrom(snapshot bool) *home {
 	return to
 }
 
-// outlivesLog reports whether retention may have deleted the records of compacted keys or of values.
+// outlivesLog reports whether retention may have deleted the records of compacted keys, of values or of a deleted topic.
 func (x *trial) outlivesLog(files fs.FS) bool {
 	d := must(inspect.Open(files))
 	segments, _, err := d.Segments(report)
 	check(err)
 	start := segments[0].Start
-	for e := range must(d.Catalog(x.ctx, report)).Values("") {
+	known := must(d.Catalog(x.ctx, report))
+	for e := range known.Values("") {
 		if e.At < start {
 			return true
 		}
+	}
+	if start > 0 && slices.ContainsFunc(x.Queues, func(q names.Queue) bool { return known.DeletedAt(q.Topic) > 0 }) {
+		return true
 	}
 	_, err = fs.Stat(files, compactlog.LogRoot)
 	return start > 0 && err == nil

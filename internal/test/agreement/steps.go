@@ -121,10 +121,14 @@ func number(word string) int64 { return must(strconv.ParseInt(word, 10, 64)) }
 
 func duration(word string) time.Duration { return must(time.ParseDuration(word)) }
 
+func parseQueue(word string) names.Queue {
+	topic, id, _ := strings.Cut(word, "/")
+	return names.Queue{Topic: topic, ID: int32(number("0" + id))}
+}
+
 // queue parses a QUEUE, and adds it to the subject.
 func (p *player) queue(word string) names.Queue {
-	topic, id, _ := strings.Cut(word, "/")
-	q := names.Queue{Topic: topic, ID: int32(number("0" + id))}
+	q := parseQueue(word)
 	if !slices.Contains(p.Queues, q) {
 		p.Queues = append(p.Queues, q)
 	}
@@ -258,7 +262,7 @@ func (p *player) lose(a []string) {
 
 // skipLast skips the last message of a queue, which a service may have delivered.
 func (p *player) skipLast(a []string) {
-	q := p.queue(a[0])
+	q := parseQueue(a[0])
 	info, _ := p.store.Queue(q.Topic, q.ID)
 	p.skip(must(p.store.Message(p.ctx, q.Topic, q.ID, info.Max-1)).PhysicalOffset)
 }

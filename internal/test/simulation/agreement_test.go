@@ -3,6 +3,7 @@ package simulation
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -61,11 +62,22 @@ func (w *world) keepForWays(cuts bool) {
 		w.say("at %d", s.Cut)
 	}
 	for _, way := range agreement.Ways() {
+		if way.Name == "recovery" && w.model.lostWorkBefore(s.Cut) {
+			continue
+		}
 		if drawn := w.oneIn(max(1, way.Cost)); way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {
 			c.ways = append(c.ways, way)
 		}
 	}
 	w.comparisons = append(w.comparisons, c)
+}
+
+// lostWorkBefore reports whether a skip has taken a trailer or a delivery before a physical offset. Recovery cuts at a record
+// that it cannot read, so it must suppose that this is the missing one. The other ways can read it.
+func (m *model) lostWorkBefore(at int64) bool {
+	return m.skipped && slices.ContainsFunc(m.ends.numbered, func(r *record) bool {
+		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || !waits(r) && !isFirstDelivery(r)) && !slices.Contains(m.log, r)
+	})
 }
 
 // compare returns the first way that disagrees with the first way of its comparison, or nil.
