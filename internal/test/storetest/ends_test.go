@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -146,13 +147,22 @@ func withGap(t *testing.T) (*rocketstore.Store, []rocketstore.PutResult) {
 }
 
 func TestAQueueKeepsItsGapAfterACutAndATrim(t *testing.T) {
-	s, put := withGap(t)
-	require.NoError(t, s.Truncate(t.Context(), put[3].PhysicalOffset))
-	requireReadersEnd(t, s, 3, 8)
+	s, _ := withGap(t)
+	other, err := s.Put(t.Context(), &message.Message{Topic: "Other"})
+	require.NoError(t, err)
+	require.NoError(t, s.Truncate(t.Context(), other.PhysicalOffset))
+	requireReadersEnd(t, s, 5, 8)
 	require.NoError(t, s.Trim(t.Context(), "T", 0, 8))
 	info, _ := s.Queue("T", 0)
 	require.Equal(t, [2]int64{8, 8}, [2]int64{info.Min, info.Max})
 	requireWritersEnd(t, s, 8)
+}
+
+func TestACutTakesTheGapAfterItsMessages(t *testing.T) {
+	s, put := withGap(t)
+	require.NoError(t, s.Truncate(t.Context(), put[3].PhysicalOffset))
+	requireReadersEnd(t, s, 3, 3)
+	requireWritersEnd(t, s, 3)
 }
 
 func TestAReaderOfAReplicaWaitsInTheGap(t *testing.T) {
