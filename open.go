@@ -240,12 +240,8 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 
 // unsettled returns the physical offset from which the services must review the log.
 func (s *opener) unsettled() int64 {
-	end, size := s.report.LogEnd, s.log.SegmentSize()
-	from := progress.Unsettled(s.lastStop, s.report.Unclean, end, size)
-	if s.noCheckpoint && s.report.Unclean || s.warned(recovery.KindSkipped) {
-		return progress.AfterLoss(from, end, size)
-	}
-	return from
+	o := progress.Opening{Stop: s.lastStop, Unclean: s.report.Unclean, NoCheckpoint: s.noCheckpoint, Skipped: s.warned(recovery.KindSkipped)}
+	return o.Unsettled(s.report.LogEnd, s.log.SegmentSize())
 }
 
 func (s *opener) warned(kind string) bool {

@@ -14,8 +14,9 @@ import (
 
 // Unsettled returns the physical offset from which the next opening reviews the log for deliveries and commits, or progress.All.
 func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
-	stop, unclean := d.Note().Clean, !d.Clean()
-	if progress.Unsettled(stop, unclean, 0, 1) == progress.All {
+	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
+	next := progress.Opening{Stop: d.Note().Clean, Unclean: !d.Clean(), NoCheckpoint: checkpoint == recovery.Checkpoint{}}
+	if next.Unsettled(0, 1) == progress.All {
 		return progress.All, nil
 	}
 	segs, size, err := d.Segments(finding.Ignore)
@@ -23,11 +24,7 @@ func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
 		return progress.All, err
 	}
 	end, err := d.DataEnd(ctx, segs)
-	from := progress.Unsettled(stop, unclean, end, size)
-	if checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()); unclean && checkpoint == (recovery.Checkpoint{}) {
-		from = progress.AfterLoss(from, end, size)
-	}
-	return from, err
+	return next.Unsettled(end, size), err
 }
 
 // ApplyDeliveries brings the progress of the delay levels up to date like opening does.

@@ -6,7 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 )
 
-// All is what [Unsettled] and [Tables.Settled] return if the saved progress lacks nothing.
+// All is what [Opening.Unsettled] and [Tables.Settled] return if the saved progress lacks nothing.
 const All = math.MaxInt64
 
 // The most bytes at the end of a log in which an opening looks for work that the progress lacks.
@@ -15,27 +15,34 @@ const (
 	reviewAtMost    = 16 << 30
 )
 
+// Opening is what an opening knows about the previous run of a store.
+type Opening struct {
+	Stop         *config.CleanStop // from the store's note, or nil
+	Unclean      bool
+	NoCheckpoint bool // the file is missing, damaged or blank; a repair takes it away
+	Skipped      bool // recovery has skipped damage
+}
+
 // Unsettled returns the physical offset from which a log may have deliveries that the saved progress lacks, and commits without
-// their op messages. stop comes from the store's note, and may be nil. The log ends at end.
-func Unsettled(stop *config.CleanStop, unclean bool, end, segmentSize int64) int64 {
+// their op messages. The log ends at end.
+func (o Opening) Unsettled(end, segmentSize int64) int64 {
+	stop, from := o.Stop, Recent(end, segmentSize)
 	switch known := stop != nil && stop.Settled != nil; {
-	case !unclean && (!known || *stop.Settled == stop.LogEnd || stop.LogEnd < 0): // RocketMQ too saves its progress when it stops
-		return All
+	case !o.Unclean && (!known || *stop.Settled == stop.LogEnd || stop.LogEnd < 0): // RocketMQ too saves its progress when it stops
+		from = All
 	case !known, *stop.Settled > end: // the log was cut since
-		return Recent(end, segmentSize)
 	case *stop.Settled == stop.LogEnd: // another program may have written since
-		return max(*stop.Settled, Recent(end, segmentSize))
+		from = max(*stop.Settled, from)
+	default:
+		from = max(*stop.Settled, (end-reviewAtMost)/segmentSize*segmentSize)
 	}
-	return max(*stop.Settled, (end-reviewAtMost)/segmentSize*segmentSize)
+	if o.Skipped || o.Unclean && o.NoCheckpoint { // the log may have lost op messages
+		return min(from, Recent(end, segmentSize))
+	}
+	return from
 }
 
-// AfterLoss lowers the result of [Unsettled] for a log that may have lost op messages. Recovery has then skipped damage, or a
-// repair has taken the checkpoint away.
-func AfterLoss(unsettled, end, segmentSize int64) int64 {
-	return min(unsettled, Recent(end, segmentSize))
-}
-
-// Recent is [Unsettled] for a log whose progress is known to lag, but not by how much.
+// Recent is [Opening.Unsettled] for a log whose progress is known to lag, but not by how much.
 func Recent(end, segmentSize int64) int64 {
 	return max(0, end-reviewIfUnknown) / segmentSize * segmentSize
 }
