@@ -1,7 +1,6 @@
 package cut
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,13 +70,12 @@ func (a Archive) Empties(log *compactlog.Log) bool {
 	return a.From <= first
 }
 
-// ArchiveOf decides about one compaction log.
+// ArchiveOf decides about one compaction log, which may have no files.
 func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, error) {
 	a, q := Archive{Name: name, From: math.MaxInt64}, names.Queue{Topic: name.Topic, ID: name.QueueID}
-	undone := p.removesFrom(q, -1)
 	oldest, end := log.Bounds()
 	cut := p.Queues.FirstCut(q)
-	if !undone && cut >= end {
+	if !p.removesFrom(q, -1) && cut >= end {
 		return a, p.Queues.Err()
 	}
 	first := p.Queues.Oldest(q)
@@ -93,8 +91,8 @@ func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, er
 	default:
 		a.From = cut
 	}
-	if undone && expired && a.Gone == "" && (oldest > floor || end == 0) && p.trims(q) {
-		a.Gone = trimmedKeys(name)
+	if expired && a.Gone == "" && (oldest > floor || end == 0) && p.trims(q) && p.removesFrom(q, floor) {
+		a.Gone = fmt.Sprintf("the expired keys of the compacted queue %s, which a trim has removed", name)
 	}
 	if err != nil {
 		return a, err
@@ -174,33 +172,18 @@ func (p *Plan) Archives(readOnly bool, use func(Archive, *compactlog.Log) error)
 	if err != nil {
 		return p.passDamage(err)
 	}
-	for _, name := range dir.Queues() {
+	queues := slices.Clone(dir.Queues())
+	for _, e := range p.removals { // a trim may have taken all files of its queue
+		if name := (compactlog.Name{Topic: e.Name, QueueID: e.QueueID}); e.Kind == catalog.Trim && slices.Contains(topics, e.Name) && !slices.Contains(queues, name) {
+			queues = append(queues, name)
+		}
+	}
+	for _, name := range queues {
 		if err == nil && slices.Contains(topics, name.Topic) {
 			err = p.passDamage(p.withArchive(dir, name, use))
 		}
 	}
-	for _, e := range p.removals {
-		name := compactlog.Name{Topic: e.Name, QueueID: e.QueueID}
-		if err == nil && e.Kind == catalog.Trim && slices.Contains(topics, e.Name) && !slices.Contains(dir.Queues(), name) {
-			err = p.judgeEmptied(name)
-		}
-	}
 	return err
-}
-
-// judgeEmptied adds to Gone for a compacted queue whose files have all gone in a trim.
-func (p *Plan) judgeEmptied(name compactlog.Name) error {
-	q := names.Queue{Topic: name.Topic, ID: name.QueueID}
-	first := p.Queues.Oldest(q)
-	floor, err := p.floorAfter(q, first)
-	if p.Log.Start() > 0 && first > floor && p.removesFrom(q, floor) {
-		p.addGone(trimmedKeys(name))
-	}
-	return cmp.Or(err, p.Queues.Err())
-}
-
-func trimmedKeys(name compactlog.Name) string {
-	return fmt.Sprintf("the expired keys of the compacted queue %s, which a trim has removed", name)
 }
 
 // passDamage lets a cut go on without a damaged compaction log, whose repair needs a sound commit log.
