@@ -221,7 +221,7 @@ func (b *builder) place(ctx context.Context, r *Record) error {
 
 // linkHalf makes an outcome name the new place of its half message. Without a unique key, nothing else ties the two together.
 func (b *builder) linkHalf(r *Record) {
-	if string(r.Topic) == names.HalfTopic {
+	if halves.Is(&r.Record) {
 		b.halves[r.PhysicalOffset] = b.End
 	} else if at, ok := b.halves[r.PreparedTransactionOffset]; ok && halves.IsOutcome(&r.Record) {
 		delete(b.halves, r.PreparedTransactionOffset)
