@@ -110,12 +110,12 @@ func (p *planner) findUnfinished() (*unfinishedBatch, error) {
 	if w.beyond.Records > 0 {
 		last = w.beyond.Last
 	}
-	if h, err := p.Log.Peek(last); err == nil && last >= b.End {
-		b.scattered = b.Scatters(h.StoreTimestamp, last+int64(h.Size))
-	}
-	if w.last >= b.End && !b.scattered {
+	h, _ := p.Log.Peek(last) // without a last record, its time matches no batch
+	end = last + int64(max(h.Size, 1))
+	if !b.IsCut(h.StoreTimestamp, end, w.last < b.End) {
 		return nil, nil // skipped damage breaks the batch
 	}
+	b.scattered = b.Scatters(h.StoreTimestamp, end)
 	return b, nil
 }
 

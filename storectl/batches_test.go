@@ -160,6 +160,20 @@ func TestSkippedDamageBreaksABatchAndKeepsTheRest(t *testing.T) {
 	require.Contains(t, exits(t, 1, "check", s.Dir), "broken batch")
 }
 
+func TestACrashDoesNotMakeADamagedDurableBatchUnfinished(t *testing.T) {
+	t.Parallel()
+	s := torn.New(t, "4.9")
+	store, err := rocketstore.Open(s.Dir, &s.Options)
+	require.NoError(t, err)
+	require.NoError(t, store.Abandon())
+	s.Patch(s.Batches[1][17].PhysicalOffset+200, []byte("x"))
+	require.Contains(t, exits(t, 1, "check", s.Dir), "broken batch")
+	require.Equal(t, 22, strings.Count(exits(t, 1, "export", s.Dir, "--topic", "Out"), "\n"))
+	require.Contains(t, output(t, cli.StatusFindings, "recover", s.Dir), "refused")
+	mustWork(t, "recover", s.Dir, "--on-damage", "skip")
+	s.Require(22, 2)
+}
+
 func TestCheckWarnsOfAnInvalidNote(t *testing.T) {
 	t.Parallel()
 	s := torn.New(t, "4.9")

@@ -178,10 +178,16 @@ func (f *BatchFinder) read(head int64) (b Batch, storeTime int64, err error) {
 	switch {
 	case span.State == batchlog.Whole && !damaged:
 		b.State = BatchWhole
-	case span.State == batchlog.Unfinished && (!damaged || intact.Scatters(span.StoreTime, span.End) || !f.log.dir.Clean()): // a power cut may lose any page
+	case span.State == batchlog.Unfinished && intact.IsCut(span.StoreTime, span.End, damaged && f.mayBeLost(intact.End)):
 		b.State = BatchUnfinished
 	}
 	return b, span.StoreTime, nil
+}
+
+// mayBeLost reports whether a power cut may have caused damage at a physical offset. It loses any page after the last checkpoint.
+func (f *BatchFinder) mayBeLost(at int64) bool {
+	stop := f.log.dir.Note().Clean
+	return !f.log.dir.Clean() && stop != nil && at >= stop.Dispatched
 }
 
 // walk yields the intact records that start at or after any physical offset. It reports whether it skipped other bytes than

@@ -90,10 +90,16 @@ func (s *Span) Add(r *commitlog.Record) bool {
 	return true
 }
 
-// Scatters reports whether a batch stays unfinished although records follow damage in it, as after an interrupted cut. The span
-// holds the records before the damage. The log's last record has a store time and ends at a physical offset.
+// IsCut reports whether an opening cuts a batch from its head. The span holds the records before any damage. The log's last good
+// record has a store time and ends at a physical offset. endsAtDamage is true if the records after damage are cut anyway.
+func (s *Span) IsCut(storeTime, end int64, endsAtDamage bool) bool {
+	return s.State == Unfinished && (end <= s.End || endsAtDamage || s.Scatters(storeTime, end))
+}
+
+// Scatters reports whether good records follow damage in a batch, but its end is missing too. An interrupted cut leaves that.
+// The arguments are those of [Span.IsCut].
 func (s *Span) Scatters(storeTime, end int64) bool {
-	return s.State == Unfinished && storeTime == s.StoreTime && end < s.End+s.Missing
+	return storeTime == s.StoreTime && s.End < end && end < s.End+s.Missing
 }
 
 // Follow adds the records of a log until the batch or the log ends. It checks no CRC. After an error, the span holds the
