@@ -79,11 +79,24 @@ func (p *planner) reviseDeleted() (again bool) {
 // noteRecreated adds rules for the earlier records of topics that were created again, and reports whether any is new. The
 // log alone would not prove them, once their queues are lost.
 func (p *planner) noteRecreated() (added bool) {
+	topics := map[string]derive.Recreation{}
+	for k := range p.d.recreated {
+		topics[k.Topic] = derive.Recreation{}
+	}
+	for q := range p.Queues.All() {
+		k := names.Queue{Topic: q.Topic(), ID: q.ID()}
+		if topic, recreated := topics[k.Topic]; recreated {
+			if first, ok := p.firstUnit(k); ok {
+				topic.Add(first, p.d.recreated[k] > 0)
+				topics[k.Topic] = topic
+			}
+		}
+	}
 	for k, sp := range p.w.queues {
 		at, last := sp.lastPhysical, sp.lastPhysical
 		if first, restarts := p.d.recreated[k]; restarts && !sp.restart.inferred {
 			at, last = first, first-1
-		} else if p.Queues.Lookup(k.Topic, k.ID) != nil || !p.precedesRecreation(k.Topic, sp) {
+		} else if p.Queues.Lookup(k.Topic, k.ID) != nil || !p.d.deleted.before.HasAbsent(k, last, topics[k.Topic]) {
 			continue
 		}
 		if r, err := p.Log.Peek(at); err == nil && !names.IsSystem(k.Topic) && !names.IsLight(k.Topic) {
@@ -91,25 +104,6 @@ func (p *planner) noteRecreated() (added bool) {
 		}
 	}
 	return added
-}
-
-// precedesRecreation reports whether a topic was created again, and all its queues begin after the records of a span.
-func (p *planner) precedesRecreation(topic string, sp *span) (recreated bool) {
-	for k := range p.d.recreated {
-		recreated = recreated || k.Topic == topic && !p.w.queues[k].restart.inferred
-	}
-	if !recreated {
-		return false
-	}
-	for q := range p.Queues.All() {
-		if q.Topic() != topic {
-			continue
-		}
-		if first, ok := p.firstUnit(names.Queue{Topic: topic, ID: q.ID()}); ok && first < sp.lastPhysical {
-			return false
-		}
-	}
-	return true
 }
 
 // hasWalked reports whether a topic has walked records that are not deleted.

@@ -256,6 +256,16 @@ func TestAnUnlistedTopicOfOurOwnIsRebuilt(t *testing.T) {
 	}
 }
 
+func TestCheckNamesTheQueueOfARecreatedTopicThatOpeningRebuilds(t *testing.T) {
+	t.Parallel()
+	dir := withDeletions(t, "4.9.7-clean")
+	afterOurRun(t, dir, func(*rocketstore.Store) {})
+	removeIn(t, dir, layout.DeletedTopics, layout.Checkpoint)
+	require.Contains(t, output(t, cli.StatusFine, "check", dir, "--all"), "Reborn/1, but the queue has no files")
+	got, _ := servedAfterOpening(t, dir, rocketstore.Options{})
+	require.Contains(t, got, "Reborn/1:")
+}
+
 func TestUndeleteBringsTheMessagesBack(t *testing.T) {
 	t.Parallel()
 	for _, opened := range []bool{false, true} {

@@ -90,9 +90,10 @@ func (c *queueChecker) reportAbsent(indexed bool) {
 		severity = finding.Warning
 	}
 	for _, topic := range slices.Sorted(maps.Keys(c.absent)) {
+		recreation := c.recreation(topic)
 		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
 			a := c.absent[topic][id]
-			if c.precedesRecreation(topic, a) {
+			if c.deleted().HasAbsent(names.Queue{Topic: topic, ID: id}, a.last, recreation) {
 				continue
 			}
 			c.out.report(finding.Finding{

@@ -23,16 +23,22 @@ func (c *queueChecker) ofDeletedTopic(r *read.LogRecord, q *checkedQueue) (bool,
 	return true, nil
 }
 
-// precedesRecreation reports whether a topic was created again, and all its queues begin after the records of a.
-func (c *queueChecker) precedesRecreation(topic string, a *absence) bool {
-	recreated := false
+// recreation returns where the queues of a topic begin.
+func (c *queueChecker) recreation(topic string) (all derive.Recreation) {
 	for _, q := range c.byTopic[topic] {
-		if q.filled >= 0 && q.firstUnit.PhysicalOffset < a.last {
-			return false
+		if q.filled >= 0 {
+			all.Add(q.firstUnit.PhysicalOffset, q.deleted != nil)
 		}
-		recreated = recreated || q.deleted != nil
 	}
-	return recreated
+	return all
+}
+
+// deleted returns the rules of the next opening for deleted topics.
+func (c *queueChecker) deleted() *derive.Deletions {
+	if c.deletions == nil {
+		c.deletions = c.dir.Deleted(c.out.report).Rules
+	}
+	return c.deletions
 }
 
 func (c *queueChecker) reportRecreated(q *checkedQueue) {
@@ -49,10 +55,7 @@ func (c *queueChecker) leavesOut(r *read.LogRecord, p derive.Placement, q *check
 	if q != nil && q.filled >= 0 && q.firstUnit.PhysicalOffset <= r.PhysicalOffset || !derive.IsOwn(&r.Record, string(p.Topic), p.QueueID) {
 		return false
 	}
-	if c.deletions == nil {
-		c.deletions = c.dir.Deleted(c.out.report).Rules
-	}
-	if !c.deletions.Has(&r.Record) {
+	if !c.deleted().Has(&r.Record) {
 		return false
 	}
 	if !c.deletedTopics[string(r.Topic)] && len(c.deletedTopics) <= finding.MaxKept {

@@ -57,12 +57,13 @@ func (x *Deleted) Has(ctx context.Context, r *commitlog.Record) bool {
 		return r.PhysicalOffset < head
 	}
 	x.readRanges(ctx)
-	recreated := false
+	var topic derive.Recreation
 	for id, head := range heads.byID {
 		span, ok := x.ranges[names.Queue{Topic: string(r.Topic), ID: id}]
-		recreated = recreated || ok && span[0] < head
+		topic.Add(head, ok && span[0] < head)
 	}
-	return recreated && x.ranges[names.Queue{Topic: string(r.Topic), ID: r.QueueID}][1] < heads.first
+	q := names.Queue{Topic: string(r.Topic), ID: r.QueueID}
+	return x.Rules.HasAbsent(q, x.ranges[q][1], topic)
 }
 
 // readHeads reads the first unit of each queue of a topic. No checksum covers it, so its record must confirm it.

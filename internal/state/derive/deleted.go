@@ -97,6 +97,27 @@ func (d *Deletions) Has(r *commitlog.Record) bool {
 	return ok && b.has(r)
 }
 
+// Recreation collects where the queues of one topic begin. A topic that RocketMQ creates again starts its queues at offset 0.
+type Recreation struct {
+	first           int64 // the lowest physical offset in a first unit
+	found, restarts bool
+}
+
+// Add notes the physical offset in a queue's first unit. restarts is true if that unit has offset 0, and the log has earlier
+// records of the queue.
+func (t *Recreation) Add(first int64, restarts bool) {
+	if !t.found || first < t.first {
+		t.first = first
+	}
+	t.found, t.restarts = true, t.restarts || restarts
+}
+
+// HasAbsent reports whether a queue without files was deleted with its topic: RocketMQ has created the topic again after the
+// queue's last record, which has the physical offset last. After another writer, the queue counts as lost.
+func (d *Deletions) HasAbsent(q names.Queue, last int64, topic Recreation) bool {
+	return d.foreign && topic.restarts && last <= topic.first && isDeletable(q.Topic, q.ID)
+}
+
 // isDeletable reports whether a broker keeps both settings and a queue for a topic, until an administrator deletes it.
 func isDeletable(topic string, id int32) bool {
 	return !names.IsSystem(topic) && !names.IsLight(topic) && consumequeue.CheckName(topic, id) == nil
