@@ -1,9 +1,7 @@
 package replicated
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -16,10 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Values and the names of deleted topics outlive their records. So a member that has not seen the log from its first byte
@@ -80,55 +76,34 @@ func (m *Member) dropDamagedCatalog(fsys mappedfile.FS) error {
 
 // copyCatalog follows copyLog. It waits for another member's catalog, if this member needs one.
 func (m *Member) copyCatalog(target *state) error {
-	for m.wantsCatalog() {
-		done, err := m.askForCatalog(target)
-		if err != nil {
-			return err
-		}
-		if done {
-			return m.withFiles(func(fsys mappedfile.FS) error {
-				return errors.Join(fsys.Remove(catalogWanted), fsys.SyncDir(raftdir.Name))
-			})
-		}
-		m.setWaiting("a member with the group's values and deleted topics; if none is left, remove " + catalogWanted +
-			" to go on with those in the log")
-		if !sleep.For(m.ctx, m.pollEvery()) {
-			return context.Cause(m.ctx)
-		}
+	if !m.wantsCatalog() {
+		return nil
 	}
-	return nil
-}
-
-// askForCatalog tries each member once.
-func (m *Member) askForCatalog(target *state) (done bool, _ error) {
-	start, _ := m.Store().Bounds()
 	used := slices.Contains(target.Kinds, kindCatalog)
-	if !used && start <= target.End { // the log will have every record
-		return true, nil
+	if start, _ := m.Store().Bounds(); !used && start <= target.End { // the log will have every record
+		return m.completeCatalog()
 	}
-	for _, s := range m.sources(target, start) {
-		if !used && !slices.Contains(s.Kinds, kindCatalog) { // it would have stopped at such a record
-			return true, nil
-		}
-		shared, err := m.fetchCatalog(&s, start)
-		if err == nil {
-			if err = m.mending.catalog.Load().Adopt(shared); !errors.Is(err, catalog.ErrInvalid) {
-				return true, err
-			}
-		}
-		m.warnOnce(fmt.Errorf("copy the catalog of %s: %w", s.Addr, err))
-	}
-	return false, nil
+	return m.copyLasting(target, &lasting{
+		name: "catalog", verb: verbCatalog, file: catalogWanted, wanted: m.wantsCatalog, complete: m.completeCatalog, adopt: m.receiveCatalog,
+		waiting: "a member with the group's values and deleted topics; if none is left, remove " + catalogWanted + " to go on with those in the log",
+		// That member would have stopped at such a record.
+		unused: func(s *Status, _ int64) bool { return !used && !slices.Contains(s.Kinds, kindCatalog) },
+	})
 }
 
-func (m *Member) fetchCatalog(source *Status, logStart int64) ([]byte, error) {
-	conn, _, err := connect(m.ctx, m.from, source.Addr, request{Verb: verbCatalog, ID: source.ID, LogStart: logStart})
+func (m *Member) completeCatalog() error {
+	return m.withFiles(func(fsys mappedfile.FS) error { return safefile.Remove(fsys, catalogWanted) })
+}
+
+func (m *Member) receiveCatalog(from io.Reader) (peer bool, _ error) {
+	shared, err := io.ReadAll(io.LimitReader(from, maxCatalog))
 	if err != nil {
-		return nil, err
+		return true, err
 	}
-	conn = compareConn{m.own(conn), callTimeout}
-	defer func() { _ = conn.Close() }() // the catalog has a checksum
-	return io.ReadAll(io.LimitReader(conn, maxCatalog))
+	if err := m.mending.catalog.Load().Adopt(shared); err != nil {
+		return errors.Is(err, catalog.ErrInvalid), err
+	}
+	return false, m.completeCatalog()
 }
 
 // serveCatalog sends the catalog, or nothing if it is incomplete. The other member reports a break.

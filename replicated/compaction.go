@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path"
@@ -16,7 +17,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
@@ -38,75 +38,38 @@ func (s *state) usesCompaction() bool {
 
 // copyCompaction waits for another member's compaction logs, if this member needs them. It may replace the store.
 func (m *Member) copyCompaction(target *state) error {
-	for m.mending.online && m.compaction().Wants() {
-		start, _ := m.Store().Bounds()
-		if !target.usesCompaction() && start <= target.Start || !exists(filepath.Join(m.opts.Dir, compactor.WantedFile)) {
-			return m.compaction().Complete()
-		}
-		m.mu.Lock()
-		m.copying = target.Index
-		m.mu.Unlock()
-		m.setWaiting("a sound copy of the compacted topics; if no member has one, remove " + compactor.WantedFile +
-			" to go on with keys that may be missing or out of date")
-		if err := m.askForCompaction(target, start); err != nil {
-			return fmt.Errorf("copy the compacted topics: %w", err)
-		}
-		if m.compaction().Wants() && !sleep.For(m.ctx, m.opts.ElectionTimeout) {
-			return context.Cause(m.ctx)
-		}
+	if !m.mending.online || !m.compaction().Wants() {
+		return nil
 	}
-	return nil
-}
-
-// sources returns the other members whose log reaches logStart. The leader comes last, because a transfer holds up its DeleteTopic.
-func (m *Member) sources(target *state, logStart int64) (sources []Status) {
-	for addr, s := range m.survey(m.ctx, slices.Concat(target.Peers, m.opts.Peers)) {
-		switch {
-		case addr == m.opts.Self || s.Group != m.identity.Group || !s.Role.takesEntries() || s.LogEnd < logStart:
-		case s.Role == Leader:
-			sources = append(sources, s)
-		default:
-			sources = slices.Insert(sources, 0, s)
-		}
+	if start, _ := m.Store().Bounds(); !target.usesCompaction() && start <= target.Start {
+		return m.compaction().Complete()
 	}
-	return sources
-}
-
-// askForCompaction tries each member once.
-func (m *Member) askForCompaction(target *state, logStart int64) (err error) {
-	defer func() { err = errors.Join(err, m.removeIncoming()) }()
-	for _, s := range m.sources(target, logStart) {
-		if !target.usesCompaction() && !slices.Contains(s.Kinds, kindCompaction) && s.LogStart >= logStart {
-			return m.compaction().Complete() // that member would have stopped at the first compacted topic
-		}
-		switch err := m.fetchCompaction(&s, logStart); {
-		case err == nil:
-			return m.adoptCompaction()
-		case !errors.Is(err, compactor.ErrTransfer):
-			return err
-		default:
-			m.warnOnce(fmt.Errorf("copy the compacted topics of %s: %w", s.Addr, err))
-		}
-	}
-	return nil
+	m.mu.Lock()
+	m.copying = target.Index
+	m.mu.Unlock()
+	return m.copyLasting(target, &lasting{
+		name: "compacted topics", verb: verbCompaction, file: compactor.WantedFile, adopt: m.receiveCompaction,
+		waiting: "a sound copy of the compacted topics; if no member has one, remove " + compactor.WantedFile +
+			" to go on with keys that may be missing or out of date",
+		wanted:   func() bool { return m.compaction().Wants() },
+		complete: func() error { return errors.Join(m.compaction().Complete(), m.removeIncoming()) },
+		unused: func(s *Status, logStart int64) bool { // that member would have stopped at the first compacted topic
+			return !target.usesCompaction() && !slices.Contains(s.Kinds, kindCompaction) && s.LogStart >= logStart
+		},
+	})
 }
 
 func (m *Member) removeIncoming() error { return os.RemoveAll(filepath.Join(m.opts.Dir, incomingDir)) }
 
-func (m *Member) fetchCompaction(source *Status, logStart int64) error {
-	if err := m.removeIncoming(); err != nil {
-		return err
+func (m *Member) receiveCompaction(from io.Reader) (peer bool, err error) {
+	if err := errors.Join(m.removeIncoming(), m.withFiles(func(fsys mappedfile.FS) error { return fsys.MkdirAll(incomingDir, dirPerm) })); err != nil {
+		return false, err
 	}
-	conn, _, err := connect(m.ctx, m.from, source.Addr, request{Verb: verbCompaction, ID: source.ID, LogStart: logStart})
-	if err != nil {
-		return fmt.Errorf("%w: %w", compactor.ErrTransfer, err)
+	err = newdir.In(filepath.Join(m.opts.Dir, incomingDir), func(fsys mappedfile.FS) error { return compactor.Receive(fsys, from) })
+	if err == nil {
+		err = m.adoptCompaction()
 	}
-	conn = compareConn{m.own(conn), callTimeout}
-	defer func() { _ = conn.Close() }() // the last frame shows that nothing is missing
-	if err := m.withFiles(func(fsys mappedfile.FS) error { return fsys.MkdirAll(incomingDir, dirPerm) }); err != nil {
-		return err
-	}
-	return newdir.In(filepath.Join(m.opts.Dir, incomingDir), func(fsys mappedfile.FS) error { return compactor.Receive(fsys, conn) })
+	return errors.Is(err, compactor.ErrTransfer), errors.Join(err, m.removeIncoming())
 }
 
 // adoptCompaction puts the received files in the place of the member's own.
