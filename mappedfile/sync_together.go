@@ -1,21 +1,17 @@
 package mappedfile
 
-import "slices"
+import (
+	"slices"
 
-// deviceSyncer is an [FS] that can sync many folders in one step, as reliably as file by file.
-type deviceSyncer interface {
-	// OnDevice reports whether SyncDevice covers the files of a folder.
-	OnDevice(dir string) bool
-	// SyncDevice makes the contents, lengths and names of the covered files durable.
-	SyncDevice() error
-}
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+)
 
 // SyncTogether has the effect of Sync(0) on many distinct queues of fsys, with one sync of their file system. It reports
 // for each queue whether it was synced. The caller must call [Queue.Sync] for the others, which also finds the file that
 // caused a failure. Concurrent calls must not share queues.
 func SyncTogether(fsys FS, queues []*Queue) (synced []bool) {
 	synced = make([]bool, len(queues))
-	device, ok := fsys.(deviceSyncer)
+	device, ok := fsys.(safefile.Device)
 	if !ok {
 		return synced
 	}
@@ -50,7 +46,7 @@ type syncPoint struct {
 }
 
 // canSyncWith reports whether a sync of the device is all that the queue needs. The caller holds syncMu.
-func (q *Queue) canSyncWith(device deviceSyncer) bool {
+func (q *Queue) canSyncWith(device safefile.Device) bool {
 	if q.writable() != nil || q.opts.Mode == Staged || q.anyDirty.Load() {
 		return false
 	}

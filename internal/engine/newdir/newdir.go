@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -55,14 +56,8 @@ func In(dir string, use func(mappedfile.FS) error) error {
 	return errors.Join(use(fsys), fsys.(io.Closer).Close())
 }
 
-// device is a file layer that can sync its whole file system.
-type device interface {
-	OnDevice(dir string) bool
-	SyncDevice() error
-}
-
 func syncFolders(fsys mappedfile.FS, top string) error {
-	d, atOnce := fsys.(device)
+	d, atOnce := fsys.(safefile.Device)
 	folders := []string{top}
 	for i := 0; i < len(folders); i++ {
 		atOnce = atOnce && d.OnDevice(folders[i])

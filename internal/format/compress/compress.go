@@ -4,7 +4,6 @@ package compress
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 
@@ -12,6 +11,8 @@ import (
 	"github.com/klauspost/compress/zlib"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
 // MaxPlain is the limit for a plain body where no option sets one, in bytes. It is four times a broker's default limit.
@@ -23,12 +24,7 @@ const minWindow = 2 * MaxPlain
 // LimitError means that a plain body exceeds this number of bytes.
 type LimitError int
 
-func (e LimitError) Error() string {
-	if e%(1<<20) == 0 {
-		return fmt.Sprintf("it unpacks to more than %d MiB", int(e>>20))
-	}
-	return fmt.Sprintf("it unpacks to more than %d bytes", int(e))
-}
+func (e LimitError) Error() string { return "it unpacks to more than " + safefile.SizeText(int64(e)) }
 
 // ErrLarge is the error for a body past MaxPlain.
 const ErrLarge = LimitError(MaxPlain)

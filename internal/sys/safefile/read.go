@@ -97,18 +97,19 @@ func ReadAll(name string, r io.Reader, size, limit int64) ([]byte, error) {
 			return b, err
 		}
 	}
-	return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("%w of %s: check that this is the right file", ErrTooLarge, sizeText(limit))}
+	return nil, &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("%w of %s: check that this is the right file", ErrTooLarge, SizeText(limit))}
 }
 
 // CheckSize refuses new content for a file if [ReadAll] would not read it again.
 func CheckSize(name string, content []byte, limit int64) error {
 	if int64(len(content)) > limit {
-		return fmt.Errorf("%s was not changed: it would be %w of %s", name, ErrTooLarge, sizeText(limit))
+		return fmt.Errorf("%s was not changed: it would be %w of %s", name, ErrTooLarge, SizeText(limit))
 	}
 	return nil
 }
 
-func sizeText(n int64) string {
+// SizeText formats a limit in MiB if that is exact, or else in bytes.
+func SizeText(n int64) string {
 	if n%(1<<20) == 0 {
 		return fmt.Sprintf("%d MiB", n>>20)
 	}

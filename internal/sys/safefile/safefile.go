@@ -23,6 +23,14 @@ type FS[F File] interface {
 	SyncDir(name string) error
 }
 
+// Device is a file layer that can sync many folders in one step, as reliably as file by file.
+type Device interface {
+	// OnDevice reports whether SyncDevice covers the files of a folder.
+	OnDevice(dir string) bool
+	// SyncDevice makes the contents, lengths and names of the covered files durable.
+	SyncDevice() error
+}
+
 // File is the part of an open file that [Replace] needs.
 type File interface {
 	io.WriterAt
