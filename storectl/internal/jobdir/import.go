@@ -98,6 +98,9 @@ func (t *Import) takeBack() error {
 	if err := moveEntries(entries, t.dir, t.Result()); err != nil {
 		return err
 	}
+	if err := errors.Join(safefile.SyncDir(t.Result()), safefile.SyncDir(t.dir)); err != nil {
+		return err
+	}
 	return os.RemoveAll(t.file(movingFile))
 }
 
@@ -138,7 +141,7 @@ func (t *Import) noteFinalPlace(fsys mappedfile.FS) error {
 	return config.SaveMarker[mappedfile.File](fsys, note)
 }
 
-// moveEntries durably moves entries of one folder to another. It replaces nothing.
+// moveEntries moves entries of one folder to another. It replaces nothing, and the caller syncs both folders.
 func moveEntries(entries []fs.DirEntry, from, to string) error {
 	for _, e := range entries {
 		if exists(filepath.Join(to, e.Name())) {
@@ -150,7 +153,7 @@ func moveEntries(entries []fs.DirEntry, from, to string) error {
 			return err
 		}
 	}
-	return errors.Join(safefile.SyncDir(to), safefile.SyncDir(from))
+	return nil
 }
 
 // Abandon ends a failed import. It removes what this run created, but never the work of an earlier run.
