@@ -54,7 +54,7 @@ func (m *model) hides(r *record) bool {
 
 // readable returns the records that queues and index must offer. The store's own queues keep what waits for a deleted topic.
 func (m *model) readable() []*record {
-	return slices.DeleteFunc(slices.Clone(m.live()), func(r *record) bool { return !waits(r) && m.hides(r) })
+	return slices.DeleteFunc(slices.Clone(m.live()), func(r *record) bool { return !waits(r) && m.hides(r) || m.drops.has(r) })
 }
 
 // deletedAt returns the physical offset of a topic's last deletion, or 0.

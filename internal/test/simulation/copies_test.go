@@ -34,6 +34,7 @@ func (m *model) view(end int64) *model {
 	return &model{
 		shape: m.shape, sent: m.sent, log: log, start: m.start, end: min(end, m.end), batches: batches, parts: m.parts, unsure: m.unsure,
 		removals: entriesBefore(m.removals, whole), values: entriesBefore(m.values, whole), keyed: m.keyed.before(whole),
+		drops: m.drops.before(end),
 	}
 }
 
@@ -96,7 +97,7 @@ func (w *world) feedReplica() {
 		}
 		at := w.model.start
 		for piece := range slices.Chunk(log, 1+w.rng.IntN(5000)) {
-			check(s.AppendRaw(w.ctx, at, piece))
+			w.feed(s, at, piece)
 			// The replica cannot know yet that a batch is broken further on.
 			if at += int64(len(piece)); !w.model.skipped && w.rng.IntN(len(log)) < 3*len(piece) {
 				w.catchUp()

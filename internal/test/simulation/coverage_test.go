@@ -18,10 +18,9 @@ var notDrawn = map[string][]string{
 	"they only report figures": {
 		"Store.Backlog", "Store.CheckStats", "Store.DelayLevels", "Store.IndexEnd", "Store.StateTableInfo", "StateMachine.DiskSpace", "StateMachine.Progress",
 	},
-	"they need real directories":             {"Options.LogDirs", "Options.ReadOnlyLogDirs"},
-	"only RocketMQ writes tiered storage":    {"Options.TieredDir", "Retention.IgnoreUploads"},
-	"only a copy of RocketMQ's log needs it": {"Store.DropQueue"},
-	"only a follower in a group calls it":    {"StateMachine.Expire", "StateMachine.SetOffsets"},
+	"they need real directories":          {"Options.LogDirs", "Options.ReadOnlyLogDirs"},
+	"only RocketMQ writes tiered storage": {"Options.TieredDir", "Retention.IgnoreUploads"},
+	"only a follower in a group calls it": {"StateMachine.Expire", "StateMachine.SetOffsets"},
 }
 
 func TestEveryMethodAndOptionIsDrawn(t *testing.T) {

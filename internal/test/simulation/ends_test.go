@@ -40,6 +40,14 @@ func (e *queueEnds) cut(end int64) {
 	})
 }
 
+// restart lets a queue begin at offset 0 again, and returns the end that it may have had.
+func (e *queueEnds) restart(q queue) (given int64) {
+	given = e.given[q]
+	e.numbered = slices.DeleteFunc(e.numbered, func(r *record) bool { return queueOf(r) == q })
+	delete(e.given, q)
+	return given
+}
+
 // least returns the lowest offset that the next message of a queue may get.
 func (e *queueEnds) least(q queue) int64 {
 	for _, r := range slices.Backward(e.numbered) {
@@ -121,7 +129,7 @@ func (w *world) readTooFar() {
 
 // lookFirst sometimes returns a copy of the stopped store for checkLook. Otherwise it returns nil.
 func (w *world) lookFirst() *memfs.FS {
-	if len(w.model.log) == 0 || w.model.onDamage != recovery.Refuse || !w.oneIn(3) {
+	if len(w.model.log) == 0 || w.model.onDamage != recovery.Refuse || w.model.drops.undelete || !w.oneIn(3) {
 		return nil
 	}
 	files := memfs.New()
@@ -175,7 +183,9 @@ func (w *world) zeroLastUnit() {
 
 // checkCount checks that no crash makes opening miss units that a checkpoint has counted. It would read the whole log.
 func (w *world) checkCount(report *recovery.Report) {
-	if strings.Contains(report.Reason, "fewer units") && !w.model.ends.zeroed && w.healthy() {
+	d := &w.model.drops
+	if strings.Contains(report.Reason, "fewer units") && !w.model.ends.zeroed && !d.underWay && !d.recent && w.healthy() {
 		fail("opening walks the whole log: %s", report.Reason)
 	}
+	d.recent = d.recent && !w.healthy()
 }

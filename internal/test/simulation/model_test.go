@@ -62,6 +62,7 @@ type model struct {
 	topics     []string // saved in a table
 	crews      []*crew
 	keyed      compaction
+	drops      drops
 
 	batches []*batch              // those in log, in its order
 	pending []*batch              // committed, and not yet in log
@@ -171,7 +172,7 @@ func (m *model) deleted(start int64) {
 		if at < m.start || at >= start {
 			continue
 		}
-		if !m.segmentAt(at).ruled && isMessage(r) && !m.hides(r) {
+		if !m.segmentAt(at).ruled && isMessage(r) && !m.hides(r) && !m.drops.has(r) {
 			fail("the live #%d at %d was deleted without a rule", r.Flag, at)
 		}
 		forced := m.segmentAt(at).forced
@@ -205,7 +206,7 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 	if m.observe(fsys, start, end); m.partial {
 		fail("opening has kept the unfinished batch at %d", m.end)
 	}
-	m.pending, m.asked = nil, nil
+	m.pending, m.asked, m.drops.undelete = nil, nil, false
 	m.keyed.startAt(start)
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)
@@ -236,6 +237,7 @@ func (m *model) cut(end int64) {
 	m.ends.cut(end)
 	m.forgetJobs(end)
 	m.keyed.cut(end)
+	m.drops = m.drops.before(end)
 	m.removals, m.values = entriesBefore(m.removals, end), entriesBefore(m.values, end)
 	m.log = slices.DeleteFunc(m.log, func(r *record) bool { return r.PhysicalOffset >= end })
 	m.end, m.keptEnd, m.durableEnd = min(m.end, end), min(m.keptEnd, end), min(m.durableEnd, end)

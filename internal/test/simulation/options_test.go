@@ -55,6 +55,9 @@ func (w *world) drawOptions() rocketstore.Options {
 	o.Recovery = recovery.Options{
 		VerifyBytes: pick[int64](w, 0, 1), IndexSafe: w.oneIn(3), ReplayMemory: pick[int64](w, 0, -1, 1000), OnDamage: w.model.onDamage,
 	}
+	if w.model.drops.undelete {
+		o.Recovery.Undelete = []string{droppedQueue.topic}
+	}
 	if w.oneIn(2) {
 		o.Retention = w.drawRetention()
 	}

@@ -100,6 +100,9 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 }
 
 func (r reading) queue(q queue, want []*record) {
+	if q == droppedQueue && r.model.drops.underWay {
+		return
+	}
 	if r.model.compacts(q) {
 		var ok bool
 		if want, ok = r.served(q); !ok {
