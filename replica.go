@@ -220,10 +220,28 @@ func (s *Store) noteDropped(q *consumequeue.Queue) error {
 		if errors.Is(err, mappedfile.ErrOutOfRange) {
 			return nil // the log has none of them
 		} else if err == nil {
+			newest := max(last.StoreTimestamp, s.newestStoreTime(q))
 			return derive.EditDeletions(s.fsys, func(d *derive.Deletions) bool {
-				return d.AddQueue(names.Queue{Topic: q.Topic(), ID: q.ID()}, u.PhysicalOffset, last.StoreTimestamp)
+				return d.AddQueue(names.Queue{Topic: q.Topic(), ID: q.ID()}, u.PhysicalOffset, newest)
 			})
 		}
 	}
 	return nil
+}
+
+// timeSamples limits the records that newestStoreTime reads, because dispatch waits meanwhile.
+const timeSamples = 1000
+
+// newestStoreTime returns the highest store time among evenly spaced messages of a queue. After the clock has gone back, the
+// last message is not the newest.
+func (s *Store) newestStoreTime(q *consumequeue.Queue) (newest int64) {
+	first, end := q.Bounds()
+	for at := first; at < end; at += 1 + (end-first)/timeSamples {
+		if u, err := q.Peek(at); err == nil && !u.IsFiller() {
+			if r, err := s.log.Peek(u.PhysicalOffset); err == nil {
+				newest = max(newest, r.StoreTimestamp)
+			}
+		}
+	}
+	return newest
 }

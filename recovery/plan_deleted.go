@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -22,12 +23,29 @@ type deletedTopics struct {
 	before  *derive.Deletions // rules, but with the undeleted topics
 	unsaved bool              // the file lacks before
 	undone  []string          // the topics that this opening brings back
+	earlier deletedSpans      // the records that stay deleted in the queues of those topics
+}
+
+// undeleted returns the rules without the last deletion of the undone topics.
+func (d *deletedTopics) undeleted() *derive.Deletions {
+	rules := d.before.Without(d.undone)
+	for k, sp := range d.earlier {
+		rules.AddQueue(k, sp.restart-1, sp.newest)
+	}
+	return rules
 }
 
 // deletedSpan counts the walked records of a queue that belong to a deleted topic.
 type deletedSpan struct {
-	records int64
-	end     int64 // a physical offset between the last of them and the next record
+	records     int64
+	start, end  int64 // the physical offset of the first of them; one between the last of them and the next record
+	first, last int64 // queue offsets
+	restart     int64 // the physical offset at which the queue offsets last began again, or 0
+	newest      int64 // the highest store time
+}
+
+func deletedSpanOf(r *commitlog.Record) deletedSpan {
+	return deletedSpan{records: 1, start: r.PhysicalOffset, end: r.PhysicalOffset + 1, first: r.QueueOffset, last: r.QueueOffset, newest: r.StoreTimestamp}
 }
 
 type deletedSpans map[names.Queue]deletedSpan
@@ -36,7 +54,14 @@ func (all *deletedSpans) add(k names.Queue, sp deletedSpan) {
 	if *all == nil {
 		*all = deletedSpans{}
 	}
-	(*all)[k] = deletedSpan{(*all)[k].records + sp.records, sp.end}
+	if old, ok := (*all)[k]; ok {
+		if sp.first <= old.last {
+			old.restart = sp.start
+		}
+		sp.records, sp.start, sp.first = old.records+sp.records, old.start, old.first
+		sp.restart, sp.newest = max(old.restart, sp.restart), max(old.newest, sp.newest)
+	}
+	(*all)[k] = sp
 }
 
 // byTopic returns the number of records of each topic.
@@ -64,7 +89,7 @@ func (p *planner) reviseDeleted() (again bool) {
 	d := &p.d.deleted
 	again = d.rules.AfterRocketMQ() && len(p.d.recreated) > 0 && p.noteRecreated()
 	if again || d.undone != nil {
-		d.rules = d.before.Without(d.undone)
+		d.rules = d.undeleted()
 		return again
 	}
 	for topic := range p.w.deleted.byTopic() {
@@ -72,7 +97,12 @@ func (p *planner) reviseDeleted() (again bool) {
 			d.undone = append(d.undone, topic)
 		}
 	}
-	d.rules = d.before.Without(d.undone)
+	for k, sp := range p.w.deleted {
+		if sp.restart > 0 && slices.Contains(d.undone, k.Topic) { // two messages cannot share a queue offset
+			d.earlier.add(k, sp)
+		}
+	}
+	d.rules = d.undeleted()
 	return d.undone != nil
 }
 
@@ -123,7 +153,7 @@ func (p *planner) planDeleted() {
 	}
 	d, records := &p.d.deleted, p.w.deleted.byTopic()
 	for _, topic := range p.opts.Undelete {
-		if records[topic] > 0 {
+		if records[topic] > 0 && !slices.Contains(d.undone, topic) {
 			p.d.Refused = refuse(KindDeletedTopic, path.Join(QueueDir, topic), 0,
 				"topic %s has had messages since its deletion, and they have taken its queue offsets; nothing was changed: get the earlier ones with %v",
 				topic, remedy.Run("export", "--removed", "--topic", topic))
@@ -171,5 +201,5 @@ func (r *runner) saveUndeleted(live *Dispatcher) error {
 	if live.Offset() < r.d.LogEnd {
 		return fmt.Errorf("bring back %s: %w; make room, and try again", strings.Join(d.undone, ", "), syscall.ENOSPC)
 	}
-	return d.before.Without(d.undone).Save(r.FS)
+	return d.undeleted().Save(r.FS)
 }

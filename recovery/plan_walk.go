@@ -400,7 +400,7 @@ func (p *segmentScan) span(at Placement, own *commitlog.Record) *span {
 	}
 	sp := p.queues[names.Queue{Topic: string(at.Topic), ID: at.QueueID}]
 	if sp == nil && own != nil && p.deletions.Has(own) {
-		p.deleted.add(names.Queue{Topic: string(at.Topic), ID: at.QueueID}, deletedSpan{1, own.PhysicalOffset + 1})
+		p.deleted.add(names.Queue{Topic: string(at.Topic), ID: at.QueueID}, deletedSpanOf(own))
 		return nil
 	}
 	if sp == nil {

@@ -78,7 +78,7 @@ func (w *world) dropQueue() {
 	pick(w, func() {}, w.fillDroppedQueue, w.undelete, func() { w.stop(pick(w, killed, powerCut)); w.open() })()
 }
 
-// undelete brings the dropped messages back. That must be refused if later messages have taken their queue offsets.
+// undelete takes the last drop back. That must be refused if later messages have taken their queue offsets.
 func (w *world) undelete() {
 	if w.sync(); !w.healthy() || w.group != nil {
 		return
@@ -92,10 +92,8 @@ func (w *world) undelete() {
 		return
 	}
 	if len(m.queued()[droppedQueue]) > 0 {
-		o := w.shape
-		o.FS, o.Recovery.Undelete = &disk{power: w.disk.power, boot: w.disk.boot}, []string{droppedQueue.topic}
-		if d, _, err := rocketstore.Plan(w.ctx, "", &o); err != nil || d.Refused == nil || d.Refused.Kind != recovery.KindDeletedTopic {
-			fail("Undelete is not refused, although the queue has had messages since: %v", err)
+		if !w.refusesUndelete() {
+			fail("Undelete is not refused, although the queue has had messages since")
 		}
 		return
 	}
@@ -106,6 +104,15 @@ func (w *world) undelete() {
 	m.drops.undelete = true
 	m.ends.numbered = append(m.ends.numbered, slices.DeleteFunc(gone, m.drops.has)...)
 	m.ends.give(droppedQueue, m.drops.given)
+}
+
+// refusesUndelete reports whether the stopped store would refuse an opening with Recovery.Undelete.
+func (w *world) refusesUndelete() bool {
+	o := w.shape
+	o.FS, o.Recovery.Undelete = &disk{power: w.disk.power, boot: w.disk.boot}, []string{droppedQueue.topic}
+	d, _, err := rocketstore.Plan(w.ctx, "", &o)
+	check(err)
+	return d.Refused != nil && d.Refused.Kind == recovery.KindDeletedTopic
 }
 
 // feed appends a piece of the log to a replica, and drops the queue where the master has done so.

@@ -55,7 +55,7 @@ func (w *world) drawOptions() rocketstore.Options {
 	o.Recovery = recovery.Options{
 		VerifyBytes: pick[int64](w, 0, 1), IndexSafe: w.oneIn(3), ReplayMemory: pick[int64](w, 0, -1, 1000), OnDamage: w.model.onDamage,
 	}
-	if w.model.drops.undelete {
+	if w.model.drops.undelete && !w.refusesUndelete() { // an opening that has failed may have done the work
 		o.Recovery.Undelete = []string{droppedQueue.topic}
 	}
 	if w.oneIn(2) {

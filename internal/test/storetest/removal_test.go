@@ -295,6 +295,32 @@ func TestTrimSparesAQueueThatStartsAgain(t *testing.T) {
 	require.Len(t, bodies(t, s.Store, "T", 0), 2)
 }
 
+func TestUndeleteTakesBackOnlyTheLastDeletion(t *testing.T) {
+	for _, last := range []int{1, 2, 7} {
+		s := newBatcher(t)
+		for _, n := range []int{3, last} {
+			s.fill("T", 0, n)
+			require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+		}
+		s.offline(func() { s.opts.Recovery.Undelete = []string{"T"} })
+		s.opts.Recovery.Undelete = nil
+		require.Len(t, bodies(t, s.Store, "T", 0), last)
+		s.offline(func() { s.removeAll("consumequeue") })
+		require.Len(t, bodies(t, s.Store, "T", 0), last)
+	}
+}
+
+func TestAQueueStaysDroppedAfterTheClockHasGoneBack(t *testing.T) {
+	s := newBatcher(t)
+	for _, jump := range []int64{0, 60_000, -120_000} {
+		s.clock.Add(jump)
+		s.fill("T", 0, 1)
+	}
+	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	s.kill()
+	require.Empty(t, bodies(t, s.Store, "T", 0))
+}
+
 func TestTrimWorksWhilePutsAreRefused(t *testing.T) {
 	var used atomic.Int64
 	withAlarms(t, func(t *testing.T, s alarms) {
