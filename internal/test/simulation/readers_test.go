@@ -35,7 +35,7 @@ func (m *model) storedIn(q queue) []*record {
 			all = append(all, u.record)
 		}
 	}
-	return slices.DeleteFunc(all, func(r *record) bool { return !r.SysFlag.Queued() || queueOf(r) != q })
+	return slices.DeleteFunc(all, func(r *record) bool { return !r.SysFlag.Queued() || queueOf(r) != q || m.drops.has(r) })
 }
 
 // reading compares the answers of a store with a model. No time passes meanwhile, so the store does not change.
