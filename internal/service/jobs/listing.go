@@ -112,7 +112,7 @@ func (s *Service) enter(files TableFiles, l Listing) error {
 	return errors.Join(err, files.SaveTable(groups))
 }
 
-// ownFiles are the files of the store's directory, whoever else has kept the tables.
+// ownFiles loads and saves the tables directly in the store's directory, even if the program keeps them in memory.
 type ownFiles struct{ fsys mappedfile.FS }
 
 func (f ownFiles) LoadTable(t config.Table) error {
