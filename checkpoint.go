@@ -205,7 +205,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	m := &config.Marker{
 		Dialect: s.dialect.Name, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
-		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(),
+		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}
 	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
 		m.FormatVersion = catalog.FormatVersion

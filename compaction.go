@@ -80,8 +80,8 @@ type Compaction struct {
 	// Every is the time between two rounds, and before the first. Default 15 minutes. Java: compactionScheduleInternal.
 	Every time.Duration
 	// SegmentSize and QueueSegmentSize are about the lengths of the files in bytes; see [compactlog.SizesFor]. A message must fit into
-	// one segment. Default: the sizes of the existing files, or else 100 and 10 MiB. Java: compactionMappedFileSize,
-	// compactionCqMappedFileSize.
+	// one segment. Existing files keep their sizes; unless those are 100 and 10 MiB, other values here are an error. Default: the
+	// sizes that the store last had, or else 100 and 10 MiB. Java: compactionMappedFileSize, compactionCqMappedFileSize.
 	SegmentSize, QueueSegmentSize int64
 }
 
@@ -94,10 +94,9 @@ func (c *Compaction) sizes() (compactlog.Sizes, error) {
 }
 
 func (s *Store) createCompactor() {
-	sizes, _ := s.opts.Compaction.sizes() // the options are checked
 	s.compactor = compactor.New(serviceStore{s.writer, s}, compactor.Options{
-		FS: s.fsys, Sizes: sizes, Every: s.opts.Compaction.Every, ReadOnly: s.opts.ReadOnly, Removals: s.removals, Bounds: s.dispatch.Gate.Bounds,
-		Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
+		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, ReadOnly: s.opts.ReadOnly, Removals: s.removals,
+		Bounds: s.dispatch.Gate.Bounds, Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
 		Member: s.role.membership(), Logger: s.opts.Logger,
 	})
 }

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -174,12 +174,11 @@ func (s *opener) loadConfig() error {
 	if t := s.progress.OffsetsFile(); t.Ignored() != "" {
 		s.opts.Logger.Warn("the store has two files of consumer offsets; only one is used", "file", t.File(), "ignored", t.Ignored())
 	}
-	if sizes, _ := s.opts.Compaction.sizes(); sizes.Log > 0 { // refuse wrong sizes before anything changes
-		if _, err := compactlog.Open(s.fsys, compactlog.Options{ReadOnly: true, Sizes: sizes}); err != nil {
-			return err
-		}
-	}
+	asked, _ := s.opts.Compaction.sizes() // the options are checked
 	var err error
+	if s.shape.compaction, err = compactor.ChooseSizes(s.fsys, asked, s.shape.compaction, s.opts.Logger); err != nil {
+		return err
+	}
 	if s.tiered, err = tiered.Load(s.fsys, s.opts.TieredDir); err != nil {
 		return err
 	}

@@ -185,10 +185,11 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		if err != nil {
 			return err
 		}
-		if tail.From < max(end, tail.End) {
+		empties := tail.Empties(q)
+		if tail.From < max(end, tail.End) || empties {
 			tails[q] = tail
 		}
-		if tail.End < end {
+		if tail.End < end || empties && end > 0 {
 			cuts = true
 			s.retention.idle[config.IdleKey(q.Topic(), q.ID())] = q.NextOffset()
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())

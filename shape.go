@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
@@ -32,10 +33,11 @@ type shape struct {
 	stateSegment, redoSegment int64
 	engine                    Engine
 	indexSlots, indexEntries  int32
-	delayLevels               string         // messageDelayLevel, or "" if unknown
-	recordCRC                 bool           // records end with a CRC property
-	hint                      *recovery.Hint // from the note, or nil
-	unsure                    bool           // the segment size rests on a single file
+	compaction                compactlog.Sizes // as chosen, or zeros; existing files outrank them
+	delayLevels               string           // messageDelayLevel, or "" if unknown
+	recordCRC                 bool             // records end with a CRC property
+	hint                      *recovery.Hint   // from the note, or nil
+	unsure                    bool             // the segment size rests on a single file
 }
 
 // Default sizes in every line of RocketMQ.
@@ -53,7 +55,7 @@ func (s *opener) identify() error {
 	if err != nil {
 		return err
 	}
-	note, err := config.LoadMarker[mappedfile.File](s.fsys)
+	note, err := derive.LoadNote(s.fsys)
 	if errors.Is(err, fs.ErrNotExist) {
 		note = &config.Marker{}
 	} else if err != nil {
@@ -79,6 +81,7 @@ func (s *opener) identify() error {
 		return err
 	}
 	s.shape.delayLevels, s.shape.recordCRC = note.DelayLevels, note.RecordCRC
+	s.shape.compaction = compactlog.Sizes{Log: note.CompactionLogSize, Units: note.CompactionQueueSize}
 	if h := note.Clean; h != nil {
 		s.lastStop = h
 		s.shape.hint = &recovery.Hint{

@@ -30,6 +30,10 @@ type Marker struct {
 	RecordCRC         bool       `json:"recordCRC,omitempty"`   // each new record gets a checksum of all its bytes
 	Log               *LogPlaces `json:"log,omitempty"`         // nil if the commit log is inside the store
 	Clean             *CleanStop `json:"clean,omitempty"`       // nil if nothing is known about the last stop
+
+	// The lengths in bytes that were chosen for the files of compaction logs, or 0. Existing files may have the default lengths instead.
+	CompactionLogSize   int64 `json:"compactionLogSize,omitempty"`
+	CompactionQueueSize int64 `json:"compactionQueueSize,omitempty"`
 }
 
 // LogPlaces lists the directories of a commit log outside the store.

@@ -10,6 +10,7 @@ import (
 	"path"
 	"strconv"
 
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -56,7 +57,7 @@ func (j *Journal) stage(fsys mappedfile.FS, i int) error {
 	saved, fresh := "old."+strconv.Itoa(i), "new."+strconv.Itoa(i)
 	switch s.Op {
 	case Move:
-		s.To = path.Join(j.Dir(), "aside", s.File)
+		s.To = path.Join(j.Dir(), derive.AsideDir, s.File)
 	case Patch:
 		s.Saved = saved
 		if err := copyOut(fsys, s.File, s.Offset, s.Length, path.Join(j.Dir(), saved)); err != nil {

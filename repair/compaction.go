@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -33,7 +32,7 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 			return nil, err
 		}
 		defer func() { _ = safefile.RemoveAll(r.fsys, scratch) }() // a leftover only costs space
-		made = subFS{r.fsys, scratch}
+		made = derive.Sub(r.fsys, scratch)
 	}
 	store := audit.StoreOf(ctx, r.dir)
 	res, err := audit.Rewrite(ctx, store, made)
@@ -94,24 +93,4 @@ func (p *plan) archivesStay(compaction bool) string {
 		return "; tiered storage keeps its copies of the lost messages"
 	}
 	return ""
-}
-
-// subFS is a folder of a store as a store of its own.
-type subFS struct {
-	mappedfile.FS
-	dir string
-}
-
-func (s subFS) path(name string) string { return path.Join(s.dir, name) }
-func (s subFS) MkdirAll(name string, perm fs.FileMode) error {
-	return s.FS.MkdirAll(s.path(name), perm)
-}
-
-func (s subFS) Rename(from, to string) error               { return s.FS.Rename(s.path(from), s.path(to)) }
-func (s subFS) Remove(name string) error                   { return s.FS.Remove(s.path(name)) }
-func (s subFS) ReadDir(name string) ([]fs.DirEntry, error) { return s.FS.ReadDir(s.path(name)) }
-func (s subFS) SyncDir(name string) error                  { return s.FS.SyncDir(s.path(name)) }
-
-func (s subFS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
-	return s.FS.OpenFile(s.path(name), flag, perm)
 }

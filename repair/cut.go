@@ -41,7 +41,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if at, err = r.beforeBatch(ctx, segs, at); err != nil {
 		return nil, err
 	}
-	p := &plan{Repair: r}
+	p := &plan{Repair: r, logEnd: &at}
 	if err := p.takeBack(ctx, at); err != nil {
 		return nil, err
 	}
@@ -135,6 +135,7 @@ type plan struct {
 	takenBack, gone []string
 	incomplete      []batchlog.Span         // atomic batches that lack records; only Skip fills it
 	offsets         *config.ConsumerOffsets // as the steps leave them; only Cut fills it
+	logEnd          *int64                  // only Cut fills it
 }
 
 // cutLog ends the log.

@@ -80,9 +80,11 @@ type Journal struct {
 	Number int    `json:"number"`
 	Kind   string `json:"kind"` // cut, skip, drop, restore, compaction, swap
 	State  State  `json:"state"`
-	// Note is a hash of the store's note while the steps run. It shows whether an earlier release has opened the store meanwhile.
-	Note  string `json:"note,omitempty"`
-	Steps []Step `json:"steps"`
+	// Note is a hash of the store's note while the steps run. It shows whether the store was opened for writing since.
+	Note string `json:"note,omitempty"`
+	// LogEnd is the physical offset at which a cut ends the log. It outranks the end in that note.
+	LogEnd *int64 `json:"logEnd,omitempty"`
+	Steps  []Step `json:"steps"`
 	// Lost lists the messages that their queues had before the repair and lack after it, by topic, queue and offset.
 	Lost []Lost `json:"lost,omitempty"`
 	// LostPrepared lists the physical offsets of the prepared messages of 3.1 that were lost while their transactions were open.

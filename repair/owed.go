@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -41,7 +42,7 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 	if err != nil {
 		return err
 	}
-	if note, _ := config.LoadMarker[mappedfile.File](p.fsys); note != nil && note.Clean != nil { // the last records may be zeroed
+	if note, _ := derive.LoadNote(p.fsys); note != nil && note.Clean != nil { // the last records may be zeroed
 		end = max(end, note.Clean.Dispatched)
 	}
 	if end <= at {

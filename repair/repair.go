@@ -133,7 +133,7 @@ func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
 		return nil, err
 	}
 	j := &Journal{Number: number, Kind: kind, Steps: steps, Lost: p.lost, LostPrepared: p.lostPrepared, TakenBack: p.takenBack, Gone: p.gone, Next: next}
-	j.keepDir = derive.KeepDir(r.fsys)
+	j.LogEnd, j.keepDir = p.logEnd, derive.KeepDir(r.fsys)
 	if r.DryRun || r.dry {
 		return j, nil
 	}

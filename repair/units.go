@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -187,25 +188,12 @@ func (e *queueEditor) endQueue() {
 	u := &e.last
 	_, end := offsetsOf(*u)
 	if e.stale && u.Batch == nil {
-		given := end
-		if !e.loss.keepsOffsets && names.ReadByStore(u.Topic) && e.listed < len(e.lost) {
-			given = e.lost[e.listed].From
-		}
-		tail := derive.Gap{Topic: u.Topic, Before: e.before}.Tail(e.gap[0].index, given, e.readTo[u.Topic][u.QueueID], e.log)
-		e.fill(tail.End, tail.Filler)
-		if e.loss.keepsOffsets && len(e.gap) > 0 {
-			e.next[config.IdleKey(u.Topic, u.QueueID)] = end
-		} else if len(e.gap) > 0 && e.listed < len(e.lost) && e.lost[e.listed].From > e.gap[0].index {
-			// Only fillers show the gap before the first cut message, and they are cleared too.
-			e.next[config.IdleKey(u.Topic, u.QueueID)] = e.lost[e.listed].From
-		}
+		e.keepTail(end)
 	}
 	if e.stale {
-		for i, r := range e.gap {
+		for _, r := range e.gap {
 			step := Step{Op: Patch, File: r.file, Offset: r.from, Length: r.to - r.from}
-			// After a crash, RocketMQ takes the zeros at the start of a queue's last file for a unit. So an emptied file goes,
-			// unless only its name shows where the queue continues.
-			if r.from == 0 && (i > 0 || r.index == 0 || e.before != consumequeue.Unit{}) {
+			if r.from == 0 { // RocketMQ takes the zeros at the start of a queue's last file for a unit
 				step = Step{Op: Move, File: r.file}
 			}
 			step.Why = fmt.Sprintf("%s; %s/%d has none from unit %d on", e.loss.why, u.Topic, u.QueueID, r.index)
@@ -214,6 +202,40 @@ func (e *queueEditor) endQueue() {
 	}
 	e.endGap(end)
 	e.before = consumequeue.Unit{}
+}
+
+// keepTail fills the part of the last gap that stays, and notes where the queue continues. Its units ended at a queue offset.
+func (e *queueEditor) keepTail(end int64) {
+	topic, id, next := e.last.Topic, e.last.QueueID, end
+	if !e.loss.keepsOffsets && e.listed < len(e.lost) {
+		next = e.lost[e.listed].From
+	}
+	given, readTo := next, e.readTo[topic][id]
+	if !names.ReadByStore(topic) {
+		given = max(next, min(end, readTo))
+	}
+	tail := derive.Gap{Topic: topic, Before: e.before}.Tail(e.gap[0].index, given, readTo, e.log)
+	if e.fill(tail.End, tail.Filler); len(e.gap) == 0 {
+		return
+	}
+	emptied := e.before == consumequeue.Unit{} && tail.End == tail.From && e.gap[0].from == 0
+	if e.loss.keepsOffsets || e.listed < len(e.lost) && next > tail.End || emptied && next > 0 { // the files will not show it
+		e.next[config.IdleKey(topic, id)] = next
+	}
+	if emptied && tail.HasAnchor() {
+		e.anchor(path.Dir(e.gap[0].file), tail)
+	}
+}
+
+// anchor adds the file of fillers that shows RocketMQ where an emptied queue continues.
+func (e *queueEditor) anchor(dir string, tail derive.Tail) {
+	sizes, _ := e.dir.Sizes() // a check reports unreadable files
+	size, end := sizes.Queue, tail.End*consumequeue.UnitSize
+	if size <= 0 || size%consumequeue.UnitSize != 0 || end%size != 0 {
+		return // RocketMQ does not load such a queue
+	}
+	e.replace(path.Join(dir, mappedfile.SegmentName(end-size)), bytes.Repeat(tail.Filler.AppendTo(nil), int(size/consumequeue.UnitSize)),
+		fmt.Sprintf("%s; fillers show that %s/%d continues at %d", e.loss.why, e.last.Topic, e.last.QueueID, tail.End))
 }
 
 // keepNextOffsets notes where shortened queues continue, so that the store does not use their offsets again.

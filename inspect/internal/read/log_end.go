@@ -68,7 +68,7 @@ func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Findi
 // notedEnd returns a physical offset that the durable records reached according to the store's note, or 0.
 func (d *Dir) notedEnd() int64 {
 	switch stop := d.Note().Clean; {
-	case stop == nil, !d.Clean() && !d.Exists(derive.CheckpointFile): // a repair that cuts the log leaves the old note
+	case stop == nil, !d.Clean() && !d.Exists(derive.CheckpointFile): // the cut of an earlier release does not say where the log ends
 		return 0
 	case stop.LogEnd >= 0:
 		return stop.LastRecord + 1 // a replica's LogEnd may include part of a further record

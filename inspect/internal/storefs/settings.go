@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -67,7 +68,7 @@ func (t Tree) ReadConfig(name string) ([]byte, error) {
 
 // Note returns rocketstore's own note about the store, or an empty note if it cannot be read.
 func (t Tree) Note() *config.Marker {
-	note, err := config.LoadMarker[mappedfile.File](t.Mapped())
+	note, err := derive.LoadNote(t.Mapped())
 	if err != nil {
 		return &config.Marker{}
 	}

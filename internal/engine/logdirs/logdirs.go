@@ -118,7 +118,7 @@ func loadNote(dir string) (_ *config.Marker, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, fsys.(io.Closer).Close()) }()
-	note, err := config.LoadMarker[mappedfile.File](fsys)
+	note, err := derive.LoadNote(fsys)
 	if err != nil {
 		return &config.Marker{}, nil //nolint:nilerr // opening reads the note again and reports the error
 	}

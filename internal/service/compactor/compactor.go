@@ -39,7 +39,7 @@ type Removals interface {
 // Options configure a [Service].
 type Options struct {
 	FS       mappedfile.FS
-	Sizes    compactlog.Sizes
+	Sizes    compactlog.Sizes // apply unless the files have others; see [ChooseSizes]
 	Every    time.Duration
 	ReadOnly bool
 	Removals Removals

@@ -62,7 +62,7 @@ func (s *Service) resize(sizes compactlog.Sizes) error {
 // openDir opens the folder, and sets the compacted topics.
 func (s *Service) openDir() (err error) {
 	m := s.opts.Member
-	if s.dir, err = compactlog.Open(s.opts.FS, compactlog.Options{ReadOnly: s.opts.ReadOnly, Sizes: s.opts.Sizes}); err != nil {
+	if s.dir, err = openPreferring(s.opts.FS, compactlog.Options{ReadOnly: s.opts.ReadOnly, Sizes: s.opts.Sizes}); err != nil {
 		return err
 	}
 	if m != nil && m.Sizes.Log > 0 && len(s.dir.Queues()) == 0 {

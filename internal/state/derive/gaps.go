@@ -163,7 +163,23 @@ func (g Gap) Tail(from, next, readTo int64, log LogShape) Tail {
 	if !ok && !names.ReadByStore(g.Topic) {
 		return Tail{From: from, End: from, Filler: filler}
 	}
-	return Tail{From: from, End: KeptEnd(g.Topic, from, next, readTo), Filler: filler}
+	end := KeptEnd(g.Topic, from, next, readTo)
+	if end == from && from > 0 && !g.Before.Valid() { // only the fillers show RocketMQ where the queue continues
+		end = max(from, next)
+	}
+	return Tail{From: from, End: end, Filler: filler}
+}
+
+// HasAnchor reports whether a queue that ends where its first file begins gets the file before it, full of fillers. RocketMQ then
+// continues at End. Otherwise it begins again at 0.
+//
+// The file without units must go in both cases. RocketMQ takes its first zeros for a unit, and its next start drops all later units.
+func (t Tail) HasAnchor() bool { return t.End > 0 && t.Filler != consumequeue.Filler() }
+
+// Empties reports whether the tail leaves no unit in the files of a queue. The caller must then save where the queue continues.
+func (t Tail) Empties(q *consumequeue.Queue) bool {
+	files := q.Segments()
+	return len(files) > 0 && files[0].Start == t.End*consumequeue.UnitSize
 }
 
 // Write makes the queue end as t says. Nobody may read the queue meanwhile.
@@ -180,12 +196,33 @@ func (t Tail) Write(q *consumequeue.Queue, log LogShape) error {
 		}
 	}
 	switch {
+	case t.Empties(q):
+		return t.replaceFiles(q, log)
 	case end > t.End:
 		return q.TruncateAfter(t.End)
 	case end < t.End:
 		return q.AppendAfterGap(t.End-1, t.Filler, t.Filler)
 	}
 	return nil
+}
+
+// replaceFiles is Write for a queue that keeps no unit.
+func (t Tail) replaceFiles(q *consumequeue.Queue, log LogShape) error {
+	defer q.SetNext(q.NextOffset())
+	err := q.TruncateAfter(t.End)
+	if err == nil {
+		err = q.Retire()
+	}
+	if err != nil || !t.HasAnchor() {
+		return err
+	}
+	if err := q.Resume(t.End - 1); err != nil {
+		return err
+	}
+	if err := q.AppendAfterGap(t.End-1, t.Filler, t.Filler); err != nil {
+		return err
+	}
+	return q.SetMin(log.Start)
 }
 
 // KeepEnd extends a rebuilt queue towards the end that it had before, as far as [KeptEnd] says.

@@ -1,13 +1,14 @@
 package derive
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"io/fs"
-	"os"
 	"path"
-	"regexp"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -62,26 +63,70 @@ func JournalDirs(fsys mappedfile.FS) (dirs []string, failed error) {
 	return dirs, failed
 }
 
-// unfinishedState matches the start of a journal whose steps are only partly done, or partly undone.
-// It is compiled on use, because few stores have a journal.
-const unfinishedState = `"state":\s*"(begun|undoing)"`
-
 // UnfinishedRepairs returns the folders of the repairs that stopped halfway. It skips what it cannot read.
 func UnfinishedRepairs(fsys mappedfile.FS) (dirs []string) {
 	all, _ := JournalDirs(fsys)
 	for _, dir := range all {
-		f, err := fsys.OpenFile(path.Join(dir, JournalFile), os.O_RDONLY, 0)
-		if err != nil {
-			continue
-		}
-		var head [256]byte // the state comes before the steps, which can take megabytes
-		n, _ := f.ReadAt(head[:], 0)
-		_ = f.Close() // it was only read
-		if regexp.MustCompile(unfinishedState).Match(head[:n]) {
+		if h := readJournalHead(fsys, dir); h.state == "begun" || h.state == "undoing" {
 			dirs = append(dirs, dir)
 		}
 	}
 	return dirs
+}
+
+// journalHead holds the members of a journal that come before its steps, which can take megabytes.
+type journalHead struct {
+	state, note string
+	logEnd      *int64
+}
+
+// readJournalHead returns the members that it can read.
+func readJournalHead(fsys mappedfile.FS, dir string) (h journalHead) {
+	b, _ := safefile.ReadPrefix(fsys, path.Join(dir, JournalFile), 256)
+	d := json.NewDecoder(bytes.NewReader(b))
+	for _, err := d.Token(); err == nil && d.More(); {
+		var value any = new(json.RawMessage)
+		switch key, _ := d.Token(); key { // after an error, Decode fails too
+		case "state":
+			value = &h.state
+		case "note":
+			value = &h.note
+		case "logEnd":
+			value = &h.logEnd
+		}
+		err = d.Decode(value)
+	}
+	return h
+}
+
+// LoadNote is [config.LoadMarker] for a reader of the log. A repair that cuts the log leaves the note as it is, and so does RocketMQ.
+// So until the store writes its next note, LoadNote drops what the note claims past such a cut.
+func LoadNote(fsys mappedfile.FS) (*config.Marker, error) {
+	note, err := config.LoadMarker[mappedfile.File](fsys)
+	if err != nil || note.Clean == nil {
+		return note, err
+	}
+	dirs, _ := JournalDirs(fsys) // without its journal, a cut looks like a lost end
+	for _, dir := range dirs {
+		h := readJournalHead(fsys, dir)
+		if h.logEnd == nil || h.state == "undone" || *h.logEnd < 0 || *h.logEnd >= note.Clean.Dispatched {
+			continue
+		}
+		if sum, err := NoteSum(fsys); err == nil && sum == h.note {
+			note.Clean = stopBefore(*note.Clean, *h.logEnd)
+		}
+	}
+	return note, nil
+}
+
+// stopBefore returns what is still true of a stop after the log was cut at a physical offset.
+func stopBefore(s config.CleanStop, at int64) *config.CleanStop {
+	s.LogEnd, s.Dispatched = min(s.LogEnd, at), at
+	s.LastRecord, s.RedoEnd, s.Units, s.Index = -1, 0, 0, nil
+	if s.Settled != nil {
+		s.Settled = new(min(*s.Settled, at))
+	}
+	return &s
 }
 
 // TimerSourceFile is a rebuild's copy of the timer checkpoint that it read. It shows a swap whether the timer has run since.

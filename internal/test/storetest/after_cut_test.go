@@ -1,0 +1,270 @@
+package storetest
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
+)
+
+// asTool opens like storectl, which does not know the program's sizes of compaction files.
+func asTool(o *rocketstore.Options) { o.Compaction, o.HoldDelayed = rocketstore.Compaction{}, true }
+
+func (w *workshop) cut(at int64) *repair.Journal {
+	return w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), at) })
+}
+
+func (w *workshop) putKey(body string) rocketstore.PutResult {
+	return w.put(&message.Message{Topic: "T", Body: []byte(body), Properties: "KEYS\x01k\x02"})
+}
+
+func (w *workshop) files(pattern string) []string {
+	names, err := filepath.Glob(filepath.Join(w.dir, pattern))
+	require.NoError(w, err)
+	return names
+}
+
+// errors returns the errors that a check finds.
+func (w *workshop) errors() (found []inspect.Finding) {
+	for f, err := range w.inspect().Check(w.Context(), inspect.CheckOptions{}) {
+		if require.NoError(w, err); f.Severity == inspect.Error {
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+func TestToolsCreateCompactionFilesOfTheProgramsSizes(t *testing.T) {
+	cutAll := func(w *workshop, noted bool) {
+		at := w.putKey("cut").PhysicalOffset
+		require.NoError(w, w.Compact(w.Context(), "T"))
+		if w.stop(); !noted {
+			require.NoError(w, os.Remove(filepath.Join(w.dir, config.MarkerFile)))
+		}
+		w.cut(at)
+	}
+	for name, loseFiles := range map[string]func(w *workshop){
+		"after a kill before the first copy": (*workshop).kill,
+		"after a cut":                        func(w *workshop) { cutAll(w, true) },
+		"after a cut of RocketMQ's store":    func(w *workshop) { cutAll(w, false) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				require.NoError(w, w.SetCompacted("T"))
+				w.putKey("stays")
+				want := inside.Of(w.Store).Compactor.Sizes()
+				loseFiles(w)
+				require.Empty(w, w.files(compactlog.LogRoot+"/T/0/*"))
+				w.reopen(asTool)
+				w.stop()
+
+				dir, err := compactlog.Open(mappedfile.IOFS(os.DirFS(w.dir)), compactlog.Options{ReadOnly: true})
+				require.NoError(w, err)
+				require.Equal(w, want, dir.Sizes(), "RocketMQ loads only files of its own sizes")
+				w.reopen(running)
+				require.Equal(w, []string{"stays"}, bodies(w.T, w.Store, "T", 0))
+			})
+		})
+	}
+}
+
+// An import makes such a store.
+func TestCompactionFilesOfTheDefaultSizesOpenWithAnySizes(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		chosen := inside.Of(w.Store).Compactor.Sizes()
+		w.stop()
+		require.NoError(w, os.RemoveAll(w.dir))
+		w.reopen(asTool)
+		require.NoError(w, w.SetCompacted("T"))
+		w.putKey("imported")
+		w.stop()
+		for _, mode := range []func(*rocketstore.Options){looking, running} {
+			w.reopen(mode)
+			require.Equal(w, []string{"imported"}, bodies(w.T, w.Store, "T", 0))
+			w.stop()
+		}
+
+		w.reopen(running)
+		w.putKey("later")
+		require.NoError(w, w.Compact(w.Context(), "T"))
+		require.Equal(w, []string{"later"}, bodies(w.T, w.Store, "T", 0))
+		require.NoError(w, w.DeleteTopic(w.Context(), "T"))
+		w.stop()
+		require.Empty(w, w.errors())
+		w.reopen(asTool)
+		require.Equal(w, chosen, inside.Of(w.Store).Compactor.Sizes(), "the program's sizes apply once the files are gone")
+	})
+}
+
+// runRocketMQ imitates a broker that appends a message to queue T/0 at the end of the first segment. It leaves the store's note alone.
+func (w *workshop) runRocketMQ(at, queueOffset, now int64, crashes bool) {
+	patch := func(name string, b []byte, at int64) {
+		f, err := os.OpenFile(filepath.Join(w.dir, name, mappedfile.SegmentName(0)), os.O_RDWR, 0)
+		require.NoError(w, err)
+		_, err = f.WriteAt(b, at)
+		require.NoError(w, err)
+		require.NoError(w, f.Close())
+	}
+	log, err := os.ReadFile(w.files("commitlog/*")[0])
+	require.NoError(w, err)
+	r, err := commitlog.Decode(log)
+	require.NoError(w, err)
+	r.PhysicalOffset, r.QueueOffset, r.StoreTimestamp = at, queueOffset, now
+	patch("commitlog", r.AppendTo(nil), at)
+	patch("consumequeue/T/0", consumequeue.Unit{PhysicalOffset: at, Size: r.Size}.AppendTo(nil), queueOffset*consumequeue.UnitSize)
+	fsys, err := mappedfile.OpenDir(w.dir, nil)
+	require.NoError(w, err)
+	require.NoError(w, recovery.WriteCheckpoint(fsys, recovery.Checkpoint{Physic: now, Logics: now}, 0o600))
+	if !crashes {
+		require.NoError(w, fsys.Remove(recovery.AbortFile))
+	}
+}
+
+func TestRocketMQMayContinueALogThatARepairHasCut(t *testing.T) {
+	for name, c := range map[string]struct{ killed, crashes bool }{
+		"we stop, it crashes": {false, true}, "both stop": {false, false}, "both crash": {true, true}, "we crash, it stops": {true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				m := &message.Message{Topic: "T", Body: []byte("m")}
+				w.put(m)
+				first := w.put(m)
+				w.put(m)
+				w.put(m)
+				if require.NoError(w, w.Checkpoint(w.Context())); c.killed {
+					w.kill()
+				} else {
+					w.stop()
+				}
+				w.cut(first.PhysicalOffset)
+				w.runRocketMQ(first.PhysicalOffset, 1, first.StoreTimestamp+1, c.crashes)
+
+				for _, err := range w.inspect().Log(w.Context(), inspect.LogRange{}, func(f inspect.Finding) { w.Errorf("reading the log: %v", f) }) {
+					require.NoError(w, err)
+				}
+				require.Empty(w, w.errors())
+				for _, mode := range []func(*rocketstore.Options){looking, running} {
+					w.reopen(mode)
+					require.Empty(w, w.Report().Warnings)
+					require.Equal(w, []string{"m", "m"}, bodies(w.T, w.Store, "T", 0))
+					w.stop()
+				}
+			})
+		})
+	}
+}
+
+func TestACutExcusesNoOtherLossOfTheLogsEnd(t *testing.T) {
+	for name, after := range map[string]func(w *workshop){
+		"the cut is undone": func(w *workshop) { w.repair((*repair.Repair).Undo) },
+		"the store has written since": func(w *workshop) {
+			w.reopen(running)
+			w.put(&message.Message{Topic: "Other"})
+			w.stop()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.put(&message.Message{Topic: "T"})
+				at := w.put(&message.Message{Topic: "T"}).PhysicalOffset
+				w.stop()
+				w.cut(at)
+				after(w)
+				w.zero(at)
+				var found []inspect.Finding
+				for range w.inspect().Log(w.Context(), inspect.LogRange{}, func(f inspect.Finding) { found = append(found, f) }) {
+					continue
+				}
+				require.Len(w, found, 1)
+				require.Contains(w, found[0].Text, "the store's note shows that it was longer")
+			})
+		})
+	}
+}
+
+// rocketMQEnd returns the queue offset at which RocketMQ continues queue T/0. RocketMQ takes the first 20 bytes of the last file for a
+// unit even if they are zeros, and its next start drops all units after those zeros.
+func (w *workshop) rocketMQEnd() (end int64) {
+	for _, name := range w.files("consumequeue/T/0/*") {
+		b, err := os.ReadFile(name)
+		require.NoError(w, err)
+		require.False(w, mappedfile.AllZero(b[:consumequeue.UnitSize]), "%s begins with zeros", name)
+		start, _ := mappedfile.ParseSegmentName(filepath.Base(name))
+		for end = start / consumequeue.UnitSize; !mappedfile.AllZero(b); b = b[consumequeue.UnitSize:] {
+			end++
+		}
+	}
+	return end
+}
+
+func TestACutOfAllMessagesOfAQueueLeavesNoFileOfZeros(t *testing.T) {
+	ways := map[string]func(w *workshop, at int64){
+		"repair": func(w *workshop, at int64) { w.stop(); w.cut(at) },
+		"Truncate": func(w *workshop, at int64) {
+			w.stop()
+			w.reopen(holding)
+			require.NoError(w, w.Truncate(w.Context(), at))
+			w.stop()
+		},
+		"recovery": func(w *workshop, at int64) {
+			w.stop()
+			w.zero(at)
+			cutsAtDamage["recovery"](w)
+			w.stop()
+		},
+	}
+	for name, c := range map[string]struct {
+		first   int64 // a queue file holds 100 units
+		expired bool
+	}{
+		"from a file's start": {200, true}, "after fillers": {230, true},
+		"from a file's start, in the first segment": {200, false}, "after fillers, in the first segment": {230, false},
+	} {
+		for way, cut := range ways {
+			t.Run(name+"/"+way, func(t *testing.T) {
+				inWorkshop(t, func(w *workshop) {
+					if w.put(&message.Message{Topic: "Other"}); c.expired {
+						w.expire()
+					}
+					require.NoError(w, inside.Of(w.Store).ContinueQueues(w.Context(), map[string]map[int32]int64{"T": {0: c.first}}, nil))
+					at := w.put(&message.Message{Topic: "Other"}).PhysicalOffset
+					require.Equal(w, c.first, w.put(&message.Message{Topic: "T"}).QueueOffset)
+					w.stop()
+					require.NoError(w, os.RemoveAll(filepath.Join(w.dir, config.IdleQueuesFile)))
+					w.reopen(running)
+
+					next, inRocketMQ := c.first, int64(0)
+					if way == "recovery" { // it does not use the offset of a lost message again
+						next++
+					}
+					if c.expired { // only then is there a filler that RocketMQ passes over
+						inRocketMQ = next
+					}
+					cut(w, at)
+					for range 2 {
+						require.Equal(w, inRocketMQ, w.rocketMQEnd())
+						require.Empty(w, w.errors())
+						w.reopen(running)
+						w.stop()
+					}
+					w.reopen(running)
+					require.Equal(w, next, w.put(&message.Message{Topic: "T", Body: []byte("next")}).QueueOffset)
+					require.Equal(w, []string{"next"}, bodies(w.T, w.Store, "T", 0))
+				})
+			})
+		}
+	}
+}
