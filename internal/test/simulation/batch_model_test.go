@@ -94,7 +94,7 @@ func (m *model) acceptBatch(records []*record) bool {
 	b.records, m.pending, m.batches = records, slices.Delete(m.pending, i, i+1), append(m.batches, b)
 	for _, o := range b.offsets {
 		if o.Group == consumerGroup {
-			m.offsets.add(queue{o.Topic, o.QueueID}, move{o.Offset, b})
+			m.offsets.add(queue{o.Topic, o.QueueID}, move{offset: o.Offset, batch: b})
 		}
 	}
 	return true

@@ -184,7 +184,7 @@ func (m *model) checkValuesRolled(start int64) {
 // doubtForcedValues notes that force deletes a segment even if a full disk has no room for its values.
 func (m *model) doubtForcedValues(start int64) {
 	for i, e := range m.values {
-		if s := m.segmentAt(e.At); e.At >= m.start && e.At < start && s.forced && s.full {
+		if s := m.segmentAt(e.At); e.At >= m.start && e.At < start && s.forced && s.noBase {
 			m.values[i].Kind = unknownValue
 		}
 	}

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -47,6 +48,10 @@ func (w *world) truncate() {
 		}
 		at = part[0].PhysicalOffset
 	}
+	if w.oneIn(4) {
+		w.arm(pick(w, alive, killed, powerCut))
+	}
+	uncut := maps.Clone(m.offsets)
 	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) || m.mayRefuseCut(at, err) {
 		w.say("refused: %v", err) // or retention came first
@@ -54,7 +59,7 @@ func (w *world) truncate() {
 	}
 	if m.undo(at, nil); !w.ok("Truncate", err) {
 		m.keyed.unsure = m.keyed.unsure || m.undeletes(at)
-		m.offsets.forget() // they depend on how far the cut has come
+		m.interruptCut(at, uncut)
 		w.abandon()
 		w.store = nil // the log may end anywhere from the offset on
 		return

@@ -16,6 +16,7 @@ import (
 	"testing/fstest"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 )
@@ -43,10 +44,12 @@ type fault struct {
 
 // harm is what faults have done to the process so far.
 type harm struct {
-	fired   []string // not yet in the trace
-	recent  bool     // a call has failed, and the store may not have recovered yet
-	lasting bool     // a call has failed in a way that only a new Open mends
-	death   death
+	fired    []string // not yet in the trace
+	recent   bool     // a call has failed, and the store may not have recovered yet
+	lasting  bool     // a call has failed in a way that only a new Open mends
+	unsynced bool     // a write or a sync of the commit log has failed
+	noBase   bool     // the last try to save the catalog's base file has found no room
+	death    death
 }
 
 // disk is the store's file layer: a crashfs with faults and hard links. The model reads power, which has neither.
@@ -98,6 +101,8 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 	}
 	d.fired, d.recent = append(d.fired, fmt.Sprintf("%s %s: %v", op, name, f.err)), true
 	d.lasting = d.lasting || f.err == syscall.EIO || op != crashfs.OpSyncDir && slices.Contains(writesAndSyncs, op)
+	d.unsynced = d.unsynced || strings.HasPrefix(name, "commitlog") && slices.Contains(writesAndSyncs, op)
+	d.noBase = d.noBase || f.err == syscall.ENOSPC && strings.TrimSuffix(name, ".tmp") == catalog.BaseFile
 	return f.err
 }
 
@@ -151,6 +156,7 @@ func (d *disk) MkdirAll(name string, perm fs.FileMode) error {
 func (d *disk) Rename(oldname, newname string) error {
 	return d.call(crashfs.OpRename, newname, func() error {
 		d.links[newname], d.links[oldname] = d.links[oldname], false
+		d.noBase = d.noBase && newname != catalog.BaseFile
 		return d.power.Rename(oldname, newname)
 	})
 }

@@ -41,7 +41,7 @@ type removedSegment struct {
 	bytes  []byte
 	forced bool // the store was allowed to delete what it owed
 	ruled  bool // a rule or a call may have selected it
-	full   bool // the disk had refused a write since the store was opened
+	noBase bool // the disk had no room for the catalog's base file
 	rolls  bool // the store was able to write timers and values again
 }
 
@@ -235,6 +235,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 func (m *model) cut(end int64) {
 	m.cutBatches(end)
 	m.ends.cut(end)
+	m.offsets.cut(end)
 	m.forgetJobs(end)
 	m.keyed.cut(end)
 	m.drops = m.drops.before(end)

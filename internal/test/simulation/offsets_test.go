@@ -18,6 +18,7 @@ type offsets map[queue][]move
 type move struct {
 	offset int64
 	batch  *batch // nil for a plain change
+	needs  int64  // the physical offset that the log must reach, or 0
 }
 
 func (o offsets) set(q queue, offset int64) { o.add(q, move{offset: offset}) }
@@ -64,6 +65,53 @@ func offsetBefore(trailer *record, q queue, now int64) int64 {
 		}
 	}
 	return now
+}
+
+// interruptCut follows undo if Truncate has failed. uncut holds the earlier offsets, which only a whole log may still have.
+// Otherwise the group has moved back for the cut, and the batches that stay in the log move it again.
+func (m *model) interruptCut(at int64, uncut offsets) {
+	for q, undone := range m.offsets {
+		if len(undone) == 0 {
+			continue
+		}
+		least, most := m.endAfterCut(q, at)
+		var list []move
+		for _, back := range undone {
+			for end := min(least, back.offset); end <= min(most, back.offset); end++ {
+				list = append(list, move{offset: end})
+			}
+		}
+		m.offsets[q] = list
+		for _, b := range m.batches {
+			for _, o := range b.offsets {
+				if b.last().PhysicalOffset >= at && o.Group == consumerGroup && q == (queue{o.Topic, o.QueueID}) {
+					m.offsets.add(q, move{offset: o.Offset, batch: b})
+				}
+			}
+		}
+		for _, offset := range uncut.possible(q) {
+			m.offsets.add(q, move{offset: offset, needs: m.lastEndUpTo(m.end)})
+		}
+	}
+}
+
+// endAfterCut returns where a queue may end after a cut at a physical offset. The two differ by a gap.
+func (m *model) endAfterCut(q queue, at int64) (least, most int64) {
+	for _, r := range m.ends.numbered {
+		if queueOf(r) == q && r.PhysicalOffset >= at {
+			return least, r.QueueOffset
+		} else if queueOf(r) == q {
+			least = r.QueueOffset + 1
+		}
+	}
+	return least, m.ends.given[q]
+}
+
+// cut forgets the offsets that need more of the log.
+func (o offsets) cut(end int64) {
+	for q, list := range o {
+		o[q] = slices.DeleteFunc(list, func(m move) bool { return m.needs > end })
+	}
 }
 
 // lower moves the group back to the ends of the queues.

@@ -74,8 +74,7 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 	}
 }
 
-// expect compares what a reader yields with the records that it must get. It may miss some only with an error, or
-// after a fault that keeps puts from being written or synced.
+// expect compares what a reader yields with the records that it must get. It may miss some only with an error.
 func (r reading) expect(what string, q queue, records iter.Seq2[record, error], want []*record) {
 	var got []*record
 	whole := true
@@ -89,7 +88,10 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 	if r.model.compacts(q) {
 		same = sameMessage
 	}
-	if h := r.disk.state(); whole && !h.lasting && h.death == alive && !slices.EqualFunc(got, want, same) {
+	due := slices.DeleteFunc(slices.Clone(want), func(e *record) bool {
+		return r.awaitsFailedSync(e) && !slices.ContainsFunc(got, func(rec *record) bool { return same(e, rec) })
+	})
+	if whole && r.disk.state().death == alive && !slices.EqualFunc(got, due, same) {
 		fail(what+" of %v yields %v, want %v", q, numbers(got), numbers(want))
 	}
 	for _, rec := range got {
@@ -97,6 +99,11 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 			fail(what+" of %v yields the wrong record %v", q, numbers([]*record{rec}))
 		}
 	}
+}
+
+// awaitsFailedSync reports whether the store must hold a record back, because its put or an earlier one has failed to sync.
+func (r reading) awaitsFailedSync(rec *record) bool {
+	return r.store == r.world.store && r.opts.Sync == rocketstore.SyncGroup && endOf(rec) > r.world.model.durableEnd && r.disk.state().unsynced
 }
 
 func (r reading) queue(q queue, want []*record) {

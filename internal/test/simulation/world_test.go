@@ -7,10 +7,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing/synctest"
 	"time"
 
@@ -57,7 +55,6 @@ type life struct {
 	group    *group                    // nil for a lone store
 	refusing bool                      // the disk has been above RefuseRatio
 	faulty   bool                      // a call has failed
-	full     bool                      // for lack of room
 	expiring rocketstore.ExpireOptions // of the call that is under way
 	deleting time.Time                 // when a segment was last removed
 }
@@ -72,12 +69,12 @@ func newWorld(seed uint64, log io.Writer) *world {
 	}
 	w.disk = &disk{power: crashfs.New(memfs.New()), boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
-		forced := w.model.forcing.Load()
+		forced, noBase := w.model.forcing.Load(), w.disk.noBase
 		now := time.Now()
 		w.later(func() {
 			// After a fault, the store may finish the deletion of an earlier call.
 			ruled := w.limitsSize() || w.opts.Retention.MaxAge > 0 || w.expiring.OlderThan > 0 || w.model.deletes && !w.unharmed()
-			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, w.full, w.delivers()}, now
+			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, noBase, w.delivers()}, now
 		})
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)
@@ -177,7 +174,6 @@ func (w *world) catchUp() {
 	for _, f := range fired {
 		w.say("FAULT %s", f)
 		w.model.troubles++
-		w.full = w.full || strings.HasSuffix(f, syscall.ENOSPC.Error())
 	}
 	var notes []func()
 	w.mu.Lock()
