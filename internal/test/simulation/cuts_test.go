@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -48,8 +49,8 @@ func (w *world) truncate() {
 		}
 		at = part[0].PhysicalOffset
 	}
-	if w.oneIn(4) {
-		w.arm(pick(w, alive, killed, powerCut))
+	if w.oneIn(3) {
+		w.armCut()
 	}
 	uncut := maps.Clone(m.offsets)
 	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
@@ -78,6 +79,14 @@ func (w *world) truncate() {
 		w.checkIDs(w.store, m)
 		w.checkTimerStats(w.store, m)
 	}
+}
+
+// armCut aims a fault at the calls with which Truncate changes files.
+func (w *world) armCut() {
+	f := pick(w, fault{err: syscall.EIO, ops: writesAndSyncs}, fault{err: syscall.ENOSPC, ops: grows, times: 3})
+	f.folder, f.skip, f.death = pick(w, "", "config", "commitlog"), w.rng.IntN(pick(w, 3, 10, 30)), pick(w, alive, killed, powerCut)
+	w.say("after %d calls %v in %q", f.skip, f.ops, f.folder)
+	w.disk.locked(func() { w.disk.fault = &f })
 }
 
 // mayRefuseCut reports whether err is a refusal with a reason: something has expired, and the cut takes more than new messages.

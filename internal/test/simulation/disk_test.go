@@ -106,7 +106,10 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 	return f.err
 }
 
-var writesAndSyncs = []crashfs.Op{crashfs.OpWrite, crashfs.OpSync, crashfs.OpSyncRange, crashfs.OpSyncDir, crashfs.OpSyncAll}
+var (
+	writesAndSyncs = []crashfs.Op{crashfs.OpWrite, crashfs.OpSync, crashfs.OpSyncRange, crashfs.OpSyncDir, crashfs.OpSyncAll}
+	grows          = []crashfs.Op{crashfs.OpCreate, crashfs.OpMkdir, crashfs.OpWrite, crashfs.OpAllocate, crashfs.OpTruncate, crashfs.OpRename}
+)
 
 // locked runs f between two calls of the file layer.
 func (d *disk) locked(f func()) {

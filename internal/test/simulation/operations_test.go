@@ -363,7 +363,6 @@ func (w *world) changeDiskUse() {
 // arm sets the fault that a later call of the file layer meets.
 func (w *world) arm(how death) {
 	opens := []crashfs.Op{crashfs.OpOpen, crashfs.OpCreate, crashfs.OpReadDir, crashfs.OpSyncDir}
-	grows := []crashfs.Op{crashfs.OpCreate, crashfs.OpMkdir, crashfs.OpWrite, crashfs.OpAllocate, crashfs.OpTruncate, crashfs.OpRename}
 	f := pick(w,
 		fault{err: syscall.EIO}, fault{err: syscall.EIO, ops: writesAndSyncs}, fault{err: syscall.EMFILE, ops: opens, times: pick(w, 1, 2, 5)},
 		fault{err: syscall.ENOSPC, ops: grows, times: pick(w, 1, 3)}, fault{err: syscall.ENOMEM, ops: []crashfs.Op{crashfs.OpMap}})
