@@ -1,8 +1,10 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"sync"
 	"sync/atomic"
@@ -10,7 +12,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -46,6 +47,9 @@ type checkpointer struct {
 	blank     bool       // the file claims nothing
 	suspended int
 	resumed   atomic.Int64 // counts the ends of suspensions
+
+	note sync.Mutex     // held while the note is written; taken after mu
+	owed *config.Marker // see writeNote; usually nil
 }
 
 // suspend blanks the checkpoint file. It stays so until a checkpoint that begins after resume. Call resume even after an error.
@@ -163,10 +167,11 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 	}
 	_, end := s.log.Bounds()
 	s.checkpoints.settled = new(s.settledUpTo(end, s.writer.IsCopy()))
-	return s.saveMarker(&recovery.Hint{
+	err = s.saveMarker(&recovery.Hint{
 		LogEnd: end, LastRecord: s.lastRecord(), Dispatched: end, RedoEnd: s.redoEnd(), Index: mark,
 		Fingerprint: recovery.Fingerprint(s.queues, s.index, s.tx),
 	})
+	return cmp.Or(err, s.saveOwedNote())
 }
 
 // lastRecord returns the physical offset of the log's last record, or -1.
@@ -224,30 +229,56 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	if x := h.Index; x != nil {
 		m.Clean.Index = &config.IndexMark{File: x.File, Header: x.Header.AppendTo(nil), Sum: x.Sum, State: x.State}
 	}
+	s.checkpoints.note.Lock()
+	defer s.checkpoints.note.Unlock()
+	return s.writeNote(m)
+}
+
+// writeNote saves the note. On a full disk it overwrites the file in place. If that fails too, the old note stays, because the
+// other files do not always show the dialect. If the old note claims too much of the log, m is owed: no record is appended until
+// it is saved. The caller holds checkpointer.note.
+func (s *Store) writeNote(m *config.Marker) error {
 	err := config.SaveMarker[mappedfile.File](s.fsys, m)
-	if !errors.Is(err, ErrDiskFull) {
-		return err
+	if errors.Is(err, ErrDiskFull) {
+		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no note
+			err = second
+		}
+		if err != nil && len(s.log.Queue().Segments()) > 0 {
+			s.keepOldNote(m, err)
+			return nil
+		}
 	}
-	if second := s.saveMarkerWithoutRoom(m); !errors.Is(second, fs.ErrNotExist) { // a new store has no note to overwrite
-		return second
+	if err == nil {
+		s.checkpoints.owed = nil
+		s.writer.Overdue.Store(nil)
 	}
 	return err
 }
 
-// saveMarkerWithoutRoom overwrites the note in place on a full disk. If that fails too, the old note stays unless it
-// claims too much of the log. It is then removed, because the files of a store with messages show most of its shape.
-func (s *Store) saveMarkerWithoutRoom(m *config.Marker) error {
-	err := config.OverwriteMarker[mappedfile.File](s.fsys, m)
-	if err == nil || len(s.log.Queue().Segments()) == 0 {
-		return err
+// keepOldNote goes on without saving m.
+func (s *Store) keepOldNote(m *config.Marker, cause error) {
+	c := s.checkpoints
+	if c.owed == nil {
+		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", config.MarkerFile, "err", cause)
 	}
-	if old, _ := config.LoadMarker[mappedfile.File](s.fsys); old != nil && old.Clean != nil && old.Clean.Dispatched <= m.Clean.Dispatched {
-		s.opts.Logger.Warn("the disk is full; continuing with the store's old note", "file", config.MarkerFile, "err", err)
+	old, err := config.LoadMarker[mappedfile.File](s.fsys)
+	harmless := errors.Is(err, fs.ErrNotExist) || err == nil && (old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched)
+	if !harmless || c.owed != nil {
+		c.owed = m
+		s.writer.Overdue.Store(new(s.saveOwedNote))
+	}
+}
+
+// saveOwedNote returns an error while the note in the file claims too much of the log.
+func (s *Store) saveOwedNote() error {
+	c := s.checkpoints
+	c.note.Lock()
+	defer c.note.Unlock()
+	if c.owed == nil {
 		return nil
 	}
-	s.opts.Logger.Warn("the disk is full; continuing without the store's note", "file", config.MarkerFile, "err", err)
-	if err := s.fsys.Remove(config.MarkerFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := s.writeNote(c.owed); err != nil || c.owed == nil {
 		return err
 	}
-	return s.fsys.SyncDir(layout.Config)
+	return fmt.Errorf("%s is out of date, and must be saved first; make room: %w", config.MarkerFile, ErrDiskFull)
 }

@@ -288,7 +288,10 @@ func (c *truncation) withdrawCheckpoint() error {
 	if err := recovery.WriteCheckpoint(c.fsys, c.checkpoints.last, filePerm); err != nil {
 		return err
 	}
-	return c.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())})
+	if err := c.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())}); err != nil {
+		return err
+	}
+	return c.saveOwedNote()
 }
 
 // resetSequences makes the next put take its queue offset or transaction number from the shortened files.

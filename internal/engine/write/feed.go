@@ -42,6 +42,9 @@ func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if err := w.Dispatch.Throttle(ctx); err != nil {
 		return err
 	}
+	if err := w.saveOverdue(); err != nil {
+		return err
+	}
 	defer w.Recount()
 	if err := w.fillBefore(ctx, offset); err != nil {
 		return err

@@ -35,6 +35,8 @@ type Writer struct {
 	LeaveFirst atomic.Bool  // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
 	Urgent     atomic.Int64 // bytes of the urgent changes so far, which include all rolls
 	Spanning   sync.RWMutex // held while a batch of several segments is written
+	// Overdue is a save that must succeed before the log grows, or nil.
+	Overdue atomic.Pointer[func() error]
 
 	feed  feed
 	locks change.QueueLocks // of a member
@@ -89,13 +91,22 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 	return err
 }
 
-// catchUp lets deletion and an overdue save of the progress go before new records.
+// catchUp lets deletion and overdue saves go before new records.
 func (w *Writer) catchUp(ctx context.Context, urgent bool) error {
 	if w.Size != nil {
 		w.Size.keepUp(ctx, w.Log.Queue().Written(), urgent)
 	}
 	if w.Progress.Overdue() {
-		return w.Progress.Save(w.FS, w.Log)
+		if err := w.Progress.Save(w.FS, w.Log); err != nil {
+			return err
+		}
+	}
+	return w.saveOverdue()
+}
+
+func (w *Writer) saveOverdue() error {
+	if save := w.Overdue.Load(); save != nil {
+		return (*save)()
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -248,7 +249,7 @@ func (w *world) open() {
 		for _, b := range slices.Concat(w.model.batches, w.model.pending) {
 			b.window = min(b.window, w.window())
 		}
-		w.restoreNote()
+		w.checkNoteKept()
 		var plan *recovery.Decision
 		if o := w.opts; w.oneIn(4) {
 			o.FS = w.disk
@@ -285,10 +286,10 @@ func (w *world) open() {
 	}
 }
 
-// restoreNote names the dialect again after a full disk has cost the note. The files do not always show it.
-func (w *world) restoreNote() {
-	if len(w.model.log) > 0 && readFile(w.disk.power, config.MarkerFile) == nil {
-		writeFile(w.disk.power, config.MarkerFile, fmt.Appendf(nil, `{"dialect":%q,"transactionEngine":%q}`, w.shape.Dialect, w.shape.Transactions))
+// checkNoteKept checks that no fault has cost the store its note. The other files do not always show the dialect.
+func (w *world) checkNoteKept() {
+	if _, err := config.LoadMarker[mappedfile.File](w.disk.power); err != nil && len(w.model.log) > 0 {
+		fail("the store has lost its note: %v", err)
 	}
 }
 
