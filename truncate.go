@@ -179,7 +179,8 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 		c.begun = true
 		err := c.cutFiles(context.WithoutCancel(ctx))
 		if err != nil {
-			c.log.Queue().Fail(err) // no checkpoint may vouch for the files now
+			c.log.Queue().Fail(err)       // no checkpoint may vouch for the files now
+			c.dispatch.SetLimit(c.offset) // only recovery knows which of the later records get units
 		}
 		c.cuts.list = append(c.cuts.list, c.ends)
 		c.dispatch.Tails.WakeAll()

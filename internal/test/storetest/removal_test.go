@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -317,6 +319,25 @@ func TestAQueueStaysDroppedAfterTheClockHasGoneBack(t *testing.T) {
 		s.fill("T", 0, 1)
 	}
 	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	s.kill()
+	require.Empty(t, bodies(t, s.Store, "T", 0))
+}
+
+func TestAQueueStaysDroppedAfterAFailedTruncate(t *testing.T) {
+	var broken atomic.Bool
+	s := newBatcher(t, func(o *rocketstore.Options) {
+		o.FS = faultfs.On(o.FS, faultfs.Mkdir, func(c faultfs.Call) error {
+			if broken.Load() && c.Name == "index" { // after dispatch has gone back, and before the log is cut
+				return syscall.EIO
+			}
+			return c.Do()
+		})
+	})
+	stored := s.fill("T", 0, 3)
+	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	broken.Store(true)
+	require.ErrorIs(t, s.Truncate(t.Context(), stored[1].PhysicalOffset), syscall.EIO)
+	broken.Store(false)
 	s.kill()
 	require.Empty(t, bodies(t, s.Store, "T", 0))
 }
