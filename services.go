@@ -49,7 +49,7 @@ func (s *opener) createServices() error {
 	s.createCompactor()
 	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs}
 	s.accessor = inside.NewAccessor(&inside.Parts{
-		Compactor: s.compactor, Jobs: s.jobs, Reader: s.reader, Removals: s.removals,
+		Compactor: s.compactor, Jobs: s.jobs, Progress: s.progress, Reader: s.reader, Removals: s.removals,
 		PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues,
 	})
 	if err := s.attachTiered(); err != nil {

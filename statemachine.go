@@ -123,8 +123,8 @@ func (s *Store) State() State {
 		next[""] = map[int32]int64{0: s.tx.States.Next()}
 	}
 	state := State{Next: next, Offsets: s.ConsumerOffsets()}
-	for level := range s.progress.DelayOffsets() {
-		state.Delays = append(state.Delays, DelayProgress(s.progress.Delay(int(level))))
+	for _, d := range s.progress.Delays() {
+		state.Delays = append(state.Delays, DelayProgress(d))
 	}
 	return state
 }
@@ -139,8 +139,8 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 		return err
 	}
 	m.SetOffsets(state.Offsets)
-	for level := range s.progress.DelayOffsets() {
-		m.SetDelay(DelayProgress{Level: int(level)})
+	for _, d := range s.progress.Delays() {
+		m.SetDelay(DelayProgress{Level: d.Level})
 	}
 	for _, d := range state.Delays {
 		m.SetDelay(d)

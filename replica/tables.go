@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -107,21 +108,22 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 		return err
 	}
 	w.setOffsets(t, ends)
-	levels := w.store.DelayOffsets()
-	for level := range t.delays.Table.All() {
-		levels[level] = 0
-	}
-	for level := range levels {
-		offset, _ := t.delays.Table.Get(level)
-		if err := w.store.SetDelayOffset(level, min(offset, ends[names.Queue{Topic: names.ScheduleTopic, ID: level - 1}])); err != nil {
-			return err
-		}
-	}
+	w.setDelays(t, ends)
 	if err := w.saveTimers(t.timers, ends[names.Queue{Topic: names.TimerTopic, ID: 0}]); err != nil {
 		return err
 	}
 	w.previous = t
 	return w.store.SaveConsumerOffsets()
+}
+
+// setDelays adopts the progress of the delay levels. A master of ours also tells what it has delivered ahead of a waiting message.
+func (w *tableWriter) setDelays(t *tables, ends map[names.Queue]int64) {
+	own, master := inside.Of(w.store).Progress, progress.Of(&t.offsets, &t.delays)
+	for _, d := range append(own.Delays(), master.Delays()...) {
+		d = master.Delay(d.Level)
+		d.Offset = min(d.Offset, ends[names.Queue{Topic: names.ScheduleTopic, ID: int32(d.Level - 1)}])
+		own.SetDelay(d)
+	}
 }
 
 // dropNewerDefaults makes the groups save the members of 5.x only if they are set. A rocketstore broker always sends

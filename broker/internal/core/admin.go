@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 )
 
 // Admin holds the operations on the broker as a whole.
@@ -22,7 +23,7 @@ func (c *Admin) View(ctx context.Context, who *Caller) (*View, error) {
 	if err := c.admit(ctx, who, anyAccount().readOnly()); err != nil {
 		return nil, err
 	}
-	return &View{c.state, c.store, c.clients}, nil
+	return &View{c.state, c.store, c.clients, inside.Of(c.store).Progress.Delays}, nil
 }
 
 // Configure applies the text of some properties, all or none.

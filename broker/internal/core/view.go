@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -17,6 +18,9 @@ type View struct {
 	*state
 	storeStatus
 	connected
+
+	// Delays returns the progress of the delay levels.
+	Delays func() []progress.Delay
 }
 
 // storeStatus is the part of the store that a View shows.

@@ -1,11 +1,13 @@
 package remote
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -75,9 +77,18 @@ func allConsumerOffsets(_ context.Context, x *call, v *core.View) (*remoting.Com
 }
 
 func allDelayOffsets(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
-	o := fastjson.OpenObject(nil)
-	o.B = appendIntTable(o.Key("offsetTable"), v.DelayOffsets())
-	return x.body(o.Close())
+	var table config.DelayOffsets
+	for _, d := range v.Delays() {
+		table.Table.Set(int32(d.Level), d.Offset)
+		if len(d.After.Except) > 0 { // RocketMQ ignores that member
+			table.Delivered.Set(int32(d.Level), d.After)
+		}
+	}
+	text, err := config.Text(&table)
+	if err != nil {
+		return nil, err
+	}
+	return x.body(bytes.Join(bytes.Fields(text), nil))
 }
 
 // allRequestModes is polled by 5.x slaves. The table is empty, because every group pulls.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -171,7 +172,14 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 	ends := map[*queue]int64{} // a compaction log may have messages that the commit log has lost
 	for _, q := range s.queuesOf(topic) {
 		ends[q] = q.copied()
+		q.deleting.Add(1)
 	}
+	release := sync.OnceFunc(func() {
+		for q := range ends {
+			q.deleting.Add(-1)
+		}
+	})
+	defer release()
 	if err := write(); err != nil || len(ends) == 0 && !s.Has(topic) {
 		return err
 	}
@@ -194,6 +202,7 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 		return err
 	}
 	failed := removePolicy()
+	release()
 	err := remove(func(q *queue) error {
 		if !s.Has(topic) { // the commit log has all that came later
 			return q.remove(ctx, math.MaxInt64, true)

@@ -32,6 +32,7 @@ type queue struct {
 	unchecked atomic.Bool
 	orphan    bool // they had no consume queue
 	listed    atomic.Bool
+	deleting  atomic.Int32 // calls of Delete that have not removed the policy yet
 
 	// skipped says that no message between two queue offsets needs a copy. copying guards it.
 	skipped struct{ from, to int64 }

@@ -26,6 +26,9 @@ func (s *Service) tidy(ctx context.Context) error {
 func (q *queue) followRemovals(ctx context.Context) error {
 	floor, at := q.opts.Removals.ArchiveFloor(q.source())
 	deleted := q.opts.Removals.DeletedAt(q.name.Topic)
+	if q.deleting.Load() > 0 {
+		return nil // [Service.Delete] removes the policy first
+	}
 	if start, _ := q.store.Reader().Bounds(); deleted > 0 && deleted >= start && !q.Has(q.name.Topic) {
 		floor = math.MaxInt64 // the commit log has all that came later
 	}

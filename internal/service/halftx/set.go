@@ -230,12 +230,23 @@ func (s *halfSet) recount(number int64, checks int, unsent bool) {
 // all yields the half messages that have no outcome, by number. It holds no lock while the caller works.
 func (s *halfSet) all() iter.Seq[halves.Half] {
 	return func(yield func(halves.Half) bool) {
-		for h, ok := s.from(0); ok; h, ok = s.from(h.Number + 1) {
-			if _, ended := s.committed(h.Number); !ended && !yield(h) {
-				return
-			}
+		for h, ok := s.undecidedFrom(0); ok && yield(h); {
+			h, ok = s.undecidedFrom(h.Number + 1)
 		}
 	}
+}
+
+// undecidedFrom is from for the half messages without an outcome. It takes the lock once, because an op message removes both.
+func (s *halfSet) undecidedFrom(number int64) (halves.Half, bool) {
+	return s.copyOut(func(open *halves.Set) *halves.Half {
+		h := open.From(number)
+		for ; h != nil; h = open.From(h.Number + 1) {
+			if _, ended := s.ends[h.Number]; !ended {
+				break
+			}
+		}
+		return h
+	})
 }
 
 // commit remembers a commit until its op message is written.

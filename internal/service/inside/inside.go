@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -17,6 +18,7 @@ import (
 type Parts struct {
 	Compactor *compactor.Service
 	Jobs      *jobs.Service
+	Progress  *progress.Tables
 	Reader    *reader.Reader
 	Removals  *removals.Service
 

@@ -25,6 +25,11 @@ func (p *player) steps() map[string]func(a []string) {
 		"repeat QUEUE MESSAGE COUNT": p.repeat,
 
 		"delay QUEUE MESSAGE TIME": p.delay,
+		"only-level TIME": func(a []string) {
+			check(p.store.Close(p.ctx))
+			p.Options.DelayLevels = a[0]
+			p.open(rocketstore.Checks{})
+		},
 		"timer QUEUE MESSAGE TIME": p.timer,
 		"cancel MESSAGE...":        func(a []string) { check(p.store.CancelTimer(p.ctx, p.places[a[0]])) },
 

@@ -49,6 +49,7 @@ func (w *world) keepForWays(cuts bool) {
 			s.Crews = append(s.Crews, agreement.Crew{Topic: jobTopic, Group: crew.name, Options: crew.Options})
 		}
 	}
+	needsRecord := false
 	if cuts {
 		// Recovery cuts at a damaged record. That is a choice only if a record follows, and it destroys the offsets of a trailer.
 		r := live[len(live)-2-w.rng.IntN(min(len(live)-1, pick(w, 3, 10, 100)))]
@@ -59,10 +60,11 @@ func (w *world) keepForWays(cuts bool) {
 			return
 		}
 		s.Cut = r.PhysicalOffset
+		needsRecord = w.model.lostWorkBefore(s.Cut) || w.model.start > 0 && w.model.aloneShowsLoss(r, s.Cut)
 		w.say("at %d", s.Cut)
 	}
 	for _, way := range agreement.Ways() {
-		if way.Name == "recovery" && w.model.lostWorkBefore(s.Cut) {
+		if way.Name == "recovery" && needsRecord { // it destroys the record at the cut, so it knows less than the others
 			continue
 		}
 		if drawn := w.oneIn(max(1, way.Cost)); way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {
@@ -72,8 +74,8 @@ func (w *world) keepForWays(cuts bool) {
 	w.comparisons = append(w.comparisons, c)
 }
 
-// lostWorkBefore reports whether a skip has taken a trailer or a delivery before a physical offset. Recovery cuts at a record
-// that it cannot read, so it must suppose that this is the missing one. The other ways can read it.
+// lostWorkBefore reports whether a skip has taken a trailer or a delivery before a physical offset. A cut must suppose that
+// an unreadable record is the missing one.
 func (m *model) lostWorkBefore(at int64) bool {
 	return m.skipped && slices.ContainsFunc(m.ends.numbered, func(r *record) bool {
 		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || !waits(r) && !isFirstDelivery(r)) && !slices.Contains(m.log, r)

@@ -153,7 +153,7 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 		m.undoRemovals(at, math.MaxInt64, false)
 		m.loseEntries(damaged)
 	}
-	if s := m.sent[m.numberOf(damaged)]; s != nil && m.isGone(s, at) || isDoneNote(damaged) {
+	if m.aloneShowsLoss(damaged, at) {
 		gone = append(gone, "delayed messages, transactions or timers") // the plan could not know
 	}
 	m.undo(at, gone)
@@ -163,6 +163,12 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 	m.keyed.copyAgain(0, 1) // the copies of messages that were skipped earlier may go too
 	m.keyed.on = m.keyed.on || m.undeletes(at)
 	m.cut(at)
+}
+
+// aloneShowsLoss reports whether only the content of a record may show that a cut loses something.
+func (m *model) aloneShowsLoss(r *record, at int64) bool {
+	s := m.sent[m.numberOf(r)]
+	return s != nil && m.isGone(s, at) || isDoneNote(r)
 }
 
 func says(gone []string, word string) bool {

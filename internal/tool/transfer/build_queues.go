@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -34,7 +35,9 @@ func (b *builder) assignQueueOffset(ctx context.Context, r *Record) error {
 		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
 		b.queues[key] = end
 	}
-	if b.trackTopic(r); renumbers(key.Topic) || end.shifted {
+	// A gap among check points would look like lost jobs. Only the state refers to their offsets.
+	checkPoints := strings.HasPrefix(key.Topic, names.RevivePrefix) && !b.state.present()
+	if b.trackTopic(r); renumbers(key.Topic) || end.shifted || checkPoints {
 		r.QueueOffset = end.offset // no consumer knows the old one
 	}
 	if r.QueueOffset != end.offset {

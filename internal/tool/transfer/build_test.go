@@ -67,6 +67,18 @@ func TestConsumersReachEveryImportedMessageInOrder(t *testing.T) {
 	}
 }
 
+// A work queue takes a gap among check points for lost jobs.
+func TestAPlainImportLeavesNoGapAmongCheckPoints(t *testing.T) {
+	const topic = names.RevivePrefix + "C"
+	first, second := sample(0), sample(3)
+	first.Topic, second.Topic = []byte(topic), []byte(topic)
+	s, done, err := build(t, lineOf(t, first)+lineOf(t, second))
+	require.NoError(t, err)
+	require.NoError(t, s.WaitDispatched(t.Context(), done.End))
+	info, _ := s.Queue(topic, first.QueueID)
+	require.Equal(t, [3]int64{0, 2, 0}, [3]int64{info.Min, info.Max, done.Gaps})
+}
+
 func TestHalfMessagesAreNotSeparatedFromTheirOpMessages(t *testing.T) {
 	first, second, op := sample(0), sample(90000), sample(90001)
 	first.Topic, second.Topic, op.Topic = []byte(names.HalfTopic), []byte(names.HalfTopic), []byte(names.OpTopic)
