@@ -240,7 +240,7 @@ func isValue(e entry, got []byte, found bool) bool {
 func (r reading) values() {
 	prefix, want := pick(r.world, "", "", "a/"), r.model.lastValues()
 	all, err := r.store.Values(r.ctx, prefix)
-	if !r.ok("Values", err) || !r.healthy() {
+	if h := r.disk.state(); !r.ok("Values", err) || h.unsynced || h.death != alive { // a batch may wait behind a failed sync
 		return
 	}
 	for _, key := range valueKeys {

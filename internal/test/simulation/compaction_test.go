@@ -282,7 +282,7 @@ func (w *world) readKeyed() {
 }
 
 // served returns the messages of a compacted queue, once the model has accepted them. All other readers must get the same.
-// It reports false after a fault.
+// It reports false if a fault hides some.
 func (r reading) served(q queue) ([]*record, bool) {
 	var got []*record
 	for rec, err := range r.store.Messages(q.topic, q.id, rocketstore.FromOldest) {
@@ -291,7 +291,7 @@ func (r reading) served(q queue) ([]*record, bool) {
 		}
 		got = append(got, &rec)
 	}
-	if !r.healthy() {
+	if h := r.disk.state(); h.unsynced || h.death != alive { // an update may wait behind a failed sync
 		return nil, false
 	}
 	return r.model.checkServed(q, got), true

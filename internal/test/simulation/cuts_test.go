@@ -211,8 +211,13 @@ func (m *model) undo(at int64, gone []string) {
 	m.keptEnd, m.durableEnd = min(m.keptEnd, at), min(m.durableEnd, at)
 	m.troubles++
 	m.offsets.undo(m.log, at)
-	if m.skipped { // a cut cannot take back a lost trailer, nor return to a lost message
+	if slices.ContainsFunc(m.lost, concernsOffsets) {
 		m.offsets.forget()
 		m.doubtOffsets()
 	}
+}
+
+// concernsOffsets reports whether a cut may need a lost record. It cannot take back a lost trailer, nor return to a lost message.
+func concernsOffsets(lost *record) bool {
+	return batchlog.IsTrailer(lost) || catalog.Is(lost) || slices.Contains(distinctQueues, queueOf(lost))
 }

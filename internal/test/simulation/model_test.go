@@ -68,6 +68,7 @@ type model struct {
 	pending []*batch              // committed, and not yet in log
 	parts   map[*record][]*record // for each record of a batch, the earlier ones
 	skipped bool                  // a repair has skipped a record
+	lost    []*record             // those records
 	partial bool                  // an unfinished batch follows end
 	unsure  bool                  // a repair may have left offsets of batches that are gone
 
