@@ -213,13 +213,18 @@ func (s *Store) LastRecord(ctx context.Context) (offset int64, err error) {
 func (s *Store) noteDropped(q *consumequeue.Queue) error {
 	for first, end := q.Bounds(); end > first; end-- {
 		u, err := q.Peek(end - 1)
-		if err != nil || u.IsFiller() {
+		if err == nil && u.IsFiller() || errors.Is(err, ErrCorrupt) {
 			continue
+		} else if err != nil {
+			return err
 		}
 		last, err := s.log.Peek(u.PhysicalOffset)
-		if errors.Is(err, mappedfile.ErrOutOfRange) {
+		switch {
+		case errors.Is(err, mappedfile.ErrOutOfRange):
 			return nil // the log has none of them
-		} else if err == nil {
+		case err != nil && !errors.Is(err, ErrCorrupt):
+			return err
+		case err == nil:
 			newest := max(last.StoreTimestamp, s.newestStoreTime(q))
 			return derive.EditDeletions(s.fsys, func(d *derive.Deletions) bool {
 				return d.AddQueue(names.Queue{Topic: q.Topic(), ID: q.ID()}, u.PhysicalOffset, newest)

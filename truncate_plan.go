@@ -31,6 +31,7 @@ func (c *truncation) makePlan(ctx context.Context) error {
 		}
 	}
 	gone, err := c.compactor.Gone(c.plan)
+	gone = slices.DeleteFunc(gone, func(text string) bool { return slices.Contains(c.plan.Gone, text) })
 	if gone = slices.Concat(c.plan.Gone, gone); err != nil || len(gone) == 0 {
 		return err
 	}

@@ -67,7 +67,7 @@ func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.Re
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return p.keepNextOffsets(next)
+	return p.keepNextOffsets(next, nil)
 }
 
 // liesInRecord reports whether a sound message covers a physical offset. The log has then grown past a unit from before a cut.

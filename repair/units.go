@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 
@@ -52,6 +53,7 @@ type queueEditor struct {
 	readTo derive.NextOffsets
 	cuts   []Step            // clear the ends of queues
 	next   config.IdleQueues // of the queues that become shorter
+	reused config.IdleQueues // from these queue offsets on, even a noted gap is used again
 
 	last   inspect.QueueUnit // the latest unit
 	before consumequeue.Unit // of the latest message that stays in the same queue
@@ -78,7 +80,8 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 		}
 	}
 	e := &queueEditor{
-		plan: p, loss: l, log: derive.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets), next: config.IdleQueues{},
+		plan: p, loss: l, log: derive.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets),
+		next: config.IdleQueues{}, reused: config.IdleQueues{},
 	}
 	if len(segs) > 0 {
 		e.log.Start = segs[0].Start
@@ -90,7 +93,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 		e.add(u)
 	}
 	e.endQueue()
-	if err := p.keepNextOffsets(e.next); err != nil {
+	if err := p.keepNextOffsets(e.next, e.reused); err != nil {
 		return err
 	}
 	slices.Reverse(e.cuts) // an interruption then leaves no zeros between units
@@ -210,6 +213,9 @@ func (e *queueEditor) keepTail(end int64) {
 	if !e.loss.keepsOffsets && e.listed < len(e.lost) {
 		next = e.lost[e.listed].From
 	}
+	if e.Reuse && !e.loss.keepsOffsets && e.listed < len(e.lost) {
+		e.reused[config.IdleKey(topic, id)] = next
+	}
 	given, readTo := next, e.readTo[topic][id]
 	if !names.ReadByStore(topic) {
 		given = max(next, min(end, readTo))
@@ -239,8 +245,8 @@ func (e *queueEditor) anchor(dir string, tail derive.Tail) {
 }
 
 // keepNextOffsets notes where shortened queues continue, so that the store does not use their offsets again.
-func (p *plan) keepNextOffsets(next config.IdleQueues) error {
-	if len(next) == 0 {
+func (p *plan) keepNextOffsets(next, reused config.IdleQueues) error {
+	if len(next)+len(reused) == 0 {
 		return nil
 	}
 	noted, _, err := config.LoadIdleQueues[mappedfile.File](p.fsys) // the journal keeps a damaged file
@@ -248,7 +254,13 @@ func (p *plan) keepNextOffsets(next config.IdleQueues) error {
 		return err
 	}
 	for key, offset := range noted {
+		if from, ok := reused[key]; ok {
+			offset = min(offset, from)
+		}
 		next[key] = max(next[key], offset)
+	}
+	if maps.Equal(next, noted) {
+		return nil
 	}
 	content, err := json.MarshalIndent(map[string]config.IdleQueues{"queues": next}, "", "\t")
 	if err != nil {

@@ -42,7 +42,11 @@ func (l *link) copyEnds(ctx context.Context, t *tables) error {
 // run, it asks about all: their messages may lie before the copy's log, or a repair may have skipped the last ones.
 func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, error) {
 	ends, readTo := map[names.Queue]int64{}, derive.ReadOffsets(&t.offsets)
-	for _, q := range t.queues(!l.tables.hasEnds) {
+	queues := t.queues(!l.tables.hasEnds)
+	if !l.tables.hasEnds {
+		queues = append(queues, l.deletedQueues()...)
+	}
+	for _, q := range queues {
 		own, _ := l.store.Queue(q.Topic, q.ID)
 		if l.tables.hasEnds && readTo[q.Topic][q.ID] <= own.Max {
 			continue
@@ -62,6 +66,17 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 		}
 	}
 	return ends, nil
+}
+
+// deletedQueues returns the copy's queues of deleted topics. The master lists them nowhere, but continues them at their old ends.
+func (l *link) deletedQueues() (deleted []names.Queue) {
+	parts := inside.Of(l.store)
+	for q := range parts.Reader.AllQueues() {
+		if parts.Removals.IsDeleted(q) {
+			deleted = append(deleted, names.Queue{Topic: q.Topic(), ID: q.ID()})
+		}
+	}
+	return deleted
 }
 
 // maxQueuesOfTopic limits the requests for a topic with an absurd number of queues.

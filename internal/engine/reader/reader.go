@@ -66,6 +66,9 @@ func (rd *Reader) Queue(topic string, id int32) *consumequeue.Queue {
 // Queues yields the queues of a topic.
 func (rd *Reader) Queues(topic string) iter.Seq[*consumequeue.Queue] { return rd.queues.Queues(topic) }
 
+// AllQueues yields the queues of all topics, even of deleted ones.
+func (rd *Reader) AllQueues() iter.Seq[*consumequeue.Queue] { return rd.queues.All() }
+
 // QueueBounds returns the bounds of a queue, or zeros if it does not exist.
 func (rd *Reader) QueueBounds(topic string, id int32) (first, end int64) {
 	if q := rd.Queue(topic, id); q != nil {

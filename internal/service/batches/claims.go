@@ -63,24 +63,30 @@ func (l *Service) settle(d *Draft) {
 	l.released.Broadcast()
 }
 
+// alwaysRead is how many of the last trailers are read whatever their age. A search by time misses those before a step back of the clock.
+const alwaysRead = 1024
+
 // readIDs adds the ids of the dispatched trailers that the set may lack. The caller holds mu.
 func (l *Service) readIDs(ctx context.Context, now int64) error {
 	q, rd := l.trailers(), l.store.Reader()
 	if q == nil {
 		return nil
 	}
+	first, end := q.Bounds()
 	if l.read < 0 {
 		at, err := q.OffsetAt(now-l.ids.window, rd.StoreTime)
 		if err != nil {
 			return err
 		}
-		l.read = at
+		l.read = max(0, min(at, end-alwaysRead))
 	}
-	first, end := q.Bounds()
 	for l.read = max(l.read, first); l.read < end && ctx.Err() == nil; l.read++ {
 		trailer, err := l.trailerAt(q, l.read, rd.RecordOf)
 		if err != nil {
 			return err
+		}
+		if now-trailer.storeTime >= l.ids.window {
+			continue
 		}
 		for _, id := range trailer.IDs {
 			l.ids.add(l.ids.key(id), trailer.storeTime)

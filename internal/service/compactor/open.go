@@ -9,6 +9,7 @@ import (
 	"iter"
 	"math"
 	"path"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -47,9 +48,29 @@ func (s *Service) Open(unclean, foreign bool) (notices []compactlog.Notice, err 
 			notices = append(notices, compactlog.Notice{File: path.Join(compactlog.LogRoot, name.String()), Text: text})
 		}
 	}
+	if err := s.dropStaleIndexes(); err != nil {
+		return nil, err
+	}
 	s.dropDeletedPositions()
 	lost, err := s.checkBeginnings(foreign)
 	return append(notices, lost...), err
+}
+
+// dropStaleIndexes removes the index of each queue whose files a cut has taken. Later it might pass for that of the new files.
+func (s *Service) dropStaleIndexes() error {
+	if s.opts.ReadOnly {
+		return nil
+	}
+	for topic := range s.store.Encoder().Compacted.All() {
+		for of := range s.store.Reader().Queues(topic) {
+			if name := (compactlog.Name{Topic: topic, QueueID: of.ID()}); !slices.Contains(s.dir.Queues(), name) {
+				if err := s.queueOf(of).index.Truncate(0); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // dropDeletedPositions completes the deletions that have removed the files of a queue, but not its position.

@@ -35,6 +35,16 @@ func (p *Plan) planDeletions(context.Context) error {
 	for _, was := range p.Undeleted() {
 		if was.Oldest < p.Log.Start() {
 			p.gonef("the expired keys of the compacted topic %s, which its deletion has removed", was.Topic)
+			continue
+		}
+		for _, e := range p.removals { // the deletion knows nothing of the keys that a trim took before it
+			if e.Kind != catalog.Trim || e.Name != was.Topic {
+				continue
+			}
+			a, err := p.archiveOf(compactlog.Name{Topic: e.Name, QueueID: e.QueueID}, 0, 0, func(int64) int64 { return 0 })
+			if p.addGone(a.Gone); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -72,15 +82,19 @@ func (a Archive) Empties(log *compactlog.Log) bool {
 
 // ArchiveOf decides about one compaction log, which may have no files.
 func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, error) {
-	a, q := Archive{Name: name, From: math.MaxInt64}, names.Queue{Topic: name.Topic, ID: name.QueueID}
 	oldest, end := log.Bounds()
+	return p.archiveOf(name, oldest, end, func(floor int64) int64 { return coveredOf(log, floor) })
+}
+
+func (p *Plan) archiveOf(name compactlog.Name, oldest, end int64, coveredAbove func(floor int64) int64) (Archive, error) {
+	a, q := Archive{Name: name, From: math.MaxInt64}, names.Queue{Topic: name.Topic, ID: name.QueueID}
 	cut := p.Queues.FirstCut(q)
 	if !p.removesFrom(q, -1) && cut >= end {
 		return a, p.Queues.Err()
 	}
 	first := p.Queues.Oldest(q)
 	floor, err := p.floorAfter(q, first)
-	expired, covered := p.Log.Start() > 0 && first > floor, coveredOf(log, floor)
+	expired, covered := p.Log.Start() > 0 && first > floor, coveredAbove(floor)
 	switch {
 	case cut < covered && expired:
 		a.From = covered // the later values are better than none

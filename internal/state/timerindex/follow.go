@@ -25,6 +25,9 @@ func (x *Index) CatchUp(ctx context.Context, src state.Source, upTo int64) (skip
 		if r != nil {
 			err = x.readDoneList(ctx, src, r)
 		}
+		if r == nil || err != nil {
+			x.awaiting.listLost = true
+		}
 		if errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, ErrDoneList) {
 			skipped = append(skipped, err)
 		} else if err != nil {
@@ -34,7 +37,7 @@ func (x *Index) CatchUp(ctx context.Context, src state.Source, upTo int64) (skip
 	if err := x.readTimers(ctx, src, upTo); err != nil {
 		return skipped, err
 	}
-	return skipped, x.carryOut(src)
+	return skipped, errors.Join(x.endByOrigin(src), x.carryOut(src))
 }
 
 // trim forgets the timers before a queue offset, because their records are deleted.
@@ -60,6 +63,10 @@ func (x *Index) readDoneList(ctx context.Context, src state.Source, r *commitlog
 	for _, at := range x.doneList.Done {
 		x.End(at)
 	}
+	if x.awaiting.listLost {
+		return x.endByOrigin(src)
+	}
+	x.awaiting = awaiting{}
 	return nil
 }
 
@@ -88,6 +95,8 @@ func (x *Index) readTimer(at int64, r *commitlog.Record) {
 	}
 	if t.endsByName() {
 		x.orders.add(&t, at, r.PhysicalOffset)
+	} else if t.Origin >= 0 && !t.IsRevive() {
+		x.awaiting.add(at)
 	}
 	if t.Recall {
 		return

@@ -25,6 +25,7 @@ type Index struct {
 	doneList DoneList // the latest one
 	orders   orders   // not carried out yet
 	unlisted []int64  // see Unlisted
+	awaiting awaiting
 }
 
 type takenEntry struct {

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -60,11 +61,14 @@ func (w *world) keepForWays(cuts bool) {
 			return
 		}
 		s.Cut = r.PhysicalOffset
-		needsRecord = w.model.lostWorkBefore(s.Cut) || w.model.start > 0 && w.model.aloneShowsLoss(r, s.Cut)
+		needsRecord = w.model.lostWorkBefore(s.Cut) || w.model.start > 0 && (waits(r) || w.model.aloneShowsLoss(r, s.Cut))
 		w.say("at %d", s.Cut)
 	}
 	for _, way := range agreement.Ways() {
 		if way.Name == "recovery" && needsRecord { // it destroys the record at the cut, so it knows less than the others
+			continue
+		}
+		if strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote) { // an import knows more: it goes by names
 			continue
 		}
 		if drawn := w.oneIn(max(1, way.Cost)); way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {
@@ -77,9 +81,14 @@ func (w *world) keepForWays(cuts bool) {
 // lostWorkBefore reports whether a skip has taken a trailer or a delivery before a physical offset. A cut must suppose that
 // an unreadable record is the missing one.
 func (m *model) lostWorkBefore(at int64) bool {
-	return m.skipped && slices.ContainsFunc(m.ends.numbered, func(r *record) bool {
-		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || !waits(r) && !isFirstDelivery(r)) && !slices.Contains(m.log, r)
+	return m.hasLost(func(r *record) bool {
+		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || !waits(r) && !isFirstDelivery(r))
 	})
+}
+
+// hasLost reports whether a skip has taken a record of some kind.
+func (m *model) hasLost(is func(*record) bool) bool {
+	return m.skipped && slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return is(r) && !slices.Contains(m.log, r) })
 }
 
 // compare returns the first way that disagrees with the first way of its comparison, or nil.
