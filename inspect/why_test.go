@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // why follows a message of a directory.
@@ -126,4 +127,19 @@ func TestAnOpMessageEndsOnlyTheHalfMessageThatItNames(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, w.Steps[w.Break].State, body)
 	}
+}
+
+func TestWhyFindsTheCommitOfAHalfMessageWithoutAKey(t *testing.T) {
+	half, err := commitlog.Decode(record(0, "body", "REAL_TOPIC", "TopicA"))
+	require.NoError(t, err)
+	half.Topic = []byte(names.HalfTopic)
+	first := half.AppendTo(nil)
+	commit, err := commitlog.Decode(record(int64(len(first)), "body"))
+	require.NoError(t, err)
+	commit.SysFlag, commit.BornTimestamp = message.FlagCommit, half.BornTimestamp
+	s := newTree()
+	s.log(0, 4096, first, commit.AppendTo(nil))
+	w, err := openFS(t, s).Why(t.Context(), inspect.WhyRequest{Topic: names.HalfTopic}, func(inspect.Finding) {})
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(w.Steps), "committed: ")
 }

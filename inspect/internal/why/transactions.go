@@ -90,6 +90,12 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	if err := w.stepAt(h, "half message", StepOK, "%s, for %s/%d, producer group %q%s", archived.Describe(&h.Record), t.Topic, t.QueueID, t.Group, remark); err != nil {
 		return err
 	}
+	if committed == nil && message.Lookup(h.Properties, message.PropertyUniqueKey) == nil {
+		var err error
+		if committed, err = w.findCommit(ctx, h); err != nil {
+			return err
+		}
+	}
 	if committed != nil {
 		return w.stepAt(committed, "end of the transaction", StepOK, "committed: %s", archived.Describe(&committed.Record))
 	}
@@ -107,6 +113,22 @@ func (w *tracer) followHalf(ctx context.Context) error {
 		return w.step("end of the transaction", StepBroken, w.Offsets.File(), 0, "ended: the half messages before %d are finished, and there is no record of it in the topic", progress)
 	}
 	return w.stepAt(h, "end of the transaction", StepWaiting, "open since %s: the producer group %q has not answered", finding.Time(h.StoreTimestamp), t.Group)
+}
+
+// findCommit searches the log for the commit of a half message that has no key to search by.
+func (w *tracer) findCommit(ctx context.Context, h *read.LogRecord) (*read.LogRecord, error) {
+	open := halves.NewSet()
+	open.Add(new(halves.Of(&h.Record)))
+	for r, err := range w.dir.Log(ctx, read.LogRange{From: h.PhysicalOffset}, finding.Ignore) {
+		if err != nil {
+			return nil, err
+		}
+		if r.Damaged == "" && r.SysFlag.Transaction() == message.FlagCommit && open.OutcomeOf(&r.Record) != nil {
+			w.keep(&r)
+			return new(read.Clone(&r)), nil
+		}
+	}
+	return nil, nil
 }
 
 // findOp finds the op message that ends a half message. It uses the op queue, or the log if that queue is missing.

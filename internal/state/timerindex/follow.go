@@ -17,6 +17,7 @@ func (x *Index) CatchUp(ctx context.Context, src state.Source, upTo int64) (skip
 	firstTimer, _ := src.Bounds(names.TimerTopic, 0)
 	x.trim(firstTimer)
 	first, end := src.Bounds(names.TimerDoneTopic, 0)
+	x.awaiting.listLost = x.awaiting.listLost || first > x.nextDoneList
 	for x.nextDoneList = max(x.nextDoneList, first); x.nextDoneList < end; x.nextDoneList++ {
 		r, err := src.Record(names.TimerDoneTopic, 0, x.nextDoneList)
 		if r != nil && r.PhysicalOffset >= upTo {

@@ -342,6 +342,28 @@ func TestAQueueStaysDroppedAfterAFailedTruncate(t *testing.T) {
 	require.Empty(t, bodies(t, s.Store, "T", 0))
 }
 
+func TestDropQueueFailsIfItCannotReadTheLastRecord(t *testing.T) {
+	var broken atomic.Bool
+	s := newBatcher(t, func(o *rocketstore.Options) {
+		o.MaxMapped = 1
+		o.FS = faultfs.On(o.FS, faultfs.Map, func(c faultfs.Call) error {
+			if c.Name == "commitlog/"+mappedfile.SegmentName(0) && broken.CompareAndSwap(true, false) {
+				return syscall.EIO
+			}
+			return c.Do()
+		})
+	})
+	s.fill("T", 0, 3)
+	s.fill("Other", 0, 100)
+	require.Len(t, bodies(t, s.Store, "Other", 0), 100) // the first segment is no longer mapped
+	broken.Store(true)
+	require.ErrorIs(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64), syscall.EIO)
+	s.kill()
+	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	s.kill()
+	require.Empty(t, bodies(t, s.Store, "T", 0))
+}
+
 func TestTrimWorksWhilePutsAreRefused(t *testing.T) {
 	var used atomic.Int64
 	withAlarms(t, func(t *testing.T, s alarms) {
