@@ -131,7 +131,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 		next.Index = s.index.FullThrough()
 	}
 	units := c.countUnits(offset)
-	if written, err := c.writeFile(next, resumed, units < c.units); !written { // a replica may have dropped a queue
+	if written, err := c.writeFile(next, resumed, units != c.units); !written { // a copy may drop or learn of a queue without a record
 		return err
 	}
 	c.settled = &settled
