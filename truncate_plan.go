@@ -90,7 +90,7 @@ func (t *truncatedQueues) Oldest(name names.Queue) int64 {
 }
 
 func (t *truncatedQueues) FirstCut(name names.Queue) int64 {
-	if end, ok := t.of.ends[name]; ok {
+	if end, ok := t.of.firstCut[name]; ok {
 		return end
 	}
 	return math.MaxInt64

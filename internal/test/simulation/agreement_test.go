@@ -65,10 +65,10 @@ func (w *world) keepForWays(cuts bool) {
 		w.say("at %d", s.Cut)
 	}
 	for _, way := range agreement.Ways() {
-		if way.Name == "recovery" && needsRecord { // it destroys the record at the cut, so it knows less than the others
-			continue
-		}
-		if strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote) { // an import knows more: it goes by names
+		switch {
+		case way.Name == "recovery" && needsRecord, // it destroys the record at the cut, so it knows less than the others
+			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
+			way.Name == "why" && w.model.hasLost(isJobRecord): // one message may then be two jobs
 			continue
 		}
 		if drawn := w.oneIn(max(1, way.Cost)); way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {
@@ -94,15 +94,18 @@ func (m *model) hasLost(is func(*record) bool) bool {
 // compare returns the first way that disagrees with the first way of its comparison, or nil.
 func compare(t *testing.T, comparisons []comparison) *violation {
 	for i, c := range comparisons {
-		var want agreement.Facts
+		var first, want agreement.Facts
 		for _, way := range c.ways {
 			got, err := way.Run(t, &c.subject)
 			if want == nil {
-				want = got.AsWanted()
+				first, want = got, got.AsWanted()
 			}
 			wrong := way.Differences(want, got)
 			if err != nil {
 				wrong = err.Error()
+			}
+			if wrong != "" && len(first) == 1 { // a refusal
+				wrong += "instead of " + first.String()
 			}
 			if wrong != "" {
 				return &violation{way.String(), fmt.Sprintf("in comparison %d, %v disagrees with %v:\n%s", i+1, &way, &c.ways[0], wrong)}

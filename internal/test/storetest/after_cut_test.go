@@ -185,8 +185,8 @@ func TestACutExcusesNoOtherLossOfTheLogsEnd(t *testing.T) {
 				after(w)
 				w.zero(at)
 				var found []inspect.Finding
-				for range w.inspect().Log(w.Context(), inspect.LogRange{}, func(f inspect.Finding) { found = append(found, f) }) {
-					continue
+				for _, err := range w.inspect().Log(w.Context(), inspect.LogRange{}, func(f inspect.Finding) { found = append(found, f) }) {
+					require.NoError(w, err)
 				}
 				require.Len(w, found, 1)
 				require.Contains(w, found[0].Text, "the store's note shows that it was longer")
