@@ -17,9 +17,14 @@ func (p *planner) lostDurableUnits() bool {
 	}
 	sum := int64(0)
 	for q := range p.Queues.All() {
-		if len(q.Segments()) > 0 {
-			sum += p.unitsBefore(q, p.Hint.Dispatched)
+		if len(q.Segments()) == 0 {
+			continue
 		}
+		at := p.unitsBefore(q, p.Hint.Dispatched)
+		if first, end := q.Bounds(); first == end { // an idle queue, which got a file just before the crash
+			at = max(at, p.Derive.Next[q.Topic()][q.ID()])
+		}
+		sum += at
 	}
 	for topic, queues := range p.Derive.Next {
 		for id, next := range queues {

@@ -37,7 +37,7 @@ type scannedQueues struct {
 	damaged bool // so firsts may lack the first record of a queue
 
 	queues   map[names.Queue]*scannedQueue
-	cutUnits map[names.Queue]int64 // nil until it is needed
+	cutUnits map[names.Queue]cutUnit // nil until it is needed
 	err      error
 }
 
@@ -113,21 +113,30 @@ func (s *scannedQueues) EndOf(name names.Queue) (int64, bool) {
 // consultUnits looks in the files of a queue for records that go, and that are unreadable. If all earlier records of the
 // queue have expired, nothing else shows where it ends. Files that cannot be read add nothing.
 func (s *scannedQueues) consultUnits(name names.Queue) {
-	if !s.damaged || s.log.Start() == 0 {
-		return
-	}
-	if s.cutUnits == nil {
-		s.cutUnits = firstUnitsFrom(s.log.FS, s.at)
-	}
-	at, ok := s.cutUnits[name]
-	if first, known := s.firsts[name]; ok && (!known || at < first) {
-		s.firsts[name] = at
+	u, ok := s.firstCutUnit(name)
+	if first, known := s.firsts[name]; ok && (!known || u.at < first) {
+		s.firsts[name] = u.at
 	}
 }
 
-// firstUnitsFrom returns for each queue the queue offset of its first unit at or after a physical offset.
-func firstUnitsFrom(fsys mappedfile.FS, physical int64) map[names.Queue]int64 {
-	firsts := map[names.Queue]int64{}
+// cutUnit is the first unit of a queue that goes.
+type cutUnit struct {
+	at       int64
+	afterGap bool // a filler precedes it
+}
+
+// firstCutUnit reads the files of the queues only where the log cannot tell.
+func (s *scannedQueues) firstCutUnit(name names.Queue) (cutUnit, bool) {
+	if s.cutUnits == nil && s.damaged && s.log.Start() > 0 {
+		s.cutUnits = firstUnitsFrom(s.log.FS, s.at)
+	}
+	u, ok := s.cutUnits[name]
+	return u, ok
+}
+
+// firstUnitsFrom returns for each queue its first unit at or after a physical offset.
+func firstUnitsFrom(fsys mappedfile.FS, physical int64) map[names.Queue]cutUnit {
+	firsts := map[names.Queue]cutUnit{}
 	id, err := derive.Identify(fsys)
 	if err != nil {
 		return firsts
@@ -140,7 +149,8 @@ func firstUnitsFrom(fsys mappedfile.FS, physical int64) map[names.Queue]int64 {
 	for q := range table.All() {
 		at, err := q.MinFor(physical)
 		if _, end := q.Bounds(); err == nil && at < end {
-			firsts[names.Queue{Topic: q.Topic(), ID: q.ID()}] = at
+			before, err := q.Get(at - 1)
+			firsts[names.Queue{Topic: q.Topic(), ID: q.ID()}] = cutUnit{at, err == nil && before.IsFiller()}
 		}
 	}
 	return firsts
@@ -157,10 +167,14 @@ func (s *scannedQueues) Oldest(name names.Queue) int64 {
 }
 
 func (s *scannedQueues) FirstCut(name names.Queue) int64 {
-	if end, known := s.EndOf(name); known {
-		return end
+	end, known := s.EndOf(name)
+	if !known {
+		return math.MaxInt64
 	}
-	return math.MaxInt64
+	if u, ok := s.firstCutUnit(name); ok && u.afterGap {
+		return max(end, u.at)
+	}
+	return end
 }
 
 func (s *scannedQueues) Err() error { return s.err }
