@@ -67,7 +67,7 @@ func (s *counter) computeLag(ctx context.Context, l *GroupLag) (err error) {
 		logged, floor = t.queues[l.QueueID].end, max(floor, t.queues[l.QueueID].floor)
 	}
 	light := strings.HasPrefix(l.Topic, names.LightQueuePrefix)
-	if logged == 0 && light || (logged == 0 || !s.out.Clean) && !s.o.LogOnly { // units outlive expired and lost messages
+	if logged == 0 && light || !s.o.LogOnly { // units outlive expired and lost messages
 		queued, err = s.dir.QueueEnd(ctx, l.Topic, l.QueueID)
 	}
 	if logged == 0 && light { // its records carry another topic

@@ -11,27 +11,27 @@ import (
 // Bounds returns the offsets [first, end) of the messages in the segments of a consume queue. It reads only the outer ones.
 func Bounds(t storefs.Tree, segs []derive.Segment) (first, end int64, err error) {
 	for ; len(segs) > 0 && first == end; segs = segs[1:] {
-		if first, end, err = segmentBounds(t, segs[0]); err != nil {
+		if first, end, err = segmentBounds(t, segs[0], false); err != nil {
 			return 0, 0, err
 		}
 	}
 	for _, seg := range slices.Backward(segs) {
-		if from, to, err := segmentBounds(t, seg); err != nil || from < to {
+		if from, to, err := segmentBounds(t, seg, true); err != nil || from < to {
 			return first, to, err
 		}
 	}
 	return first, end, nil
 }
 
-// segmentBounds returns the bounds of the units in one segment, without leading fillers.
-func segmentBounds(t storefs.Tree, seg derive.Segment) (first, end int64, err error) {
+// segmentBounds returns the bounds of the units in one segment. Fillers count only after a message; found says that an earlier
+// segment has one.
+func segmentBounds(t storefs.Tree, seg derive.Segment, found bool) (first, end int64, err error) {
 	f, err := t.Open(seg.File)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer f.Close()
 	base := seg.Start / consumequeue.UnitSize
-	found := false
 	buf := make([]byte, unitWindow)
 	for pos := int64(0); seg.Length-pos >= consumequeue.UnitSize; {
 		b := buf[:min(unitWindow, (seg.Length-pos)/consumequeue.UnitSize*consumequeue.UnitSize)]
