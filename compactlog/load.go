@@ -101,9 +101,11 @@ func (l *Log) loadLayout(y *layout) (err error) {
 	if l.covered = min(l.covered, l.end()); l.dir.readOnly {
 		return nil
 	}
-	if p := l.newest(); p != nil { // clear a torn write, and sync what a killed writer has left
-		err = errors.Join(l.clearRest(p), unlessMissing(l.dir.fsys.SyncDir(l.logDir)), unlessMissing(l.dir.fsys.SyncDir(l.unitDir)))
+	if p := l.newest(); p != nil { // a torn write
+		err = l.clearRest(p)
 	}
+	// A killed or failed writer may have added or removed files.
+	err = errors.Join(err, unlessMissing(l.dir.fsys.SyncDir(l.logDir)), unlessMissing(l.dir.fsys.SyncDir(l.unitDir)))
 	l.synced = l.end()
 	return errors.Join(err, l.dir.setCovered(l.name, l.covered))
 }

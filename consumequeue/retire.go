@@ -26,6 +26,7 @@ func (q *Queue) Retire() error {
 		q.files, q.short = false, false
 	}
 	if err != nil {
+		q.markDirty() // the files may come back after a power cut, so the next sync must not succeed
 		return q.fail(end, err)
 	}
 	_, err = q.table.removeIfEmpty(path.Dir(q.dir))

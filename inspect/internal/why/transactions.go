@@ -81,6 +81,12 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
+	if committed == nil && message.Lookup(h.Properties, message.PropertyUniqueKey) == nil {
+		var err error
+		if h, committed, err = w.followKeyless(ctx, h); err != nil {
+			return err
+		}
+	}
 	t := transactions.OfHalf(h)
 	checks := message.Lookup(h.Properties, message.PropertyTransactionCheckTimes)
 	remark := ""
@@ -89,12 +95,6 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	}
 	if err := w.stepAt(h, "half message", StepOK, "%s, for %s/%d, producer group %q%s", archived.Describe(&h.Record), t.Topic, t.QueueID, t.Group, remark); err != nil {
 		return err
-	}
-	if committed == nil && message.Lookup(h.Properties, message.PropertyUniqueKey) == nil {
-		var err error
-		if committed, err = w.findCommit(ctx, h); err != nil {
-			return err
-		}
 	}
 	if committed != nil {
 		return w.stepAt(committed, "end of the transaction", StepOK, "committed: %s", archived.Describe(&committed.Record))
@@ -115,20 +115,26 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	return w.stepAt(h, "end of the transaction", StepWaiting, "open since %s: the producer group %q has not answered", finding.Time(h.StoreTimestamp), t.Group)
 }
 
-// findCommit searches the log for the commit of a half message that has no key to search by.
-func (w *tracer) findCommit(ctx context.Context, h *read.LogRecord) (*read.LogRecord, error) {
+// followKeyless searches the log for the last copy and the commit of a half message that has no key to search by.
+func (w *tracer) followKeyless(ctx context.Context, h *read.LogRecord) (last, commit *read.LogRecord, _ error) {
 	open := halves.NewSet()
 	open.Add(new(halves.Of(&h.Record)))
-	for r, err := range w.dir.Log(ctx, read.LogRange{From: h.PhysicalOffset}, finding.Ignore) {
-		if err != nil {
-			return nil, err
-		}
-		if r.Damaged == "" && r.SysFlag.Transaction() == message.FlagCommit && open.OutcomeOf(&r.Record) != nil {
+	for r, err := range w.dir.Log(ctx, read.LogRange{From: h.PhysicalOffset + int64(h.Size)}, finding.Ignore) {
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case r.Damaged != "":
+		case halves.Is(&r.Record):
+			if later := halves.Of(&r.Record); later.Key == halves.Of(&h.Record).Key {
+				open.Add(&later)
+				h = new(read.Clone(&r))
+			}
+		case r.SysFlag.Transaction() == message.FlagCommit && open.OutcomeOf(&r.Record) != nil:
 			w.keep(&r)
-			return new(read.Clone(&r)), nil
+			return h, new(read.Clone(&r)), nil
 		}
 	}
-	return nil, nil
+	return h, nil, nil
 }
 
 // findOp finds the op message that ends a half message. It uses the op queue, or the log if that queue is missing.
