@@ -115,7 +115,10 @@ func IsOutcome(r *commitlog.Record) bool {
 	return r.SysFlag.Transaction() == message.FlagCommit || string(r.Topic) == names.GiveUpTopic
 }
 
-// keyOfOutcome returns the key of an outcome's transaction. It matches none if the properties do not show it.
+// noKey is the key of no transaction.
+var noKey = keyOfOutcome(&commitlog.Record{})
+
+// keyOfOutcome returns the key of an outcome's transaction, or noKey if the properties do not show it.
 func keyOfOutcome(r *commitlog.Record) string {
 	h := Half{Number: math.MaxInt64}
 	h.Describe(message.Properties(r.Properties))

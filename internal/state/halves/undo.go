@@ -25,7 +25,7 @@ func (u *Undo) Add(r *commitlog.Record) {
 		h := Of(r)
 		key, isLater = h.Key, h.Checks > 0 || h.First >= 0
 	case string(r.Topic) == names.GiveUpTopic: // RocketMQ 4 writes no op message for it
-		if key = keyOfOutcome(r); key[0] == 0 {
+		if key = keyOfOutcome(r); key == noKey {
 			return
 		}
 	default:
