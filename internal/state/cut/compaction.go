@@ -140,12 +140,11 @@ func coveredOf(log *compactlog.Log, floor int64) int64 {
 
 // floorAfter returns the queue offset below which the messages of a queue stay removed.
 func (p *Plan) floorAfter(q names.Queue, first int64) (floor int64, err error) {
-	if p.after == nil {
-		if p.after, err = p.catalogAfter(); err != nil {
-			return 0, err
-		}
+	after, err := p.catalogAfter()
+	if err != nil {
+		return 0, err
 	}
-	for _, e := range p.after.RemovalsOf(q.Topic, q.ID) {
+	for _, e := range after.RemovalsOf(q.Topic, q.ID) {
 		if e.Kind == catalog.Trim {
 			floor = max(floor, e.Before)
 		} else if e.Kind == catalog.DeleteTopic && e.At >= p.Log.Start() { // the log has all that came later
@@ -155,7 +154,11 @@ func (p *Plan) floorAfter(q names.Queue, first int64) (floor int64, err error) {
 	return floor, nil
 }
 
+// catalogAfter returns the catalog as it is after the cut.
 func (p *Plan) catalogAfter() (*catalog.Table, error) {
+	if p.after != nil {
+		return p.after, nil
+	}
 	t, err := Loss{Log: p.Log, Covers: func(physical int64) bool { return physical >= p.At }}.load()
 	if err != nil {
 		return nil, err
@@ -173,6 +176,7 @@ func (p *Plan) catalogAfter() (*catalog.Table, error) {
 			t.Apply(decoded)
 		}
 	}
+	p.after = t
 	return t, nil
 }
 

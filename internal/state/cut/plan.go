@@ -119,6 +119,7 @@ func (p *Plan) gonef(format string, args ...any) {
 func (p *Plan) planDelays(ctx context.Context) (err error) {
 	u := &p.delays
 	u.Source, u.Walk, u.Start, u.At, u.Unreadable, u.Undeleted = p.Queues, p.Log.Walk(ctx), p.Log.Start(), p.At, p.unreadable, p.deletions()
+	u.Catalog = p.catalogAfter
 	var gone map[int]int
 	p.levels, gone, err = u.Levels(p.Tables)
 	for _, level := range slices.Sorted(maps.Keys(gone)) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -22,6 +23,8 @@ type Undo struct {
 	Unreadable int64
 	// Undeleted holds the topics whose deletion is cut. Their messages were finished without a copy.
 	Undeleted map[string]bool
+	// Catalog returns the removals that stay. Their messages have no copy, not even an unreadable one.
+	Catalog func() (*catalog.Table, error)
 
 	copies    map[int]*copies
 	originals []original // in the cut part, where the source may lack them
@@ -74,9 +77,15 @@ func (u *Undo) Levels(tables *progress.Tables) (levels []Level, gone map[int]int
 }
 
 // reopen goes back through the finished messages of a level. It reports whether it has met one that stays finished.
-func (u *Undo) reopen(l *Level, c *copies) (stays bool, _ error) {
+func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
 	// A level delivers in order. So without a copy to go by, only messages after the last one that has a kept copy can be concerned.
 	guesses, room := u.Unreadable > 0 || len(u.Undeleted) > 0, u.Unreadable
+	var removals *catalog.Table
+	if guesses {
+		if removals, err = u.Catalog(); err != nil {
+			return false, err
+		}
+	}
 	first, end := l.bounds(u.Source)
 	for at := min(l.Next, end) - 1; at >= first && (c.left > 0 || guesses); at-- {
 		r, err := l.record(u.Source, at)
@@ -89,11 +98,12 @@ func (u *Undo) reopen(l *Level, c *copies) (stays bool, _ error) {
 		id, undeleted := identityOf(r), u.Undeleted[string(message.Lookup(r.Properties, message.PropertyRealTopic))]
 		owed, least := c.take(id, r.PhysicalOffset) || r.PhysicalOffset >= u.At, int64(commitlog.MinRecordSize+len(r.Body))
 		if !owed && guesses {
+			_, removed := removals.RemovalOf(r)
 			kept, err := u.hasKeptCopy(l.Number, id)
 			if err != nil {
 				return false, err
 			}
-			if guesses, owed = !kept, !kept && (undeleted || least <= room); owed && !undeleted {
+			if guesses, owed = !kept, !kept && !removed && (undeleted || least <= room); owed && !undeleted {
 				room -= least
 			}
 		}
