@@ -36,7 +36,7 @@ func (s *Store) Close(ctx context.Context) error {
 	}
 	s.stopBackground()
 	if at := s.dispatch.Offset.Load(); err == nil && at < end { // a replica's feed ends inside a record or a batch
-		err = s.log.Truncate(at, 0)
+		err = s.cutTornFeed(at)
 	}
 	if err == nil {
 		err = s.recordCleanStop(ctx)
@@ -50,6 +50,15 @@ func (s *Store) Close(ctx context.Context) error {
 		err = recovery.MarkClosed(s.fsys)
 	}
 	return errors.Join(err, s.unlock())
+}
+
+// cutTornFeed ends the log before an unfinished record or batch. A failure while zeroing a batch would leave good records
+// after zeros, which looks like damage. So its segment is replaced in one step.
+func (s *Store) cutTornFeed(at int64) error {
+	if _, err := s.log.Peek(at); err == nil {
+		return s.log.TruncateLive(at, 0)
+	}
+	return s.log.Truncate(at, 0)
 }
 
 // Abandon stops the store as if its process had died: nothing is synced, and the abort file stays.

@@ -139,7 +139,7 @@ func (j *Journal) applyAll(fsys mappedfile.FS) error {
 		}
 	}
 	var err error
-	if j.After, err = fingerprint(fsys, false); err != nil {
+	if j.After, err = fingerprint(fsys, isUnsynced); err != nil {
 		return err
 	}
 	return j.save(fsys, Done)

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -36,8 +37,8 @@ func (j *Journal) checkUnchanged(fsys mappedfile.FS) error {
 	if j.After == "" {
 		return nil
 	}
-	for _, withTemporary := range []bool{false, true} { // journals of older releases include them
-		if now, err := fingerprint(fsys, withTemporary); err != nil || now == j.After {
+	for _, ignores := range []func(string) bool{isUnsynced, isTemporary, func(string) bool { return false }} { // older releases ignored less
+		if now, err := fingerprint(fsys, ignores); err != nil || now == j.After {
 			return err
 		}
 	}
@@ -68,10 +69,16 @@ func (j *Journal) moveNewerFiles(fsys mappedfile.FS) error {
 	return nil
 }
 
+// isUnsynced reports whether a power cut may change a file of a stopped store.
+func isUnsynced(name string) bool { return isTemporary(name) || name == timerindex.CacheFile }
+
+func isTemporary(name string) bool {
+	return strings.HasSuffix(name, ".tmp") || strings.HasPrefix(name, layout.AsidePrefix)
+}
+
 // fingerprint hashes the names and lengths of all store files and the content of the small ones. It ignores
-// lost+found, the lock and dot files. Temporary files count only on request, and the index of compacted keys never: they
-// are not synced, so a power cut may change them.
-func fingerprint(fsys mappedfile.FS, withTemporary bool) (string, error) {
+// lost+found, the lock, dot files, the index of compacted keys, and the files that the caller names.
+func fingerprint(fsys mappedfile.FS, ignores func(name string) bool) (string, error) {
 	h := fnv.New128a()
 	err := fs.WalkDir(readFS{fsys}, ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
@@ -85,7 +92,7 @@ func fingerprint(fsys mappedfile.FS, withTemporary bool) (string, error) {
 				return fs.SkipDir
 			}
 			return nil
-		case !e.Type().IsRegular(), !withTemporary && (strings.HasSuffix(name, ".tmp") || strings.HasPrefix(name, layout.AsidePrefix)):
+		case !e.Type().IsRegular(), ignores(name):
 			return nil
 		}
 		if err := addFile(h, fsys, name); !errors.Is(err, fs.ErrNotExist) {

@@ -68,7 +68,7 @@ func (w *world) keepForWays(cuts bool) {
 		switch {
 		case way.Name == "recovery" && needsRecord, // it destroys the record at the cut, so it knows less than the others
 			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
-			way.Name == "why" && w.model.hasLost(isJobRecord): // one message may then be two jobs
+			way.Name == "why" && w.model.hasLost(isJobRecord):                    // one message may then be two jobs
 			continue
 		}
 		if drawn := w.oneIn(max(1, way.Cost)); way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {

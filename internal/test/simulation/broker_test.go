@@ -60,7 +60,7 @@ func (w *world) poll() {
 	}
 	w.sync()
 	before, end := offered(), w.model.end
-	if !w.healthy() {
+	if !w.healthy() || w.model.keyed.on && w.disk.state().unsynced { // offered cannot tell
 		return
 	}
 	var requests []rocketstore.GetRequest

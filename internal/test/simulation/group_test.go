@@ -49,8 +49,12 @@ func (g *group) lead() {
 		}
 		state.Next[q.topic][q.id] = max(state.Next[q.topic][q.id], next)
 	}
-	for _, q := range distinctQueues {
-		raise(q, w.founding[q.topic][q.id])
+	for topic, ids := range w.founding {
+		for id, next := range ids {
+			if q := (queue{topic, id}); q != droppedQueue && topic != "" {
+				raise(q, next)
+			}
+		}
 	}
 	last := map[queue]int64{}       // after a repair, a queue may have started again
 	for _, r := range w.model.log { // a group remembers the offsets of deleted messages
