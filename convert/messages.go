@@ -176,6 +176,7 @@ func (c *conversion) keepEnds(ctx context.Context, queues *consumequeue.Table) e
 		q, err := queues.Ensure(id.Topic, id.ID)
 		if err == nil {
 			err = c.deriver.KeepEnd(q, source.end)
+			_, source.newEnd = q.Bounds()
 		}
 		if err != nil {
 			return err
