@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/keyindex"
+	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -17,6 +18,9 @@ func (s *Service) roundOfAll(ctx context.Context) error {
 		return s.rewriting.Do(ctx, func() error {
 			if err := q.remove(ctx, q.floor(), true); err != nil {
 				return err
+			}
+			if cut.CoveredOf(q.log, q.floor()) > q.log.Covered() { // the position is lost, and the next must not be lower
+				return s.roundsToEnd(ctx, q)
 			}
 			files := q.log.Files()
 			return q.round(ctx, files[:max(0, len(files)-1)])
@@ -30,19 +34,23 @@ func (s *Service) Compact(ctx context.Context, topic string) error {
 		return ErrNotCompacted
 	}
 	return s.rewriting.Do(ctx, func() error {
-		queues, sealed := s.queuesOf(topic), map[*queue][]compactlog.File{}
-		err := cmp.Or(
-			each(queues, func(q *queue) error { return q.remove(ctx, q.floor(), true) }),
-			s.copyAll(ctx, queues, func(q *queue, err error) error {
-				if err == nil && q.copied() > q.log.Covered() {
-					if err = q.log.Seal(); err == nil {
-						sealed[q] = q.log.Files()
-					}
-				}
-				return err
-			}))
-		return cmp.Or(err, each(queues, func(q *queue) error { return q.round(ctx, sealed[q]) }))
+		queues := s.queuesOf(topic)
+		return cmp.Or(each(queues, func(q *queue) error { return q.remove(ctx, q.floor(), true) }), s.roundsToEnd(ctx, queues...))
 	})
+}
+
+// roundsToEnd compacts all dispatched messages of some queues. The caller holds the turn to rewrite.
+func (s *Service) roundsToEnd(ctx context.Context, queues ...*queue) error {
+	sealed := map[*queue][]compactlog.File{}
+	err := s.copyAll(ctx, queues, func(q *queue, err error) error {
+		if err == nil && q.copied() > q.log.Covered() {
+			if err = q.log.Seal(); err == nil {
+				sealed[q] = q.log.Files()
+			}
+		}
+		return err
+	})
+	return cmp.Or(err, each(queues, func(q *queue) error { return q.round(ctx, sealed[q]) }))
 }
 
 // round leaves only the last record of each key in the first files of the log. It reads the keys from the records instead of

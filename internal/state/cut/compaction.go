@@ -83,7 +83,7 @@ func (a Archive) Empties(log *compactlog.Log) bool {
 // ArchiveOf decides about one compaction log, which may have no files.
 func (p *Plan) ArchiveOf(name compactlog.Name, log *compactlog.Log) (Archive, error) {
 	oldest, end := log.Bounds()
-	return p.archiveOf(name, oldest, end, func(floor int64) int64 { return coveredOf(log, floor) })
+	return p.archiveOf(name, oldest, end, func(floor int64) int64 { return CoveredOf(log, floor) })
 }
 
 func (p *Plan) archiveOf(name compactlog.Name, oldest, end int64, coveredAbove func(floor int64) int64) (Archive, error) {
@@ -125,8 +125,8 @@ func (p *Plan) trims(q names.Queue) bool {
 	return slices.ContainsFunc(p.removals, func(e catalog.Entry) bool { return e.Kind == catalog.Trim && e.Name == q.Topic && e.QueueID == q.ID })
 }
 
-// coveredOf returns the queue offset below which rounds may have dropped values. If the position is lost, a gap shows a round.
-func coveredOf(log *compactlog.Log, floor int64) int64 {
+// CoveredOf returns the queue offset below which rounds may have dropped values. If the position is lost, a gap shows a round.
+func CoveredOf(log *compactlog.Log, floor int64) int64 {
 	oldest, end := log.Bounds()
 	var records int64
 	for _, f := range log.Files() {

@@ -68,6 +68,7 @@ func (w *world) keepForWays(cuts bool) {
 		switch {
 		case way.Name == "recovery" && needsRecord, // it destroys the record at the cut, so it knows less than the others
 			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
+			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
 			way.Name == "why" && w.model.hasLost(isJobRecord):                    // one message may then be two jobs
 			continue
 		}
@@ -78,11 +79,12 @@ func (w *world) keepForWays(cuts bool) {
 	w.comparisons = append(w.comparisons, c)
 }
 
-// lostWorkBefore reports whether a skip has taken a trailer or a delivery before a physical offset. A cut must suppose that
-// an unreadable record is the missing one.
+// lostWorkBefore reports whether a skip has taken a trailer, a delivery or a part of a job's batch before a physical offset.
+// A cut must suppose that an unreadable record is the missing one.
 func (m *model) lostWorkBefore(at int64) bool {
 	return m.hasLost(func(r *record) bool {
-		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || !waits(r) && !isFirstDelivery(r))
+		b := m.batchOf(r)
+		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || !waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
 	})
 }
 

@@ -14,6 +14,7 @@ type compaction struct {
 	on      bool // the topic is compacted
 	unsure  bool // a change of that is under way or has failed, so the store and its table may disagree
 	rounds  bool // a round may have run
+	gaveUp  bool // a cut has lost earlier values, as its plan said
 	updates []update
 }
 
@@ -124,6 +125,16 @@ func (m *model) undoUpdates(at int64) {
 		}
 	}
 	m.keyed.copyAgain(queues...)
+}
+
+// giveUpBefore notes that the operator has accepted to lose the values that the updates from a physical offset on have replaced.
+func (c *compaction) giveUpBefore(at int64) {
+	c.gaveUp = true
+	for i, u := range c.updates {
+		c.updates[i].optional = u.optional || c.rounds && slices.ContainsFunc(c.updates[i+1:], func(later update) bool {
+			return later.PhysicalOffset >= at && later.QueueID == u.QueueID && keyOf(later.record) == keyOf(u.record)
+		})
+	}
 }
 
 // copyAgain notes that the store may copy some queues from the commit log again. Orphans then go to lost+found.

@@ -158,6 +158,7 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 	}
 	m.undo(at, gone)
 	if says(gone, "compacted") {
+		m.keyed.giveUpBefore(at)
 		m.loseOriginals(at, math.MaxInt64)
 	}
 	m.keyed.copyAgain(0, 1) // the copies of messages that were skipped earlier may go too

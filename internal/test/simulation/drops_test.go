@@ -100,7 +100,11 @@ func (w *world) undelete() {
 	if w.say("%v is undeleted", droppedQueue); w.oneIn(2) {
 		w.arm(pick(w, alive, killed, powerCut))
 	}
-	m.drops.at = slices.DeleteFunc(m.drops.at, func(at int64) bool { return at > gone[len(gone)-1].PhysicalOffset })
+	first := len(gone) - 1 // the log shows an earlier drop only where the queue offsets go back; a crash may have left a gap instead
+	for first > 0 && gone[first-1].QueueOffset < gone[first].QueueOffset {
+		first--
+	}
+	m.drops.at = slices.DeleteFunc(m.drops.at, func(at int64) bool { return at > gone[first].PhysicalOffset })
 	m.drops.undelete = true
 	m.ends.numbered = append(m.ends.numbered, slices.DeleteFunc(gone, m.drops.has)...)
 	m.ends.give(droppedQueue, m.drops.given)
