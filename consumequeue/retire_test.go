@@ -1,11 +1,13 @@
 package consumequeue_test
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -81,4 +83,17 @@ func TestDeletableBeforeListsWhatDeleteBeforeRemoves(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, gone)
 	}
+}
+
+// After a power cut the files would be back, so no checkpoint may vouch for their removal.
+func TestAFailedRetireFailsTheNextSync(t *testing.T) {
+	var failure error
+	table := openTable(t, faultfs.On(memfs.New(), faultfs.SyncDir, faultfs.Fail(&failure)), nil)
+	q := ensure(t, table, "T", 0)
+	appendRange(t, q, 0, 2)
+	require.NoError(t, table.Sync(0))
+	failure = syscall.EIO
+	require.ErrorIs(t, q.Retire(), syscall.EIO)
+	failure = nil
+	require.ErrorIs(t, table.Sync(0), syscall.EIO)
 }

@@ -143,3 +143,23 @@ func TestWhyFindsTheCommitOfAHalfMessageWithoutAKey(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(w.Steps), "committed: ")
 }
+
+func TestWhyFindsTheRollbackOfALaterCopyWithoutAKey(t *testing.T) {
+	var log [][]byte
+	var end int64
+	add := func(topic string, queueOffset int64, body string, properties ...string) {
+		r, err := commitlog.Decode(record(end, body, properties...))
+		require.NoError(t, err)
+		r.Topic, r.QueueOffset = []byte(topic), queueOffset
+		log = append(log, r.AppendTo(nil))
+		end += int64(len(log[len(log)-1]))
+	}
+	add(names.HalfTopic, 0, "body", "REAL_TOPIC", "TopicA")
+	add(names.HalfTopic, 1, "body", "REAL_TOPIC", "TopicA", message.PropertyPreparedQueueOffset, "0")
+	add(names.OpTopic, 0, "1", "TAGS", "d")
+	s := newTree()
+	s.log(0, 4096, log...)
+	w, err := openFS(t, s).Why(t.Context(), inspect.WhyRequest{Topic: names.HalfTopic}, func(inspect.Finding) {})
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(w.Steps), "rolled back")
+}

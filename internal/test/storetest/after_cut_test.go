@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -267,4 +269,84 @@ func TestACutOfAllMessagesOfAQueueLeavesNoFileOfZeros(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestDamageAmongTheRecordsOfADroppedQueueIsNoLeftover(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.put(&message.Message{Topic: "Other"})
+		at := w.put(&message.Message{Topic: "T"}).PhysicalOffset
+		w.put(&message.Message{Topic: "T"})
+		require.NoError(w, w.DropQueue(w.Context(), "T", 0, w.end()))
+		w.stop()
+		w.zero(at)
+		found := w.errors()
+		require.NotEmpty(w, found)
+		require.Equal(w, inspect.Zeros, found[0].Kind)
+	})
+}
+
+func TestUndoWorksAfterAPowerCutHasTornTheCacheOfTimers(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.put(&message.Message{Topic: "T"})
+		at := w.put(&message.Message{Topic: "T"}).PhysicalOffset
+		w.stop()
+		w.cut(at)
+		require.NoError(w, os.WriteFile(filepath.Join(w.dir, timerindex.CacheFile), nil, 0o600))
+		w.repair((*repair.Repair).Undo)
+		w.reopen(running)
+		require.Len(w, w.arrived(), 2)
+	})
+}
+
+func TestStatCountsTheFillersInTheLastFileOfAQueue(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.put(&message.Message{Topic: "T"})
+		w.SetConsumerOffset("T", "g", 0, 1)
+		w.stop()
+		fsys, err := mappedfile.OpenDir(w.dir, nil)
+		require.NoError(w, err)
+		table, err := consumequeue.OpenTable(fsys, recovery.QueueDir, &consumequeue.Options{SegmentSize: 2000})
+		require.NoError(w, err)
+		filler := consumequeue.FillerAt(0, 1)
+		require.NoError(w, table.Lookup("T", 0).AppendAfterGap(149, filler, filler))
+		require.NoError(w, errors.Join(table.Sync(0), table.Close()))
+
+		stat, err := w.inspect().Stat(w.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
+		require.NoError(w, err)
+		require.Equal(w, int64(150), stat.Lags[0].End)
+	})
+}
+
+func TestAnIdleQueueWithAnEmptyFileHasLostNoUnits(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.put(&message.Message{Topic: "T"})
+		w.expire()
+		require.Empty(w, w.files(recovery.QueueDir+"/T/0/*"))
+		require.NoError(w, w.Checkpoint(w.Context()))
+		w.kill()
+		dir := filepath.Join(w.dir, recovery.QueueDir, "T", "0")
+		require.NoError(w, os.MkdirAll(dir, 0o750))
+		require.NoError(w, os.WriteFile(filepath.Join(dir, mappedfile.SegmentName(0)), make([]byte, 2000), 0o600))
+		w.reopen(running)
+		require.NotContains(w, w.Report().Reason, "fewer units")
+		require.Equal(w, int64(1), w.put(&message.Message{Topic: "T"}).QueueOffset)
+	})
+}
+
+func TestAnUnreadableCopyIsNotThatOfAMessageOfADeletedTopic(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.delay("a")
+		deleted := &message.Message{Topic: "Other", Body: make([]byte, 40)}
+		deleted.SetDelayLevel(1)
+		w.put(deleted)
+		require.NoError(w, w.DeleteTopic(w.Context(), "Other"))
+		at := w.end()
+		require.Equal(w, []string{"a"}, w.arrived())
+		w.put(&message.Message{Topic: "Last"})
+		w.stop()
+		w.zero(at)
+		w.cut(at)
+		w.reopen(running)
+		require.Equal(w, []string{"a"}, w.arrived())
+	})
 }
