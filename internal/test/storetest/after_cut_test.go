@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -322,12 +323,16 @@ func TestAnIdleQueueWithAnEmptyFileHasLostNoUnits(t *testing.T) {
 		w.put(&message.Message{Topic: "T"})
 		w.expire()
 		require.Empty(w, w.files(recovery.QueueDir+"/T/0/*"))
+		for range 8 {
+			time.Sleep(time.Minute)
+			w.put(&message.Message{Topic: "Busy", Body: make([]byte, workshopSegment*3/4)})
+		}
 		require.NoError(w, w.Checkpoint(w.Context()))
 		w.kill()
 		dir := filepath.Join(w.dir, recovery.QueueDir, "T", "0")
 		require.NoError(w, os.MkdirAll(dir, 0o750))
 		require.NoError(w, os.WriteFile(filepath.Join(dir, mappedfile.SegmentName(0)), make([]byte, 2000), 0o600))
-		w.reopen(running)
+		w.reopen(func(o *rocketstore.Options) { o.Recovery.VerifyBytes = 1 })
 		require.NotContains(w, w.Report().Reason, "fewer units")
 		require.Equal(w, int64(1), w.put(&message.Message{Topic: "T"}).QueueOffset)
 	})
@@ -336,7 +341,7 @@ func TestAnIdleQueueWithAnEmptyFileHasLostNoUnits(t *testing.T) {
 func TestAnUnreadableCopyIsNotThatOfAMessageOfADeletedTopic(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.delay("a")
-		deleted := &message.Message{Topic: "Other", Body: make([]byte, 40)}
+		deleted := &message.Message{Topic: "Other", Body: []byte("b")}
 		deleted.SetDelayLevel(1)
 		w.put(deleted)
 		require.NoError(w, w.DeleteTopic(w.Context(), "Other"))
