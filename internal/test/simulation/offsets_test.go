@@ -83,8 +83,11 @@ func (m *model) interruptCut(at int64, uncut offsets) {
 		}
 		m.offsets[q] = list
 		for _, b := range m.batches {
-			for _, o := range b.offsets {
-				if b.last().PhysicalOffset >= at && o.Group == consumerGroup && q == (queue{o.Topic, o.QueueID}) {
+			if b.last().PhysicalOffset < at || !batchlog.IsTrailer(b.last()) {
+				continue
+			}
+			for _, o := range must(batchlog.DecodeTrailer(b.last().Body)).Offsets { // a deletion names only the offsets that existed
+				if o.Group == consumerGroup && q == (queue{o.Topic, o.QueueID}) {
 					m.offsets.add(q, move{offset: o.Offset, batch: b})
 				}
 			}
