@@ -195,8 +195,25 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 	w.ahead = ahead
 	// The progress in the notes of batches goes last, so that the store applies newer notes over the snapshot.
 	if end := ends[names.Queue{Topic: names.BatchTopic, ID: batchlog.TrailerQueue}]; end > 0 {
+		w.removeOffsets(t)
 		next, _ := t.offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue)
 		w.store.SetConsumerOffset(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue, min(next, end))
+	}
+}
+
+// removeOffsets removes the offsets that the master has removed. The copy may have them from an earlier batch.
+func (w *tableWriter) removeOffsets(t *tables) {
+	progress := inside.Of(w.store).Progress
+	for _, o := range progress.List() {
+		_, has := t.offsets.At(o.Topic, o.Group, o.QueueID)
+		q := groupQueue{names.Queue{Topic: o.Topic, ID: o.QueueID}, o.Group}
+		switch {
+		case has || names.StoreGroup(o.Group):
+		case w.wasLost(t, q, 0):
+			w.ahead[q] = true
+		default:
+			progress.Remove(o.Topic, o.Group, o.QueueID)
+		}
 	}
 }
 

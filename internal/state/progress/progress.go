@@ -237,6 +237,14 @@ func (p *Tables) Replace(all []Offset) {
 	p.MarkUnsaved()
 }
 
+// Remove removes a group's offset in one queue.
+func (p *Tables) Remove(topic, group string, queueID int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.apply(batchlog.Offset{Topic: topic, Group: group, QueueID: queueID, Offset: -1})
+	p.MarkUnsaved()
+}
+
 // Forget removes the matching offsets, except the store's own.
 func (p *Tables) Forget(match func(topic, group string) bool) {
 	p.mu.Lock()

@@ -45,6 +45,7 @@ type Exporter struct {
 	marked        map[string]bool // the compacted topics that have a line
 	leftOut       int64           // removed messages
 	written       map[string]bool // the keys whose present values are in the output
+	outlived      map[string]bool // the keys whose present values are in no record of the log
 }
 
 // ErrLeftOut reports a record that is omitted on purpose. It is not a failure, and the record counts toward no limit.
@@ -53,7 +54,10 @@ var ErrLeftOut = errors.New("the record is left out")
 // NewExporter returns an exporter for a store and its catalog. The caller closes it.
 func NewExporter(d *inspect.Dir, removals *inspect.Catalog, w *Writer, o ExportOptions) *Exporter {
 	deleted := d.DeletedByRocketMQ(func(f inspect.Finding) { w.Warn(errors.New(f.Text)) })
-	return &Exporter{dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(), written: map[string]bool{}, marked: map[string]bool{}}
+	return &Exporter{
+		dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(),
+		written: map[string]bool{}, outlived: map[string]bool{}, marked: map[string]bool{},
+	}
 }
 
 // Close releases the archives of the store.
@@ -156,7 +160,7 @@ func (x *Exporter) writeEntries(r *inspect.LogRecord, entries []catalog.Entry) e
 	for _, e := range entries {
 		switch {
 		case !e.IsRemoval():
-			if matches && x.w.Body != "redacted" {
+			if matches && x.w.Body != "redacted" && (!x.outlived[e.Name] || !x.written[e.Name]) {
 				kept = append(kept, e)
 				if now, ok := x.removals.Value(e.Name); ok && now.At <= e.At {
 					x.written[e.Name] = true
@@ -185,7 +189,7 @@ func (x *Exporter) queueEnds(e catalog.Entry) (trims []catalog.Entry) {
 	return trims
 }
 
-// writeOutlived makes records for the entries whose own records retention has deleted.
+// writeOutlived makes records for the entries whose own records are gone: retention, damage or a cut has taken them.
 func (x *Exporter) writeOutlived(ctx context.Context) error {
 	var first inspect.LogRecord
 	for r, err := range x.dir.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
@@ -202,7 +206,16 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 	}
 	byRecord, limits := map[int64][]catalog.Entry{}, x.o.Range
 	for _, e := range slices.AppendSeq(x.removals.Removals(), x.removals.Values("")) {
-		if e.At < first.PhysicalOffset && e.At >= limits.From && (limits.To == 0 || e.At < limits.To) {
+		gone := e.At < first.PhysicalOffset
+		if !gone && !e.IsRemoval() {
+			r, ok, err := x.dir.RecordAt(e.At, func(inspect.Finding) {})
+			if err != nil {
+				return err
+			}
+			gone = !ok || r.Damaged != "" || !catalog.Is(&r.Record)
+			x.outlived[e.Name] = gone
+		}
+		if gone && e.At >= limits.From && (limits.To == 0 || e.At < limits.To) {
 			byRecord[e.At] = append(byRecord[e.At], e)
 		}
 	}
