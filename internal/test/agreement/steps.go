@@ -39,6 +39,7 @@ func (p *player) steps() map[string]func(a []string) {
 		"ask-producers":            p.askProducers,
 
 		"offset QUEUE GROUP OFFSET": func(a []string) { q := p.reader(a); p.store.SetConsumerOffset(q.Topic, a[1], q.ID, number(a[2])) },
+		"forget GROUP":              func(a []string) { p.store.ForgetConsumerOffsets(func(_, group string) bool { return group == a[0] }) },
 
 		"batch":                      func([]string) { p.batch = p.store.NewBatch() },
 		"+put QUEUE MESSAGE...":      func(a []string) { p.batch.Put(p.message(a)) },

@@ -100,8 +100,9 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 		return errDead
 	}
 	d.fired, d.recent = append(d.fired, fmt.Sprintf("%s %s: %v", op, name, f.err)), true
-	d.lasting = d.lasting || f.err == syscall.EIO || op != crashfs.OpSyncDir && (op == "open" || slices.Contains(writesAndSyncs, op))
-	d.unsynced = d.unsynced || strings.HasPrefix(strings.TrimPrefix(name, layout.AsidePrefix), "commitlog") && slices.Contains(writesAndSyncs, op)
+	d.lasting = d.lasting || f.err == syscall.EIO || op != crashfs.OpSyncDir && slices.Contains(writesAndSyncs, op)
+	d.unsynced = d.unsynced || strings.HasPrefix(strings.TrimPrefix(name, layout.AsidePrefix), "commitlog") &&
+		(op == "open" || slices.Contains(writesAndSyncs, op))
 	d.noBase = d.noBase || f.err == syscall.ENOSPC && strings.TrimSuffix(name, ".tmp") == catalog.BaseFile
 	return f.err
 }
