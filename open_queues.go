@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -189,7 +190,8 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		if tail.From < max(end, tail.End) || empties {
 			tails[q] = tail
 		}
-		if tail.End < end || empties && end > 0 {
+		unnoted := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.idle[config.IdleKey(q.Topic(), q.ID())] < tail.End
+		if tail.End < end || empties && end > 0 || unnoted { // a copy or a later opening may drop the fillers
 			cuts = true
 			s.retention.idle[config.IdleKey(q.Topic(), q.ID())] = q.NextOffset()
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())

@@ -4,9 +4,11 @@ import (
 	"context"
 	"strconv"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
+	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -75,6 +77,14 @@ func (w *tracer) followDelay(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if finished(&waits.Record) && message.Lookup(waits.Properties, message.PropertyUniqueKey) == nil {
+		if delivered, err = w.findInLog(ctx, waits, delays.IsCopyOf(&waits.Record)); err != nil {
+			return err
+		} else if delivered != nil {
+			defer w.keep(delivered) // it moves the records that waits points to
+			return w.stepAt(delivered, "delivery after the delay", StepOK, "%s", archived.Describe(&delivered.Record))
+		}
+	}
 	progress, _ := w.Delays.Table.Get(waits.QueueID + 1)
 	file := w.Delays.File()
 	switch {
@@ -85,4 +95,17 @@ func (w *tracer) followDelay(ctx context.Context) error {
 	}
 	return w.step("delivery after the delay", StepWaiting, file, 0, "overdue by %d ms: level %d is delivered up to %d and the message is at %d; the delay service is lagging or not running",
 		w.q.Now-due, waits.QueueID+1, progress, waits.QueueOffset)
+}
+
+// findInLog returns the first good record after another one that matches, or nil. It is for messages without a key to search by.
+func (w *tracer) findInLog(ctx context.Context, after *read.LogRecord, match func(*commitlog.Record) bool) (*read.LogRecord, error) {
+	for r, err := range w.dir.Log(ctx, read.LogRange{From: after.PhysicalOffset + int64(after.Size)}, finding.Ignore) {
+		if err != nil {
+			return nil, err
+		}
+		if r.Damaged == "" && match(&r.Record) {
+			return new(read.Clone(&r)), nil
+		}
+	}
+	return nil, nil
 }

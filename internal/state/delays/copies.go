@@ -47,6 +47,12 @@ func deliveredBy(r *commitlog.Record) int {
 	return level
 }
 
+// IsCopyOf returns a function that reports whether a record is the delivered copy of a waiting record, or of a twin.
+func IsCopyOf(waiting *commitlog.Record) func(*commitlog.Record) bool {
+	id := identityOf(waiting)
+	return func(r *commitlog.Record) bool { return deliveredBy(r) > 0 && identityOf(r) == id }
+}
+
 // copies counts the delivered copies of one level that have not found their waiting records yet.
 type copies struct {
 	byIdentity map[identity]twins

@@ -2,6 +2,7 @@ package delays
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -78,7 +79,9 @@ func (u *Undo) Levels(tables *progress.Tables) (levels []Level, gone map[int]int
 
 // reopen goes back through the finished messages of a level. It reports whether it has met one that stays finished.
 func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
-	// A level delivers in order. So without a copy to go by, only messages after the last one that has a kept copy can be concerned.
+	// Without a copy to go by, only the messages can be concerned that were due after those with a kept copy. They are the last
+	// ones of the level, unless the clock has gone back.
+	keptAt, keptSeen := int64(math.MinInt64), 0
 	guesses, room := u.Unreadable > 0 || len(u.Undeleted) > 0, u.Unreadable
 	var removals *catalog.Table
 	if guesses {
@@ -99,11 +102,15 @@ func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
 		owed, least := c.take(id, r.PhysicalOffset) || r.PhysicalOffset >= u.At, int64(commitlog.MinRecordSize+len(r.Body))
 		if !owed && guesses {
 			_, removed := removals.RemovalOf(r)
+			stored := r.StoreTimestamp
 			kept, err := u.hasKeptCopy(l.Number, id)
 			if err != nil {
 				return false, err
 			}
-			if guesses, owed = !kept, !kept && !removed && (undeleted || least <= room); owed && !undeleted {
+			if kept {
+				keptAt, keptSeen = max(keptAt, stored), keptSeen+1
+				guesses = keptSeen < keptCopies/2
+			} else if owed = stored > keptAt && !removed && (undeleted || least <= room); owed && !undeleted {
 				room -= least
 			}
 		}
@@ -114,9 +121,11 @@ func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
 	return stays, nil
 }
 
+const keptCopies = 256
+
 // lastCopies holds the identities of a level's last copies. A few suffice, but a program may have stored look-alikes after them.
 type lastCopies struct {
-	ids [256]identity
+	ids [keptCopies]identity
 	n   int
 }
 

@@ -47,7 +47,7 @@ type harm struct {
 	fired    []string // not yet in the trace
 	recent   bool     // a call has failed, and the store may not have recovered yet
 	lasting  bool     // a call has failed in a way that only a new Open mends
-	unsynced bool     // a write or a sync of the commit log has failed, or an open that it may need
+	unsynced bool     // a write or a sync of the commit log has failed, or an open or a map that it may need
 	noBase   bool     // the last try to save the catalog's base file has found no room
 	death    death
 }
@@ -102,7 +102,7 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 	d.fired, d.recent = append(d.fired, fmt.Sprintf("%s %s: %v", op, name, f.err)), true
 	d.lasting = d.lasting || f.err == syscall.EIO || op != crashfs.OpSyncDir && slices.Contains(writesAndSyncs, op)
 	d.unsynced = d.unsynced || strings.HasPrefix(strings.TrimPrefix(name, layout.AsidePrefix), "commitlog") &&
-		(op == "open" || slices.Contains(writesAndSyncs, op))
+		(op == "open" || op == "map" || slices.Contains(writesAndSyncs, op))
 	d.noBase = d.noBase || f.err == syscall.ENOSPC && strings.TrimSuffix(name, ".tmp") == catalog.BaseFile
 	return f.err
 }

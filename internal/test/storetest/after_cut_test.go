@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -353,5 +355,19 @@ func TestAnUnreadableCopyIsNotThatOfAMessageOfADeletedTopic(t *testing.T) {
 		w.cut(at)
 		w.reopen(running)
 		require.Equal(w, []string{"a"}, w.arrived())
+	})
+}
+
+func TestWhyFindsTheDeliveryOfADelayedMessageWithoutAKey(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.delay("a")
+		w.delay("b")
+		require.Len(w, w.arrived(), 2)
+		w.stop()
+		why, err := w.inspect().Why(w.Context(), inspect.WhyRequest{Topic: names.ScheduleTopic, QueueOffset: 1}, func(inspect.Finding) {})
+		require.NoError(w, err)
+		i := slices.IndexFunc(why.Steps, func(s inspect.WhyStep) bool { return s.What == "delivery after the delay" })
+		require.Equal(w, inspect.StepOK, why.Steps[i].State, why.Steps)
+		require.Contains(w, why.Steps[i].Text, "T/0/1 at")
 	})
 }

@@ -212,7 +212,7 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			gone = !ok || r.Damaged != "" || !catalog.Is(&r.Record)
+			gone = !ok || r.Damaged != "" || !setsValue(&r.Record, e.Name)
 			x.outlived[e.Name] = gone
 		}
 		if gone && e.At >= limits.From && (limits.To == 0 || e.At < limits.To) {
@@ -229,6 +229,11 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func setsValue(r *commitlog.Record, key string) bool {
+	decoded, err := catalog.Decode(r)
+	return catalog.Is(r) && err == nil && slices.ContainsFunc(decoded.Entries, func(e catalog.Entry) bool { return !e.IsRemoval() && e.Name == key })
 }
 
 // Omissions is what an export lacks.
