@@ -2,7 +2,6 @@ package delays
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -79,9 +78,8 @@ func (u *Undo) Levels(tables *progress.Tables) (levels []Level, gone map[int]int
 
 // reopen goes back through the finished messages of a level. It reports whether it has met one that stays finished.
 func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
-	// Without a copy to go by, only the messages can be concerned that were due after those with a kept copy. They are the last
-	// ones of the level, unless the clock has gone back.
-	keptAt, keptSeen := int64(math.MinInt64), 0
+	// Without a copy to go by, only the last messages of a level can be concerned. A step of the clock may have changed their order.
+	keptSeen := 0
 	guesses, room := u.Unreadable > 0 || len(u.Undeleted) > 0, u.Unreadable
 	var removals *catalog.Table
 	if guesses {
@@ -102,15 +100,14 @@ func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
 		owed, least := c.take(id, r.PhysicalOffset) || r.PhysicalOffset >= u.At, int64(commitlog.MinRecordSize+len(r.Body))
 		if !owed && guesses {
 			_, removed := removals.RemovalOf(r)
-			stored := r.StoreTimestamp
 			kept, err := u.hasKeptCopy(l.Number, id)
 			if err != nil {
 				return false, err
 			}
 			if kept {
-				keptAt, keptSeen = max(keptAt, stored), keptSeen+1
+				keptSeen++
 				guesses = keptSeen < keptCopies/2
-			} else if owed = stored > keptAt && !removed && (undeleted || least <= room); owed && !undeleted {
+			} else if owed = !removed && (undeleted || least <= room); owed && !undeleted {
 				room -= least
 			}
 		}
