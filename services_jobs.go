@@ -78,7 +78,11 @@ func (s jobsStore) Commit(ctx context.Context, d *batches.Draft) error {
 		return dispatch.ErrHeldBack // showing these offsets would also show those of the earlier batches
 	}
 	err := d.Commit(ctx)
-	if _, stored := d.Stored(); stored {
+	if _, stored := d.Stored(); !stored {
+		return err
+	}
+	// A batch that the limit holds back may have come between the check and the commit. Both then wait for dispatch.
+	if len(d.Offsets) == 0 || d.End() <= s.store.dispatch.Live.Limit() || d.TrailerNumber() <= s.store.progress.NextTrailer() {
 		d.ShowOffsets(ctx, err != nil)
 	}
 	return err

@@ -65,6 +65,9 @@ func (l *Service) applyUpTo(offset int64) (end int64, err error) {
 	return end, nil
 }
 
+// TrailerNumber returns the queue offset of the trailer of a stored draft that has one.
+func (d *Draft) TrailerNumber() int64 { return d.last().QueueOffset }
+
 // ShowOffsets gives the groups the offsets of a stored draft, even if its commit has failed or dispatch is stalled.
 // Otherwise the caller would repeat its work. Earlier trailers go first, and usually they are applied already.
 func (d *Draft) ShowOffsets(ctx context.Context, failed bool) {

@@ -36,6 +36,7 @@ func (x *trial) followFrom(snapshot bool) *home {
 }
 
 // outlivesLog reports whether retention may have deleted the records of compacted keys, of values or of a deleted topic.
+// A cut may also have taken all messages of such a topic's queue.
 func (x *trial) outlivesLog(files fs.FS) bool {
 	d := must(inspect.Open(files))
 	segments, _, err := d.Segments(report)
@@ -47,11 +48,24 @@ func (x *trial) outlivesLog(files fs.FS) bool {
 			return true
 		}
 	}
-	if start > 0 && slices.ContainsFunc(x.Queues, func(q names.Queue) bool { return known.DeletedAt(q.Topic) > 0 }) {
+	gaps, _, err := config.LoadIdleQueues[mappedfile.File](mappedfile.IOFS(files))
+	check(err)
+	if slices.ContainsFunc(x.Queues, func(q names.Queue) bool {
+		return known.DeletedAt(q.Topic) > 0 && (start > 0 || gaps[config.IdleKey(q.Topic, q.ID)] > 0 && !x.hasRecordOf(d, q))
+	}) {
 		return true
 	}
 	_, err = fs.Stat(files, compactlog.LogRoot)
 	return start > 0 && err == nil
+}
+
+func (x *trial) hasRecordOf(d *inspect.Dir, q names.Queue) bool {
+	for r, err := range d.Log(x.ctx, inspect.LogRange{}, report) {
+		if check(err); r.SysFlag.Queued() && string(r.Topic) == q.Topic && r.QueueID == q.ID {
+			return true
+		}
+	}
+	return false
 }
 
 // catchUp starts a broker on a store, and follows it.
