@@ -79,12 +79,13 @@ func (w *world) keepForWays(cuts bool) {
 	w.comparisons = append(w.comparisons, c)
 }
 
-// lostWorkBefore reports whether a skip has taken a trailer, a delivery or a part of a job's batch before a physical offset.
+// lostWorkBefore reports whether a skip has taken a trailer, an op message, a delivery or a part of a job's batch before an offset.
 // A cut must suppose that an unreadable record is the missing one.
 func (m *model) lostWorkBefore(at int64) bool {
 	return m.hasLost(func(r *record) bool {
 		b := m.batchOf(r)
-		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || !waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
+		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || string(r.Topic) == names.OpTopic ||
+			!waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
 	})
 }
 
