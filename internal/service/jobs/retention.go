@@ -237,10 +237,21 @@ func (g *group) roll(ctx context.Context, before int64) error {
 		if reach[l] = g.reach(l, before); l.From == pops.FromTopic || !l.IsRead() || g.ordered() {
 			continue
 		}
-		err := g.unreadCopies(l).each(0, reach[l], func(at int64, u consumequeue.Unit) {
+		unread := g.unreadCopies(l)
+		take := func(at int64, u consumequeue.Unit) {
 			j := l.job(at)
 			j.physical, j.size, j.since, j.deadline, l.next = u.PhysicalOffset, u.Size, now, now, at+1
 			g.release(j)
+		}
+		err := unread.each(0, reach[l], func(at int64, u consumequeue.Unit) {
+			gap := max(l.next, unread.from)
+			for unread.except[gap] {
+				gap++
+			}
+			if gap < at { // a repair may have skipped a copy there, which moving makes again
+				take(gap, consumequeue.Unit{PhysicalOffset: u.PhysicalOffset})
+			}
+			take(at, u)
 		})
 		if err != nil {
 			return err
