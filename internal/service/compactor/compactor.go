@@ -38,9 +38,12 @@ type Removals interface {
 
 // Options configure a [Service].
 type Options struct {
-	FS       mappedfile.FS
-	Sizes    compactlog.Sizes // apply unless the files have others; see [ChooseSizes]
-	Every    time.Duration
+	FS    mappedfile.FS
+	Sizes compactlog.Sizes // apply unless the files have others; see [ChooseSizes]
+	Every time.Duration
+	// Garbage, if above 0, starts rounds when they may free more bytes than this, over all queues. A queue counts once its garbage
+	// may be a quarter of its live bytes.
+	Garbage  int64
 	ReadOnly bool
 	Removals Removals
 	// Bounds returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
@@ -67,7 +70,9 @@ type Service struct {
 	rewriting  service.Turn // held while files are replaced or removed, or an index changes
 	copying    service.Turn // held while messages are appended
 	used       chan struct{}
-	use        func() // closes used
+	use        func()        // closes used
+	grown      chan struct{} // a round may be due
+	hurried    atomic.Bool
 	beginnings []byte // content of beginningsFile; copying guards it
 	closed     atomic.Bool
 	unsaved    atomic.Bool // a deletion has failed to save the table, which may or may not have the topic now
@@ -92,7 +97,7 @@ func New(store service.Store, o Options) *Service {
 	o.Every = cmp.Or(o.Every, 15*time.Minute)
 	s := &Service{
 		store: store, opts: o, rewriting: service.NewTurn(), copying: service.NewTurn(), used: make(chan struct{}),
-		queues: map[compactlog.Name]*queue{},
+		grown: make(chan struct{}, 1), queues: map[compactlog.Name]*queue{},
 	}
 	s.use = sync.OnceFunc(func() { close(s.used) })
 	store.Encoder().Compacted.BeforeQueue = s.listQueue
@@ -184,6 +189,7 @@ func (s *Service) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	work.Go(func() { s.repeat(ctx, tickEvery, s.copyNew, "messages not copied; retention waits for them") })
 	work.Go(func() { s.repeat(ctx, tickEvery, s.tidy, "compaction files not tidied") })
+	work.Go(func() { s.collectGarbage(ctx) })
 	s.repeat(ctx, s.opts.Every, s.roundOfAll, "compaction failed")
 	work.Wait()
 }

@@ -35,6 +35,9 @@ func (s *Service) copyAll(ctx context.Context, queues []*queue, then func(*queue
 			if err := s.opts.Sync(); err != nil {
 				return err
 			}
+			if s.opts.Garbage > 0 {
+				defer s.lookForGarbage()
+			}
 		}
 		return each(queues, func(q *queue) error { return then(q, q.copy(ctx, spans[q][0], spans[q][1])) })
 	})

@@ -66,12 +66,7 @@ func (q *queue) extendIndex(ctx context.Context) error {
 
 // unindexed estimates the copies that follow the index.
 func (q *queue) unindexed() (records, bytes int64) {
-	from := q.index.End()
-	for _, f := range q.log.Files() {
-		n := min(int64(f.Records), max(0, f.End-from))
-		records, bytes = records+n, bytes+n*f.Bytes/int64(f.Records)
-	}
-	return records, bytes
+	return copiesFrom(q.log.Files(), q.index.End())
 }
 
 // Prepare builds the index of a large queue that has none, so that Last need not keep all keys in memory.

@@ -26,6 +26,7 @@ type queue struct {
 	log   *compactlog.Log
 	index *keyindex.Index
 	loops loops
+	pace  pace
 	known atomic.Pointer[consumequeue.Queue]
 
 	// unchecked is set while the files are left over from a time when the topic was compacted.

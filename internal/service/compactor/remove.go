@@ -17,6 +17,9 @@ func (s *Service) tidy(ctx context.Context) error {
 			if err := q.followRemovals(ctx); err != nil || !s.Has(q.name.Topic) {
 				return err
 			}
+			if s.opts.Garbage > 0 && q.hasBelow(q.floor()) {
+				s.lookForGarbage()
+			}
 			return q.extendIndex(ctx)
 		})
 	}))

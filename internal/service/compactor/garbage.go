@@ -1,0 +1,142 @@
+package compactor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+)
+
+const (
+	// fairShare says how much garbage pays for a round: a quarter of what the round must write again.
+	fairShare = 4
+	// hurryEvery is the least time between two hurried rounds of a queue that has less garbage than that.
+	hurryEvery = time.Minute
+	// recordCost is what a record takes outside its log file: a unit, and an entry in the index of keys.
+	recordCost = compactlog.UnitSize + 24
+)
+
+// pace decides when a queue may have its next round for garbage. Only [Service.collect] uses it.
+type pace struct {
+	hurried  bool
+	last     time.Time     // end of the last round
+	failures time.Duration // the pause after it, if it has failed
+}
+
+// Hurry asks for a round of each queue that may have garbage, and returns at once. It may be called often: a queue with little
+// garbage has at most one such round a minute.
+func (s *Service) Hurry() {
+	s.hurried.Store(true)
+	s.lookForGarbage()
+}
+
+func (s *Service) lookForGarbage() {
+	select {
+	case s.grown <- struct{}{}:
+	default:
+	}
+}
+
+// copiesFrom estimates the copies from a queue offset on.
+func copiesFrom(files []compactlog.File, at int64) (records, bytes int64) {
+	for _, f := range files {
+		n := min(int64(f.Records), max(0, f.End-at))
+		records, bytes = records+n, bytes+n*f.Bytes/int64(f.Records)
+	}
+	return records, bytes
+}
+
+// estimate is what a round of a queue may free, and what it probably keeps, in bytes.
+type estimate struct {
+	*queue
+	garbage, live int64
+}
+
+// estimate reads no file. It assumes that each new record replaces an old one of its own size, or of the average size if that is more.
+func (q *queue) estimate() estimate {
+	files, floor := q.log.Files(), q.floor()
+	size := func(at int64) (records, bytes int64) {
+		records, bytes = copiesFrom(files, at)
+		return records, bytes + records*recordCost
+	}
+	_, all := size(0)
+	records, served := size(floor)
+	newRecords, newBytes := size(max(floor, q.log.Covered()))
+	live, replaced := served-newBytes, int64(0)
+	if old := records - newRecords; old > 0 {
+		replaced = min(old, newRecords) * (live / old)
+	}
+	return estimate{q, all - served + max(newBytes, replaced), live}
+}
+
+func (e estimate) pays() bool { return fairShare*e.garbage >= e.live }
+
+// collectGarbage runs the rounds that garbage or [Service.Hurry] calls for, until ctx ends. It sleeps while the files stay the same.
+func (s *Service) collectGarbage(ctx context.Context) {
+	for {
+		var again <-chan time.Time
+		if s.collect(ctx) {
+			again = time.After(tickEvery)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.grown:
+		case <-again:
+		}
+	}
+}
+
+// collect runs the rounds that are due, the one with the most garbage first. It reports whether one has to wait.
+func (s *Service) collect(ctx context.Context) (waits bool) {
+	hurried := s.hurried.Swap(false)
+	if hurried {
+		_ = s.copyNew(ctx) // its own loop reports a failure
+	}
+	var queues []estimate
+	var total int64 // without the queues that cannot pay for a round, or the others would get one for each message
+	for _, q := range s.compacted() {
+		e := q.estimate()
+		if q.pace.hurried = e.garbage > 0 && (hurried || q.pace.hurried); e.pays() {
+			total += e.garbage
+		}
+		queues = append(queues, e)
+	}
+	slices.SortStableFunc(queues, func(a, b estimate) int { return cmp.Compare(b.garbage, a.garbage) })
+	exceeded := s.opts.Garbage > 0 && total > s.opts.Garbage
+	for _, e := range queues {
+		due, pause := e.pace.hurried || exceeded && e.pays() && total > s.opts.Garbage/2, e.pace.failures
+		if !e.pays() {
+			pause = max(pause, hurryEvery)
+		} else if total -= e.garbage; !exceeded {
+			pause = max(pause, tickEvery)
+		}
+		if due && time.Since(e.pace.last) < pause {
+			waits = true
+		} else if due && ctx.Err() == nil {
+			waits = !e.collectNow(ctx) || waits
+		}
+	}
+	return waits
+}
+
+// collectNow runs a round over all copies, and reports whether it has worked. A failure may be costly, so each doubles the pause.
+func (q *queue) collectNow(ctx context.Context) bool {
+	err := q.rewriting.Do(ctx, func() error {
+		if !q.Has(q.name.Topic) { // it was deleted meanwhile
+			return nil
+		}
+		return cmp.Or(q.wrap(q.remove(ctx, q.floor(), true)), q.roundsToEnd(ctx, q))
+	})
+	if err == nil {
+		q.pace = pace{last: time.Now()}
+		return true
+	}
+	if q.pace.failures == 0 && q.stopped(ctx) == nil {
+		q.opts.Logger.Error("compaction failed", "err", err)
+	}
+	q.pace.last, q.pace.failures = time.Now(), min(max(2*q.pace.failures, 2*tickEvery), 5*hurryEvery)
+	return false
+}
